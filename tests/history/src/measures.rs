@@ -24,6 +24,8 @@ pub struct Measures {
     pub worst_lag_ns: Option<(u64, Process, Key)>,
     /// Records that one process has read more than once.
     pub repeated: Repeated,
+    /// How often the run has used each feature that only some runs have.
+    pub exercised: BTreeMap<&'static str, usize>,
 }
 
 /// Records that one process has read more than once. This is allowed after a rebalance or a seek.
@@ -50,6 +52,7 @@ impl Measures {
             faults: history.fault_count(),
             worst_lag_ns: worst_lag(index),
             repeated: repeated(index),
+            exercised: BTreeMap::new(),
         }
     }
 }

@@ -89,7 +89,7 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         /// The maximum number of anomalies that are listed; the first ones are enough to find the cause.
         const LINES: usize = 20;
-        let Measures { operations, acknowledged, polled, transactions, faults, worst_lag_ns, repeated } =
+        let Measures { operations, acknowledged, polled, transactions, faults, worst_lag_ns, repeated, .. } =
             &self.measures;
         writeln!(f, "{operations} operations, {acknowledged} records acknowledged, {polled} polled, {faults} faults")?;
         if *transactions > 0 {

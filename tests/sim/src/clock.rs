@@ -6,7 +6,7 @@ use ottla_base::{Clock, Instant, Timestamp};
 use parking_lot::Mutex;
 
 /// The initial wall-clock time of every world: 2026-01-01T00:00:00Z.
-const WORLD_BEGINS: Timestamp = Timestamp(1_767_225_600_000);
+pub(crate) const WORLD_BEGINS: Timestamp = Timestamp(1_767_225_600_000);
 
 /// Monotonic time is the runtime's. Wall time advances with it, shifted by a skew that a fault may change.
 #[derive(Debug)]

@@ -89,7 +89,8 @@ fn run_many(arguments: &Arguments) -> ExitCode {
         let is_found = arguments.until_found && failed > 0;
         !is_found && time.is_none_or(|time| begin.elapsed() < time)
     });
-    let Summary { seeds, failed, simulated, acknowledged, polled, committed, excused, faults } = summary;
+    let Summary { seeds, failed, simulated, acknowledged, polled, committed, excused, faults, exercised } = summary;
+    exercised.iter().for_each(|(feature, count)| println!("{count} {feature}"));
     println!(
         "{seeds} seeds, {simulated:?} simulated in {:?}: {acknowledged} acknowledged, {polled} polled, \
          {committed} committed, {excused} excused, {faults} faults, {} failed",

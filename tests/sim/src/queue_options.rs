@@ -26,6 +26,12 @@ pub struct QueuesPlan {
     pub workers: Vec<WorkerPlan>,
     /// True if retention deletes the jobs that all groups have finished.
     pub is_trimmed: bool,
+    /// True if an operator cancels and promotes jobs.
+    pub has_operator: bool,
+    /// True if that operator also pauses queues.
+    pub has_pauses: bool,
+    /// The shortest period of a schedule; `None` in a world without schedules.
+    pub schedule_period: Option<Duration>,
     /// Time limit for a response, beyond the time for which the request may wait.
     pub response_timeout: Duration,
 }
@@ -37,7 +43,7 @@ pub struct ShareGroupPlan {
     pub group: Group,
     /// The duration of a lock.
     pub lock: Duration,
-    /// The most deliveries of a record.
+    /// The most deliveries of a record. One is `share.retry.enable=false`.
     pub delivery_limit: u16,
     /// The first pause before a retry. Later ones are up to three times as long.
     pub backoff: Duration,
@@ -49,6 +55,8 @@ pub struct ShareGroupPlan {
     pub is_strict: bool,
     /// `share.assign.all.partitions`.
     pub assigns_all_partitions: bool,
+    /// `share.key.order.enable`.
+    pub orders_by_key: bool,
     /// `share.fetch.max.records`.
     pub fetch_records_max: u64,
     /// The index of its dead-letter topic among the world's topics.
@@ -64,6 +72,10 @@ pub struct JobProducerPlan {
     pub delayed_one_in: Option<u64>,
     /// True if some of its jobs have unique ids, of which there are few.
     pub repeats_ids: bool,
+    /// The number of keys that some of its jobs share; `None` if each has its own.
+    pub shared_keys: Option<u64>,
+    /// True if some of its jobs have attempts and a backoff of their own.
+    pub sets_retries: bool,
     /// The compression of its batches.
     pub compression: Compression,
     /// The maximum number of jobs in a batch, apart from rare large ones.
@@ -83,6 +95,8 @@ pub struct WorkerPlan {
     pub records_max: i32,
     /// True if that number is exact, which needs version 2.
     pub is_limit_exact: bool,
+    /// True if it sends reasons, delays and results with its acknowledgements.
+    pub writes_notes: bool,
     /// The maximum time after which it leaves, dies or freezes.
     pub lifetime_max: Duration,
 }
@@ -113,11 +127,15 @@ impl Options {
             let configs = vec![("errors.deadletterqueue.group.enable", "true".to_owned())];
             topics.push(topic(dead_letter_topic(plan.group), 2, Promise::Durable, configs));
         }
+        let shared_keys = one_of(entropy, &[3, 6]);
         let plan = QueuesPlan {
             groups: groups.to_vec(),
-            producers: (0..3).map(|number| draw_producer(entropy, number)).collect(),
+            producers: (0..3).map(|number| draw_producer(entropy, number, shared_keys)).collect(),
             workers: (0..4 + entropy.below(2)).map(|number| draw_worker(entropy, number)).collect(),
             is_trimmed,
+            has_operator: !entropy.one_in(4),
+            has_pauses: entropy.one_in(2),
+            schedule_period: (!entropy.one_in(3)).then_some(Duration::from_secs(1)),
             response_timeout: Duration::from_millis(one_of(entropy, &[1000, 3000])),
         };
         Options {
@@ -135,10 +153,15 @@ impl Options {
 }
 
 impl QueuesPlan {
-    /// Lengthens locks and time limits for a world in which a sync and a round trip take `delay`.
+    /// Lengthens locks, periods and time limits for a world in which a sync and a round trip take `delay`.
     pub(crate) fn allow_for(&mut self, delay: Duration) {
         self.response_timeout = self.response_timeout.max(delay * 12);
         self.groups.iter_mut().for_each(|group| group.lock = group.lock.max(delay * 12));
+        if !delay.is_zero() {
+            // A tick takes several writes, and so does each job of a key before the next can begin.
+            self.schedule_period = self.schedule_period.map(|period| period * 5);
+            self.producers.iter_mut().for_each(|it| it.shared_keys = it.shared_keys.map(|keys| keys * 4));
+        }
     }
 
     /// The settings of `group`.
@@ -155,7 +178,9 @@ impl ShareGroupPlan {
             ("share.auto.offset.reset", "earliest".to_owned()),
             ("share.isolation.level", isolation.to_owned()),
             ("share.record.lock.duration.ms", self.lock.as_millis().to_string()),
-            ("share.delivery.count.limit", self.delivery_limit.to_string()),
+            ("share.delivery.count.limit", self.delivery_limit.max(2).to_string()),
+            ("share.retry.enable", (self.delivery_limit > 1).to_string()),
+            ("share.key.order.enable", self.orders_by_key.to_string()),
             ("share.partition.max.record.locks", LOCKS_MAX.to_string()),
             ("share.retry.backoff.ms", self.backoff.as_millis().to_string()),
             ("share.retry.backoff.max.ms", self.backoff_max().as_millis().to_string()),
@@ -179,6 +204,7 @@ impl ShareGroupPlan {
             backoff_max_ns: shortest(self.backoff_max()),
             is_read_committed: self.is_read_committed,
             has_dead_letters: self.dead_letters.is_some(),
+            orders_by_key: self.orders_by_key,
         }
     }
 
@@ -219,24 +245,27 @@ fn draw_group(entropy: &SeededEntropy, number: u32) -> ShareGroupPlan {
     ShareGroupPlan {
         group: Group(number),
         lock: Duration::from_millis(one_of(entropy, &[1000, 3000, 8000])),
-        delivery_limit: one_of(entropy, &[2, 3, 5, 10]),
+        delivery_limit: one_of(entropy, &[1, 2, 2, 3, 3, 5, 5, 10, 10]),
         backoff: Duration::from_millis(one_of(entropy, &[0, 200, 1000])),
         has_jitter: entropy.one_in(3),
         is_read_committed: number == 0 || entropy.one_in(3),
         is_strict: entropy.one_in(2),
         assigns_all_partitions: entropy.one_in(2),
+        orders_by_key: entropy.one_in(2),
         fetch_records_max: one_of(entropy, &[0, 0, 20]),
         dead_letters: (number == 0 || !entropy.one_in(3)).then_some(1 + number as usize),
     }
 }
 
 /// Draws a producer. The first delays no job, the second many, and the third has transactions.
-fn draw_producer(entropy: &SeededEntropy, number: u32) -> JobProducerPlan {
+fn draw_producer(entropy: &SeededEntropy, number: u32, shared_keys: u64) -> JobProducerPlan {
     use Compression::{Gzip, Lz4, Snappy, Zstd};
     JobProducerPlan {
         is_transactional: number == 2,
         delayed_one_in: (number > 0).then(|| one_of(entropy, &[1, 2, 4])),
         repeats_ids: number < 2 && entropy.one_in(2),
+        shared_keys: Some(shared_keys),
+        sets_retries: entropy.one_in(2),
         compression: one_of(entropy, &[Compression::None, Compression::None, Gzip, Snappy, Lz4, Zstd]),
         batch_records_max: one_of(entropy, &[1, 5, 12]),
         rest_max: Duration::from_millis(one_of(entropy, &[400, 1000])),
@@ -251,6 +280,7 @@ fn draw_worker(entropy: &SeededEntropy, number: u64) -> WorkerPlan {
         version,
         records_max: one_of(entropy, &[2, 10, 500]),
         is_limit_exact: version == 2 && entropy.one_in(2),
+        writes_notes: entropy.one_in(2),
         lifetime_max: Duration::from_secs(one_of(entropy, &[5, 20, 60])),
     }
 }

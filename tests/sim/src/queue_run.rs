@@ -1,7 +1,8 @@
 //! [`QueueRun`]: the queues of one run: their clients, what they must show after the last fault, and the verdict.
 //!
 //! ```text
-//! every client is served ► drain ► others work past a held job ► power cut ► drain ► read the dead letters ► verdict
+//! every client is served ► the schedules run and are deleted ► drain ► others work past a held job
+//! ► power cut ► drain ► read the dead letters and the jobs of the schedules ► verdict
 //! ```
 
 use std::collections::BTreeMap;
@@ -16,7 +17,7 @@ use ottla_records::Compression;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::client::queue::{JobProducer, Ledger, LetterReader, Worker, commands};
+use crate::client::queue::{JobProducer, Ledger, LetterReader, QueueOperator, Scheduler, Worker, commands};
 use crate::client::transaction::{Subject, find_coordinator};
 use crate::client::{ClientContext, Phase};
 use crate::invariants::Monitor;
@@ -31,11 +32,16 @@ const STEP_MAX: Duration = Duration::from_secs(300);
 /// The pause between two looks at the queues.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
+/// The time in which a node has answered a worker's fetch that finds nothing.
+const FETCH_ENDS_WITHIN: Duration = Duration::from_secs(1);
+
 /// The producer after the last fault.
 const LAST_PRODUCER: JobProducerPlan = JobProducerPlan {
     is_transactional: false,
     delayed_one_in: None,
     repeats_ids: false,
+    shared_keys: None,
+    sets_retries: false,
     compression: Compression::Lz4,
     batch_records_max: 1,
     rest_max: Duration::ZERO,
@@ -76,7 +82,7 @@ impl QueueRun {
         }
     }
 
-    /// Starts the producers, the workers and a reader of dead letters.
+    /// Starts the producers, the workers, a reader of dead letters, and any operator and scheduler.
     pub(crate) fn start_clients(&self, world: &mut World, phase: &watch::Sender<Phase>) -> Vec<Client> {
         let mut clients = Vec::new();
         let new_context = |world: &mut World, name| ClientContext::new(world, name, &self.monitor, phase.subscribe());
@@ -96,6 +102,18 @@ impl QueueRun {
         let (name, address) = (context.name.clone(), context.address());
         let reader = LetterReader::new(context, self.ledger.clone(), &self.plan);
         clients.push((name, address, world.clients.spawn(reader.run())));
+        if self.plan.has_operator {
+            let context = new_context(world, "operator".to_owned());
+            let (name, address) = (context.name.clone(), context.address());
+            let operator = QueueOperator::new(context, self.ledger.clone(), &self.plan);
+            clients.push((name, address, world.clients.spawn(operator.run())));
+        }
+        if let Some(period) = self.plan.schedule_period {
+            let context = new_context(world, "scheduler".to_owned());
+            let (name, address) = (context.name.clone(), context.address());
+            let scheduler = Scheduler::new(context, self.ledger.clone(), period);
+            clients.push((name, address, world.clients.spawn(scheduler.run())));
+        }
         clients
     }
 
@@ -114,6 +132,11 @@ impl QueueRun {
     }
 
     async fn finale(&self, world: &mut World, nemesis: &mut Nemesis) -> Result<Ends, String> {
+        world.renew_clients();
+        if let Some(scheduler) = self.calm_scheduler(world) {
+            timer::timeout(STEP_MAX, Box::pin(scheduler.finish())).await.map_err(|_| "a schedule does not run")?;
+        }
+        end_clients(world).await;
         self.drain(world).await?;
         self.work_past_held_job(world).await?;
         Box::pin(nemesis.power_cycle(world)).await;
@@ -121,6 +144,9 @@ impl QueueRun {
         world.renew_clients();
         let reader = LetterReader::new(self.calm_context(world, "reader"), self.ledger.clone(), &self.plan);
         timer::timeout(STEP_MAX, Box::pin(reader.read_all())).await.map_err(|_| "the dead letters are not read")?;
+        if let Some(scheduler) = self.calm_scheduler(world).filter(|_| !self.plan.is_trimmed) {
+            timer::timeout(STEP_MAX, Box::pin(scheduler.read_jobs())).await.map_err(|_| "the jobs are not read")?;
+        }
         Ok(ends)
     }
 
@@ -149,6 +175,8 @@ impl QueueRun {
 
     /// One worker holds a job of the drained queues, and another must finish more later ones than there are locks.
     async fn work_past_held_job(&self, world: &mut World) -> Result<(), String> {
+        // A fetch that the drain has left behind would use up a job's only attempt.
+        timer::sleep(FETCH_ENDS_WITHIN).await;
         world.journal.trace(format_args!("a job is held"));
         world.renew_clients();
         let context = self.calm_context(world, "producer");
@@ -199,8 +227,20 @@ impl QueueRun {
         ClientContext::new(world, name.to_owned(), &self.monitor, watch::channel(Phase::Healed).1)
     }
 
+    fn calm_scheduler(&self, world: &mut World) -> Option<Scheduler> {
+        let period = self.plan.schedule_period?;
+        Some(Scheduler::new(self.calm_context(world, "scheduler"), self.ledger.clone(), period))
+    }
+
     fn calm_worker(&self, world: &mut World, group: Group, records_max: i32) -> Worker {
-        let plan = WorkerPlan { group, version: 2, records_max, is_limit_exact: true, lifetime_max: Duration::MAX };
+        let plan = WorkerPlan {
+            group,
+            version: 2,
+            records_max,
+            is_limit_exact: true,
+            writes_notes: false,
+            lifetime_max: Duration::MAX,
+        };
         Worker::new(self.calm_context(world, "worker"), self.ledger.clone(), plan, &self.plan)
     }
 }

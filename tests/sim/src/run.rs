@@ -71,6 +71,8 @@ pub struct Outcome {
     pub excused: usize,
     /// The number of injected faults.
     pub faults: usize,
+    /// How often the run has used each feature that only some seeds have.
+    pub exercised: BTreeMap<&'static str, usize>,
 }
 
 thread_local! {
@@ -98,7 +100,7 @@ pub enum Kind {
     Groups,
     /// Transactions in both generations of the protocol, whose requests also arrive late and twice.
     Transactions,
-    /// Share groups that work off jobs, with delays, retries, dead letters and redrives.
+    /// Share groups that work off jobs, with delays, retries, dead letters, cancellations, schedules and order by key.
     Queues,
     /// A Redis stream with a group, which both protocols write and which is trimmed.
     Streams,
@@ -441,7 +443,7 @@ fn outcome(seed: u64, world: &World, report: Option<Report>, committed: usize) -
         world.journal.firm_violation(format_args!("{panic}"));
     }
     let (measures, excused) = report.map(|report| (report.measures, report.excused.len())).unwrap_or_default();
-    let Measures { acknowledged, polled, transactions, faults, .. } = measures;
+    let Measures { acknowledged, polled, transactions, faults, exercised, .. } = measures;
     world.journal.with_log(|log| Outcome {
         seed,
         violations: log.violations.clone(),
@@ -453,5 +455,6 @@ fn outcome(seed: u64, world: &World, report: Option<Report>, committed: usize) -
         committed: committed + transactions,
         excused,
         faults,
+        exercised,
     })
 }

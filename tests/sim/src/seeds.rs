@@ -1,5 +1,6 @@
 //! Runs of many seeds: each on a thread of its own with a limit of CPU time, and several in parallel.
 
+use std::collections::BTreeMap;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
@@ -34,6 +35,8 @@ pub struct Summary {
     pub excused: usize,
     /// The number of injected faults.
     pub faults: usize,
+    /// The uses of each feature that only some seeds have.
+    pub exercised: BTreeMap<&'static str, usize>,
 }
 
 impl Summary {
@@ -45,6 +48,9 @@ impl Summary {
         self.committed += outcome.committed;
         self.excused += outcome.excused;
         self.faults += outcome.faults;
+        for (feature, count) in &outcome.exercised {
+            *self.exercised.entry(*feature).or_default() += count;
+        }
         if !outcome.violations.is_empty() {
             self.failed.push((outcome.seed, outcome.violations.clone()));
         }

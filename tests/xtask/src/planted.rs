@@ -34,7 +34,7 @@ const REPLICATION: Judge = Judge::Unit { package: "ottla-replica", module: "test
 /// The known bugs, by the names of their patches.
 const PLANTED: &[(&str, Judge)] = &[
     ("ack-before-sync", RECORDS),
-    ("end-before-bytes", RECORDS),
+    ("end-before-bytes", Judge::Unit { package: "ottla-storage", module: "log::tests::appending" }),
     ("commit-before-high-watermark", GROUPS),
     ("static-slot-for-ever", GROUPS),
     // The coordinator's property test, which replays the log after every step, finds this bug too.
@@ -45,13 +45,15 @@ const PLANTED: &[(&str, Judge)] = &[
     ("queue-ack-before-write", QUEUES),
     ("queue-delivery-before-write", QUEUES),
     ("queue-holds-forgotten-at-load", QUEUES),
+    ("queue-cancellations-forgotten-at-load", QUEUES),
+    ("queue-tick-not-searched-for", QUEUES),
+    ("queue-held-keys-ignored-after-load", QUEUES),
     ("queue-delayed-skipped-after-load", Judge::World { name: "cluster_queues" }),
     ("stream-reply-before-high-watermark", STREAMS),
     ("stream-reply-before-write", STREAMS),
     ("stream-deletions-forgotten-at-load", STREAMS),
     ("registry-reply-before-high-watermark", REGISTRY),
     ("registry-highest-id-forgotten", REGISTRY),
-    ("follower-counts-before-sync", Judge::World { name: "power_cut_with_loss" }),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
     ("created-before-served", Judge::Script { test: "a_broker_that_lags", verdict: "that node 4 knows" }),
     ("isr-from-the-answer", Judge::Script { test: "min_isr_is_raised", verdict: "lacks an acknowledged record" }),
@@ -71,6 +73,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("journal-read-error", JOURNAL_FAULTS),
     ("forgotten-write-error", JOURNAL_FAULTS),
     ("move-during-compaction", Judge::Unit { package: "ottla-storage", module: "log::tests::compacting" }),
+    ("follower-counts-before-sync", REPLICATION),
     ("join-by-log-end", REPLICATION),
     ("truncate-to-high-watermark", REPLICATION),
     ("flush-of-an-earlier-role", REPLICATION),

@@ -11,9 +11,17 @@
 //! | early-retry | a delivery before the end of the pause | `holds.rs` |
 //! | finished-again | a delivery after a confirmed accept or reject | `holds.rs` |
 //! | foreign-acknowledgement | an acknowledgement confirmed while another member held the record | `holds.rs` |
+//! | cancelled | a delivery or a dead letter in spite of a confirmed cancellation | `cancellations.rs` |
+//! | two-of-a-key | a delivery while another job of its key has begun and is not finished | `keys.rs` |
+//! | out-of-order | a delivery before an earlier job of its key is finished | `keys.rs` |
+//! | repeated-tick | a job of a schedule whose tick is not later than that of the job before | `ticks.rs` |
+//! | early-tick | a job of a schedule before its tick | `ticks.rs` |
+//! | deleted-tick | a job for a tick after the confirmed deletion of its schedule | `ticks.rs` |
+//! | missing-tick | no job for the last tick that a schedule had passed | `ticks.rs` |
+//! | wrong-reason | a dead letter without the reason of its reject, or with one that nobody gave | `endings.rs` |
 //! | needless-letter | a dead letter of a record that was accepted, or neither rejected nor out of attempts | `endings.rs` |
 //! | missing-letter | no dead letter of a rejected record | `endings.rs` |
-//! | unfinished | a record that is neither accepted nor given up, although its queue is empty | `endings.rs` |
+//! | unfinished | a record that is not accepted, cancelled or dead, although its queue is empty | `endings.rs` |
 //! | too-many-locks | more records held at once than the limit allows | `limits.rs` |
 //! | starved | a waiting fetch that got nothing, although a record had long been ready | `limits.rs` |
 
@@ -53,7 +61,23 @@ pub enum Flaw {
     FinishedAgain,
     /// A confirmed acknowledgement of another member's record.
     ForeignAcknowledgement,
-    /// A dead letter without a reason.
+    /// A cancelled job that has run.
+    Cancelled,
+    /// Jobs of one key that overlap.
+    TwoOfAKey,
+    /// A job that has passed an earlier one of its key.
+    OutOfOrder,
+    /// Ticks that do not rise.
+    RepeatedTick,
+    /// A job before its tick.
+    EarlyTick,
+    /// A job of a deleted schedule.
+    DeletedTick,
+    /// A skipped tick.
+    MissingTick,
+    /// A dead letter with another reason than the worker's.
+    WrongReason,
+    /// A dead letter of a record that was not given up.
     NeedlessLetter,
     /// A rejected record without a dead letter.
     MissingLetter,
@@ -78,6 +102,14 @@ impl QueueAnomaly {
             Flaw::EarlyRetry => "early-retry",
             Flaw::FinishedAgain => "finished-again",
             Flaw::ForeignAcknowledgement => "foreign-acknowledgement",
+            Flaw::Cancelled => "cancelled",
+            Flaw::TwoOfAKey => "two-of-a-key",
+            Flaw::OutOfOrder => "out-of-order",
+            Flaw::RepeatedTick => "repeated-tick",
+            Flaw::EarlyTick => "early-tick",
+            Flaw::DeletedTick => "deleted-tick",
+            Flaw::MissingTick => "missing-tick",
+            Flaw::WrongReason => "wrong-reason",
             Flaw::NeedlessLetter => "needless-letter",
             Flaw::MissingLetter => "missing-letter",
             Flaw::Unfinished => "unfinished",

@@ -72,7 +72,8 @@ pub(super) fn find(record: &Record<'_>, log: &Log<'_>, found: &mut Vec<QueueAnom
             report(Flaw::Uncommitted, format!("and its transaction's end is {:?}", job.transaction));
         }
         let error_ns = || doubts.clock_error_ns(Span { ended_ns: seen_ns, ..job.span });
-        if let Some(due_ns) = job.due_ns.filter(|due_ns| seen_ns.saturating_add(error_ns()) < *due_ns) {
+        let due_ns = job.due_ns.filter(|_| !record.may_be_promoted(Span { begun_ns: 0, ended_ns: seen_ns }));
+        if let Some(due_ns) = due_ns.filter(|due_ns| seen_ns.saturating_add(error_ns()) < *due_ns) {
             report(Flaw::Early, format!("and due at {:?}", Duration::from_nanos(due_ns)));
         }
         if log.repeats.contains(&(place.key, place.offset)) {

@@ -38,6 +38,11 @@ impl Doubts<'_> {
         [None, Some(member)].into_iter().filter_map(next).min().unwrap_or(u64::MAX)
     }
 
+    /// True if a node's wall clock was wrong during `span`.
+    pub(super) fn is_skewed(&self, span: Span) -> bool {
+        self.skews.iter().any(|skew| skew.span.meets(span))
+    }
+
     /// The time by which a deadline may have come early during `span`. A new leader reads the deadline by its own wall clock, so the
     /// errors of several clocks add up.
     pub(super) fn clock_error_ns(&self, span: Span) -> u64 {

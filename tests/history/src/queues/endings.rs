@@ -1,4 +1,4 @@
-//! The end of each record: it is accepted, or given up for a reason and then has a dead letter.
+//! The end of each record: it is accepted, cancelled, or given up for a reason and then has a dead letter.
 
 use super::anomaly::{Flaw, QueueAnomaly};
 use super::contents::Log;
@@ -25,6 +25,26 @@ pub(super) fn find_wrong_letters(record: &Record<'_>, found: &mut Vec<QueueAnoma
     }
 }
 
+/// Finds dead letters of one record whose reason is not that of its confirmed reject, or none that a worker gave.
+pub(super) fn find_wrong_reasons(record: &Record<'_>, found: &mut Vec<QueueAnomaly>) {
+    let rejects = record.acknowledgements.iter().filter(|it| it.verb == Verb::Reject);
+    let is_rejected = rejects.clone().any(|it| it.outcome == Outcome::Ok && record.finished_by(it).is_some());
+    // A reject without a reason leaves that of an earlier release.
+    let needs_own = is_rejected && record.redrives.is_empty() && rejects.clone().all(|it| it.note.reason.is_some());
+    for letter in &record.letters {
+        let is_given = match needs_own {
+            true => rejects.clone().any(|it| it.note.reason == letter.reason),
+            false => {
+                letter.reason.is_none() || record.acknowledgements.iter().any(|it| it.note.reason == letter.reason)
+            }
+        };
+        if !is_given {
+            let evidence = format!("a dead letter with the count {} has the reason {:?}", letter.count, letter.reason);
+            found.push(Flaw::WrongReason.at(record.place, evidence));
+        }
+    }
+}
+
 /// Finds the records that a drained history has left without an end.
 pub(super) fn find_unfinished(
     history: &QueueHistory,
@@ -38,7 +58,7 @@ pub(super) fn find_unfinished(
                 continue;
             }
             let place = Place { group: *group, key, offset };
-            match records.get(&place) {
+            match records.get(&place).filter(|record| has_trace(record)) {
                 Some(record) => found.extend(missing_end(record)),
                 None if is_owed(job, terms, log) => {
                     found.push(Flaw::Unfinished.at(place, format!("{job:?} was never delivered")));
@@ -47,6 +67,11 @@ pub(super) fn find_unfinished(
             }
         }
     }
+}
+
+/// False if nothing shows that the queue has taken the record in, or may have cancelled it.
+fn has_trace(record: &Record<'_>) -> bool {
+    !(record.deliveries.is_empty() && record.letters.is_empty() && record.cancellations.is_empty())
 }
 
 /// True if a group must deliver `job`, which is in the log.
@@ -66,6 +91,7 @@ fn missing_end(record: &Record<'_>) -> Option<QueueAnomaly> {
     let open = record.deliveries.iter().map(|delivery| delivery.span).chain(reopened).max_by_key(|it| it.begun_ns)?;
     let accepts = record.acknowledgements.iter().filter(|it| it.verb == Verb::Accept);
     let is_accepted = accepts.filter_map(|it| it.span.of_effect(it.outcome)).any(|accept| !accept.precedes(open));
-    (!is_accepted && !has_letter_since(open.begun_ns))
+    // A redrive may leave a cancelled job as it is.
+    (!is_accepted && record.cancellations.is_empty() && !has_letter_since(open.begun_ns))
         .then(|| Flaw::Unfinished.at(record.place, format!("nothing follows its delivery or redrive ({open})")))
 }

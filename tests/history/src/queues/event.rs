@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use super::schedule::Schedule;
 use crate::event::{Key, Offset, Outcome, Value};
 pub use crate::groups::Group;
 
@@ -25,6 +26,12 @@ pub struct QueueHistory {
     pub letters: Vec<Letter>,
     /// All attempts to reopen a record.
     pub redrives: Vec<Redrive>,
+    /// All attempts to cancel a job.
+    pub cancellations: Vec<Cancellation>,
+    /// All attempts to end a job's delay or pause.
+    pub promotions: Vec<Promotion>,
+    /// All schedules that may have been set. Their jobs are among `jobs` too.
+    pub schedules: Vec<Schedule>,
     /// All times in which a share session may have ended.
     pub interruptions: Vec<Interruption>,
     /// All times in which a node's wall clock was wrong.
@@ -59,6 +66,8 @@ pub struct Terms {
     /// True if the group has a dead-letter topic. Without one, a record whose last deliveries are all lost is given up without a trace, so
     /// the checker cannot tell that a record was forgotten.
     pub has_dead_letters: bool,
+    /// `share.key.order.enable`.
+    pub orders_by_key: bool,
 }
 
 /// The time within which something happened.
@@ -102,6 +111,21 @@ pub struct Job {
     pub unique: Option<u64>,
     /// The end of its transaction, if it has one.
     pub transaction: Option<TransactionEnd>,
+    /// The recorder's number for its record key, if other jobs may have the same.
+    pub record_key: Option<u64>,
+    /// The retry settings in its headers.
+    pub retries: Retries,
+}
+
+/// The retry settings of one job, which replace those of its group.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Retries {
+    /// `ottla-attempts`.
+    pub attempts: Option<u16>,
+    /// `ottla-backoff-ms`, less the largest jitter.
+    pub backoff_ns: Option<u64>,
+    /// True if `ottla-backoff-type` is `fixed`.
+    pub is_fixed: bool,
 }
 
 /// The end of a job's transaction.
@@ -160,6 +184,17 @@ pub struct Acknowledgement {
     /// `Ok` if it was confirmed. `Fail` only if it was sent once and refused with INVALID_RECORD_STATE or an error of the share session.
     /// `Info` after any other error, or without a response.
     pub outcome: Outcome,
+    /// The note that came with it.
+    pub note: Note,
+}
+
+/// What a worker adds to a release or a reject.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Note {
+    /// The recorder's number for the reason.
+    pub reason: Option<u64>,
+    /// The pause that a release asks for, in place of the backoff.
+    pub delay_ns: Option<u64>,
 }
 
 /// A record of a dead-letter topic.
@@ -171,6 +206,8 @@ pub struct Letter {
     pub value: Option<Value>,
     /// The delivery count in its headers.
     pub count: u16,
+    /// The recorder's number for the reason in its headers.
+    pub reason: Option<u64>,
     /// The time at which it was first read.
     pub read_ns: u64,
 }
@@ -183,6 +220,30 @@ pub struct Redrive {
     /// The request.
     pub span: Span,
     /// `Ok` if it was confirmed, `Fail` if the record was reported as missing, and `Info` otherwise.
+    pub outcome: Outcome,
+}
+
+/// An attempt to cancel a job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Cancellation {
+    /// The job.
+    pub place: Place,
+    /// The request.
+    pub span: Span,
+    /// `Ok` if the job was reported as cancelled, `Fail` if it was reported in another state, and `Info` otherwise.
+    pub outcome: Outcome,
+    /// The job's deliveries so far, if the response has them.
+    pub attempts: Option<u16>,
+}
+
+/// An attempt to end the delay or the pause of a job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Promotion {
+    /// The job.
+    pub place: Place,
+    /// The request.
+    pub span: Span,
+    /// `Ok` if the job was reported in any state, and `Info` otherwise.
     pub outcome: Outcome,
 }
 
@@ -220,6 +281,15 @@ pub struct EmptyFetch {
 impl Verb {
     /// The types that end a hold.
     pub(super) const ENDINGS: [Verb; 3] = [Verb::Accept, Verb::Release, Verb::Reject];
+}
+
+impl Terms {
+    /// The terms for a job with `retries`.
+    pub(super) fn with(self, retries: Retries) -> Terms {
+        let backoff_ns = retries.backoff_ns.unwrap_or(self.backoff_ns);
+        let backoff_max_ns = if retries.is_fixed { backoff_ns } else { self.backoff_max_ns.max(backoff_ns) };
+        Terms { delivery_limit: retries.attempts.unwrap_or(self.delivery_limit), backoff_ns, backoff_max_ns, ..self }
+    }
 }
 
 impl Span {
@@ -269,6 +339,12 @@ impl fmt::Display for Span {
 impl fmt::Display for Delivery {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "delivery {} to {} ({})", self.count, self.member, self.span)
+    }
+}
+
+impl fmt::Display for Cancellation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a cancellation after {:?} attempts ({})", self.attempts, self.span)
     }
 }
 

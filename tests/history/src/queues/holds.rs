@@ -6,6 +6,7 @@
 use super::anomaly::{Flaw, QueueAnomaly};
 use super::event::{Acknowledgement, Delivery, Span, Terms, Verb};
 use super::record::Record;
+use crate::event::Outcome;
 
 /// Finds the anomalies among the deliveries and acknowledgements of one record.
 pub(super) fn find(record: &Record<'_>, found: &mut Vec<QueueAnomaly>) {
@@ -40,13 +41,28 @@ fn compare(record: &Record<'_>, lower: &Delivery, higher: &Delivery) -> Option<F
     }
     // The end of a session causes no pause.
     let is_paused = delivered_ns < record.doubts.next_interruption_ns(lower.member, lower.span.begun_ns);
-    let error_ns = record.doubts.clock_error_ns(Span { ended_ns: delivered_ns, ..lower.span });
-    let is_early = delivered_ns.saturating_add(error_ns) < held_until_ns + pause_ns(record.terms, lower.count);
-    (is_paused && is_early).then_some(Flaw::EarlyRetry)
+    let between = Span { ended_ns: delivered_ns, ..lower.span };
+    let error_ns = record.doubts.clock_error_ns(between);
+    let is_early =
+        delivered_ns.saturating_add(error_ns) < held_until_ns.saturating_add(pause_ns(record, lower, between));
+    (is_paused && is_early && !record.may_be_promoted(between)).then_some(Flaw::EarlyRetry)
 }
 
-/// The shortest pause after the delivery with `count`.
-fn pause_ns(terms: &Terms, count: u16) -> u64 {
+/// The shortest pause after `delivery`, whose hold has ended within `span`.
+fn pause_ns(record: &Record<'_>, delivery: &Delivery, span: Span) -> u64 {
+    let backoff_ns = backoff_ns(&record.terms, delivery.count);
+    let own = record.acknowledgements.iter().filter(|it| it.verb == Verb::Release && it.member == delivery.member);
+    let releases = own.filter(|it| it.span.of_effect(it.outcome).is_some_and(|effect| effect.meets(span)));
+    let locked_until_ns = record.held_until_ns(delivery, &[]);
+    let is_released = releases
+        .clone()
+        .any(|it| it.outcome == Outcome::Ok && delivery.span.precedes(it.span) && it.span.ended_ns < locked_until_ns);
+    let after_expiry_ns = if is_released { u64::MAX } else { backoff_ns };
+    releases.map(|it| it.note.delay_ns.unwrap_or(backoff_ns)).fold(after_expiry_ns, u64::min)
+}
+
+/// The shortest backoff after the delivery with `count`.
+fn backoff_ns(terms: &Terms, count: u16) -> u64 {
     let factor = 2u64.saturating_pow(u32::from(count.saturating_sub(1)));
     terms.backoff_ns.saturating_mul(factor).min(terms.backoff_max_ns)
 }

@@ -2,35 +2,44 @@
 
 use std::collections::BTreeMap;
 
+use super::contents::Log;
 use super::doubts::Doubts;
-use super::event::{Acknowledgement, Delivery, Letter, Place, QueueHistory, Redrive, Span, Terms, Verb};
+use super::event::{
+    Acknowledgement, Cancellation, Delivery, Letter, Place, Promotion, QueueHistory, Redrive, Span, Terms, Verb,
+};
 use crate::event::Outcome;
 
 /// The observations of one record in one group.
 pub(super) struct Record<'a> {
     pub(super) place: Place,
-    pub(super) terms: &'a Terms,
+    /// Those of the group, with the job's own retries.
+    pub(super) terms: Terms,
     pub(super) doubts: &'a Doubts<'a>,
     pub(super) deliveries: Vec<&'a Delivery>,
     /// Sorted by their start. Refused ones are left out, because they must change nothing.
     pub(super) acknowledgements: Vec<&'a Acknowledgement>,
     pub(super) letters: Vec<&'a Letter>,
     pub(super) redrives: Vec<&'a Redrive>,
+    pub(super) cancellations: Vec<&'a Cancellation>,
+    pub(super) promotions: Vec<&'a Promotion>,
 }
 
 /// All records that were observed in a group.
 pub(super) type Records<'a> = BTreeMap<Place, Record<'a>>;
 
 /// Sorts the observations of `history` by their record.
-pub(super) fn gather<'a>(history: &'a QueueHistory, doubts: &'a Doubts<'a>) -> Records<'a> {
+pub(super) fn gather<'a>(history: &'a QueueHistory, log: &Log<'_>, doubts: &'a Doubts<'a>) -> Records<'a> {
+    let retries = |place: &Place| log.jobs.get(&(place.key, place.offset)).map(|job| job.retries).unwrap_or_default();
     let new = |place: &Place| Record {
         place: *place,
-        terms: history.groups.get(&place.group).expect("every group has terms"),
+        terms: history.groups.get(&place.group).expect("every group has terms").with(retries(place)),
         doubts,
         deliveries: Vec::new(),
         acknowledgements: Vec::new(),
         letters: Vec::new(),
         redrives: Vec::new(),
+        cancellations: Vec::new(),
+        promotions: Vec::new(),
     };
     let mut records = Records::new();
     for delivery in &history.deliveries {
@@ -44,6 +53,12 @@ pub(super) fn gather<'a>(history: &'a QueueHistory, doubts: &'a Doubts<'a>) -> R
     }
     for redrive in history.redrives.iter().filter(|it| it.outcome != Outcome::Fail) {
         records.entry(redrive.place).or_insert_with_key(new).redrives.push(redrive);
+    }
+    for cancellation in history.cancellations.iter().filter(|it| it.outcome != Outcome::Fail) {
+        records.entry(cancellation.place).or_insert_with_key(new).cancellations.push(cancellation);
+    }
+    for promotion in &history.promotions {
+        records.entry(promotion.place).or_insert_with_key(new).promotions.push(promotion);
     }
     records.values_mut().for_each(|record| record.acknowledgements.sort_by_key(|it| it.span.begun_ns));
     records
@@ -59,6 +74,19 @@ impl<'a> Record<'a> {
     pub(super) fn is_one_life(&self, one: Span, other: Span) -> bool {
         let mut redrives = self.redrives.iter().filter_map(|redrive| redrive.span.of_effect(redrive.outcome));
         !redrives.any(|redrive| redrive.meets(one.with(other)))
+    }
+
+    /// True if a promotion may have taken effect during `span`.
+    pub(super) fn may_be_promoted(&self, span: Span) -> bool {
+        self.promotions.iter().filter_map(|it| it.span.of_effect(it.outcome)).any(|promotion| promotion.meets(span))
+    }
+
+    /// The spans in which an accept, a reject or a cancellation may have finished the record.
+    pub(super) fn possible_ends(&self) -> impl Iterator<Item = Span> {
+        let acknowledgements = self.acknowledgements.iter().filter(|it| matches!(it.verb, Verb::Accept | Verb::Reject));
+        let cancellations = self.cancellations.iter().map(|it| (it.span, it.outcome));
+        let requests = acknowledgements.map(|it| (it.span, it.outcome)).chain(cancellations);
+        requests.filter_map(|(span, outcome)| span.of_effect(outcome))
     }
 
     /// The time before which the member certainly holds `delivery`, unless it ends the hold by another acknowledgement than `endings`.

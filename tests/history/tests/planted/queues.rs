@@ -1,8 +1,9 @@
 //! One story for each anomaly of queues, and beside it the doubts that excuse the same observations. Times are in seconds.
 
 use history::queues::{
-    Acknowledgement, Delivery, EmptyFetch, Group, Interruption, Job, Letter, Member, Place, QueueHistory, Redrive,
-    Skew, Span, Terms, TransactionEnd, Verb, check,
+    Acknowledgement, Cancellation, Delivery, EmptyFetch, Group, Interruption, Job, Letter, Member, Note, Place,
+    Progress, Promotion, QueueHistory, Redrive, Retries, Schedule, Skew, Span, Terms, Tick, TransactionEnd, Verb,
+    check,
 };
 use history::{Key, Offset, Outcome, Value};
 
@@ -25,7 +26,17 @@ fn second(at: u64) -> Span {
 
 fn job(offset: i64) -> Job {
     let (value, offset) = (Value(offset.unsigned_abs()), Some(Offset(offset)));
-    Job { value, key: PLACE.key, offset, span: second(0), due_ns: None, unique: None, transaction: None }
+    Job {
+        value,
+        key: PLACE.key,
+        offset,
+        span: second(0),
+        due_ns: None,
+        unique: None,
+        transaction: None,
+        record_key: None,
+        retries: Retries::default(),
+    }
 }
 
 fn delivery(offset: i64, at: u64, member: u32, count: u16) -> Delivery {
@@ -42,6 +53,7 @@ fn story() -> Story {
         backoff_max_ns: 15 * SECOND,
         is_read_committed: true,
         has_dead_letters: true,
+        orders_by_key: true,
     };
     Story(QueueHistory { groups: [(GROUP, terms)].into(), jobs: vec![job(0)], ..QueueHistory::default() })
 }
@@ -61,12 +73,49 @@ impl Story {
     }
 
     fn acknowledge(self, at: u64, member: u32, verb: Verb, outcome: Outcome) -> Story {
-        let (member, span) = (Member(member), second(at));
-        self.with(|it| it.acknowledgements.push(Acknowledgement { place: PLACE, member, verb, span, outcome }))
+        let (member, span, note) = (Member(member), second(at), Note::default());
+        self.with(|it| it.acknowledgements.push(Acknowledgement { place: PLACE, member, verb, span, outcome, note }))
+    }
+
+    /// Gives the last acknowledgement a note.
+    fn note(self, reason: Option<u64>, delay: Option<u64>) -> Story {
+        let note = Note { reason, delay_ns: delay.map(|delay| delay * SECOND) };
+        self.with(|it| it.acknowledgements.last_mut().expect("it follows one").note = note)
+    }
+
+    fn cancel(self, at: u64, outcome: Outcome, attempts: Option<u16>) -> Story {
+        self.with(|it| it.cancellations.push(Cancellation { place: PLACE, span: second(at), outcome, attempts }))
+    }
+
+    fn promote(self, at: u64, outcome: Outcome) -> Story {
+        self.with(|it| it.promotions.push(Promotion { place: PLACE, span: second(at), outcome }))
+    }
+
+    /// Adds a second job with the key of the first, which member 9 gets at `at` and accepts two seconds later.
+    fn next_of_key(self, at: u64) -> Story {
+        self.acknowledge(at + 2, 9, Accept, Info).with(|it| {
+            it.jobs.push(job(1));
+            it.jobs.iter_mut().for_each(|job| job.record_key = Some(7));
+            it.deliveries.push(delivery(1, at, 9, 1));
+            it.acknowledgements.last_mut().expect("it was just added").place.offset = Offset(1);
+        })
+    }
+
+    /// Adds a schedule that is set at once and ticks every 10 s, with its jobs: the tick of each, and when it was seen.
+    fn schedule(self, jobs: &[(u64, u64)], change: impl FnOnce(&mut Schedule)) -> Story {
+        let tick = |(offset, (tick, seen)): (i64, &(u64, u64))| {
+            (Offset(offset), Tick { at_ns: (tick * SECOND).cast_signed(), seen_ns: seen * SECOND })
+        };
+        let mut schedule = Schedule::new(GROUP, PLACE.key, 10 * SECOND);
+        (schedule.sets, schedule.has_all_jobs) = (vec![(second(0), Confirmed)], true);
+        schedule.jobs = (0..).zip(jobs).map(tick).collect();
+        change(&mut schedule);
+        self.with(|it| it.schedules.push(schedule))
     }
 
     fn letter(self, at: u64, count: u16) -> Story {
-        self.with(|it| it.letters.push(Letter { place: PLACE, value: Some(Value(0)), count, read_ns: at * SECOND }))
+        let letter = Letter { place: PLACE, value: Some(Value(0)), count, reason: None, read_ns: at * SECOND };
+        self.with(|it| it.letters.push(letter))
     }
 
     fn redrive(self, at: u64, outcome: Outcome) -> Story {
@@ -269,4 +318,172 @@ fn waiting_fetch_gets_a_ready_record() {
     assert_eq!(missed(3, 1).found(), NONE);
     assert_eq!(missed(10, 2).found(), NONE);
     assert_eq!(missed(10, 1).with(|it| it.jobs[0].due_ns = Some(9 * SECOND)).found(), NONE);
+}
+
+#[test]
+fn cancelled_job_does_not_run() {
+    let cancelled = |outcome| story().cancel(5, outcome, Some(0));
+    assert_eq!(cancelled(Confirmed).deliver(10, 1, 1).found(), ["cancelled"]);
+    assert_eq!(cancelled(Confirmed).letter(99, 3).found(), ["cancelled"]);
+    assert_eq!(cancelled(Info).deliver(10, 1, 1).found(), NONE);
+    assert_eq!(cancelled(Fail).deliver(10, 1, 1).found(), NONE);
+    assert_eq!(cancelled(Confirmed).redrive(7, Confirmed).deliver(10, 1, 1).found(), NONE);
+    // A held job cannot be cancelled.
+    assert_eq!(story().deliver(2, 1, 1).cancel(10, Confirmed, Some(1)).found(), ["cancelled"]);
+    assert_eq!(story().deliver(2, 1, 1).cancel(40, Confirmed, Some(1)).found(), NONE);
+}
+
+#[test]
+fn attempts_show_that_a_waiting_fetch_came_after_the_cancellation() {
+    let waited = |attempts| {
+        story().cancel(5, Confirmed, attempts).deliver(10, 1, 1).with(|it| it.deliveries[0].span.begun_ns = 0).found()
+    };
+    assert_eq!(waited(Some(0)), ["cancelled"]);
+    assert_eq!(waited(Some(1)), NONE);
+    assert_eq!(waited(None), NONE);
+}
+
+#[test]
+fn cancellation_is_an_end() {
+    assert_eq!(story().drained().cancel(5, Confirmed, Some(0)).found(), NONE);
+    assert_eq!(story().drained().cancel(5, Info, None).found(), NONE);
+    assert_eq!(story().drained().cancel(5, Fail, None).found(), ["unfinished"]);
+    assert_eq!(story().drained().cancel(1, Info, None).deliver(5, 1, 1).found(), NONE);
+    assert_eq!(story().drained().letter(2, 3).cancel(5, Confirmed, None).redrive(9, Confirmed).found(), NONE);
+    assert_eq!(story().drained().promote(5, Confirmed).found(), ["unfinished"]);
+}
+
+#[test]
+fn promotion_ends_a_delay_or_a_pause() {
+    let delayed = || story().with(|it| it.jobs[0].due_ns = Some(20 * SECOND)).deliver(10, 1, 1);
+    assert_eq!(delayed().promote(5, Info).found(), NONE);
+    assert_eq!(delayed().promote(15, Confirmed).found(), ["early"]);
+    // The job comes again at its old due time.
+    let accepted = delayed().promote(5, Confirmed).acknowledge(12, 1, Accept, Confirmed);
+    assert_eq!(accepted.deliver(20, 2, 1).found(), ["wrong-count", "finished-again"]);
+    let paused = || story().terms(|it| it.backoff_ns = 10 * SECOND).deliver(2, 1, 1).acknowledge(4, 1, Release, Info);
+    assert_eq!(paused().promote(6, Confirmed).deliver(8, 2, 2).found(), NONE);
+    assert_eq!(paused().promote(0, Confirmed).deliver(8, 2, 2).found(), ["early-retry"]);
+}
+
+#[test]
+fn jobs_of_a_key_run_one_at_a_time() {
+    // The first job is delayed, so either may begin.
+    let held = || story().with(|it| it.jobs[0].due_ns = Some(0)).deliver(5, 1, 1);
+    assert_eq!(held().next_of_key(10).found(), ["two-of-a-key"]);
+    assert_eq!(held().next_of_key(5).found(), ["two-of-a-key"]);
+    assert_eq!(held().next_of_key(2).found(), NONE);
+    assert_eq!(held().next_of_key(10).terms(|it| it.orders_by_key = false).found(), NONE);
+    assert_eq!(held().next_of_key(10).with(|it| it.jobs[1].record_key = Some(8)).found(), NONE);
+    assert_eq!(held().acknowledge(7, 1, Accept, Info).next_of_key(10).found(), NONE);
+    assert_eq!(held().acknowledge(7, 1, Accept, Fail).next_of_key(10).found(), ["two-of-a-key"]);
+}
+
+#[test]
+fn job_keeps_its_key_through_its_retries() {
+    let expired = || story().drained().deliver(2, 1, 1).next_of_key(40);
+    let retried = || expired().deliver(50, 2, 2).acknowledge(52, 2, Accept, Confirmed);
+    assert_eq!(retried().found(), ["two-of-a-key", "out-of-order"]);
+    // The accept of a later hold, whose response was lost, came too late.
+    assert_eq!(expired().acknowledge(52, 1, Accept, Info).found(), ["two-of-a-key", "out-of-order"]);
+    assert_eq!(expired().cancel(35, Info, None).found(), NONE);
+    // The other attempts were used up unseen.
+    assert_eq!(expired().letter(99, 3).found(), NONE);
+    assert_eq!(expired().terms(|it| it.has_dead_letters = false).found(), NONE);
+    assert_eq!(retried().terms(|it| it.has_dead_letters = false).found(), ["two-of-a-key", "out-of-order"]);
+}
+
+#[test]
+fn jobs_of_a_key_run_in_order() {
+    let passed = || story().next_of_key(2).deliver(10, 1, 1);
+    assert_eq!(passed().found(), ["out-of-order"]);
+    assert_eq!(passed().with(|it| it.jobs[0].due_ns = Some(8 * SECOND)).found(), NONE);
+    assert_eq!(passed().letter(1, 3).redrive(8, Confirmed).found(), NONE);
+    // The response was late, and the lock had ended with the worker's session.
+    assert_eq!(passed().with(|it| it.deliveries[1].span.begun_ns = 0).interrupt(1, Some(1)).found(), NONE);
+}
+
+#[test]
+fn schedule_adds_one_job_for_each_tick() {
+    let ticked = |jobs| story().schedule(jobs, |_| ());
+    assert_eq!(ticked(&[(10, 10), (20, 25), (50, 55)]).found(), NONE);
+    assert_eq!(ticked(&[(10, 10), (10, 15)]).found(), ["repeated-tick"]);
+    assert_eq!(ticked(&[(20, 20), (10, 25)]).found(), ["repeated-tick"]);
+    assert_eq!(ticked(&[(20, 15)]).found(), ["early-tick"]);
+    assert_eq!(ticked(&[(20, 15)]).skew(12, 8).found(), NONE);
+}
+
+#[test]
+fn deleted_schedule_adds_no_job() {
+    let deleted = |at, outcome, set| {
+        story().schedule(&[(10, 10), (20, 30)], |it| {
+            it.sets.push((second(5), set));
+            it.deletions.push((second(at), outcome));
+        })
+    };
+    assert_eq!(deleted(15, Confirmed, Confirmed).found(), ["deleted-tick"]);
+    assert_eq!(deleted(15, Info, Confirmed).found(), NONE);
+    // A request without a response may have set the schedule again.
+    assert_eq!(deleted(15, Confirmed, Info).found(), NONE);
+    // The job was on its way.
+    assert_eq!(deleted(21, Confirmed, Confirmed).found(), NONE);
+}
+
+#[test]
+fn only_the_ticks_before_the_latest_are_coalesced() {
+    let waited_for = |jobs, next: i64| {
+        let progress = Progress { span: second(25), next_ns: next * SECOND.cast_signed(), last_job: None };
+        story().schedule(jobs, |it| it.progress.push(progress))
+    };
+    assert_eq!(waited_for(&[(10, 10), (30, 30)], 30).found(), ["missing-tick"]);
+    assert_eq!(waited_for(&[(10, 10), (30, 30)], 30).with(|it| it.schedules[0].has_all_jobs = false).found(), NONE);
+    assert_eq!(waited_for(&[(10, 10), (30, 30)], 20).found(), NONE);
+    assert_eq!(waited_for(&[(20, 22), (30, 30)], 30).found(), NONE);
+    assert_eq!(waited_for(&[(20, 28), (30, 30)], 20).found(), NONE);
+    let named = |offset| {
+        let last_job = Some((10 * SECOND.cast_signed(), Offset(offset)));
+        waited_for(&[(10, 10)], 20).with(|it| it.schedules[0].progress[0].last_job = last_job).found()
+    };
+    assert_eq!(named(0), NONE);
+    assert_eq!(named(1), ["missing-tick"]);
+}
+
+#[test]
+fn dead_letter_has_the_reason_of_its_reject() {
+    let dead = |outcome, reason| {
+        let released = story().deliver(2, 1, 1).acknowledge(4, 1, Release, Confirmed).note(Some(1), None);
+        let rejected = released.deliver(6, 2, 2).acknowledge(8, 2, Reject, outcome).note(Some(2), None);
+        rejected.letter(99, 2).with(|it| it.letters[0].reason = reason).found()
+    };
+    assert_eq!(dead(Confirmed, Some(2)), NONE);
+    assert_eq!(dead(Confirmed, Some(1)), ["wrong-reason"]);
+    assert_eq!(dead(Confirmed, None), ["wrong-reason"]);
+    assert_eq!(dead(Info, Some(1)), NONE);
+    assert_eq!(dead(Info, Some(3)), ["wrong-reason"]);
+}
+
+#[test]
+fn delay_of_a_release_replaces_the_backoff() {
+    let released = |outcome, delay| {
+        let held = story().terms(|it| it.backoff_ns = 10 * SECOND).deliver(2, 1, 1);
+        held.acknowledge(4, 1, Release, outcome).note(None, Some(delay))
+    };
+    assert_eq!(released(Info, 2).deliver(7, 2, 2).found(), NONE);
+    assert_eq!(released(Confirmed, 60).deliver(50, 2, 2).found(), ["early-retry"]);
+    assert_eq!(released(Info, 60).deliver(50, 2, 2).found(), NONE);
+}
+
+#[test]
+fn retries_of_a_job_replace_those_of_its_group() {
+    let own = |retries| story().with(|it| it.jobs[0].retries = retries);
+    let attempts = |attempts| own(Retries { attempts: Some(attempts), ..Retries::default() });
+    assert_eq!(attempts(1).deliver(2, 1, 2).found(), ["wrong-count"]);
+    assert_eq!(attempts(5).deliver(2, 1, 5).found(), NONE);
+    assert_eq!(attempts(5).letter(99, 3).found(), ["needless-letter"]);
+    let retried = |is_fixed| {
+        let held = own(Retries { attempts: None, backoff_ns: Some(5 * SECOND), is_fixed }).deliver(2, 1, 2);
+        held.acknowledge(4, 1, Release, Confirmed).deliver(10, 2, 3).found()
+    };
+    assert_eq!(retried(false), ["early-retry"]);
+    assert_eq!(retried(true), NONE);
 }

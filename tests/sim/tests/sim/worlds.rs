@@ -10,6 +10,9 @@ use testkit::proof;
 
 const THREADS: usize = 2;
 
+/// So many seeds must use every feature of their world, although each draws only some.
+const SEEDS_FOR_ALL_FEATURES: u64 = 10;
+
 /// Makes two tests of each row. The fixed seeds are those that have found a bug, and the `first` ones.
 macro_rules! worlds {
     ($($name:ident: $kind:ident on $nodes:literal, found_bugs $found_bugs:expr, first $first:literal;)+) => {
@@ -75,7 +78,7 @@ fn assert_no_violations(workload: Workload, seeds: Vec<u64>) {
         print_violations(workload, outcome);
         outcome.violations.is_empty() || proof::is_proving()
     });
-    let Summary { seeds, failed, simulated, acknowledged, polled, committed, excused, faults } = summary;
+    let Summary { seeds, failed, simulated, acknowledged, polled, committed, excused, faults, exercised } = summary;
     println!(
         "{seeds} seeds, {simulated:?} simulated: {acknowledged} records acknowledged, {polled} read, {faults} faults"
     );
@@ -100,7 +103,10 @@ fn assert_no_violations(workload: Workload, seeds: Vec<u64>) {
         proof::report("committed transactions", committed as u128);
         proof::report("anomalies of the older protocol's flaw", excused as u128);
     }
+    exercised.iter().for_each(|(feature, count)| proof::report(feature, *count as u128));
     assert!(failed.is_empty(), "violations in {} of {seeds} seeds", failed.len());
+    let unused: Vec<_> = exercised.iter().filter(|(_, count)| **count == 0).map(|(feature, _)| feature).collect();
+    assert!(seeds < SEEDS_FOR_ALL_FEATURES || unused.is_empty(), "{seeds} seeds prove nothing about {unused:?}");
 }
 
 fn print_violations(Workload { kind, nodes }: Workload, Outcome { seed, violations, .. }: &Outcome) {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 use e2e::Sample;
 use history::queues::{self, Acknowledgement, Delivery, Group, Interruption, Job, Letter, Member, Place};
-use history::queues::{QueueHistory, Span, Terms, Verb};
+use history::queues::{Note, QueueHistory, Retries, Span, Terms, Verb};
 use history::{Key, Offset, Outcome, Value};
 use rdkafka::Message as _;
 use testkit::{ClientProgram, Cluster, ClusterPlan, proof, requests, wait};
@@ -98,6 +98,7 @@ impl Run {
             backoff_max_ns: (BACKOFF_MS << ATTEMPTS) * 1_000_000,
             is_read_committed: false,
             has_dead_letters: true,
+            orders_by_key: false,
         };
         let history = QueueHistory { groups: BTreeMap::from([(GROUP, terms)]), ..QueueHistory::default() };
         let mut run = Run { workers: Vec::new(), running: [0; PROGRAMS.len()], cluster, history, jobs };
@@ -150,6 +151,8 @@ impl Run {
                 due_ns: due_ms(number).map(|due_ms| due_ms * 1_000_000),
                 unique: None,
                 transaction: None,
+                record_key: None,
+                retries: Retries::default(),
             }));
         }
     }
@@ -236,6 +239,7 @@ impl Run {
                 place: place(header("partition") as u32, header("offset") as i64),
                 value: (self.value(number(value)).as_bytes() == value).then(|| Value(number(value))),
                 count: header("delivery.count") as u16,
+                reason: None,
                 read_ns: wall_ns(),
             }
         });
@@ -264,6 +268,7 @@ fn add_events(history: &mut QueueHistory, member: Member, worker: &Worker) {
         },
         span: Span { begun_ns: record.begun_ns, ended_ns: record.confirmed_ns.unwrap_or(u64::MAX) },
         outcome: if record.confirmed_ns.is_some() { Outcome::Ok } else { Outcome::Info },
+        note: Note::default(),
     }));
 }
 

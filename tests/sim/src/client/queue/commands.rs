@@ -19,17 +19,34 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(8);
 /// The resource type of a group's configs.
 const GROUP_RESOURCE: i8 = 32;
 
+// The operations on a config.
+const SET: i8 = 0;
+const APPEND: i8 = 2;
+const SUBTRACT: i8 = 3;
+
 /// Sets the configs of a group. Retries until that succeeds; the caller sets a deadline.
 pub(crate) async fn configure(context: &mut ClientContext, plan: &ShareGroupPlan) {
+    alter(context, plan.group, SET, plan.configs()).await;
+}
+
+/// Pauses or resumes the queues of a group, in the same way.
+pub(crate) async fn set_paused(context: &mut ClientContext, group: Group, is_paused: bool) {
+    let operation = if is_paused { APPEND } else { SUBTRACT };
+    alter(context, group, operation, vec![("share.paused.topics", TOPIC.to_owned())]).await;
+    context.journal.trace(format_args!("{group} is paused: {is_paused}"));
+}
+
+async fn alter(context: &mut ClientContext, group: Group, operation: i8, configs: Vec<(&'static str, String)>) {
     let config = |(name, value): (&'static str, String)| {
         AlterableConfig::default()
             .with_name(StrBytes::from_static_str(name))
+            .with_config_operation(operation)
             .with_value(Some(StrBytes::from_string(value)))
     };
     let resource = AlterConfigsResource::default()
         .with_resource_type(GROUP_RESOURCE)
-        .with_resource_name(StrBytes::from_string(group_id(plan.group)))
-        .with_configs(plan.configs().into_iter().map(config).collect());
+        .with_resource_name(StrBytes::from_string(group_id(group)))
+        .with_configs(configs.into_iter().map(config).collect());
     let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
     loop {
         let response = context.cluster.call(1, &request, RESPONSE_TIMEOUT).await.unwrap_or_default();
@@ -69,7 +86,7 @@ pub(super) async fn run(
         Ok(reply) => return Some(reply),
         Err(code) => error_code(code),
     };
-    // A queue with `queue.max.open.records` reopens nothing.
+    // A queue with `queue.max.open.records` reopens nothing, and cancellations have a limit too.
     if !code.is_retriable() && code != ErrorCode::PolicyViolation {
         context.journal.violation(format_args!("a command for {group} in {partition} is answered {code}"));
     }

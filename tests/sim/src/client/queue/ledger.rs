@@ -1,14 +1,17 @@
 //! [`Ledger`]: the history of the queues of one run, which all their clients write.
 
-use std::collections::BTreeSet;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use history::Report;
 use history::measures::Measures;
-use history::queues::{self, Letter, Member, QueueHistory, Skew, Span};
+use history::queues::{self, Delivery, Job, Letter, Member, Place, QueueHistory, Retries, Skew, Span, Tick};
+use history::{Outcome, Report, Value};
+use ottla_base::Timestamp;
 use parking_lot::Mutex;
 
-use super::nanos;
+use super::{job, nanos};
+use crate::clock::WORLD_BEGINS;
 use crate::journal::{ClockSetting, Event, Journal, PartitionId};
 use crate::queue_options::{QueuesPlan, UNIQUE_WINDOW};
 
@@ -28,6 +31,8 @@ struct Book {
     members: u32,
     /// The places of the letters that are in the history.
     letters: BTreeSet<(PartitionId, i64)>,
+    /// The uses of features that leave no trace in the history.
+    counts: BTreeMap<&'static str, usize>,
 }
 
 impl Ledger {
@@ -38,11 +43,19 @@ impl Ledger {
             unique_window_ns: nanos(UNIQUE_WINDOW),
             ..QueueHistory::default()
         };
-        Ledger { journal, book: Arc::new(Mutex::new(Book { history, ..Book::default() })) }
+        Ledger {
+            journal,
+            book: Arc::new(Mutex::new(Book { history, counts: [("pauses", 0)].into(), ..Book::default() })),
+        }
     }
 
     pub(super) fn now_ns(&self) -> u64 {
         self.journal.now_ns()
+    }
+
+    /// The time of the history at which a correct wall clock shows `timestamp`.
+    pub(super) fn time_ns(&self, timestamp: Timestamp) -> i64 {
+        (timestamp.0 - WORLD_BEGINS.0).saturating_mul(1_000_000)
     }
 
     /// The span of a request that begins now, and may never end.
@@ -66,8 +79,36 @@ impl Ledger {
         Member(book.members)
     }
 
+    /// Counts one use of `feature`.
+    pub(super) fn count(&self, feature: &'static str) {
+        *self.book.lock().counts.entry(feature).or_default() += 1;
+    }
+
+    /// Records that the log has `value` at `place`, if that is the job of a schedule. Producers record the other jobs.
+    pub(super) fn see_job(&self, Place { key, offset, .. }: Place, value: Value) {
+        let Some((number, tick)) = job::tick_of(value) else { return };
+        let tick = Tick { at_ns: self.time_ns(tick), seen_ns: self.now_ns() };
+        let history = &mut self.book.lock().history;
+        let Some(schedule) = history.schedules.get_mut(number).filter(|it| it.key == key) else { return };
+        let Entry::Vacant(entry) = schedule.jobs.entry(offset) else { return };
+        entry.insert(tick);
+        history.jobs.push(Job {
+            value,
+            key,
+            offset: Some(offset),
+            span: Span { begun_ns: 0, ended_ns: tick.seen_ns },
+            due_ns: None,
+            unique: None,
+            transaction: None,
+            // Producers count their keys from 0.
+            record_key: Some(u64::MAX - number as u64),
+            retries: Retries::default(),
+        });
+    }
+
     /// Records the letter at `offset` of a dead-letter topic's `partition`, unless it was read before.
     pub(super) fn add_letter(&self, partition: PartitionId, offset: i64, letter: Letter) {
+        letter.value.into_iter().for_each(|value| self.see_job(letter.place, value));
         let mut book = self.book.lock();
         if book.letters.insert((partition, offset)) {
             book.history.letters.push(letter);
@@ -96,10 +137,34 @@ impl Ledger {
             acknowledged: history.jobs.iter().filter(|job| job.offset.is_some()).count(),
             polled: history.deliveries.len(),
             faults: self.journal.with_log(|log| log.entries.iter().filter(|entry| is_fault(&entry.event)).count()),
+            exercised: exercised(&history).into_iter().chain(self.book.lock().counts.clone()).collect(),
             ..Measures::default()
         };
         Report::of(measures)
     }
+}
+
+/// How often `history` has used each feature that only some worlds have.
+fn exercised(history: &QueueHistory) -> [(&'static str, usize); 7] {
+    let jobs: BTreeMap<_, _> = history.jobs.iter().map(|job| (job.value, job)).collect();
+    let deliveries = |counts: &dyn Fn(&Delivery, &Job) -> bool| {
+        history.deliveries.iter().filter(|it| jobs.get(&it.value).is_some_and(|job| counts(it, job))).count()
+    };
+    let is_ordered =
+        |it: &Delivery, job: &Job| history.groups[&it.place.group].orders_by_key && job.record_key.is_some();
+    let is_promoted = |it: &Delivery, job: &Job| {
+        job.due_ns.is_some_and(|due_ns| it.span.ended_ns < due_ns)
+            && history.promotions.iter().any(|promotion| promotion.place == it.place)
+    };
+    [
+        ("confirmed cancellations", history.cancellations.iter().filter(|it| it.outcome == Outcome::Ok).count()),
+        ("ticks", history.schedules.iter().map(|schedule| schedule.jobs.len()).sum()),
+        ("deliveries in key order", deliveries(&is_ordered)),
+        ("deliveries of promoted jobs", deliveries(&is_promoted)),
+        ("deliveries of jobs with their own retries", deliveries(&|_, job| job.retries != Retries::default())),
+        ("releases with a delay", history.acknowledgements.iter().filter(|it| it.note.delay_ns.is_some()).count()),
+        ("dead letters with a reason", history.letters.iter().filter(|letter| letter.reason.is_some()).count()),
+    ]
 }
 
 /// The times in which a clock was wrong: each from a setting to the next one of its node.

@@ -8,7 +8,7 @@ use history::Outcome;
 use history::queues::{Group, Letter, Place, Redrive};
 use ottla_base::{Entropy, Offset};
 use ottla_protocol::queue::{QueueAction, QueueReply};
-use ottla_records::Record;
+use ottla_records::{Record, batches};
 
 use super::{Ledger, TOPIC, commands, group_id, job, place};
 use crate::client::consumer::list_offset;
@@ -70,22 +70,10 @@ impl LetterReader {
     /// Fetches once, and returns the sources of the letters.
     async fn read(&mut self, partition: PartitionId) -> Vec<Place> {
         let (group, offset) = self.positions[&partition];
-        let from = (self.context.topic_of(partition), partition.partition, Position { offset, leader_epoch: -1 });
-        let request = messages::fetch(&[from], TERMS);
-        let response = self.context.call_leader(partition, messages::FETCH, &request, RESPONSE_TIMEOUT).await;
-        let data = response.unwrap_or_default().responses.into_iter().flat_map(|topic| topic.partitions).next();
-        let Some(data) = data.filter(|data| data.error_code == 0) else {
-            self.context.doubt_leader(partition);
-            self.context.cluster.back_off().await;
-            return Vec::new();
-        };
+        let Some((records, _)) = fetch(&mut self.context, partition, offset).await else { return Vec::new() };
         let journal = &self.context.journal;
-        let records = super::messages::records(data.records.unwrap_or_default()).unwrap_or_else(|what| {
-            journal.violation(format_args!("in the dead letters of {group}, {what}"));
-            Vec::new()
-        });
         let mut places = Vec::new();
-        for record in records.iter().filter(|record| record.offset.0 >= offset) {
+        for record in &records {
             self.positions.insert(partition, (group, record.offset.0 + 1));
             let Some(letter) = letter_of(record, group, self.ledger.now_ns()) else {
                 journal.violation(format_args!("a dead letter of {group} does not name its source: {record:?}"));
@@ -116,13 +104,39 @@ impl LetterReader {
     }
 }
 
+/// Fetches once, and returns the records from `offset` on and the next offset to read; `None` after an error.
+pub(super) async fn fetch(
+    context: &mut ClientContext,
+    partition: PartitionId,
+    offset: i64,
+) -> Option<(Vec<Record>, i64)> {
+    let from = (context.topic_of(partition), partition.partition, Position { offset, leader_epoch: -1 });
+    let request = messages::fetch(&[from], TERMS);
+    let response = context.call_leader(partition, messages::FETCH, &request, RESPONSE_TIMEOUT).await;
+    let data = response.unwrap_or_default().responses.into_iter().flat_map(|topic| topic.partitions).next();
+    let Some(data) = data.filter(|data| data.error_code == 0) else {
+        context.doubt_leader(partition);
+        context.cluster.back_off().await;
+        return None;
+    };
+    let bytes = data.records.unwrap_or_default();
+    let next = batches(bytes.clone()).flatten().last().map_or(offset, |batch| batch.header().last_offset().0 + 1);
+    let mut records = super::messages::records(bytes).unwrap_or_else(|what| {
+        context.journal.violation(format_args!("in {partition}, {what}"));
+        Vec::new()
+    });
+    records.retain(|record| record.offset.0 >= offset);
+    Some((records, next))
+}
+
 /// The letter that `record` is; `None` if its headers do not name a job of `group`.
 fn letter_of(record: &Record, group: Group, read_ns: u64) -> Option<Letter> {
     let is_ours = header::<String>(record, "topic")? == TOPIC && header::<String>(record, "group")? == group_id(group);
     let place = place(group, header(record, "partition")?, header(record, "offset")?);
-    is_ours.then_some(Letter { place, value: job::value_of(record), count: header(record, "delivery.count")?, read_ns })
+    let (count, reason) = (header(record, "delivery.count")?, header(record, "reason"));
+    is_ours.then_some(Letter { place, value: job::value_of(record), count, reason, read_ns })
 }
 
 fn header<T: FromStr>(record: &Record, name: &str) -> Option<T> {
-    str::from_utf8(job::header(record, &format!("__dlq.errors.{name}"))?).ok()?.parse().ok()
+    job::parsed_header(record, &format!("__dlq.errors.{name}"))
 }

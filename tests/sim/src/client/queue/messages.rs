@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use history::Value;
-use history::queues::{Group, Member, Verb};
+use history::queues::{Group, Member, Note, Verb};
+use ottla_protocol::job::AckNote;
 use ottla_protocol::messages::share_acknowledge_request::{AcknowledgePartition, AcknowledgeTopic};
 use ottla_protocol::messages::share_fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use ottla_protocol::messages::share_fetch_response::PartitionData;
@@ -15,13 +16,16 @@ use ottla_protocol::messages::{
 use ottla_protocol::share::{AcquireMode, BATCH_OPTIMIZED, RECORD_LIMIT, RenewAck};
 use ottla_records::{Malformed, Record, batches};
 
-use super::{group_id, job};
+use super::{group_id, job, nanos};
 
 /// More than any batch of jobs decompresses to.
 const DECODED_BYTES_MAX: usize = 1 << 20;
 
 /// The value that stands for a record that nobody has sent.
 const NOT_A_JOB: Value = Value(u64::MAX);
+
+/// The delays that a release may ask for.
+const RELEASE_DELAYS: [Duration; 3] = [Duration::ZERO, Duration::from_millis(300), Duration::from_secs(4)];
 
 /// Acknowledgements by partition and offset. `None` reports a gap.
 pub(super) type Verdicts = BTreeMap<i32, BTreeMap<i64, Option<Verb>>>;
@@ -34,6 +38,8 @@ pub(super) struct Sender {
     /// The version of ShareFetch and ShareAcknowledge.
     pub(super) version: i16,
     pub(super) response_timeout: Duration,
+    /// True if most of its acknowledgements have notes.
+    pub(super) writes_notes: bool,
 }
 
 /// The limits of a ShareFetch.
@@ -63,6 +69,15 @@ pub(super) struct Acquired {
     pub(super) value: Option<Value>,
 }
 
+/// Consecutive offsets with one note, which make an acknowledgement batch.
+struct Run {
+    first: i64,
+    last: i64,
+    /// The type of each offset, or one for all.
+    types: Vec<i8>,
+    fields: BTreeMap<i32, Bytes>,
+}
+
 impl Sender {
     pub(super) fn group_id(&self) -> GroupId {
         GroupId(StrBytes::from_string(group_id(self.group)))
@@ -72,15 +87,32 @@ impl Sender {
         StrBytes::from_string(format!("member-{}", self.member.0))
     }
 
+    /// The note for an acknowledgement of `offset`. Neighbours often have the same, so that they share a batch.
+    pub(super) fn note(&self, offset: i64, verb: Option<Verb>) -> Note {
+        let number = u64::from(self.member.0) * 1000 + offset.unsigned_abs() / 3;
+        if !self.writes_notes || number.is_multiple_of(4) {
+            return Note::default();
+        }
+        match verb {
+            Some(Verb::Release) => {
+                let delay_ns = RELEASE_DELAYS.get((number % 7) as usize).copied().map(nanos);
+                Note { reason: Some(number * 2), delay_ns }
+            }
+            Some(Verb::Reject) => Note { reason: Some(number * 2 + 1), delay_ns: None },
+            Some(Verb::Accept | Verb::Renew) | None => Note::default(),
+        }
+    }
+
     pub(super) fn fetch(&self, step: Step, appetite: Appetite, verdicts: &Verdicts) -> ShareFetchRequest {
-        let batch = |(first, last, types)| {
+        let batch = |run: Run| {
             share_fetch_request::AcknowledgementBatch::default()
-                .with_first_offset(first)
-                .with_last_offset(last)
-                .with_acknowledge_types(types)
+                .with_first_offset(run.first)
+                .with_last_offset(run.last)
+                .with_acknowledge_types(run.types)
+                .with_unknown_tagged_fields(run.fields)
         };
         let partition = |index: &i32| {
-            let batches = verdicts.get(index).into_iter().flat_map(ranges).map(batch);
+            let batches = verdicts.get(index).into_iter().flat_map(|verdicts| self.runs(verdicts)).map(batch);
             FetchPartition::default().with_partition_index(*index).with_acknowledgement_batches(batches.collect())
         };
         let named: BTreeSet<_> = step.added.iter().chain(verdicts.keys()).collect();
@@ -107,14 +139,15 @@ impl Sender {
     }
 
     pub(super) fn acknowledge(&self, topic_id: Uuid, epoch: i32, verdicts: &Verdicts) -> ShareAcknowledgeRequest {
-        let batch = |(first, last, types)| {
+        let batch = |run: Run| {
             share_acknowledge_request::AcknowledgementBatch::default()
-                .with_first_offset(first)
-                .with_last_offset(last)
-                .with_acknowledge_types(types)
+                .with_first_offset(run.first)
+                .with_last_offset(run.last)
+                .with_acknowledge_types(run.types)
+                .with_unknown_tagged_fields(run.fields)
         };
         let partitions = verdicts.iter().map(|(index, verdicts)| {
-            let batches = ranges(verdicts).into_iter().map(batch);
+            let batches = self.runs(verdicts).into_iter().map(batch);
             AcknowledgePartition::default().with_partition_index(*index).with_acknowledgement_batches(batches.collect())
         });
         let topic = AcknowledgeTopic::default().with_topic_id(topic_id).with_partitions(partitions.collect());
@@ -124,6 +157,28 @@ impl Sender {
             .with_share_session_epoch(epoch)
             .with_topics(if verdicts.is_empty() { Vec::new() } else { vec![topic] })
             .with_is_renew_ack(renews(verdicts))
+    }
+
+    fn runs(&self, verdicts: &BTreeMap<i64, Option<Verb>>) -> Vec<Run> {
+        let noted: Vec<_> =
+            verdicts.iter().map(|(offset, verb)| (*offset, *verb, self.ack_note(*offset, *verb))).collect();
+        let run = |run: &[(i64, Option<Verb>, AckNote)]| {
+            let is_uniform = run.iter().all(|(_, verb, _)| *verb == run[0].1);
+            let typed = if is_uniform { &run[..1] } else { run };
+            let mut fields = BTreeMap::new();
+            run[0].2.add_to(&mut fields);
+            let types = typed.iter().map(|(_, verb, _)| type_of(*verb)).collect();
+            Run { first: run[0].0, last: run[run.len() - 1].0, types, fields }
+        };
+        noted.chunk_by(|one, next| one.0 + 1 == next.0 && one.2 == next.2).map(run).collect()
+    }
+
+    /// The [note](Sender::note) on the wire. Some accepts have a result too.
+    fn ack_note(&self, offset: i64, verb: Option<Verb>) -> AckNote {
+        let Note { reason, delay_ns } = self.note(offset, verb);
+        let result = (self.writes_notes && verb == Some(Verb::Accept) && offset % 8 < 2).then(|| "done".to_owned());
+        let text = reason.map(|reason| reason.to_string()).or(result);
+        AckNote { text, delay_ms: delay_ns.map(|delay_ns| delay_ns / 1_000_000) }
     }
 }
 
@@ -171,19 +226,12 @@ pub(super) fn records(bytes: Bytes) -> Result<Vec<Record>, String> {
     Ok(records)
 }
 
-/// The first offset, the last offset and the types of each run of offsets. A run of one type names it once.
-fn ranges(verdicts: &BTreeMap<i64, Option<Verb>>) -> Vec<(i64, i64, Vec<i8>)> {
-    let type_of = |(_, verb): &(i64, Option<Verb>)| match verb {
+fn type_of(verb: Option<Verb>) -> i8 {
+    match verb {
         None => 0,
         Some(Verb::Accept) => 1,
         Some(Verb::Release) => 2,
         Some(Verb::Reject) => 3,
         Some(Verb::Renew) => 4,
-    };
-    let range = |run: &[(i64, Option<Verb>)]| {
-        let is_uniform = run.iter().all(|(_, verb)| *verb == run[0].1);
-        let types = if is_uniform { &run[..1] } else { run };
-        (run[0].0, run[run.len() - 1].0, types.iter().map(type_of).collect())
-    };
-    Vec::from_iter(verdicts.clone()).chunk_by(|one, next| one.0 + 1 == next.0).map(range).collect()
+    }
 }

@@ -4,6 +4,7 @@
 //! - `worker.rs` decides what becomes of each job, and stalls, leaves and dies. `membership.rs`: its heartbeats.
 //! - `session.rs`: its share session with one node. `messages.rs` builds the requests and checks the responses.
 //! - `letters.rs` reads dead letters and redrives some. `commands.rs` configures groups and asks leaders about their queues.
+//! - `operator.rs` cancels and promotes jobs, and pauses queues. `scheduler.rs` sets and deletes schedules.
 //! - `ledger.rs`: the history that all of them write.
 
 pub(crate) mod commands;
@@ -12,7 +13,9 @@ mod ledger;
 mod letters;
 mod membership;
 mod messages;
+mod operator;
 mod producer;
+mod scheduler;
 mod session;
 mod worker;
 
@@ -24,7 +27,9 @@ use ottla_protocol::ErrorCode;
 
 pub(crate) use ledger::Ledger;
 pub(crate) use letters::LetterReader;
+pub(crate) use operator::QueueOperator;
 pub(crate) use producer::JobProducer;
+pub(crate) use scheduler::Scheduler;
 pub(crate) use worker::Worker;
 
 use crate::journal::PartitionId;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use history::queues::{Job, TransactionEnd};
+use history::queues::{Job, Retries, TransactionEnd};
 use history::{Offset, Value};
 use ottla_base::{Clock, Entropy, ProducerEpoch, ProducerId, queue_headers};
 use ottla_net::timer;
@@ -17,6 +17,7 @@ use ottla_records::BatchBuilder;
 use super::{Ledger, TOPIC, error_code, job, key, nanos, partition_id};
 use crate::client::transaction::{Protocol, Session, Subject, draw_span, find_coordinator};
 use crate::client::{ClientContext, messages};
+use crate::options::one_of;
 use crate::queue_options::{JobProducerPlan, LOCKS_MAX};
 
 /// The longest delay of a job. It is longer than a failover.
@@ -24,6 +25,9 @@ const DELAY_MAX: Duration = Duration::from_secs(12);
 
 /// The number of different unique ids.
 const UNIQUE_IDS: u64 = 12;
+
+/// One in so many jobs has a shared key. More would make runs longer, because the jobs of a key need a fetch each.
+const SHARED_KEY_ONE_IN: u64 = 4;
 
 /// The most attempts of one request.
 const ATTEMPTS_MAX: usize = 20;
@@ -143,7 +147,11 @@ impl JobProducer {
             (delay_ms, false) => (queue_headers::DELIVER_AT, (time.0 + delay_ms).to_string()),
         });
         let unique_header = unique.map(|id| (queue_headers::UNIQUE, format!("id-{id}")));
-        job::append(builder, time, value, &Vec::from_iter(delay_header.into_iter().chain(unique_header)));
+        let record_key =
+            self.plan.shared_keys.filter(|_| entropy.one_in(SHARED_KEY_ONE_IN)).map(|keys| entropy.below(keys));
+        let (retries, mut headers) = self.draw_retries();
+        headers.extend(delay_header.into_iter().chain(unique_header));
+        job::append(builder, time, value, record_key, &headers);
         let job = Job {
             value,
             key: key(partition),
@@ -152,11 +160,32 @@ impl JobProducer {
             due_ns: delay.map(|delay| nanos(journal.elapsed() + delay)),
             unique,
             transaction: self.plan.is_transactional.then_some(TransactionEnd::Aborted),
+            record_key,
+            retries,
         };
         self.ledger.write(|history| {
             history.jobs.push(job);
             history.jobs.len() - 1
         })
+    }
+
+    /// Draws the retry settings of a job, and returns them with their headers.
+    fn draw_retries(&self) -> (Retries, Vec<(&'static str, String)>) {
+        let entropy = &self.context.entropy;
+        if !(self.plan.sets_retries && entropy.one_in(3)) {
+            return (Retries::default(), Vec::new());
+        }
+        let attempts: Option<u16> = one_of(entropy, &[None, Some(1), Some(2), Some(4), Some(12)]);
+        let backoff_ms: Option<u64> = one_of(entropy, &[None, Some(0), Some(400), Some(2500)]);
+        let is_fixed = entropy.one_in(2);
+        let headers = [
+            attempts.map(|attempts| (queue_headers::ATTEMPTS, attempts.to_string())),
+            backoff_ms.map(|backoff_ms| (queue_headers::BACKOFF_MS, backoff_ms.to_string())),
+            is_fixed.then(|| (queue_headers::BACKOFF_TYPE, "fixed".to_owned())),
+        ];
+        // A group's jitter takes off up to a half.
+        let backoff_ns = backoff_ms.map(|backoff_ms| nanos(Duration::from_millis(backoff_ms) / 2));
+        (Retries { attempts, backoff_ns, is_fixed }, headers.into_iter().flatten().collect())
     }
 
     /// Sends a batch until it is confirmed, and returns its base offset; `None` if the producer gives up.

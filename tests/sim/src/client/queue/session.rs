@@ -126,8 +126,8 @@ impl Session {
             let first = history.acknowledgements.len();
             for (partition, verdicts) in verdicts {
                 history.acknowledgements.extend(verdicts.iter().filter_map(|(offset, verb)| {
-                    let place = place(group, *partition, *offset);
-                    Some(Acknowledgement { place, member, verb: (*verb)?, span, outcome: Outcome::Info })
+                    let (place, note) = (place(group, *partition, *offset), self.sender.note(*offset, *verb));
+                    Some(Acknowledgement { place, member, verb: (*verb)?, span, outcome: Outcome::Info, note })
                 }));
             }
             first..history.acknowledgements.len()
@@ -207,6 +207,7 @@ impl Session {
         let deliveries = fetched.acquired.iter().filter_map(|&Acquired { partition, offset, count, value }| {
             Some(Delivery { place: place(group, partition, offset), value: value?, count, member, span })
         });
+        deliveries.clone().for_each(|delivery| self.ledger.see_job(delivery.place, delivery.value));
         self.ledger.write(|history| history.deliveries.extend(deliveries));
         fetched
     }

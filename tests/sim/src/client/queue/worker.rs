@@ -52,8 +52,14 @@ pub(crate) struct Worker {
 
 impl Worker {
     pub(crate) fn new(context: ClientContext, ledger: Ledger, plan: WorkerPlan, queues: &QueuesPlan) -> Worker {
-        let WorkerPlan { group, version, .. } = plan;
-        let sender = Sender { group, member: ledger.new_member(), version, response_timeout: queues.response_timeout };
+        let WorkerPlan { group, version, writes_notes, .. } = plan;
+        let sender = Sender {
+            group,
+            member: ledger.new_member(),
+            version,
+            response_timeout: queues.response_timeout,
+            writes_notes,
+        };
         Worker {
             context,
             ledger,

@@ -146,8 +146,10 @@ pub(super) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "world-queues",
-        shows: "On three simulated nodes with faults and workers that stall and die, every job is accepted or has a dead letter. None is \
-                delivered early, to two workers at once or after its confirmed end, and delivery counts only rise. A case is one seed.",
+        shows: "On three simulated nodes with faults and workers that stall and die, every job is accepted, is \
+                cancelled or has a dead letter. None is delivered early, to two workers at once or after its confirmed end \
+                or cancellation, and delivery counts only rise. In an ordered queue, the jobs of a key run one at a time and \
+                in order. A schedule adds one job for each tick, or one for all that it has missed. A case is one seed.",
         method: Method::World { name: "cluster_queues" },
         counted: "cases",
         goal: 500,

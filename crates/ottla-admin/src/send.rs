@@ -9,7 +9,7 @@ use crate::configs::ResourceType;
 use crate::elections::ElectionType;
 use crate::groups::ResetTarget;
 use crate::offsets::OffsetSpec;
-use crate::queues::{LetterId, NewQueue, QueueName};
+use crate::queues::{JobId, JobList, JobQuery, LetterId, NewQueue, QueueName};
 use crate::quotas::QuotaEntity;
 use crate::reassignments::Goal;
 use crate::records::ReadLimits;
@@ -98,7 +98,12 @@ const _: fn(&Admin, &QueueName, &ReadLimits) = |admin, name, limits| {
     assert_send(async {
         admin.create_queue(&NewQueue::new(name.clone())).await?;
         admin.job_producer("").await?.add(Vec::new(), Timestamp(0)).await?;
+        admin.find_duplicates("", &[]).await;
         admin.list_queues().await?;
+        admin.set_queue_paused(name, true).await?;
+        admin.with_record(admin.cancel_job("", &JobId::new("", 0, 0)).await?, 1, limits).await?;
+        let query = JobQuery { list: JobList::Waiting, cursor: None, limit: 1, record_bytes_max: 1 };
+        admin.list_jobs(name, query, limits).await?;
         admin.open_jobs(name, 1).await?;
         admin.retry_job(name, 0, 0).await?;
         admin.purge_queue(name).await?;

@@ -5,13 +5,15 @@ mod resource;
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use ottla_client::{BrokerClient, Topics};
 use ottla_protocol::ApiKey;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use ottla_protocol::messages::{
-    BrokerId, DescribeConfigsRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest, StrBytes,
+    BrokerId, DescribeConfigsRequest, DescribeConfigsResponse, IncrementalAlterConfigsRequest,
+    ListConfigResourcesRequest, StrBytes,
 };
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -47,18 +49,17 @@ impl Admin {
     pub async fn describe_configs(&self, resource: &Resource) -> Result<Vec<Config>> {
         self.retrying(|| async {
             let (broker, name) = self.route_configs(resource).await?;
-            let resource = DescribeConfigsResource::default()
-                .with_resource_type(resource.resource_type().code())
-                .with_resource_name(name);
-            let request = DescribeConfigsRequest::default().with_resources(vec![resource]).with_include_synonyms(true);
-            let response = broker.call(DESCRIBE_VERSIONS, &request).await?;
-            let result = response.results.first().ok_or(Error::InvalidResponse(ApiKey::DescribeConfigs))?;
-            Rejection::check(result.error_code, result.error_message.as_ref())?;
-            let mut configs: Vec<Config> = result.configs.iter().map(Config::read).collect();
-            configs.sort_by(|one, other| one.name.cmp(&other.name));
-            Ok(configs)
+            let request = describe_request(resource.resource_type(), name);
+            read_configs(&broker.call(DESCRIBE_VERSIONS, &request).await?)
         })
         .await
+    }
+
+    /// The configs of `group` in the metadata of each live broker that responds within `time`, with the broker's id.
+    pub(crate) async fn group_configs_by_broker(&self, group: &str, time: Duration) -> Result<Vec<(i32, Vec<Config>)>> {
+        let request = describe_request(ResourceType::Group, StrBytes::from_string(group.to_owned()));
+        let read = |response: DescribeConfigsResponse| Ok(read_configs(&response).ok());
+        Ok(self.gather_within(time, DESCRIBE_VERSIONS, &request, read).await?.results)
     }
 
     /// Applies all `operations` to the configs that they name, or none. Operations are idempotent, so retries are safe.
@@ -165,6 +166,19 @@ impl Admin {
         };
         Ok((broker, id.to_string()))
     }
+}
+
+fn describe_request(resource_type: ResourceType, name: StrBytes) -> DescribeConfigsRequest {
+    let resource = DescribeConfigsResource::default().with_resource_type(resource_type.code()).with_resource_name(name);
+    DescribeConfigsRequest::default().with_resources(vec![resource]).with_include_synonyms(true)
+}
+
+fn read_configs(response: &DescribeConfigsResponse) -> Result<Vec<Config>> {
+    let result = response.results.first().ok_or(Error::InvalidResponse(ApiKey::DescribeConfigs))?;
+    Rejection::check(result.error_code, result.error_message.as_ref())?;
+    let mut configs: Vec<Config> = result.configs.iter().map(Config::read).collect();
+    configs.sort_by(|one, other| one.name.cmp(&other.name));
+    Ok(configs)
 }
 
 /// An operation as a request carries it. Source of the codes: Kafka `AlterConfigOp.OpType`.

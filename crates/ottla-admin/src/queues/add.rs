@@ -1,5 +1,6 @@
-//! Adds jobs to a queue. A job is a record, and headers carry its delay and its unique id.
+//! Adds jobs to a queue. A job is a record, and headers carry its delay, its unique id and its retries.
 
+use std::str::FromStr;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -8,9 +9,9 @@ use ottla_client::{Producer, ProducerOptions, ProducerRecord};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::{QueueAction, QueueReply};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-use super::settings;
+use super::{JobId, settings};
 use crate::configs::Resource;
 use crate::{Admin, Error, Result, queues};
 
@@ -29,6 +30,34 @@ pub struct NewJob {
     pub due: Option<Timestamp>,
     /// An id. The job is skipped if the topic has had the same one within `queue.unique.window.ms`.
     pub unique_id: Option<String>,
+    /// The most deliveries of the job, in place of the group's.
+    pub attempts: Option<u16>,
+    /// The pause before its second attempt, in place of the group's.
+    pub backoff: Option<Duration>,
+    /// The pauses before its further attempts. The default is [`BackoffType::Exponential`].
+    pub backoff_type: Option<BackoffType>,
+}
+
+/// The way in which a job's backoff changes from attempt to attempt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum BackoffType {
+    /// It doubles.
+    Exponential,
+    /// It stays the same.
+    Fixed,
+}
+
+/// The support that the options of a job need, lest they be ignored. Each includes those before it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum JobNeeds {
+    /// The job is a plain record.
+    #[default]
+    Nothing,
+    /// A delay or a unique id needs a topic with `queue.headers=true`.
+    Headers,
+    /// Retry settings also need a cluster with `ottla.queue.version`.
+    Retries,
 }
 
 /// The place of a job that was added.
@@ -46,8 +75,8 @@ pub struct JobProducer<'a> {
     admin: &'a Admin,
     topic: &'a str,
     producer: Producer<'a>,
-    /// True once the topic is known to obey the headers of queues.
-    obeys_headers: bool,
+    /// The needs that the topic is known to meet.
+    checked: JobNeeds,
     /// The number of jobs without a key that were added.
     unkeyed: usize,
 }
@@ -57,7 +86,45 @@ impl Admin {
     pub async fn job_producer<'a>(&'a self, topic: &'a str) -> Result<JobProducer<'a>> {
         self.topic(topic).await?;
         let producer = Producer::new(&self.cluster, topic, ProducerOptions::default()).await?;
-        Ok(JobProducer { admin: self, topic, producer, obeys_headers: false, unkeyed: 0 })
+        Ok(JobProducer { admin: self, topic, producer, checked: JobNeeds::Nothing, unkeyed: 0 })
+    }
+
+    /// Checks that `topic` obeys the options of jobs with these `needs`. It would deliver a delayed job at once, for
+    /// example. A user who may not read the topic's configs has to know that.
+    ///
+    /// Errors: [`queues::Error::HeadersIgnored`], [`queues::Error::NeedsUpgrade`].
+    pub async fn check_job_needs(&self, topic: &str, needs: JobNeeds) -> Result<()> {
+        if needs >= JobNeeds::Headers {
+            match self.describe_configs(&Resource::Topic(topic.to_owned())).await {
+                Ok(configs) if settings::value(&configs, "queue.headers") == Some(true) => {}
+                Ok(_) => return Err(queues::Error::HeadersIgnored(topic.to_owned()).into()),
+                Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        if needs >= JobNeeds::Retries {
+            self.require_queue_feature().await?;
+        }
+        Ok(())
+    }
+
+    /// Returns for each of `jobs` if queues skip it, because it repeats a unique id; `None` if its leader is
+    /// unavailable, or too old to tell. That is no error, because the jobs are added.
+    pub async fn find_duplicates(&self, topic: &str, jobs: &[AddedJob]) -> Vec<Option<bool>> {
+        let action = |job: &AddedJob| Some((job.partition, QueueAction::CheckDuplicate(Offset(job.offset?))));
+        let actions = Vec::from_iter(jobs.iter().filter_map(action));
+        let mut replies = Vec::new();
+        if !actions.is_empty()
+            && let Ok(topic) = self.topic(topic).await
+        {
+            replies = self.try_listed_commands("", &topic, &actions).await.unwrap_or_default();
+        }
+        let mut replies = replies.into_iter();
+        let is_duplicate = |job: &AddedJob| match job.offset.and_then(|_| replies.next())?? {
+            QueueReply::IsDuplicate(is_duplicate) => Some(is_duplicate),
+            _ => None,
+        };
+        jobs.iter().map(is_duplicate).collect()
     }
 }
 
@@ -65,12 +132,13 @@ impl JobProducer<'_> {
     /// Adds `jobs` with the timestamp `now`, and returns their places once all are durable. Jobs without a key are spread evenly over the
     /// partitions, because each worker may read only some.
     ///
-    /// Errors: [`queues::Error::HeadersIgnored`], before anything is added; [`queues::Error::PartlyAdded`]; or the failure of all jobs.
+    /// Errors: those of [`Admin::check_job_needs`], before anything is added; [`queues::Error::PartlyAdded`]; or the
+    /// failure of all jobs.
     pub async fn add(&mut self, jobs: Vec<NewJob>, now: Timestamp) -> Result<Vec<AddedJob>> {
-        if !self.obeys_headers
-            && jobs.iter().any(|job| job.delay.is_some() || job.due.is_some() || job.unique_id.is_some())
-        {
-            self.check_headers().await?;
+        let needs = jobs.iter().map(NewJob::needs).max().unwrap_or_default();
+        if needs > self.checked {
+            self.admin.check_job_needs(self.topic, needs).await?;
+            self.checked = needs;
         }
         let mut added = vec![AddedJob::default(); jobs.len()];
         let records: Vec<ProducerRecord> = (0..).zip(jobs).map(|(id, job)| job.into_record(id, now)).collect();
@@ -93,42 +161,61 @@ impl JobProducer<'_> {
         }
         Ok(added)
     }
-
-    /// Returns true if queues skip `job`, because it repeats a unique id; `None` if its leader is unavailable, or too
-    /// old to tell. That is no error, because the job is added.
-    pub async fn is_duplicate(&self, job: AddedJob) -> Option<bool> {
-        let actions = [(job.partition, QueueAction::CheckDuplicate(Offset(job.offset?)))];
-        let topic = self.admin.topic(self.topic).await.ok()?;
-        match self.admin.try_commands("", &topic, actions.into()).await.ok()?.remove(&job.partition)?? {
-            QueueReply::IsDuplicate(is_duplicate) => Some(is_duplicate),
-            _ => None,
-        }
-    }
-
-    /// A topic without `queue.headers` would deliver a delayed job at once. A user who may only write to it has to know that.
-    async fn check_headers(&mut self) -> Result<()> {
-        match self.admin.describe_configs(&Resource::Topic(self.topic.to_owned())).await {
-            Ok(configs) if settings::value(&configs, "queue.headers") == Some(true) => {}
-            Ok(_) => return Err(queues::Error::HeadersIgnored(self.topic.to_owned()).into()),
-            Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {}
-            Err(error) => return Err(error),
-        }
-        self.obeys_headers = true;
-        Ok(())
-    }
 }
 
 impl NewJob {
-    fn into_record(self, id: u64, timestamp: Timestamp) -> ProducerRecord {
-        let NewJob { key, value, mut headers, delay, due, unique_id } = self;
-        let unique_id = unique_id.map(Bytes::from);
-        let time = match (due, delay) {
-            (Some(due), _) => Some((queue_headers::DELIVER_AT, due.0.to_string().into())),
-            (None, delay) => delay.map(|delay| (queue_headers::DELAY_MS, delay.as_millis().to_string().into())),
-        };
-        let added = time.into_iter().chain(unique_id.clone().map(|id| (queue_headers::UNIQUE, id)));
-        headers.extend(added.map(|(name, value)| (name.to_owned(), Some(value))));
-        ProducerRecord { id, partition: None, timestamp, key: key.or(unique_id), value, headers: headers.into() }
+    /// The support that the job's options need.
+    pub fn needs(&self) -> JobNeeds {
+        if self.attempts.is_some() || self.backoff.is_some() || self.backoff_type.is_some() {
+            JobNeeds::Retries
+        } else if self.delay.is_some() || self.due.is_some() || self.unique_id.is_some() {
+            JobNeeds::Headers
+        } else {
+            JobNeeds::Nothing
+        }
+    }
+
+    /// The job as a record, which its producer reports by `id`. The broker checks the values of the options.
+    pub fn into_record(self, id: u64, timestamp: Timestamp) -> ProducerRecord {
+        let NewJob { key, value, mut headers, delay, due, unique_id, attempts, backoff, backoff_type } = self;
+        let millis = |span: Duration| span.as_millis().to_string();
+        let options = [
+            (queue_headers::DELIVER_AT, due.map(|due| due.0.to_string())),
+            (queue_headers::DELAY_MS, delay.filter(|_| due.is_none()).map(millis)),
+            (queue_headers::UNIQUE, unique_id.clone()),
+            (queue_headers::ATTEMPTS, attempts.map(|attempts| attempts.to_string())),
+            (queue_headers::BACKOFF_MS, backoff.map(millis)),
+            (queue_headers::BACKOFF_TYPE, backoff_type.map(|backoff_type| backoff_type.name().to_owned())),
+        ];
+        headers.extend(options.into_iter().filter_map(|(name, text)| Some((name.to_owned(), Some(text?.into())))));
+        let key = key.or(unique_id.map(Bytes::from));
+        ProducerRecord { id, partition: None, timestamp, key, value, headers: headers.into() }
+    }
+}
+
+impl AddedJob {
+    /// The job's id in `topic`; `None` if its offset is not known.
+    pub fn id(&self, topic: &str) -> Option<JobId> {
+        Some(JobId::new(topic, self.partition, self.offset?))
+    }
+}
+
+impl BackoffType {
+    /// The value of the header `ottla-backoff-type`.
+    pub fn name(self) -> &'static str {
+        match self {
+            BackoffType::Exponential => "exponential",
+            BackoffType::Fixed => "fixed",
+        }
+    }
+}
+
+impl FromStr for BackoffType {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<BackoffType, &'static str> {
+        let mut all = [BackoffType::Exponential, BackoffType::Fixed].into_iter();
+        all.find(|backoff_type| backoff_type.name() == text).ok_or("write exponential or fixed")
     }
 }
 
@@ -147,5 +234,19 @@ mod tests {
 
         let record = NewJob { key: Some("k".into()), due: Some(Timestamp(7)), ..job }.into_record(0, Timestamp(5));
         assert_eq!((record.key, &record.headers[0]), (Some("k".into()), &header("ottla-deliver-at", "7")));
+    }
+
+    #[test]
+    fn retry_settings_become_headers() {
+        let job = NewJob {
+            attempts: Some(3),
+            backoff: Some(Duration::from_secs(2)),
+            backoff_type: "fixed".parse().ok(),
+            ..NewJob::default()
+        };
+        assert_eq!((job.needs(), NewJob::default().needs()), (JobNeeds::Retries, JobNeeds::Nothing));
+        let expected = [("ottla-attempts", "3"), ("ottla-backoff-ms", "2000"), ("ottla-backoff-type", "fixed")];
+        let expected = expected.map(|(name, value)| (name.to_owned(), Some(Bytes::from(value))));
+        assert_eq!(*job.into_record(0, Timestamp(5)).headers, expected);
     }
 }

@@ -31,9 +31,12 @@ impl Admin {
         topic: &Topic,
         actions: Actions,
     ) -> Result<BTreeMap<i32, QueueReply>> {
-        let outcomes = self.repeat_commands(group, topic, actions, self.timeout()).await.into_iter();
+        let actions = Vec::from_iter(actions);
+        let outcomes = self.repeat_commands(group, topic, &actions, self.timeout()).await;
         let named = |partition, error: Error| error.about(TopicPartition::new(&topic.name, partition));
-        outcomes
+        let partitions = actions.into_iter().map(|(partition, _)| partition);
+        partitions
+            .zip(outcomes)
             .map(|(partition, outcome)| Ok((partition, outcome.map_err(|error| named(partition, error))?)))
             .collect()
     }
@@ -45,57 +48,68 @@ impl Admin {
         topic: &Topic,
         actions: Actions,
     ) -> Result<BTreeMap<i32, Option<QueueReply>>> {
-        let outcomes = self.repeat_commands(group, topic, actions, REPORT_WAIT.min(self.timeout())).await.into_iter();
-        let reply = |(partition, outcome)| match outcome {
-            Ok(reply) => Ok((partition, Some(reply))),
-            Err(error) if may_pass(&error) => Ok((partition, None)),
-            Err(error) => Err(error),
-        };
-        outcomes.map(reply).collect()
+        let actions = Vec::from_iter(actions);
+        let replies = self.try_listed_commands(group, topic, &actions).await?;
+        Ok(actions.into_iter().map(|(partition, _)| partition).zip(replies).collect())
     }
 
+    /// The same for a list, in which a partition may have many actions. The replies are in its order.
+    pub(super) async fn try_listed_commands(
+        &self,
+        group: &str,
+        topic: &Topic,
+        actions: &[(i32, QueueAction)],
+    ) -> Result<Vec<Option<QueueReply>>> {
+        let outcomes = self.repeat_commands(group, topic, actions, REPORT_WAIT.min(self.timeout())).await;
+        let reply = |outcome| match outcome {
+            Ok(reply) => Ok(Some(reply)),
+            Err(error) if may_pass(&error) => Ok(None),
+            Err(error) => Err(error),
+        };
+        outcomes.into_iter().map(reply).collect()
+    }
+
+    /// Returns the last outcome of each of `actions`.
     async fn repeat_commands(
         &self,
         group: &str,
         topic: &Topic,
-        mut pending: Actions,
+        actions: &[(i32, QueueAction)],
         within: Duration,
-    ) -> BTreeMap<i32, Result<QueueReply>> {
+    ) -> Vec<Result<QueueReply>> {
+        let command = |index: &usize| QueueCommand {
+            group_id: group.to_owned(),
+            topic_id: TopicId(topic.id),
+            partition: PartitionIndex(actions[*index].0),
+            action: actions[*index].1.clone(),
+        };
         let mut retry = Retry::within(within);
-        let mut outcomes: BTreeMap<i32, Result<QueueReply>> = BTreeMap::new();
+        let mut outcomes: Vec<Result<QueueReply>> = actions.iter().map(|_| Err(Error::no_leader())).collect();
         loop {
+            let mut pending: BTreeMap<Option<BrokerId>, Vec<usize>> = BTreeMap::new();
+            for index in (0..actions.len()).filter(|index| outcomes[*index].is_err()) {
+                pending.entry(self.cluster.leader(&topic.name, actions[index].0)).or_default().push(index);
+            }
             let mut requests = Vec::new();
-            for (leader, partitions) in self.cluster.by_leader(&topic.name, pending.keys().copied()) {
-                for partitions in partitions.chunks(COMMANDS_MAX) {
-                    let command = |partition: &i32| QueueCommand {
-                        group_id: group.to_owned(),
-                        topic_id: TopicId(topic.id),
-                        partition: PartitionIndex(*partition),
-                        action: pending[partition].clone(),
-                    };
-                    requests.push(self.send_commands(leader, partitions.iter().map(command).collect()));
+            for (leader, indexes) in &pending {
+                for indexes in indexes.chunks(COMMANDS_MAX) {
+                    requests.push(self.send_commands(*leader, indexes.iter().map(command).collect()));
                 }
             }
-            outcomes.extend(join_all(requests).await.into_iter().flatten());
-            pending.retain(|partition, _| outcomes.get(partition).is_some_and(Result::is_err));
-            let is_hopeless = outcomes.values().any(|outcome| outcome.as_ref().is_err_and(|error| !may_pass(error)));
-            let may_run_twice = pending.iter().any(|(partition, action)| {
-                matches!(action, QueueAction::Reopen(_))
-                    && matches!(&outcomes[partition], Err(Error::Network(error)) if error.is_abandoned())
-            });
-            if pending.is_empty() || is_hopeless || may_run_twice || !retry.pause().await {
+            let responses = join_all(requests).await;
+            for (index, outcome) in pending.into_values().flatten().zip(responses.into_iter().flatten()) {
+                outcomes[index] = outcome;
+            }
+            if !is_worth_repeating(actions, &outcomes) || !retry.pause().await {
                 return outcomes;
             }
             self.cluster.refresh(&[&topic.name]).await;
         }
     }
 
-    /// If the whole request fails, the first partition gets its error, and the others one that says that their leader is unavailable.
-    async fn send_commands(
-        &self,
-        leader: Option<BrokerId>,
-        commands: Vec<QueueCommand>,
-    ) -> Vec<(i32, Result<QueueReply>)> {
+    /// Returns an outcome for each of `commands`. If the whole request fails, the first gets its error, and the others
+    /// one that says that their leader is unavailable.
+    async fn send_commands(&self, leader: Option<BrokerId>, commands: Vec<QueueCommand>) -> Vec<Result<QueueReply>> {
         let call = async {
             let response = self.connect_to_leader(leader).await?.call(VERSIONS, &queue::request_of(&commands)).await?;
             // Kafka takes the request for one that lacks a group.
@@ -108,12 +122,23 @@ impl Admin {
         };
         let error_of =
             |code| Rejection::of(code, None).map_or(Error::InvalidResponse(ApiKey::ShareAcknowledge), Error::from);
-        let outcomes: Vec<Result<QueueReply>> = match call.await {
+        match call.await {
             Ok(results) => results.into_iter().map(|result| result.map_err(error_of)).collect(),
             Err(error) => [error].into_iter().chain((1..commands.len()).map(|_| Error::no_leader())).map(Err).collect(),
-        };
-        commands.iter().map(|command| command.partition.0).zip(outcomes).collect()
+        }
     }
+}
+
+/// Returns true if some of `actions` have failed, and all of those can be sent again with a chance of success.
+fn is_worth_repeating(actions: &[(i32, QueueAction)], outcomes: &[Result<QueueReply>]) -> bool {
+    let may_repeat = |action: &QueueAction, error: &Error| {
+        let is_abandoned = matches!(error, Error::Network(error) if error.is_abandoned());
+        let may_run_twice = is_abandoned && matches!(action, QueueAction::Reopen(_));
+        may_pass(error) && !may_run_twice
+    };
+    let mut all = actions.iter().zip(outcomes);
+    outcomes.iter().any(Result::is_err)
+        && all.all(|((_, action), outcome)| outcome.as_ref().err().is_none_or(|error| may_repeat(action, error)))
 }
 
 /// The topic is known to exist, so a leader that does not know it is only behind.

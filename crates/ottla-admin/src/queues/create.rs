@@ -9,8 +9,11 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::dead::about;
-use super::settings::{self, ATTEMPTS, BACKOFF, BACKOFF_MAX, DEAD_LETTER_TOPIC, LOCK, RATE, SAFEGUARDS, TOPIC_FLAGS};
-use super::{QueueName, QueueSettings};
+use super::settings::{
+    self, ATTEMPTS, BACKOFF, BACKOFF_MAX, DEAD_LETTER_TOPIC, KEY_ORDER, LOCK, RATE, RATE_WINDOW, RETRY, SAFEGUARDS,
+    TOPIC_FLAGS,
+};
+use super::{QueueName, QueueSettings, Rate};
 use crate::configs::{Config, Operation, Resource, Source};
 use crate::offsets::OffsetSpec;
 use crate::topics::{NewTopic, Topic};
@@ -43,8 +46,10 @@ pub struct NewQueue {
     pub backoff_max: Option<Duration>,
     /// The time for which a job belongs to its worker.
     pub lock: Option<Duration>,
-    /// The most deliveries a second; 0 for no limit.
-    pub rate_max: Option<u32>,
+    /// The limit on deliveries.
+    pub rate: Option<Rate>,
+    /// True to run the jobs of one key one at a time and in order.
+    pub order_by_key: Option<bool>,
     /// The topic for jobs that are given up. The default is `dlq.GROUP`.
     pub dead_letter_topic: Option<String>,
 }
@@ -67,6 +72,18 @@ pub struct CreatedQueue {
     pub warnings: Vec<String>,
 }
 
+/// The changes that set a queue up, which the brokers have validated.
+struct Plan {
+    jobs: NewTopic,
+    letters: NewTopic,
+    /// The configs that the topic of the jobs has; none if it is new.
+    job_configs: Vec<Config>,
+    /// The configs that the group has.
+    group_configs: Vec<Config>,
+    /// The changes to those.
+    operations: Vec<(String, Operation)>,
+}
+
 impl NewQueue {
     /// A queue with all defaults.
     pub fn new(name: QueueName) -> NewQueue {
@@ -78,7 +95,8 @@ impl NewQueue {
             backoff: None,
             backoff_max: None,
             lock: None,
-            rate_max: None,
+            rate: None,
+            order_by_key: None,
             dead_letter_topic: None,
         }
     }
@@ -91,14 +109,31 @@ impl NewQueue {
         let values = [
             ("share.auto.offset.reset", is_unset("share.auto.offset.reset").then(|| "earliest".to_owned())),
             ("share.isolation.level", is_unset("share.isolation.level").then(|| "read_committed".to_owned())),
-            (ATTEMPTS, self.attempts.map(|attempts| attempts.to_string())),
+            (ATTEMPTS, self.attempts.filter(|attempts| *attempts != 1).map(|attempts| attempts.to_string())),
             (BACKOFF, self.backoff.or(default_backoff).map(millis)),
             (BACKOFF_MAX, self.backoff_max.map(millis)),
             (LOCK, self.lock.map(millis)),
-            (RATE, self.rate_max.map(|rate| rate.to_string())),
+            (RATE, self.rate.map(|rate| rate.max.to_string())),
             (DEAD_LETTER_TOPIC, Some(dead_letter_topic.to_owned())),
         ];
-        values.into_iter().filter_map(|(name, value)| Some((name.to_owned(), Operation::Set(value?)))).collect()
+        let values = values.into_iter().filter_map(|(name, value)| Some((name, Operation::Set(value?))));
+        let featured = self.featured_configs().filter(|(name, it)| matches!(it, Operation::Set(_)) || !is_unset(*name));
+        values.chain(featured).map(|(name, operation)| (name.to_owned(), operation)).collect()
+    }
+
+    /// The changes to the configs that need `ottla.queue.version`. A default is not set but restored by a deletion,
+    /// which a group without a value does not need. So a cluster without the feature never sees their names.
+    fn featured_configs(&self) -> impl Iterator<Item = (&'static str, Operation)> {
+        let values = [
+            (RETRY, self.attempts.map(|attempts| (attempts == 1).then(|| "false".to_owned()))),
+            (RATE_WINDOW, self.rate.map(|rate| rate.own_window_ms().map(|millis| millis.to_string()))),
+            (KEY_ORDER, self.order_by_key.map(|is_ordered| is_ordered.then(|| "true".to_owned()))),
+        ];
+        values.into_iter().filter_map(|(name, value)| Some((name, value?.map_or(Operation::Delete, Operation::Set))))
+    }
+
+    fn needs_feature(&self) -> bool {
+        self.featured_configs().any(|(_, operation)| matches!(operation, Operation::Set(_)))
     }
 }
 
@@ -106,8 +141,53 @@ impl Admin {
     /// Creates what is missing of a queue, and applies the settings that `queue` names. It may be repeated, also after a failure. An
     /// existing topic keeps its partitions, and its records become jobs. Invalid settings change nothing.
     ///
-    /// Errors: [`queues::Error::NotShareGroup`], and the rejection of a name or a value.
+    /// Errors: those of [`Admin::validate_queue`].
     pub async fn create_queue(&self, queue: &NewQueue) -> Result<CreatedQueue> {
+        let Plan { jobs, letters, job_configs, group_configs, operations } = self.plan_queue(queue).await?;
+        let name = &queue.name;
+        let group = Resource::Group(name.group.clone());
+        let letter_configs = self.ensure_topic(&letters, 1, false).await.map_err(about(&letters.name))?;
+        self.ensure_topic(&jobs, jobs.configs.len(), false).await?;
+        // The values are valid, but the broker that checks them may not know the dead-letter topic yet.
+        let mut retry = Retry::within(METADATA_WAIT);
+        while let Err(error) = self.alter_configs(&group, &operations, false).await {
+            if error.code() != Some(ErrorCode::InvalidConfig) || !retry.pause().await {
+                return Err(error);
+            }
+        }
+        let mut warnings = Vec::new();
+        warnings.extend(compaction_warning(&name.topic, &job_configs));
+        warnings.extend(compaction_warning(&letters.name, &letter_configs));
+        warnings.extend(expiry_warning(&letters.name, &letter_configs));
+        if settings::paused_topics(&group_configs).contains(&name.topic) {
+            warnings.push("the queue is paused, so its workers get no jobs".to_owned());
+        }
+        if !self.set_safeguards(&group, &group_configs).await? {
+            let names = SAFEGUARDS.join(" and ");
+            warnings.push(format!("a broker is too old for {names}: repeat this command after the upgrade"));
+        }
+
+        let topic = self.created_topic(&name.topic).await?;
+        let begun = self.begin_queue(name, &topic).await?;
+        Ok(CreatedQueue {
+            name: name.clone(),
+            created: begun == topic.partitions.len(),
+            partitions: topic.partitions.len(),
+            replication_factor: topic.replication_factor(),
+            settings: self.queue_settings(&name.group).await?,
+            warnings,
+        })
+    }
+
+    /// Checks `queue` as [`Admin::create_queue`] does before its first change.
+    ///
+    /// Errors: [`queues::Error::NotShareGroup`], [`queues::Error::NeedsUpgrade`], and the rejection of a name or a
+    /// value.
+    pub async fn validate_queue(&self, queue: &NewQueue) -> Result<()> {
+        self.plan_queue(queue).await.map(drop)
+    }
+
+    async fn plan_queue(&self, queue: &NewQueue) -> Result<Plan> {
         let NewQueue { name, partitions, replication_factor, .. } = queue;
         if name.topic.starts_with("__") {
             return Err(queues::Error::InternalTopic(name.topic.clone()).into());
@@ -119,6 +199,9 @@ impl Admin {
         }
         // A cluster without share groups rejects this, before anything is changed.
         self.share_offsets(&name.group).await?;
+        if queue.needs_feature() {
+            self.require_queue_feature().await?;
+        }
 
         let new_topic = |name: &str, partitions, configs: &[(&str, &str)]| NewTopic {
             name: name.to_owned(),
@@ -143,34 +226,7 @@ impl Admin {
 
         let job_configs = self.ensure_topic(&jobs, jobs.configs.len(), true).await?;
         self.validate_group_configs(&group, &operations).await?;
-        let letter_configs = self.ensure_topic(&letters, 1, false).await.map_err(about(&dead_letter_topic))?;
-        self.ensure_topic(&jobs, jobs.configs.len(), false).await?;
-        // The values are valid, but the broker that checks them may not know the dead-letter topic yet.
-        let mut retry = Retry::within(METADATA_WAIT);
-        while let Err(error) = self.alter_configs(&group, &operations, false).await {
-            if error.code() != Some(ErrorCode::InvalidConfig) || !retry.pause().await {
-                return Err(error);
-            }
-        }
-        let mut warnings = Vec::new();
-        warnings.extend(compaction_warning(&name.topic, &job_configs));
-        warnings.extend(compaction_warning(&dead_letter_topic, &letter_configs));
-        warnings.extend(expiry_warning(&dead_letter_topic, &letter_configs));
-        if !self.set_safeguards(&group, &configs).await? {
-            let names = SAFEGUARDS.join(" and ");
-            warnings.push(format!("a broker is too old for {names}: repeat this command after the upgrade"));
-        }
-
-        let topic = self.created_topic(&name.topic).await?;
-        let begun = self.begin_queue(name, &topic).await?;
-        Ok(CreatedQueue {
-            name: name.clone(),
-            created: begun == topic.partitions.len(),
-            partitions: topic.partitions.len(),
-            replication_factor: topic.replication_factor(),
-            settings: self.queue_settings(&name.group).await?,
-            warnings,
-        })
+        Ok(Plan { jobs, letters, job_configs, group_configs: configs, operations })
     }
 
     /// Checks the configs before the dead-letter topic exists. A broker rejects its name then in any case, so only a wrong prefix counts.
@@ -284,6 +340,7 @@ mod tests {
         };
         let shown = |(name, operation)| match operation {
             Operation::Set(value) => format!("{name}={value}"),
+            Operation::Delete => format!("no {name}"),
             other => panic!("{other:?}"),
         };
         queue.group_configs(&Vec::from_iter(own.iter().map(config)), "dlq.g").into_iter().map(shown).collect()
@@ -307,6 +364,34 @@ mod tests {
         assert_eq!(
             set_configs(&NewQueue { attempts: Some(3), ..queue }, &own),
             ["share.delivery.count.limit=3", target]
+        );
+    }
+
+    #[test]
+    fn configs_that_need_the_feature_are_named_only_to_leave_or_restore_their_defaults() {
+        let queue = |attempts, rate: &str, order_by_key| NewQueue {
+            attempts: Some(attempts),
+            rate: rate.parse().ok(),
+            order_by_key: Some(order_by_key),
+            ..NewQueue::new(QueueName::new("jobs", None))
+        };
+        let featured = |queue: &NewQueue, own: &[&str]| {
+            let all = set_configs(queue, own).into_iter();
+            Vec::from_iter(all.skip_while(|config| !config.starts_with(DEAD_LETTER_TOPIC)).skip(1))
+        };
+        let special = queue(1, "10/m", true);
+        assert!(special.needs_feature());
+        assert_eq!(
+            featured(&special, &[]),
+            ["share.retry.enable=false", "share.delivery.rate.window.ms=60000", "share.key.order.enable=true"]
+        );
+
+        let plain = queue(3, "10", false);
+        assert!(!plain.needs_feature());
+        assert!(featured(&plain, &[]).is_empty());
+        assert_eq!(
+            featured(&plain, &[RETRY, RATE_WINDOW, KEY_ORDER]),
+            ["no share.retry.enable", "no share.delivery.rate.window.ms", "no share.key.order.enable"]
         );
     }
 }

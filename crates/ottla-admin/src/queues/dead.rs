@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use super::QueueName;
 use crate::offsets::OffsetSpec;
-use crate::records::{Cursor, Isolation, Query, ReadLimits, Record};
+use crate::records::{Cursor, Isolation, Part, Query, ReadLimits, Record};
 use crate::{Admin, Error, Result};
 
 /// The beginning of the names of the headers that the broker adds to a letter (KIP-1191).
@@ -42,8 +42,10 @@ pub struct DeadJob {
     pub offset: Option<i64>,
     /// The number of its deliveries.
     pub attempts: Option<u16>,
-    /// The broker's reason to give it up.
+    /// The last reason that a worker gave for its failure, or else `message`.
     pub reason: Option<String>,
+    /// The broker's reason: it was rejected, or has used up its attempts.
+    pub message: Option<String>,
     /// The letter, with the job's key, value and headers.
     #[serde(skip)]
     pub record: Record,
@@ -142,6 +144,7 @@ impl Admin {
 
 impl DeadJob {
     fn new(record: Record) -> DeadJob {
+        let message = fact(&record, "message").or_else(|| record.fault.clone());
         DeadJob {
             letter: LetterId { partition: record.partition, offset: record.offset },
             timestamp: record.timestamp,
@@ -149,7 +152,8 @@ impl DeadJob {
             partition: fact(&record, "partition"),
             offset: fact(&record, "offset"),
             attempts: fact(&record, "delivery.count"),
-            reason: fact(&record, "message").or_else(|| record.fault.clone()),
+            reason: worker_reason(&record).or_else(|| message.clone()),
+            message,
             record,
         }
     }
@@ -160,11 +164,23 @@ pub(super) fn about(topic: &str) -> impl Fn(Error) -> Error {
     move |error| error.about(format_args!("topic {topic}"))
 }
 
-/// The value of the broker's header `name`. The job's own headers come first, and may have the same names.
+/// The value of the broker's header `name`, if all of it was read.
 pub(super) fn fact<T: FromStr>(letter: &Record, name: &str) -> Option<T> {
-    let is_named = |key: &[u8]| key.strip_prefix(HEADER_PREFIX.as_bytes()) == Some(name.as_bytes());
-    let value = letter.headers.iter().rfind(|(key, _)| is_named(&key.bytes))?.1.as_ref()?;
+    let value = header(letter, name)?;
     str::from_utf8(&value.bytes).ok().filter(|_| !value.is_truncated())?.parse().ok()
+}
+
+/// The worker's reason. Unlike a fact, it is of use also if only its beginning was read.
+fn worker_reason(letter: &Record) -> Option<String> {
+    let value = header(letter, "reason").filter(|value| !value.bytes.is_empty())?;
+    let ellipsis = if value.is_truncated() { "…" } else { "" };
+    Some(format!("{}{ellipsis}", String::from_utf8_lossy(&value.bytes)))
+}
+
+/// The job's own headers come first, and may have the same names as the broker's.
+fn header<'a>(letter: &'a Record, name: &str) -> Option<&'a Part> {
+    let is_named = |key: &[u8]| key.strip_prefix(HEADER_PREFIX.as_bytes()) == Some(name.as_bytes());
+    letter.headers.iter().rfind(|(key, _)| is_named(&key.bytes))?.1.as_ref()
 }
 
 impl fmt::Display for LetterId {

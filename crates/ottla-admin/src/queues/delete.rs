@@ -133,7 +133,8 @@ impl Admin {
                     self.delete_group_if_exists(name).await?;
                     self.delete_group_configs(name).await?;
                 }
-                (PartKind::RedriveGroup | PartKind::Group, Some(_)) => {}
+                (PartKind::Group, Some(_)) => self.forget_pause(&plan.name).await?,
+                (PartKind::RedriveGroup, Some(_)) => {}
             }
         }
         Ok(())

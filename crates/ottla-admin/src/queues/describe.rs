@@ -8,7 +8,7 @@ use ottla_protocol::queue::{self as wire, QueueAction, QueueReply, QueueStatus};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{QueueName, QueueSettings};
+use super::{QueueName, QueueSettings, Rate};
 use crate::groups::{GroupType, Member};
 use crate::topics::Topic;
 use crate::{Admin, Error, Result, queues};
@@ -49,6 +49,12 @@ pub struct QueueSummary {
     pub workers: usize,
     /// The partitions whose leaders did not respond.
     pub unavailable_partitions: Vec<i32>,
+    /// True if workers get no jobs; null without the right to read the group's settings.
+    pub paused: Option<bool>,
+    /// True if the jobs of one key run one at a time and in order; null without that right.
+    pub order_by_key: Option<bool>,
+    /// The limit on deliveries; null if there is none, or without that right.
+    pub rate: Option<Rate>,
 }
 
 /// A queue with its settings, partitions and workers.
@@ -102,6 +108,8 @@ pub struct QueueTotals {
     pub lost: u64,
     /// Jobs that were skipped, because they repeat a unique id.
     pub duplicates: u64,
+    /// Jobs that were cancelled.
+    pub cancelled: u64,
     /// Accepted jobs by the number of their attempts, beginning with 1.
     pub attempts: Vec<u64>,
     /// Accepted jobs by the time from their last delivery, in the buckets of [`ottla_base::BUCKET_BOUNDS`] and one above them.
@@ -131,10 +139,10 @@ impl Admin {
             self.visible_settings(&name.group),
         )
         .await?;
-        let Statuses { known, unavailable } = statuses;
-        if known.is_empty() && unavailable.is_empty() {
+        if statuses.is_unknown() {
             return Err(queues::Error::UnknownQueue(name.clone()).into());
         }
+        let Statuses { known, unavailable } = statuses;
         let mut members = membership.members;
         members.retain(|it| membership.group_type == GroupType::Share && it.partitions.contains_key(&name.topic));
         let dead = match settings.as_ref().and_then(|settings| settings.dead_letter_topic.as_deref()) {
@@ -155,6 +163,9 @@ impl Admin {
             dead,
             workers: members.len(),
             unavailable_partitions: unavailable,
+            paused: settings.as_ref().map(|settings| settings.paused_topics.contains(&name.topic)),
+            order_by_key: settings.as_ref().map(|settings| settings.order_by_key),
+            rate: settings.as_ref().and_then(QueueSettings::rate),
         };
         Ok(QueueDescription { summary, settings, totals, partitions, members })
     }
@@ -173,7 +184,7 @@ impl Admin {
         Ok(queues)
     }
 
-    async fn statuses(&self, name: &QueueName, topic: &Topic) -> Result<Statuses> {
+    pub(super) async fn statuses(&self, name: &QueueName, topic: &Topic) -> Result<Statuses> {
         let actions = topic.partition_numbers().into_iter().map(|partition| (partition, QueueAction::Describe));
         let mut statuses = Statuses::default();
         for (partition, reply) in self.try_commands(&name.group, topic, actions.collect()).await? {
@@ -189,9 +200,16 @@ impl Admin {
 
 /// The responses of a topic's leaders. A partition in which the group has not begun is in neither list.
 #[derive(Default)]
-struct Statuses {
+pub(super) struct Statuses {
     known: Vec<(i32, QueueStatus)>,
     unavailable: Vec<i32>,
+}
+
+impl Statuses {
+    /// Returns true if the group has begun in no partition.
+    pub(super) fn is_unknown(&self) -> bool {
+        self.known.is_empty() && self.unavailable.is_empty()
+    }
 }
 
 impl JobCounts {
@@ -228,6 +246,7 @@ impl QueueTotals {
         self.archived += other.archived;
         self.lost += other.lost;
         self.duplicates += other.duplicates;
+        self.cancelled += other.cancelled;
         self.processing_seconds_sum += other.processing_micros as f64 / 1e6;
         add_buckets(&mut self.attempts, &other.attempts);
         add_buckets(&mut self.processing, &other.processing);

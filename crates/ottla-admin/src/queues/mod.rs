@@ -1,33 +1,47 @@
 //! Queues: topics that share groups work off job by job. `docs/using/queues.md` is the manual.
 //!
 //! - `create.rs` sets a queue up, and `delete.rs` removes it. `settings.rs` reads its settings, and `add.rs` adds jobs.
+//! - `pause.rs` pauses it, `rate.rs` reads and writes its rate, and `feature.rs` checks that the cluster has these.
+//! - `job.rs` looks up, cancels and promotes one job. `backlog.rs` lists the waiting and the delayed ones.
 //! - `describe.rs` counts jobs, and `open.rs` lists, retries and purges unfinished ones. Both ask the leaders through `commands.rs`.
 //! - `dead.rs` lists dead letters, `redrive.rs` sends them back, and `place.rs` remembers those that were sent back.
+//! - `schedules.rs` sets, lists and deletes repeating jobs.
 //! - `offsets.rs`: the start offsets of share groups, through Kafka's own APIs.
 
 mod add;
+mod backlog;
 mod commands;
 mod create;
 mod dead;
 mod delete;
 mod describe;
+mod feature;
+mod job;
 mod offsets;
 mod open;
+mod pause;
 mod place;
+mod rate;
 mod redrive;
+mod schedules;
 mod settings;
 
+pub use ottla_protocol::schedule::{Schedule, Timing};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-pub use self::add::{AddedJob, JobProducer, NewJob};
+pub use self::add::{AddedJob, BackoffType, JobNeeds, JobProducer, NewJob};
+pub use self::backlog::{JobCursor, JobList, JobPage, JobQuery};
 pub use self::create::{CreatedQueue, NewQueue};
 pub use self::dead::{DeadJob, DeadPage, LetterId};
 pub use self::delete::{PartKind, QueueDeletion, QueuePart};
 pub use self::describe::{JobCounts, QueueDescription, QueuePartition, QueueSummary, QueueTotals};
+pub use self::job::{Job, JobId, JobState};
 pub use self::offsets::ShareOffset;
-pub use self::open::{JobState, OpenJob};
+pub use self::open::OpenJob;
+pub use self::rate::Rate;
 pub use self::redrive::Redriven;
+pub use self::schedules::{DEFAULT_ZONE, ScheduleDescription, ScheduleHeader, check_schedule};
 pub use self::settings::QueueSettings;
 
 /// A queue as a user names it: a topic, and the share group that reads it.
@@ -69,8 +83,8 @@ pub enum Error {
     /// The queue's dead letters would be its own jobs.
     #[error("topic {0} cannot be its own dead-letter topic")]
     OwnDeadLetterTopic(String),
-    /// A job has a delay or a unique id, which its topic would ignore.
-    #[error("topic {0} ignores delays and unique ids, because it does not have queue.headers=true")]
+    /// A job has a delay, a unique id or retry settings, which its topic would ignore.
+    #[error("topic {0} ignores delays, unique ids and retry options, because it does not have queue.headers=true")]
     HeadersIgnored(String),
     /// Some of the jobs of one call were added, and others were not, or may not be.
     #[error("only {} added", crate::text::counted(.added, "job was", "jobs were"))]
@@ -79,6 +93,42 @@ pub enum Error {
         added: u64,
         /// The failure of the others.
         source: Box<crate::Error>,
+    },
+    /// The cluster is below level 1 of `ottla.queue.version`.
+    #[error("this needs the feature ottla.queue.version, to which the cluster has not been upgraded")]
+    NeedsUpgrade,
+    /// The offset is beyond the end of its partition, or is a transaction marker.
+    #[error("there is no job {0}")]
+    UnknownJob(JobId),
+    /// The job is with a worker, or is finished.
+    #[error("job {id} is {state}: only a waiting, delayed or retrying job can be cancelled")]
+    NotCancellable {
+        /// The job.
+        id: JobId,
+        /// Its state.
+        state: JobState,
+    },
+    /// The job is with a worker, or is finished.
+    #[error("job {id} is {state}: only a delayed or retrying job can be promoted")]
+    NotPromotable {
+        /// The job.
+        id: JobId,
+        /// Its state.
+        state: JobState,
+    },
+    /// A queue remembers a bounded number of changes to jobs that it has not reached yet.
+    #[error("topic {0} has too many cancelled or promoted jobs that its workers have not reached yet")]
+    TooManyJobsAhead(String),
+    /// A schedule is rejected, for this reason.
+    #[error("{0}")]
+    InvalidSchedule(String),
+    /// The queue has no schedule with this name.
+    #[error("queue {} has no schedule {name:?}", .queue.topic)]
+    UnknownSchedule {
+        /// The queue.
+        queue: QueueName,
+        /// The requested name.
+        name: String,
     },
     /// The group has no `errors.deadletterqueue.topic.name`.
     #[error("group {0} has no dead-letter topic")]

@@ -7,7 +7,7 @@ use ottla_protocol::queue::{OpenRecord, OpenState, QueueAction, QueueReply, RECO
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::QueueName;
+use super::{JobState, QueueName};
 use crate::{Admin, Result, queues};
 
 /// A job that its queue has taken in and not finished. Jobs that no worker has asked for yet, and delayed ones, are only in the log.
@@ -19,26 +19,12 @@ pub struct OpenJob {
     pub offset: i64,
     /// The number of its deliveries so far.
     pub attempts: u16,
-    /// Its state.
+    /// Its state: waiting, active, retrying or dying.
     pub state: JobState,
     /// The member that holds an active job.
     pub member_id: Option<String>,
     /// The end of the lock of an active job, or of the backoff of a retrying one, in milliseconds since 1970.
     pub until: Option<i64>,
-}
-
-/// The state of an open job.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum JobState {
-    /// A worker could take it now.
-    Waiting,
-    /// A worker holds it.
-    Active,
-    /// It waits for the end of its backoff.
-    Retrying,
-    /// It was given up, and is not in the dead-letter topic yet.
-    Dying,
 }
 
 impl Admin {

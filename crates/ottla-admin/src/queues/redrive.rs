@@ -218,6 +218,7 @@ mod tests {
             ("__dlq.errors.partition", "2"),
             ("__dlq.errors.offset", "17"),
             ("__dlq.errors.group", group),
+            ("__dlq.errors.reason", "exit code 1"),
         ];
         let mut record = Record::default();
         (record.value, record.headers) =
@@ -241,5 +242,10 @@ mod tests {
         assert_eq!((job.value, job.partition), (Some("hello".into()), None));
         assert_eq!(*job.headers, [("ottla-only-group".to_owned(), Some("mail".into()))]);
         assert_eq!(copy(None), None);
+
+        let mut letter = Letter::of_group(record(None, "mail"), "mail").unwrap();
+        letter.record.headers.push((Bytes::from("ottla-attempts").into(), Some(Bytes::from("3").into())));
+        let job = letter.copy("mail", &topic, Timestamp(5)).unwrap();
+        assert_eq!(job.headers[0], ("ottla-attempts".to_owned(), Some("3".into())));
     }
 }

@@ -6,6 +6,8 @@ use ottla_protocol::ErrorCode;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use super::Rate;
+use super::rate::second_ms;
 use crate::configs::{Config, Resource};
 use crate::{Admin, Result, queues};
 
@@ -14,6 +16,10 @@ pub(super) const BACKOFF: &str = "share.retry.backoff.ms";
 pub(super) const BACKOFF_MAX: &str = "share.retry.backoff.max.ms";
 pub(super) const LOCK: &str = "share.record.lock.duration.ms";
 pub(super) const RATE: &str = "share.delivery.rate.max";
+pub(super) const RATE_WINDOW: &str = "share.delivery.rate.window.ms";
+pub(super) const RETRY: &str = "share.retry.enable";
+pub(super) const KEY_ORDER: &str = "share.key.order.enable";
+pub(super) const PAUSED_TOPICS: &str = "share.paused.topics";
 pub(super) const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 
 /// The group's settings that are `true` in a queue, and that brokers of earlier versions do not know.
@@ -33,10 +39,17 @@ pub struct QueueSettings {
     pub backoff_max_ms: Option<u64>,
     /// The time for which a job belongs to its worker, unless that renews the lock.
     pub lock_ms: Option<u64>,
-    /// The most deliveries a second; null if there is no limit.
+    /// The most deliveries within `rate_window_ms`; null if there is no limit.
     pub rate_max: Option<u32>,
+    /// The time to which `rate_max` refers; null if there is no limit.
+    pub rate_window_ms: Option<u32>,
+    /// True if the jobs of one key run one at a time and in order.
+    pub order_by_key: bool,
     /// The topic for jobs that are given up; null if they are only counted.
     pub dead_letter_topic: Option<String>,
+    /// The topics from which the group gets no jobs.
+    #[serde(skip)]
+    pub paused_topics: Vec<String>,
 }
 
 impl Admin {
@@ -61,14 +74,23 @@ impl Admin {
 }
 
 impl QueueSettings {
+    /// The limit on deliveries, if there is one.
+    pub fn rate(&self) -> Option<Rate> {
+        Some(Rate { max: self.rate_max?, window_ms: self.rate_window_ms? })
+    }
+
     pub(super) fn read(configs: &[Config]) -> QueueSettings {
+        let rate_max = value(configs, RATE).filter(|rate| *rate > 0);
         QueueSettings {
-            attempts: value(configs, ATTEMPTS),
+            attempts: if flag(configs, RETRY) == Some(false) { Some(1) } else { value(configs, ATTEMPTS) },
             backoff_ms: value(configs, BACKOFF),
             backoff_max_ms: value(configs, BACKOFF_MAX),
             lock_ms: value(configs, LOCK),
-            rate_max: value(configs, RATE).filter(|rate| *rate > 0),
+            rate_max,
+            rate_window_ms: rate_max.map(|_| value(configs, RATE_WINDOW).unwrap_or_else(second_ms)),
+            order_by_key: flag(configs, KEY_ORDER) == Some(true),
             dead_letter_topic: value(configs, DEAD_LETTER_TOPIC).filter(|topic: &String| !topic.is_empty()),
+            paused_topics: paused_topics(configs),
         }
     }
 }
@@ -76,6 +98,17 @@ impl QueueSettings {
 /// The value of the config `name`.
 pub(super) fn value<T: FromStr>(configs: &[Config], name: &str) -> Option<T> {
     configs.iter().find(|config| config.name == name)?.value.as_deref()?.trim().parse().ok()
+}
+
+/// The value of a boolean config, which brokers read in any case.
+fn flag(configs: &[Config], name: &str) -> Option<bool> {
+    value::<String>(configs, name)?.to_ascii_lowercase().parse().ok()
+}
+
+/// The paused topics of a group with `configs`.
+pub(super) fn paused_topics(configs: &[Config]) -> Vec<String> {
+    let list: String = value(configs, PAUSED_TOPICS).unwrap_or_default();
+    list.split(',').map(str::trim).filter(|topic| !topic.is_empty()).map(str::to_owned).collect()
 }
 
 /// Returns true if a topic with `configs` is compacted.

@@ -66,6 +66,25 @@ impl Queue {
 }
 
 #[test]
+fn a_schedule_adds_its_job_without_a_client() -> Result<()> {
+    let queue = Queue::create()?;
+    let error = queue.run("queue schedule mail beat --every 1s --header ottla-delay-ms=soon", "").unwrap_err();
+    assert!(error.to_string().contains("ottla-delay-ms needs a whole number"), "{error}");
+    let set = queue.json("queue schedule mail beat ping --every 1s --header from=cron")?;
+    wait::until("the first job", || {
+        queue.json("queue schedule mail").expect("the node responds")[0]["last_job"].as_str().map(drop)
+    });
+    assert_eq!(queue.run("queue schedule mail beat --delete", "")?, "deleted schedule beat of queue mail\n");
+
+    let jobs =
+        queue.work("--exit", r#"echo "$OTTLA_JOB_HEADER_OTTLA_TICK $OTTLA_JOB_KEY $OTTLA_JOB_HEADER_FROM $(cat)""#)?;
+    let (tick, rest) = jobs[0].split_once(' ').unwrap();
+    assert_eq!(rest, "beat cron ping");
+    assert!(tick.parse::<i64>()? >= set["next_tick"].as_i64().unwrap(), "{tick} is before the first tick of {set}");
+    Ok(())
+}
+
+#[test]
 fn jobs_are_worked_off_retried_given_up_and_redriven() -> Result<()> {
     let queue = Queue::create()?;
     let again = queue.json("queue create mail")?;
@@ -328,5 +347,71 @@ fn neither_an_internal_topic_nor_its_own_dead_letter_topic_becomes_a_queue() -> 
     for (arguments, reason) in [("__consumer_offsets", "internal topics"), ("dlq.mail --group mail", "its own")] {
         assert!(queue.run(&format!("queue create {arguments}"), "").unwrap_err().to_string().contains(reason));
     }
+    Ok(())
+}
+
+#[test]
+fn single_jobs_are_listed_cancelled_promoted_and_looked_up() -> Result<()> {
+    let queue = Queue::create()?;
+    assert_eq!(queue.run("queue add mail good unwanted --ids", "")?, "mail:0:0\nmail:0:1\n");
+    queue.run("queue add mail later --delay 2d", "")?;
+    let added = queue.json("queue add mail fail --delay 1d --attempts 3 --backoff 1ms --backoff-type fixed")?;
+    assert_eq!(added["jobs"][0]["id"], "mail:0:3");
+    queue.await_counts([2, 0, 2, 0]);
+    let listed = |list: &str| -> Result<Vec<Value>> {
+        let jobs = queue.json(&format!("queue describe mail --{list}"))?;
+        Ok(jobs.as_array().unwrap().iter().map(|job| job["record"]["value"].clone()).collect())
+    };
+    assert_eq!(listed("waiting")?, ["good", "unwanted"]);
+    assert_eq!(listed("delayed")?, ["fail", "later"]);
+
+    assert_eq!(queue.run("queue cancel mail:0:1 mail:0:2", "")?, "cancelled job mail:0:1\ncancelled job mail:0:2\n");
+    assert_eq!(queue.run("queue promote mail:0:3", "")?, "promoted job mail:0:3\n");
+    assert_eq!(
+        queue.work("--exit", COMMAND)?,
+        ["fail mail:0:3 1", "fail mail:0:3 2", "fail mail:0:3 3", "good mail:0:0 1"]
+    );
+    queue.await_counts([0, 0, 0, 1]);
+    assert_eq!(queue.json("queue describe mail")?["totals"]["cancelled"], 2);
+    let dead = queue.json("queue job mail:0:3")?;
+    assert_eq!((&dead["state"], &dead["attempts"]), (&json!("dead"), &json!(3)));
+    assert_eq!(dead["record"]["value"], "fail");
+    assert_eq!(queue.json("queue describe mail --dead")?[0]["reason"], dead["reason"]);
+
+    for (arguments, message) in [
+        ("cancel mail:0:0", "job mail:0:0 is completed"),
+        ("promote mail:0:1", "job mail:0:1 is cancelled"),
+        ("job mail:0:4", "there is no job mail:0:4"),
+        ("job mail:1:0", "has no partition 1"),
+    ] {
+        let error = queue.run(&format!("queue {arguments}"), "").unwrap_err().to_string();
+        assert!(error.contains(message), "{error}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_paused_queue_delivers_nothing_and_its_pause_is_deleted_with_it() -> Result<()> {
+    let queue = Queue::create()?;
+    queue.run("queue add mail first second", "")?;
+    let mut worker = ShareSession::connect(queue.broker.address(), "mail", 0)?;
+    assert_eq!(worker.take(1)?.len(), 1);
+    assert_eq!(queue.run("queue pause mail", "")?, "paused queue mail\n");
+    assert!(worker.fetch(1)?.is_empty());
+    assert_eq!(queue.json("queue list")?[0]["paused"], true);
+    queue.run("queue resume mail", "")?;
+    assert_eq!(worker.take(1)?.len(), 1);
+
+    for verb in ["create", "pause", "delete", "create"] {
+        queue.run(&format!("queue {verb} urgent --group mail"), "")?;
+    }
+    assert_eq!(queue.json("queue describe urgent --group mail")?["paused"], false);
+
+    let settings = |options: &str| -> Result<Value> {
+        let settings = queue.json(&format!("queue create mail {options}"))?["settings"].take();
+        Ok(json!([settings["attempts"], settings["rate_window_ms"], settings["order_by_key"]]))
+    };
+    assert_eq!(settings("--attempts 1 --rate 10/m --order-by-key")?, json!([1, 60_000, true]));
+    assert_eq!(settings("--attempts 3 --rate 10 --no-order-by-key")?, json!([3, 1000, false]));
     Ok(())
 }

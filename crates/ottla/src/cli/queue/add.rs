@@ -5,18 +5,19 @@ use std::io::{self, Read as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 use bytes::Bytes;
-use ottla_admin::queues::{AddedJob, JobProducer, NewJob, QueueName};
+use ottla_admin::queues::{AddedJob, BackoffType, JobId, JobProducer, NewJob, QueueName};
 use ottla_admin::text::{counted, size, time};
-use ottla_base::{Clock as _, SystemClock, ThreadWorkers, Timestamp};
+use ottla_base::{Clock as _, SystemClock, ThreadWorkers, Timestamp, queue_headers};
 use serde::Serialize;
 
 use super::advise;
 use crate::cli::args::{duration, name_value};
 use crate::cli::connect::Connect;
 use crate::cli::produce::lines::{Lines, Mode};
-use crate::cli::terminal::output::{Output, note};
+use crate::cli::terminal::output::{Output, note, write_to_stdout};
+use crate::cli::terminal::table::or_dash;
 
 /// The largest job of `--whole-input`: a record must fit into a request, of `socket.request.max.bytes`.
 const INPUT_BYTES_MAX: u64 = 100 << 20;
@@ -29,7 +30,8 @@ const INPUT_BYTES_MAX: u64 = 100 << 20;
 Examples:
     ottla queue add mail '{\"to\": \"ann@example.com\"}'
     ottla queue add mail --delay 15m --unique reminder-ann '{\"to\": \"ann@example.com\"}'
-    ls *.png | ottla queue add thumbnails --header size=small
+    ottla queue add mail --attempts 8 --backoff 1m --backoff-type fixed '{\"to\": \"ann@example.com\"}'
+    ls *.png | ottla queue add thumbnails --header size=small --ids
     ottla queue add reports --at 2030-01-31T10:00:00Z --whole-input < report.json"
 )]
 pub(super) struct Add {
@@ -61,13 +63,35 @@ pub(super) struct Add {
     #[arg(short, long, value_name = "ID", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     unique: Option<String>,
 
-    /// The key, which chooses the partition [default: the unique id, or none]
+    /// The key, which chooses the partition, and the line in a queue that is ordered by key [default: the unique id]
     #[arg(short, long)]
     key: Option<String>,
+
+    /// Deliveries of the job before it is dead, from 1 to 1000 [default: the queue's]
+    #[arg(
+        short,
+        long,
+        value_name = "NUMBER",
+        allow_negative_numbers = true,
+        value_parser = clap::value_parser!(u16).range(1..=i64::from(queue_headers::ATTEMPTS_MAX))
+    )]
+    attempts: Option<u16>,
+
+    /// Pause before the job's second attempt [default: the queue's]
+    #[arg(long, value_name = "SPAN", allow_hyphen_values = true, value_parser = duration::parse)]
+    backoff: Option<Duration>,
+
+    /// exponential doubles the pause with each further attempt, and fixed does not [default: exponential]
+    #[arg(long, value_name = "TYPE")]
+    backoff_type: Option<BackoffType>,
 
     /// A header for every job; may be repeated
     #[arg(short = 'H', long, value_name = "NAME=VALUE", value_parser = name_value::parse)]
     header: Vec<(String, String)>,
+
+    /// Print only the id of each job, one a line
+    #[arg(long, conflicts_with = "json")]
+    ids: bool,
 
     #[command(flatten)]
     connect: Connect,
@@ -83,10 +107,18 @@ struct Added<'a> {
     added: usize,
     /// Left out for the lines of standard input, which may be without end.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    jobs: Vec<AddedJob>,
+    jobs: Vec<Identified>,
     /// True if the job repeats its unique id. Left out without one, or if the broker has not told.
     #[serde(skip_serializing_if = "Option::is_none")]
     duplicate: Option<bool>,
+}
+
+#[derive(Debug, Serialize)]
+struct Identified {
+    /// Null if the offset is.
+    id: Option<JobId>,
+    #[serde(flatten)]
+    place: AddedJob,
 }
 
 pub(super) fn run(add: &Add) -> anyhow::Result<()> {
@@ -112,13 +144,14 @@ pub(super) fn run(add: &Add) -> anyhow::Result<()> {
             added.added = added.jobs.len();
         }
         if let (Some(id), [job]) = (&add.unique, &added.jobs[..]) {
-            added.duplicate = producer.is_duplicate(*job).await;
+            added.duplicate = admin.find_duplicates(&add.topic, &[job.place]).await.pop().flatten();
             if added.duplicate == Some(true) {
                 note(format_args!("warning: workers will skip this job, because it repeats the unique id {id}"));
             }
         }
-        let text = match added.jobs[..] {
-            [AddedJob { partition, offset: Some(offset) }] => format!("added job {}:{partition}:{offset}\n", add.topic),
+        let text = match &added.jobs[..] {
+            _ if add.ids => String::new(),
+            [Identified { id: Some(id), .. }] => format!("added job {id}\n"),
             _ => format!("added {} to {}\n", counted(added.added, "job", "jobs"), add.topic),
         };
         add.output.show(&added, &text)
@@ -136,7 +169,7 @@ impl Add {
         Ok(())
     }
 
-    async fn add(&self, producer: &mut JobProducer<'_>, values: Vec<Bytes>) -> anyhow::Result<Vec<AddedJob>> {
+    async fn add(&self, producer: &mut JobProducer<'_>, values: Vec<Bytes>) -> anyhow::Result<Vec<Identified>> {
         let job = NewJob {
             key: self.key.clone().map(Bytes::from),
             value: None,
@@ -144,9 +177,19 @@ impl Add {
             delay: self.delay,
             due: self.at,
             unique_id: self.unique.clone(),
+            attempts: self.attempts,
+            backoff: self.backoff,
+            backoff_type: self.backoff_type,
         };
         let jobs = values.into_iter().map(|value| NewJob { value: Some(value), ..job.clone() }).collect();
-        producer.add(jobs, SystemClock::new().wall()).await.map_err(|error| self.advise(error))
+        let places = producer.add(jobs, SystemClock::new().wall()).await.map_err(|error| self.advise(error))?;
+        let jobs = Vec::from_iter(places.into_iter().map(|place| Identified { id: place.id(&self.topic), place }));
+        if self.ids {
+            let lines = String::from_iter(jobs.iter().map(|job| or_dash(job.id.as_ref()) + "\n"));
+            // A closed output usually ends a command with success, but here jobs may be left to add.
+            write_to_stdout(lines.as_bytes()).map_err(|error| anyhow!("print the ids of added jobs: {error:#}"))?;
+        }
+        Ok(jobs)
     }
 
     fn advise(&self, error: ottla_admin::Error) -> anyhow::Error {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ottla_admin::Error;
-use ottla_admin::queues::{self, NewQueue};
+use ottla_admin::queues::{self, NewQueue, Rate};
 use ottla_admin::text::counted;
 
 use super::describe::settings_text;
@@ -20,14 +20,21 @@ settings that you name are changed, and the others stay. The records that an exi
 
 Examples:
     ottla queue create mail --attempts 3 --backoff 2s
-    ottla queue create signups --group welcome-mail --rate 100"
+    ottla queue create signups --group welcome-mail --rate 10/m
+    ottla queue create payments --order-by-key"
 )]
 pub(super) struct Create {
     #[command(flatten)]
     queue: Named,
 
-    /// Deliveries of a job before it is dead; brokers allow 2 to 10 by default [default: 5]
-    #[arg(short, long, value_name = "NUMBER", allow_negative_numbers = true)]
+    /// Deliveries of a job before it is dead; brokers allow up to 10 by default [default: 5]
+    #[arg(
+        short,
+        long,
+        value_name = "NUMBER",
+        allow_negative_numbers = true,
+        value_parser = clap::value_parser!(u16).range(1..)
+    )]
     attempts: Option<u16>,
 
     /// Pause before the second attempt, which doubles with each further one [default: 2s]
@@ -42,9 +49,17 @@ pub(super) struct Create {
     #[arg(long, value_name = "SPAN", allow_hyphen_values = true, value_parser = duration::parse)]
     lock: Option<Duration>,
 
-    /// The most deliveries a second, to all workers together; 0 for no limit [default: 0]
-    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true)]
-    rate: Option<u32>,
+    /// The most deliveries to all workers together, as in 100 (a second), 10/m or 5/30s; 0 for no limit [default: 0]
+    #[arg(long, value_name = "NUMBER", allow_hyphen_values = true)]
+    rate: Option<Rate>,
+
+    /// Run the jobs of one key one at a time and in order, retries included; jobs without a key stay unordered
+    #[arg(long)]
+    order_by_key: bool,
+
+    /// Switch the order by key off again
+    #[arg(long, conflicts_with = "order_by_key")]
+    no_order_by_key: bool,
 
     /// The topic for dead jobs [default: dlq.GROUP]
     #[arg(long, value_name = "TOPIC")]
@@ -74,7 +89,8 @@ pub(super) fn run(create: &Create) -> anyhow::Result<()> {
         backoff: create.backoff,
         backoff_max: create.backoff_max,
         lock: create.lock,
-        rate_max: create.rate,
+        rate: create.rate,
+        order_by_key: (create.order_by_key || create.no_order_by_key).then_some(create.order_by_key),
         dead_letter_topic: create.dead_letter_topic.clone(),
     };
     create.connect.run(async |admin| {

@@ -2,11 +2,11 @@
 
 use std::num::NonZeroU16;
 
-use ottla_admin::queues::{QueueDescription, QueueSettings, QueueTotals};
+use ottla_admin::queues::{JobList, QueueDescription, QueueSettings, QueueTotals};
 use ottla_admin::text::{counted, span};
 
 use super::list::{cells, warn};
-use super::{Named, advise, jobs, millis, title};
+use super::{Named, advise, arguments, jobs, millis, title};
 use crate::cli::connect::Connect;
 use crate::cli::group::describe::assignment;
 use crate::cli::terminal::output::Output;
@@ -19,17 +19,26 @@ use crate::cli::terminal::table::Table;
 
 Examples:
     ottla queue describe mail
+    ottla queue describe mail --delayed
     ottla queue describe mail --dead --limit 5"
 )]
 pub(super) struct Describe {
     #[command(flatten)]
     queue: Named,
 
+    /// List the jobs that wait for a worker
+    #[arg(long, group = "jobs")]
+    waiting: bool,
+
+    /// List the jobs that are not due yet, soonest first
+    #[arg(long, group = "jobs")]
+    delayed: bool,
+
     /// List the unfinished jobs that have been delivered: active ones, and those that wait for a retry
     #[arg(long, group = "jobs")]
     open: bool,
 
-    /// List the dead jobs, newest first
+    /// List the dead jobs, newest first; --json has their whole reasons
     #[arg(long, group = "jobs")]
     dead: bool,
 
@@ -57,6 +66,8 @@ pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
         let queue = admin.describe_queue(&name).await.map_err(|error| advise(error, &name))?;
         warn(&queue.summary);
         match describe {
+            Describe { waiting: true, .. } => jobs::show_list(admin, &name, JobList::Waiting, limit, output).await,
+            Describe { delayed: true, .. } => jobs::show_list(admin, &name, JobList::Delayed, limit, output).await,
             Describe { open: true, .. } => jobs::show_open(admin, &name, limit, output).await,
             Describe { dead: true, .. } => jobs::show_dead(admin, &name, limit, output).await,
             _ => output.show(&queue, &render(&queue)),
@@ -72,6 +83,9 @@ fn render(queue: &QueueDescription) -> String {
     let mut text = format!(
         "{name}: {waiting} waiting, {active} active, {retrying} retrying, {delayed} delayed{dead}; {workers}\n"
     );
+    if summary.paused == Some(true) {
+        text += &format!("paused: workers get no jobs until `ottla queue resume {}`\n", arguments(&summary.name));
+    }
     text.extend(settings.iter().map(|settings| settings_text(settings) + "\n"));
     text += &totals_text(totals);
 
@@ -109,9 +123,10 @@ pub(super) fn settings_text(settings: &QueueSettings) -> String {
     };
     let parts = [
         settings.attempts.map(|attempts| counted(attempts, "attempt", "attempts")),
-        backoff,
+        backoff.filter(|_| settings.attempts != Some(1)),
         settings.lock_ms.map(|lock| format!("lock {}", millis(lock))),
-        settings.rate_max.map(|rate| format!("at most {rate} a second")),
+        settings.rate().map(|rate| format!("at most {rate}")),
+        settings.order_by_key.then(|| "ordered by key".to_owned()),
         Some(dead),
     ];
     Vec::from_iter(parts.into_iter().flatten()).join(", ")
@@ -127,6 +142,9 @@ fn totals_text(totals: &QueueTotals) -> String {
         let attempts =
             Vec::from_iter(attempts.map(|(attempt, count): (u32, _)| format!("{count} in attempt {attempt}")));
         text += &format!("accepted: {}, after {} on average\n", attempts.join(", "), span(mean));
+    }
+    if totals.cancelled > 0 {
+        text += &format!("cancelled: {}\n", counted(totals.cancelled, "job", "jobs"));
     }
     if totals.duplicates > 0 {
         text += &format!("skipped: {} with a repeated unique id\n", counted(totals.duplicates, "job", "jobs"));

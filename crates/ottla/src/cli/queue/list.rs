@@ -4,7 +4,7 @@ use ottla_admin::queues::{JobCounts, QueueSummary};
 use ottla_admin::text::{counted, first_few};
 use ottla_base::{Clock as _, SystemClock, Timestamp};
 
-use super::{between, title};
+use super::{between, millis, title};
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::{Output, note};
 use crate::cli::terminal::table::{Table, or_dash};
@@ -14,6 +14,7 @@ use crate::cli::terminal::table::{Table, or_dash};
 #[command(
     after_help = "Lists each topic that a share group reads. WAITING jobs can be taken now, ACTIVE ones are with a worker, RETRYING ones wait
 for the end of their backoff, and DELAYED ones are not due yet. OLDEST is the time for which the oldest waiting job has been due.
+DELIVERY says if the queue is paused, is ordered by key, or has a rate limit.
 
 Example:
     ottla queue list --json"
@@ -32,8 +33,9 @@ pub(super) fn run(list: &List) -> anyhow::Result<()> {
         if queues.is_empty() {
             return list.output.show(&queues, &"there are no queues: `ottla queue create NAME` creates one\n");
         }
-        let mut table =
-            Table::new(["queue", "group", "waiting", "active", "retrying", "delayed", "dead", "oldest", "workers"]);
+        let mut table = Table::new([
+            "queue", "group", "waiting", "active", "retrying", "delayed", "dead", "oldest", "workers", "delivery",
+        ]);
         for queue in &queues {
             warn(queue);
             let [waiting, active, retrying, delayed, oldest] = cells(&queue.jobs);
@@ -48,10 +50,22 @@ pub(super) fn run(list: &List) -> anyhow::Result<()> {
                 or_dash(queue.dead),
                 oldest,
                 queue.workers.to_string(),
+                delivery(queue),
             ]);
         }
         list.output.show(&queues, &table)
     })
+}
+
+/// The limits on a queue's deliveries as one word, so that scripts can split a row at spaces.
+fn delivery(queue: &QueueSummary) -> String {
+    let limits = [
+        (queue.paused == Some(true)).then(|| "paused".to_owned()),
+        (queue.order_by_key == Some(true)).then(|| "by-key".to_owned()),
+        queue.rate.map(|rate| format!("{}/{}", rate.max, millis(rate.window_ms.into()).replace(' ', ""))),
+    ];
+    let word = Vec::from_iter(limits.into_iter().flatten()).join(",");
+    or_dash(Some(word).filter(|word| !word.is_empty()))
 }
 
 /// The waiting, active, retrying and delayed jobs, and the age of the oldest waiting one.

@@ -4,10 +4,13 @@ mod add;
 mod create;
 mod delete;
 mod describe;
+mod job;
 mod jobs;
 mod list;
+mod pause;
 mod purge;
 mod redrive;
+mod schedule;
 mod work;
 
 use std::sync::Arc;
@@ -36,12 +39,24 @@ enum Action {
     Create(create::Create),
     /// Add jobs
     Add(add::Add),
+    /// Add a job at regular times, or list or delete such schedules
+    Schedule(schedule::Scheduling),
     /// Run a command for each job
     Work(work::Work),
     /// List queues, with the numbers of their jobs
     List(list::List),
-    /// Show the settings, counts and workers of a queue, or its open or dead jobs
+    /// Show the settings, counts and workers of a queue, or list its jobs
     Describe(describe::Describe),
+    /// Show the state, attempts, result and data of one job
+    Job(job::Show),
+    /// Cancel waiting, delayed or retrying jobs
+    Cancel(job::Cancel),
+    /// Run delayed or retrying jobs now
+    Promote(job::Promote),
+    /// Stop the delivery of jobs
+    Pause(pause::Pause),
+    /// Deliver jobs again after a pause
+    Resume(pause::Resume),
     /// Send dead jobs back to their queue, or retry failed ones now
     Redrive(redrive::Redrive),
     /// Drop the unfinished or the dead jobs of a queue
@@ -66,9 +81,15 @@ pub(super) fn run(queue: Queue) -> anyhow::Result<()> {
     match queue.action {
         Action::Create(create) => create::run(&create),
         Action::Add(add) => add::run(&add),
+        Action::Schedule(scheduling) => schedule::run(&scheduling),
         Action::Work(work) => work::run(&work),
         Action::List(list) => list::run(&list),
         Action::Describe(describe) => describe::run(&describe),
+        Action::Job(show) => job::show(&show),
+        Action::Cancel(cancel) => job::cancel(&cancel),
+        Action::Promote(promote) => job::promote(&promote),
+        Action::Pause(pause) => pause::pause(&pause),
+        Action::Resume(resume) => pause::resume(&resume),
         Action::Redrive(redrive) => redrive::run(&redrive),
         Action::Purge(purge) => purge::run(&purge),
         Action::Delete(delete) => delete::run(&delete),
@@ -112,6 +133,7 @@ fn advise(error: Error, name: &QueueName) -> anyhow::Error {
         }
         Error::Queue(queues::Error::NoDeadLetterTopic(_)) => anyhow!("{error}: {create} gives it one"),
         Error::Queue(queues::Error::NotShareGroup(_)) => anyhow!("{error}: name another with --group"),
+        Error::Queue(queues::Error::NeedsUpgrade) => anyhow!("{error}: run `ottla cluster upgrade`"),
         Error::Queue(queues::Error::UnknownDeadJob { .. }) => {
             anyhow!("{error}; see `ottla queue describe {} --dead`", arguments(name))
         }
@@ -124,6 +146,11 @@ fn advise(error: Error, name: &QueueName) -> anyhow::Error {
 
 fn read_limits() -> ReadLimits {
     ReadLimits::new(Arc::new(ThreadWorkers::new(1)), LETTER_BYTES_MAX)
+}
+
+/// Replaces control characters, which would break a table or command the terminal.
+fn printable(text: &str) -> String {
+    text.replace(char::is_control, " ")
 }
 
 /// A number of milliseconds with its unit.

@@ -1,0 +1,233 @@
+//! One job by its [`JobId`]: looks it up, cancels it, or runs it before its time.
+
+use std::fmt;
+use std::str::FromStr;
+
+use ottla_base::Offset;
+use ottla_protocol::job::{self as wire, JobStatus};
+use ottla_protocol::queue::{QueueAction, QueueReply};
+use ottla_protocol::{ApiKey, ErrorCode};
+use schemars::JsonSchema;
+use serde::{Serialize, Serializer};
+
+use super::QueueName;
+use crate::records::{ReadLimits, Record};
+use crate::{Admin, Error, Result, queues};
+
+/// The place of a job's record. As a text it is `TOPIC:PARTITION:OFFSET`.
+#[derive(Debug, Clone, PartialEq, Eq, JsonSchema)]
+#[schemars(with = "String")]
+pub struct JobId {
+    /// The queue's topic.
+    pub topic: String,
+    /// The partition.
+    pub partition: i32,
+    /// The offset.
+    pub offset: i64,
+}
+
+/// A job, as the queue of one group knows it.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub struct Job {
+    /// `TOPIC:PARTITION:OFFSET`.
+    pub id: JobId,
+    /// Its state.
+    pub state: JobState,
+    /// The number of its deliveries so far; null if the queue no longer knows.
+    pub attempts: Option<u16>,
+    /// The end of its delay, its lock or its backoff, in milliseconds since 1970.
+    pub until: Option<i64>,
+    /// The member that holds an active job.
+    pub worker: Option<String>,
+    /// The last reason that a worker gave for a failure. It needs the right to read the topic, and lists leave it out.
+    pub reason: Option<String>,
+    /// The result with which a worker accepted it. It needs the right to read the topic.
+    pub result: Option<String>,
+    /// Its key, value and headers, if they were read.
+    #[serde(skip)]
+    pub record: Option<Record>,
+}
+
+/// The state of a job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum JobState {
+    /// It is due, and waits for a worker or for an earlier job of its key.
+    Waiting,
+    /// It is not due yet.
+    Delayed,
+    /// A worker holds it.
+    Active,
+    /// It waits for the end of its backoff.
+    Retrying,
+    /// It has failed for good, and is not in the dead-letter topic yet.
+    Dying,
+    /// A worker has accepted it.
+    Completed,
+    /// It was rejected, or has used up its attempts.
+    Dead,
+    /// It was cancelled.
+    Cancelled,
+    /// It is never delivered: it repeats a unique id, is for another group, or its transaction was aborted.
+    Skipped,
+    /// It will not be delivered, and the queue does not know how it ended.
+    Finished,
+}
+
+impl Admin {
+    /// Looks up a job in the queue of `group`, without its record.
+    ///
+    /// Errors: [`Error::UnknownTopic`], [`Error::UnknownPartition`], [`queues::Error::UnknownQueue`],
+    /// [`queues::Error::UnknownJob`], [`queues::Error::NeedsUpgrade`].
+    pub async fn describe_job(&self, group: &str, id: &JobId) -> Result<Job> {
+        self.run_on_job(group, id, QueueAction::DescribeJob).await
+    }
+
+    /// Cancels a waiting, delayed or retrying job, which is then never delivered to `group`. It may be repeated.
+    ///
+    /// Errors: those of [`Admin::describe_job`], [`queues::Error::NotCancellable`],
+    /// [`queues::Error::TooManyJobsAhead`].
+    pub async fn cancel_job(&self, group: &str, id: &JobId) -> Result<Job> {
+        let job = self.run_on_job(group, id, QueueAction::Cancel).await?;
+        match job.state {
+            JobState::Cancelled => Ok(job),
+            state => Err(queues::Error::NotCancellable { id: job.id, state }.into()),
+        }
+    }
+
+    /// Ends the delay or the backoff of a job. One that is waiting already stays so.
+    ///
+    /// Errors: those of [`Admin::describe_job`], [`queues::Error::NotPromotable`], [`queues::Error::TooManyJobsAhead`].
+    pub async fn promote_job(&self, group: &str, id: &JobId) -> Result<Job> {
+        let job = self.run_on_job(group, id, QueueAction::Promote).await?;
+        match job.state {
+            JobState::Waiting => Ok(job),
+            state => Err(queues::Error::NotPromotable { id: job.id, state }.into()),
+        }
+    }
+
+    /// Adds about `record_bytes_max` of its record to `job`, unless that is deleted, or the user may not read it.
+    pub async fn with_record(&self, job: Job, record_bytes_max: usize, limits: &ReadLimits) -> Result<Job> {
+        let reader = self.reader(&job.id.topic, limits);
+        let record = match reader.record(job.id.partition, job.id.offset, record_bytes_max).await {
+            Ok(record) => Some(record),
+            Err(Error::UnknownRecord { .. }) => None,
+            Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => None,
+            Err(error) => return Err(error),
+        };
+        Ok(Job { record, ..job })
+    }
+
+    async fn run_on_job(&self, group: &str, id: &JobId, action: fn(Offset) -> QueueAction) -> Result<Job> {
+        let unknown = || Error::from(queues::Error::UnknownJob(id.clone()));
+        let topic = self.topic(&id.topic).await?;
+        topic.partition(id.partition)?;
+        if id.offset < 0 {
+            return Err(unknown());
+        }
+        let actions = [(id.partition, action(Offset(id.offset)))];
+        let mut replies = match self.run_commands(group, &topic, actions.into()).await {
+            Ok(replies) => replies,
+            Err(error) if error.code() == Some(ErrorCode::PolicyViolation) => {
+                return Err(queues::Error::TooManyJobsAhead(topic.name).into());
+            }
+            Err(error) => return Err(self.explain_unsupported(error).await),
+        };
+        match replies.remove(&id.partition) {
+            Some(QueueReply::Job(status)) => Job::new(&id.topic, id.partition, status).ok_or_else(unknown),
+            Some(QueueReply::NoQueue) => {
+                Err(queues::Error::UnknownQueue(QueueName::new(&id.topic, Some(group))).into())
+            }
+            _ => Err(Error::InvalidResponse(ApiKey::ShareAcknowledge)),
+        }
+    }
+}
+
+impl Job {
+    /// `None` if the partition has no job at the offset of `status`.
+    pub(super) fn new(topic: &str, partition: i32, status: JobStatus) -> Option<Job> {
+        let JobStatus { offset, state, attempts, reason, result } = status;
+        let (state, until, worker) = match state {
+            wire::JobState::Waiting => (JobState::Waiting, None, None),
+            wire::JobState::Delayed { until } => (JobState::Delayed, Some(until.0), None),
+            wire::JobState::Active { member_id, until } => (JobState::Active, Some(until.0), Some(member_id)),
+            wire::JobState::Retrying { until } => (JobState::Retrying, Some(until.0), None),
+            wire::JobState::Dying => (JobState::Dying, None, None),
+            wire::JobState::Completed => (JobState::Completed, None, None),
+            wire::JobState::Dead => (JobState::Dead, None, None),
+            wire::JobState::Cancelled => (JobState::Cancelled, None, None),
+            wire::JobState::Skipped => (JobState::Skipped, None, None),
+            wire::JobState::Finished => (JobState::Finished, None, None),
+            wire::JobState::Missing => return None,
+        };
+        let id = JobId::new(topic, partition, offset.0);
+        Some(Job { id, state, attempts, until, worker, reason, result, record: None })
+    }
+}
+
+impl JobId {
+    /// The id of the job at `offset` in a partition of `topic`.
+    pub fn new(topic: &str, partition: i32, offset: i64) -> JobId {
+        JobId { topic: topic.to_owned(), partition, offset }
+    }
+}
+
+impl fmt::Display for JobId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}:{}", self.topic, self.partition, self.offset)
+    }
+}
+
+impl Serialize for JobId {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl FromStr for JobId {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<JobId, &'static str> {
+        let parse = || {
+            let (topic, place) = text.split_once(':')?;
+            let (partition, offset) = place.split_once(':')?;
+            Some(JobId::new(topic, partition.parse().ok()?, offset.parse().ok()?))
+        };
+        let id = parse().filter(|id| !id.topic.is_empty() && id.partition >= 0 && id.offset >= 0);
+        id.ok_or("a job's id is TOPIC:PARTITION:OFFSET, as in mail:0:17")
+    }
+}
+
+impl fmt::Display for JobState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            JobState::Waiting => "waiting",
+            JobState::Delayed => "delayed",
+            JobState::Active => "active",
+            JobState::Retrying => "retrying",
+            JobState::Dying => "dying",
+            JobState::Completed => "completed",
+            JobState::Dead => "dead",
+            JobState::Cancelled => "cancelled",
+            JobState::Skipped => "skipped",
+            JobState::Finished => "finished",
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_is_a_topic_a_partition_and_an_offset() {
+        let id: JobId = "dlq.mail-2:3:17".parse().unwrap();
+        assert_eq!(id, JobId::new("dlq.mail-2", 3, 17));
+        assert_eq!(serde_json::to_string(&id).unwrap(), r#""dlq.mail-2:3:17""#);
+        for wrong in
+            ["", "mail", "0:17", ":0:17", "mail:0:", "mail:-1:0", "mail:0:-1", "mail:0:1:2", "mail:2147483648:0"]
+        {
+            assert!(wrong.parse::<JobId>().is_err(), "{wrong}");
+        }
+    }
+}

@@ -80,7 +80,19 @@ impl From<ottla_admin::Error> for Error {
             Cause::Queue(queues::Error::UnknownQueue(_)) => {
                 return Error::new(StatusCode::NOT_FOUND, format_args!("{error}: `ottla queue create` makes it one"));
             }
-            Cause::Queue(queues::Error::UnknownDeadJob { .. }) => StatusCode::NOT_FOUND,
+            Cause::Queue(queues::Error::NeedsUpgrade) => {
+                return Error::new(StatusCode::CONFLICT, format_args!("{error}: run `ottla cluster upgrade`"));
+            }
+            Cause::Queue(
+                queues::Error::UnknownDeadJob { .. }
+                | queues::Error::UnknownJob(_)
+                | queues::Error::UnknownSchedule { .. },
+            ) => StatusCode::NOT_FOUND,
+            Cause::Queue(
+                queues::Error::InvalidSchedule(_)
+                | queues::Error::InternalTopic(_)
+                | queues::Error::OwnDeadLetterTopic(_),
+            ) => StatusCode::BAD_REQUEST,
             Cause::Queue(_) => StatusCode::CONFLICT,
             Cause::RecordTooLarge { .. } => {
                 return Error::new(

@@ -12,6 +12,7 @@ use ottla_net::{Forwarded, TaskScope, timer};
 use parking_lot::Mutex;
 
 use crate::produce::Producers;
+use crate::produce::jobs::CheckedTopics;
 use crate::{Console, Seams};
 
 /// The `client.id` of all requests, for quotas.
@@ -39,6 +40,7 @@ pub(crate) struct Session {
     pub(crate) schemas: Admin,
     pub(crate) changes: Arc<Admin>,
     pub(crate) producers: Producers,
+    pub(crate) checked_topics: CheckedTopics,
 }
 
 /// The cached sessions of one service.
@@ -74,6 +76,7 @@ impl Console {
                 schemas,
                 changes: Arc::new(connector.admin(CLIENT_ID, CHANGE_TIMEOUT)),
                 producers: Producers::default(),
+                checked_topics: CheckedTopics::default(),
             }
         })
     }

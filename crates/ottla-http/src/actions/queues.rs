@@ -1,7 +1,9 @@
-//! Ends the backoff of jobs, and sends dead jobs back to their queue.
+//! Creates and pauses queues, ends the backoff of jobs, and sends dead jobs back to their queue.
+
+use std::time::Duration;
 
 use hyper::StatusCode;
-use ottla_admin::queues::{self, LetterId, QueueName, Redriven};
+use ottla_admin::queues::{self, CreatedQueue, LetterId, NewQueue, QueueName, Rate, Redriven};
 use ottla_admin::records::{Cursor, Record};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,6 +13,38 @@ use crate::error::{Error, Result};
 
 /// The most bytes of a record that a preview shows.
 const SHOWN_BYTES_MAX: usize = 64 << 10;
+
+/// The settings of a queue. One that is absent keeps its value, or gets its default in a new queue.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct CreateQueue {
+    /// The most deliveries of a job.
+    pub(crate) attempts: Option<u16>,
+    /// The pause before the second attempt, which doubles with each further one.
+    pub(crate) backoff_ms: Option<u64>,
+    /// The longest pause.
+    pub(crate) backoff_max_ms: Option<u64>,
+    /// The time for which a job belongs to its worker, unless that renews the lock.
+    pub(crate) lock_ms: Option<u64>,
+    /// The limit of deliveries. `window_ms` is 1000 by default, and a `max` of 0 removes the limit.
+    pub(crate) rate: Option<Rate>,
+    /// True to deliver the jobs of one key one at a time and in order.
+    pub(crate) order_by_key: Option<bool>,
+    /// The topic for dead jobs. The default is `dlq.GROUP`.
+    pub(crate) dead_letter_topic: Option<String>,
+    /// The partition count of a new topic. The default is 1.
+    pub(crate) partitions: Option<i32>,
+    /// The replication factor of new topics. By default that of the brokers.
+    pub(crate) replication_factor: Option<i16>,
+}
+
+/// The result of a pause, or of its end.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct Pause {
+    pub(crate) paused: bool,
+    /// The brokers that have not confirmed the change, and may still act as before.
+    pub(crate) unresponsive_brokers: Vec<i32>,
+}
 
 /// One job, or all if both fields are absent. A dead job is named by the place of its `letter`.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -34,6 +68,41 @@ pub(crate) struct Redrive {
     pub(crate) jobs: u64,
     /// Null in a dry run.
     pub(crate) outcome: Option<Redriven>,
+}
+
+impl CreateQueue {
+    /// Creates what is missing of the queue `name`, and applies the settings. A dry run only checks them.
+    pub(crate) async fn run(self, call: &Call, name: QueueName, dry_run: bool) -> Result<Option<CreatedQueue>> {
+        if self.attempts == Some(0) {
+            return Err(Error::invalid("attempts must be at least 1"));
+        }
+        let queue = NewQueue {
+            name,
+            partitions: self.partitions,
+            replication_factor: self.replication_factor,
+            attempts: self.attempts,
+            backoff: self.backoff_ms.map(Duration::from_millis),
+            backoff_max: self.backoff_max_ms.map(Duration::from_millis),
+            lock: self.lock_ms.map(Duration::from_millis),
+            rate: self.rate,
+            order_by_key: self.order_by_key,
+            dead_letter_topic: self.dead_letter_topic,
+        };
+        if dry_run {
+            call.changes().validate_queue(&queue).await?;
+            return Ok(None);
+        }
+        Ok(Some(call.changes().create_queue(&queue).await?))
+    }
+}
+
+/// Pauses the queue `name`, or resumes it.
+pub(crate) async fn set_paused(call: &Call, name: &QueueName, paused: bool, dry_run: bool) -> Result<Pause> {
+    let unresponsive_brokers = match dry_run {
+        true => call.views().describe_queue(name).await.map(|_| Vec::new())?,
+        false => call.changes().set_queue_paused(name, paused).await?,
+    };
+    Ok(Pause { paused, unresponsive_brokers })
 }
 
 impl JobChoice {

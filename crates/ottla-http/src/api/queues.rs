@@ -1,13 +1,15 @@
-//! The routes that describe queues, and retry their jobs. `workers/` has those for workers.
+//! The routes that create, describe and pause queues, and retry their jobs. `workers/` has those for workers.
 
-use ottla_admin::queues::{DeadJob, DeadPage, OpenJob, QueueDescription, QueueName, QueueSummary, QueueTotals};
+use ottla_admin::queues::{
+    CreatedQueue, DeadJob, DeadPage, OpenJob, QueueDescription, QueueName, QueueSummary, QueueTotals,
+};
 use ottla_admin::records::Cursor;
 use ottla_base::BUCKET_BOUNDS;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::views::List;
-use crate::actions::{JobChoice, Redrive, Retry};
+use crate::actions::{CreateQueue, JobChoice, Pause, Redrive, Retry, set_paused};
 use crate::call::Call;
 use crate::error::{Error, Result};
 use crate::records::json::RecordJson;
@@ -128,6 +130,25 @@ pub(crate) async fn dead_page(call: &Call, record_bytes_max: usize) -> Result<De
     Ok(call.session().records.dead_jobs(&name, cursor, query::limit(limit)?, record_bytes_max, limits).await?)
 }
 
+pub(crate) async fn create(call: Call) -> Result<Option<CreatedQueue>> {
+    let (name, dry_run) = change(&call)?;
+    call.json::<CreateQueue>()?.run(&call, name, dry_run).await
+}
+
+pub(crate) async fn pause(call: Call) -> Result<Pause> {
+    switch(&call, true).await
+}
+
+pub(crate) async fn resume(call: Call) -> Result<Pause> {
+    switch(&call, false).await
+}
+
+async fn switch(call: &Call, paused: bool) -> Result<Pause> {
+    let (name, dry_run) = change(call)?;
+    call.check_no_body()?;
+    set_paused(call, &name, paused, dry_run).await
+}
+
 pub(crate) async fn retry(call: Call) -> Result<Retry> {
     let (name, dry_run) = change(&call)?;
     Ok(call.json::<JobChoice>()?.retry(&call, &name, dry_run).await?.1)
@@ -139,7 +160,7 @@ pub(crate) async fn redrive(call: Call) -> Result<Redrive> {
 }
 
 /// A parameter that is misspelt, or has no value, must not make the change.
-fn change(call: &Call) -> Result<(QueueName, bool)> {
+pub(super) fn change(call: &Call) -> Result<(QueueName, bool)> {
     let Change { group, dry_run } = serde_urlencoded::from_str(call.query_string())
         .map_err(|error| Error::invalid(format_args!("the only parameters are group and dry_run=true: {error}")))?;
     Ok((QueueName::new(call.param("topic"), group.as_deref()), dry_run))

@@ -43,6 +43,11 @@ impl Links<'_> {
         format!("{}/queues/{}{rest}{}", self.0, encode(&name.topic), query.trim_end_matches('?'))
     }
 
+    /// The page `rest` of a job, such as `/cancel`. The id is in the query, where the form that looks it up puts it.
+    pub(crate) fn job(self, name: &QueueName, partition: i32, offset: i64, rest: &str) -> String {
+        self.queue(name, &format!("/job{rest}"), &[("id", format!("{partition}:{offset}"))])
+    }
+
     /// A version of a subject, by default the latest. The name is in the query, as that of a group is.
     pub(crate) fn subject(self, subject: &str, version: Option<i32>) -> String {
         let version = version.map(|version| format!("&version={version}")).unwrap_or_default();

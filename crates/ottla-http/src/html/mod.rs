@@ -10,6 +10,8 @@ pub(crate) mod list;
 pub(crate) mod text;
 pub(crate) mod value;
 
+use std::time::Duration;
+
 use maud::{Markup, Render, html};
 use ottla_admin::reports::Delay;
 use ottla_admin::text::{size, span, time};
@@ -101,6 +103,14 @@ pub(crate) fn seconds(seconds: Option<f64>) -> Markup {
     or_dash(seconds.map(span))
 }
 
+/// A span in the largest unit that divides it, so that nothing is rounded: `90 min`.
+pub(crate) fn exact_span(span: Duration) -> String {
+    let millis = span.as_millis();
+    let units = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "min"), (1000, "s")];
+    let (unit, name) = units.into_iter().find(|(unit, _)| millis.is_multiple_of(*unit)).unwrap_or((1, "ms"));
+    format!("{} {name}", count(millis / unit))
+}
+
 /// A mark for a group that retention threatens or has overtaken.
 pub(crate) fn retention_badge(delay: &Delay) -> Markup {
     let (tone, label) =
@@ -132,5 +142,6 @@ mod tests {
     fn numbers_keep_all_digits() {
         assert_eq!([count(0), count(-1234), count(i64::MAX)], ["0", "-1,234", "9,223,372,036,854,775,807"]);
         assert_eq!([rate(0.0), rate(0.04), rate(2.26), rate(12_345.6)], ["0/s", "<0.1/s", "2.3/s", "12,346/s"]);
+        assert_eq!([1500, 5_400_000].map(Duration::from_millis).map(exact_span), ["1,500 ms", "90 min"]);
     }
 }

@@ -1,17 +1,18 @@
-//! The open and the dead jobs of a queue. Each links to the page of its record.
+//! The open and the dead jobs of a queue. Each links to its page.
 
 use axum::response::Response;
 use maud::{Markup, html};
 use ottla_admin::queues::{DeadJob, DeadPage, JobState, OpenJob, QueueName};
 use ottla_admin::text::counted;
 
+use super::job::state_badge;
 use super::queue::{frame, unavailable};
 use crate::api::queues::{OPEN_JOBS_MAX, dead_page};
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::links::with_query;
 use crate::html::list::{Column, Listed, highest_first};
-use crate::html::{Tone, badge, count, empty, or_dash, seconds, table, text, timestamp, value};
+use crate::html::{count, empty, or_dash, seconds, table, text, timestamp, value};
 
 /// The bytes that are read of a letter. The broker's headers, which say why the job is dead, come after the job's own.
 const LETTER_BYTES_MAX: usize = 16 << 10;
@@ -22,17 +23,14 @@ const COLUMNS: [Column<OpenJob>; 6] = [
         label: "Job",
         class: "",
         order: |one, other| (one.partition, one.offset).cmp(&(other.partition, other.offset)),
-        cell: |job, call| {
-            let url = call.links().record(call.param("topic"), job.partition, job.offset, "");
-            html! { a href=(url) title="Show its record" { (job.partition) ":" (job.offset) } }
-        },
+        cell: |job, call| or_dash(call.queue().ok().map(|name| link(call, &name, job.partition, job.offset))),
     },
     Column {
         key: "state",
         label: "State",
         class: "",
-        order: |one, other| state(one.state).1.cmp(state(other.state).1),
-        cell: |job, _| badge(state(job.state).0, state(job.state).1),
+        order: |one, other| one.state.to_string().cmp(&other.state.to_string()),
+        cell: |job, _| state_badge(job.state),
     },
     Column {
         key: "attempts",
@@ -77,9 +75,9 @@ pub(crate) async fn open(call: Call) -> Result<Response> {
         tokio::try_join!(call.views().describe_queue(&name), call.views().open_jobs(&name, OPEN_JOBS_MAX))?;
     let (listed, retrying) = (jobs.len(), queue.summary.jobs.retrying);
     let jobs = Listed::new(&call, &COLUMNS, jobs, |_| Vec::new())?;
-    let advice = html! { p { "A job is listed here from its first delivery until it is finished. The others are among the topic's records." } };
+    let advice = html! { p { "A job is listed here from its first delivery until it is finished." } };
     let content = html! {
-        (unavailable(&queue.summary))
+        (unavailable(&queue.summary.unavailable_partitions))
         @if retrying > 0 {
             div.heading {
                 span.faint { (counted(count(retrying), "job waits", "jobs wait")) " for the next attempt." }
@@ -89,7 +87,7 @@ pub(crate) async fn open(call: Call) -> Result<Response> {
         @if jobs.is_empty() { (empty("No open jobs", advice)) } @else { (jobs.table("open jobs")) }
         @if listed == OPEN_JOBS_MAX { p.faint { "These are the first " (count(listed)) "." } }
     };
-    Ok(frame(&call, &name, "Open jobs", content))
+    Ok(frame(&call, &queue.summary, "Open jobs", content))
 }
 
 pub(crate) async fn dead(call: Call) -> Result<Response> {
@@ -99,11 +97,11 @@ pub(crate) async fn dead(call: Call) -> Result<Response> {
         let advice = html! {
             p { "Dead jobs are only counted. To keep them, set " code { "errors.deadletterqueue.topic.name" } " on the group." }
         };
-        return Ok(frame(&call, &name, "Dead jobs", empty("No dead-letter topic", advice)));
+        return Ok(frame(&call, &queue.summary, "Dead jobs", empty("No dead-letter topic", advice)));
     }
     let DeadPage { topic, jobs, cursor } = dead_page(&call, LETTER_BYTES_MAX).await?;
     let dead = queue.summary.dead.unwrap_or(jobs.len() as u64);
-    let head = html! { th { "Job" } th.wide { "Dead since (UTC)" } th.number.wide { "Attempts" } th.wide { "Reason" } th { "Value" } th.number { "Action" } };
+    let head = html! { th { "Job" } th.wide { "Dead since (UTC)" } th.number.wide { "Attempts" } th.wide { "Reason" } th { "Value" } th.wide { "Letter" } th.number { "Action" } };
     let content = html! {
         @if dead == 0 {
             (empty("No dead jobs", html! { p { "A job comes here when a worker rejects it, or when it has used up its attempts." } }))
@@ -120,7 +118,7 @@ pub(crate) async fn dead(call: Call) -> Result<Response> {
             }
         }
     };
-    Ok(frame(&call, &name, "Dead jobs", content))
+    Ok(frame(&call, &queue.summary, "Dead jobs", content))
 }
 
 fn dead_row(call: &Call, name: &QueueName, dead_letter_topic: &str, job: &DeadJob) -> Markup {
@@ -128,30 +126,36 @@ fn dead_row(call: &Call, name: &QueueName, dead_letter_topic: &str, job: &DeadJo
     html! {
         tr {
             td {
-                a href=(links.record(dead_letter_topic, letter.partition, letter.offset, "")) title="Show its letter" {
-                    @if let Some(topic) = job.topic.as_ref().filter(|topic| **topic != name.topic) { (text::name(topic)) " " }
-                    @if let Some((partition, offset)) = job.partition.zip(job.offset) { (partition) ":" (offset) } @else { "unknown" }
-                }
+                @if let (Some(topic), Some(partition), Some(offset)) = (&job.topic, job.partition, job.offset) {
+                    @if *topic != name.topic { (text::name(topic)) " " }
+                    (link(call, &QueueName::new(topic, Some(&name.group)), partition, offset))
+                } @else { "unknown" }
             }
             td.faint.wide { (timestamp(job.timestamp)) }
             td.number.wide { (or_dash(job.attempts)) }
-            td.name.wide { (or_dash(job.reason.as_deref().map(text::name))) }
+            td.name.wide { (or_dash(job.best_reason().map(short_reason))) }
             td.mono.name { (value::preview(job.record.value.as_ref(), None)) }
+            td.wide { a href=(links.record(dead_letter_topic, letter.partition, letter.offset, "")) { (letter.to_string()) } }
             td.number { (retry_button(call, name, "/redrive", letter.partition, letter.offset)) }
         }
     }
 }
 
+/// The first and the last line of a reason. The cause of a stack trace is in one of them.
+fn short_reason(reason: &str) -> Markup {
+    let mut lines = reason.lines().map(str::trim).filter(|line| !line.is_empty());
+    html! {
+        (text::name(lines.next().unwrap_or_default()))
+        @if let Some(last) = lines.next_back() { span.faint { " … " } (text::name(last)) }
+    }
+}
+
+/// The link to the page of a job.
+pub(super) fn link(call: &Call, name: &QueueName, partition: i32, offset: i64) -> Markup {
+    html! { a href=(call.links().job(name, partition, offset, "")) { (partition) ":" (offset) } }
+}
+
 fn retry_button(call: &Call, name: &QueueName, dialog: &str, partition: i32, offset: i64) -> Markup {
     let place = [("partition", partition.to_string()), ("offset", offset.to_string())];
     call.action("small", "Retry", call.links().queue(name, dialog, &place))
-}
-
-fn state(state: JobState) -> (Tone, &'static str) {
-    match state {
-        JobState::Waiting => (Tone::Plain, "waiting"),
-        JobState::Active => (Tone::Good, "active"),
-        JobState::Retrying => (Tone::Warning, "retrying"),
-        JobState::Dying => (Tone::Bad, "dying"),
-    }
 }

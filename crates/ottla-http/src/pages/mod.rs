@@ -1,10 +1,12 @@
 //! The pages of the console, one file for each. They work without the script, which adds the live tail, the refresh, and a search that
 //! continues by itself.
 
+pub(crate) mod backlog;
 pub(crate) mod clients;
 pub(crate) mod dialogs;
 pub(crate) mod group;
 pub(crate) mod groups;
+pub(crate) mod job;
 pub(crate) mod jobs;
 pub(crate) mod login;
 pub(crate) mod overview;
@@ -14,6 +16,7 @@ mod readers;
 pub(crate) mod reassignments;
 pub(crate) mod record;
 pub(crate) mod records;
+pub(crate) mod schedules;
 pub(crate) mod schemas;
 pub(crate) mod security;
 pub(crate) mod topic;
@@ -51,7 +54,7 @@ pub(crate) fn failure(console: &Console, user: Option<&User>, uri: &Uri, error: 
     (error.status, Layout::new(console, user, "", title).render(content)).into_response()
 }
 
-/// The id of the group or the transaction that a page is about.
+/// The id of the group, the job or the transaction that a page is about.
 fn id(call: &Call) -> Result<String> {
     #[derive(Deserialize)]
     struct Id {

@@ -10,8 +10,19 @@ use crate::api::queues::{TimeBucket, time_buckets};
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::layout::{Layout, live, tabs};
+use crate::html::links::encode;
 use crate::html::list::{Column, Listed, highest_first};
 use crate::html::{Tone, count, notice, or_dash, seconds, sentence, table, text, tile};
+
+/// The pages of a queue, each with the end of its path.
+const TABS: [(&str, &str); 6] = [
+    ("Summary", ""),
+    ("Waiting jobs", "/waiting"),
+    ("Delayed jobs", "/delayed"),
+    ("Open jobs", "/open"),
+    ("Dead jobs", "/dead"),
+    ("Schedules", "/schedules"),
+];
 
 const COLUMNS: [Column<QueuePartition>; 7] = [
     Column {
@@ -79,16 +90,30 @@ pub(super) fn layout<'a>(call: &'a Call, title: &str) -> Layout<'a> {
     call.layout("Queues", title).under("Queues", call.links().to("/queues"))
 }
 
-/// A page of the queue `name`, under the tab `tab`.
-pub(super) fn frame(call: &Call, name: &QueueName, tab: &str, content: Markup) -> Response {
-    let links = call.links();
-    let tools = html! {
-        (call.action("primary", "Add job", links.topic(&name.topic, "/produce")))
-        a.button href=(links.topic(&name.topic, "/records")) { "Records" }
+/// A page of `queue`, under the tab `tab`.
+pub(super) fn frame(call: &Call, queue: &QueueSummary, tab: &str, content: Markup) -> Response {
+    let name = &queue.name;
+    let tabs = tabs(tab, &TABS.map(|(label, rest)| (label, call.links().queue(name, rest, &[]))));
+    let content = html! {
+        @if queue.paused == Some(true) { (notice(Tone::Warning, "This queue is paused, so its workers get no jobs.")) }
+        (content)
     };
-    let all = [("Summary", ""), ("Open jobs", "/open"), ("Dead jobs", "/dead")];
-    let tabs = tabs(tab, &all.map(|(label, rest)| (label, links.queue(name, rest, &[]))));
-    layout(call, &title(name)).with_tools(tools).render(html! { (tabs) (live(content)) })
+    layout(call, &title(name)).with_tools(tools(call, queue)).render(html! { (tabs) (live(content)) })
+}
+
+fn tools(call: &Call, QueueSummary { name, paused, .. }: &QueueSummary) -> Markup {
+    let links = call.links();
+    let switch = paused.map(|paused| if paused { ("Resume", "/resume") } else { ("Pause", "/pause") });
+    html! {
+        form.filter.lookup role="search" action=(links.queue(name, "/job", &[])) {
+            // A browser replaces the query of the form's URL, and changes line breaks in a field.
+            @if name.group != name.topic { input type="hidden" name="encoded_group" value=(encode(&name.group)); }
+            input type="search" name="id" placeholder="Job id, such as 0:17" aria-label="Job id" required autocomplete="off";
+        }
+        (call.action("primary", "Add job", links.topic(&name.topic, "/produce")))
+        @if let Some((label, rest)) = switch { (call.action("", label, links.queue(name, rest, &[]))) }
+        a.button href=(links.topic(&name.topic, "/records")) { "Records" }
+    }
 }
 
 pub(crate) async fn page(call: Call) -> Result<Response> {
@@ -100,9 +125,9 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
     let content = html! {
         (problems(&summary, &totals))
         dl.tiles {
-            (tile("Waiting", count(jobs.waiting)))
+            (tile("Waiting", linked("/waiting", jobs.waiting)))
             (tile("Active", linked("/open", jobs.active)))
-            (tile("Delayed", count(jobs.delayed)))
+            (tile("Delayed", linked("/delayed", jobs.delayed)))
             (tile("Retrying", linked("/open", jobs.retrying)))
             (tile("Dead", or_dash(summary.dead.map(|dead| linked("/dead", dead)))))
             (tile("Oldest waiting", oldest(&call, jobs)))
@@ -115,6 +140,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
                 (tile("Released", count(totals.released)))
                 (tile("Rejected", count(totals.rejected)))
                 (tile("Lock expired", count(totals.expired)))
+                (tile("Cancelled", count(totals.cancelled)))
                 (tile("Mean processing latency", seconds(totals.processing_seconds_mean())))
             }
         }
@@ -130,14 +156,18 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
             @if members.is_empty() { p.faint { "No share consumer is running. Workers that use HTTP are not listed." } }
             @else { (super::group::members(&members)) }
         }
-        @if let Some(settings) = &settings { section { h2 { "Settings" } (settings_of(&call, settings)) } }
+        @if let Some(settings) = &settings {
+            section {
+                h2.heading { "Settings" (call.action("small", "Alter", call.links().queue(&summary.name, "/alter", &[]))) }
+                (settings_of(&call, settings))
+            }
+        }
     };
-    Ok(frame(&call, &summary.name, "Summary", content))
+    Ok(frame(&call, &summary, "Summary", content))
 }
 
 /// Names the partitions whose part of a page is missing.
-pub(super) fn unavailable(summary: &QueueSummary) -> Markup {
-    let partitions = &summary.unavailable_partitions;
+pub(super) fn unavailable(partitions: &[i32]) -> Markup {
     let message =
         format!("the jobs of these partitions are left out, because they are unavailable: {}", first_few(partitions));
     html! { @if !partitions.is_empty() { (notice(Tone::Warning, sentence(&message))) } }
@@ -146,7 +176,7 @@ pub(super) fn unavailable(summary: &QueueSummary) -> Markup {
 fn problems(summary: &QueueSummary, totals: &QueueTotals) -> Markup {
     let jobs = |number: u64| counted(count(number), "job", "jobs");
     html! {
-        (unavailable(summary))
+        (unavailable(&summary.unavailable_partitions))
         @if totals.lost > 0 { (notice(Tone::Bad, format!("Retention or a deletion of records has removed {} unfinished.", jobs(totals.lost)))) }
         @if totals.archived > 0 {
             (notice(Tone::Warning, format!("The group has discarded {}, because it had no dead-letter topic.", jobs(totals.archived))))
@@ -199,7 +229,8 @@ fn settings_of(call: &Call, settings: &QueueSettings) -> Markup {
             (tile("First backoff", millis(settings.backoff_ms)))
             (tile("Longest backoff", millis(settings.backoff_max_ms)))
             (tile("Lock", millis(settings.lock_ms)))
-            (tile("Rate limit", or_dash(settings.rate_max.map(|rate| format!("{}/s", count(rate))))))
+            (tile("Rate limit", or_dash(settings.rate().map(|rate| rate.to_string()))))
+            (tile("Order", if settings.order_by_key { "by key" } else { "none" }))
             (tile("Dead-letter topic", or_dash(settings.dead_letter_topic.as_ref().map(topic))))
         }
     }

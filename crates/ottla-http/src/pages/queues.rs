@@ -16,12 +16,13 @@ const COLUMNS: [Column<QueueSummary>; 7] = [
         label: "Queue",
         class: "name",
         order: |one, other| one.name.cmp(&other.name),
-        cell: |QueueSummary { name, unavailable_partitions, .. }, call| {
+        cell: |QueueSummary { name, paused, unavailable_partitions, .. }, call| {
             html! {
                 a href=(call.links().queue(name, "", &[])) {
                     (text::name(&name.topic))
                     @if name.group != name.topic { " " span.faint { "for " (text::name(&name.group)) } }
                 }
+                @if *paused == Some(true) { " " (badge(Tone::Warning, "paused")) }
                 @if !unavailable_partitions.is_empty() { " " (badge(Tone::Bad, format!("{} unavailable", unavailable_partitions.len()))) }
             }
         },

@@ -1,9 +1,10 @@
 //! Produces records for HTTP requests, with `acks=all`.
 //!
 //! Each session has one idempotent producer for each topic. The records of requests that arrive while it waits for the broker go out
-//! together, so concurrent requests share a batch and a sync. `plain.rs` and `v2/` read the two forms of request,
-//! and `writer.rs` drives the producer.
+//! together, so concurrent requests share a batch and a sync. `plain.rs`, `v2/` and `jobs.rs` read the forms of
+//! request, and `writer.rs` drives the producer.
 
+pub(crate) mod jobs;
 pub(crate) mod plain;
 pub(crate) mod v2;
 mod writer;
@@ -33,9 +34,17 @@ pub(crate) struct Written {
     pub(crate) offset: Option<i64>,
 }
 
-/// The queue of the producer of each topic.
+/// The queue of the producer of each target.
 #[derive(Default)]
-pub(crate) struct Producers(Mutex<BTreeMap<String, mpsc::Sender<Job>>>);
+pub(crate) struct Producers(Mutex<BTreeMap<Target, mpsc::Sender<Job>>>);
+
+/// The topic of a producer.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Target {
+    topic: String,
+    /// True if `auto.create.topics.enable` must not create the topic.
+    must_exist: bool,
+}
 
 /// The records of one request.
 struct Job {
@@ -47,10 +56,14 @@ struct Job {
 
 /// Writes `records` to `topic`, and returns the outcome of each. Errors: none was sent.
 pub(crate) async fn send(call: &Call, topic: &str, records: Vec<ProducerRecord>) -> Result<Vec<Result<Written>>> {
+    send_to(call, &Target { topic: topic.to_owned(), must_exist: false }, records).await
+}
+
+async fn send_to(call: &Call, target: &Target, records: Vec<ProducerRecord>) -> Result<Vec<Result<Written>>> {
     let (outcomes, done) = oneshot::channel();
     let mut job = Job { records, outcomes, _memory: call.body_memory.clone() };
     // A producer that has failed closes its queue, and the next attempt starts another.
-    while let Err(mpsc::error::SendError(returned)) = queue(call, topic)?.send(job).await {
+    while let Err(mpsc::error::SendError(returned)) = queue(call, target)?.send(job).await {
         job = returned;
     }
     done.await.unwrap_or_else(|_| Err(stopping()))
@@ -61,9 +74,9 @@ pub(crate) async fn send_one(call: &Call, topic: &str, record: ProducerRecord) -
     send(call, topic, vec![record]).await?.pop().expect("each record has an outcome")
 }
 
-fn queue(call: &Call, topic: &str) -> Result<mpsc::Sender<Job>> {
+fn queue(call: &Call, target: &Target) -> Result<mpsc::Sender<Job>> {
     let mut queues = call.session().producers.0.lock();
-    if let Some(queue) = queues.get(topic).filter(|queue| !queue.is_closed()) {
+    if let Some(queue) = queues.get(target).filter(|queue| !queue.is_closed()) {
         return Ok(queue.clone());
     }
     if call.console.seams.scope.is_stopping() {
@@ -71,8 +84,8 @@ fn queue(call: &Call, topic: &str) -> Result<mpsc::Sender<Job>> {
     }
     let (queue, jobs) = mpsc::channel(QUEUE_LEN);
     queues.retain(|_, queue| !queue.is_closed());
-    queues.insert(topic.to_owned(), queue.clone());
-    call.console.spawn(writer::run(call.session().changes.clone(), topic.to_owned(), jobs));
+    queues.insert(target.clone(), queue.clone());
+    call.console.spawn(writer::run(call.session().changes.clone(), target.clone(), jobs));
     Ok(queue)
 }
 

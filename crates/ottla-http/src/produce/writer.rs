@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use hyper::StatusCode;
 use ottla_admin::Admin;
-use ottla_client::{ClusterClient, DeliveryFailure, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
+use ottla_client::{DeliveryFailure, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
 use ottla_net::timer::{self, Instant};
 use ottla_protocol::ErrorCode;
 use tokio::sync::mpsc;
 
-use super::{Job, QUEUE_LEN, Written};
+use super::{Job, QUEUE_LEN, Target, Written};
 use crate::error::{Error, Result};
 
 /// The number of unfinished jobs from which on a producer takes no more.
@@ -21,8 +21,8 @@ const PENDING_MAX: usize = 8 * QUEUE_LEN;
 const METADATA_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// Serves `queue` until its session is gone, or the topic cannot be written to.
-pub(super) async fn run(admin: Arc<Admin>, topic: String, mut queue: mpsc::Receiver<Job>) {
-    let mut writer = match Writer::new(admin.client(), &topic).await {
+pub(super) async fn run(admin: Arc<Admin>, target: Target, mut queue: mpsc::Receiver<Job>) {
+    let mut writer = match Writer::new(&admin, &target).await {
         Ok(writer) => writer,
         Err(error) => return reject_all(&mut queue, &mut Vec::new(), error).await,
     };
@@ -49,9 +49,17 @@ async fn reject_all(queue: &mut mpsc::Receiver<Job>, jobs: &mut Vec<Job>, error:
     jobs.drain(..).for_each(|job| drop(job.outcomes.send(Err(error.clone()))));
 }
 
+/// A producer's own lookup would create the topic.
+async fn check_exists(admin: &Admin, target: &Target) -> Result<()> {
+    if target.must_exist {
+        admin.topic(&target.topic).await?;
+    }
+    Ok(())
+}
+
 struct Writer<'a> {
-    cluster: &'a ClusterClient,
-    topic: &'a str,
+    admin: &'a Admin,
+    target: &'a Target,
     producer: Producer<'a>,
     metadata_at: Instant,
     /// False after a failure that may have to do with the producer's id or sequences.
@@ -69,16 +77,19 @@ struct PendingJob {
 }
 
 impl<'a> Writer<'a> {
-    async fn new(cluster: &'a ClusterClient, topic: &'a str) -> Result<Writer<'a>> {
+    async fn new(admin: &'a Admin, target: &'a Target) -> Result<Writer<'a>> {
+        let cluster = admin.client();
+        let topic = target.topic.as_str();
         let metadata_at = timer::now();
+        check_exists(admin, target).await?;
         // The producer would wait for somebody to create the topic.
         if let Some(error) = cluster.await_topic(topic, Duration::ZERO).await.err().filter(|it| !it.is_transient()) {
             return Err(error.into());
         }
         let producer = Producer::new(cluster, topic, ProducerOptions::default()).await?;
         Ok(Writer {
-            cluster,
-            topic,
+            admin,
+            target,
             producer,
             metadata_at,
             is_producer_sound: true,
@@ -91,8 +102,9 @@ impl<'a> Writer<'a> {
     async fn prepare(&mut self) -> Result<()> {
         let now = timer::now();
         if !self.is_producer_sound && self.pending.is_empty() {
-            *self = Writer::new(self.cluster, self.topic).await?;
+            *self = Writer::new(self.admin, self.target).await?;
         } else if now >= self.metadata_at + METADATA_AGE_MAX {
+            check_exists(self.admin, self.target).await?;
             self.producer.refresh().await?;
             self.metadata_at = timer::now();
         }
@@ -120,8 +132,8 @@ impl<'a> Writer<'a> {
         let count = self.producer.partition_count();
         let mut named = job.records.iter().filter_map(|record| record.partition);
         let Some(partition) = named.find(|partition| !(0..count).contains(partition)) else { return Ok(()) };
-        Err(ottla_admin::Error::UnknownPartition { topic: self.topic.to_owned(), partition, count: count as usize }
-            .into())
+        let topic = self.target.topic.clone();
+        Err(ottla_admin::Error::UnknownPartition { topic, partition, count: count as usize }.into())
     }
 
     fn on_report(&mut self, report: DeliveryReport) {

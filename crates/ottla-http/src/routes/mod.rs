@@ -12,9 +12,11 @@ use hyper::{Method, StatusCode};
 
 pub use self::route::{Access, Route};
 pub(crate) use self::route::{Content, JSON, Load, SchemaFn};
-use crate::actions::{AlterTopic, CreateTopic, DryRun, JobChoice, Rebalance, Resend, ResetOffsets, SkipRecord};
+use crate::actions::{
+    AlterTopic, CreateQueue, CreateTopic, DryRun, JobChoice, Rebalance, Resend, ResetOffsets, SetSchedule, SkipRecord,
+};
 use crate::error::Error;
-use crate::produce::{plain, v2};
+use crate::produce::{self, plain, v2};
 use crate::records::{download, events, query};
 use crate::stream::EVENTS;
 use crate::{api, assets, gate, pages, workers};
@@ -42,12 +44,17 @@ const DESCRIBE_QUEUE: &[&str] = &["DESCRIBE on group", "DESCRIBE on topic"];
 const WORK: &[&str] = &["READ on group", "READ on topic"];
 const READ_DEAD: &[&str] = &["DESCRIBE on group", "DESCRIBE_CONFIGS on group", "READ on topic"];
 const REDRIVE: &[&str] = &["READ on group", "DESCRIBE_CONFIGS on group", "READ on topic"];
+const READ_SCHEDULES: &[&str] = &["DESCRIBE on group", "READ on topic"];
+const SCHEDULE: &[&str] = &["READ on group", "WRITE on topic"];
+const PAUSE: &[&str] = &["DESCRIBE on group", "ALTER_CONFIGS on group", "DESCRIBE on topic"];
+const CREATE_QUEUE: &[&str] =
+    &["READ on group", "ALTER_CONFIGS on group", "CREATE on topic", "ALTER_CONFIGS on topic", "READ on topic"];
 const REBALANCE: &[&str] =
     &["ALTER on cluster", "ALTER_CONFIGS on cluster", "DESCRIBE on topic", "ALTER_CONFIGS on topic"];
 
 /// All routes.
 pub fn routes() -> Vec<Route> {
-    [views(), records(), queues(), actions(), console(), dialogs()].into_iter().flatten().collect()
+    [views(), records(), queues(), jobs(), actions(), console(), dialogs()].into_iter().flatten().collect()
 }
 
 pub(crate) fn router(prefix: &str) -> Router {
@@ -121,11 +128,13 @@ fn queues() -> Vec<Route> {
         Route::json(GET, "/api/v1/queues/{topic}/dead", dead).query::<DeadChoice>()
             .about("Dead jobs with their letters. Pass the returned cursor to read on, until it is null.", READ_DEAD),
         Route::json(POST, "/api/v1/queues/{topic}/take", workers::take).with_own_limits().query::<workers::Take>()
-            .about("Take jobs, and wait for one if there is none.", WORK),
-        Route::json(POST, "/api/v1/receipts/{receipt}/accept", workers::accept).with_own_limits().about("Finish a job.", WORK),
-        Route::json(POST, "/api/v1/receipts/{receipt}/release", workers::release).with_own_limits()
-            .about("Give a job back, for another attempt after its backoff.", WORK),
-        Route::json(POST, "/api/v1/receipts/{receipt}/reject", workers::reject).with_own_limits()
+            .takes::<workers::Acknowledgements>(JSON)
+            .about("Take jobs, and wait for one if there is none. Or acknowledge jobs, and take the next at once.", WORK),
+        Route::json(POST, "/api/v1/receipts/{receipt}/accept", workers::accept).with_own_limits().takes::<workers::Accept>(JSON)
+            .about("Finish a job, with its result.", WORK),
+        Route::json(POST, "/api/v1/receipts/{receipt}/release", workers::release).with_own_limits().takes::<workers::Release>(JSON)
+            .about("Give a job back, for another attempt after its backoff or after a delay.", WORK),
+        Route::json(POST, "/api/v1/receipts/{receipt}/reject", workers::reject).with_own_limits().takes::<workers::Reject>(JSON)
             .about("Fail a job, without another attempt.", WORK),
         Route::json(POST, "/api/v1/receipts/{receipt}/renew", workers::renew).with_own_limits()
             .about("Restart the lock on a job.", WORK),
@@ -133,6 +142,34 @@ fn queues() -> Vec<Route> {
             .about("End the backoff of one job or of all. A single job that is finished runs again.", WORK),
         Route::json(POST, "/api/v1/queues/{topic}/redrive", redrive).query::<Change>().takes::<JobChoice>(JSON)
             .about("Send one dead job or all back to the queue.", REDRIVE),
+        Route::json(Method::PUT, "/api/v1/queues/{topic}", create).query::<Change>().takes::<CreateQueue>(JSON)
+            .about("Create what is missing of a queue, and apply the settings in the body. A dry run returns null.", CREATE_QUEUE),
+        Route::json(POST, "/api/v1/queues/{topic}/pause", pause).query::<Change>().about("Stop delivering jobs.", PAUSE),
+        Route::json(POST, "/api/v1/queues/{topic}/resume", resume).query::<Change>().about("Deliver jobs again.", PAUSE),
+    ]
+}
+
+#[rustfmt::skip]
+fn jobs() -> Vec<Route> {
+    use api::queues::{Change, OfGroup};
+    use api::{jobs, schedules};
+    vec![
+        Route::json(POST, "/api/v1/queues/{topic}/jobs", produce::jobs::add).with_records().query::<produce::jobs::Parameters>()
+            .takes::<produce::jobs::AddJobs>(JSON).about("Add up to 1,000 jobs.", WRITE),
+        Route::json(GET, "/api/v1/queues/{topic}/jobs", jobs::list).query::<jobs::ListChoice>()
+            .about("Waiting or delayed jobs. Pass the returned cursor to read on, until it is null.", DESCRIBE_QUEUE),
+        Route::json(GET, "/api/v1/queues/{topic}/jobs/{partition}/{offset}", jobs::job).query::<OfGroup>()
+            .about("A job's state and attempts. With READ on the topic, also its reason, result and record.", DESCRIBE_QUEUE),
+        Route::json(POST, "/api/v1/queues/{topic}/jobs/{partition}/{offset}/promote", jobs::promote).query::<Change>()
+            .about("End the delay or the backoff of a job.", WORK),
+        Route::json(POST, "/api/v1/queues/{topic}/jobs/{partition}/{offset}/cancel", jobs::cancel).query::<Change>()
+            .about("Cancel a waiting, delayed or retrying job.", WORK),
+        Route::json(GET, "/api/v1/queues/{topic}/schedules", schedules::list).query::<OfGroup>()
+            .about("A queue's schedules.", READ_SCHEDULES),
+        Route::json(Method::PUT, "/api/v1/queues/{topic}/schedules/{name}", schedules::set).query::<Change>()
+            .takes::<SetSchedule>(JSON).about("Create or replace a schedule, which adds a job at each tick.", SCHEDULE),
+        Route::json(Method::DELETE, "/api/v1/queues/{topic}/schedules/{name}", schedules::delete).query::<Change>()
+            .about("Delete a schedule.", SCHEDULE),
     ]
 }
 
@@ -177,8 +214,12 @@ fn console() -> Vec<Route> {
         Route::page(GET, "/group", group::page).about("The group `?id=`.", DESCRIBE_GROUP),
         Route::page(GET, "/queues", queues::list).about("Queues.", NOTHING),
         Route::page(GET, "/queues/{topic}", queue::page).about("A queue, by default that of the group with its name.", DESCRIBE_QUEUE),
+        Route::page(GET, "/queues/{topic}/waiting", backlog::waiting).about("A queue's waiting jobs.", DESCRIBE_QUEUE),
+        Route::page(GET, "/queues/{topic}/delayed", backlog::delayed).about("A queue's delayed jobs.", DESCRIBE_QUEUE),
         Route::page(GET, "/queues/{topic}/open", jobs::open).about("A queue's open jobs.", DESCRIBE_QUEUE),
         Route::page(GET, "/queues/{topic}/dead", jobs::dead).about("A queue's dead jobs.", READ_DEAD),
+        Route::page(GET, "/queues/{topic}/job", job::page).about("The job `?id=`.", DESCRIBE_QUEUE),
+        Route::page(GET, "/queues/{topic}/schedules", schedules::list).about("A queue's schedules.", READ_SCHEDULES),
         Route::page(GET, "/subjects", schemas::subjects::list).about("Subjects of the schema registry.", NOTHING),
         Route::page(GET, "/subject", schemas::subject::page).about("The subject `?name=` with its versions.", DESCRIBE_TOPIC),
         Route::page(GET, "/subject/differences", schemas::subject::differences)
@@ -210,6 +251,14 @@ fn dialogs() -> Vec<Route> {
         Route::page(method.clone(), "/group/delete", groups::delete).about("Delete the group `?id=`.", DELETE_GROUP),
         Route::page(method.clone(), "/queues/{topic}/retry", queues::retry).about("End the backoff of one job or of all.", WORK),
         Route::page(method.clone(), "/queues/{topic}/redrive", queues::redrive).about("Retry one dead job or all.", REDRIVE),
+        Route::page(method.clone(), "/queues/{topic}/alter", queue_settings::alter).about("Change a queue's settings.", CREATE_QUEUE),
+        Route::page(method.clone(), "/queues/{topic}/pause", queues::pause).about("Pause a queue.", PAUSE),
+        Route::page(method.clone(), "/queues/{topic}/resume", queues::resume).about("Resume a queue.", PAUSE),
+        Route::page(method.clone(), "/queues/{topic}/job/promote", jobs::promote).about("Run the job `?id=` now.", WORK),
+        Route::page(method.clone(), "/queues/{topic}/job/cancel", jobs::cancel).about("Cancel the job `?id=`.", WORK),
+        Route::page(method.clone(), "/queues/{topic}/schedules/create", schedules::create).about("Create a schedule.", SCHEDULE),
+        Route::page(method.clone(), "/queues/{topic}/schedules/delete", schedules::delete)
+            .about("Delete the schedule `?name=`.", SCHEDULE),
         Route::page(method, "/rebalance", rebalance::dialog).about("Rebalance the cluster.", REBALANCE),
     ];
     let forms = dialogs(GET).map(|route| {
@@ -218,7 +267,9 @@ fn dialogs() -> Vec<Route> {
             "/topics/{topic}/alter" => DESCRIBE_CONFIGS,
             "/topics/{topic}/delete" => DESCRIBE_TOPIC,
             "/group/delete" => DESCRIBE_GROUP,
-            "/queues/{topic}/retry" => DESCRIBE_QUEUE,
+            "/queues/{topic}/retry" | "/queues/{topic}/pause" | "/queues/{topic}/resume" => DESCRIBE_QUEUE,
+            "/queues/{topic}/job/promote" | "/queues/{topic}/job/cancel" => DESCRIBE_QUEUE,
+            "/queues/{topic}/schedules/delete" => READ_SCHEDULES,
             "/queues/{topic}/redrive" => READ_DEAD,
             _ => NOTHING,
         };

@@ -6,19 +6,25 @@
 //! ```
 
 pub(crate) mod groups;
+pub(crate) mod jobs;
+pub(crate) mod queue_settings;
 pub(crate) mod queues;
 pub(crate) mod rebalance;
 pub(crate) mod records;
+pub(crate) mod schedules;
 pub(crate) mod topics;
 
 use axum::response::{IntoResponse, Response};
+use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use maud::{Markup, html};
+use ottla_settings::parse_span;
 
 use crate::call::Call;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::html::layout::Layout;
 use crate::html::{Tone, notice, sentence};
+use crate::produce::plain;
 
 /// An action with a form, a preview and a confirmation.
 struct Dialog<'a> {
@@ -62,8 +68,13 @@ impl Dialog<'_> {
         }
     }
 
+    /// The link that leaves the dialog. Beside a verb such as "Cancel job", the usual label would be ambiguous.
+    fn way_back(&self) -> Markup {
+        html! { a.button href=(self.back) { @if self.verb.starts_with("Cancel") { "Back" } @else { "Cancel" } } }
+    }
+
     fn form(self, failure: Markup) -> Response {
-        let cancel = html! { a.button href=(self.back) { "Cancel" } };
+        let cancel = self.way_back();
         self.layout.render(html! {
             div.dialog {
                 (failure)
@@ -75,6 +86,7 @@ impl Dialog<'_> {
 
     fn preview(self, Outcome { summary, details, pinned, .. }: Outcome) -> Response {
         let is_kept = |name: &str| name != "step" && pinned.iter().all(|(pinned, _)| *pinned != name);
+        let cancel = self.way_back();
         self.layout.render(html! {
             div.dialog {
                 (notice(if self.is_destructive { Tone::Warning } else { Tone::Plain }, html! { strong { "Preview. " } (summary) }))
@@ -86,7 +98,7 @@ impl Dialog<'_> {
                     @for (name, value) in &pinned { input type="hidden" name=(name) value=(value); }
                     button.primary.danger[self.is_destructive] name="step" value="confirm" { (self.verb) }
                     @if self.fields.is_some() { button name="step" value="edit" { "Edit" } }
-                    a.button href=(self.back) { "Cancel" }
+                    (cancel)
                 }
             }
         })
@@ -122,6 +134,20 @@ fn text_area(call: &Call, label: &str, name: &str, rows: u32, initial: &str, hin
     let text = field(call, name).unwrap_or_else(|| initial.to_owned());
     // A browser drops the first line break of a text area.
     html! { label { (label) textarea name=(name) rows=(rows) spellcheck="false" { "\n" (text) } @if !hint.is_empty() { small { (hint) } } } }
+}
+
+/// The headers in a text area, with one `NAME:VALUE` on each line. A space after the colon is dropped.
+fn header_lines(text: &str) -> Result<Vec<(String, Option<Bytes>)>> {
+    let header = |line: &str| {
+        plain::header(Bytes::from(line.replacen(": ", ":", usize::from(line.find(':') == line.find(": ")))))
+    };
+    text.lines().filter(|line| !line.trim().is_empty()).map(header).collect()
+}
+
+/// The milliseconds of a span such as `5m`.
+fn span_millis(text: &str) -> Result<u64> {
+    let millis = parse_span(text).and_then(|span| span.as_millis().try_into().ok());
+    millis.ok_or_else(|| Error::invalid(format_args!("{text:?} is no span of time: write 30s, 5m or 1h")))
 }
 
 /// The verb of a summary: `will_be` in a preview, and else `was`.

@@ -1,23 +1,48 @@
-//! The dialogs that retry jobs: those in their backoff, and dead ones. The query names one job, or else they are about all.
+//! The dialogs that pause and resume a queue, and that retry jobs: those in their backoff, and dead ones. The query of a
+//! retry names one job, or else it is about all.
 
 use axum::response::Response;
 use maud::{Markup, html};
 use ottla_admin::queues::QueueName;
 use ottla_admin::records::Record;
-use ottla_admin::text::counted;
+use ottla_admin::text::{counted, list};
 use serde::Deserialize;
 
 use super::{Dialog, Outcome, tense};
-use crate::actions::{JobChoice, Redrive};
+use crate::actions::{JobChoice, Redrive, set_paused};
 use crate::call::Call;
 use crate::error::Result;
-use crate::html::count;
+use crate::html::{Tone, count, notice};
 use crate::pages::{queue, record};
 
-fn of_queue<'a>(call: &'a Call, name: &QueueName, verb: &'a str, tab: &str) -> Dialog<'a> {
+pub(super) fn of_queue<'a>(call: &'a Call, name: &QueueName, verb: &'a str, tab: &str) -> Dialog<'a> {
     let back = call.links().queue(name, tab, &[]);
     let layout = queue::layout(call, verb).under(&queue::title(name), back.clone());
     Dialog { call, layout, verb, is_destructive: false, back, fields: None }
+}
+
+pub(crate) async fn pause(call: Call) -> Result<Response> {
+    switch(&call, true, "Pause queue").await
+}
+
+pub(crate) async fn resume(call: Call) -> Result<Response> {
+    switch(&call, false, "Resume queue").await
+}
+
+async fn switch(call: &Call, paused: bool, verb: &str) -> Result<Response> {
+    let name = &call.queue()?;
+    let run = |dry_run| async move {
+        let brokers = set_paused(call, name, paused, dry_run).await?.unresponsive_brokers;
+        let summary = html! {
+            "Workers " (tense(dry_run, "will get", "get"))
+            @if paused { " no more jobs. They can finish those that they hold, and jobs can still be added." }
+            @else { " jobs again." }
+        };
+        let warning = format!("These brokers have not confirmed the change yet: {}.", list(&brokers));
+        let details = html! { @if !brokers.is_empty() { (notice(Tone::Warning, warning)) } };
+        Ok(Outcome { details, ..outcome(call, name, summary, None) })
+    };
+    of_queue(call, name, verb, "").respond(run).await
 }
 
 pub(crate) async fn retry(call: Call) -> Result<Response> {

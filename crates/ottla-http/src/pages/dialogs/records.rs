@@ -11,14 +11,14 @@ use ottla_protocol::registry::{SchemaId, VersionSelector};
 use serde::Deserialize;
 
 use super::topics::of_topic;
-use super::{Dialog, Outcome, field, input, text_area};
+use super::{Dialog, Outcome, field, header_lines, input, text_area};
 use crate::actions::{Resend, Resent};
 use crate::call::Call;
 use crate::error::{Error, Result};
 use crate::pages::record;
 use crate::pages::schemas::check_in_use;
 use crate::pages::schemas::subjects::topic_subjects;
-use crate::produce::{self, plain};
+use crate::produce;
 
 /// The most bytes of a field that a preview shows.
 const SHOWN_BYTES_MAX: usize = 16 << 10;
@@ -204,16 +204,13 @@ impl Fields {
             // Browsers send every line break as CRLF.
             Encoding::Text | Encoding::Tombstone => Ok(Bytes::from(text.replace("\r\n", "\n"))),
         };
-        let header = |line: &str| {
-            plain::header(Bytes::from(line.replacen(": ", ":", usize::from(line.find(':') == line.find(": ")))))
-        };
         Ok(ProducerRecord {
             id: 0,
             partition,
             timestamp: call.console.now(),
             key: key.as_deref().map(bytes).transpose()?,
             value: (encoding != Encoding::Tombstone).then_some(value.as_str()).map(bytes).transpose()?,
-            headers: headers.lines().filter(|line| !line.trim().is_empty()).map(header).collect::<Result<_>>()?,
+            headers: header_lines(headers)?.into(),
         })
     }
 }

@@ -24,6 +24,9 @@ pub(super) const QUEUE_SETTINGS: [&str; 4] = [
 /// The receipt in a request until [`Case::set_up`] has taken a job.
 const NO_RECEIPT: &str = "0-0-0-0";
 
+/// A schedule that adds no job during a test.
+const RARELY: &str = r#"{"cron":"0 0 29 2 *"}"#;
+
 /// The routes whose request has a query or a body, or is about another topic: the route, the suffix of its name, the
 /// query, the body. Each change has an effect after all that come before it in the table of routes.
 #[rustfmt::skip]
@@ -38,6 +41,17 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("POST /api/v1/queues/{topic}/take", "-jobs", "?wait=10", ""),
     ("POST /api/v1/queues/{topic}/retry", "-jobs", "", "{}"),
     ("POST /api/v1/queues/{topic}/redrive", "-jobs", "", "{}"),
+    ("PUT /api/v1/queues/{topic}", "-jobs", "", r#"{"attempts":7}"#),
+    ("POST /api/v1/queues/{topic}/pause", "-jobs", "", ""),
+    ("POST /api/v1/queues/{topic}/resume", "-jobs", "", ""),
+    ("POST /api/v1/queues/{topic}/jobs", "-jobs", "", r#"{"jobs":[{"value":"job","unique":"once","attempts":3}]}"#),
+    ("GET /api/v1/queues/{topic}/jobs", "-jobs", "", ""),
+    ("GET /api/v1/queues/{topic}/jobs/{partition}/{offset}", "-jobs", "", ""),
+    ("POST /api/v1/queues/{topic}/jobs/{partition}/{offset}/promote", "-jobs", "", ""),
+    ("POST /api/v1/queues/{topic}/jobs/{partition}/{offset}/cancel", "-jobs", "", ""),
+    ("GET /api/v1/queues/{topic}/schedules", "-jobs", "", ""),
+    ("PUT /api/v1/queues/{topic}/schedules/{name}", "-jobs", "", RARELY),
+    ("DELETE /api/v1/queues/{topic}/schedules/{name}", "-jobs", "", ""),
     ("POST /api/v1/topics", "", "", r#"{"topic":"{topic}-new-1","replication_factor":1}"#),
     ("PATCH /api/v1/topics/{topic}", "", "", r#"{"partitions":4,"configs":{"retention.ms":"100000000"}}"#),
     ("DELETE /api/v1/topics/{topic}", "-old-1", "", ""),
@@ -51,6 +65,17 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("GET /queues/{topic}", "-jobs", "", ""),
     ("GET /queues/{topic}/open", "-jobs", "", ""),
     ("GET /queues/{topic}/dead", "-jobs", "", ""),
+    ("GET /queues/{topic}/waiting", "-jobs", "", ""),
+    ("GET /queues/{topic}/delayed", "-jobs", "", ""),
+    ("GET /queues/{topic}/job", "-jobs", "?id=0:1", ""),
+    ("GET /queues/{topic}/schedules", "-jobs", "", ""),
+    ("GET /queues/{topic}/alter", "-jobs", "", ""),
+    ("GET /queues/{topic}/pause", "-jobs", "", ""),
+    ("GET /queues/{topic}/resume", "-jobs", "", ""),
+    ("GET /queues/{topic}/job/promote", "-jobs", "?id=0:1", ""),
+    ("GET /queues/{topic}/job/cancel", "-jobs", "?id=0:1", ""),
+    ("GET /queues/{topic}/schedules/create", "-jobs", "", ""),
+    ("GET /queues/{topic}/schedules/delete", "-jobs", "?name=old", ""),
     ("GET /queues/{topic}/retry", "-jobs", "", ""),
     ("GET /queues/{topic}/redrive", "-jobs", "", ""),
     ("GET /subject", "-old-1", "?name={topic}-value", ""),
@@ -70,6 +95,13 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("POST /group/delete", "-old-2", "?id={group}", "step=confirm"),
     ("POST /queues/{topic}/retry", "-jobs", "", "step=confirm"),
     ("POST /queues/{topic}/redrive", "-jobs", "", "step=confirm"),
+    ("POST /queues/{topic}/alter", "-jobs", "", "step=confirm&attempts=8"),
+    ("POST /queues/{topic}/pause", "-jobs", "", "step=confirm"),
+    ("POST /queues/{topic}/resume", "-jobs", "", "step=confirm"),
+    ("POST /queues/{topic}/job/promote", "-jobs", "?id=0:1", "step=confirm"),
+    ("POST /queues/{topic}/job/cancel", "-jobs", "?id=0:1", "step=confirm"),
+    ("POST /queues/{topic}/schedules/create", "-jobs", "", "step=confirm&name=new-2&cron=0+0+29+2+*"),
+    ("POST /queues/{topic}/schedules/delete", "-jobs", "?name=old", "step=confirm"),
     ("POST /rebalance", "", "", "step=confirm&throttle_mib=100&min_replication_factor=3"),
 ];
 
@@ -150,6 +182,7 @@ pub(super) fn all(subject: &str) -> Vec<Case> {
             ("{id}", TRANSACTION),
             ("{partition}", "0"),
             ("{offset}", "0"),
+            ("{name}", "new-1"),
             ("{receipt}", NO_RECEIPT),
             ("{file}", "console.css"),
             ("{user}", "nobody"),
@@ -229,8 +262,11 @@ pub(super) fn prepare(nodes: &[HttpClient], subject: &str, ottla: impl Fn(&str) 
     on_all(&format!("/api/v1/groups/{subject}"));
     ottla(&format!("queue create {subject}-jobs --backoff 1h --dead-letter-topic {subject}-dead"))?;
     on_all(&format!("/api/v1/queues/{subject}-jobs/dead"));
-    let jobs = json!({ "records": vec![json!({ "value": "job" }); 30] }).to_string();
-    nodes[0].header("Content-Type", V2_JSON).call("POST", &format!("/topics/{subject}-jobs"), jobs)?.json()?;
+    let delayed = vec![json!({ "value": "later", "delay_ms": 3_600_000 }); 2];
+    let jobs = [delayed, vec![json!({ "value": "job" }); 30]].concat();
+    let queue = format!("/api/v1/queues/{subject}-jobs");
+    nodes[0].call("POST", &format!("{queue}/jobs"), json!({ "jobs": jobs }).to_string())?.json()?;
+    nodes[0].call("PUT", &format!("{queue}/schedules/old"), RARELY)?.json()?;
     Ok(())
 }
 
@@ -244,7 +280,8 @@ pub(super) fn state(client: &HttpClient, api: &str, subject: &str) -> Result<Val
     let configs = get(&format!("/topics/{subject}/configs"))?;
     let retention = elements(&configs["items"]).iter().find(|it| it["name"] == "retention.ms").map(|it| &it["value"]);
     let queue = get(&format!("/queues/{subject}-jobs"))?;
-    let jobs = ["waiting", "active", "retrying", "dead"].map(|state| &queue[state]);
+    let jobs = ["waiting", "delayed", "active", "retrying", "dead", "paused", "settings"].map(|field| &queue[field]);
+    let schedules = get(&format!("/queues/{subject}-jobs/schedules"))?;
     let old_groups = [1, 2].map(|number| get(&format!("/groups/{subject}-old-{number}")).is_ok());
-    Ok(json!([Vec::from_iter(topics), old_groups, Vec::from_iter(offsets), retention, jobs]))
+    Ok(json!([Vec::from_iter(topics), old_groups, Vec::from_iter(offsets), retention, jobs, schedules]))
 }

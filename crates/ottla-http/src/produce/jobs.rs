@@ -1,0 +1,221 @@
+//! The POST that adds jobs to a queue. They are records, so concurrent requests share a batch and a sync.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ottla_admin::queues::{AddedJob, BackoffType, JobId, JobNeeds, NewJob};
+use ottla_base::{Timestamp, queue_headers};
+use ottla_net::timer::{self, Instant};
+use parking_lot::Mutex;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Target, Written};
+use crate::call::Call;
+use crate::error::{Error, Result};
+use crate::{input, json};
+
+/// The most jobs of a request.
+const JOBS_MAX: usize = 1000;
+
+/// The most objects and arrays of a request. A job or a header takes far more memory than its JSON.
+const CONTAINERS_MAX: usize = 50_000;
+
+/// The time for which a topic is trusted to obey the options of jobs after it was checked.
+const CHECK_AGE_MAX: Duration = Duration::from_secs(5);
+
+/// The parameters of a request that adds jobs.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Parameters {
+    /// It has no effect, because every group of the topic gets the jobs.
+    #[serde(rename = "group")]
+    _group: Option<String>,
+}
+
+/// Jobs to add.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct AddJobs {
+    /// From 1 to 1,000.
+    jobs: Vec<JobToAdd>,
+}
+
+/// A job to add.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct JobToAdd {
+    /// The job's data.
+    value: String,
+    /// The key, which chooses the partition. By default the unique id.
+    key: Option<String>,
+    /// The job's own headers.
+    headers: Option<Vec<HeaderToAdd>>,
+    /// The milliseconds until the job is due.
+    delay_ms: Option<u64>,
+    /// The time at which the job is due, in milliseconds since 1970.
+    at: Option<i64>,
+    /// An id. The job is skipped if its partition has had the same one within `queue.unique.window.ms`.
+    unique: Option<String>,
+    /// The most deliveries, from 1 to 1,000. By default those of the group.
+    attempts: Option<u16>,
+    /// The pause before the second attempt. By default that of the group.
+    backoff_ms: Option<u64>,
+    /// The growth of the pause. By default it doubles with each attempt.
+    backoff_type: Option<BackoffType>,
+}
+
+/// A header of a job.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct HeaderToAdd {
+    key: String,
+    value: Option<String>,
+}
+
+/// The jobs that were added.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct AddedJobs {
+    /// In the order of the request.
+    jobs: Vec<JobPlace>,
+}
+
+/// The place of a job that was added.
+#[derive(Serialize, JsonSchema)]
+struct JobPlace {
+    /// Null if the offset is.
+    id: Option<JobId>,
+    #[serde(flatten)]
+    place: AddedJob,
+    /// True if the job repeats a unique id, and is skipped; null if its leader could not tell.
+    duplicate: Option<bool>,
+}
+
+/// The topics that have passed a check of the options of jobs, each with the options and the time.
+#[derive(Default)]
+pub(crate) struct CheckedTopics(Mutex<BTreeMap<String, (JobNeeds, Instant)>>);
+
+pub(crate) async fn add(call: Call) -> Result<AddedJobs> {
+    serde_urlencoded::from_str::<Parameters>(call.query_string())
+        .map_err(|error| Error::invalid(format_args!("the only parameter is group: {error}")))?;
+    let topic = call.param("topic");
+    let jobs = parse(&call.body)?;
+    check_needs(&call, topic, jobs.iter().map(NewJob::needs).max().unwrap_or_default()).await?;
+
+    let unique = Vec::from_iter((0..jobs.len()).filter(|index| jobs[*index].unique_id.is_some()));
+    let now = call.console.now();
+    let records = jobs.into_iter().map(|job| job.into_record(0, now)).collect();
+    // A topic that a broker creates by itself is no queue.
+    let target = Target { topic: topic.to_owned(), must_exist: true };
+    let added = all_added(super::send_to(&call, &target, records).await?)?;
+
+    let place = |place: &AddedJob| JobPlace { id: place.id(topic), place: *place, duplicate: Some(false) };
+    let mut jobs = Vec::from_iter(added.iter().map(place));
+    let candidates = Vec::from_iter(unique.iter().map(|index| added[*index]));
+    for (index, duplicate) in unique.into_iter().zip(call.views().find_duplicates(topic, &candidates).await) {
+        jobs[index].duplicate = duplicate;
+    }
+    Ok(AddedJobs { jobs })
+}
+
+fn parse(body: &[u8]) -> Result<Vec<NewJob>> {
+    let is_container = |token: &&str| matches!(*token, "{" | "[");
+    if json::tokens(&String::from_utf8_lossy(body)).filter(is_container).nth(CONTAINERS_MAX).is_some() {
+        return Err(Error::invalid(format_args!("a request has at most {CONTAINERS_MAX} jobs and headers in all")));
+    }
+    let AddJobs { jobs } = input::from_json(body)?;
+    if !(1..=JOBS_MAX).contains(&jobs.len()) {
+        return Err(Error::invalid(format_args!("a request has 1 to {JOBS_MAX} jobs")));
+    }
+    let checked = |(index, job): (usize, JobToAdd)| {
+        job.checked().map_err(|problem| Error::invalid(format_args!("jobs[{index}]: {problem}")))
+    };
+    jobs.into_iter().enumerate().map(checked).collect()
+}
+
+/// A topic that ignored a delay would deliver its job at once. Asking for each request would take a round trip more.
+async fn check_needs(call: &Call, topic: &str, needs: JobNeeds) -> Result<()> {
+    let checked = &call.session().checked_topics.0;
+    let now = timer::now();
+    let is_recent = |at: Instant| now < at + CHECK_AGE_MAX;
+    let has_passed = checked.lock().get(topic).is_some_and(|(passed, at)| *passed >= needs && is_recent(*at));
+    if has_passed || needs == JobNeeds::Nothing {
+        return Ok(());
+    }
+    call.views().check_job_needs(topic, needs).await?;
+    let mut checked = checked.lock();
+    checked.retain(|_, (_, at)| is_recent(*at));
+    checked.insert(topic.to_owned(), (needs, now));
+    Ok(())
+}
+
+/// Errors: the first failure, with the number of jobs that were added nevertheless.
+fn all_added(outcomes: Vec<Result<Written>>) -> Result<Vec<AddedJob>> {
+    let total = outcomes.len();
+    let added = outcomes.iter().flatten().count();
+    let places = outcomes.into_iter().map(|it| it.map(|Written { partition, offset }| AddedJob { partition, offset }));
+    places.collect::<Result<_>>().map_err(|error| match added {
+        0 => error,
+        _ => Error { message: format!("only {added} of {total} jobs were added: {}", error.message), ..error },
+    })
+}
+
+impl JobToAdd {
+    fn checked(self) -> Result<NewJob, String> {
+        if self.delay_ms.is_some() && self.at.is_some() {
+            return Err("a job has either delay_ms or at".to_owned());
+        }
+        if self.attempts.is_some_and(|attempts| !(1..=queue_headers::ATTEMPTS_MAX).contains(&attempts)) {
+            return Err(format!("attempts must be 1 to {}", queue_headers::ATTEMPTS_MAX));
+        }
+        let headers = self.headers.into_iter().flatten();
+        Ok(NewJob {
+            key: self.key.map(Bytes::from),
+            value: Some(self.value.into()),
+            headers: headers.map(|header| (header.key, header.value.map(Bytes::from))).collect(),
+            delay: self.delay_ms.map(Duration::from_millis),
+            due: self.at.map(Timestamp),
+            unique_id: self.unique,
+            attempts: self.attempts,
+            backoff: self.backoff_ms.map(Duration::from_millis),
+            backoff_type: self.backoff_type,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hyper::StatusCode;
+
+    use super::*;
+
+    #[test]
+    fn a_wrong_job_is_named() {
+        let error = |job: &str| parse(format!(r#"{{"jobs": [{{"value": ""}}, {job}]}}"#).as_bytes()).unwrap_err();
+        for (job, words) in [
+            (r#"{"value": "", "delay_ms": 1, "at": 2}"#, "either delay_ms or at"),
+            (r#"{"value": "", "attempts": 0}"#, "attempts must be 1 to 1000"),
+            (r#"{"value": "", "delay_ms": -1}"#, "delay_ms"),
+            (r#"{"value": "", "priority": 1}"#, "unknown field `priority`"),
+            (r#"{"value": {}}"#, "expected a string"),
+        ] {
+            let message = error(job).message;
+            assert!(message.contains("jobs[1]") && message.contains(words), "{message}");
+        }
+    }
+
+    #[test]
+    fn the_jobs_of_a_request_are_bounded() {
+        let parse = |count| parse(format!(r#"{{"jobs": [{}]}}"#, vec![r#"{"value": ""}"#; count].join(",")).as_bytes());
+        assert_eq!([0, JOBS_MAX, JOBS_MAX + 1].map(|count| parse(count).is_ok()), [false, true, false]);
+        assert!(parse(CONTAINERS_MAX).unwrap_err().message.contains("jobs and headers"));
+    }
+
+    #[test]
+    fn a_failure_counts_the_jobs_that_were_added() {
+        let full = Error::new(StatusCode::TOO_MANY_REQUESTS, "full");
+        let error = all_added(vec![Err(full), Ok(Written { partition: 1, offset: Some(7) })]).unwrap_err();
+        assert_eq!((error.status.as_u16(), &*error.message), (429, "only 1 of 2 jobs were added: full"));
+    }
+}

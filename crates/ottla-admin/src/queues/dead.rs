@@ -42,10 +42,10 @@ pub struct DeadJob {
     pub offset: Option<i64>,
     /// The number of its deliveries.
     pub attempts: Option<u16>,
-    /// The last reason that a worker gave for its failure, or else `message`.
+    /// The broker's reason to give it up.
     pub reason: Option<String>,
-    /// The broker's reason: it was rejected, or has used up its attempts.
-    pub message: Option<String>,
+    /// The last reason that a worker gave for a failure.
+    pub worker_reason: Option<String>,
     /// The letter, with the job's key, value and headers.
     #[serde(skip)]
     pub record: Record,
@@ -143,8 +143,12 @@ impl Admin {
 }
 
 impl DeadJob {
+    /// The reason that tells the most.
+    pub fn best_reason(&self) -> Option<&str> {
+        self.worker_reason.as_deref().or(self.reason.as_deref())
+    }
+
     fn new(record: Record) -> DeadJob {
-        let message = fact(&record, "message").or_else(|| record.fault.clone());
         DeadJob {
             letter: LetterId { partition: record.partition, offset: record.offset },
             timestamp: record.timestamp,
@@ -152,8 +156,8 @@ impl DeadJob {
             partition: fact(&record, "partition"),
             offset: fact(&record, "offset"),
             attempts: fact(&record, "delivery.count"),
-            reason: worker_reason(&record).or_else(|| message.clone()),
-            message,
+            reason: fact(&record, "message").or_else(|| record.fault.clone()),
+            worker_reason: worker_reason(&record),
             record,
         }
     }

@@ -376,7 +376,7 @@ fn single_jobs_are_listed_cancelled_promoted_and_looked_up() -> Result<()> {
     let dead = queue.json("queue job mail:0:3")?;
     assert_eq!((&dead["state"], &dead["attempts"]), (&json!("dead"), &json!(3)));
     assert_eq!(dead["record"]["value"], "fail");
-    assert_eq!(queue.json("queue describe mail --dead")?[0]["reason"], dead["reason"]);
+    assert_eq!(queue.json("queue describe mail --dead")?[0]["worker_reason"], dead["reason"]);
 
     for (arguments, message) in [
         ("cancel mail:0:0", "job mail:0:0 is completed"),

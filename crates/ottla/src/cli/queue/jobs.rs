@@ -154,7 +154,7 @@ pub(super) async fn show_dead(admin: &Admin, name: &QueueName, limit: usize, out
             or_dash(place.map(|((topic, partition), offset)| printable(&format!("{topic}:{partition}:{offset}")))),
             or_dash(job.attempts),
             between(Timestamp(job.timestamp), now),
-            or_dash(job.reason.as_deref().map(gist)),
+            or_dash(job.best_reason().map(gist)),
             or_dash(job.record.value.as_ref().map(|value| beginning(&value.bytes))),
         ]);
     }

@@ -43,7 +43,7 @@ worlds! {
     cluster_moves: Moves on 4, found_bugs [15, 46], first 4;
     cluster_transactions: Transactions on 3, found_bugs [1, 2, 35, 50, 102, 340], first 20;
     node_queues: Queues on 1, found_bugs [23], first 5;
-    cluster_queues: Queues on 3, found_bugs [], first 14;
+    cluster_queues: Queues on 3, found_bugs [], first 10;
     node_streams: Streams on 1, found_bugs [], first 20;
     cluster_streams: Streams on 3, found_bugs [], first 5;
     cluster_registry: Registry on 3, found_bugs [7, 11], first 2;

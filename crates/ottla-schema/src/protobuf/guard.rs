@@ -17,8 +17,11 @@ use crate::limits::{DEPTH_MAX, IMPORTS_MAX, TEXT_BYTES_MAX};
 /// The deepest nesting of messages, as in protoc, and of the value of an option.
 const NESTING_MAX: usize = 31;
 
-/// The most named things in a schema and its imports.
+/// The most named things, reserved names and ranges in a schema and its imports.
 const DECLARATIONS_MAX: usize = 200_000;
+
+/// The most commas and semicolons in one text. Formatted text of the largest size has fewer.
+const SEPARATORS_MAX: usize = 100_000;
 
 /// The longest full name or import, in bytes. Each declaration holds copies of the name of its scope.
 const NAME_BYTES_MAX: usize = 512;
@@ -171,6 +174,8 @@ impl Survey {
 
     fn check_message_ranges(&mut self, name: &str, message: &DescriptorProto) -> Result<(), Error> {
         message.extension_range.iter().try_for_each(|range| self.check_options(name, options!(range)))?;
+        let range_count = message.reserved_range.len() + message.extension_range.len();
+        self.totals.add_declarations(range_count + message.reserved_name.len())?;
         let reserved = message.reserved_range.iter().map(|range| (range.start(), range.end()));
         let all = reserved.chain(message.extension_range.iter().map(|range| (range.start(), range.end())));
         check_ranges(name, all.map(|(start, end)| (start.into(), end.into())).collect())
@@ -197,6 +202,7 @@ impl Survey {
         for value in &enumeration.value {
             self.declare(scope, value.name(), options!(value))?;
         }
+        self.totals.add_declarations(enumeration.reserved_range.len() + enumeration.reserved_name.len())?;
         let reserved = enumeration.reserved_range.iter();
         check_ranges(&name, reserved.map(|range| (range.start().into(), i64::from(range.end()) + 1)).collect())
     }
@@ -219,10 +225,17 @@ pub(super) fn check_encoded(mut bytes: &[u8], depth: usize) -> Result<(), Error>
     Ok(())
 }
 
-/// Bounds the two things that protox's parser multiplies.
+/// Bounds the things that protox's parser multiplies.
 pub(super) fn check_text(text: &str) -> Result<(), Error> {
+    check_separators(text)?;
     check_extended_names(text)?;
     check_range_options(text)
+}
+
+/// protox keeps several locations for each statement and each entry of a list: up to a kilobyte for two bytes of text.
+fn check_separators(text: &str) -> Result<(), Error> {
+    let count = tokens(text).filter(|token| matches!(*token, "," | ";")).count();
+    at_most("a file", count, SEPARATORS_MAX, "statements and list entries")
 }
 
 /// protox copies the name after `extend` to each field of the block.

@@ -46,6 +46,27 @@ fn text_that_would_exhaust_the_libraries_is_rejected() {
 }
 
 #[test]
+fn long_lists_are_rejected_before_they_are_parsed() {
+    // The text is cut off, so the parser would report another error.
+    for (start, entry) in [("message M { reserved ", "1,"), ("enum E { ", "A=1;")] {
+        check(&format!("{start}{}", entry.repeat(100_001)), &[], "100000 statements and list entries");
+    }
+}
+
+#[test]
+fn reserved_names_count_as_declarations() {
+    let mut file = descriptor(&parse("message M {}"));
+    file.message_type[0].reserved_name = vec![String::new(); 200_000];
+    check(&base64(&file), &[], "200000 declarations");
+}
+
+#[test]
+fn the_tokens_of_all_options_are_limited_together() {
+    let value = "a: 1 ".repeat(50_000 / 6 + 1);
+    check(&format!("option (a) = {{ {value} }}; option (b) = {{ {value} }};"), &[], "50000 tokens in its options");
+}
+
+#[test]
 fn descriptors_that_protoc_would_not_produce_are_rejected() {
     let sound = descriptor(&parse("message M { map<bool, bool> m = 1; optional bytes b = 2; optional M g = 3; }"));
     let check_edit = |edit: fn(&mut FileDescriptorProto), expected| {

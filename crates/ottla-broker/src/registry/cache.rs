@@ -32,6 +32,10 @@ const FETCHES_MAX: usize = 32;
 const BYTES_MAX: usize = 32 << 20;
 const OVERHEAD_BYTES: usize = 256;
 
+/// The size of all parsed schemas. Each is estimated at [`PARSED_FACTOR`] times the size of its texts.
+const PARSED_BYTES_MAX: usize = 256 << 20;
+const PARSED_FACTOR: usize = 32;
+
 pub(super) struct Cache {
     /// Readers share the lock. A writer holds it for one change of a map.
     state: RwLock<State>,
@@ -50,6 +54,7 @@ pub(super) enum Wanted<'a> {
 struct State {
     entries: BTreeMap<SchemaKey, Entry>,
     bytes: usize,
+    parsed_bytes: usize,
     /// The time of the last known deletion. It also expires the results of fetches that were under way.
     expired_at: Option<Instant>,
 }
@@ -58,6 +63,8 @@ struct Entry {
     known: Arc<Known>,
     subjects: BTreeMap<String, Stamp>,
     bytes: usize,
+    /// 0 until its schema is parsed.
+    parsed_bytes: usize,
 }
 
 #[derive(Clone, Copy)]
@@ -114,6 +121,16 @@ impl Cache {
         }
     }
 
+    /// Counts the parsed form of `known`, if that is still the schema of the entry `key`.
+    pub(super) fn count_parsed(&self, key: SchemaKey, known: &Arc<Known>) {
+        let mut state = self.state.write();
+        let Some(mut entry) = state.remove(key) else { return };
+        if Arc::ptr_eq(&entry.known, known) {
+            entry.parsed_bytes = PARSED_FACTOR * size_of_texts(&known.resolved);
+        }
+        state.put(key, entry);
+    }
+
     /// Has all entries fetched again at their next use.
     pub(super) fn expire(&self) {
         self.state.write().expired_at = Some(timer::now());
@@ -129,17 +146,23 @@ impl State {
         if entry.subjects.insert(subject, Stamp { fetched_at: now, checked_at: now }).is_none() {
             entry.bytes += subject_bytes;
         }
-        while self.bytes + entry.bytes > BYTES_MAX {
+        let known = entry.known.clone();
+        self.put(key, entry);
+        known
+    }
+
+    /// Adds an entry for a `key` that has none, and evicts others until it fits.
+    fn put(&mut self, key: SchemaKey, entry: Entry) {
+        while self.bytes + entry.bytes > BYTES_MAX || self.parsed_bytes + entry.parsed_bytes > PARSED_BYTES_MAX {
             // Evicting the successor keeps most entries useful, even if clients go through all ids in turn.
             let Some((&evicted, _)) = self.entries.range(key..).next().or(self.entries.first_key_value()) else {
                 break;
             };
             self.remove(evicted);
         }
-        let known = entry.known.clone();
         self.bytes += entry.bytes;
+        self.parsed_bytes += entry.parsed_bytes;
         self.entries.insert(key, entry);
-        known
     }
 
     fn prolong(&mut self, key: SchemaKey, subject: &str, now: Instant) -> Option<Arc<Known>> {
@@ -149,15 +172,17 @@ impl State {
     }
 
     fn remove(&mut self, key: SchemaKey) -> Option<Entry> {
-        self.entries.remove(&key).inspect(|entry| self.bytes -= entry.bytes)
+        let entry = self.entries.remove(&key)?;
+        self.bytes -= entry.bytes;
+        self.parsed_bytes -= entry.parsed_bytes;
+        Some(entry)
     }
 }
 
 impl Entry {
     fn new(resolved: Resolved) -> Entry {
-        let imports = resolved.imports.iter().map(|(name, text)| name.len() + text.len());
-        let bytes = OVERHEAD_BYTES + super::lists::size_of_schema(&resolved.schema) + imports.sum::<usize>();
-        Entry { known: Arc::new(Known::new(resolved)), subjects: BTreeMap::new(), bytes }
+        let bytes = OVERHEAD_BYTES + size_of_texts(&resolved);
+        Entry { known: Arc::new(Known::new(resolved)), subjects: BTreeMap::new(), bytes, parsed_bytes: 0 }
     }
 
     /// A wanted subject whose stamp `is_valid`.
@@ -170,6 +195,11 @@ impl Entry {
         };
         found.map(|(subject, _)| subject.as_str())
     }
+}
+
+fn size_of_texts(resolved: &Resolved) -> usize {
+    let imports = resolved.imports.iter().map(|(name, text)| name.len() + text.len());
+    super::lists::size_of_schema(&resolved.schema) + imports.sum::<usize>()
 }
 
 #[cfg(test)]
@@ -228,5 +258,16 @@ mod tests {
             fill(&cache, id, BYTES_MAX / 4).await;
         }
         assert_eq!(cache.state.read().entries.len(), 3);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn parsed_schemas_are_counted_once_and_bounded() {
+        let cache = Cache::new();
+        for id in 0..3 {
+            let known = fill(&cache, id, PARSED_BYTES_MAX / PARSED_FACTOR * 2 / 5).await;
+            cache.count_parsed(key(id), &known);
+            cache.count_parsed(key(id), &known);
+        }
+        assert_eq!([0, 1, 2].map(|id| cache.get(key(id), WANTED).is_some()), [false, true, true]);
     }
 }

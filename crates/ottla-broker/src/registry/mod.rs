@@ -95,6 +95,18 @@ impl Registry {
         }
     }
 
+    /// The parsed form of `known`, which is the schema `key`: see [`Known::schema`]. The cache counts its memory.
+    pub(crate) fn parse<'a>(
+        &self,
+        key: SchemaKey,
+        known: &'a Arc<Known>,
+    ) -> Result<&'a Schema, &'a ottla_schema::Error> {
+        if !known.is_parsed() && known.schema().is_ok() {
+            self.validated.count_parsed(key, known);
+        }
+        known.schema()
+    }
+
     /// The size of the registry; `None` unless this broker leads it.
     pub fn usage(&self) -> Option<Usage> {
         self.route.leader.usage()

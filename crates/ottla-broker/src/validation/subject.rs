@@ -106,7 +106,7 @@ impl Subject {
             let unparsed =
                 |error| format!("the {part} cannot be checked, because its schema {key} is invalid: {error}");
             let undecoded = |error| format!("the {part} does not decode under its schema {key}: {error}");
-            known.schema().map_err(unparsed)?.validate(framed).map_err(undecoded)?;
+            registry.parse(key, known).map_err(unparsed)?.validate(framed).map_err(undecoded)?;
         }
         self.last_found = Some(key);
         Ok(())

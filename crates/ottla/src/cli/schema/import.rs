@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use ottla_admin::schemas::{Archive, ImportReport, Problem};
 use ottla_admin::text::{counted, first_few};
 
-use super::source::Source;
+use super::source::{Dropped, Source};
 use super::{export, with_registry};
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::{Output, note};
@@ -60,17 +60,17 @@ pub(super) struct Import {
 
 pub(super) fn run(import: &Import) -> anyhow::Result<()> {
     let registry = import.source.contains("://").then(|| import.registry()).transpose()?;
-    let (archive, report) = with_registry(&import.connect, async |admin| {
-        let archive = match &registry {
+    let (archive, dropped, report) = with_registry(&import.connect, async |admin| {
+        let (archive, dropped) = match &registry {
             Some(registry) => registry.read().await?,
-            None => import.read_file()?,
+            None => (import.read_file()?, Dropped::new()),
         };
         let mut stop = StopSignal::listen()?;
         let report = admin.import_schemas(&archive, stop.received()).await;
-        Ok((archive, report))
+        Ok((archive, dropped, report))
     })?;
     let shown = import.output.show(&report, &summary(&archive, &report));
-    warn(&archive, &report);
+    warn(&archive, &dropped, &report);
     if let Some(reason) = &report.stopped {
         bail!("the import has stopped, and the same command continues it: {reason}");
     }
@@ -123,7 +123,11 @@ fn describe(Problem { subject, version, message }: &Problem) -> String {
     format!("{subject}{version}: {message}").replace(char::is_control, " ") + "\n"
 }
 
-fn warn(archive: &Archive, report: &ImportReport) {
+fn warn(archive: &Archive, dropped: &Dropped, report: &ImportReport) {
+    for (setting, places) in dropped {
+        let places = first_few(places).replace(char::is_control, " ");
+        note(format_args!("warning: Ottla has no setting {setting}, so it is not copied from: {places}"));
+    }
     if let Some(kept) = &report.kept_config {
         let [kept, other] = [kept, &archive.config].map(|config| {
             format!("{}, normalize={}", config.level.unwrap_or_default(), config.normalize.unwrap_or(false))

@@ -204,6 +204,23 @@ fn replies_that_could_be_stale_wait_for_a_shared_record() {
 }
 
 #[test]
+fn validation_and_look_ups_miss_a_schema_only_after_the_leadership_is_confirmed() {
+    run(async {
+        let story = Story::replicated().await;
+        story.call(register("s", r#""int""#, &[])).await.unwrap();
+        let registry = &story.broker.broker().registry;
+        let missing = SchemaKey::Id(SchemaId(2));
+        assert!(registry.resolve(missing, "s").await.is_err(), "a newer leader may have it");
+        assert!(story.led.syncing(registry.resolve(missing, "s")).await.unwrap().is_none());
+
+        let look_up = Call::LookUp { candidate: candidate("s", r#""long""#, &[]), deleted: Deleted::Exclude };
+        let unconfirmed = story.broker.call_registry(&connection_of("a"), look_up.clone()).await;
+        assert_eq!(kind(unconfirmed), Some(ErrorKind::Unavailable));
+        assert_eq!(kind(story.call(look_up).await), Some(ErrorKind::SchemaNotFound));
+    });
+}
+
+#[test]
 fn the_first_call_creates_the_topic_which_clients_cannot_create_or_delete() {
     run(async {
         let broker = TestBroker::start(&[]).await;

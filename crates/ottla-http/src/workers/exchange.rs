@@ -50,8 +50,11 @@ struct Group {
 #[derive(Default)]
 struct Outcomes {
     known: BTreeMap<usize, Outcome>,
-    awaited: Vec<(usize, AcknowledgeType, MaybeDone<oneshot::Receiver<Result<Lock>>>)>,
+    awaited: Vec<(usize, AcknowledgeType, Confirmation)>,
 }
+
+/// The answer of a leader to one acknowledgement, which may still be on its way.
+type Confirmation = MaybeDone<oneshot::Receiver<Result<Lock>>>;
 
 /// Applies `entries`, and then takes up to `max` jobs without waiting for one. Each failure is a part of the response.
 pub(super) async fn run(call: &Call, owner: Owner, entries: Vec<Entry>, max: usize) -> Jobs {

@@ -49,6 +49,7 @@ impl<'c> Schedules<'c> {
 impl Driver for Schedules<'_> {
     fn turn(&mut self, meter: &Meter, seconds: f64) -> Result<Round> {
         let idle = || {
+            // This is the measured window: the node must do nothing in it, so there is no condition to wait for.
             std::thread::sleep(Duration::from_secs_f64(seconds));
             Ok(())
         };

@@ -7,7 +7,7 @@ use ottla_net::timer;
 use ottla_net::timer::Instant;
 use ottla_protocol::registry::SchemaKey;
 use ottla_records::RecordRef;
-use ottla_schema::wire::{Framed, Part};
+use ottla_schema::wire::{self, Framed, Part};
 
 use crate::registry::{Known, Registry, Unavailable};
 
@@ -22,6 +22,8 @@ pub(super) struct Subject {
     topic_len: usize,
     /// The last schema that was found in the subject. Most batches have no other.
     last_found: Option<SchemaKey>,
+    /// The first bytes of a key or value with the last id that was found.
+    last_prefix: Option<[u8; 5]>,
     /// The schemas that records have named; `None` for one that is not in the subject.
     schemas: BTreeMap<SchemaKey, Option<Arc<Known>>>,
     /// The schemas of the current batch about which the registry must be asked.
@@ -35,6 +37,7 @@ impl Subject {
             name: part.subject(topic),
             topic_len: topic.len(),
             last_found: None,
+            last_prefix: None,
             schemas: BTreeMap::new(),
             unresolved: Vec::new(),
         }
@@ -53,7 +56,7 @@ impl Subject {
     }
 
     /// Returns the error of a record that is known to be invalid. An unknown schema is noted for [`Subject::resolve`].
-    #[inline]
+    #[inline(always)]
     pub(super) fn check(
         &mut self,
         registry: &Registry,
@@ -65,11 +68,12 @@ impl Subject {
             Part::Value => record.value,
         };
         let Some(bytes) = bytes else { return Ok(()) };
-        match Framed::parse(bytes, record.last_header(self.part.header())) {
-            Some(framed) if self.last_found == Some(framed.key) && !checks_payload => Ok(()),
-            Some(framed) => self.check_framed(registry, &framed, checks_payload),
-            None => Err(self.missing_id()),
+        let header = record.last_header(self.part.header());
+        let has_last_prefix = self.last_prefix.is_some_and(|prefix| bytes.first_chunk() == Some(&prefix));
+        if has_last_prefix && header.is_none() && !checks_payload {
+            return Ok(());
         }
+        self.check_name(registry, bytes, header, checks_payload)
     }
 
     /// Stops at the first schema that is not in the subject. That decides the batch, and each such answer costs the
@@ -90,6 +94,20 @@ impl Subject {
     }
 
     #[inline(never)]
+    fn check_name(
+        &mut self,
+        registry: &Registry,
+        bytes: &[u8],
+        header: Option<&[u8]>,
+        checks_payload: bool,
+    ) -> Result<(), String> {
+        match Framed::parse(bytes, header) {
+            Some(framed) if self.last_found == Some(framed.key) && !checks_payload => Ok(()),
+            Some(framed) => self.check_framed(registry, &framed, checks_payload),
+            None => Err(self.missing_id()),
+        }
+    }
+
     fn check_framed(&mut self, registry: &Registry, framed: &Framed<'_>, checks_payload: bool) -> Result<(), String> {
         let key = framed.key;
         if !self.schemas.contains_key(&key) {
@@ -109,6 +127,9 @@ impl Subject {
             registry.parse(key, known).map_err(unparsed)?.validate(framed).map_err(undecoded)?;
         }
         self.last_found = Some(key);
+        if let SchemaKey::Id(id) = key {
+            self.last_prefix = Some(wire::prefix(id));
+        }
         Ok(())
     }
 

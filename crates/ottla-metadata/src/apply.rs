@@ -7,8 +7,9 @@ use ottla_base::{LeaderEpoch, Offset, PartitionEpoch};
 
 use crate::record::level_of;
 use crate::{
-    Broker, BrokerRegistrationChangeRecord, ClientQuotaRecord, ConfigRecord, ConfigResource, Configs, Image, Partition,
-    PartitionChangeRecord, PartitionRecord, Record, Topic,
+    Broker, BrokerRegistrationChangeRecord, ClientQuotaRecord, ConfigRecord, ConfigResource, Configs, Image,
+    MirroredPartitionRecord, MirroredTopicRecord, Partition, PartitionChangeRecord, PartitionRecord, Record, Topic,
+    TopicMirror,
 };
 
 impl Image {
@@ -41,6 +42,7 @@ impl Image {
                 partitions: Vec::new(),
                 configs: Arc::default(),
                 wanted_replicas: None,
+                mirror: None,
             }),
             Record::RemoveTopic(r) => {
                 let removed = self.topics.remove(r.topic_id);
@@ -73,7 +75,25 @@ impl Image {
             Record::InitialUser(r) => self.credentials.note_initial_user(&r.name),
             Record::DelegationToken(token) => self.credentials.put_token(token),
             Record::RemoveDelegationToken(r) => self.credentials.remove_token(&r.token_id),
+            Record::Mirror(mirror) => {
+                drop(Arc::make_mut(&mut self.mirrors).insert(mirror.name.clone(), mirror.clone()))
+            }
+            Record::RemoveMirror(r) => drop(Arc::make_mut(&mut self.mirrors).remove(&r.name)),
+            Record::MirroredTopic(r) => self.set_mirrored_topic(r),
+            Record::MirroredPartition(r) => self.set_mirrored_partition(r),
         }
+    }
+
+    fn set_mirrored_topic(&mut self, record: &MirroredTopicRecord) {
+        let topic = self.topics.get_mut(record.topic_id).expect("only a topic that exists is mirrored");
+        let new = || Arc::new(TopicMirror { topic: record.state, partitions: BTreeMap::new() });
+        Arc::make_mut(topic.mirror.get_or_insert_with(new)).topic = record.state;
+    }
+
+    fn set_mirrored_partition(&mut self, record: &MirroredPartitionRecord) {
+        let mirror = self.topics.get_mut(record.topic_id).and_then(|topic| topic.mirror.as_mut());
+        let mirror = Arc::make_mut(mirror.expect("only the partitions of a mirrored topic are copied"));
+        mirror.partitions.insert(record.partition, (*record.state).clone());
     }
 
     fn set_client_quota(&mut self, record: &ClientQuotaRecord) {

@@ -112,6 +112,9 @@ pub enum Error {
         "This topic holds the schema registry. It cannot be deleted, and keeps one partition and cleanup.policy=compact."
     )]
     RegistryTopic,
+    /// The topic is a mirror's.
+    #[error("the topic is a read-only mirror, whose partitions follow those of its source until it is promoted")]
+    MirroredTopic,
     /// The broker is not registered.
     #[error("Broker ID {broker_id} is not currently registered")]
     UnknownBroker {

@@ -43,6 +43,9 @@ pub const QUEUE_FEATURE: &str = "ottla.queue.version";
 /// The feature of the schema registry. Older nodes cannot host it, and do not protect its topic.
 pub const REGISTRY_FEATURE: &str = "ottla.registry.version";
 
+/// The feature of mirrors, whose records older nodes cannot read, and whose markers they would not obey.
+pub const MIRROR_FEATURE: &str = "ottla.mirror.version";
+
 /// The name of the schema registry's topic.
 pub const REGISTRY_TOPIC: &str = "__schemas";
 
@@ -68,5 +71,5 @@ pub fn supported_features() -> LevelRanges {
 
 /// The highest level of each feature but that of the metadata.
 pub(crate) fn newest_levels() -> impl Iterator<Item = (&'static str, i16)> {
-    KAFKA_FEATURES.iter().copied().chain([(QUEUE_FEATURE, 1), (REGISTRY_FEATURE, 1)])
+    KAFKA_FEATURES.iter().copied().chain([(MIRROR_FEATURE, 1), (QUEUE_FEATURE, 1), (REGISTRY_FEATURE, 1)])
 }

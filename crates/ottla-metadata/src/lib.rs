@@ -6,6 +6,7 @@
 //! - `acl.rs`: ACLs, and the filters that select them.
 //! - `quota.rs`: the kinds of client quotas, and the entities that have them.
 //! - `credential.rs`: the credentials of SCRAM users, and delegation tokens.
+//! - `mirror.rs`: mirrors, and the states of the topics and partitions that they copy.
 //! - `decide/`: the decisions of the active controller: from an image and a request to records and a response.
 //! - `request.rs`: any request, with its encoding between nodes.
 //! - `invariants.rs`: the invariants of every image.
@@ -21,6 +22,7 @@ mod error;
 mod feature;
 mod image;
 mod invariants;
+mod mirror;
 mod quota;
 mod record;
 mod request;
@@ -31,30 +33,36 @@ mod testing;
 pub use acl::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, PatternType};
 pub use credential::{DelegationToken, ScramCredential, ScramCredentials, ScramMechanism};
 pub use decide::{
-    AddInitialUsers, AddMissingReplicas, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterPartition,
-    AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories, Bootstrap, ConfigChange, Context,
-    CreateAcls, CreateDelegationToken, CreatePartitions, CreateTopics, CreatedTopic, Decide, Decision, Defaults,
-    DeleteAcls, DeleteTopics, DeletedTopic, ElectLeaders, ElectionReason, FenceBroker, IsrMember, NewPartitions,
+    AddInitialUsers, AddMissingReplicas, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterMirror,
+    AlterMirroredTopics, AlterPartition, AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories,
+    Bootstrap, ConfigChange, Context, CopyEvent, CopyReport, CreateAcls, CreateDelegationToken, CreateMirror,
+    CreatePartitions, CreateTopics, CreatedTopic, Decide, Decision, Defaults, DeleteAcls, DeleteTopics, DeletedTopic,
+    ElectLeaders, ElectionReason, FenceBroker, IsrMember, MirrorChange, MirrorError, NewMirroredTopic, NewPartitions,
     NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock, QuotaAlteration, RECORDS_PER_REQUEST_MAX,
     RaiseStartCounter, Reassignment, RecoverQuorum, RegisterBroker, RegisterController, RegisteredBroker,
-    RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport, ReportReplicas,
-    ResignReplicas, Resignation, ResourceChange, SetTokenExpiry, SettleVote, ShutDownBroker, TopicReference,
-    UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures, effective_min_isr,
-    internal_replication_factor, unclean_election,
+    RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport, ReportCopies,
+    ReportReplicas, ResignReplicas, Resignation, ResourceChange, SetTokenExpiry, SettleVote, ShutDownBroker,
+    TopicReference, TopicsChange, UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures,
+    effective_min_isr, internal_replication_factor, unclean_election,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{
-    FOUNDING_FEATURE, GROUP_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, QUEUE_FEATURE,
-    REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE, TRANSACTION_FEATURE, supported_features,
+    FOUNDING_FEATURE, GROUP_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, MIRROR_FEATURE,
+    QUEUE_FEATURE, REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE, TRANSACTION_FEATURE, supported_features,
 };
 pub use image::{Acls, Broker, Brokers, Configs, Credentials, Image, Partition, Topic, TopicChanges, Topics};
 pub use invariants::check_invariants;
+pub use mirror::{
+    CopyEnd, CopyFailure, CopyStart, Ending, Mirror, MirrorSpec, MirrorState, MirroredPartition, MirroredTopic,
+    Mirrors, Selection, SourceEpoch, TopicMirror, TopicState,
+};
 pub use quota::{ClientQuotas, EntityName, QuotaEntity, QuotaKind, QuotaValue};
 pub use record::{
     BrokerRegistrationChangeRecord, Candidate, ClientQuotaRecord, ClusterIdRecord, ClusterSecret, ConfigRecord,
     ConfigResource, DecodeError, FeatureLevelRecord, GenerationRecord, InitialUserRecord, LeaderRecoveryState,
-    Listener, LogPosition, PartitionChangeRecord, PartitionRecord, ProducerIdsRecord, Record, RegisterControllerRecord,
-    RemoveDelegationTokenRecord, RemoveTopicRecord, SecurityProtocol, TopicRecord, UnregisterBrokerRecord,
-    UnregisterControllerRecord, UserScramCredentialRecord, WantedReplicasRecord, decode_records, encode_records,
+    Listener, LogPosition, MirroredPartitionRecord, MirroredTopicRecord, PartitionChangeRecord, PartitionRecord,
+    ProducerIdsRecord, Record, RegisterControllerRecord, RemoveDelegationTokenRecord, RemoveMirrorRecord,
+    RemoveTopicRecord, SecurityProtocol, TopicRecord, UnregisterBrokerRecord, UnregisterControllerRecord,
+    UserScramCredentialRecord, WantedReplicasRecord, decode_records, encode_records,
 };
 pub use request::{MalformedMessage, Request, RequestType, Response};

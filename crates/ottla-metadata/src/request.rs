@@ -7,12 +7,13 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AddInitialUsers, AddMissingReplicas, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterPartition,
-    AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories, Bootstrap, Context, CreateAcls,
-    CreateDelegationToken, CreatePartitions, CreateTopics, Decide, Decision, DeleteAcls, DeleteTopics, ElectLeaders,
-    FenceBroker, OfflineDirectories, RaiseStartCounter, RecoverQuorum, RegisterBroker, RegisterController,
-    RemoveExpiredTokens, ReportReplicas, ResignReplicas, SetTokenExpiry, ShutDownBroker, UnfenceBroker,
-    UnregisterBroker, UnregisterController, UpdateFeatures,
+    AddInitialUsers, AddMissingReplicas, AllocateProducerIds, AlterClientQuotas, AlterConfigs, AlterMirror,
+    AlterMirroredTopics, AlterPartition, AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories,
+    Bootstrap, Context, CreateAcls, CreateDelegationToken, CreateMirror, CreatePartitions, CreateTopics, Decide,
+    Decision, DeleteAcls, DeleteTopics, ElectLeaders, FenceBroker, OfflineDirectories, RaiseStartCounter,
+    RecoverQuorum, RegisterBroker, RegisterController, RemoveExpiredTokens, ReportCopies, ReportReplicas,
+    ResignReplicas, SetTokenExpiry, ShutDownBroker, UnfenceBroker, UnregisterBroker, UnregisterController,
+    UpdateFeatures,
 };
 
 /// A type of request that [`Request`] has a variant for.
@@ -70,6 +71,8 @@ requests! {
     AllocateProducerIds,
     AlterClientQuotas,
     AlterConfigs,
+    AlterMirror,
+    AlterMirroredTopics,
     AlterPartition,
     AlterPartitionReassignments,
     AlterUserScramCredentials,
@@ -77,6 +80,7 @@ requests! {
     Bootstrap,
     CreateAcls,
     CreateDelegationToken,
+    CreateMirror,
     CreatePartitions,
     CreateTopics,
     DeleteAcls,
@@ -89,6 +93,7 @@ requests! {
     RegisterBroker,
     RegisterController,
     RemoveExpiredTokens,
+    ReportCopies,
     ReportReplicas,
     ResignReplicas,
     SetTokenExpiry,

@@ -4,8 +4,8 @@ use ottla_base::Offset;
 
 use crate::{
     Broker, ClientQuotaRecord, ClusterIdRecord, ConfigRecord, ConfigResource, FeatureLevelRecord, GenerationRecord,
-    Image, Partition, PartitionRecord, ProducerIdsRecord, Record, RegisterControllerRecord, Topic, TopicRecord,
-    WantedReplicasRecord,
+    Image, MirroredPartitionRecord, MirroredTopicRecord, Partition, PartitionRecord, ProducerIdsRecord, Record,
+    RegisterControllerRecord, Topic, TopicRecord, WantedReplicasRecord,
 };
 
 impl Image {
@@ -37,6 +37,7 @@ impl Image {
         }
         records.extend(self.acls.iter().cloned().map(Record::Acl));
         records.extend(self.credentials.records());
+        records.extend(self.mirrors.values().cloned().map(Record::Mirror));
         self.topics.iter().for_each(|topic| topic_records(topic, &mut records));
         records.push(Record::ProducerIds(ProducerIdsRecord { next_producer_id: self.next_producer_id }));
         records
@@ -58,6 +59,13 @@ fn topic_records(topic: &Topic, records: &mut Vec<Record>) {
     records.extend(topic.configs.iter().map(|setting| config_record(&resource, setting)));
     for (partition, state) in topic.indexed_partitions() {
         records.push(Record::Partition(PartitionRecord { topic_id, partition, state: Partition::clone(state) }));
+    }
+    if let Some(mirror) = &topic.mirror {
+        records.push(Record::MirroredTopic(MirroredTopicRecord { topic_id, state: mirror.topic }));
+        for (&partition, state) in &mirror.partitions {
+            let state = Box::new(state.clone());
+            records.push(Record::MirroredPartition(MirroredPartitionRecord { topic_id, partition, state }));
+        }
     }
 }
 

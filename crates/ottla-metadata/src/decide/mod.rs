@@ -13,6 +13,7 @@ mod election;
 mod fencing;
 mod isr;
 mod levels;
+mod mirrors;
 mod missing_replicas;
 mod partitions;
 mod placement;
@@ -45,6 +46,10 @@ pub use fencing::{
 pub use isr::{AlterPartition, IsrMember, PartitionAlteration};
 pub use levels::{Bootstrap, UpdateFeatures};
 use levels::{require_level_2, require_level_3, require_support};
+pub use mirrors::{
+    AlterMirror, AlterMirroredTopics, CopyEvent, CopyReport, CreateMirror, MirrorChange, MirrorError, NewMirroredTopic,
+    ReportCopies, TopicsChange,
+};
 pub use missing_replicas::AddMissingReplicas;
 pub use partitions::{CreatePartitions, NewPartitions};
 pub use producer_ids::{AllocateProducerIds, ProducerIdBlock};

@@ -34,12 +34,30 @@ impl Decide for CreatePartitions {
     type Response = Vec<Result<(), Error>>;
 
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
+        self.decide_unless(context, Topic::is_mirrored)
+    }
+}
+
+impl CreatePartitions {
+    /// The decision for the mirror that the topics belong to.
+    pub(super) fn decide_for_mirror(&self, context: &Context<'_>) -> Decision<Vec<Result<(), Error>>> {
+        self.decide_unless(context, |_| false)
+    }
+
+    fn decide_unless(
+        &self,
+        context: &Context<'_>,
+        is_read_only: fn(&Topic) -> bool,
+    ) -> Decision<Vec<Result<(), Error>>> {
         let mut placer = Placer::new(context);
         let mut records = Vec::new();
         let times = count(self.topics.iter().map(|topic| &topic.name));
         let grow = |topic: &NewPartitions| {
             if times[&topic.name] > 1 {
                 return Err(Error::DuplicateTopic);
+            }
+            if context.image.topics.by_name(topic.name.as_str()).is_some_and(|topic| is_read_only(topic)) {
+                return Err(Error::MirroredTopic);
             }
             let room = RECORDS_PER_REQUEST_MAX - records.len();
             records.extend(add_partitions(context, &mut placer, topic, room)?);

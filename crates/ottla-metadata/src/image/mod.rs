@@ -22,7 +22,7 @@ pub use topics::{Partition, Topic, TopicChanges, Topics};
 
 use crate::feature::{REGISTRY_TOPIC_FEATURE, newest_levels};
 use crate::{
-    ClientQuotas, ConfigResource, FOUNDING_FEATURE, GenerationRecord, METADATA_FEATURE, METADATA_LEVELS,
+    ClientQuotas, ConfigResource, FOUNDING_FEATURE, GenerationRecord, METADATA_FEATURE, METADATA_LEVELS, Mirrors,
     REGISTRY_TOPIC, RegisterControllerRecord,
 };
 
@@ -61,6 +61,8 @@ pub struct Image {
     pub credentials: Credentials,
     /// The quotas of clients.
     pub client_quotas: ClientQuotas,
+    /// The links from other clusters.
+    pub mirrors: Mirrors,
 }
 
 impl Image {
@@ -81,6 +83,7 @@ impl Image {
             acls: Arc::default(),
             credentials: Credentials::default(),
             client_quotas: Arc::default(),
+            mirrors: Arc::default(),
         }
     }
 

@@ -6,7 +6,7 @@ use ottla_base::{BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionIn
 
 use super::Configs;
 use super::shards::Shards;
-use crate::{Candidate, LeaderRecoveryState};
+use crate::{Candidate, LeaderRecoveryState, TopicMirror};
 
 /// All topics. A clone shares everything with its original.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -28,6 +28,8 @@ pub struct Topic {
     pub configs: Configs,
     /// The number of replicas that each partition gets once there are enough brokers; `None` if it has them.
     pub wanted_replicas: Option<i16>,
+    /// The state of its copy, if a mirror has created it.
+    pub mirror: Option<Arc<TopicMirror>>,
 }
 
 /// One partition. [`Record::Partition`](crate::Record::Partition) stores all its fields.

@@ -13,6 +13,7 @@ use ottla_base::{
 
 use super::codec::{DecodeError, Reader, Writer};
 use super::credentials::{self, InitialUserRecord, RemoveDelegationTokenRecord};
+use super::mirrors::{self, RemoveMirrorRecord};
 use super::{
     BrokerRegistrationChangeRecord, ClientQuotaRecord, ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource,
     FeatureLevelRecord, GenerationRecord, LeaderRecoveryState, PartitionChangeRecord, PartitionRecord,
@@ -73,6 +74,10 @@ fn record_type(record: &Record) -> u64 {
         Record::InitialUser(_) => 20,
         Record::DelegationToken(_) => 21,
         Record::RemoveDelegationToken(_) => 22,
+        Record::Mirror(_) => 23,
+        Record::RemoveMirror(_) => 24,
+        Record::MirroredTopic(_) => 25,
+        Record::MirroredPartition(_) => 26,
     }
 }
 
@@ -114,6 +119,10 @@ pub(crate) fn level_of(record: &Record) -> i16 {
         | Record::InitialUser(_)
         | Record::DelegationToken(_)
         | Record::RemoveDelegationToken(_)
+        | Record::Mirror(_)
+        | Record::RemoveMirror(_)
+        | Record::MirroredTopic(_)
+        | Record::MirroredPartition(_)
         | Record::Config(ConfigRecord {
             resource: ConfigResource::Group(_) | ConfigResource::ClientMetrics(_), ..
         }) => 3,
@@ -183,6 +192,10 @@ fn encode_record(record: &Record, w: &mut Writer<'_>) {
         Record::InitialUser(r) => w.string(&r.name),
         Record::DelegationToken(token) => credentials::encode_token(token, w),
         Record::RemoveDelegationToken(r) => w.string(&r.token_id),
+        Record::Mirror(mirror) => mirrors::encode_mirror(mirror, w),
+        Record::RemoveMirror(r) => w.string(&r.name),
+        Record::MirroredTopic(r) => mirrors::encode_topic(r, w),
+        Record::MirroredPartition(r) => mirrors::encode_partition(r, w),
     }
 }
 
@@ -236,6 +249,10 @@ fn decode_record(bytes: &[u8]) -> Result<Record, DecodeError> {
         20 => Record::InitialUser(InitialUserRecord { name: r.string()? }),
         21 => Record::DelegationToken(credentials::decode_token(r)?.into()),
         22 => Record::RemoveDelegationToken(RemoveDelegationTokenRecord { token_id: r.string()? }),
+        23 => Record::Mirror(mirrors::decode_mirror(r)?.into()),
+        24 => Record::RemoveMirror(RemoveMirrorRecord { name: r.string()? }),
+        25 => Record::MirroredTopic(mirrors::decode_topic(r)?),
+        26 => Record::MirroredPartition(mirrors::decode_partition(r)?),
         _ => return Err(DecodeError::UnknownType { record_type }),
     };
     match reader.0.len() {

@@ -11,6 +11,7 @@
 mod codec;
 mod credentials;
 mod encoding;
+mod mirrors;
 #[cfg(test)]
 pub(crate) mod strategies;
 #[cfg(test)]
@@ -20,6 +21,7 @@ pub use codec::DecodeError;
 pub use credentials::{InitialUserRecord, RemoveDelegationTokenRecord, UserScramCredentialRecord};
 pub(crate) use encoding::level_of;
 pub use encoding::{decode_records, encode_records};
+pub use mirrors::{MirroredPartitionRecord, MirroredTopicRecord, RemoveMirrorRecord};
 
 use std::fmt;
 use std::sync::Arc;
@@ -30,7 +32,7 @@ use ottla_base::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Acl, Broker, DelegationToken, LevelRanges, Partition, QuotaEntity, QuotaKind, QuotaValue};
+use crate::{Acl, Broker, DelegationToken, LevelRanges, Mirror, Partition, QuotaEntity, QuotaKind, QuotaValue};
 
 /// One fact of the cluster's metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,6 +81,15 @@ pub enum Record {
     DelegationToken(Arc<DelegationToken>),
     /// A delegation token is gone. Level 3.
     RemoveDelegationToken(RemoveDelegationTokenRecord),
+    /// A mirror exists, or has another state. This and the next three need level 3 and the
+    /// [feature](crate::MIRROR_FEATURE).
+    Mirror(Arc<Mirror>),
+    /// A mirror is gone.
+    RemoveMirror(RemoveMirrorRecord),
+    /// A mirror has created a topic, or that has another state.
+    MirroredTopic(MirroredTopicRecord),
+    /// The copy of a partition has another state.
+    MirroredPartition(MirroredPartitionRecord),
 }
 
 /// See [`Record::ClusterId`].

@@ -11,8 +11,9 @@ use proptest::sample::select;
 
 use super::*;
 use crate::{
-    Acl, AclOperation, AclPermission, AclResourceType, EntityName, LevelRange, PatternType, ScramCredential,
-    ScramMechanism,
+    Acl, AclOperation, AclPermission, AclResourceType, CopyEnd, CopyFailure, CopyStart, Ending, EntityName, LevelRange,
+    MirrorSpec, MirrorState, MirroredPartition, MirroredTopic, PatternType, ScramCredential, ScramMechanism, Selection,
+    SourceEpoch, TopicState,
 };
 
 /// Any record, sensible or not.
@@ -48,7 +49,93 @@ pub(crate) fn record() -> impl Strategy<Value = Record> {
             Record::WantedReplicas(WantedReplicasRecord { topic_id, replication_factor })
         }),
         credential(),
+        mirror_record(),
     ]
+}
+
+fn mirror_record() -> impl Strategy<Value = Record> {
+    prop_oneof![
+        mirror().prop_map(|mirror| Record::Mirror(mirror.into())),
+        ".*".prop_map(|name| Record::RemoveMirror(RemoveMirrorRecord { name })),
+        (topic_id(), mirrored_topic())
+            .prop_map(|(topic_id, state)| Record::MirroredTopic(MirroredTopicRecord { topic_id, state })),
+        (topic_id(), any::<i32>(), mirrored_partition()).prop_map(|(topic_id, index, state)| {
+            let (partition, state) = (PartitionIndex(index), Box::new(state));
+            Record::MirroredPartition(MirroredPartitionRecord { topic_id, partition, state })
+        }),
+    ]
+    .boxed()
+}
+
+fn mirror() -> impl Strategy<Value = Mirror> {
+    let selection = || {
+        let texts = || vec(".*", 0..2);
+        (texts(), texts(), texts()).prop_map(|(names, patterns, excluded)| Selection { names, patterns, excluded })
+    };
+    let spec = (".*", selection(), selection(), any::<(bool, bool, Option<u64>, Option<i16>, Option<u64>, u16)>());
+    let spec = spec.prop_map(|(source, topics, groups, options)| {
+        let (copies_acls, copies_schemas, keep_ms, replication_factor, rate_max, connections) = options;
+        MirrorSpec {
+            source,
+            topics,
+            groups,
+            copies_acls,
+            copies_schemas,
+            keep_ms,
+            replication_factor,
+            rate_max,
+            connections,
+        }
+    });
+    let state = select(vec![MirrorState::Mirroring, MirrorState::Paused, MirrorState::Stopping, MirrorState::Promoted]);
+    (".*", uuid(), ".*", spec, state, vec(topic_name(), 0..3)).prop_map(
+        |(name, mirror_id, source_cluster_id, spec, state, promoted)| Mirror {
+            name,
+            mirror_id,
+            source_cluster_id,
+            spec,
+            state,
+            promoted: promoted.into_iter().collect(),
+        },
+    )
+}
+
+fn mirrored_topic() -> impl Strategy<Value = MirroredTopic> {
+    let ended = [Ending::Promote, Ending::Failover].map(|it| [TopicState::Stopping(it), TopicState::Promoted(it)]);
+    let state = select([ended.as_flattened(), &[TopicState::Mirroring]].concat());
+    (uuid(), option::of(topic_id()), option::of(topic_id()), any::<Option<u64>>(), state).prop_map(
+        |(mirror_id, source_topic_id, origin_id, keep_ms, state)| MirroredTopic {
+            mirror_id,
+            source_topic_id,
+            origin_id,
+            keep_ms,
+            state,
+        },
+    )
+}
+
+fn mirrored_partition() -> impl Strategy<Value = MirroredPartition> {
+    (any::<[i64; 11]>(), any::<[i32; 2]>(), any::<[bool; 6]>(), 0..6_usize).prop_map(
+        |(numbers, epochs, has, failure)| {
+            let at = numbers.map(Offset);
+            let failures = [
+                CopyFailure::Overtaken { position: at[0], log_start: at[1] },
+                CopyFailure::Truncated { end: at[0] },
+                CopyFailure::Recreated,
+                CopyFailure::TombstonesMissed,
+                CopyFailure::OldFormat { position: at[0] },
+            ];
+            let (source_end, aborted) = (has[5].then_some(at[8]), vec![(ProducerId(numbers[9]), at[10])]);
+            MirroredPartition {
+                start: has[0].then_some(CopyStart { offset: at[2], base_offset: at[3] }),
+                source_epoch: has[1].then_some(SourceEpoch { epoch: LeaderEpoch(epochs[0]), offset: at[4] }),
+                synced_at: has[2].then_some(Timestamp(numbers[5])),
+                failure: failures.get(failure).copied(),
+                stop_epoch: has[3].then_some(LeaderEpoch(epochs[1])),
+                end: has[4].then_some(CopyEnd { mirrored_end: at[6], writable_from: at[7], source_end, aborted }),
+            }
+        },
+    )
 }
 
 fn uuid() -> impl Strategy<Value = Uuid> {

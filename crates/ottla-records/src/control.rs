@@ -73,6 +73,10 @@ pub struct EndTxnMarker {
 }
 
 impl EndTxnMarker {
+    /// The producer id of a *producer reset*: an abort marker after which a log knows no earlier producer. It ends the
+    /// records of a mirror, whose producer ids are another cluster's. Clients skip it like any marker.
+    pub const PRODUCER_RESET: ProducerId = ProducerId(i64::MAX);
+
     /// The batch that ends the transaction of (`producer_id`, `producer_epoch`).
     pub fn to_batch(self, producer_id: ProducerId, producer_epoch: ProducerEpoch, timestamp: Timestamp) -> Batch {
         let record_type: i16 = match self.result {

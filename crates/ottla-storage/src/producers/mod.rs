@@ -179,6 +179,7 @@ impl Producers {
     /// Updates the state after a batch was appended. `marker` is the content of a control batch that ends a transaction.
     pub(crate) fn on_appended(&mut self, header: &Header, marker: Option<EndTxnMarker>) {
         match marker {
+            Some(_) if header.producer_id == EndTxnMarker::PRODUCER_RESET => self.reset(),
             Some(marker) => self.on_marker(header, &marker),
             None if header.attributes.is_control() => {}
             None => self.on_batch(header),
@@ -207,6 +208,12 @@ impl Producers {
             self.open.remove(&first_offset);
             self.ended.insert(first_offset, header.last_offset());
         }
+    }
+
+    /// Forgets all producers. Their ended transactions stay unstable until the high watermark has passed the markers.
+    fn reset(&mut self) {
+        self.producers.clear();
+        self.open.clear();
     }
 
     /// The last stable offset, below which `read_committed` consumers may read: the first offset of the earliest transaction that is open,

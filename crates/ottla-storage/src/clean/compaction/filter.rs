@@ -6,11 +6,12 @@
 //! - A batch stays, though without records, if its header is needed: the last batches of a live producer, by which duplicates are known;
 //!   the first batch of a leader epoch, so that a replica that copies the log learns where the epoch begins; and the last batch of a
 //!   segment, so that a start can tell a gap from a lost file.
+//! - A producer reset stays, or a replica that copies the log would take new producers for those before it.
 
 use std::collections::BTreeSet;
 
 use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
-use ottla_records::{Batch, Header};
+use ottla_records::{Batch, EndTxnMarker, Header};
 
 use super::key_map::KeyMap;
 use super::scan::{decode, unreadable};
@@ -89,6 +90,7 @@ impl Filter {
         let ends_kept_batches = self.in_transaction.remove(&header.producer_id);
         if ends_kept_batches
             || is_needed
+            || header.producer_id == EndTxnMarker::PRODUCER_RESET
             || self.known_by_markers.contains(&(header.producer_id, header.producer_epoch))
         {
             return Ok(Some(batch.clone()));

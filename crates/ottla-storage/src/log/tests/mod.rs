@@ -14,6 +14,7 @@ mod indexes;
 mod journal;
 mod model;
 mod preserving;
+mod producer_reset;
 mod reading;
 mod recent;
 mod recovering;

@@ -2,6 +2,8 @@
 
 use ottla_base::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch};
 
+use crate::Writer;
+
 /// The step that a replica must have completed for a record before the record counts towards the high watermark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AckLevel {
@@ -33,6 +35,8 @@ pub struct Assignment {
     pub allows_unclean_election: bool,
     /// True from an election without a sound replica until the next change of the ISR. The leader may have gaps.
     pub is_recovering: bool,
+    /// The one kind of writer that the leader accepts.
+    pub writer: Writer,
 }
 
 /// One replica of an [`Assignment`].

@@ -69,9 +69,12 @@ pub enum Error {
     /// An entry of the stream has an explicit ID that no append time would be above. Nothing was appended.
     #[error("the last ID of this Redis stream is more than an hour ahead of the clock, so only XADD can append to it")]
     StreamAhead,
-    /// A batch whose entries name their offsets would get other ones. Nothing was appended.
+    /// A batch that names its offsets, or whose entries do, would get other ones. Nothing was appended.
     #[error("the log end offset has moved")]
     LogEndMoved,
+    /// The partition is a mirror's, and clients cannot change it. Nothing was appended or deleted.
+    #[error("{}: write to its source, or promote it with `ottla mirror promote`", ottla_metadata::Topic::READ_ONLY)]
+    Mirrored,
     /// Records cannot be deleted by their offset, because `cleanup.policy` is `compact` alone.
     #[error("the topic's cleanup.policy does not allow deleting records")]
     OnlyCompacted,

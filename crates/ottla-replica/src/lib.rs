@@ -8,6 +8,7 @@
 //! - `maintenance.rs`: retention, compaction, checkpoints and other background work.
 //! - `queue/`: the due index, and retention that waits for queues.
 //! - `stream/`: append times that never go back, and the reads and appends of Redis streams.
+//! - `mirror/`: the appends of a mirror, which keep their offsets, and the markers that end them.
 //! - `log_dir_binding.rs`: the log directory that a partition is in. `future_replica.rs`: its move to another one.
 //! - `role.rs`: changes of the role. `assignment.rs`: the metadata that they follow.
 //! - `leader/`: the decisions on high watermark and ISR, without I/O, and serving the fetches of followers.
@@ -29,6 +30,7 @@ mod log_dir_binding;
 mod log_start;
 mod lookup;
 mod maintenance;
+mod mirror;
 mod partition;
 mod queue;
 mod read;
@@ -53,6 +55,7 @@ pub use leader::replication::{FollowerFetch, ReplicaProgress, ReplicaRead};
 pub use leader::{IsrChange, NotEnoughReplicas};
 pub use log_dir_binding::Durability;
 pub use lookup::{FoundOffset, OffsetLookup};
+pub use mirror::{MirrorEnd, MirrorPosition, Writer};
 pub use ottla_storage::Comparison;
 pub use partition::{AppendResult, Partition, ProduceOptions, RequiredAcks};
 pub use read::{Isolation, ReadRequest, ReadResult};

@@ -19,7 +19,7 @@ impl Partition {
     /// Moves the log start to `offset`, or to the high watermark without one. Readers no longer get the records before it. Returns a wait
     /// for the low watermark to follow, which is interrupted if the leadership ends. May block.
     ///
-    /// Errors: `NotLeader`, `Deleted`, `DirectoryOffline`, `OnlyCompacted`, `OffsetOutOfRange` above the high watermark, and
+    /// Errors: `NotLeader`, `Deleted`, `DirectoryOffline`, `OnlyCompacted`, `Mirrored`, `OffsetOutOfRange` above the high watermark, and
     /// `OffsetNotAvailable` while a new leader does not know that yet. Source: Kafka `Partition.deleteRecordsOnLeader`.
     pub fn delete_records(self: &Arc<Self>, offset: Option<Offset>) -> Result<Wait, Error> {
         let _folder = self.lock_folder()?;
@@ -31,6 +31,7 @@ impl Partition {
         }
         let high_watermark = state.high_watermark;
         let leader = state.leader().ok_or(Error::NotLeader)?;
+        leader.assignment().writer.admit_client()?;
         if high_watermark < offset.unwrap_or(Offset::MAX).min(leader.epoch_start()) {
             return Err(Error::OffsetNotAvailable { high_watermark, epoch_start: leader.epoch_start() });
         }

@@ -66,7 +66,7 @@ impl Partition {
         let _folder = self.lock_folder()?;
         let high_watermark = self.high_watermark();
         let mut state = self.lock();
-        let kept_from = self.queue.kept_from(self).min(unique_window_from);
+        let kept_from = self.queue.kept_from(self).min(unique_window_from).min(state.kept_for_mirror());
         let end = high_watermark.min(kept_from.max(state.log.log_start_offset()));
         let deleted = roll_if_all_deleted(&mut state.log, now).and_then(|()| match state.replica_role {
             ReplicaRole::Lead(_) => as_leader(&mut state.log, end),

@@ -268,7 +268,7 @@ impl MetadataPublisher {
     /// Gives the open replicas of a changed topic their settings and roles. Returns the partitions that have no replica here yet.
     fn change_topic<'a>(&self, image: &Image, older: &Topic, topic: &'a Topic) -> Vec<(Assigned<'a>, PartitionConfig)> {
         let config = self.store.config_of(topic);
-        let is_reconfigured = older.configs != topic.configs;
+        let is_reconfigured = older.configs != topic.configs || older.mirror_state() != topic.mirror_state();
         let mut missing = Vec::new();
         for assigned in self.assigned(topic) {
             let before = older.partition(assigned.name.partition);

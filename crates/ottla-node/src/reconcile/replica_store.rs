@@ -191,7 +191,12 @@ impl ReplicaStore {
                 "ignored invalid topic config; using the broker default"
             );
         }
-        partition_config(&resolved, &self.settings.get())
+        let mut config = partition_config(&resolved, &self.settings.get());
+        if let Some(mirror) = topic.mirror.as_ref().filter(|_| topic.is_mirrored()) {
+            // The source decides what is deleted: it may keep unfinished jobs for longer than its settings say.
+            (config.log.retention_ms, config.log.retention_bytes) = (mirror.topic.keep_ms, None);
+        }
+        config
     }
 }
 

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId};
+use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId, PartitionIndex};
 use ottla_broker::Coordinators;
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_metadata::{
-    Defaults, Image, LeaderRecoveryState, Partition as PartitionImage, Topic, effective_min_isr, unclean_election,
+    Defaults, Image, LeaderRecoveryState, Partition as PartitionImage, Topic, TopicState, effective_min_isr,
+    unclean_election,
 };
-use ottla_replica::{AckLevel, AssignedReplica, Assignment, Partition};
+use ottla_replica::{AckLevel, AssignedReplica, Assignment, Partition, Writer};
 
 use crate::replication::Fetchers;
 
@@ -26,7 +27,8 @@ pub(super) struct Roles {
 impl Roles {
     /// Makes `replica` a leader, a follower or neither, as `partition` in `image` says. It may have that role already.
     pub(super) fn take(&self, replica: &Arc<Partition>, image: &Image, topic: &Topic, partition: &PartitionImage) {
-        let assignment = assignment(image, &self.defaults, topic, partition, self.broker_id);
+        let writer = writer(topic, replica.topic_partition().partition);
+        let assignment = assignment(image, &self.defaults, topic, partition, self.broker_id, writer);
         let is_counted_on = partition.isr.iter().chain(&partition.elr).any(|id| *id == self.broker_id);
         if partition.leader.is_some() && !is_counted_on {
             replica.discard_damaged(partition.leader_epoch);
@@ -66,6 +68,7 @@ fn assignment(
     topic: &Topic,
     partition: &PartitionImage,
     broker_id: BrokerId,
+    writer: Writer,
 ) -> Assignment {
     let replica = |(id, directory): (&BrokerId, &DirectoryId)| AssignedReplica {
         broker_id: *id,
@@ -86,6 +89,21 @@ fn assignment(
         ack_level: if partition.durable_acks { AckLevel::Durable } else { AckLevel::Appended },
         allows_unclean_election: unclean_election(image, defaults, topic),
         is_recovering: partition.recovery_state == LeaderRecoveryState::Recovering,
+        writer,
+    }
+}
+
+fn writer(topic: &Topic, index: PartitionIndex) -> Writer {
+    let Some(mirror) = &topic.mirror else { return Writer::Clients };
+    let copy = mirror.partition(index);
+    match (mirror.topic.state, copy.stop_epoch, &copy.end) {
+        (TopicState::Mirroring, ..) => Writer::Mirror,
+        (TopicState::Promoted(_), Some(stop_epoch), Some(end)) => {
+            Writer::Promoted { stop_epoch, writable_from: end.writable_from }
+        }
+        (_, Some(stop_epoch), _) => Writer::Promotion { stop_epoch },
+        // The partition was added after the promotion.
+        (_, None, _) => Writer::Clients,
     }
 }
 

@@ -78,6 +78,8 @@ pub(crate) struct Leader {
     pub(crate) transactions: Transactions,
     /// The bounds on the next batch's time, in a LogAppendTime topic.
     pub(crate) append_times: Box<AppendTimes>,
+    /// In a mirrored partition, the offset below which the source has deleted its records.
+    pub(crate) source_log_start: Offset,
     /// Present while the log may be outdated, and no record of this epoch is committed.
     handover: Option<Box<handover::Handover>>,
 }
@@ -97,6 +99,7 @@ impl Leader {
             low_watermark: OffsetWatch::new(Offset::ZERO),
             transactions: Transactions::default(),
             append_times: Box::default(),
+            source_log_start: Offset::ZERO,
             handover: None,
         };
         leader.assign_followers(now);
@@ -133,6 +136,11 @@ impl Leader {
     /// The log end offset at which the leader epoch began.
     pub(crate) fn epoch_start(&self) -> Offset {
         self.epoch_start
+    }
+
+    /// Notes that the log is empty and begins at `offset` now. Followers must begin there to be in sync.
+    pub(crate) fn on_log_restarted(&mut self, offset: Offset) {
+        (self.epoch_start, self.first_log_start) = (offset, offset);
     }
 
     /// Changes the step after which a record counts.

@@ -40,6 +40,7 @@ fn assignment(partition_epoch: i32, isr: &[i32], min_in_sync_replicas: usize, ac
         ack_level,
         allows_unclean_election: false,
         is_recovering: false,
+        writer: Default::default(),
     }
 }
 

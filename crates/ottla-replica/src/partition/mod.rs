@@ -118,6 +118,8 @@ pub struct Partition {
     pub(crate) set_aside: UnverifiedRecords,
     /// True if the metadata has this replica in the ISR.
     pub(crate) is_in_sync: AtomicBool,
+    /// See [`Partition::is_mirrored`].
+    pub(crate) is_mirrored: AtomicBool,
     state: Mutex<State>,
     /// Held while the partition's files are moved or deleted without the lock of `state`. If both are needed, this one is taken first.
     folder: Mutex<()>,
@@ -156,6 +158,7 @@ impl Partition {
             faults: Faults::new(),
             set_aside: UnverifiedRecords::default(),
             is_in_sync: AtomicBool::new(false),
+            is_mirrored: AtomicBool::new(false),
             state: Mutex::new(State {
                 log,
                 replica_role: ReplicaRole::None,
@@ -277,7 +280,7 @@ impl Partition {
     /// `acks=all` is fulfilled.
     ///
     /// Errors, with nothing appended: `NotLeader`, `Deleted`, `DirectoryOffline`, `NotEnoughReplicas` (for
-    /// [`RequiredAcks::InSyncReplicas`]), `Invalid`, `NoTransaction` (for a transactional batch), `WouldBlock`, `QueueFull`, and the
+    /// [`RequiredAcks::InSyncReplicas`]), `Invalid`, `NoTransaction` (for a transactional batch), `WouldBlock`, `QueueFull`, `Mirrored`, and the
     /// errors of [`Log::append`].
     pub fn append(self: &Arc<Self>, records: Bytes, options: &ProduceOptions) -> Result<AppendResult, Error> {
         self.append_guarded(records, options, None)
@@ -342,6 +345,12 @@ impl Partition {
         // A stale log start is replaced within moments, and the producer tries again.
         if log.has_stale_log_start() {
             return Err(Error::NotLeader);
+        }
+        let writer = leader.assignment().writer;
+        writer.admit_client()?;
+        if writer.lacks_producer_reset(log) {
+            drop(state);
+            return Err(self.restore_producer_reset(may_block, now));
         }
         admission.check(validated.batch.header(), leader, log)?;
         if acks == RequiredAcks::InSyncReplicas {

@@ -79,7 +79,7 @@ fn one_batch_per_segment() -> PartitionConfig {
 }
 
 /// The metadata of a partition that broker 1 leads alone.
-fn leadership(epoch: i32, ack_level: AckLevel) -> Assignment {
+pub(crate) fn leadership(epoch: i32, ack_level: AckLevel) -> Assignment {
     Assignment {
         broker_id: BrokerId(1),
         leader: Some(BrokerId(1)),
@@ -90,10 +90,11 @@ fn leadership(epoch: i32, ack_level: AckLevel) -> Assignment {
         ack_level,
         allows_unclean_election: false,
         is_recovering: false,
+        writer: Default::default(),
     }
 }
 
-fn replica(broker_id: i32) -> AssignedReplica {
+pub(crate) fn replica(broker_id: i32) -> AssignedReplica {
     AssignedReplica {
         broker_id: BrokerId(broker_id),
         broker_epoch: BrokerEpoch(0),

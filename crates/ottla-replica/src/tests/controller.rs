@@ -228,6 +228,7 @@ impl Controller {
             ack_level: if partition.durable_acks { AckLevel::Durable } else { AckLevel::Appended },
             allows_unclean_election: false,
             is_recovering: false,
+            writer: Default::default(),
         })
     }
 }

@@ -46,6 +46,7 @@ impl Script {
             ack_level: AckLevel::Durable,
             allows_unclean_election: false,
             is_recovering: false,
+            writer: Default::default(),
         };
         let mut script = Script { nodes: (0..3).map(|id| Node::new(BrokerId(id))).collect(), config, assignment };
         (0..3).for_each(|at| script.start(at));

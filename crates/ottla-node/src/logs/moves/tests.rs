@@ -94,6 +94,7 @@ impl Story {
             ack_level: AckLevel::Durable,
             allows_unclean_election: false,
             is_recovering: false,
+            writer: Default::default(),
         };
         self.partition.apply_role(&assignment, Instant::default());
         self.syncs.run_all();

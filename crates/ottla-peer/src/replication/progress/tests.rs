@@ -124,6 +124,7 @@ fn assign(broker: &Broker, broker_id: i32, clock: &SimClock) {
         ack_level: AckLevel::Durable,
         allows_unclean_election: false,
         is_recovering: false,
+        writer: Default::default(),
     };
     broker.partition.apply_role(&assignment, clock.now());
 }

@@ -332,6 +332,7 @@ impl World {
                 ack_level: AckLevel::Durable,
                 allows_unclean_election: false,
                 is_recovering: false,
+                writer: Default::default(),
             };
             let Broker { partitions, replication, .. } = &self.brokers[broker];
             partitions[index].apply_role(&assignment, self.clock.now());

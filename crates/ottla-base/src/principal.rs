@@ -22,6 +22,9 @@ impl Principal {
     /// The type of users.
     pub const USER: &str = "User";
 
+    /// The type of mirrors. Only a broker can act as one: authentication finds only users, and only they own tokens.
+    const MIRROR: &str = "Mirror";
+
     /// The principal of a type and a name.
     pub fn new(kind: impl Into<String>, name: impl Into<String>) -> Principal {
         Principal { kind: Cow::Owned(kind.into()), name: Cow::Owned(name.into()) }
@@ -32,6 +35,11 @@ impl Principal {
         Principal { kind: Cow::Borrowed(Principal::USER), name: Cow::Owned(name.into()) }
     }
 
+    /// The mirror with `name`, in its requests to its own cluster. It has all rights and no quotas.
+    pub fn mirror(name: impl Into<String>) -> Principal {
+        Principal { kind: Cow::Borrowed(Principal::MIRROR), name: Cow::Owned(name.into()) }
+    }
+
     /// A client that has not authenticated.
     pub fn anonymous() -> &'static Principal {
         const { &Principal { kind: Cow::Borrowed(Principal::USER), name: Cow::Borrowed("ANONYMOUS") } }
@@ -40,6 +48,11 @@ impl Principal {
     /// Stands for every client in an ACL: `User:*`.
     pub fn everybody() -> &'static Principal {
         const { &Principal { kind: Cow::Borrowed(Principal::USER), name: Cow::Borrowed("*") } }
+    }
+
+    /// Returns true for a [mirror](Principal::mirror).
+    pub fn is_mirror(&self) -> bool {
+        self.kind == Principal::MIRROR
     }
 
     /// The type.

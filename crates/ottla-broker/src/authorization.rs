@@ -37,6 +37,11 @@ impl Authorization {
         self.authorizer.rights(connection, "SchemaRegistry", || Some(self.published.get().acls.clone()))
     }
 
+    /// The rights of a client in a call about mirrors that arrives now.
+    pub fn rights_of_mirrors(&self, connection: &ConnectionInfo) -> Rights {
+        self.authorizer.rights(connection, "Mirror", || Some(self.published.get().acls.clone()))
+    }
+
     /// The current rights of a request that has waited; `None` if the ACLs have not changed since it got `rights`.
     pub fn renew(&self, rights: &Rights) -> Option<Rights> {
         rights.renewed(|| self.published.get().acls.clone())

@@ -33,8 +33,8 @@ use crate::topics::creation::TopicCreator;
 use crate::transactions::Transactions;
 use crate::validation::HeldSequences;
 use crate::{
-    AuditTopic, Authorization, BrokerConfig, ClusterView, ControllerChannel, Coordinators, LogDirs, Partitions, Quotas,
-    Reports, RequestMetrics, Telemetry,
+    AuditTopic, Authorization, BrokerConfig, ClusterView, ControllerChannel, Coordinators, LogDirs, MirrorHook,
+    Partitions, Quotas, Reports, RequestMetrics, Telemetry,
 };
 
 /// The parts that the request handlers share. A node has one.
@@ -75,6 +75,8 @@ pub struct Broker {
     pub state_store: Arc<StateStore>,
     /// The schema registry.
     pub registry: Arc<Registry>,
+    /// The way to the service of mirrors.
+    pub mirrors: MirrorHook,
     /// The batches that producers must retry first, after the registry was unavailable.
     pub held_sequences: HeldSequences,
     /// The quotas of clients.
@@ -147,6 +149,7 @@ impl Broker {
             fetch: Arc::new(FetchState::new(&parts)),
             transactions: Arc::new(Transactions::new(&parts, &inter_broker)),
             held_sequences: HeldSequences::default(),
+            mirrors: MirrorHook::default(),
             telemetry: Telemetry::default(),
             share_groups: ShareGroups {
                 cluster: parts.cluster.clone(),

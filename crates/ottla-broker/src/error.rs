@@ -91,7 +91,7 @@ impl From<ottla_replica::Error> for Failure {
             Error::WouldBlock | Error::LogEndMoved => ErrorCode::UnknownServerError.into(),
             Error::NoTransaction { .. } => Failure::new(ErrorCode::InvalidTxnState, error),
             Error::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange.into(),
-            Error::OnlyCompacted | Error::QueueFull { .. } => Failure::new(ErrorCode::PolicyViolation, error),
+            Error::OnlyCompacted | Error::QueueFull { .. } | Error::Mirrored => Failure::new(ErrorCode::PolicyViolation, error),
             Error::StreamAhead => Failure::new(ErrorCode::InvalidTimestamp, error),
             Error::OffsetNotAvailable { .. } => ErrorCode::OffsetNotAvailable.into(),
             Error::DirectoryOffline(_) => ErrorCode::KafkaStorageError.into(),
@@ -243,6 +243,7 @@ impl From<ottla_metadata::Error> for Failure {
         let code = match &error {
             Error::TopicExists { .. } => ErrorCode::TopicAlreadyExists,
             Error::TopicCollision { .. } => ErrorCode::InvalidTopic,
+            Error::MirroredTopic => ErrorCode::PolicyViolation,
             Error::DuplicateTopic | Error::CountsBesideAssignment | Error::RegistryTopic => ErrorCode::InvalidRequest,
             Error::UnknownTopic { .. } | Error::UnknownPartition { .. } => ErrorCode::UnknownTopicOrPartition,
             Error::UnknownTopicId { .. } => ErrorCode::UnknownTopicId,

@@ -22,6 +22,7 @@
 //! - `quotas/`: [`Quotas`], which throttle clients. `telemetry/`: [`Telemetry`], the metrics that clients push.
 //! - `metrics/`: [`RequestMetrics`]. `reports/`: [`Reports`], lag, rates and their history.
 //! - `forwarding.rs`: [`Forwarder`], which reaches all brokers with the rights of an HTTP client.
+//! - `mirror_hook.rs`: [`MirrorHook`], which hands calls about mirrors to `ottla-mirror`.
 //!
 //! **Architecture invariant:** a service knows neither a handler nor the whole [`Broker`]. It knows no segment and no
 //! index, and keeps no state that must survive a restart.
@@ -40,6 +41,7 @@ pub mod groups;
 mod internal_append;
 mod log_dirs;
 mod metrics;
+mod mirror_hook;
 pub mod partitions;
 pub mod queues;
 pub mod quotas;
@@ -69,6 +71,7 @@ pub use log_dirs::unserved::Unserved;
 pub use metrics::RequestMetrics;
 pub use metrics::request_errors::RequestErrors;
 pub use metrics::request_times::RequestTimes;
+pub use mirror_hook::{MirrorHook, MirrorService};
 pub use partitions::Partitions;
 pub use queues::{Queues, load_job_queues};
 pub use quotas::{QuotaMetrics, Quotas, admit_login};

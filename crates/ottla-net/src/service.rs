@@ -183,6 +183,11 @@ impl Session {
         }
     }
 
+    /// Returns true if a broker of this cluster acts for one of its mirrors. No authentication leads to that.
+    pub fn is_mirror(&self) -> bool {
+        self.get::<Forwarded>().is_some_and(|client| client.principal.is_mirror())
+    }
+
     /// Notes that the client is known, which ends the [pre-authentication limits](crate::PreAuthLimits).
     pub fn admit(&self) {
         self.begin(Admitted);

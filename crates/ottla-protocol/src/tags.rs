@@ -61,6 +61,12 @@ registry! {
     REGISTRY_CALL = 10_005 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// A call that a broker has authorized and forwards to the leader of the schema registry, and its reply.
     REGISTRY_LEADER_CALL = 10_006 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
+    /// A call about mirrors, and its reply, as JSON.
+    MIRROR_CALL = 10_007 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
+    /// The 16 bytes of the id that a mirrored topic has at the beginning of its chain of mirrors.
+    ORIGIN_TOPIC_ID = 10_000 in describe_configs_response::DescribeConfigsResult;
+    /// An empty field that marks a mirrored partition, whose transactions another cluster coordinates.
+    MIRRORED_PRODUCERS = 10_000 in describe_producers_response::PartitionResponse;
     /// An empty field that asks to set only the offsets that the group lacks. The group may then have members.
     ONLY_MISSING_OFFSETS = 10_000 in AlterShareGroupOffsetsRequest;
 

@@ -45,10 +45,15 @@ pub struct ClientSecurity {
 impl ClientSecurity {
     /// The security that a client's settings ask for, in Java's or librdkafka's names. Waits for the disk.
     pub fn of_client(properties: &Properties) -> Result<ClientSecurity, Error> {
+        ClientSecurity::of_client_with(properties, Seams::of_system)
+    }
+
+    /// The same for a client within a node, which has its own `seams`.
+    pub fn of_client_with(properties: &Properties, seams: impl FnOnce() -> Seams) -> Result<ClientSecurity, Error> {
         let name = properties.get("security.protocol").unwrap_or("PLAINTEXT");
         let protocol = SecurityProtocol::by_name(name).ok_or_else(|| Error::Protocol(name.to_owned()))?;
         let tls = protocol.has_tls().then(|| Connector::of_client(properties)).transpose()?;
-        let login = protocol.has_sasl().then(|| Login::of_client(properties, Seams::of_system())).transpose()?;
+        let login = protocol.has_sasl().then(|| Login::of_client(properties, seams())).transpose()?;
         Ok(ClientSecurity { tls, login, confirms: protocol == SecurityProtocol::Ssl })
     }
 

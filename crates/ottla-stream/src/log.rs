@@ -17,8 +17,11 @@ use crate::Error;
 ///         | what readers see         | not replicated yet, or behind an open transaction
 /// ```
 pub trait Log {
-    /// The id of the partition's topic.
+    /// The id that an [`crate::ID_HEADER`] must name: that of the partition's topic, or of the one that a mirror has copied.
     fn topic_id(&self) -> TopicId;
+
+    /// The offsets of the markers that have ended a mirror's copy. No counter of the stream includes them.
+    fn promotion_markers(&self) -> Range<Offset>;
 
     /// The IDs that the topic allows.
     fn ids(&self) -> IdKind;

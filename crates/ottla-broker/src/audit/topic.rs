@@ -124,7 +124,10 @@ impl AuditTopic {
         let result = response.responses.first().and_then(|topic| topic.partition_responses.first());
         match result.and_then(|result| ErrorCode::from_code(result.error_code)) {
             Some(ErrorCode::None) => Ok(()),
-            code => Err(code.unwrap_or(ErrorCode::UnknownServerError).into()),
+            code => {
+                let message = result.and_then(|result| result.error_message.as_ref()).map(ToString::to_string);
+                Err(Failure { message, ..code.unwrap_or(ErrorCode::UnknownServerError).into() })
+            }
         }
     }
 }

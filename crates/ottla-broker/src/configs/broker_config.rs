@@ -22,7 +22,7 @@ impl BrokerConfig {
 
     /// The settings at startup. Those that can be altered must be read from [`BrokerConfig::live`].
     #[inline]
-    pub(crate) fn at_startup(&self) -> &BrokerSettings {
+    pub fn at_startup(&self) -> &BrokerSettings {
         &self.at_startup
     }
 

@@ -90,6 +90,7 @@ fn rejection(error: Error) -> AppendError {
         | Error::QueueFull { .. }
         | Error::StreamNotLoaded
         | Error::StreamAhead
+        | Error::Mirrored
         | Error::LogEndMoved
         | Error::WouldBlock
         | Error::OffsetOutOfRange { .. }

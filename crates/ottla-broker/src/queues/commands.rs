@@ -138,6 +138,12 @@ fn needs_queue_feature(action: &QueueAction) -> bool {
     matches!(action, QueueAction::Cancel(_) | QueueAction::Promote(_) | QueueAction::Schedules(ScheduleAction::Set(_)))
 }
 
+/// Returns true if `action` adds jobs or changes their state. A mirror would undo that with the source's next position.
+fn changes_jobs(action: &QueueAction) -> bool {
+    use QueueAction::{Cancel, Promote, Purge, Reopen, RetryNow, Schedules};
+    matches!(action, Reopen(_) | RetryNow | Purge | Cancel(_) | Promote(_) | Schedules(ScheduleAction::Set(_)))
+}
+
 async fn run(host: &Arc<Queues>, command: QueueCommand) -> Result<QueueReply, Failure> {
     let QueueCommand { group_id, topic_id, partition, action } = command;
     check_group(&host.cluster.image(), &group_id)?;
@@ -146,6 +152,13 @@ async fn run(host: &Arc<Queues>, command: QueueCommand) -> Result<QueueReply, Fa
     }
     let partition = host.partitions.get_by_id(topic_id, partition)?;
     partition.leader_epoch()?;
+    if changes_jobs(&action) {
+        match partition.check_writable() {
+            // A command's error is only a code.
+            Err(error @ ottla_replica::Error::Mirrored) => return Ok(QueueReply::Invalid(error.to_string())),
+            checked => checked?,
+        }
+    }
     let creates = matches!(action, QueueAction::Create(_) | QueueAction::Reset(_));
     if !creates && host.cluster.image().topics.by_name(QUEUE_STATE).is_none() {
         return Ok(if action == QueueAction::Delete { QueueReply::Done } else { QueueReply::NoQueue });

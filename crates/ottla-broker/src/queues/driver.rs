@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use ottla_base::Lane;
+use ottla_metadata::Image;
 use ottla_net::{TaskScope, timer};
 use ottla_queue::{Malformed, PartitionQueues};
 use tokio::runtime::Handle;
@@ -45,6 +46,7 @@ async fn run(host: Arc<Queues>, leader: Arc<LeaderQueues>) {
             biased;
             () = write_changes(&leader, lease) => (),
             () = keep_alarms(&leader) => (),
+            () = wake_at_promotion(&host, &leader) => (),
             () = dead_letters::write_dead_letters(&host, &leader) => (),
             () = schedules::run_schedules(&host, &leader) => (),
             () = status::publish_statuses(&host, &leader) => (),
@@ -98,6 +100,16 @@ async fn write_changes(leader: &LeaderQueues, mut lease: StateLease) {
         leader.on_written();
         leader.write_notify.notified().await;
     }
+}
+
+/// The end of a promotion begins no leader epoch, so nothing else would wake the fetches. Never returns.
+async fn wake_at_promotion(host: &Queues, leader: &LeaderQueues) {
+    let topic_id = leader.partition.topic_id();
+    let is_promoted = move |image: &Image| image.topics.by_id(topic_id).is_some_and(|topic| !topic.is_mirrored());
+    // The partition has its new writer before the image is published.
+    host.cluster.published().satisfies(is_promoted).await;
+    leader.on_promoted();
+    pending().await
 }
 
 async fn keep_alarms(leader: &LeaderQueues) {

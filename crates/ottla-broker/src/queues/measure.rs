@@ -54,9 +54,22 @@ impl SkippedCount {
 /// Drops the records of a group's queue that the log no longer has.
 pub(super) fn follow_log_start(leader: &LeaderQueues, group_id: &str) {
     let log_start_offset = leader.partition.log().log_start_offset();
+    if leader.partition.is_mirrored() {
+        return skip_deleted(leader, group_id, log_start_offset);
+    }
     if let Some(records @ 1..) = leader.with_queue(group_id, |queue, _| queue.on_log_start(log_start_offset)) {
         report_loss(leader, group_id, records, log_start_offset);
     }
+}
+
+/// Moves a mirrored queue up to the log start. That is no loss: its copied position lags behind the source's.
+fn skip_deleted(leader: &LeaderQueues, group_id: &str, log_start_offset: Offset) {
+    leader.with_queues(|queues, now| {
+        let behind = queues.get_mut(group_id).filter(|queue| queue.start_offset() < log_start_offset);
+        if let Some(policy) = behind.map(|queue| *queue.policy()) {
+            queues.reset(group_id, log_start_offset, policy, now);
+        }
+    });
 }
 
 pub(super) fn report_loss(leader: &LeaderQueues, group_id: &str, records: u64, log_start_offset: Offset) {

@@ -266,7 +266,7 @@ fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition
         is_read_committed: settings.is_read_committed,
         has_dead_letters: settings.dead_letter_topic.is_some(),
         obeys_headers: partition.config().queue.obeys_headers,
-        is_paused: settings.paused_topics.iter().any(|paused| paused == topic),
+        is_paused: partition.is_mirrored() || settings.paused_topics.iter().any(|paused| paused == topic),
         orders_by_key: settings.orders_by_key,
         history_bytes_max: if image.feature_level(QUEUE_FEATURE) > 0 { history_bytes } else { 0 },
     }

@@ -49,7 +49,7 @@ pub fn admit_connection(
         return Ok(None);
     }
     connection.session.begin(Counted);
-    if !is_exempt() {
+    if !is_exempt() && !connection.session.is_mirror() {
         count(quotas, connection, Queue::Clients)?;
     }
     Ok(connection.session.muted_until())

@@ -78,6 +78,9 @@ impl Quotas {
 
     /// The account of a client; `None` if it has no quota of this kind.
     pub fn account_of(&self, kind: QuotaKind, session: &Session, client_id: &str) -> Option<Arc<Account>> {
+        if session.is_mirror() {
+            return None;
+        }
         let user = session.principal().name();
         Some(self.rules.load().of_client(kind, user, client_id)?.account(user, client_id, timer::now()))
     }

@@ -28,6 +28,10 @@ pub(super) fn registry_unavailable(cause: &Unavailable) -> Error {
     Error::new(format!("TRYAGAIN {cause}"))
 }
 
+pub(super) fn compacted() -> Error {
+    Error::new("ERR the topic is compacted, and so it is read-only for Redis clients")
+}
+
 pub(super) fn not_upgraded() -> Error {
     Error::new("ERR streams are disabled until `ottla cluster upgrade` is run")
 }

@@ -133,8 +133,11 @@ pub(super) async fn delete(streams: &Streams, topics: &[TopicId]) -> Result<usiz
     if !streams.config.at_startup().topics.delete_topic_enable {
         return Err(Error::new("ERR streams cannot be deleted, because delete.topic.enable is false"));
     }
-    let request = DeleteTopics { topics: topics.iter().copied().map(TopicReference::Id).collect() };
     let image = streams.cluster.image();
+    if let Some(topic) = topics.iter().filter_map(|id| image.topics.by_id(*id)).find(|topic| topic.is_mirrored()) {
+        return Err(Error::new(format!("ERR '{}' cannot be deleted: {}", topic.name, Topic::READ_ONLY)));
+    }
+    let request = DeleteTopics { topics: topics.iter().copied().map(TopicReference::Id).collect() };
     let first = PartitionIndex(0);
     let leaders: BTreeMap<_, _> =
         topics.iter().filter_map(|&id| Some((image.partition(id, first)?.leader?, (id, first)))).collect();

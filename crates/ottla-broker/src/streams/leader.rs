@@ -1,10 +1,11 @@
 //! [`LeaderStream`]: the inbox of a stream that this broker leads, through which clients reach its task.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{LeaderEpoch, Offset};
+use ottla_base::{LeaderEpoch, Offset, TopicId};
 use ottla_coordinator::PartitionId;
 use ottla_replica::Partition;
 use ottla_stream::{Command, Error, Outcome, Protocol};
@@ -14,7 +15,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::watchers::Watcher;
 use super::{Streams, driver, errors, rights, schemas};
-use crate::queues;
+use crate::{ClusterView, queues};
 
 /// Commands of one client for one stream.
 #[derive(Clone)]
@@ -56,6 +57,10 @@ pub(super) struct Submitted {
 pub(super) struct LeaderStream {
     pub(super) partition: Arc<Partition>,
     pub(super) leader_epoch: LeaderEpoch,
+    /// The topic id that the headers of its entries name.
+    pub(super) origin_id: TopicId,
+    /// The metadata, if a mirror has created the topic.
+    mirror: Option<ClusterView>,
     /// `None` once the task has ended.
     inbox: Mutex<Option<Inbox>>,
     pub(super) inbox_notify: Notify,
@@ -97,8 +102,16 @@ impl LeaderStream {
             return Ok(leader.clone());
         }
         check_enabled(streams).map_err(Fault::Rejected)?;
-        let inbox = Mutex::new(Some(Inbox::default()));
-        let leader = Arc::new(LeaderStream { partition, leader_epoch, inbox, inbox_notify: Notify::new() });
+        let image = streams.cluster.image();
+        let topic = image.topics.by_id(id.0).ok_or(Fault::Unavailable)?;
+        let leader = Arc::new(LeaderStream {
+            partition,
+            leader_epoch,
+            origin_id: topic.origin_id(),
+            mirror: topic.mirror.is_some().then(|| streams.cluster.clone()),
+            inbox: Mutex::new(Some(Inbox::default())),
+            inbox_notify: Notify::new(),
+        });
         all.insert(id, leader.clone());
         drop(all);
         // On the thread of its clients, the task takes the commands of all that are ready in one turn.
@@ -108,8 +121,15 @@ impl LeaderStream {
 
     /// Runs `work`. The stream's task and the registry set the deadlines.
     pub(super) async fn run(&self, streams: &Streams, mut work: Work) -> Result<Done, Fault> {
-        if self.partition.config().rules.is_compacted {
-            match rights::admit(&work.commands, work.is_atomic, rights::check_reads_only) {
+        let read_only = match self.partition.check_writable() {
+            Err(error @ ottla_replica::Error::Mirrored) => Some(errors::error_of(error)),
+            // A promotion is under way, and the client waits for its end.
+            Err(_) if work.commands.iter().any(rights::changes_entries) => return Err(Fault::Unavailable),
+            _ => self.partition.config().rules.is_compacted.then(errors::compacted),
+        };
+        if let Some(error) = read_only {
+            let check = |command: &Command| if rights::changes_entries(command) { Err(error.clone()) } else { Ok(()) };
+            match rights::admit(&work.commands, work.is_atomic, check) {
                 Ok(count) => work.commands.truncate(count),
                 Err(outcomes) => return Ok(Done::at_once(outcomes)),
             }
@@ -138,6 +158,14 @@ impl LeaderStream {
 
     pub(super) fn id(&self) -> PartitionId {
         (self.partition.topic_id(), self.partition.topic_partition().partition)
+    }
+
+    /// See [`ottla_stream::Log::promotion_markers`].
+    pub(super) fn promotion_markers(&self) -> Option<Range<Offset>> {
+        let image = self.mirror.as_ref()?.image();
+        let (topic_id, index) = self.id();
+        let end = image.topics.by_id(topic_id)?.mirror.as_ref()?.partition(index).end.as_ref()?;
+        Some(end.mirrored_end..end.writable_from)
     }
 
     pub(super) fn is_current(&self) -> bool {

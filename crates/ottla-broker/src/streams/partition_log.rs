@@ -37,7 +37,11 @@ impl PartitionLog<'_> {
 
 impl Log for PartitionLog<'_> {
     fn topic_id(&self) -> TopicId {
-        self.leader.partition.topic_id()
+        self.leader.origin_id
+    }
+
+    fn promotion_markers(&self) -> Range<Offset> {
+        self.leader.promotion_markers().unwrap_or_default()
     }
 
     fn ids(&self) -> IdKind {

@@ -48,13 +48,11 @@ pub(super) fn check_topic_or_cluster(rights: &Rights, operation: AclOperation, t
     rights.check_topic_or_cluster(operation, topic).map_err(|_| denial(operation, "topic", topic))
 }
 
-/// Checks that `command` leaves the entries of a compacted topic alone.
-pub(super) fn check_reads_only(command: &Command) -> Result<(), Error> {
+/// Returns true if `command` does not run on a compacted or mirrored topic.
+pub(super) fn changes_entries(command: &Command) -> bool {
     match command.kind() {
-        Kind::Add | Kind::AddAndTrim | Kind::SetId | Kind::Delete => {
-            Err(Error::new("ERR the topic is compacted, and so it is read-only for Redis clients"))
-        }
-        Kind::Read | Kind::Describe | Kind::Consume | Kind::DestroyGroup => Ok(()),
+        Kind::Add | Kind::AddAndTrim | Kind::SetId | Kind::Delete => true,
+        Kind::Read | Kind::Describe | Kind::Consume | Kind::DestroyGroup => false,
     }
 }
 

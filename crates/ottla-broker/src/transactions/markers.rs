@@ -46,11 +46,11 @@ pub enum Fenced {
 /// it takes, across changes of leaders; the caller drops the future when it ceases to be the coordinator.
 ///
 /// A partition that does not exist counts as done, and so does one whose topic is deleted meanwhile: no batch of the
-/// transaction can get into a new topic of that name.
+/// transaction can get into a new topic of that name. A mirrored topic is always such a new one.
 pub async fn deliver(service: &Transactions, marker: Marker, partitions: Vec<TopicPartition>) -> Result<(), Fenced> {
     let image = service.cluster.image();
     let target = |name: TopicPartition| {
-        let topic_id = image.topics.by_name(name.topic.as_str())?.topic_id;
+        let topic_id = image.topics.by_name(name.topic.as_str()).filter(|topic| !topic.is_mirrored())?.topic_id;
         Some(Target { name, topic_id, leader_epoch: LeaderEpoch::NONE })
     };
     let attempts_for = |targets, failures| {

@@ -28,12 +28,13 @@ pub struct TransactionMetrics {
 
 impl Transactions {
     /// The number of partitions that this node leads in which a transaction is open that its coordinator should have
-    /// ended long ago.
+    /// ended long ago. Those of a mirrored partition are its source's.
     pub fn partitions_with_late_transactions(&self) -> usize {
         let late = self.config.at_startup().transactions.transaction_max_timeout + LATE_TRANSACTION_MARGIN;
         let since = Timestamp(self.clock.wall().0.saturating_sub_unsigned(late.as_millis() as u64));
         let partitions = self.partitions.replicas().all();
-        partitions.iter().filter(|it| it.leader_epoch().is_ok() && it.has_transaction_idle_since(since)).count()
+        let own = partitions.iter().filter(|it| it.leader_epoch().is_ok() && !it.is_mirrored());
+        own.filter(|it| it.has_transaction_idle_since(since)).count()
     }
 
     /// The transactional ids that this node coordinates. Those of a shard that is loading, or blocked by a disk, are

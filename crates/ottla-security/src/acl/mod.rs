@@ -52,8 +52,9 @@ impl Authorizer {
         api: &'static str,
         acls: impl FnOnce() -> Option<Arc<Acls>>,
     ) -> Rights {
+        let session = &connection.session;
         match &self.0 {
-            Some(policy) if !policy.super_users.contains(connection.session.principal()) => {
+            Some(policy) if !policy.super_users.contains(session.principal()) && !session.is_mirror() => {
                 Rights::limited(policy.clone(), connection.clone(), api, acls())
             }
             _ => Rights::UNLIMITED,

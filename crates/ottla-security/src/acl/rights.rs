@@ -29,7 +29,7 @@ struct Limited {
 }
 
 impl Rights {
-    /// The rights of a super user, and of everybody without an authorizer.
+    /// The rights of a super user, of a mirror, and of everybody without an authorizer.
     pub const UNLIMITED: Rights = Rights(None);
 
     pub(super) fn limited(

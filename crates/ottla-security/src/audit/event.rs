@@ -74,7 +74,7 @@ impl Refusal {
     }
 }
 
-/// A change to users, tokens, ACLs, settings or schemas. It never has a secret.
+/// A change to users, tokens, ACLs, settings, schemas or mirrors. It never has a secret.
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 #[expect(missing_docs, reason = "docs/operating/audit-log.md describes the events and their fields")]
@@ -130,6 +130,11 @@ pub enum Change {
         subject: String,
         versions: Vec<i32>,
         permanent: bool,
+    },
+    MirrorAltered {
+        mirror: String,
+        action: &'static str,
+        options: String,
     },
 }
 

@@ -49,6 +49,12 @@ const CALLS: &[InternalCall] = &[
         schedule: Outcome::begun,
         serve: |broker, _, _, body| broker.registry.clone().serve_leader_call(body).boxed(),
     },
+    InternalCall {
+        tag: tags::MIRROR_CALL,
+        permission: Permission::BrokerOrAcls,
+        schedule: Outcome::LaterAlone,
+        serve: |broker, client, _, body| broker.mirrors.serve(client, body),
+    },
 ];
 
 /// A row of the table.
@@ -117,6 +123,9 @@ pub(super) fn check_broker(cluster: &ClusterView, call: &Call<'_>, fields: &Tagg
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use ottla_broker::MirrorService;
     use ottla_net::MemoryPermit;
     use ottla_protocol::messages::ShareAcknowledgeRequest;
     use ottla_protocol::{ApiKey, BrokerProof};
@@ -136,9 +145,19 @@ mod tests {
         (10_003, b"\x10\x01", b"\x18\x01"),
         (10_005, br#""IsInUse""#, br#"{"Ok":{"IsInUse":false}}"#),
         (10_006, br#"{"Schemas":[1]}"#, NOT_LEADER),
+        (10_007, b"echo", b"echo"),
     ];
 
     const DENIED: Result<&[u8], i16> = Err(31);
+
+    /// Stands in for the service of mirrors, which lies above this crate.
+    struct Echo;
+
+    impl MirrorService for Echo {
+        fn serve(self: Arc<Self>, _: ConnectionInfo, body: Bytes) -> BoxFuture<'static, Bytes> {
+            async move { body }.boxed()
+        }
+    }
 
     fn request(tag: i32, body: &'static [u8], proof: Option<&BrokerProof>) -> ShareAcknowledgeRequest {
         let mut request = ShareAcknowledgeRequest::default().with_unknown_tagged_field(tag, body.into());
@@ -157,8 +176,10 @@ mod tests {
         run(async {
             let (broker, proof) = clustered(&[]).await;
             let (with_acls, proof_without_acl) = clustered(&[AUTHORIZER]).await;
+            let mirrors = Arc::new(Echo);
+            broker.broker().mirrors.attach(mirrors.clone());
             for (tag, body, released) in RELEASED {
-                let is_for_clients = matches!(tag, tags::QUEUE_COMMANDS | tags::REGISTRY_CALL);
+                let is_for_clients = matches!(tag, tags::QUEUE_COMMANDS | tags::REGISTRY_CALL | tags::MIRROR_CALL);
                 let cases = [
                     (&broker, Some(&proof), Ok(released)),
                     (&broker, None, if is_for_clients { Ok(released) } else { DENIED }),

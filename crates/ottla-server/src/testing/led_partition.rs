@@ -11,7 +11,7 @@ use ottla_base::{
     Timestamp, TopicId, TopicName, TopicPartition, Uuid,
 };
 use ottla_records::Rules;
-use ottla_replica::{AckLevel, AssignedReplica, Assignment, Durability, Partition, PartitionConfig};
+use ottla_replica::{AckLevel, AssignedReplica, Assignment, Durability, Partition, PartitionConfig, Writer};
 use ottla_storage::disk::sim::{SimDisk, SimOptions};
 use ottla_storage::disk::{Disk, ensure_dir};
 use ottla_storage::{DirectoryHealth, Flusher, FlusherSeams, Log, LogConfig, LogEnvironment, LogOpenOptions};
@@ -105,6 +105,11 @@ impl LedPartition {
 
     /// Leads the partition in `leader_epoch`.
     pub(crate) fn lead(&self, leader_epoch: LeaderEpoch) {
+        self.lead_for(Writer::Clients, leader_epoch);
+    }
+
+    /// Leads the partition in `leader_epoch`, and takes only the records of `writer`.
+    pub(crate) fn lead_for(&self, writer: Writer, leader_epoch: LeaderEpoch) {
         let replica = AssignedReplica {
             broker_id: BrokerId(1),
             broker_epoch: BrokerEpoch(0),
@@ -124,6 +129,7 @@ impl LedPartition {
             ack_level: AckLevel::Durable,
             allows_unclean_election: false,
             is_recovering: false,
+            writer,
         };
         self.partition.apply_role(&assignment, Instant::default());
     }

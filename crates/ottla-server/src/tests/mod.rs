@@ -4,6 +4,7 @@ mod configs;
 mod controller;
 mod groups;
 mod lost_leaders;
+mod mirrored_topics;
 mod quotas;
 mod registry;
 mod schema_validation;

@@ -51,10 +51,10 @@ impl Entries {
     }
 
     fn apply_set_id(&mut self, set: &SetId) {
+        let counted = self.count_added();
         let head = &mut self.head;
         head.last_id = set.last_id;
-        head.entries_added_shift =
-            set.entries_added.map_or(head.entries_added_shift, |added| added - head.records_end.0);
+        head.entries_added_shift = set.entries_added.map_or(head.entries_added_shift, |added| added - counted);
         head.max_deleted_id = set.max_deleted_id.unwrap_or(head.max_deleted_id);
         self.is_head_changed = true;
     }

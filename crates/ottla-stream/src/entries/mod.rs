@@ -50,7 +50,7 @@ pub(crate) struct Head {
     pub(crate) last_id: EntryId,
     /// The end of the last record that `last_id` accounts for.
     pub(crate) records_end: Offset,
-    /// The number of entries ever added, less `records_end`. Only XSETID changes it.
+    /// The number of entries ever added, less [`Entries::count_added`]. Only XSETID changes it.
     pub(crate) entries_added_shift: i64,
     pub(crate) max_deleted_id: EntryId,
     pub(crate) trim_point: Offset,
@@ -66,6 +66,8 @@ pub(crate) struct Entries {
     gaps: Gaps,
     /// The visible offsets from the trim point on.
     offsets: Range<Offset>,
+    /// See [`Log::promotion_markers`].
+    promotion_markers: Range<Offset>,
     /// `head` and `last` account for the records below this offset.
     seen_end: Offset,
     /// The end of the stream's last own append, which may not be visible yet.
@@ -133,6 +135,7 @@ impl Entries {
             (self.seen_end, self.last) = (visible.end, None);
         }
         self.offsets.end = visible.end;
+        self.promotion_markers = log.promotion_markers();
         self.head.records_end = self.head.records_end.max(visible.start);
         self.move_start(visible.start.max(self.head.trim_point));
     }
@@ -167,6 +170,17 @@ impl Entries {
     pub(crate) fn count_kept(&self, offsets: Range<Offset>) -> i64 {
         let start = offsets.start.max(self.offsets.start).min(offsets.end);
         offsets.end - start - self.deleted.count_in(start..offsets.end)
+    }
+
+    /// The number of `offsets` that a promotion has taken.
+    pub(crate) fn count_promotion_markers(&self, offsets: Range<Offset>) -> i64 {
+        let markers = &self.promotion_markers;
+        (offsets.end.min(markers.end) - offsets.start.max(markers.start)).max(0)
+    }
+
+    /// The number of entries ever added, unless XSETID has set another.
+    fn count_added(&self) -> i64 {
+        self.head.records_end.0 - self.count_promotion_markers(Offset::ZERO..self.head.records_end)
     }
 
     /// The head if it must be stored, with offsets that are known to be all records.

@@ -19,11 +19,11 @@ impl Entries {
         let (first, head) = (self.first(log)?, &self.head);
         let length = first.map_or(0, |first| {
             let deleted = self.deleted.offset_count() - self.deleted.count_in(self.offsets.start..first.offset);
-            head.records_end - first.offset - deleted
+            head.records_end - first.offset - deleted - self.count_promotion_markers(first.offset..head.records_end)
         });
         Ok(Summary {
             length,
-            entries_added: head.records_end.0.saturating_add(head.entries_added_shift).max(0),
+            entries_added: self.count_added().saturating_add(head.entries_added_shift).max(0),
             first_id: first.map_or(EntryId::MIN, |first| first.id),
             last_id: head.last_id,
             max_deleted_id: head.max_deleted_id,

@@ -117,7 +117,10 @@ impl Progress {
         let entries_read = match self.entries_read.filter(|_| !may_have_skipped) {
             // The stream's counters include markers and aborted records. So must this one, or the lag would never return to 0.
             Some(read) => {
-                let passed = self.next_offset.map_or(0, |next_offset| entries.count_kept(next_offset..entry.offset));
+                let passed = self.next_offset.map_or(0, |from| {
+                    let markers = entries.count_promotion_markers(from..entry.offset);
+                    (entries.count_kept(from..entry.offset) - markers).max(0)
+                });
                 Some(read.saturating_add(passed + 1))
             }
             None => summary.entries_up_to(entry.id),

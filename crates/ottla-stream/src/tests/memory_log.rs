@@ -18,6 +18,7 @@ pub(super) struct MemoryLog {
     pub(super) end: Offset,
     /// The start of an open transaction.
     pub(super) last_stable: Option<Offset>,
+    pub(super) promotion_markers: Range<Offset>,
     pub(super) append_time: Timestamp,
     pub(super) held_time: Timestamp,
     pub(super) batch_bytes_max: usize,
@@ -36,6 +37,7 @@ impl MemoryLog {
             start: Offset::ZERO,
             end: Offset::ZERO,
             last_stable: None,
+            promotion_markers: Range::default(),
             append_time: Timestamp::NONE,
             held_time: Timestamp::NONE,
             batch_bytes_max: 2 << 20,
@@ -73,6 +75,10 @@ impl MemoryLog {
 impl Log for MemoryLog {
     fn topic_id(&self) -> TopicId {
         TopicId(Uuid([7; 16]))
+    }
+
+    fn promotion_markers(&self) -> Range<Offset> {
+        self.promotion_markers.clone()
     }
 
     fn ids(&self) -> IdKind {

@@ -284,6 +284,11 @@ impl LeaderQueues {
         self.set_queues(None, Phase::Ended);
     }
 
+    /// Wakes all waiting fetches, because the partition is no longer mirrored.
+    pub(super) fn on_promoted(&self) {
+        self.state.lock().wait_lists.values().flat_map(WaitList::values).for_each(|notify| notify.notify_one());
+    }
+
     /// Handles the deadlines that have passed, wakes the fetches whose turn it is, and returns the next alarm.
     pub(super) fn on_alarm(&self) -> Alarm {
         let State { queues, wait_lists, alarm, .. } = &mut *self.state.lock();

@@ -50,7 +50,8 @@ impl Waiter {
         let ticket = Ticket(state.last_ticket);
         let now = leader.now();
 
-        if let Some(queues) = &mut state.queues {
+        // A mirrored partition delivers nothing, and only the mirror knows where a group begins in it.
+        if let Some(queues) = state.queues.as_mut().filter(|_| !leader.partition.is_mirrored()) {
             let Some(queue) = queues.get_mut(&self.group_id) else {
                 // The claim creates the queue.
                 return Ok(Some(Turn { ticket, share: None, policy }));

@@ -9,17 +9,18 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use ottla_base::{BrokerId, TopicName};
 use ottla_broker::configs::{authorize, describe_loggers, invalid};
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, ConfigResource, Defaults, Image, effective_min_isr};
-use ottla_protocol::ResourceType;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 use ottla_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
+use ottla_protocol::{ResourceType, tags};
 use ottla_security::acl::Rights;
 use ottla_settings::{
     ConfigEntry, ConfigSynonym, Kind, Layers, Source, describe_broker, describe_cluster, describe_group,
@@ -64,7 +65,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeConfigsRequest)
             true => invalid(format!("At most {FREE_NAMES_MAX} groups in a request")),
             false => describe(broker, &call.rights, &resource),
         };
-        result(resource, described, detail)
+        with_origin_id(broker, result(resource, described, detail))
     });
     Outcome::Done(DescribeConfigsResponse::default().with_results(resources.collect()))
 }
@@ -144,6 +145,18 @@ fn result(
             result.with_configs(requested.map(|entry| config(entry, detail)).collect())
         }
         Err(failure) => result.with_error_code(failure.code.code()).with_error_message(failure.message.map(wire::text)),
+    }
+}
+
+/// Adds the id that the Redis entries of a mirrored topic name, which a mirror of this cluster must keep.
+fn with_origin_id(broker: &Broker, result: DescribeConfigsResult) -> DescribeConfigsResult {
+    if result.error_code != 0 || result.resource_type != ResourceType::Topic.code() {
+        return result;
+    }
+    let image = broker.image();
+    match image.topics.by_name(&result.resource_name).and_then(|topic| topic.mirror.as_ref()?.topic.origin_id) {
+        Some(id) => result.with_unknown_tagged_field(tags::ORIGIN_TOPIC_ID, Bytes::copy_from_slice(&id.0.0)),
+        None => result,
     }
 }
 

@@ -4,6 +4,7 @@
 //! begins where `share.auto.offset.reset` says. Of repeated topics and partitions the first counts.
 //!
 //! With [`tags::ONLY_MISSING_OFFSETS`], which `ottla queue create` sends, existing queues stay as they are.
+//! The group may then have members, as it may if all the topics are mirrored, since those deliver nothing.
 
 use std::sync::Arc;
 
@@ -65,7 +66,7 @@ fn handle(
     if plan.commands.is_empty() {
         return Outcome::Done(AlterShareGroupOffsetsResponse::default().with_responses(plan.topics));
     }
-    let query = broker.query_group(&group_id, |shard, now| match only_missing {
+    let query = broker.query_group(&group_id, |shard, now| match plan.disturbs_no_member(&image) {
         true => shard.admit_new_queues(&group_id, &plan.names, now),
         false => shard.admit_queue_reset(&group_id, &plan.names, now),
     });
@@ -106,13 +107,19 @@ impl Plan {
         self.topics.push(topic);
     }
 
+    fn disturbs_no_member(&self, image: &Image) -> bool {
+        let is_mirrored = |name: &String| image.topics.by_name(name).is_some_and(|topic| topic.is_mirrored());
+        self.only_missing || self.names.iter().all(is_mirrored)
+    }
+
     async fn carry_out(mut self, broker: &Arc<Broker>, group_id: &str) -> AlterShareGroupOffsetsResponse {
+        let commands = std::mem::take(&mut self.commands);
         let is_wanted = || match state_of(broker, group_id) {
             Some(GroupState::Empty) => true,
             Some(GroupState::Dead) | None => false,
-            Some(_) => self.only_missing,
+            Some(_) => self.disturbs_no_member(&broker.image()),
         };
-        let results = command_leaders(&broker.queues, self.commands, CHANGE_WAIT_MAX, is_wanted).await;
+        let results = command_leaders(&broker.queues, commands, CHANGE_WAIT_MAX, is_wanted).await;
         let commanded = self.topics.iter_mut().flat_map(|topic| &mut topic.partitions).filter(|it| it.error_code == 0);
         for (partition, result) in commanded.zip(results) {
             partition.error_code = result.err().unwrap_or_default();

@@ -128,6 +128,7 @@ fn assignment(follower_epoch: BrokerEpoch) -> Assignment {
         ack_level: AckLevel::Durable,
         allows_unclean_election: false,
         is_recovering: false,
+        writer: Default::default(),
     }
 }
 

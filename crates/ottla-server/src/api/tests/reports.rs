@@ -86,3 +86,21 @@ fn a_connection_keeps_its_first_client() {
         assert!(!forwards(&broker, &connection, "User:admin", proof).await);
     });
 }
+
+#[test]
+fn only_a_forwarded_mirror_has_all_rights() {
+    run(async {
+        let (node, _) = clustered(&[AUTHORIZER]).await;
+        let is_unlimited = |it: &ConnectionInfo| node.broker().authorization.rights_of_mirrors(it).is_unlimited();
+        for (principal, expected) in [("Mirror:old", true), ("User:Mirror:old", false)] {
+            let forwarded = connection();
+            forwarded
+                .session
+                .begin(Forwarded { principal: principal.parse().unwrap(), address: forwarded.peer_address });
+            assert_eq!(is_unlimited(&forwarded), expected, "{principal}");
+        }
+        let (direct, principal) = (connection(), "Mirror:old".parse().unwrap());
+        direct.session.begin(ottla_net::Authenticated { principal, mechanism: "PLAIN", by_token: true });
+        assert!(!is_unlimited(&direct));
+    });
+}

@@ -11,7 +11,7 @@ use ottla_base::{PartitionIndex, TopicPartition};
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_broker::transactions::{AddPartitions, Stamp, add_partitions, add_partitions_of_client};
 use ottla_broker::{Broker, wire};
-use ottla_metadata::{AclOperation, Image};
+use ottla_metadata::{AclOperation, Image, TopicState};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
 use ottla_protocol::messages::add_partitions_to_txn_response::{
@@ -77,7 +77,10 @@ async fn add_for_client(broker: &Broker, rights: &Rights, request: &AddPartition
     let image = broker.image();
     let may_write = |topic: &AddPartitionsToTxnTopic| match is_internal_in(&image, &topic.name) {
         true => Err(ErrorCode::TopicAuthorizationFailed),
-        false => rights.check(AclOperation::Write, Resource::topic(&topic.name)),
+        false => {
+            rights.check(AclOperation::Write, Resource::topic(&topic.name))?;
+            check_writable(&image, &topic.name)
+        }
     };
     let partitions = match find(&image, topics, may_write) {
         Ok(partitions) => partitions,
@@ -93,9 +96,12 @@ async fn add_for_client(broker: &Broker, rights: &Rights, request: &AddPartition
 }
 
 async fn add_for_broker(broker: &Broker, transaction: &AddPartitionsToTxnTransaction) -> AddPartitionsToTxnResult {
-    // Markers go to the topic that has the name here, so the sender must mean the same one.
+    // Markers go to the topic that has the name here, so the sender must mean the same one. A mirrored one gets none: the
+    // sender knows of its promotion, and asks again.
     let is_same = |topic: &AddPartitionsToTxnTopic| {
-        let known = broker.image().topics.by_name(&topic.name).map(|known| known.topic_id);
+        let image = broker.image();
+        check_writable(&image, &topic.name).map_err(|_| ErrorCode::UnknownTopicOrPartition)?;
+        let known = image.topics.by_name(&topic.name).map(|known| known.topic_id);
         let differs =
             Stamp::of(&broker.cluster, &topic.unknown_tagged_fields).is_some_and(|it| Some(it.topic_id) != known);
         if differs { Err(ErrorCode::UnknownTopicOrPartition) } else { Ok(()) }
@@ -118,6 +124,15 @@ async fn add_for_broker(broker: &Broker, transaction: &AddPartitionsToTxnTransac
     AddPartitionsToTxnResult::default()
         .with_transactional_id(TransactionalId(wire::text(transaction.transactional_id.as_str())))
         .with_topic_results(results(&transaction.topics, codes))
+}
+
+/// Errors: POLICY_VIOLATION for a mirrored topic, and during its promotion a code at which all producers retry.
+fn check_writable(image: &Image, topic: &str) -> Result<(), ErrorCode> {
+    match image.topics.by_name(topic).and_then(|topic| topic.mirror_state()) {
+        Some(TopicState::Mirroring) => Err(ErrorCode::PolicyViolation),
+        Some(TopicState::Stopping(_)) => Err(ErrorCode::ConcurrentTransactions),
+        Some(TopicState::Promoted(_)) | None => Ok(()),
+    }
 }
 
 /// The partitions of `topics`, if all exist and pass `check`. Otherwise a code for each, OPERATION_NOT_ATTEMPTED for those that do.

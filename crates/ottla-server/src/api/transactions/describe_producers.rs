@@ -5,13 +5,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use ottla_base::{PartitionIndex, TopicName};
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
-use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
 use ottla_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse};
+use ottla_protocol::{ErrorCode, tags};
 use ottla_security::acl::Resource;
 use ottla_storage::ActiveProducer;
 
@@ -37,30 +38,32 @@ fn handle(
         let name = topic.name.as_str();
         let allowed = call.rights.check(AclOperation::Read, Resource::topic(name));
         let indexes = topic.partition_indexes.iter().copied().filter(|index| seen.insert((name, *index)));
-        let partitions = indexes.map(|index| partition_response(index, producers(broker, name, index, allowed)));
+        let partitions = indexes.map(|index| partition_response(index, describe(broker, name, index, allowed)));
         TopicResponse::default().with_name(wire::topic_name(name)).with_partitions(partitions.collect())
     });
     Outcome::Done(DescribeProducersResponse::default().with_topics(topics.collect()))
 }
 
-fn producers(
+fn describe(
     broker: &Broker,
     topic: &str,
     index: i32,
     allowed: Result<(), ErrorCode>,
-) -> Result<Vec<ActiveProducer>, Failure> {
+) -> Result<PartitionResponse, Failure> {
     // Kafka's message quotes the name. With one for each partition, a short request could cause a huge response.
     TopicName::new(topic).map_err(|_| ErrorCode::InvalidTopic)?;
     allowed?;
-    Ok(broker.partitions.get(topic, PartitionIndex(index))?.active_producers()?)
+    let partition = broker.partitions.get(topic, PartitionIndex(index))?;
+    let mark = partition.is_mirrored().then(|| (tags::MIRRORED_PRODUCERS, Bytes::new()));
+    let producers = partition.active_producers()?.iter().map(producer_state).collect();
+    Ok(PartitionResponse::default()
+        .with_active_producers(producers)
+        .with_unknown_tagged_fields(mark.into_iter().collect()))
 }
 
-fn partition_response(index: i32, producers: Result<Vec<ActiveProducer>, Failure>) -> PartitionResponse {
-    let response = PartitionResponse::default().with_partition_index(index);
-    match producers {
-        Ok(producers) => response.with_active_producers(producers.iter().map(producer_state).collect()),
-        Err(failure) => response.with_error_code(failure.code.code()),
-    }
+fn partition_response(index: i32, described: Result<PartitionResponse, Failure>) -> PartitionResponse {
+    let rejection = |failure: Failure| PartitionResponse::default().with_error_code(failure.code.code());
+    described.unwrap_or_else(rejection).with_partition_index(index)
 }
 
 fn producer_state(producer: &ActiveProducer) -> ProducerState {

@@ -19,7 +19,7 @@ use ottla_protocol::messages::write_txn_markers_response::{
 };
 use ottla_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 use ottla_protocol::{ErrorCode, transaction_version};
-use ottla_records::TransactionResult;
+use ottla_records::{EndTxnMarker, TransactionResult};
 use ottla_replica::{AppendResult, Marker, MarkerTerms, Partition};
 use ottla_security::acl::Resource;
 
@@ -78,7 +78,7 @@ async fn append(
     if stamp.is_some_and(|stamp| stamp.topic_id != partition.topic_id()) {
         return Err(ErrorCode::UnknownTopicOrPartition);
     }
-    if marker.producer_id.0 < 0 || marker.producer_epoch < 0 {
+    if !(0..EndTxnMarker::PRODUCER_RESET.0).contains(&marker.producer_id.0) || marker.producer_epoch < 0 {
         return Err(ErrorCode::InvalidRequest);
     }
     let marker = Marker {

@@ -373,9 +373,10 @@ impl TopicOutcome {
         }
         let partition = broker.partitions.get(&self.name, PartitionIndex(index))?;
         match wire::named_topic_id(self.topic_id) {
-            Some(topic_id) if topic_id != partition.topic_id() => Err(ErrorCode::UnknownTopicId.into()),
-            _ => Ok(partition),
+            Some(topic_id) if topic_id != partition.topic_id() => return Err(ErrorCode::UnknownTopicId.into()),
+            _ => partition.check_writable()?,
         }
+        Ok(partition)
     }
 }
 

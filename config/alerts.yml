@@ -172,6 +172,31 @@ groups:
           summary: "Group {{ $labels.group }} has lost unfinished jobs of {{ $labels.topic }}: check the topic's retention."
           description: Retention or DeleteRecords removed them. Set retention.until.finished=true, and no retention.bytes.
 
+  - name: ottla-mirrors
+    rules:
+      - alert: OttlaMirrorFailed
+        expr: sum by (job, namespace, mirror, topic) (ottla_mirror_partitions{state="failed"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} no longer copies all of {{ $labels.topic }}: run `ottla mirror describe`."
+          description: The partition does not recover by itself. See mirror-partition-failed in docs/operating/troubleshooting.md.
+
+      - alert: OttlaMirrorLagging
+        expr: max by (job, namespace, mirror) (ottla_mirror_lag_seconds) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source: run `ottla mirror describe`."
+          description: A failover would lose the records of that time. This is expected during the first copy, and while it is paused.
+
+      - alert: OttlaMirrorBlocked
+        expr: sum by (job, namespace, mirror) (ottla_mirror_partitions{state="unknown"} or ottla_mirror_problems) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} has a problem, or does not know its lag: run `ottla mirror describe`."
+          description: It shows the cause, such as an unreachable source or a missing ACL, and the remedy. The mirror retries.
+
   - name: ottla-security
     rules:
       - alert: OttlaCertificateExpiring

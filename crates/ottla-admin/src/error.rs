@@ -7,7 +7,7 @@ use ottla_protocol::messages::MetadataResponse;
 use ottla_protocol::{ApiKey, ErrorCode};
 
 use crate::users::ScramMechanism;
-use crate::{Rejection, TopicPartition, log_dirs, queues, reassignments};
+use crate::{Rejection, TopicPartition, log_dirs, mirrors, queues, reassignments};
 
 /// The result of an operation.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -69,6 +69,15 @@ pub enum Error {
     /// An operation on a queue cannot be carried out.
     #[error(transparent)]
     Queue(#[from] queues::Error),
+    /// A call about mirrors has failed.
+    #[error(transparent)]
+    Mirror(#[from] mirrors::CallError),
+    /// The broker does not know calls about mirrors.
+    #[error("this cluster has no mirrors: it runs Apache Kafka, or an older version of Ottla")]
+    MirrorsUnsupported,
+    /// A promotion or a failover has begun, but the brokers could not be asked for its outcome.
+    #[error("the promotion has begun and goes on by itself, but its state cannot be read")]
+    PromotionUnconfirmed(#[source] Box<Error>),
     /// An ACL has a resource type, pattern type, operation or permission from a newer version.
     #[error("the cluster has a type of ACL that this version does not support")]
     UnknownAclType,
@@ -198,6 +207,12 @@ impl Error {
     /// Returns true if no response arrived, and a retry may get one.
     pub fn is_network_failure(&self) -> bool {
         matches!(self, Error::Network(error) if error.is_retriable())
+    }
+
+    /// Returns true if records were rejected because their topic is mirrored.
+    pub fn is_read_only_mirror(&self) -> bool {
+        let message = self.rejection().and_then(Rejection::message);
+        message.is_some_and(|message| message.starts_with(ottla_metadata::Topic::READ_ONLY))
     }
 
     /// Returns true if the broker is too old for the request.

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::time::Duration;
 
 use ottla_base::Timestamp;
+use ottla_metadata::MirrorSpec;
 
 use crate::configs::ResourceType;
 use crate::elections::ElectionType;
@@ -113,5 +115,17 @@ const _: fn(&Admin, &QueueName, &ReadLimits) = |admin, name, limits| {
         admin.purge_dead_jobs(name).await?;
         admin.delete_queue(&admin.plan_queue_deletion(name, false).await?).await?;
         admin.delete_share_offsets("", &[]).await.map(drop)
+    });
+};
+
+const _: fn(&Admin, &MirrorSpec) = |admin, spec| {
+    assert_send(async {
+        admin.plan_mirror("", spec).await?;
+        admin.create_mirror("", spec).await?;
+        admin.list_mirrors().await?;
+        admin.mirrored_topics().await?;
+        admin.promote_mirror("", &[], false, Duration::ZERO).await?;
+        admin.fail_over_mirror("", &[], Duration::ZERO).await?;
+        admin.delete_mirror("", false).await
     });
 };

@@ -11,7 +11,7 @@
 //! - `replication/`: the traffic between brokers, and ISR changes.
 //! - `coordinators.rs`: the group and transaction coordinators.
 //! - `server.rs`: the handlers of Kafka requests. `redis.rs`: the listeners for Redis clients.
-//! - `registry.rs`: the REST listener of the schema registry.
+//! - `registry.rs`: the REST listener of the schema registry. `mirrors.rs`: the copies of other clusters.
 //! - `listeners/`: sockets, advertised addresses, connection limits, and the [`DataThreads`].
 //! - `descriptors.rs`: the shares of segments and connections in the limit on open files.
 //! - `security/`: TLS, SASL, the authorizer, initial users and delegation tokens.
@@ -31,6 +31,7 @@ mod descriptors;
 mod lifecycle;
 mod listeners;
 mod logs;
+mod mirrors;
 mod quorum;
 mod reconcile;
 mod redis;

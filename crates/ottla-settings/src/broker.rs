@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::error::Error;
 use crate::layers::{Layers, View};
+use crate::mirror_source::MirrorSource;
 use crate::resp::RespLogin;
 use crate::rules::Values;
 use crate::table::authorization::Authorization;
@@ -63,6 +64,8 @@ pub struct BrokerSettings {
     pub resp_logins: BTreeMap<String, RespLogin>,
     /// The REST listener of the schema registry.
     pub registry: Registry,
+    /// The clusters that mirrors can copy from, by name.
+    pub mirror_sources: BTreeMap<String, MirrorSource>,
     /// The metrics of clients.
     pub metrics: Metrics,
     /// The `max.connection.creation.rate` of the listeners that have their own, by their names in upper case.
@@ -94,6 +97,7 @@ impl BrokerSettings {
             redis: Redis::read(view)?,
             resp_logins: BTreeMap::new(),
             registry: Registry::read(view)?,
+            mirror_sources: MirrorSource::read_all(&layers.statics),
             metrics: Metrics::read(view)?,
             listener_connection_rates: read_listener_connection_rates(layers),
             voters: read_voters(Values::of_broker(layers)),

@@ -105,6 +105,7 @@ impl Examination {
             broker: None,
         };
         let refused = examination.check_each(&table, &statics);
+        examination.check_mirror_sources(&table, &statics);
         let mut configured = statics.clone();
         copy_node_id(&mut configured);
         statics.retain(|name, _| !refused.contains(name));

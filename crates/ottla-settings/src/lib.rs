@@ -17,6 +17,7 @@
 //! - `live.rs`: [`LiveSettings`], the settings that are in effect in a running node. `alter.rs` applies and checks changes of them.
 //! - `group.rs`, `share_group.rs` and `subscription.rs`: the settings of a group, and of a subscription to clients' metrics.
 //! - `security_properties.rs`: the settings of one listener, or of a client.
+//! - `mirror_source.rs`: the clusters that mirrors can copy from.
 //! - `pattern.rs`: regular expressions in settings. `span.rs`: spans of time, in settings and in options.
 //! - `value.rs` parses a value, and `typed/` gives it its Rust type.
 //! - `error.rs` and `warning.rs`: messages.
@@ -42,6 +43,7 @@ mod listeners;
 mod live;
 mod load;
 mod membership;
+mod mirror_source;
 mod pattern;
 mod properties;
 mod protection;
@@ -84,6 +86,7 @@ pub use layers::{Layers, Source};
 pub use listeners::{DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT, DEFAULT_REGISTRY_PORT};
 pub use live::{DynamicConfigs, LiveSettings};
 pub use load::{Configuration, PropertiesFile, load, load_with_environment};
+pub use mirror_source::MirrorSource;
 pub use pattern::Pattern;
 pub use properties::{Property, SyntaxError, parse_properties};
 pub use reference::{ignored_reference, reference};

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use crate::layers::{Layers, View};
 use crate::spec::{Allowed, Kind, Scope, Setting, Update};
-use crate::table::{BROKER, GROUP, SUBSCRIPTION, Subject, TOPIC, retired};
+use crate::table::{BROKER, GROUP, MIRROR_SOURCE, SUBSCRIPTION, Subject, TOPIC, retired};
 
 const REFERENCE_HEAD: &str = "# Settings
 
@@ -57,7 +57,7 @@ pub fn ignored_reference() -> String {
 }
 
 fn subjects() -> impl Iterator<Item = &'static Subject> {
-    [TOPIC].into_iter().chain(BROKER).chain([GROUP, SUBSCRIPTION])
+    [TOPIC].into_iter().chain(BROKER).chain([MIRROR_SOURCE, GROUP, SUBSCRIPTION])
 }
 
 fn effective(subject: &Subject) -> impl Iterator<Item = &'static Setting> {

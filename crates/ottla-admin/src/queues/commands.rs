@@ -37,7 +37,12 @@ impl Admin {
         let partitions = actions.into_iter().map(|(partition, _)| partition);
         partitions
             .zip(outcomes)
-            .map(|(partition, outcome)| Ok((partition, outcome.map_err(|error| named(partition, error))?)))
+            .map(|(partition, outcome)| match outcome.map_err(|error| named(partition, error))? {
+                QueueReply::Invalid(reason) if reason.starts_with(ottla_metadata::Topic::READ_ONLY) => {
+                    Err(super::Error::Mirrored(topic.name.clone()).into())
+                }
+                reply => Ok((partition, reply)),
+            })
             .collect()
     }
 

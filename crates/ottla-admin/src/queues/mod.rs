@@ -119,6 +119,9 @@ pub enum Error {
     /// A queue remembers a bounded number of changes to jobs that it has not reached yet.
     #[error("topic {0} has too many cancelled or promoted jobs that its workers have not reached yet")]
     TooManyJobsAhead(String),
+    /// The jobs of a mirrored topic follow its source.
+    #[error("topic {0} is a read-only mirror, whose jobs and schedules cannot be changed until it is promoted")]
+    Mirrored(String),
     /// A schedule is rejected, for this reason.
     #[error("{0}")]
     InvalidSchedule(String),

@@ -82,7 +82,8 @@ impl Admin {
         Ok(Archive { config: self.schema_config(None).await?, mode: self.schema_mode(None).await?, subjects })
     }
 
-    async fn export_subjects(&self, names: Vec<String>) -> Result<Vec<ArchivedSubject>> {
+    /// Reads the subjects with these names. One that does not exist has no versions.
+    pub async fn export_subjects(&self, names: Vec<String>) -> Result<Vec<ArchivedSubject>> {
         stream::iter(names).map(|name| self.export_subject(name)).buffered(CONCURRENT_SUBJECTS).try_collect().await
     }
 

@@ -3,9 +3,10 @@
 use std::ops::RangeInclusive;
 
 use ottla_client::Topics;
-use ottla_protocol::ApiKey;
+use ottla_metadata::Topic;
 use ottla_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
-use ottla_protocol::messages::{InitProducerIdRequest, ProducerId, WriteTxnMarkersRequest};
+use ottla_protocol::messages::{InitProducerIdRequest, ProducerId, StrBytes, WriteTxnMarkersRequest};
+use ottla_protocol::{ApiKey, ErrorCode};
 use serde::Serialize;
 
 use super::{ONGOING, OpenTransaction, transactional_id};
@@ -76,6 +77,10 @@ impl Admin {
         let partitions = Partitions::from([(name.topic.clone(), vec![name.partition])]);
         let mut open = self.open_transactions(&partitions, None).await?;
         open.retain(|open| open.start_offset == start_offset);
+        if open.iter().any(|open| open.is_mirrored) {
+            let message = format!("{}: only its source, or its promotion, ends the transaction", Topic::READ_ONLY);
+            Rejection::check(ErrorCode::PolicyViolation.code(), Some(&StrBytes::from_string(message)))?;
+        }
         // Its coordinator could still commit it in the other partitions.
         if let Some((_, transactional_id)) = self.transaction_owners(&open).await?.pop_first() {
             return Err(Error::NotHanging { transactional_id });

@@ -28,6 +28,9 @@ pub struct OpenTransaction {
     pub coordinator_epoch: i32,
     /// The timestamp of the producer's last batch.
     pub last_timestamp: i64,
+    /// True if the partition is mirrored. The source, or the promotion, ends the transaction.
+    #[serde(skip)]
+    pub is_mirrored: bool,
 }
 
 impl Admin {
@@ -40,7 +43,7 @@ impl Admin {
         idle_since: Timestamp,
     ) -> Result<Vec<OpenTransaction>> {
         let mut hanging = self.open_transactions(partitions, replica).await?;
-        hanging.retain(|open| open.last_timestamp <= idle_since.0);
+        hanging.retain(|open| open.last_timestamp <= idle_since.0 && !open.is_mirrored);
         let owners = self.transaction_owners(&hanging).await?;
         hanging.retain(|open| !owners.contains_key(open));
         if !hanging.is_empty() {
@@ -128,6 +131,7 @@ impl OpenTransaction {
             producer_epoch: producer.producer_epoch,
             coordinator_epoch: producer.coordinator_epoch,
             last_timestamp: producer.last_timestamp,
+            is_mirrored: producer.is_mirrored,
         })
     }
 }

@@ -5,10 +5,10 @@ use std::ops::RangeInclusive;
 
 use futures_util::future::try_join_all;
 use ottla_client::Topics;
-use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::describe_producers_request::TopicRequest;
 use ottla_protocol::messages::describe_producers_response::ProducerState;
 use ottla_protocol::messages::{BrokerId, DescribeProducersRequest};
+use ottla_protocol::{ErrorCode, tags};
 
 use crate::topics::topic_name;
 use crate::{Admin, Error, Partitions, Rejection, Result, TopicPartition};
@@ -32,6 +32,8 @@ pub struct Producer {
     pub last_timestamp: i64,
     /// The first offset of the producer's open transaction, if it has one.
     pub transaction_start_offset: Option<i64>,
+    /// True if the partition is mirrored, so that the producer is one of another cluster.
+    pub is_mirrored: bool,
 }
 
 impl Admin {
@@ -80,7 +82,9 @@ impl Admin {
                 if let Some(rejection) = Rejection::of(partition.error_code, partition.error_message.as_ref()) {
                     return Err(Error::rejected(format!("partition {} of {}", name.partition, name.topic), rejection));
                 }
-                producers.extend(partition.active_producers.iter().map(|state| Producer::read(name.clone(), state)));
+                let is_mirrored = partition.unknown_tagged_fields.contains_key(&tags::MIRRORED_PRODUCERS);
+                let states = partition.active_producers.iter();
+                producers.extend(states.map(|state| Producer::read(name.clone(), state, is_mirrored)));
             }
         }
         Ok(producers)
@@ -88,7 +92,7 @@ impl Admin {
 }
 
 impl Producer {
-    fn read(name: TopicPartition, state: &ProducerState) -> Producer {
+    fn read(name: TopicPartition, state: &ProducerState, is_mirrored: bool) -> Producer {
         Producer {
             name,
             producer_id: state.producer_id.0,
@@ -97,6 +101,7 @@ impl Producer {
             last_sequence: state.last_sequence,
             last_timestamp: state.last_timestamp,
             transaction_start_offset: Some(state.current_txn_start_offset).filter(|offset| *offset >= 0),
+            is_mirrored,
         }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use ottla_base::BrokerEpoch;
 use ottla_broker::Broker;
 use ottla_metadata::Image;
+use ottla_mirror::Mirrors;
 
 use super::{QuorumMonitor, Readiness, RoleChanges};
 use crate::background::CleanerMetrics;
@@ -24,6 +25,8 @@ pub(crate) struct NodeView {
     pub(crate) security: Arc<Security>,
     pub(crate) listeners: Listeners,
     pub(crate) redis: RedisListeners,
+    /// `None` on a controller-only node.
+    pub(crate) mirrors: Option<Arc<Mirrors>>,
     /// The state of the request handlers.
     pub(crate) server: Arc<Broker>,
     pub(crate) cleaner: Arc<CleanerMetrics>,

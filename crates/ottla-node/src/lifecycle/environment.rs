@@ -30,7 +30,7 @@ pub struct Environment {
     /// Runtimes for connections; each connection stays on one of them. They are apart from `control`, so that a disk that stalls a
     /// connection's runtime does not delay heartbeats.
     pub data: Arc<[runtime::Handle]>,
-    /// Starts the runtime of the console, when its first request comes.
+    /// Starts the runtime of the console, or of the mirrors, when it is first needed.
     pub on_demand: RuntimeStarter,
     /// Runtime for the quorum and everything else. The node is started on it.
     pub control: runtime::Handle,

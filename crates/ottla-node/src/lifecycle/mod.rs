@@ -16,6 +16,7 @@ use futures_util::future::{LocalBoxFuture, OptionFuture};
 use ottla_broker::Coordinators;
 use ottla_controller::Submit;
 use ottla_metadata::Image;
+use ottla_mirror::Mirrors;
 use ottla_net::TaskScope;
 use ottla_settings::Configuration;
 
@@ -48,6 +49,8 @@ pub struct Node {
     housekeeping: Vec<Arc<Housekeeping>>,
     listeners: Listeners,
     redis: RedisListeners,
+    /// `None` on a controller-only node.
+    mirrors: Option<Arc<Mirrors>>,
 }
 
 impl Node {

@@ -25,7 +25,7 @@ use crate::redis::RedisListeners;
 use crate::registry::{self, RegistryListeners};
 use crate::replication::{IsrProposer, ReplicationService};
 use crate::security::{Security, credentials};
-use crate::{Environment, coordinators, server};
+use crate::{Environment, coordinators, mirrors, server};
 
 /// Starts the units of a node.
 pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
@@ -83,6 +83,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         audit_log.start_topic(&server);
     }
     let listeners = Listeners::start(&context, sockets, server::service(&server, &security, &quorum), published);
+    let mirrors = mirrors::start(&context, &listeners, &server);
     let redis = RedisListeners::start(&context, redis_sockets, &listeners, &server, &security)?;
     let registry_addresses = match registry_listeners {
         Some(bound) => bound.start(&context, &cluster_id, &listeners, &server, &security)?,
@@ -97,6 +98,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         security,
         listeners: listeners.clone(),
         redis: redis.clone(),
+        mirrors: mirrors.clone(),
         server,
         cleaner,
         quorum: QuorumMonitor::start(&context, &quorum, broker.as_ref()),
@@ -122,6 +124,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         housekeeping,
         listeners,
         redis,
+        mirrors,
     })
 }
 

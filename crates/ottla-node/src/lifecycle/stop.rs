@@ -40,6 +40,9 @@ pub(super) async fn stop(node: &Node) {
     if let Some(broker) = &node.broker {
         broker.stop().await;
     }
+    if let Some(mirrors) = &node.mirrors {
+        mirrors.stop().await;
+    }
     // A partition must not get another role once its log is closed.
     node.reconciler.stop().await;
     // The coordinators stop before the listeners: a member that waits for a rebalance would keep its connection open.

@@ -61,7 +61,8 @@ pub(crate) struct Security {
     images: OnceLock<watch::Receiver<Arc<Image>>>,
 }
 
-fn sasl_seams(environment: &Environment) -> sasl::Seams {
+/// The seams that SASL needs.
+pub(crate) fn sasl_seams(environment: &Environment) -> sasl::Seams {
     let Environment { clock, entropy, workers, transport, .. } = environment.clone();
     sasl::Seams { clock, entropy, workers, transport }
 }

@@ -21,6 +21,7 @@ pub(crate) mod hints;
 mod internal;
 mod log_defaults;
 pub(crate) mod metrics;
+mod mirror_source;
 pub(crate) mod network;
 pub(crate) mod node;
 mod oauthbearer;
@@ -142,6 +143,10 @@ pub(crate) const GROUP: &Subject = &Subject { title: "Group settings", fields: &
 pub(crate) const SUBSCRIPTION: &Subject =
     &Subject { title: "Client metrics subscriptions", fields: &[], names: subscription::NAMES };
 
+/// The settings of a mirror's source. They are a broker's, but only the ends of their names are fixed.
+pub(crate) const MIRROR_SOURCE: &Subject =
+    &Subject { title: "Mirror sources", fields: &[], names: mirror_source::NAMES };
+
 /// The length of the longest name that may be a setting's, with the prefix of a listener or a plug-in.
 pub(crate) const NAME_BYTES_MAX: usize = 255;
 
@@ -198,7 +203,7 @@ mod tests {
     use crate::value::Value;
 
     fn all() -> impl Iterator<Item = &'static Setting> {
-        BROKER.iter().chain([TOPIC, GROUP, SUBSCRIPTION]).flat_map(Subject::settings)
+        BROKER.iter().chain([TOPIC, MIRROR_SOURCE, GROUP, SUBSCRIPTION]).flat_map(Subject::settings)
     }
 
     #[test]

@@ -1,8 +1,9 @@
-//! Names that the table cannot list because only their prefix is fixed: a setting of one listener or SASL mechanism, and
-//! settings of plug-ins.
+//! Names that the table cannot list because only their prefix is fixed: a setting of one listener or SASL mechanism, of a
+//! mirror's source, and settings of plug-ins.
 
 use super::Table;
 use super::reasons::{NO_JVM, NO_SUCH_SETTING, NOT_REMOTE};
+use crate::mirror_source;
 use crate::spec::Setting;
 
 /// The prefix of one listener's value of a setting: `listener.name.internal.ssl.keystore.location`, or with a SASL
@@ -49,6 +50,9 @@ impl Table {
                 setting: Some(setting),
                 why: why.filter(|_| rate_limited_listener(name).is_none()),
             });
+        }
+        if let Some(setting) = mirror_source::entry_for(name) {
+            return Some(PrefixedName { setting: Some(setting), why: None });
         }
         if name.starts_with("config.providers.") {
             return Some(PrefixedName { setting: None, why: None });

@@ -21,7 +21,7 @@ const LAYERS: &[&[&str]] = &[
     &["ottla-replica", "ottla-controller", "ottla-security", "ottla-client"],
     &["ottla-broker", "ottla-peer"],
     &["ottla-server", "ottla-resp", "ottla-admin"],
-    &["ottla-http"],
+    &["ottla-http", "ottla-mirror"],
     &["ottla-node", "ottla-outbox"],
     &["ottla"],
 ];

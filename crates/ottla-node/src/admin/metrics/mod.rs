@@ -8,6 +8,7 @@ mod audit;
 mod clients;
 mod compaction;
 mod groups;
+mod mirrors;
 mod network;
 mod partitions;
 mod process;
@@ -59,6 +60,7 @@ pub(super) async fn render(node: &NodeView) -> String {
     redis::write_groups(&mut text, &redis_groups.items);
     transactions::write(&mut text, node.server.transactions.metrics());
     registry::write(&mut text, node.server.registry.usage());
+    mirrors::write(&mut text, &node.mirrors.as_ref().map(|mirrors| mirrors.metrics()).unwrap_or_default());
     quotas::write(&mut text, node);
     audit::write(&mut text, node);
     clients::write(&mut text, node);

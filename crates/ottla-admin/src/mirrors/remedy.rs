@@ -1,0 +1,109 @@
+//! The name and the remedy of each problem of a mirror, which the command line and the console share.
+
+use ottla_metadata::CopyFailure;
+
+use super::{MirrorProblem, Problem, ProblemKind};
+
+impl Problem {
+    /// The problem as users see it. `source` is the name of the mirror's source.
+    pub fn with_remedy(&self, source: &str) -> MirrorProblem {
+        let settings = format!("mirror.source.{source}");
+        let (kind, remedy) = match self.kind {
+            ProblemKind::SourceNotConfigured => (
+                "source_not_configured",
+                format!(
+                    "set {settings}.bootstrap.servers on every broker, with any TLS and SASL settings behind the same \
+                     prefix, or start each with `--mirror-source {source}=HOST:PORT`"
+                ),
+            ),
+            ProblemKind::SourceUnreachable => (
+                "source_unreachable",
+                format!(
+                    "check that the source is running, and that every broker here can reach \
+                     {settings}.bootstrap.servers and the addresses that the source advertises"
+                ),
+            ),
+            ProblemKind::AuthenticationFailed => (
+                "authentication_failed",
+                format!("correct the TLS and SASL settings that begin with {settings}, and restart the brokers"),
+            ),
+            ProblemKind::AccessDenied => (
+                "access_denied",
+                "in the source, allow the mirror's user READ and DESCRIBE_CONFIGS on the topics, and DESCRIBE on the \
+                 groups and the cluster"
+                    .to_owned(),
+            ),
+            ProblemKind::WrongCluster => (
+                "wrong_cluster",
+                format!(
+                    "point {settings}.bootstrap.servers at the original cluster; another cluster needs a new mirror"
+                ),
+            ),
+            ProblemKind::SourceTooOld => {
+                ("source_too_old", "upgrade the source to Apache Kafka 2.4 or later".to_owned())
+            }
+            ProblemKind::TopicMissing => (
+                "topic_missing",
+                "check the topic in the source; if it was deleted there, keep the copy with `ottla mirror failover` \
+                 and `--topic`, or remove it with `ottla topic delete`"
+                    .to_owned(),
+            ),
+            ProblemKind::TopicExists => (
+                "topic_exists",
+                "delete the topic here with `ottla topic delete`, or create the mirror with `--exclude-topic`"
+                    .to_owned(),
+            ),
+            ProblemKind::GroupInUse => (
+                "group_in_use",
+                "if the group is to follow the source, stop its members here and run `ottla group delete`".to_owned(),
+            ),
+            ProblemKind::SourceWritten => (
+                "source_written",
+                "move the remaining producers to this cluster, and send their records again: the mirror does not copy \
+                 them"
+                    .to_owned(),
+            ),
+            ProblemKind::NotEnoughReplicas => {
+                ("not_enough_replicas", "start the brokers that `ottla cluster describe` reports as down".to_owned())
+            }
+            ProblemKind::DiskFull => {
+                ("disk_full", "free disk space here: `ottla cluster describe` names the largest topics".to_owned())
+            }
+            ProblemKind::Other => ("other", "the mirror retries; if this lasts, see the brokers' logs".to_owned()),
+        };
+        MirrorProblem { kind, message: self.message.clone(), remedy }
+    }
+}
+
+impl MirrorProblem {
+    pub(super) fn of_failure(failure: CopyFailure, mirror: &str, topic: &str) -> MirrorProblem {
+        let skip = format!(
+            "`ottla mirror resume {mirror} --skip-gaps` drops the partition's records here and continues at the \
+             source's log start"
+        );
+        let (kind, first) = match failure {
+            CopyFailure::Overtaken { .. } => ("overtaken", format!("{skip}; or ")),
+            CopyFailure::OldFormat { .. } => {
+                ("old_format", format!("once the source has deleted these records, {skip}; or "))
+            }
+            CopyFailure::Truncated { .. } => ("truncated", String::new()),
+            CopyFailure::Recreated => ("recreated", String::new()),
+            CopyFailure::TombstonesMissed => {
+                ("tombstones_missed", "raise delete.retention.ms in the source, and then ".to_owned())
+            }
+        };
+        let remedy = format!(
+            "{first}run `ottla topic delete {topic}` here, and the mirror copies the topic again; or keep what is here \
+             with `ottla mirror failover {mirror} --topic {topic}`"
+        );
+        MirrorProblem { kind, message: failure.to_string(), remedy }
+    }
+
+    pub(super) fn no_leader() -> MirrorProblem {
+        MirrorProblem {
+            kind: "no_leader",
+            message: "no broker that has responded leads the partition".to_owned(),
+            remedy: "if this lasts, see `ottla cluster describe`".to_owned(),
+        }
+    }
+}

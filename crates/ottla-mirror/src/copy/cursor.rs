@@ -1,0 +1,305 @@
+//! [`Cursor`]: the copy of one partition, in one of our leader epochs. It sends and appends nothing itself.
+//!
+//! ```text
+//!   Locate ──► Probe ──► Report(Began) ──► Align ──► Verify ◄──► Copy
+//!                                            ▲         │  ▲        │
+//!                          an append fails ──┘         │  └── Diagnose
+//!                                                      ▼           │
+//!                                               Report(Failed) ◄───┘
+//! ```
+//!
+//! Records are appended only in [`Step::Copy`], and every change of either leader leads through [`Step::Verify`].
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_admin::mirrors::{Problem, ProblemKind};
+use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId};
+use ottla_metadata::{
+    CopyEvent, CopyFailure, CopyReport, CopyStart, Image, MirroredPartition, SourceEpoch, TopicMirror, TopicState,
+};
+use ottla_net::timer::{self, Instant};
+use ottla_protocol::messages::TopicName;
+use ottla_replica::{Error, MirrorPosition, Partition};
+
+use super::PartitionId;
+use super::board::{Board, Observations};
+
+/// The bounds on the delay before a step is repeated. It doubles with each failure.
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(20);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
+
+/// The time for which the source must insist on a failure. A broker with stale metadata, or a leader that is about to
+/// hand over to a replica with more records, says the same for a moment.
+const CONFIRMATION_TIME: Duration = Duration::from_secs(5);
+
+/// The next thing to do for a partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    /// Ask for the source's log start offset.
+    Locate,
+    /// Fetch from that offset, to see if it lies inside a batch.
+    Probe(Offset),
+    /// Tell the controller, until the image shows the effect.
+    Report(CopyEvent),
+    /// Find the end of the local log.
+    Align,
+    /// Ask if the source's leader has all that was fetched so far.
+    Verify(MirrorPosition),
+    /// Fetch and append.
+    Copy(MirrorPosition),
+    /// Ask for the source's offsets, because the position is not among them.
+    Diagnose(MirrorPosition),
+    /// Nothing: this broker does not copy the partition in this epoch any more.
+    Gone,
+}
+
+/// The copy of one partition.
+pub(super) struct Cursor {
+    pub(super) replica: Arc<Partition>,
+    pub(super) leader_epoch: LeaderEpoch,
+    pub(super) name: TopicName,
+    pub(super) source_topic_id: Option<TopicId>,
+    /// The epoch of the source's leader, which fences all requests.
+    pub(super) source_leader_epoch: LeaderEpoch,
+    pub(super) stored: MirroredPartition,
+    pub(super) step: Step,
+    pub(super) observations: Observations,
+    /// The offset that the high watermark must reach before the next fetch: the end of the last append but one.
+    pub(super) awaited: Offset,
+    /// The source's log start offset in the last response, and the one that the replica knows.
+    pub(super) source_log_start: Offset,
+    noted_log_start: Offset,
+    keeps_records: bool,
+    /// A time after which the source may have removed tombstones for the local records, and before which it has not.
+    pub(super) intact_at: Option<Timestamp>,
+    retry_at: Option<Instant>,
+    retry_delay: Duration,
+    suspicion: Option<(CopyFailure, Instant)>,
+}
+
+impl Cursor {
+    pub(super) fn new(replica: Arc<Partition>, leader_epoch: LeaderEpoch, copy: &TopicMirror, board: &Board) -> Cursor {
+        let partition = replica.topic_partition().partition;
+        let stored = copy.partition(partition).clone();
+        Cursor {
+            leader_epoch,
+            name: ottla_client::topic_name(replica.topic_partition().topic.as_str()),
+            source_topic_id: copy.topic.source_topic_id,
+            source_leader_epoch: LeaderEpoch::NONE,
+            step: first_step(&stored),
+            stored,
+            observations: board.open((replica.topic_id(), partition)),
+            awaited: Offset::ZERO,
+            source_log_start: Offset::ZERO,
+            noted_log_start: Offset::ZERO,
+            keeps_records: copy.topic.keep_ms.is_some(),
+            intact_at: None,
+            retry_at: None,
+            retry_delay: RETRY_DELAY_MIN,
+            suspicion: None,
+            replica,
+        }
+    }
+
+    pub(super) fn id(&self) -> PartitionId {
+        (self.replica.topic_id(), self.replica.topic_partition().partition)
+    }
+
+    pub(super) fn topic(&self) -> &str {
+        self.replica.topic_partition().topic.as_str()
+    }
+
+    pub(super) fn is_gone(&self) -> bool {
+        self.step == Step::Gone
+    }
+
+    /// The time before which the step is not repeated, if that is after `now`.
+    pub(super) fn delayed_until(&self, now: Instant) -> Option<Instant> {
+        self.retry_at.filter(|at| *at > now)
+    }
+
+    /// The step, unless it is delayed.
+    pub(super) fn due_step(&self, now: Instant) -> Option<&Step> {
+        self.delayed_until(now).is_none().then_some(&self.step)
+    }
+
+    /// Takes the partition's state from `image`. Returns false if the cursor is gone.
+    pub(super) fn follow(&mut self, image: &Image) -> bool {
+        let (topic_id, index) = self.id();
+        let is_led = image.partition(topic_id, index).is_some_and(|it| it.leader_epoch == self.leader_epoch);
+        let copy = image.topics.by_id(topic_id).and_then(|topic| topic.mirror.as_deref());
+        let stored = copy.filter(|it| is_led && it.topic.state == TopicState::Mirroring).map(|it| it.partition(index));
+        match stored.filter(|stored| stored.failure.is_none() && !self.is_gone()) {
+            None => self.step = Step::Gone,
+            Some(stored) => {
+                if stored.start != self.stored.start {
+                    self.advance(first_step(stored));
+                }
+                self.stored.clone_from(stored);
+            }
+        }
+        !self.is_gone()
+    }
+
+    /// The offset to fetch for a log that ends at `position`.
+    pub(super) fn fetch_offset(&self, position: MirrorPosition) -> Offset {
+        self.stored.start.map_or(position.offset, |start| start.offset.max(position.offset))
+    }
+
+    pub(super) fn report(&self, event: CopyEvent) -> CopyReport {
+        let (topic_id, partition) = self.id();
+        CopyReport { topic_id, partition, leader_epoch: self.leader_epoch, event }
+    }
+
+    /// The report of [`Step::Report`].
+    pub(super) fn pending_report(&self) -> Option<CopyReport> {
+        if let Step::Report(event) = &self.step { Some(self.report(event.clone())) } else { None }
+    }
+
+    /// The arguments for [`Partition::follow_log_start`], if that has anything to do.
+    pub(super) fn log_starts_to_follow(&self) -> Option<(Offset, Offset)> {
+        let log_start = if self.keeps_records { self.stored.start?.offset } else { self.source_log_start };
+        let is_behind = self.replica.log().log_start_offset() < log_start.min(self.replica.high_watermark());
+        (is_behind || self.noted_log_start != self.source_log_start).then_some((self.source_log_start, log_start))
+    }
+
+    /// Shows operators why the copy stands still, or that it does not.
+    pub(super) fn show(&self, problem: Option<Problem>) {
+        self.observations.set_problem(problem);
+    }
+
+    /// Goes on to `step` at once.
+    pub(super) fn advance(&mut self, step: Step) {
+        (self.step, self.retry_at) = (step, None);
+    }
+
+    /// Repeats the step later. What was verified no longer is, because the source's leader may have changed.
+    pub(super) fn retry(&mut self, problem: Option<Problem>) {
+        self.doubt();
+        self.retry_at = Some(timer::now() + self.retry_delay);
+        self.retry_delay = (self.retry_delay * 2).min(RETRY_DELAY_MAX);
+        if problem.is_some() {
+            self.show(problem);
+        }
+    }
+
+    pub(super) fn begin(&mut self, start: CopyStart, now: Timestamp) {
+        self.advance(Step::Report(CopyEvent::Began(start, now)));
+    }
+
+    pub(super) fn fail(&mut self, failure: CopyFailure) {
+        if matches!(self.step, Step::Report(CopyEvent::Failed(_)) | Step::Gone) {
+            return;
+        }
+        tracing::error!(
+            code = "mirror-partition-failed",
+            partition = %self.replica.topic_partition(),
+            reason = %failure,
+            "stopped mirroring the partition; its records stay readable"
+        );
+        self.show(Some(Problem::new(ProblemKind::Other, failure)));
+        self.advance(Step::Report(CopyEvent::Failed(failure)));
+    }
+
+    /// Fails if the source has given cause for that during [`CONFIRMATION_TIME`], and retries until then.
+    pub(super) fn suspect(&mut self, failure: CopyFailure) {
+        let (_, since) = *self.suspicion.get_or_insert((failure, timer::now()));
+        match timer::now() >= since + CONFIRMATION_TIME {
+            true => self.fail(failure),
+            false => self.retry(Some(Problem::new(ProblemKind::Other, format!("checking whether {failure}")))),
+        }
+    }
+
+    /// The source's metadata has the topic, and a leader in `epoch`.
+    pub(super) fn on_routed(&mut self, epoch: LeaderEpoch) {
+        self.suspicion.take_if(|(failure, _)| *failure == CopyFailure::Recreated);
+        if std::mem::replace(&mut self.source_leader_epoch, epoch) != epoch {
+            self.doubt();
+            self.retry_at = None;
+        }
+    }
+
+    /// The source's leader has said where the stored epoch ends: see [`divergence`].
+    pub(super) fn on_epoch_end(&mut self, position: MirrorPosition, seen: SourceEpoch, found: SourceEpoch) {
+        if found.epoch < LeaderEpoch(0) {
+            let message = format!("the source's leader does not know the epoch {} of fetched records", seen.epoch);
+            return self.retry(Some(Problem::new(ProblemKind::Other, message)));
+        }
+        match divergence(self.fetch_offset(position), seen, found) {
+            Some(end) => self.suspect(CopyFailure::Truncated { end }),
+            None => {
+                self.suspicion = None;
+                self.advance(Step::Copy(position));
+            }
+        }
+    }
+
+    /// The replica has appended what there was, and knows `source_log_start`.
+    pub(super) fn on_appended(&mut self, before: MirrorPosition, after: MirrorPosition) {
+        if after != before {
+            self.awaited = before.offset;
+        }
+        self.noted_log_start = self.source_log_start;
+        self.retry_delay = RETRY_DELAY_MIN;
+        self.show(None);
+        self.advance(Step::Copy(after));
+    }
+
+    pub(super) fn on_replica_error(&mut self, error: &Error) {
+        let kind = match error {
+            Error::NotLeader | Error::Deleted | Error::OffsetNotAvailable { .. } | Error::LogEndMoved => None,
+            Error::NotEnoughReplicas(_) => Some(ProblemKind::NotEnoughReplicas),
+            _ if error.is_no_space() => Some(ProblemKind::DiskFull),
+            _ => Some(ProblemKind::Other),
+        };
+        self.step = Step::Align;
+        self.retry(kind.map(|kind| Problem::new(kind, error)));
+    }
+
+    fn doubt(&mut self) {
+        if let Step::Copy(position) | Step::Diagnose(position) = self.step {
+            self.step = Step::Verify(position);
+        }
+    }
+}
+
+fn first_step(stored: &MirroredPartition) -> Step {
+    if stored.start.is_some() { Step::Align } else { Step::Locate }
+}
+
+/// The offset from which on the source's log differs from the one that was fetched up to `position`, if it does.
+///
+/// `seen` is the newest epoch of the fetched records, and `found` is the leader's largest epoch up to that one, with its
+/// end offset (KIP-320). Only records below the high watermark are fetched, so a sound source never loses them.
+fn divergence(position: Offset, seen: SourceEpoch, found: SourceEpoch) -> Option<Offset> {
+    let has_all = found.epoch == seen.epoch && found.offset >= position.max(seen.offset + 1);
+    (!has_all).then_some(found.offset.min(position))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(epoch: i32, offset: i64) -> SourceEpoch {
+        SourceEpoch { epoch: LeaderEpoch(epoch), offset: Offset(offset) }
+    }
+
+    #[test]
+    fn source_must_have_the_epoch_up_to_the_position() {
+        assert_eq!(divergence(Offset(100), at(5, 80), at(5, 100)), None);
+        assert_eq!(divergence(Offset(100), at(5, 80), at(5, 99)), Some(Offset(99)));
+    }
+
+    #[test]
+    fn longer_log_of_an_older_epoch_has_diverged() {
+        assert_eq!(divergence(Offset(100), at(5, 80), at(4, 500)), Some(Offset(100)));
+    }
+
+    /// The epoch is stored before its records are appended, and our next leader may lack them.
+    #[test]
+    fn source_must_have_the_seen_record_although_it_was_not_appended() {
+        assert_eq!(divergence(Offset(60), at(5, 80), at(5, 81)), None);
+        assert_eq!(divergence(Offset(60), at(5, 80), at(5, 80)), Some(Offset(60)));
+    }
+}

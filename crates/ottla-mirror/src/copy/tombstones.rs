@@ -1,0 +1,128 @@
+//! The check that the source's compaction has not overtaken a copy.
+//!
+//! The source removes a tombstone or marker `delete.retention.ms` after the records that it ends. A copy that has such
+//! a record, and comes to the tombstone's offset later than that, would keep a deleted key or an open transaction for
+//! ever. So a gap in fetched records is safe only if one of these holds:
+//!
+//! - The copy was empty, or lacked nothing, less than `delete.retention.ms` ago.
+//! - The source still has all records of the copy. Only a small copy is compared.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use ottla_admin::mirrors::{Problem, ProblemKind};
+use ottla_base::{Lane, Offset, Timestamp};
+use ottla_client::BrokerClient;
+use ottla_metadata::CopyEvent;
+use ottla_net::offload;
+use ottla_records::Header;
+use ottla_replica::Partition;
+use ottla_storage::{Access, ReadRequest};
+
+use super::cursor::Cursor;
+use super::link::Link;
+use super::scan::headers;
+use super::session::{self, Naming, Wanted};
+use crate::problem;
+
+/// The largest copy that is compared with the source, and the size of each read.
+const COMPARED_BYTES_MAX: usize = 64 << 20;
+const READ_BYTES: usize = 1 << 20;
+
+/// The time for which a fetch of the comparison waits, so that a source reads cold records.
+const FETCH_WAIT: Duration = Duration::from_secs(5);
+
+/// The shortest interval at which the metadata learns that a copy is intact.
+const REPORT_INTERVAL_MIN_MS: i64 = 60_000;
+
+/// The number of records in each batch, by its base offset.
+type RecordCounts = BTreeMap<Offset, i32>;
+
+/// True if a gap at `now` may be a tombstone that the copy needs.
+pub(super) fn is_overdue(cursor: &Cursor, now: Timestamp) -> bool {
+    let intact_at = cursor.intact_at.max(cursor.stored.synced_at);
+    retention_ms(cursor).is_some_and(|retention_ms| intact_at.is_none_or(|at| now.0 - at.0 >= retention_ms))
+}
+
+/// The report that our next leader needs for [`is_overdue`], if one is due.
+pub(super) fn due_report(cursor: &Cursor) -> Option<CopyEvent> {
+    let (intact_at, stored_at) = cursor.intact_at.zip(cursor.stored.synced_at)?;
+    let age_ms = intact_at.0 - stored_at.0;
+    (age_ms >= REPORT_INTERVAL_MIN_MS && age_ms >= retention_ms(cursor)? / 8).then_some(CopyEvent::Synced(intact_at))
+}
+
+fn retention_ms(cursor: &Cursor) -> Option<i64> {
+    cursor.replica.config().log.compaction.map(|config| i64::try_from(config.delete_retention_ms).unwrap_or(i64::MAX))
+}
+
+/// True if the source is seen to have all records of the copy below `end`. It has then removed none of their tombstones.
+pub(super) async fn source_has_all(
+    link: &Link,
+    broker: &BrokerClient,
+    naming: Naming,
+    cursor: &Cursor,
+    end: Offset,
+) -> Result<bool, Problem> {
+    let replica = cursor.replica.clone();
+    let start = replica.log().log_start_offset().max(cursor.source_log_start);
+    let counted = offload(&*link.context.workers, Lane::ColdRead, move || count_records(&replica, start..end)).await;
+    let Some(mut unseen) = counted.map_err(|error| Problem::new(ProblemKind::Other, error))? else { return Ok(false) };
+    let mut offset = start;
+    while offset < end && !unseen.is_empty() {
+        let before = offset;
+        for header in fetch_headers(broker, naming, cursor, offset).await? {
+            if unseen.get(&header.base_offset).is_some_and(|count| *count <= header.record_count) {
+                unseen.remove(&header.base_offset);
+            }
+            offset = header.next_offset();
+        }
+        if offset <= before {
+            return Err(Problem::new(ProblemKind::Other, format!("the source returned no records at offset {before}")));
+        }
+    }
+    Ok(unseen.is_empty())
+}
+
+/// The batches with data in `offsets`; `None` if they are too many.
+fn count_records(replica: &Partition, offsets: Range<Offset>) -> ottla_storage::Result<Option<RecordCounts>> {
+    let mut counts = RecordCounts::new();
+    let mut from = offsets.start;
+    let mut bytes = 0;
+    while from < offsets.end && bytes <= COMPARED_BYTES_MAX {
+        let request = ReadRequest {
+            from,
+            up_to: offsets.end,
+            bytes_max: READ_BYTES,
+            at_least_one_batch: true,
+            access: Access::Copy,
+        };
+        let read = replica.log().read(request)?;
+        if read.bytes.is_empty() {
+            break;
+        }
+        let with_data = headers(&read.bytes).filter(|it| it.record_count > 0 && !it.attributes.is_control());
+        counts.extend(with_data.map(|header| (header.base_offset, header.record_count)));
+        bytes += read.bytes.len();
+        from = read.end_offset;
+    }
+    Ok((from >= offsets.end).then_some(counts))
+}
+
+async fn fetch_headers(
+    broker: &BrokerClient,
+    naming: Naming,
+    cursor: &Cursor,
+    offset: Offset,
+) -> Result<Vec<Header>, Problem> {
+    let wanted = (naming.key(cursor), Wanted { offset, leader_epoch: cursor.source_leader_epoch });
+    let request = session::request_for([&wanted].into_iter())
+        .with_max_bytes(READ_BYTES as i32)
+        .with_max_wait_ms(FETCH_WAIT.as_millis() as i32);
+    let response = broker.call(naming.versions(), &request).await.map_err(|error| problem::of_broker(&error))?;
+    let data = session::partitions_of(response).remove(&wanted.0).unwrap_or_default();
+    match data.error_code {
+        0 => Ok(headers(&data.records.unwrap_or_default()).collect()),
+        error_code => Err(problem::of_code(error_code)),
+    }
+}

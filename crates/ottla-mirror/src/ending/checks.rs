@@ -1,0 +1,67 @@
+//! [`Checks`]: the steps before a promotion.
+//!
+//! Nothing can fence the source, so it is looked at twice. If its logs and groups are the same both times, and equal to
+//! those here, its clients have stopped.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ottla_admin::mirrors::{GroupObstacle, Obstacle, Problem};
+use ottla_metadata::Mirror;
+use ottla_net::timer;
+
+use super::survey::Survey;
+use super::{Scope, rules};
+use crate::context::Context;
+use crate::{groups, topics};
+
+/// The least time for which the source must not change.
+const QUIET_MIN: Duration = Duration::from_secs(1);
+
+/// One attempt.
+pub(super) struct Checks<'a> {
+    pub(super) context: &'a Context,
+    pub(super) mirror: &'a Mirror,
+    pub(super) scope: &'a Scope,
+    pub(super) ignores_active_groups: bool,
+}
+
+impl Checks<'_> {
+    /// Makes the last copy of all but the records, and returns the obstacles.
+    pub(super) async fn run(&self) -> Result<Vec<Obstacle>, Problem> {
+        let Checks { context, mirror, ignores_active_groups, .. } = *self;
+        let (before, mut obstacles) = self.survey().await?;
+        let topics = BTreeSet::from_iter(before.topics.keys().cloned());
+        match groups::settle(context, mirror, &topics, ignores_active_groups).await {
+            Ok(settlement) => obstacles.extend(settlement.obstacles),
+            Err(problem) => obstacles.push(Obstacle::Problem(problem)),
+        }
+        if obstacles.is_empty() {
+            obstacles.extend(topics::copy_extras(context, mirror).await.into_iter().map(Obstacle::Problem));
+        }
+        if !obstacles.is_empty() {
+            return Ok(obstacles);
+        }
+
+        timer::sleep(QUIET_MIN).await;
+        let settlement = groups::settle(context, mirror, &topics, ignores_active_groups).await?;
+        let (after, mut obstacles) = self.survey().await?;
+        obstacles.extend(rules::changes(&before, &after));
+        obstacles.extend(settlement.obstacles);
+        let committing = |group| Obstacle::Group { group, cause: GroupObstacle::Committing };
+        obstacles.extend(settlement.changed.into_iter().map(committing));
+        Ok(obstacles)
+    }
+
+    /// Brings the topics up to date, and compares their ends.
+    async fn survey(&self) -> Result<(Survey, Vec<Obstacle>), Problem> {
+        let unmirrored = topics::sync(self.context, self.mirror).await?;
+        let survey = Survey::take(self.context, self.mirror, self.scope.topics(self.context, self.mirror)).await?;
+        let mut obstacles = rules::differences(&survey);
+        // Other topics do not hold up those that are named.
+        if matches!(self.scope, Scope::Mirror) {
+            obstacles.extend(unmirrored.into_iter().map(Obstacle::Problem));
+        }
+        Ok((survey, obstacles))
+    }
+}

@@ -1,0 +1,194 @@
+//! [`Local`]: the requests to this cluster about the topics that a mirror is copying.
+//!
+//! They all refer to one image. Its leader epochs fence each ListOffsets, and a promotion raises them. So a high
+//! watermark never covers records of clients, and a commit cannot skip those, however late it arrives.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use futures_util::{StreamExt, stream};
+use ottla_admin::mirrors::{Problem, ProblemKind};
+use ottla_admin::{Admin, ByPartition, Error, TopicPartition};
+use ottla_base::{PartitionIndex, Uuid};
+use ottla_client::{Rejection, Topics, group_id, topic_name};
+use ottla_metadata::{Image, Mirror, Topic, TopicMirror, TopicState};
+use ottla_net::timer;
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use ottla_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use ottla_protocol::messages::{BrokerId, ListOffsetsRequest, MetadataResponse, OffsetCommitRequest, StrBytes};
+
+use super::census::{Census, Query};
+use super::fetch::Position;
+use crate::context::Context;
+
+/// Begins with the first version that takes a leader epoch.
+const LIST_OFFSETS_VERSIONS: RangeInclusive<i16> = 4..=7;
+
+const COMMIT_VERSIONS: RangeInclusive<i16> = 5..=8;
+
+/// The timestamps that stand for the ends of a log in ListOffsets.
+const EARLIEST: i64 = -2;
+const LATEST: i64 = -1;
+
+/// The most groups that are written at a time, and the time for each.
+const WRITES_MAX: usize = 32;
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// This cluster, as one mirror sees it at one time.
+pub(crate) struct Local<'a> {
+    context: &'a Context,
+    admin: Arc<Admin>,
+    metadata: MetadataResponse,
+    mirror_id: Uuid,
+    image: Arc<Image>,
+}
+
+/// The positions that one group is to get.
+#[derive(Debug)]
+pub(super) struct Write {
+    pub(super) group: String,
+    pub(super) is_share_group: bool,
+    /// True if no coordinator has listed the group.
+    pub(super) is_new: bool,
+    pub(super) positions: ByPartition<Position>,
+}
+
+impl<'a> Local<'a> {
+    /// Looks up the brokers, and takes the current image.
+    pub(crate) async fn now(context: &'a Context, mirror: &Mirror) -> Result<Local<'a>, Problem> {
+        let admin = context.local(&mirror.name);
+        let metadata =
+            admin.client().metadata(Topics::None).await.map_err(|error| failure("list the brokers", error))?;
+        Ok(Local { context, admin, metadata, mirror_id: mirror.mirror_id, image: context.cluster.image() })
+    }
+
+    /// The topic with this name, if the mirror is copying it.
+    pub(crate) fn topic(&self, name: &str) -> Option<(&Topic, &TopicMirror)> {
+        let topic = self.image.topics.by_name(name)?;
+        let copy = topic.mirror.as_deref()?;
+        (copy.topic.mirror_id == self.mirror_id && copy.topic.state == TopicState::Mirroring)
+            .then_some((&**topic, copy))
+    }
+
+    /// The high watermarks of those of `partitions` whose leaders respond.
+    pub(crate) async fn high_watermarks(&self, partitions: &[TopicPartition]) -> ByPartition<i64> {
+        self.list_offsets(partitions, LATEST).await
+    }
+
+    /// The log start offsets of those of `partitions` whose leaders respond.
+    pub(super) async fn log_starts(&self, partitions: &[TopicPartition]) -> ByPartition<i64> {
+        self.list_offsets(partitions, EARLIEST).await
+    }
+
+    /// The groups here.
+    pub(super) async fn census(&self, query: Query<'_>) -> Census {
+        Census::take(self.admin.client(), &self.metadata, Query { requires_stable: false, ..query }).await
+    }
+
+    /// Carries out `writes`, and returns a problem for each that has failed.
+    pub(super) async fn write_all(&self, writes: Vec<Write>) -> Vec<Problem> {
+        let writes = Vec::from_iter(writes.into_iter().map(|write| self.write_in_time(write)));
+        let results: Vec<_> = stream::iter(writes).buffer_unordered(WRITES_MAX).collect().await;
+        let mut problems = Vec::from_iter(results.into_iter().filter_map(Result::err));
+        problems.sort();
+        problems
+    }
+
+    async fn write_in_time(&self, write: Write) -> Result<(), Problem> {
+        let action = format!("store the offsets of group {}", write.group);
+        let written = timer::timeout(WRITE_TIMEOUT, self.write(write)).await;
+        let timed_out = |_| Err(Rejection::from(ErrorCode::RequestTimedOut).into());
+        written.unwrap_or_else(timed_out).map_err(|error| failure(&action, error))
+    }
+
+    async fn write(&self, write: Write) -> Result<(), Error> {
+        let Write { group, is_share_group, is_new, mut positions } = write;
+        // A group that was in use is not listed either while its coordinator is down or moves.
+        if is_new && self.admin.group_membership(&group).await?.state != "Dead" {
+            return Err(Rejection::from(ErrorCode::CoordinatorLoadInProgress).into());
+        }
+        positions.retain(|partition, _| self.is_still_mirroring(&partition.topic));
+        if positions.is_empty() {
+            Ok(())
+        } else if is_share_group {
+            let offsets: ByPartition<i64> = positions.into_iter().map(|(name, it)| (name, it.offset)).collect();
+            self.admin.alter_share_offsets(&group, &offsets).await
+        } else {
+            self.commit(&group, positions).await
+        }
+    }
+
+    fn is_still_mirroring(&self, name: &str) -> bool {
+        let image = self.context.cluster.image();
+        let current = self.topic(name).and_then(|(topic, _)| image.topics.by_id(topic.topic_id));
+        current.is_some_and(|topic| topic.mirror_state() == Some(TopicState::Mirroring))
+    }
+
+    /// Commits without leader epochs: those of the source mean nothing here, and a consumer could wait for them.
+    async fn commit(&self, group: &str, positions: ByPartition<Position>) -> Result<(), Error> {
+        let mut topics: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        for (name, position) in positions {
+            let partition = OffsetCommitRequestPartition::default()
+                .with_partition_index(name.partition)
+                .with_committed_offset(position.offset)
+                .with_committed_leader_epoch(-1)
+                .with_committed_metadata(Some(StrBytes::from_string(position.metadata)));
+            topics.entry(name.topic).or_default().push(partition);
+        }
+        let topic = |(name, partitions): (String, _)| {
+            OffsetCommitRequestTopic::default().with_name(topic_name(&name)).with_partitions(partitions)
+        };
+        let request = OffsetCommitRequest::default()
+            .with_group_id(group_id(group))
+            .with_generation_id_or_member_epoch(-1)
+            .with_topics(topics.into_iter().map(topic).collect());
+        let client = self.admin.client();
+        let coordinator = client.connection(&client.coordinator(group, WRITE_TIMEOUT).await?).await?;
+        let response = coordinator.call(COMMIT_VERSIONS, &request).await?;
+        let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+        Ok(partitions.try_for_each(|partition| Rejection::check(partition.error_code, None))?)
+    }
+
+    async fn list_offsets(&self, partitions: &[TopicPartition], timestamp: i64) -> ByPartition<i64> {
+        let mut by_leader: BTreeMap<BrokerId, BTreeMap<&str, Vec<_>>> = BTreeMap::new();
+        for name in partitions {
+            let partition = self.topic(&name.topic).and_then(|(it, _)| it.partition(PartitionIndex(name.partition)));
+            let Some((leader, epoch)) = partition.and_then(|it| Some((it.leader?, it.leader_epoch))) else { continue };
+            let partition = ListOffsetsPartition::default()
+                .with_partition_index(name.partition)
+                .with_current_leader_epoch(epoch.0)
+                .with_timestamp(timestamp);
+            by_leader.entry(BrokerId(leader.0)).or_default().entry(&name.topic).or_default().push(partition);
+        }
+        let calls = Vec::from_iter(by_leader.into_iter().map(|(leader, topics)| self.list_at(leader, topics)));
+        join_all(calls).await.into_iter().flatten().flatten().collect()
+    }
+
+    async fn list_at(
+        &self,
+        leader: BrokerId,
+        topics: BTreeMap<&str, Vec<ListOffsetsPartition>>,
+    ) -> Option<ByPartition<i64>> {
+        let mut request = ListOffsetsRequest::default().with_replica_id(BrokerId(-1));
+        for (name, partitions) in topics {
+            request.topics.push(ListOffsetsTopic::default().with_name(topic_name(name)).with_partitions(partitions));
+        }
+        let broker = self.admin.client().broker(leader).await.ok()??;
+        let response = broker.call(LIST_OFFSETS_VERSIONS, &request).await.ok()?;
+        let offsets = response.topics.iter().flat_map(|topic| {
+            let found = topic.partitions.iter().filter(|it| it.error_code == 0 && it.offset >= 0);
+            found.map(move |it| (TopicPartition::new(topic.name.as_str(), it.partition_index), it.offset))
+        });
+        Some(offsets.collect())
+    }
+}
+
+/// The problem of an `action` that has failed in this cluster.
+pub(super) fn failure(action: &str, error: impl Display) -> Problem {
+    Problem::new(ProblemKind::Other, format!("failed to {action} in this cluster: {error}"))
+}

@@ -1,0 +1,126 @@
+//! Copies the offsets of consumer groups and share groups. A group may read records again, but skips none.
+//!
+//! - `round.rs`: one copy of all offsets, with the decisions of `rules.rs`. `settings.rs`: those of share groups.
+//! - `census.rs`: the groups of either cluster. `fetch.rs`: their offsets. `members.rs`: the topics that they read.
+//! - `local.rs`: the requests to this cluster. `renewal.rs`: keeps copied offsets usable without the source.
+//! - `plan.rs`: the dry run. `settlement.rs`: the groups' part in a promotion.
+
+mod census;
+mod fetch;
+mod local;
+mod members;
+mod plan;
+mod renewal;
+mod round;
+mod rules;
+mod settings;
+mod settlement;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_admin::mirrors::{Problem, ProblemKind};
+use ottla_base::Uuid;
+use ottla_metadata::{Mirror, MirrorState, Selection, TopicState};
+use ottla_net::timer::{self, Instant};
+
+pub(crate) use self::local::Local;
+pub(crate) use self::plan::plan;
+use self::round::Round;
+pub(crate) use self::settlement::{salvage, settle};
+use crate::context::Context;
+use crate::notes::Subject;
+use crate::selection::Matcher;
+
+/// The pause between two rounds.
+const INTERVAL: Duration = Duration::from_secs(5);
+
+/// The time after which a round or a renewal is dropped, because its offsets are old.
+const ROUND_MAX: Duration = Duration::from_secs(60);
+
+/// The interval at which the settings of share groups are copied while no group is new.
+const SETTINGS_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Copies the groups of a mirror for as long as the future lives.
+pub(crate) async fn run(context: Arc<Context>, mirror_id: Uuid) {
+    let mut copier = Copier { context, configured: None, renew_at: timer::now() };
+    loop {
+        let mirror = copier.context.cluster.image().mirror_by_id(mirror_id).cloned();
+        if let Some(mirror) = mirror {
+            copier.step(&mirror).await;
+        }
+        timer::sleep(INTERVAL).await;
+    }
+}
+
+/// The state that one round leaves to the next.
+struct Copier {
+    context: Arc<Context>,
+    /// The share groups whose settings were last copied, and the time at which that is due again.
+    configured: Option<(BTreeSet<String>, Instant)>,
+    renew_at: Instant,
+}
+
+impl Copier {
+    async fn step(&mut self, mirror: &Mirror) {
+        let topics = mirroring_topics(&self.context, mirror);
+        let mut problems = Vec::new();
+        if !topics.is_empty() && timer::now() >= self.renew_at {
+            problems.extend(self.renew(mirror, &topics).await.err());
+        }
+        if !topics.is_empty() && mirror.state == MirrorState::Mirroring {
+            problems.extend(self.copy(mirror, &topics).await.unwrap_or_else(|problem| vec![problem]));
+        } else {
+            self.configured = None;
+            self.context.notes.set(mirror.mirror_id, Subject::ShareGroups, Vec::new());
+        }
+        self.context.notes.set(mirror.mirror_id, Subject::Groups, problems);
+    }
+
+    async fn renew(&mut self, mirror: &Mirror, topics: &BTreeSet<String>) -> Result<(), Problem> {
+        in_time(renewal::renew(&self.context, mirror, topics)).await?;
+        self.renew_at = timer::now() + renewal::interval(&self.context);
+        Ok(())
+    }
+
+    async fn copy(&mut self, mirror: &Mirror, topics: &BTreeSet<String>) -> Result<Vec<Problem>, Problem> {
+        let outcome = in_time(Round::new(&self.context, mirror, topics)?.run()).await?;
+        if outcome.problems.is_empty() {
+            self.context.notes.on_groups_copied(mirror.mirror_id, outcome.followed);
+        }
+        let groups = outcome.share_groups;
+        if self.configured.as_ref().is_none_or(|(known, due)| !groups.is_subset(known) || timer::now() >= *due) {
+            let problems = in_time(settings::copy(&self.context, mirror, &groups)).await?;
+            self.context.notes.set(mirror.mirror_id, Subject::ShareGroups, problems);
+            self.configured = Some((groups, timer::now() + SETTINGS_INTERVAL));
+        }
+        Ok(outcome.problems.into_iter().chain(outcome.in_use.keys().map(|group| in_use(group))).collect())
+    }
+}
+
+/// The names of the topics that `mirror` has not begun to promote.
+pub(crate) fn mirroring_topics(context: &Context, mirror: &Mirror) -> BTreeSet<String> {
+    let image = context.cluster.image();
+    let topics = image.topics_of_mirror(mirror.mirror_id).filter(|(_, copy)| copy.topic.state == TopicState::Mirroring);
+    topics.map(|(topic, _)| topic.name.to_string()).collect()
+}
+
+fn matcher(groups: &Selection) -> Result<Matcher, Problem> {
+    Matcher::new(groups).map_err(|error| Problem::new(ProblemKind::Other, error))
+}
+
+async fn in_time<T>(work: impl Future<Output = Result<T, Problem>>) -> Result<T, Problem> {
+    let late = || Problem::new(ProblemKind::Other, format!("the copy of groups takes over {} s", ROUND_MAX.as_secs()));
+    timer::timeout(ROUND_MAX, work).await.map_err(|_| late())?
+}
+
+fn in_use(group: &str) -> Problem {
+    let message = format!("group {group} has been used here, so its offsets in the source are no longer copied");
+    Problem::new(ProblemKind::GroupInUse, message)
+}
+
+/// Names the group that `problem` concerns.
+fn about(group: &str, problem: Problem) -> Problem {
+    Problem::new(problem.kind, format!("group {group}: {}", problem.message))
+}

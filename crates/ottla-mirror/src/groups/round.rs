@@ -1,0 +1,265 @@
+//! [`Round`]: one copy of the offsets of all groups.
+//!
+//! The order of its reads matters. The source's topic ids are read after its offsets, which so cannot be those of a
+//! recreated topic. The high watermarks are read after the offsets here, so that a clamp never undoes a newer commit.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use ottla_admin::mirrors::{GroupObstacle, Problem};
+use ottla_admin::{Admin, ByPartition, TopicPartition};
+use ottla_base::{PartitionIndex, TopicId};
+use ottla_broker::wire;
+use ottla_client::Topics;
+use ottla_metadata::{CopyFailure, Mirror};
+use ottla_protocol::messages::MetadataResponse;
+
+use super::census::{Census, Group, Kind, Query};
+use super::fetch::{Offsets, Position};
+use super::local::{Local, Write, failure};
+use super::rules::{self, Bounds, Changes, Logs};
+use super::{about, matcher};
+use crate::context::Context;
+use crate::problem;
+use crate::selection::Matcher;
+
+/// The copy of the offsets in some topics of a mirror.
+pub(super) struct Round<'a> {
+    context: &'a Context,
+    mirror: &'a Mirror,
+    source: Arc<Admin>,
+    groups: Matcher,
+    topics: &'a BTreeSet<String>,
+    /// See [`Query::requires_stable`].
+    pub(super) requires_stable: bool,
+}
+
+/// The result of a [`Round`].
+#[derive(Debug, Default)]
+pub(super) struct Outcome {
+    /// The groups of the source.
+    pub(super) source: Census,
+    /// The number of groups that follow the source.
+    pub(super) followed: usize,
+    /// Those of them whose offsets had to change.
+    pub(super) changed: BTreeSet<String>,
+    /// Those of them that are share groups, and have no queues here in which clients write.
+    pub(super) share_groups: BTreeSet<String>,
+    /// The groups that differ and are left alone, each with a partition in which it is behind the source.
+    pub(super) in_use: BTreeMap<String, Option<GroupObstacle>>,
+    /// The reasons why other offsets may differ.
+    pub(super) problems: Vec<Problem>,
+    has_held_back_rewinds: bool,
+}
+
+/// The decisions of one pass.
+struct Pass<'a> {
+    context: &'a Context,
+    logs: Logs,
+    may_rewind: bool,
+    writes: Vec<Write>,
+    outcome: Outcome,
+}
+
+impl<'a> Round<'a> {
+    pub(super) fn new(
+        context: &'a Context,
+        mirror: &'a Mirror,
+        topics: &'a BTreeSet<String>,
+    ) -> Result<Round<'a>, Problem> {
+        let source = context.sources.admin(&mirror.spec.source)?;
+        Ok(Round { context, mirror, source, groups: matcher(&mirror.spec.groups)?, topics, requires_stable: false })
+    }
+
+    /// Copies the offsets. One that is higher here may come from a promotion, which has read the source later than this
+    /// round. So a group is moved back only after the source is read again.
+    pub(super) async fn run(self) -> Result<Outcome, Problem> {
+        let first = self.pass(false).await?;
+        if !first.has_held_back_rewinds {
+            return Ok(first);
+        }
+        let mut second = self.pass(true).await?;
+        second.changed.extend(first.changed);
+        Ok(second)
+    }
+
+    async fn pass(&self, may_rewind: bool) -> Result<Outcome, Problem> {
+        let query = Query { groups: &self.groups, topics: self.topics, requires_stable: self.requires_stable };
+        let brokers = self.source_metadata(Topics::None).await?;
+        let source = Census::take(self.source.client(), &brokers, query).await;
+        let partitions = partitions_of(&source);
+        let topic_ids = self.source_topic_ids(&partitions).await?;
+        let local = Local::now(self.context, self.mirror).await?;
+        let present = if partitions.is_empty() { Census::default() } else { local.census(query).await };
+        let logs = logs(&local, partitions, &topic_ids).await;
+
+        let mut pass =
+            Pass { context: self.context, logs, may_rewind, writes: Vec::new(), outcome: Outcome::default() };
+        source.groups.iter().for_each(|(id, group)| pass.decide(id, group, present.groups.get(id)));
+        let Pass { writes, mut outcome, .. } = pass;
+        outcome.problems.extend(source.failures.iter().map(problem::of_client));
+        outcome.problems.extend(local.write_all(writes).await);
+        Ok(Outcome { source, ..outcome })
+    }
+
+    async fn source_metadata(&self, topics: Topics<'_>) -> Result<MetadataResponse, Problem> {
+        let response = self.source.client().metadata(topics).await.map_err(|error| problem::of_cluster(&error))?;
+        problem::check_cluster_id(self.mirror, &response)?;
+        Ok(response)
+    }
+
+    /// The topics of `partitions` that the source has, each with its id if it has one.
+    async fn source_topic_ids(&self, partitions: &BTreeSet<TopicPartition>) -> Result<TopicIds, Problem> {
+        let mut names = Vec::from_iter(partitions.iter().map(|partition| partition.topic.as_str()));
+        names.dedup();
+        if names.is_empty() {
+            return Ok(TopicIds::new());
+        }
+        let response = self.source_metadata(Topics::Named(&names)).await?;
+        let found = response.topics.iter().filter(|topic| topic.error_code == 0);
+        Ok(found.filter_map(|it| Some((it.name.as_ref()?.to_string(), wire::named_topic_id(it.topic_id)))).collect())
+    }
+}
+
+type TopicIds = BTreeMap<String, Option<TopicId>>;
+
+impl Pass<'_> {
+    fn decide(&mut self, id: &str, source: &Group, local: Option<&Group>) {
+        let none = Offsets::default();
+        let problem = match (&source.offsets, local.map_or(Ok(&none), |group| group.offsets.as_ref())) {
+            (Ok(wanted), _) if wanted.positions.is_empty() => return,
+            (Ok(wanted), Ok(present)) => return self.compare(id, (source.listing.kind, wanted), (local, present)),
+            (Ok(_), Err(rejection)) => failure(&format!("read the offsets of group {id}"), rejection),
+            (Err(rejection), _) => about(id, problem::of_client(&rejection.clone().into())),
+        };
+        self.outcome.problems.push(problem);
+    }
+
+    fn compare(&mut self, id: &str, (kind, wanted): (Kind, &Offsets), (local, present): (Option<&Group>, &Offsets)) {
+        let changes = rules::changes(kind, &wanted.positions, &present.positions, &self.logs);
+        if let Some(partition) = &changes.unknown {
+            let action = format!("store the offsets of group {id}");
+            self.outcome.problems.push(failure(&action, format!("the leader of {partition} is unavailable")));
+        }
+        match local.filter(|group| rules::is_in_use(kind, group.listing.kind, present)) {
+            Some(_) if changes.advances.is_empty() && changes.rewinds.is_empty() => {}
+            Some(group) => {
+                let behind = behind(&changes.advances, wanted, present, !group.listing.is_empty);
+                self.outcome.in_use.insert(id.to_owned(), behind);
+            }
+            None => {
+                if kind == Kind::Share && self.are_mirrored(&present.other_topics) {
+                    self.outcome.share_groups.insert(id.to_owned());
+                }
+                self.follow(id, kind, local.is_none(), changes);
+            }
+        }
+    }
+
+    fn follow(&mut self, id: &str, kind: Kind, is_new: bool, changes: Changes) {
+        let mut positions = changes.advances;
+        match self.may_rewind {
+            true => positions.extend(changes.rewinds),
+            false => self.outcome.has_held_back_rewinds |= !changes.rewinds.is_empty(),
+        }
+        self.outcome.followed += 1;
+        if !positions.is_empty() {
+            self.outcome.changed.insert(id.to_owned());
+            self.writes.push(Write { group: id.to_owned(), is_share_group: kind == Kind::Share, is_new, positions });
+        }
+    }
+
+    fn are_mirrored(&self, topics: &BTreeSet<String>) -> bool {
+        let image = self.context.cluster.image();
+        topics.iter().all(|name| image.topics.by_name(name).is_some_and(|topic| topic.is_mirrored()))
+    }
+}
+
+/// The partitions in which any group has an offset.
+pub(super) fn partitions_of(census: &Census) -> BTreeSet<TopicPartition> {
+    let offsets = census.groups.values().filter_map(|group| group.offsets.as_ref().ok());
+    BTreeSet::from_iter(offsets.flat_map(|offsets| offsets.positions.keys())).into_iter().cloned().collect()
+}
+
+/// The logs of those of `partitions` in which an offset names the same record on both sides.
+async fn logs(local: &Local<'_>, partitions: BTreeSet<TopicPartition>, topic_ids: &TopicIds) -> Logs {
+    let mut partitions = Vec::from_iter(partitions);
+    partitions.retain(|name| {
+        let index = PartitionIndex(name.partition);
+        local.topic(&name.topic).zip(topic_ids.get(&name.topic)).is_some_and(|((topic, copy), found)| {
+            let ids = copy.topic.source_topic_id.zip(*found);
+            topic.partition(index).is_some() && has_same_offsets(ids, copy.partition(index).failure)
+        })
+    });
+    let log_starts = local.log_starts(&partitions).await;
+    let high_watermarks = local.high_watermarks(&partitions).await;
+    let log = |name: TopicPartition| {
+        let ends = log_starts.get(&name).copied().zip(high_watermarks.get(&name).copied());
+        (name, ends.map(|(log_start, high_watermark)| Bounds { log_start, high_watermark }))
+    };
+    partitions.into_iter().map(log).collect()
+}
+
+/// `ids` are those that the source's topic had and has, if both are known.
+fn has_same_offsets(ids: Option<(TopicId, TopicId)>, failure: Option<CopyFailure>) -> bool {
+    let is_same_log = match failure {
+        Some(CopyFailure::Truncated { .. } | CopyFailure::Recreated) => false,
+        Some(CopyFailure::Overtaken { .. } | CopyFailure::TombstonesMissed | CopyFailure::OldFormat { .. }) | None => {
+            true
+        }
+    };
+    is_same_log && ids.is_none_or(|(then, now)| then == now)
+}
+
+/// The first of `advances` without which a group would read records again, or have no offset.
+fn behind(
+    advances: &ByPartition<Position>,
+    wanted: &Offsets,
+    present: &Offsets,
+    has_members: bool,
+) -> Option<GroupObstacle> {
+    let offset_in = |offsets: &Offsets, name: &TopicPartition| offsets.positions.get(name).map(|it| it.offset);
+    let (name, _) = advances.iter().find(|(name, target)| offset_in(present, name) < Some(target.offset))?;
+    Some(GroupObstacle::Behind {
+        topic: name.topic.clone(),
+        partition: name.partition,
+        offset: offset_in(present, name),
+        source_offset: offset_in(wanted, name)?,
+        has_members,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_base::Offset;
+
+    use super::*;
+
+    #[test]
+    fn the_offsets_of_a_recreated_or_truncated_source_are_not_used() {
+        let [one, other] =
+            [1, 2].map(|n| wire::named_topic_id(ottla_protocol::messages::Uuid::from_u128(n << 64)).unwrap());
+        assert!(has_same_offsets(Some((one, one)), Some(CopyFailure::TombstonesMissed)));
+        assert!(!has_same_offsets(Some((one, other)), None));
+        assert!(!has_same_offsets(None, Some(CopyFailure::Truncated { end: Offset(5) })));
+        assert!(!has_same_offsets(None, Some(CopyFailure::Recreated)));
+    }
+
+    #[test]
+    fn a_group_in_use_is_behind_if_it_lacks_an_offset_but_not_if_only_its_metadata_differs() {
+        let at_7 = |metadata: &str| {
+            let position = Position { offset: 7, metadata: metadata.to_owned() };
+            Offsets { positions: ByPartition::from([(TopicPartition::new("b", 0), position)]), ..Offsets::default() }
+        };
+        let wanted = at_7("source");
+        assert_eq!(behind(&wanted.positions, &wanted, &at_7("here"), true), None);
+        let expected = GroupObstacle::Behind {
+            topic: "b".to_owned(),
+            partition: 0,
+            offset: None,
+            source_offset: 7,
+            has_members: true,
+        };
+        assert_eq!(behind(&wanted.positions, &wanted, &Offsets::default(), true), Some(expected));
+    }
+}

@@ -1,0 +1,133 @@
+//! [`Job`]: the tasks that the metadata asks of a broker. They are started and dropped as it changes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use ottla_base::{BrokerId, Uuid};
+use ottla_metadata::{Image, MirrorState};
+use ottla_net::TaskScope;
+use tokio::task::JoinHandle;
+
+use crate::context::Context;
+use crate::notes::Subject;
+use crate::{copy, ending, groups, topics};
+
+/// A task that runs until it is dropped. All but the first belong to one mirror.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Job {
+    EndPartitions,
+    Copy(Uuid),
+    Topics(Uuid),
+    Groups(Uuid),
+    Ending(Uuid),
+}
+
+/// A task that is aborted when this value is dropped.
+pub(crate) struct Task<T>(JoinHandle<T>);
+
+/// Runs the jobs of each image, until the node stops.
+pub(crate) async fn follow_metadata(context: Arc<Context>) {
+    let mut images = context.cluster.published().clone();
+    let mut tasks: BTreeMap<Job, Task<()>> = BTreeMap::new();
+    loop {
+        let image = images.get();
+        let jobs = jobs_of(&image, context.cluster.broker_id());
+        tasks.retain(|job, _| jobs.contains(job));
+        context.notes.retain(|mirror_id, subject| match subject {
+            Subject::Records => jobs.contains(&Job::Copy(mirror_id)),
+            _ => jobs.contains(&Job::Topics(mirror_id)),
+        });
+        context.drop_unused_clients(&image);
+        for job in jobs {
+            tasks.entry(job).or_insert_with(|| start(&context, &image, job));
+        }
+        // An old image would keep its topics in memory.
+        drop(image);
+        if !images.changed().await {
+            return;
+        }
+    }
+}
+
+fn jobs_of(image: &Image, broker_id: BrokerId) -> BTreeSet<Job> {
+    let is_coordinator = coordinator(image) == Some(broker_id);
+    let mut jobs = BTreeSet::new();
+    for mirror in image.mirrors.values() {
+        jobs.insert(Job::EndPartitions);
+        if mirror.state == MirrorState::Mirroring {
+            jobs.insert(Job::Copy(mirror.mirror_id));
+        }
+        if is_coordinator {
+            let mirror_id = mirror.mirror_id;
+            jobs.extend([Job::Topics(mirror_id), Job::Groups(mirror_id), Job::Ending(mirror_id)]);
+        }
+    }
+    jobs
+}
+
+/// The broker that follows the sources' topics and groups: the one that has run the longest, so that a new or restarted
+/// broker does not take over. Brokers with different images may overlap for a moment.
+fn coordinator(image: &Image) -> Option<BrokerId> {
+    let oldest = image.brokers.unfenced().min_by_key(|broker| (broker.shutting_down, broker.broker_epoch))?;
+    Some(oldest.broker_id)
+}
+
+fn start(context: &Arc<Context>, image: &Image, job: Job) -> Task<()> {
+    let scope = &context.scope;
+    match job {
+        Job::EndPartitions => Task::spawn(scope, copy::end_partitions(context.clone())),
+        Job::Copy(mirror_id) => {
+            let mirror = image.mirror_by_id(mirror_id).expect("the job is one of this image");
+            Task::spawn(scope, copy::run(context.clone(), mirror.clone()))
+        }
+        Job::Topics(mirror_id) => Task::spawn(scope, topics::run(context.clone(), mirror_id)),
+        Job::Groups(mirror_id) => Task::spawn(scope, groups::run(context.clone(), mirror_id)),
+        Job::Ending(mirror_id) => Task::spawn(scope, ending::watch(context.clone(), mirror_id)),
+    }
+}
+
+impl<T: Send + 'static> Task<T> {
+    pub(crate) fn spawn(scope: &TaskScope, future: impl Future<Output = T> + Send + 'static) -> Task<T> {
+        Task(scope.spawn(future))
+    }
+
+    /// Waits for the task's output; `None` if its scope has aborted it.
+    pub(crate) async fn join(mut self) -> Option<T> {
+        (&mut self.0).await.ok()
+    }
+}
+
+impl<T> Drop for Task<T> {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_metadata::{Mirror, MirrorSpec};
+
+    use super::*;
+
+    fn image_with(state: MirrorState) -> Image {
+        let mirror = Mirror {
+            name: "old".to_owned(),
+            mirror_id: Uuid([1; 16]),
+            source_cluster_id: "source".to_owned(),
+            spec: MirrorSpec::of("old"),
+            state,
+            promoted: BTreeSet::new(),
+        };
+        Image { mirrors: Arc::new([(mirror.name.clone(), Arc::new(mirror))].into()), ..Image::empty() }
+    }
+
+    #[test]
+    fn a_broker_copies_only_for_a_running_mirror_and_ends_partitions_for_any() {
+        let jobs = |image: Image| Vec::from_iter(jobs_of(&image, BrokerId(1)));
+        assert_eq!(jobs(Image::empty()), []);
+        assert_eq!(jobs(image_with(MirrorState::Mirroring)), [Job::EndPartitions, Job::Copy(Uuid([1; 16]))]);
+        for state in [MirrorState::Paused, MirrorState::Stopping, MirrorState::Promoted] {
+            assert_eq!(jobs(image_with(state)), [Job::EndPartitions]);
+        }
+    }
+}

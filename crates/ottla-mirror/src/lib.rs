@@ -1,0 +1,32 @@
+//! Mirrors: copies of another cluster's topics and groups, in which each record keeps its offset.
+//!
+//! - `service.rs`: [`Mirrors`], a broker's part in all mirrors. `jobs.rs` starts and ends its tasks as the metadata
+//!   changes. `calls.rs` authorizes and serves the operators' calls, and `audit.rs` reports them.
+//! - `context.rs`: the parts that all tasks share. `sources.rs`: the clients of the sources.
+//! - `copy/`: each leader fetches the records of its partitions.
+//! - `topics/`, `selection.rs`, `groups/`: one broker chooses and follows the source's topics and groups.
+//! - `ending/`: promotion and failover. `verify`: the comparison of both sides.
+//! - `problem.rs`, `notes.rs`: the causes that hold a mirror up. `status.rs`, `metrics.rs`: its state, for operators.
+//!
+//! **Architecture invariant:** nothing is ever written to a source. All that must survive a restart is in the metadata
+//! or in the logs, so any broker can take over from another.
+
+mod audit;
+mod calls;
+mod context;
+mod copy;
+mod ending;
+mod groups;
+mod jobs;
+mod metrics;
+mod notes;
+mod problem;
+mod selection;
+mod service;
+mod sources;
+mod status;
+mod topics;
+mod verify;
+
+pub use metrics::{MirrorMetrics, TopicMetrics};
+pub use service::{Mirrors, Parts};

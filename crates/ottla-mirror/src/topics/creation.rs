@@ -1,0 +1,87 @@
+//! [`Proposal`]: a mirror that is checked against both clusters, and its creation.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_admin::Admin;
+use ottla_admin::mirrors::{CallError, Problem, ProblemKind, Reply};
+use ottla_metadata::{CreateMirror, METADATA_FEATURE, MirrorSpec};
+use ottla_net::timer;
+
+use super::changes;
+use super::survey::Survey;
+use crate::context::Context;
+use crate::problem;
+use crate::selection::Matcher;
+
+/// The time from the start of a call after which it no longer waits for the first topics. A client's timeout is longer.
+const CREATION_TIME_MAX: Duration = Duration::from_secs(20);
+
+/// A valid request for a mirror whose source responds.
+pub(super) struct Proposal {
+    pub(super) request: CreateMirror,
+    pub(super) source: Arc<Admin>,
+    pub(super) survey: Survey,
+    /// The problems for which the mirror is not created.
+    pub(super) blockers: Vec<Problem>,
+}
+
+/// Creates a mirror, and its first topics as far as the time allows. A repetition succeeds.
+pub(crate) async fn create(context: &Arc<Context>, name: String, spec: MirrorSpec) -> Result<Reply, CallError> {
+    let deadline = timer::now() + CREATION_TIME_MAX;
+    let Proposal { request, survey, blockers, .. } = Proposal::check(context, name.clone(), spec).await?;
+    if let Some(first) = blockers.first() {
+        let messages = Vec::from_iter(blockers.iter().map(|blocker| blocker.message.as_str()));
+        return Err(CallError::Source(Problem::new(first.kind, messages.join("; "))));
+    }
+    context.decide(request).await?;
+    if let Ok(mirror) = context.mirror(&name) {
+        // The mirror's own passes continue from here, and report the problems.
+        let _ = timer::timeout(deadline.duration_since(timer::now()), changes::extend(context, &mirror, &survey)).await;
+    }
+    Ok(Reply::Done)
+}
+
+impl Proposal {
+    /// Errors: the request is invalid, or the source cannot be used.
+    pub(super) async fn check(context: &Context, name: String, spec: MirrorSpec) -> Result<Proposal, CallError> {
+        Matcher::new(&spec.topics)?;
+        Matcher::new(&spec.groups)?;
+        let existing = context.mirror(&name).ok();
+        let source_cluster_id = existing.as_ref().map(|mirror| mirror.source_cluster_id.clone()).unwrap_or_default();
+        let mut request = CreateMirror { name, source_cluster_id, spec };
+        // Most mistakes show without waiting for the source.
+        request.check(&context.cluster.image())?;
+        let source = context.sources.admin(&request.spec.source).map_err(CallError::Source)?;
+        let survey = Survey::take(context, &request.spec, existing.as_deref()).await.map_err(CallError::Source)?;
+        request.source_cluster_id.clone_from(&survey.cluster_id);
+        let exists = request.check(&context.cluster.image())?;
+        let mut proposal = Proposal { request, source, survey, blockers: Vec::new() };
+        // A repetition must succeed, whatever has happened to the topics since.
+        if !exists {
+            proposal.blockers = proposal.find_blockers(context).await.map_err(CallError::Source)?;
+        }
+        Ok(proposal)
+    }
+
+    async fn find_blockers(&self, context: &Context) -> Result<Vec<Problem>, Problem> {
+        let spec = &self.request.spec;
+        let mut blockers = self.survey.problems.summary();
+        if spec.copies_acls && !context.config.at_startup().authorization.has_authorizer() {
+            let message = "ACLs cannot be copied, because this cluster enforces none: set authorizer.class.name";
+            blockers.push(Problem::new(ProblemKind::Other, message));
+        }
+        if spec.copies_schemas && !is_ottla(&self.source).await? {
+            let message =
+                "only an Ottla source has schemas to mirror: copy another registry with `ottla schema import`";
+            blockers.push(Problem::new(ProblemKind::Other, message));
+        }
+        Ok(blockers)
+    }
+}
+
+/// True if `source` runs Ottla.
+pub(super) async fn is_ottla(source: &Admin) -> Result<bool, Problem> {
+    let features = source.describe_features().await.map_err(|error| problem::of_admin(&error))?;
+    Ok(features.iter().any(|feature| feature.name == METADATA_FEATURE))
+}

@@ -1,0 +1,173 @@
+//! Makes a mirror's topics, their settings, and its ACLs and schemas follow the source. Each pass compares both
+//! clusters and remembers nothing, so any broker can make the next one, and two passes may overlap.
+//!
+//! - `survey.rs`: the selected topics of the source, and their counterparts here.
+//! - `configs.rs`: reads their settings. `settings.rs`: translates them.
+//! - `changes.rs`: creates, grows and configures topics. `problems.rs`: the topics for which that fails.
+//! - `acls.rs`, `schemas.rs`: the things that are copied on request.
+//! - `creation.rs`: checks and creates a mirror. `dry_run.rs` and `caveats.rs`: the plan for one.
+
+mod acls;
+mod caveats;
+mod changes;
+mod configs;
+mod creation;
+mod dry_run;
+mod problems;
+mod schemas;
+mod settings;
+mod survey;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_admin::Admin;
+use ottla_admin::mirrors::Problem;
+use ottla_base::Uuid;
+use ottla_client::Topics;
+use ottla_metadata::{AlterMirror, Image, Mirror, MirrorChange, MirrorState};
+use ottla_net::timer;
+
+pub(crate) use self::creation::create;
+pub(crate) use self::dry_run::plan;
+pub(crate) use self::schemas::release_registry;
+use self::survey::Survey;
+use crate::context::Context;
+use crate::notes::Subject;
+use crate::problem;
+
+/// The interval at which new topics and partitions are looked for.
+const DISCOVERY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The interval at which settings, ACLs and schemas are compared.
+const COMPARISON_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The interval at which the last step of a promotion is repeated.
+const FINISH_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Follows the source while the mirror copies, and completes the mirror once it has stopped.
+pub(crate) async fn run(context: Arc<Context>, mirror_id: Uuid) {
+    let state = move |image: &Image| image.mirror_by_id(mirror_id).map(|mirror| mirror.state);
+    loop {
+        let mirror = context.cluster.image().mirror_by_id(mirror_id).cloned();
+        let before = mirror.as_ref().map(|mirror| mirror.state);
+        tokio::select! {
+            biased;
+            is_running = wait_until(&context, move |image| state(image) != before) => if !is_running {
+                return;
+            },
+            () = work(&context, mirror) => {}
+        }
+        for subject in [Subject::Topics, Subject::Settings, Subject::Acls, Subject::Schemas] {
+            context.notes.set(mirror_id, subject, Vec::new());
+        }
+    }
+}
+
+/// Creates, grows and configures the topics of `mirror` now, and returns the problems of single topics. Errors: the
+/// source cannot be used.
+pub(crate) async fn sync(context: &Context, mirror: &Mirror) -> Result<Vec<Problem>, Problem> {
+    let survey = Survey::take(context, &mirror.spec, Some(mirror)).await?;
+    let mut problems = changes::extend(context, mirror, &survey).await?;
+    problems.extend(changes::configure(context, mirror, &survey).await?);
+    Ok(problems)
+}
+
+/// Copies ACLs and schemas now, if `mirror` has them.
+pub(crate) async fn copy_extras(context: &Context, mirror: &Mirror) -> Vec<Problem> {
+    let (acls, schemas) = tokio::join!(biased; acls::copy(context, mirror), schemas::copy(context, mirror));
+    let mut problems = [flatten(acls), flatten(schemas)].concat();
+    // Both say the same about a source that cannot be used.
+    problems.dedup();
+    problems
+}
+
+/// Does what the state of `mirror` asks for, and never ends.
+async fn work(context: &Context, mirror: Option<Arc<Mirror>>) {
+    if let Some(mirror) = mirror {
+        match mirror.state {
+            MirrorState::Mirroring => follow(context, mirror.mirror_id).await,
+            MirrorState::Stopping => finish(context, &mirror).await,
+            MirrorState::Paused | MirrorState::Promoted => {}
+        }
+    }
+    std::future::pending().await
+}
+
+/// Each subject has its own loop, so that one that hangs or fails holds up no other.
+async fn follow(context: &Context, mirror_id: Uuid) {
+    let topics = |mirror: Arc<Mirror>| async move {
+        let survey = Survey::take(context, &mirror.spec, Some(&mirror)).await?;
+        changes::extend(context, &mirror, &survey).await
+    };
+    let settings = |mirror: Arc<Mirror>| async move {
+        // The loop above reports a source that cannot be used.
+        let Ok(survey) = Survey::take(context, &mirror.spec, Some(&mirror)).await else { return Ok(Vec::new()) };
+        changes::configure(context, &mirror, &survey).await
+    };
+    let acls = |mirror: Arc<Mirror>| async move { acls::copy(context, &mirror).await };
+    let schemas = |mirror: Arc<Mirror>| async move { schemas::copy(context, &mirror).await };
+    tokio::join!(
+        biased;
+        repeat(context, mirror_id, Subject::Topics, DISCOVERY_INTERVAL, topics),
+        repeat(context, mirror_id, Subject::Settings, COMPARISON_INTERVAL, settings),
+        repeat(context, mirror_id, Subject::Acls, COMPARISON_INTERVAL, acls),
+        repeat(context, mirror_id, Subject::Schemas, COMPARISON_INTERVAL, schemas),
+    );
+}
+
+/// Makes a pass after each `interval`, and notes its problems. One that fails as a whole is repeated sooner.
+async fn repeat<F>(
+    context: &Context,
+    mirror_id: Uuid,
+    subject: Subject,
+    interval: Duration,
+    pass: impl Fn(Arc<Mirror>) -> F,
+) where
+    F: Future<Output = Result<Vec<Problem>, Problem>>,
+{
+    loop {
+        let Some(mirror) = context.cluster.image().mirror_by_id(mirror_id).cloned() else { return };
+        let outcome = pass(mirror).await;
+        let pause = if outcome.is_ok() { interval } else { DISCOVERY_INTERVAL };
+        context.notes.set(mirror_id, subject, flatten(outcome));
+        timer::sleep(pause).await;
+    }
+}
+
+/// Completes a stopping mirror when its last topic is promoted. It needs no source.
+async fn finish(context: &Context, mirror: &Mirror) {
+    let mirror_id = mirror.mirror_id;
+    let is_promoted = move |image: &Image| image.topics_of_mirror(mirror_id).all(|(topic, _)| !topic.is_mirrored());
+    while wait_until(context, is_promoted).await {
+        let problem = release_registry(context, mirror).await.err();
+        let is_released = problem.is_none();
+        context.notes.set(mirror_id, Subject::Schemas, Vec::from_iter(problem));
+        if is_released && context.decide(AlterMirror { mirror_id, change: MirrorChange::Finish }).await.is_ok() {
+            return;
+        }
+        timer::sleep(FINISH_RETRY_INTERVAL).await;
+    }
+}
+
+/// Waits until `condition` is true of the image. Returns false if the node is stopping.
+async fn wait_until(context: &Context, condition: impl Fn(&Image) -> bool) -> bool {
+    let mut images = context.cluster.published().clone();
+    while !condition(&images.get()) {
+        if !images.changed().await {
+            return false;
+        }
+    }
+    true
+}
+
+/// The source of `mirror`, once it has shown the cluster id that the mirror was created with.
+async fn checked_source(context: &Context, mirror: &Mirror) -> Result<Arc<Admin>, Problem> {
+    let source = context.sources.admin(&mirror.spec.source)?;
+    problem::check_cluster_id(mirror, &survey::metadata(&source, Topics::None).await?)?;
+    Ok(source)
+}
+
+fn flatten(outcome: Result<Vec<Problem>, Problem>) -> Vec<Problem> {
+    outcome.unwrap_or_else(|problem| vec![problem])
+}

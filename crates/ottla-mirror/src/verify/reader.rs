@@ -1,0 +1,124 @@
+//! [`Reader`]: reads one partition on one side, as a consumer without a group.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use ottla_admin::offsets::OffsetSpec;
+use ottla_admin::text::with_causes;
+use ottla_admin::{Admin, Error, Rejection};
+use ottla_client::{Retry, topic_name};
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use ottla_protocol::messages::fetch_response::PartitionData;
+use ottla_protocol::messages::{BrokerId, FetchRequest};
+
+use super::Fault;
+use super::window::{Side, Window};
+
+/// The versions of Fetch with names and every codec.
+const VERSIONS: RangeInclusive<i16> = 10..=12;
+
+/// The size of a response, unless its first batch is larger.
+const WINDOW_BYTES: i32 = 512 << 10;
+
+/// The wait for records. A response without any counts as a gap, so a slow disk must not cause one.
+const WAIT_MS: i32 = 500;
+
+/// The time for which a fetch is repeated.
+const RETRY_TIME: Duration = Duration::from_secs(10);
+
+/// A partition on one side.
+pub(super) struct Reader<'a> {
+    pub(super) side: Side,
+    pub(super) admin: &'a Admin,
+    pub(super) topic: &'a str,
+    pub(super) partition: i32,
+}
+
+impl Reader<'_> {
+    /// The offset at `spec`.
+    pub(super) async fn find(&self, spec: OffsetSpec) -> Result<i64, Fault> {
+        let found = self.admin.list_offsets(self.topic, &[self.partition], spec).await;
+        let offset = found.map_err(|error| self.fault(&error))?.remove(&self.partition);
+        offset.ok_or_else(|| format!("{} has not told the partition's offsets", self.side))
+    }
+
+    /// The records from `offset` on, which is below the high watermark. Only if it `needs_outcomes` does the window
+    /// know which transactions are committed.
+    pub(super) async fn fetch(&self, offset: i64, needs_outcomes: bool) -> Result<Window, Fault> {
+        let mut retry = Retry::within(RETRY_TIME);
+        loop {
+            let error = match self.attempt(offset, needs_outcomes).await {
+                Ok((data, is_stable)) => {
+                    let window = Window::new(offset, data, is_stable);
+                    return window.map_err(|cause| format!("{} has {cause}", self.side));
+                }
+                Err(error) => error,
+            };
+            if error.code() == Some(ErrorCode::OffsetOutOfRange) {
+                let log_start = self.find(OffsetSpec::Earliest).await?;
+                return if log_start > offset { Ok(Window::deleted(log_start)) } else { Err(self.fault(&error)) };
+            }
+            let may_pass = error.is_network_failure() || error.rejection().is_some_and(Rejection::is_transient);
+            if !may_pass || !retry.pause().await {
+                return Err(self.fault(&error));
+            }
+            self.admin.client().refresh(&[self.topic]).await;
+        }
+    }
+
+    /// Also returns true if the data is that for `read_committed`, which alone lists the aborted transactions.
+    async fn attempt(&self, offset: i64, needs_outcomes: bool) -> Result<(PartitionData, bool), Error> {
+        if needs_outcomes {
+            let data = self.call(offset, true).await?;
+            if offset < data.last_stable_offset {
+                return Ok((data, true));
+            }
+        }
+        let data = self.call(offset, false).await?;
+        // A new leader's high watermark is too low at first.
+        if offset < data.high_watermark { Ok((data, false)) } else { Err(rejected(ErrorCode::OffsetNotAvailable)) }
+    }
+
+    async fn call(&self, offset: i64, is_read_committed: bool) -> Result<PartitionData, Error> {
+        let cluster = self.admin.client();
+        let no_leader = || rejected(ErrorCode::LeaderNotAvailable);
+        let leader = cluster.leader(self.topic, self.partition).ok_or_else(no_leader)?;
+        let leader = cluster.broker(leader).await?.ok_or_else(no_leader)?;
+        let response = leader.call(VERSIONS, &self.request(offset, is_read_committed)).await?;
+        Rejection::check(response.error_code, None)?;
+        let is_throttled = response.throttle_time_ms > 0;
+        let data = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
+        // A quota empties the response.
+        let is_whole = |data: &PartitionData| !is_throttled || data.records.as_ref().is_some_and(|it| !it.is_empty());
+        let data = data.filter(is_whole).ok_or_else(|| rejected(ErrorCode::ThrottlingQuotaExceeded))?;
+        Rejection::check(data.error_code, None)?;
+        Ok(data)
+    }
+
+    fn request(&self, offset: i64, is_read_committed: bool) -> FetchRequest {
+        let partition = FetchPartition::default()
+            .with_partition(self.partition)
+            .with_current_leader_epoch(-1)
+            .with_fetch_offset(offset)
+            .with_partition_max_bytes(WINDOW_BYTES);
+        FetchRequest::default()
+            .with_replica_id(BrokerId(-1))
+            .with_max_wait_ms(WAIT_MS)
+            .with_min_bytes(1)
+            .with_max_bytes(WINDOW_BYTES)
+            .with_isolation_level(i8::from(is_read_committed))
+            .with_session_epoch(-1)
+            .with_topics(vec![
+                FetchTopic::default().with_topic(topic_name(self.topic)).with_partitions(vec![partition]),
+            ])
+    }
+
+    fn fault(&self, error: &Error) -> Fault {
+        format!("{} cannot be read: {}", self.side, with_causes(error))
+    }
+}
+
+fn rejected(code: ErrorCode) -> Error {
+    Rejection::from(code).into()
+}

@@ -3,6 +3,7 @@
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue, RETRY_AFTER};
+use ottla_admin::mirrors::CallError;
 use ottla_admin::queues;
 use ottla_admin::text::with_causes;
 use ottla_protocol::ErrorCode;
@@ -100,7 +101,10 @@ impl From<ottla_admin::Error> for Error {
                     format_args!("{error}; use the command line or a Kafka client"),
                 );
             }
-            Cause::Network(_) => StatusCode::SERVICE_UNAVAILABLE,
+            _ if error.is_read_only_mirror() => StatusCode::CONFLICT,
+            Cause::Mirror(CallError::Unauthorized) => StatusCode::FORBIDDEN,
+            Cause::Mirror(CallError::UnknownMirror(_)) => StatusCode::NOT_FOUND,
+            Cause::Network(_) | Cause::Mirror(CallError::Unavailable(_)) => StatusCode::SERVICE_UNAVAILABLE,
             Cause::InvalidResponse(_) => StatusCode::BAD_GATEWAY,
             _ if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
                 return Error::new(StatusCode::NOT_FOUND, with_causes(&error)).with_code(40401);
@@ -155,5 +159,22 @@ fn status_of(code: ErrorCode) -> StatusCode {
         ErrorCode::UnknownServerError => StatusCode::INTERNAL_SERVER_ERROR,
         _ if code.is_retriable() => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::BAD_REQUEST,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_admin::Rejection;
+    use ottla_protocol::messages::StrBytes;
+
+    use super::*;
+
+    #[test]
+    fn write_to_a_mirrored_topic_is_a_conflict() {
+        let message = StrBytes::from_static_str("the topic is a read-only mirror: write to its source");
+        let rejection = Rejection::of(ErrorCode::PolicyViolation.code(), Some(&message)).unwrap();
+        let error = Error::from(ottla_admin::Error::from(rejection));
+        assert_eq!(error.status, StatusCode::CONFLICT);
+        assert!(error.message.starts_with(message.as_str()), "{}", error.message);
     }
 }

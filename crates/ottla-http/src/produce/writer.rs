@@ -147,8 +147,9 @@ impl<'a> Writer<'a> {
     }
 
     fn on_failure(&mut self, DeliveryFailure { error, batches, .. }: DeliveryFailure) {
+        let error = ottla_admin::Error::from(error);
         let is_invalid = matches!(error.code(), Some(ErrorCode::InvalidRecord | ErrorCode::InvalidTimestamp));
-        let is_queue_full = error.code() == Some(ErrorCode::PolicyViolation);
+        let is_queue_full = error.code() == Some(ErrorCode::PolicyViolation) && !error.is_read_only_mirror();
         let is_harmless =
             matches!(error.code(), Some(ErrorCode::MessageTooLarge | ErrorCode::TopicAuthorizationFailed));
         self.is_producer_sound &= is_invalid || is_harmless;

@@ -97,7 +97,9 @@ fn show(results: &LowWatermarks, start_offsets: &BTreeMap<i32, i64>, output: Out
 
 fn explain(rejection: &Rejection) -> String {
     let reason = match rejection.code() {
-        Some(ErrorCode::PolicyViolation) => "the topic's cleanup.policy is compact, without delete",
+        Some(ErrorCode::PolicyViolation) => {
+            "the topic's cleanup.policy is compact, without delete, or the topic is a read-only mirror"
+        }
         Some(ErrorCode::InvalidTopic) => "records of internal topics cannot be deleted",
         Some(ErrorCode::RequestTimedOut) => {
             "too few replicas have confirmed the deletion: see `ottla cluster describe`"

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ottla_admin::Admin;
 use ottla_admin::mirrors::{CallError, Problem, ProblemKind, Reply};
-use ottla_metadata::{CreateMirror, METADATA_FEATURE, MirrorSpec};
+use ottla_metadata::{CreateMirror, METADATA_FEATURE, MirrorError, MirrorSpec};
 use ottla_net::timer;
 
 use super::changes;
@@ -30,9 +30,8 @@ pub(super) struct Proposal {
 pub(crate) async fn create(context: &Arc<Context>, name: String, spec: MirrorSpec) -> Result<Reply, CallError> {
     let deadline = timer::now() + CREATION_TIME_MAX;
     let Proposal { request, survey, blockers, .. } = Proposal::check(context, name.clone(), spec).await?;
-    if let Some(first) = blockers.first() {
-        let messages = Vec::from_iter(blockers.iter().map(|blocker| blocker.message.as_str()));
-        return Err(CallError::Source(Problem::new(first.kind, messages.join("; "))));
+    if !blockers.is_empty() {
+        return Err(rejection(&blockers));
     }
     context.decide(request).await?;
     if let Ok(mirror) = context.mirror(&name) {
@@ -40,6 +39,19 @@ pub(crate) async fn create(context: &Arc<Context>, name: String, spec: MirrorSpe
         let _ = timer::timeout(deadline.duration_since(timer::now()), changes::extend(context, &mirror, &survey)).await;
     }
     Ok(Reply::Done)
+}
+
+/// The error for `blockers`. The remedies of most kinds of problems are for a mirror that exists.
+fn rejection(blockers: &[Problem]) -> CallError {
+    match blockers {
+        [only] if matches!(only.kind, ProblemKind::TopicExists | ProblemKind::AccessDenied) => {
+            CallError::Source(only.clone())
+        }
+        _ => {
+            let messages = Vec::from_iter(blockers.iter().map(|blocker| blocker.message.as_str()));
+            MirrorError::Invalid(messages.join("; ")).into()
+        }
+    }
 }
 
 impl Proposal {

@@ -65,6 +65,10 @@ pub(crate) async fn plan(context: &Arc<Context>, name: String, spec: MirrorSpec)
     }
     plan.acls = tolerate(&mut plan, acls).map(|acls| acls.len());
     plan.schema_subjects = tolerate(&mut plan, subjects).map(|subjects| subjects.len());
+    if let Some(topic) = survey.audit_topic {
+        let message = "a topic with the name of this cluster's audit topic is not copied";
+        plan.caveats.push(Caveat { topics: vec![topic], ..Caveat::new(CaveatKind::Other, message) });
+    }
     plan.caveats.sort_by_key(|caveat| caveat.kind);
     Ok(Reply::Plan(Box::new(plan)))
 }

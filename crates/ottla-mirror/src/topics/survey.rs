@@ -36,6 +36,8 @@ pub(super) struct Survey {
     pub(super) followed: Vec<(SourceTopic, Arc<Topic>)>,
     /// The topics that cannot be copied.
     pub(super) problems: TopicProblems,
+    /// The selected topic that is left out because this cluster's audit topic has its name.
+    pub(super) audit_topic: Option<String>,
 }
 
 /// A topic of the source.
@@ -91,7 +93,12 @@ impl Survey {
             let added = match topic.is_internal || scope.is_reserved(name) {
                 false => survey.add(image, mirror, name, topic),
                 true if named.contains(name) => Err(other("internal topics and the audit topic cannot be mirrored")),
-                true => Ok(()),
+                true => {
+                    if scope.audit_topic.as_deref() == Some(name) {
+                        survey.audit_topic = Some(name.to_owned());
+                    }
+                    Ok(())
+                }
             };
             if let Err(cause) = added {
                 survey.problems.add(name, cause);
@@ -142,6 +149,9 @@ impl Survey {
 impl SourceTopic {
     fn of(name: &str, topic: &MetadataResponseTopic) -> Result<SourceTopic, Problem> {
         let name = TopicName::new(name).map_err(|_| other("this is not a valid topic name"))?;
+        if topic.error_code == ErrorCode::UnknownTopicOrPartition.code() {
+            return Err(Problem::new(ProblemKind::TopicMissing, "the source has no such topic"));
+        }
         if topic.error_code != ErrorCode::None.code() {
             return Err(problem::of_code(topic.error_code));
         }
@@ -203,7 +213,10 @@ fn other(message: impl ToString) -> Problem {
 #[cfg(test)]
 mod tests {
     use ottla_base::{Offset, Uuid};
-    use ottla_metadata::{Ending, MirrorState, MirroredTopic, MirroredTopicRecord, Record, TopicRecord};
+    use ottla_metadata::{
+        Ending, FeatureLevelRecord, METADATA_FEATURE, METADATA_LEVELS, MirrorState, MirroredTopic, MirroredTopicRecord,
+        Record, TopicRecord,
+    };
     use ottla_protocol::messages::metadata_response::MetadataResponsePartition;
 
     use super::*;
@@ -224,7 +237,8 @@ mod tests {
 
     /// The survey of a mirror that has promoted the topic `promoted`, in a cluster whose audit topic is `audit`.
     fn survey(names: &[&str], local: &[(&str, Option<MirroredTopic>)], source: &[MetadataResponseTopic]) -> Survey {
-        let mut records = Vec::new();
+        let level = FeatureLevelRecord { name: METADATA_FEATURE.to_owned(), level: METADATA_LEVELS.max };
+        let mut records = vec![Record::FeatureLevel(level)];
         for (number, (name, copy)) in (2..).zip(local) {
             let topic_id = TopicId(Uuid([number; 16]));
             records.push(Record::Topic(TopicRecord { name: TopicName::new(name).unwrap(), topic_id }));
@@ -257,6 +271,7 @@ mod tests {
         let source = [&all.map(listed)[..], &[listed("marked").with_is_internal(true)]].concat();
         let of_all = survey(&[], &[], &source);
         assert_eq!((names(&of_all), kinds(&of_all)), (vec!["__mine", "_schemas"], vec![]));
+        assert_eq!(of_all.audit_topic.as_deref(), Some("audit"));
         let by_name = survey(&["audit", "promoted"], &[], &source);
         assert_eq!((names(&by_name), kinds(&by_name)), (vec![], vec![ProblemKind::Other]));
     }

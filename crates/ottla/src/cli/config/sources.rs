@@ -35,14 +35,14 @@ impl Sources {
 
     /// Reads and checks the settings. Errors: the file cannot be read.
     pub(in crate::cli) fn examine(&self) -> anyhow::Result<Examination> {
-        self.examine_with(None, None)
+        self.examine_with(None, [])
     }
 
-    /// The same with one more listener, and one more override.
+    /// The same with one more listener, and more overrides.
     pub(in crate::cli) fn examine_with(
         &self,
         listener: Option<&Endpoint>,
-        setting: Option<String>,
+        settings: impl IntoIterator<Item = String>,
     ) -> anyhow::Result<Examination> {
         let content = self.file.as_ref().map(|path| -> anyhow::Result<Vec<u8>> {
             let content = read_file(&OsDisk, path, PROPERTIES_LEN_MAX)?;
@@ -51,7 +51,7 @@ impl Sources {
         let content = content.transpose()?;
         let name = self.file.as_ref().map(|path| path.display().to_string()).unwrap_or_default();
         let file = content.as_ref().map(|content| PropertiesFile { name: &name, content });
-        let overrides = Vec::from_iter(self.overrides.iter().cloned().chain(setting));
+        let overrides = Vec::from_iter(self.overrides.iter().cloned().chain(settings));
         Ok(Examination::with_listener(file, std::env::vars_os(), &overrides, listener, &OsFiles))
     }
 }

@@ -21,9 +21,11 @@ pub(super) struct ExtraListeners {
 }
 
 impl ExtraListeners {
-    /// Reads and checks the settings of `sources`, with these listeners. `--registry` replaces `registry.listeners`.
-    pub(super) fn examine(&self, sources: &Sources) -> anyhow::Result<Examination> {
-        let examination = sources.examine_with(self.redis.as_ref(), self.registry_setting());
+    /// Reads and checks the settings of `sources`, with these listeners and further `overrides`. `--registry` replaces
+    /// `registry.listeners`.
+    pub(super) fn examine(&self, sources: &Sources, overrides: &[String]) -> anyhow::Result<Examination> {
+        let overrides = overrides.iter().cloned().chain(self.registry_setting());
+        let examination = sources.examine_with(self.redis.as_ref(), overrides);
         examination.map_err(|error| self.suggest_equals(error, sources))
     }
 

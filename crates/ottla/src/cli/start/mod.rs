@@ -14,7 +14,7 @@ use ottla_base::{OsEntropy, SystemClock, ThreadWorkers};
 use ottla_net::timer;
 use ottla_net::transport::TcpTransport;
 use ottla_node::{DataThreads, Environment, ListenError, Node};
-use ottla_settings::{Configuration, SecurityProtocol, Warning};
+use ottla_settings::{Configuration, MirrorSource, SecurityProtocol, Warning};
 use ottla_storage::OpenError;
 use ottla_storage::disk::{LockError, OsDisk, raise_open_files_limit, survive_file_length_limit};
 use tokio::runtime::{Builder, Runtime};
@@ -48,6 +48,16 @@ pub(super) struct Start {
 
     #[command(flatten)]
     extra_listeners: ExtraListeners,
+
+    /// A cluster that `ottla mirror create` can copy from; short for the setting mirror.source.NAME.bootstrap.servers
+    #[arg(long = "mirror-source", value_name = "NAME=HOST:PORT", value_parser = parse_mirror_source)]
+    mirror_sources: Vec<String>,
+}
+
+/// Reads `NAME=HOST:PORT[,..]` as the setting that it is short for.
+fn parse_mirror_source(text: &str) -> Result<String, &'static str> {
+    let (name, servers) = text.split_once('=').ok_or("expected NAME=HOST:PORT, such as old=kafka:9092")?;
+    MirrorSource::setting(name, servers)
 }
 
 pub(super) fn run(start: &Start) -> anyhow::Result<()> {
@@ -58,7 +68,7 @@ pub(super) fn run(start: &Start) -> anyhow::Result<()> {
 fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
     let loggers = logging::init(format)?;
     tracing::info!("{}", screen::version());
-    let examination = start.extra_listeners.examine(&start.sources)?;
+    let examination = start.extra_listeners.examine(&start.sources, &start.mirror_sources)?;
     Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!(code = "config-warning", "{line}"));
     let mut loaded = examination.into_configuration()?;
     identity::adopt_cluster_id(&OsDisk, &mut loaded.broker)?;

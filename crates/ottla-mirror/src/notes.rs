@@ -53,10 +53,12 @@ impl Notes {
     /// Replaces the problems of a `subject`, and warns of new ones.
     pub(crate) fn set(&self, mirror_id: Uuid, subject: Subject, problems: Vec<Problem>) {
         let problems = bounded(problems);
+        // A source that is down holds up all subjects, and needs one warning.
+        let known = if problems.is_empty() { Vec::new() } else { self.problems(mirror_id) };
         let news = self.notes.lock().entry((mirror_id, subject)).or_default().replace(problems, timer::now());
         let image = self.published.get();
         let Some(mirror) = image.mirror_by_id(mirror_id) else { return };
-        for problem in news {
+        for problem in news.iter().filter(|problem| !known.contains(problem)) {
             tracing::warn!(
                 code = "mirror-problem",
                 mirror = mirror.name.as_str(),

@@ -6,8 +6,9 @@ use std::io;
 use ottla_admin::mirrors::{Problem, ProblemKind};
 use ottla_client::{BrokerError, ClusterError, Rejection};
 use ottla_metadata::Mirror;
-use ottla_protocol::ErrorCode;
+use ottla_net::CallError;
 use ottla_protocol::messages::MetadataResponse;
+use ottla_protocol::{ApiKey, ErrorCode};
 
 use crate::sources::Unusable;
 
@@ -19,6 +20,10 @@ pub(crate) fn of_broker(error: &BrokerError) -> Problem {
                 Some(unusable) => Problem::new(ProblemKind::SourceNotConfigured, unusable),
                 None => of(ProblemKind::AuthenticationFailed, "failed to authenticate to the source", error),
             }
+        }
+        BrokerError::Call { api: ApiKey::ApiVersions, source: CallError::Closed, .. } => {
+            let summary = "the source closes new connections, as it does if security.protocol lacks its TLS";
+            of(ProblemKind::SourceUnreachable, summary, error)
         }
         BrokerError::NotServed { .. } => of(ProblemKind::SourceTooOld, "the source's version does not fit", error),
         _ => of(ProblemKind::SourceUnreachable, "the source does not respond", error),

@@ -86,10 +86,7 @@ impl Sources {
         self.transports.get(source).ok_or_else(|| {
             let names = Vec::from_iter(self.transports.keys().map(String::as_str));
             let defined = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-            let message = format!(
-                "a broker has no source named '{source}' (it has {defined}): start each broker with the setting \
-                 mirror.source.{source}.bootstrap.servers=HOST:PORT, or with --mirror-source {source}=HOST:PORT"
-            );
+            let message = format!("a broker has no mirror.source.{source}.bootstrap.servers (its sources: {defined})");
             Problem::new(ProblemKind::SourceNotConfigured, message)
         })
     }
@@ -203,8 +200,8 @@ mod tests {
         let sources = sources(&["east.bootstrap.servers=a:1", "west.bootstrap.servers=b:1"]);
         let Problem { kind, message } = sources.admin("old").unwrap_err();
         assert_eq!(kind, ProblemKind::SourceNotConfigured);
-        assert!(message.contains("(it has east, west)"), "{message}");
-        assert!(message.contains("mirror.source.old.bootstrap.servers=HOST:PORT"), "{message}");
+        assert!(message.contains("(its sources: east, west)"), "{message}");
+        assert!(message.contains("mirror.source.old.bootstrap.servers"), "{message}");
     }
 
     #[tokio::test]

@@ -118,6 +118,24 @@ tests:
           - {labels: '{alertname="OttlaQueueDeadLettersStuck", group="slow"}', value: 1}
           - {labels: '{alertname="OttlaQueueLostJobs", group="slow"}', value: 1}
 
+  - name: mirrors
+    interval: 1m
+    input_series:
+      - {series: 'ottla_mirror_partitions{instance="a", mirror="fast", topic="orders", state="mirroring"}', values: 3x30}
+      - {series: 'ottla_mirror_partitions{instance="a", mirror="old", topic="orders", state="failed"}', values: _x10 1x20}
+      - {series: 'ottla_mirror_lag_seconds{instance="a", mirror="slow", topic="orders"}', values: 300x9 301x20}
+      - {series: 'ottla_mirror_partitions{instance="a", mirror="far", topic="orders", state="unknown"}', values: _x10 1x20}
+      - {series: 'ottla_mirror_problems{instance="a", mirror="denied", kind="access_denied"}', values: _x10 1x20}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname, mirror) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="OttlaMirrorFailed", mirror="old"}', value: 1}
+          - {labels: '{alertname="OttlaMirrorLagging", mirror="slow"}', value: 1}
+          - {labels: '{alertname="OttlaMirrorBlocked", mirror="far"}', value: 1}
+          - {labels: '{alertname="OttlaMirrorBlocked", mirror="denied"}', value: 1}
+
   - name: security
     interval: 1m
     input_series:

@@ -16,7 +16,7 @@ const REFERENCE: &str = include_str!("../../../../docs/reference/metrics.md");
 
 /// The functions and keywords that the queries use. Any other word must be a series or a label.
 const PROMQL: &str =
-    "and by histogram_quantile increase label_values last_over_time max max_over_time min on rate sum topk";
+    "and by histogram_quantile increase label_values last_over_time max max_over_time min on or rate sum topk";
 
 /// The labels that Prometheus adds to each series of a target.
 const TARGET_LABELS: [&str; 3] = ["job", "instance", "namespace"];

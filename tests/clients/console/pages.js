@@ -11,6 +11,7 @@ export async function emptyStates(tab) {
     Topics: ["No topics yet", "ottla produce"],
     Groups: ["No groups yet", "ottla consume"],
     Queues: ["No queues yet", "ottla queue create"],
+    Mirrors: ["No mirrors yet", "ottla mirror create"],
     Transactions: ["No transactions yet", "transactional.id"],
     Clients: ["No client is connected"],
     Security: ["No users yet", "ottla user add"],
@@ -62,6 +63,14 @@ export async function pages(tab, fixture) {
     await tab.follow(link);
     await tab.shows(text);
   }
+}
+
+export async function mirrors(tab) {
+  await tab.open("/mirrors");
+  await tab.follow("old");
+  await tab.shows("copied mirroring 2 100% 0 0 s", tab.table("topics"));
+  await tab.follow("copied");
+  await tab.shows("1 mirroring 0 0 0 0 s", tab.table("partitions"));
 }
 
 export async function lists(tab, fixture) {

@@ -7,7 +7,7 @@ import { killNode, rebalance, rebalanceNothing, showsOutage } from "./cluster.js
 import { dialogs, withKeyboard } from "./dialogs.js";
 import { Fixture } from "./fixture.js";
 import { login } from "./login.js";
-import { emptyStates, lists, pages, refreshes } from "./pages.js";
+import { emptyStates, lists, mirrors, pages, refreshes } from "./pages.js";
 import { queues } from "./queues.js";
 import { hostileRecords, records, stopAndContinue } from "./records.js";
 import { schemas } from "./schemas.js";
@@ -44,7 +44,11 @@ const scenarios = {
   },
 
   login,
-  schemas,
+
+  async "schemas-and-mirrors"(tab, fixture, registry) {
+    await schemas(tab, fixture, registry);
+    await mirrors(tab);
+  },
 };
 
 if (command === "check-types") {

@@ -53,7 +53,7 @@ async function withoutRegistry(tab, fixture) {
     await tab.open(path);
     await tab.shows("There are no schemas yet");
   }
-  assert.deepEqual((await fixture.api("/topics")).items.map(({ topic }) => topic), ["users"]);
+  assert.deepEqual((await fixture.api("/topics")).items.map(({ topic }) => topic), ["copied", "users"]);
 }
 
 async function register(registry) {

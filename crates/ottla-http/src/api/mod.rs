@@ -2,6 +2,7 @@
 
 pub(crate) mod actions;
 pub(crate) mod jobs;
+pub(crate) mod mirrors;
 pub(crate) mod openapi;
 pub(crate) mod queues;
 pub(crate) mod records;

@@ -10,12 +10,13 @@ use crate::gate::User;
 use crate::{Console, assets};
 
 /// The parts of the console, each with its path.
-const SECTIONS: [(&str, &str); 8] = [
+const SECTIONS: [(&str, &str); 9] = [
     ("Overview", "/"),
     ("Topics", "/topics"),
     ("Groups", "/groups"),
     ("Queues", "/queues"),
     ("Schemas", "/subjects"),
+    ("Mirrors", "/mirrors"),
     ("Transactions", "/transactions"),
     ("Clients", "/clients"),
     ("Security", "/users"),

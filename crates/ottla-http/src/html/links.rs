@@ -62,6 +62,10 @@ impl Links<'_> {
         format!("{}/schema?id={id}", self.0)
     }
 
+    pub(crate) fn mirror(self, name: &str) -> String {
+        format!("{}/mirrors/{}", self.0, encode(name))
+    }
+
     pub(crate) fn transaction(self, id: &str) -> String {
         format!("{}/transaction?id={}", self.0, encode(id))
     }

@@ -9,6 +9,7 @@ pub(crate) mod groups;
 pub(crate) mod job;
 pub(crate) mod jobs;
 pub(crate) mod login;
+pub(crate) mod mirrors;
 pub(crate) mod overview;
 pub(crate) mod queue;
 pub(crate) mod queues;

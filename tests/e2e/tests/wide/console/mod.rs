@@ -5,7 +5,7 @@ use std::thread;
 
 use anyhow::Result;
 use testkit::certificates::Authority;
-use testkit::{Browser, ClusterPlan, Launcher, free_port};
+use testkit::{Browser, ClusterPlan, Launcher, OttlaCli, free_port, requests};
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates/ottla-http/assets/console.js");
 const PREFIX: &str = "/ops/ottla";
@@ -16,8 +16,8 @@ fn chromium_uses_every_page_and_action() -> Result<()> {
     // The cluster's run waits for a rebalance and a failover, and the others use that time.
     let (alone, cluster) = thread::scope(|scope| {
         let cluster = scope.spawn(|| on_three_nodes_with_one_killed(&browser));
-        let alone =
-            on_one_node(&browser).and_then(|open| Ok((open, behind_a_login(&browser)? + &with_schemas(&browser)?)));
+        let alone = on_one_node(&browser)
+            .and_then(|open| Ok((open, behind_a_login(&browser)? + &with_schemas_and_a_mirror(&browser)?)));
         (alone, cluster.join().expect("a run ends with a result"))
     });
     let ((open, others), cluster) = (alone?, cluster?);
@@ -62,11 +62,14 @@ fn behind_a_login(browser: &Browser) -> Result<String> {
     browser.run(&["login", &format!("https://{}{PREFIX}", broker.admin_address()), &plain])
 }
 
-fn with_schemas(browser: &Browser) -> Result<String> {
+fn with_schemas_and_a_mirror(browser: &Browser) -> Result<String> {
+    let source = Launcher::default().start()?;
+    requests::make_topic(&mut source.client()?, "copied", 2, &[]);
     let registry = format!("http://127.0.0.1:{}", free_port()?);
     let launcher = Launcher::default().setting("console.access", "open").setting("registry.listeners", &registry);
-    let broker = launcher.admin()?.start()?;
-    browser.run(&["schemas", &format!("http://{}", broker.admin_address()), &broker.bootstrap(), &registry])
+    let broker = launcher.setting("mirror.source.old.bootstrap.servers", source.bootstrap()).admin()?.start()?;
+    OttlaCli::new(broker.bootstrap()).run(&["mirror", "create", "old"], b"")?;
+    browser.run(&["schemas-and-mirrors", &format!("http://{}", broker.admin_address()), &broker.bootstrap(), &registry])
 }
 
 /// The page routes that none of `visits` matches. Each is a line with a method and a path.

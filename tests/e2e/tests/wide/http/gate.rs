@@ -87,6 +87,7 @@ fn only_reads_are_served_under(client: &HttpClient, prefix: &str) -> Result<()> 
         match case.route.access {
             Access::Change => assert_fails(&page, 403, "console.read.only"),
             _ if case.target.contains(cases::TRANSACTION) => assert_fails(&page, 404, cases::TRANSACTION),
+            _ if case.name.ends_with("/mirrors/{name}") => assert_fails(&page, 404, "no mirror named"),
             Access::Public | Access::Read => assert!(page.status < 400, "{}: {page:?}", case.name),
         }
         let in_attributes =

@@ -202,6 +202,8 @@ fn is_success(case: &Case, page: &Page) -> bool {
         "POST /login" => destination == Some("/"),
         "POST /logout" => destination == Some("/login"),
         "GET /" => page.status == 200 || destination == Some("/topics"),
+        // A mirror would need a second cluster.
+        "GET /mirrors/{name}" | "GET /api/v1/mirrors/{name}" => page.status == 404,
         _ => page.status == 200,
     }
 }

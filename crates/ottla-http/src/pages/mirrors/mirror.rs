@@ -1,0 +1,187 @@
+//! A mirror with its problems, and a list of its topics or of the partitions of `?topic=`.
+
+use axum::response::Response;
+use hyper::StatusCode;
+use maud::{Markup, html};
+use ottla_admin::mirrors::{CopyState, MirrorDescription, MirrorSummary, PartitionCopy, TopicCopy};
+use ottla_admin::text::{counted, span};
+use serde::Deserialize;
+
+use super::{millis, progress, records, state_badge};
+use crate::call::Call;
+use crate::error::{Error, Result};
+use crate::html::layout::{Layout, live};
+use crate::html::links::encode;
+use crate::html::list::{Column, Listed, highest_first};
+use crate::html::{Tone, count, empty, notice, or_dash, sentence, text, tile, unresponsive};
+
+/// The most problems that are shown.
+const PROBLEMS_MAX: usize = 20;
+
+const TOPIC_COLUMNS: [Column<TopicCopy>; 6] = [
+    Column {
+        key: "topic",
+        label: "Topic",
+        class: "name",
+        order: |one, other| one.name.cmp(&other.name),
+        cell: |TopicCopy { name, .. }, call| {
+            let url = format!("{}?topic={}", call.links().mirror(call.param("name")), encode(name));
+            html! { a href=(url) { (text::name(name)) } }
+        },
+    },
+    Column {
+        key: "state",
+        label: "State",
+        class: "",
+        order: |one, other| one.state.cmp(&other.state),
+        cell: |topic, _| state_badge(topic.state),
+    },
+    Column {
+        key: "partitions",
+        label: "Partitions",
+        class: "number wide",
+        order: |one, other| highest_first(one.partitions.len(), other.partitions.len()),
+        cell: |topic, _| html! { (count(topic.partitions.len())) },
+    },
+    Column {
+        key: "copied",
+        label: "Copied",
+        class: "number wide",
+        order: |one, other| highest_first(one.progress_percent, other.progress_percent),
+        cell: |topic, _| progress(topic.state, topic.progress_percent),
+    },
+    Column {
+        key: "lag",
+        label: "Lag",
+        class: "number",
+        order: |one, other| highest_first(one.lag, other.lag),
+        cell: |topic, _| records(topic.state, topic.lag),
+    },
+    Column {
+        key: "behind",
+        label: "Behind",
+        class: "number",
+        order: |one, other| highest_first(one.lag_ms, other.lag_ms),
+        cell: |topic, _| millis(topic.state, topic.lag_ms),
+    },
+];
+
+const PARTITION_COLUMNS: [Column<PartitionCopy>; 6] = [
+    Column {
+        key: "partition",
+        label: "Partition",
+        class: "",
+        order: |one, other| one.partition.cmp(&other.partition),
+        cell: |partition, _| html! { (partition.partition) },
+    },
+    Column {
+        key: "state",
+        label: "State",
+        class: "name",
+        order: |one, other| (one.state, one.problem.is_none()).cmp(&(other.state, other.problem.is_none())),
+        cell: |PartitionCopy { state, problem, .. }, _| {
+            html! { (state_badge(*state)) @if let Some(problem) = problem { " " small { (text::line(&problem.message)) } } }
+        },
+    },
+    Column {
+        key: "copied",
+        label: "Copied to",
+        class: "number wide",
+        order: |one, other| highest_first(one.copied_end(), other.copied_end()),
+        cell: |partition, _| or_dash(partition.copied_end().map(count)),
+    },
+    Column {
+        key: "source",
+        label: "Source end",
+        class: "number wide",
+        order: |one, other| highest_first(one.source_end, other.source_end),
+        cell: |partition, _| or_dash(partition.source_end.map(count)),
+    },
+    Column {
+        key: "lag",
+        label: "Lag",
+        class: "number",
+        order: |one, other| highest_first(one.lag, other.lag),
+        cell: |partition, _| records(partition.state, partition.lag),
+    },
+    Column {
+        key: "behind",
+        label: "Behind",
+        class: "number",
+        order: |one, other| highest_first(one.lag_ms, other.lag_ms),
+        cell: |partition, _| millis(partition.state, partition.lag_ms),
+    },
+];
+
+#[derive(Deserialize)]
+struct Choice {
+    topic: Option<String>,
+}
+
+pub(crate) async fn page(call: Call) -> Result<Response> {
+    let Choice { topic } = call.query()?;
+    let mirror = call.views().describe_mirror(call.param("name")).await?;
+    match topic {
+        None => topics(&call, mirror),
+        Some(topic) => partitions(&call, mirror, &topic),
+    }
+}
+
+fn topics(call: &Call, mut mirror: MirrorDescription) -> Result<Response> {
+    let listed = Listed::new(call, &TOPIC_COLUMNS, std::mem::take(&mut mirror.topics), |it| vec![&it.name])?;
+    let summary = &mirror.summary;
+    let advice = html! { p { "The mirror creates each topic of the source that it selects." } };
+    Ok(layout(call, &summary.name).with_tools(listed.filter("topics")).render(live(html! {
+        (unresponsive(&mirror.unresponsive_brokers))
+        (problems(summary))
+        dl.tiles {
+            (tile("State", state_badge(summary.state)))
+            (tile("Copied", progress(summary.state, summary.progress_percent)))
+            (tile("Lag in records", records(summary.state, summary.lag)))
+            (tile("Behind", millis(summary.state, summary.lag_ms)))
+            (tile("Time left", millis(summary.state, summary.time_left_ms)))
+        }
+        (origin(&mirror))
+        @if summary.topic_count == 0 { (empty("No topics yet", advice)) } @else { (listed.table("topics")) }
+    })))
+}
+
+fn partitions(call: &Call, mirror: MirrorDescription, name: &str) -> Result<Response> {
+    let unknown = || Error::new(StatusCode::NOT_FOUND, format_args!("the mirror has no topic {name}"));
+    let topic = mirror.topics.into_iter().find(|topic| topic.name == name).ok_or_else(unknown)?;
+    let listed = Listed::new(call, &PARTITION_COLUMNS, topic.partitions, |_| Vec::new())?;
+    let layout = layout(call, name).under(&mirror.summary.name, call.links().mirror(&mirror.summary.name));
+    let tools = html! { a.button href=(call.links().topic(name, "")) { "Open the topic" } };
+    Ok(layout.with_tools(tools).render(live(html! {
+        (unresponsive(&mirror.unresponsive_brokers))
+        (listed.table("partitions"))
+    })))
+}
+
+fn layout<'a>(call: &'a Call, title: &str) -> Layout<'a> {
+    call.layout("Mirrors", title).under("Mirrors", call.links().to("/mirrors"))
+}
+
+fn problems(MirrorSummary { name, state, problems, .. }: &MirrorSummary) -> Markup {
+    let tone = if *state == CopyState::Failed { Tone::Bad } else { Tone::Warning };
+    html! {
+        @for problem in problems.iter().take(PROBLEMS_MAX) {
+            (notice(tone, html! { strong { (sentence(&problem.message)) } " " (sentence(&problem.remedy)) }))
+        }
+        @if problems.len() > PROBLEMS_MAX {
+            (notice(tone, sentence(&format!("`ottla mirror describe {name}` lists all {} problems", problems.len()))))
+        }
+    }
+}
+
+fn origin(MirrorDescription { summary, group_count, groups_age_ms, .. }: &MirrorDescription) -> Markup {
+    html! {
+        p.faint {
+            (counted(summary.topic_count, "topic", "topics")) " with " (counted(summary.partition_count, "partition", "partitions"))
+            " from source " (text::name(&summary.source)) ", cluster " (text::name(&summary.source_cluster_id)) "."
+            @if let Some((count, age_ms)) = group_count.zip(*groups_age_ms) {
+                " The offsets of " (counted(count, "group", "groups")) " were copied " (span(age_ms as f64 / 1000.0)) " ago."
+            }
+        }
+    }
+}

@@ -12,8 +12,8 @@ impl Problem {
             ProblemKind::SourceNotConfigured => (
                 "source_not_configured",
                 format!(
-                    "set {settings}.bootstrap.servers on every broker, with any TLS and SASL settings behind the same \
-                     prefix, or start each with `--mirror-source {source}=HOST:PORT`"
+                    "start every broker with `--mirror-source {source}=HOST:PORT`, or with the settings that begin with \
+                     {settings} and the files that they name"
                 ),
             ),
             ProblemKind::SourceUnreachable => (
@@ -55,7 +55,9 @@ impl Problem {
             ),
             ProblemKind::GroupInUse => (
                 "group_in_use",
-                "if the group is to follow the source, stop its members here and run `ottla group delete`".to_owned(),
+                "nothing, if the group has moved here; otherwise stop its members here, and set its offsets with \
+                 `ottla group reset-offsets`"
+                    .to_owned(),
             ),
             ProblemKind::SourceWritten => (
                 "source_written",

@@ -17,6 +17,7 @@ mod health;
 // These tools have their own directory because their command lines are Kafka's. They are built on the commands here.
 mod kafka_tools;
 mod log_dump;
+mod mirror;
 mod moves;
 mod outbox;
 mod partition;
@@ -75,6 +76,8 @@ enum Subcommands {
     Queue(queue::Queue),
     /// List, register, check and delete schemas, and import another registry
     Schema(schema::Schema),
+    /// Copy topics from Kafka or another cluster with identical offsets, and switch over
+    Mirror(mirror::Mirror),
     /// Publish the rows of an outbox table in PostgreSQL
     Outbox(outbox::Outbox),
     /// List, describe and abort transactions, and find hanging ones
@@ -116,6 +119,7 @@ pub fn run(command: Command) -> anyhow::Result<()> {
         Some(Subcommands::Group(group)) => group::run(group),
         Some(Subcommands::Queue(queue)) => queue::run(queue),
         Some(Subcommands::Schema(schema)) => schema::run(schema),
+        Some(Subcommands::Mirror(mirror)) => mirror::run(mirror),
         Some(Subcommands::Outbox(outbox)) => outbox::run(outbox),
         Some(Subcommands::Transaction(transaction)) => transaction::run(transaction),
         Some(Subcommands::Partition(partition)) => partition::run(partition),
@@ -178,6 +182,8 @@ mod tests {
             "ottla partition reassign t --partition -1 --to 1",
             "ottla transaction abort --topic t --partition 0 --start-offset -1",
             "ottla schema get s --version -1",
+            "ottla mirror create m --connections -1",
+            "ottla mirror promote m --wait -5s",
             "ottla quorum remove -1",
             "ottla broker unregister -1",
             "ottla broker drain -1",

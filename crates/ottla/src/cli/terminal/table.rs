@@ -30,7 +30,7 @@ impl Table {
     }
 
     fn is_numeric(&self, column: usize) -> bool {
-        self.rows.iter().all(|row| row[column].parse::<f64>().is_ok() || row[column] == "-")
+        self.rows.iter().all(|row| row[column].parse::<f64>().is_ok() || matches!(&*row[column], "-" | "unknown"))
     }
 }
 

@@ -36,6 +36,9 @@ struct Report {
     #[serde(flatten)]
     topic: TopicDescription,
     readers: Vec<Reader>,
+    /// The mirror that keeps the topic read-only, if the user may know it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mirror: Option<String>,
 }
 
 pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
@@ -43,16 +46,22 @@ pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
         let topics = admin.for_each(&describe.topics, async |topic| admin.describe_topic(topic).await).await;
         let found = Vec::from_iter(topics.iter().flatten().map(|topic| topic.topic.clone()));
         let readers = if found.is_empty() { Vec::new() } else { super::readers::find(admin, &found).await };
+        // Kafka has no mirrors, and a user may lack the right to see them.
+        let mirrors = if found.is_empty() { None } else { admin.mirrored_topics().await.ok() };
         let report = |topic: TopicDescription| Report {
             readers: readers.iter().filter(|it| it.topic == topic.topic).cloned().collect(),
+            mirror: mirrors.as_ref().and_then(|mirrors| mirrors.get(&topic.topic)).cloned(),
             topic,
         };
         describe.output.show_each(topics.into_iter().map(|topic| topic.map(report)).collect(), render)
     })
 }
 
-fn render(Report { topic, readers }: &Report) -> String {
+fn render(Report { topic, readers, mirror }: &Report) -> String {
     let mut text = format!("topic {}, id {}\n", topic.topic, topic.topic_id);
+    if let Some(mirror) = mirror {
+        text += &format!("  read-only until it is promoted: see `ottla mirror describe {mirror}`\n");
+    }
     for (name, value) in &topic.settings {
         text += &format!("  {name}={}\n", value.as_deref().unwrap_or("(hidden)"));
     }

@@ -1,0 +1,190 @@
+//! `ottla mirror create`.
+
+use std::time::Duration;
+
+use anyhow::ensure;
+use ottla_admin::Admin;
+use ottla_admin::text::counted;
+use ottla_metadata::{MirrorSpec, Selection};
+use serde::Serialize;
+
+use super::{Target, advise, plan, problem_lines};
+use crate::cli::args::duration;
+use crate::cli::moves::parse_rate;
+
+/// The pattern that excludes all groups, even one with a line break in its name.
+pub(super) const ALL_NAMES: &str = "(?s).*";
+
+/// The default timeout. A broker sends many requests to the source, which may be distant, and creates the topics.
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The arguments of `ottla mirror create`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Run this against the cluster that receives the copy. Its brokers define the source, which is Apache Kafka or Ottla: start
+them with --mirror-source NAME=HOST:PORT, or set mirror.source.NAME.bootstrap.servers.
+
+Records keep their offsets, and the topics are read-only until they are promoted. New topics and partitions follow. Without
+--topic and --topic-pattern, all topics are copied. A pattern is a regular expression that matches a whole name. The timeout is
+120 seconds by default.
+
+Examples:
+    ottla mirror create old --dry-run
+    ottla mirror create old --acls --exclude-topic 'test-.*'
+    ottla mirror create standby --source main --topic orders --topic-pattern 'pay.*' --keep 7d"
+)]
+pub(super) struct Create {
+    /// The source's name in the brokers' settings [default: the mirror's name]
+    #[arg(long, value_name = "NAME")]
+    source: Option<String>,
+
+    /// Copy this topic; may be repeated
+    #[arg(long = "topic", value_name = "TOPIC")]
+    topics: Vec<String>,
+
+    /// Copy the topics that match; may be repeated
+    #[arg(long = "topic-pattern", value_name = "PATTERN")]
+    topic_patterns: Vec<String>,
+
+    /// Leave out the topics that match; may be repeated
+    #[arg(long = "exclude-topic", value_name = "PATTERN")]
+    excluded_topics: Vec<String>,
+
+    /// Copy the offsets of this group; may be repeated [default: all groups]
+    #[arg(long = "group", value_name = "GROUP")]
+    groups: Vec<String>,
+
+    /// Copy the offsets of the groups that match; may be repeated
+    #[arg(long = "group-pattern", value_name = "PATTERN")]
+    group_patterns: Vec<String>,
+
+    /// Leave out the groups that match; may be repeated
+    #[arg(long = "exclude-group", value_name = "PATTERN")]
+    excluded_groups: Vec<String>,
+
+    /// Copy no group offsets
+    #[arg(long, conflicts_with_all = ["groups", "group_patterns", "excluded_groups"])]
+    no_groups: bool,
+
+    /// Copy ACLs too
+    #[arg(long)]
+    acls: bool,
+
+    /// Copy schemas too, with their ids
+    #[arg(long)]
+    schemas: bool,
+
+    /// Keep records up to this age even if the source has deleted them
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = duration::parse)]
+    keep: Option<Duration>,
+
+    /// Replicas of each partition here [default: the cluster's]
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = clap::value_parser!(i16).range(1..))]
+    replication_factor: Option<i16>,
+
+    /// The most bytes per second that each broker copies, such as 50M
+    #[arg(long, value_name = "BYTES_PER_S", allow_negative_numbers = true, value_parser = parse_rate)]
+    rate: Option<u64>,
+
+    /// The most connections from each broker to each broker of the source
+    #[arg(long, value_name = "N", allow_negative_numbers = true, default_value_t = MirrorSpec::CONNECTIONS)]
+    connections: u16,
+
+    /// Show what would be copied and what would not carry over, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+
+    #[command(flatten)]
+    mirror: Target,
+}
+
+/// The output of `ottla mirror create`.
+#[derive(Debug, Serialize)]
+struct Created<'a> {
+    name: &'a str,
+    source: &'a str,
+    /// The topics that it has so far.
+    topic_count: Option<usize>,
+}
+
+pub(super) fn run(create: &Create) -> anyhow::Result<()> {
+    let (mirror, spec) = (&create.mirror, &create.spec());
+    mirror.connect.run_within(TIMEOUT, async |admin| {
+        let outcome =
+            if create.dry_run { preview(admin, mirror, spec).await } else { begin(admin, mirror, spec).await };
+        outcome.map_err(|error| advise(error, &mirror.name, &spec.source))
+    })
+}
+
+async fn preview(admin: &Admin, mirror: &Target, spec: &MirrorSpec) -> anyhow::Result<()> {
+    let plan = admin.plan_mirror(&mirror.name, spec).await?;
+    mirror.output.show(&plan, &plan::render(&plan))?;
+    ensure!(plan.blockers.is_empty(), "the mirror cannot be created like this");
+    Ok(())
+}
+
+async fn begin(admin: &Admin, Target { name, output, .. }: &Target, spec: &MirrorSpec) -> anyhow::Result<()> {
+    admin.create_mirror(name, spec).await?;
+    // The mirror exists now, so the command does not fail for the lack of a description.
+    let summary = admin.describe_mirror(name).await.ok().map(|mirror| mirror.summary);
+    let topic_count = summary.as_ref().map(|summary| summary.topic_count);
+    let topics = topic_count.map(|count| format!(", with {}", counted(count, "topic", "topics")));
+    let mut text = format!("created mirror {name} of source {}{}\n", spec.source, topics.unwrap_or_default());
+    // New partitions have no leader for a moment.
+    let problems = summary.iter().flat_map(|summary| &summary.problems).filter(|problem| problem.kind != "no_leader");
+    text.extend(problems.map(|problem| problem_lines("problem", problem)));
+    text += &format!("follow its progress with `ottla mirror describe {name}`\n");
+    output.show(&Created { name, source: &spec.source, topic_count }, &text)
+}
+
+impl Create {
+    fn spec(&self) -> MirrorSpec {
+        let selection = |names: &[String], patterns: &[String], excluded: &[String]| Selection {
+            names: names.to_vec(),
+            patterns: patterns.to_vec(),
+            excluded: excluded.to_vec(),
+        };
+        MirrorSpec {
+            source: self.source.as_ref().unwrap_or(&self.mirror.name).clone(),
+            topics: selection(&self.topics, &self.topic_patterns, &self.excluded_topics),
+            groups: match self.no_groups {
+                true => selection(&[], &[], &[ALL_NAMES.to_owned()]),
+                false => selection(&self.groups, &self.group_patterns, &self.excluded_groups),
+            },
+            copies_acls: self.acls,
+            copies_schemas: self.schemas,
+            keep_ms: self.keep.map(|keep| u64::try_from(keep.as_millis()).unwrap_or(u64::MAX)),
+            replication_factor: self.replication_factor,
+            rate_max: self.rate,
+            connections: self.connections,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        create: Create,
+    }
+
+    fn spec(line: &str) -> Result<MirrorSpec, clap::Error> {
+        Line::try_parse_from(line.split(' ')).map(|line| line.create.spec())
+    }
+
+    #[test]
+    fn name_alone_mirrors_all_of_the_source_with_that_name() {
+        assert_eq!(spec("create old").unwrap(), MirrorSpec::of("old"));
+    }
+
+    #[test]
+    fn no_groups_excludes_all_and_allows_no_choice() {
+        assert_eq!(spec("create old --no-groups").unwrap().groups.excluded, [ALL_NAMES]);
+        assert!(spec("create old --no-groups --group billing").is_err());
+    }
+}

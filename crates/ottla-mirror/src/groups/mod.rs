@@ -75,6 +75,10 @@ impl Copier {
             self.configured = None;
             self.context.notes.set(mirror.mirror_id, Subject::ShareGroups, Vec::new());
         }
+        // The round may have waited for a source that a failover has left behind.
+        if !problems.is_empty() && mirroring_topics(&self.context, mirror).is_empty() {
+            problems.clear();
+        }
         self.context.notes.set(mirror.mirror_id, Subject::Groups, problems);
     }
 

@@ -53,6 +53,8 @@ pub(crate) enum Table {
     Jobs,
     Streams,
     Registry,
+    Mirror,
+    MirrorPartitions,
 }
 
 /// The nodes of a case.
@@ -100,6 +102,10 @@ pub(crate) enum Load {
     /// So many HTTP connections, each of which posts a record and waits for the response.
     Http(usize),
     Registry(Registry),
+    /// A topic of Apache Kafka is copied to the node.
+    Mirror(Mirror),
+    /// A node at rest that has the records of [`Mirror::CaughtUp`] in an ordinary topic.
+    Unmirrored,
 }
 
 /// Keyed records from producers that behave like Kafka's Java producer.
@@ -187,6 +193,16 @@ pub(crate) enum Registry {
     Produce { load: HotPath, is_validated: bool },
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mirror {
+    /// A backlog on the same machine.
+    Near,
+    /// A backlog behind a delaying relay.
+    Distant,
+    /// One batch in each partition, which is copied before the window.
+    CaughtUp,
+}
+
 /// The number and size of the records in a batch.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct BatchShape {
@@ -200,8 +216,10 @@ impl Case {
         let others: &[Subject] = match self.load {
             // Earlier builds lack these features.
             Load::Registry(_) | Load::Schedules | Load::Queue(Queue::Keys { .. }) => return vec![Ottla],
+            Load::Mirror(Mirror::CaughtUp) => return vec![Ottla],
+            Load::Mirror(_) => return vec![Ottla, MirrorMaker],
             Load::Queue(Queue::NodeWorker { .. }) => return vec![Ottla, Redis],
-            Load::Distance | Load::Http(_) => &[],
+            Load::Distance | Load::Http(_) | Load::Unmirrored => &[],
             Load::Stream(_) => &[Redis],
             Load::Queue(_) => &[Kafka, Redis],
             Load::HotPath(_) | Load::Java => &[Kafka, Floor],

@@ -20,7 +20,7 @@ const SUSTAINED_SECONDS: f64 = 120.0;
 const LONE: Replay = Replay { batch: ONE_RECORD, in_flight: 1, is_tls: false };
 const BULK: Replay = Replay { batch: LARGE, in_flight: 5, is_tls: false };
 
-/// All cases. Those of a site are together, so that one Kafka cluster serves them.
+/// All cases. Those in which Kafka takes turns are together by site, so that one cluster serves them.
 pub(crate) fn all() -> Vec<Case> {
     let distance = case("distance", "a new follower, 20 ms away", Table::Fetch, Load::Distance);
     let one_node =
@@ -28,7 +28,7 @@ pub(crate) fn all() -> Vec<Case> {
     let failover = Load::Registry(Registry::Failover);
     let failover = case("registry-failover", "3 nodes: `kill -9` of its leader", Table::Registry, failover);
     let rest = vec![Case { site: ThreeNodes, ..failover }, Case { site: Distant, ..distance }];
-    [one_node, common(ThreeNodes), small_replicated(), rest].concat()
+    [one_node, common(ThreeNodes), small_replicated(), rest, mirror()].concat()
 }
 
 pub(crate) fn named(name: &str) -> Result<Case> {
@@ -194,6 +194,21 @@ fn registry() -> Vec<Case> {
             Registry::Produce { load, is_validated: false },
         ),
         registry("registry-validated", "the same, with ids checked", Registry::Produce { load, is_validated: true }),
+    ]
+}
+
+fn mirror() -> Vec<Case> {
+    let backlog = |name, title, load| Case { partitions: 12, ..case(name, title, Table::Mirror, Load::Mirror(load)) };
+    let at_rest = |name, title, load| Case {
+        partitions: 5_000,
+        seconds: 15.0,
+        ..case(name, title, Table::MirrorPartitions, load)
+    };
+    vec![
+        Case { seconds: 8.0, ..backlog("mirror", "on the same machine", Mirror::Near) },
+        backlog("mirror-distant", "100 ms of round trip, 12 connections", Mirror::Distant),
+        at_rest("mirror-partitions", "5,000 mirrored partitions", Load::Mirror(Mirror::CaughtUp)),
+        at_rest("mirror-none", "the same in an ordinary topic", Load::Unmirrored),
     ]
 }
 

@@ -88,8 +88,8 @@ impl Cluster {
         }
     }
 
-    /// Starts `binary` for `case`, with its data below `parent`.
-    pub(crate) fn ottla(binary: &Path, case: &Case, parent: &DataDirectory) -> Result<Cluster> {
+    /// Starts `binary` for `case`, with `more` settings and its data below `parent`.
+    pub(crate) fn ottla(binary: &Path, case: &Case, more: &[String], parent: &DataDirectory) -> Result<Cluster> {
         let site = case.site;
         let directory = parent.child()?;
         let addresses = || (0..site.nodes()).map(|_| free_address()).collect::<Result<Vec<_>>>();
@@ -123,7 +123,7 @@ impl Cluster {
             let log_dir = directory.path().join((index + 1).to_string());
             let launcher = Launcher::default().binary(binary).listen_at(*client).data_dir(&log_dir);
             let launcher = if has_redis { launcher.redis()? } else { launcher };
-            brokers.push(launcher.settings(settings).spawn()?);
+            brokers.push(launcher.settings(settings).settings(more).spawn()?);
         }
         brokers.iter_mut().try_for_each(Broker::wait_until_ready)?;
         let node = |it: &Broker| Node { address: it.address(), pid: it.pid(), log_dir: it.data_dir().to_owned() };
@@ -134,11 +134,12 @@ impl Cluster {
         Cluster { http_address, redis_address, registry_addresses, tls, ..cluster }.joined()
     }
 
-    /// Starts Apache Kafka with its data below `parent`.
-    pub(crate) fn kafka(site: Site, has_tls: bool, parent: &DataDirectory) -> Result<Cluster> {
+    /// Starts Apache Kafka with `more` settings and its data below `parent`.
+    pub(crate) fn kafka(site: Site, has_tls: bool, more: &[String], parent: &DataDirectory) -> Result<Cluster> {
         let directory = parent.child()?;
         let tls = has_tls.then(Tls::new).transpose()?;
         let mut settings = Vec::from(KAFKA_SETTINGS.map(str::to_owned));
+        settings.extend_from_slice(more);
         settings.push(format!("log.dirs={}/{{node}}", directory.path().display()));
         if let Some(tls) = &tls {
             settings.push(format!("listeners+=SSL://{}", tls.address));
@@ -238,7 +239,7 @@ impl Tls {
     }
 }
 
-fn free_address() -> Result<SocketAddr> {
+pub(crate) fn free_address() -> Result<SocketAddr> {
     Ok((Ipv4Addr::LOCALHOST, free_port()?).into())
 }
 

@@ -38,6 +38,8 @@ pub(crate) enum Metric {
     CpuUsPerRequest,
     CpuUsPerRecord,
     CpuSPerGb,
+    /// That of the cluster from which a mirror copies.
+    SourceCpuSPerGb,
     /// The peak of the largest node.
     ResidentMb,
     /// For each node.
@@ -46,6 +48,8 @@ pub(crate) enum Metric {
     DiskBytesPerByte,
     /// Bytes that the device read for each byte that was fetched.
     DiskReadsPerByte,
+    /// The metric of a limit that refers to another case, divided by that of the same round there.
+    PairedRatio,
     /// CPU time of the load generator.
     ClientCores,
     /// CPU time of everything else: the kernel's threads, JIT compilers, idle subjects, other programs.
@@ -83,10 +87,12 @@ impl Metric {
             Metric::CpuUsPerRequest => "CPU per request, µs",
             Metric::CpuUsPerRecord => "CPU per record, µs",
             Metric::CpuSPerGb => "CPU per GB, s",
+            Metric::SourceCpuSPerGb => "the source's CPU per GB, s",
             Metric::ResidentMb => "memory, MB",
             Metric::DiskWritesPerS => "disk writes/s",
             Metric::DiskBytesPerByte => "disk bytes per byte",
             Metric::DiskReadsPerByte => "share read from disk",
+            Metric::PairedRatio => "ratio to the other case",
             Metric::ClientCores => "client, cores",
             Metric::OtherCores => "others, cores",
         }

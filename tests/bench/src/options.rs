@@ -48,6 +48,8 @@ pub(crate) struct Turn<'a> {
     pub(crate) case: &'a Case,
     pub(crate) subject: Subject,
     pub(crate) seconds: f64,
+    /// It counts from 0.
+    pub(crate) round: usize,
 }
 
 /// The value of a `--case`.
@@ -62,12 +64,26 @@ struct Selection {
 }
 
 impl Options {
+    /// The turns at `cases`, in order. A machine's speed drifts, so two cases that a limit compares take their rounds by
+    /// turns.
+    pub(crate) fn all_turns<'a>(&self, cases: &'a [Case]) -> Vec<Turn<'a>> {
+        let are_compared =
+            |case: &Case, next: &Case| report::reference(&next.name).is_some_and(|(name, _)| name == case.name);
+        let by_round = |compared: &'a [Case]| {
+            let mut turns = Vec::from_iter(compared.iter().flat_map(|case| self.turns(case)));
+            turns.sort_by_key(|turn| turn.round);
+            turns
+        };
+        cases.chunk_by(are_compared).flat_map(by_round).collect()
+    }
+
     /// The turns at `case`, in order. Another subject begins each round.
-    pub(crate) fn turns<'a>(&self, case: &'a Case) -> Vec<Turn<'a>> {
+    fn turns<'a>(&self, case: &'a Case) -> Vec<Turn<'a>> {
         let mut entrants = Vec::from_iter(case.subjects().into_iter().filter_map(|it| self.entrant(case, it)));
         let mut turns = Vec::new();
         for round in 0..entrants.iter().map(|(_, rounds)| *rounds).max().unwrap_or(0) {
-            turns.extend(entrants.iter().filter(|(_, rounds)| round < *rounds).map(|(turn, _)| *turn));
+            let remaining = entrants.iter().filter(|(_, rounds)| round < *rounds);
+            turns.extend(remaining.map(|(turn, _)| Turn { round, ..*turn }));
             entrants.rotate_left(1);
         }
         turns
@@ -81,7 +97,7 @@ impl Options {
         }
         let selection = self.selections.iter().rfind(|it| it.matches(case) && is_among(&it.subjects))?;
         let seconds = selection.seconds.or(self.seconds).unwrap_or(case.seconds);
-        Some((Turn { case, subject, seconds }, selection.rounds.unwrap_or(self.rounds)))
+        Some((Turn { case, subject, seconds, round: 0 }, selection.rounds.unwrap_or(self.rounds)))
     }
 }
 
@@ -131,6 +147,14 @@ mod tests {
         let turns = Vec::from_iter(options.turns(&case).iter().map(|it| format!("{} {}", it.subject, it.seconds)));
         assert_eq!(turns, ["Ottla 20", "Kafka 7", "floor 20", "floor 20", "Ottla 20"]);
         assert!(options.turns(&cases::named("distance").unwrap()).is_empty());
+    }
+
+    #[test]
+    fn compared_cases_alternate() {
+        let options = Options::parse_from("bench --rounds 2 --case registry-*".split(' '));
+        let cases = cases::all();
+        let names = Vec::from_iter(options.all_turns(&cases).iter().map(|turn| &turn.case.name["registry-".len()..]));
+        assert_eq!(names, ["look-up", "look-up", "plain", "validated", "plain", "validated", "failover", "failover"]);
     }
 
     #[test]

@@ -4,24 +4,28 @@
 //! which runs for all turns of a site so that it stays warm. A subject that fails drops out of its case.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 
-use crate::case::{Case, Load};
+use crate::case::{Case, Load, Mirror};
 use crate::cluster::Cluster;
 use crate::data::DataDirectory;
-use crate::load::{self, JavaProducer, Overloaded};
+use crate::load::{self, JavaProducer, Overloaded, SourceCluster};
 use crate::meter::Meter;
-use crate::metric::{Round, number};
+use crate::metric::{Metric, Round, number};
 use crate::options::{Options, Turn};
-use crate::report::{Results, Row};
+use crate::report::{self, Results, Row};
 use crate::subject::Subject;
 use crate::topic::{self, Topic};
 use crate::{batches, cases, machine};
 
 /// The length of a turn in Kafka's warm-up.
 const WARM_UP_TURN_SECONDS: f64 = 0.25;
+
+/// The rounds of this run, by case and subject.
+type Measured<'a> = BTreeMap<(&'a str, Subject), Vec<Round>>;
 
 pub(crate) struct Runner<'a> {
     options: &'a Options,
@@ -33,6 +37,7 @@ pub(crate) struct Runner<'a> {
     /// An error if it did not start or stopped working, which then fails its remaining turns at once.
     kafka: Option<Result<Cluster>>,
     java: Option<JavaProducer>,
+    source: Option<SourceCluster>,
     directory: DataDirectory,
 }
 
@@ -43,27 +48,29 @@ impl<'a> Runner<'a> {
         results.machine = machine::describe(directory.path())?;
         let run = batches::now()?.0 / 1000;
         let meter = Meter::of(directory.path())?;
-        Ok(Runner { options, results, run, began_at: Instant::now(), meter, kafka: None, java: None, directory })
+        let began_at = Instant::now();
+        Ok(Runner { options, results, run, began_at, meter, kafka: None, java: None, source: None, directory })
     }
 
     /// Returns a description of each measurement that failed.
     pub(crate) fn run(mut self) -> Result<Vec<String>> {
         let cases = cases::all();
-        let mut turns: Vec<Turn<'_>> = cases.iter().flat_map(|case| self.options.turns(case)).collect();
+        let mut turns = self.options.all_turns(&cases);
         ensure!(!turns.is_empty(), "none of these subjects takes part in these cases");
         let seconds: f64 = turns.iter().map(|turn| turn.seconds).sum();
         self.progress(&format!("{} turns, whose windows take {seconds:.0} s", turns.len()));
-        let mut measured = BTreeMap::<_, Vec<Round>>::new();
+        let mut measured = Measured::new();
         let mut failures = Vec::new();
         while !turns.is_empty() {
             self.start_or_stop_kafka(&turns);
             let turn = turns.remove(0);
             let Turn { case, subject, .. } = turn;
             match self.take(turn) {
-                Ok(round) => {
+                Ok(mut round) => {
+                    round.extend(paired_ratio(turn, &round, &measured).map(|ratio| (Metric::PairedRatio, ratio)));
                     let values = round.iter().map(|(metric, value)| format!("{} {}", metric.title(), number(*value)));
                     self.progress(&format!("{}, {subject}: {}", case.name, Vec::from_iter(values).join(" | ")));
-                    let rounds = measured.entry((&case.name, subject)).or_default();
+                    let rounds = measured.entry((case.name.as_str(), subject)).or_default();
                     rounds.push(round);
                     self.results.put(Row::new(case, subject, self.run, rounds));
                 }
@@ -102,7 +109,7 @@ impl<'a> Runner<'a> {
 
     fn start_kafka(&self, cases: &[&Case]) -> Result<Cluster> {
         let site = cases[0].site;
-        let cluster = Cluster::kafka(site, cases.iter().any(|case| case.is_tls()), &self.directory)?;
+        let cluster = Cluster::kafka(site, cases.iter().any(|case| case.is_tls()), &[], &self.directory)?;
         // The nodes' compilers share the cores.
         let span = Duration::from_secs(self.options.warm_up * site.nodes() as u64);
         self.progress(&format!("warming Kafka up for {span:?}"));
@@ -117,18 +124,22 @@ impl<'a> Runner<'a> {
             Load::Java => Some(self.java.take().map_or_else(|| JavaProducer::start(turn.case, &self.directory), Ok)?),
             _ => None,
         };
+        self.source.take_if(|source| !source.serves(turn));
+        if let Load::Mirror(load) = turn.case.load {
+            return self.take_with_source(turn, load);
+        }
         if turn.case.offered_rate().is_some() {
             self.meter.settle_if_necessary()?;
         }
-        let ottla = || self.options.ottla.clone().unwrap_or_else(testkit::binary);
         let cluster = match turn.subject {
             Subject::Kafka => return self.take_on_kafka(turn),
-            Subject::Ottla => Cluster::ottla(&ottla(), turn.case, &self.directory)?,
+            Subject::Ottla => Cluster::ottla(&self.binary(), turn.case, &[], &self.directory)?,
             Subject::Baseline => {
                 let binary = self.options.baseline.as_ref().context("--baseline is missing")?;
-                Cluster::ottla(binary, turn.case, &self.directory)?
+                Cluster::ottla(binary, turn.case, &[], &self.directory)?
             }
             Subject::Redis => Cluster::redis(&self.directory)?,
+            Subject::MirrorMaker => bail!("MirrorMaker takes part only in a mirror's cases"),
             Subject::Floor => Cluster::floor(turn.case, &self.directory)?,
         };
         measure(turn, &cluster, &self.meter, self.java.as_mut())
@@ -144,6 +155,18 @@ impl<'a> Runner<'a> {
         outcome
     }
 
+    fn take_with_source(&mut self, turn: Turn<'_>, load: Mirror) -> Result<Round> {
+        let source = self.source.take().map_or_else(|| SourceCluster::start(turn, load, &self.directory), Ok);
+        let source = source.context("start the source")?;
+        let outcome = source.take(turn, &self.binary(), &self.directory);
+        self.source = Some(source);
+        outcome
+    }
+
+    fn binary(&self) -> PathBuf {
+        self.options.ottla.clone().unwrap_or_else(testkit::binary)
+    }
+
     fn progress(&self, text: &str) {
         eprintln!("{:4} s  {text}", self.began_at.elapsed().as_secs());
     }
@@ -153,6 +176,13 @@ fn measure(turn: Turn<'_>, cluster: &Cluster, meter: &Meter, java: Option<&mut J
     let mut driver = load::prepare(turn.case, &Topic::for_case(cluster, turn.case)?, turn.seconds, java)?;
     driver.warm_up(turn.seconds)?;
     driver.turn(meter, turn.seconds)
+}
+
+/// See [`Metric::PairedRatio`].
+fn paired_ratio(turn: Turn<'_>, round: &Round, measured: &Measured<'_>) -> Option<f64> {
+    let (other, metric) = report::reference(&turn.case.name)?;
+    let paired = measured.get(&(other, turn.subject))?.get(turn.round)?;
+    Some(round.get(&metric)? / paired.get(&metric)?)
 }
 
 /// Runs `cases` in short turns for `span`.
@@ -169,14 +199,13 @@ fn warm_up(cluster: &Cluster, cases: &[Case], span: Duration) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metric::Metric;
 
     /// Takes a tiny turn on the binary under test.
     fn check(name: &str, metric: Metric) {
         let case = &cases::named(name).unwrap();
         let directory = DataDirectory::new(&std::env::temp_dir()).unwrap();
-        let cluster = Cluster::ottla(&testkit::binary(), case, &directory).unwrap();
-        let turn = Turn { case, subject: Subject::Ottla, seconds: 0.02 };
+        let cluster = Cluster::ottla(&testkit::binary(), case, &[], &directory).unwrap();
+        let turn = Turn { case, subject: Subject::Ottla, seconds: 0.02, round: 0 };
         let round = measure(turn, &cluster, &Meter::default(), None).unwrap();
         assert!(round[&metric] > 0.0, "{name}: {round:?}");
     }

@@ -13,6 +13,9 @@ pub(crate) enum Subject {
     Kafka,
     /// Redis; for queues, under BullMQ
     Redis,
+    /// MirrorMaker 2, which writes to Ottla
+    #[value(name = "mirrormaker")]
+    MirrorMaker,
     /// The least work that any broker must do
     Floor,
 }
@@ -24,6 +27,7 @@ impl fmt::Display for Subject {
             Subject::Baseline => "baseline",
             Subject::Kafka => "Kafka",
             Subject::Redis => "Redis",
+            Subject::MirrorMaker => "MirrorMaker",
             Subject::Floor => "floor",
         })
     }

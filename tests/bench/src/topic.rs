@@ -31,7 +31,7 @@ const PREFIX: &str = "bench-";
 pub(crate) struct Topic<'c> {
     pub(crate) cluster: &'c Cluster,
     pub(crate) name: String,
-    partitions: usize,
+    pub(crate) partitions: usize,
 }
 
 /// The leader and the end of a partition.
@@ -117,7 +117,8 @@ impl<'c> Topic<'c> {
         wait_for(&format!("the leaders of {}", self.name), || self.try_positions(&mut clients))
     }
 
-    fn try_positions(&self, clients: &mut [Client]) -> Result<Option<Vec<Position>>> {
+    /// Like [`Topic::positions`], without waiting. `clients` has a connection to each node.
+    pub(crate) fn try_positions(&self, clients: &mut [Client]) -> Result<Option<Vec<Position>>> {
         let topic = MetadataRequestTopic::default().with_name(Some(requests::topic_name(&self.name)));
         let request = MetadataRequest::default().with_topics(Some(vec![topic])).with_allow_auto_topic_creation(false);
         let topics = clients[0].call(METADATA_VERSION, &request)?.topics;

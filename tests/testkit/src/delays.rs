@@ -1,6 +1,7 @@
 //! Slow disks and distance for real processes.
 #![expect(clippy::disallowed_types, reason = "a proxy between processes under test, outside of any simulation")]
 
+use std::collections::VecDeque;
 use std::io::{self, Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -29,6 +30,12 @@ pub struct DelayingProxy {
 impl DelayingProxy {
     /// Listens on a free port, and passes each connection on to `target`.
     pub fn start(target: SocketAddr, one_way: Duration) -> io::Result<DelayingProxy> {
+        DelayingProxy::with_window(target, one_way, usize::MAX)
+    }
+
+    /// Like [`DelayingProxy::start`], but a connection carries at most `window_bytes` in each direction and round trip, as
+    /// TCP does with socket buffers of that size. The kernel's own window ends at the proxy, so it limits nothing.
+    pub fn with_window(target: SocketAddr, one_way: Duration, window_bytes: usize) -> io::Result<DelayingProxy> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, crate::free_port().map_err(io::Error::other)?))?;
         let proxy = DelayingProxy { address: listener.local_addr()?, is_over: Arc::default() };
         let is_over = proxy.is_over.clone();
@@ -36,8 +43,8 @@ impl DelayingProxy {
             for caller in listener.incoming().flatten().take_while(|_| !is_over.load(Ordering::Acquire)) {
                 // A target that is not there closes the caller's connection.
                 let _ = TcpStream::connect(target).and_then(|called| {
-                    Self::forward(caller.try_clone()?, called.try_clone()?, one_way)?;
-                    Self::forward(called, caller, one_way)
+                    Self::forward(caller.try_clone()?, called.try_clone()?, one_way, window_bytes)?;
+                    Self::forward(called, caller, one_way, window_bytes)
                 });
             }
         });
@@ -49,14 +56,28 @@ impl DelayingProxy {
         self.address
     }
 
-    fn forward(mut from: TcpStream, mut to: TcpStream, delay: Duration) -> io::Result<()> {
+    fn forward(mut from: TcpStream, mut to: TcpStream, delay: Duration, window_bytes: usize) -> io::Result<()> {
         to.set_nodelay(true)?;
         let (sender, in_flight) = mpsc::sync_channel::<(Instant, Vec<u8>)>(1024);
         thread::spawn(move || {
             let mut buffer = vec![0; 64 << 10];
-            while let Ok(read @ 1..) = from.read(&mut buffer)
-                && sender.send((wait::now() + delay, buffer[..read].to_vec())).is_ok()
-            {}
+            // The size of each piece, and the time at which its acknowledgement is back.
+            let mut unacknowledged = VecDeque::<(usize, Instant)>::new();
+            let mut unacknowledged_bytes = 0;
+            while let Ok(read @ 1..) = from.read(&mut buffer) {
+                unacknowledged_bytes += read;
+                while let Some(&(bytes, due)) = unacknowledged.front()
+                    && (unacknowledged_bytes > window_bytes || due <= wait::now())
+                {
+                    thread::sleep(due.saturating_duration_since(wait::now()));
+                    unacknowledged.pop_front();
+                    unacknowledged_bytes -= bytes;
+                }
+                unacknowledged.push_back((read, wait::now() + 2 * delay));
+                if sender.send((wait::now() + delay, buffer[..read].to_vec())).is_err() {
+                    break;
+                }
+            }
         });
         thread::spawn(move || {
             let _ = in_flight.iter().try_for_each(|(due, bytes)| {

@@ -6,9 +6,9 @@ use anyhow::{Context as _, Result};
 use tempfile::TempDir;
 
 use crate::KafkaTools;
-use crate::kafka_tools::{make_file, write_file};
+use crate::kafka_tools::{QUICK, make_file, write_file};
 
-/// A JVM with a small heap, and a folder for its log and its temporary files. Dropping it kills the process.
+/// A JVM, and a folder for its log and its temporary files. Dropping it kills the process.
 #[derive(Debug)]
 pub struct KafkaApplication {
     main: String,
@@ -17,16 +17,26 @@ pub struct KafkaApplication {
 }
 
 impl KafkaApplication {
-    /// Starts `main`, a class or a source file, with a file of `settings` as its argument. `tools` are those of
+    /// Starts `main`, a class or a source file, with a file of `settings` as its argument, in a small JVM. `tools` are those of
     /// [`KafkaTools::with_applications`].
     pub fn start(tools: &KafkaTools, main: &str, settings: &str) -> Result<KafkaApplication> {
+        KafkaApplication::start_in(tools, &QUICK, main, settings)
+    }
+
+    /// Does the same as [`KafkaApplication::start`] in a JVM with the options `jvm`.
+    pub fn start_in(tools: &KafkaTools, jvm: &[&str], main: &str, settings: &str) -> Result<KafkaApplication> {
         let folder = tempfile::tempdir().context("make a folder")?;
         let (file, log) = (folder.path().join("settings"), make_file(&folder.path().join("log"))?);
         write_file(&file, settings)?;
-        let mut java = tools.java();
+        let mut java = tools.jvm(jvm);
         java.arg(format!("-Djava.io.tmpdir={}", folder.path().display())).arg(main).arg(file);
         let child = java.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn();
         Ok(KafkaApplication { main: main.to_owned(), child: child.with_context(|| format!("start {main}"))?, folder })
+    }
+
+    /// The process id.
+    pub fn pid(&self) -> u32 {
+        self.child.id()
     }
 
     /// Everything that it has logged so far.

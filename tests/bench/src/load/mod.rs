@@ -7,8 +7,10 @@ mod distance;
 pub(crate) mod hot_path;
 mod http;
 mod http_clients;
+mod idle;
 mod java;
 mod keyed;
+mod mirror;
 mod neighbour;
 mod producer;
 mod queues;
@@ -19,9 +21,11 @@ mod transactions;
 use std::fmt;
 use std::thread::ScopedJoinHandle;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, bail};
 
+use self::idle::Idle;
 pub(crate) use self::java::JavaProducer;
+pub(crate) use self::mirror::SourceCluster;
 use crate::case::{Case, Load, Registry};
 use crate::meter::Meter;
 use crate::metric::{Metric, Round};
@@ -71,9 +75,11 @@ pub(crate) fn prepare<'c>(
         Load::Compaction => Box::new(compaction::Compaction::new(topic.cluster)),
         Load::HotPath(load) => Box::new(hot_path::Replaying::new(case, load, topic)?),
         Load::Queue(load) => Box::new(queues::Jobs { cluster: topic.cluster, load }),
-        Load::Schedules => Box::new(queues::Schedules::new(topic.cluster, seconds)?),
+        Load::Schedules => Box::new(queues::with_schedules(topic.cluster, seconds)?),
         Load::Stream(load) => Box::new(streams::Streams::connect(topic.cluster, load)?),
         Load::Http(connections) => Box::new(http::Posting::new(topic, connections)?),
+        Load::Mirror(_) => bail!("a mirror's turn needs a source cluster"),
+        Load::Unmirrored => Box::new(mirror::unmirrored(topic)?),
         Load::Registry(Registry::LookUp) => Box::new(registry::LookingUp::new(topic.cluster, seconds)?),
         Load::Registry(Registry::Failover) => Box::new(registry::Failover::new(topic.cluster, seconds)?),
         Load::Registry(Registry::Produce { load, is_validated }) => {

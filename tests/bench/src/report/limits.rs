@@ -1,12 +1,12 @@
 //! The limits that Ottla is held to, and their verdicts.
 
-use self::Bound::{Absolute, OfCase, Times};
+use self::Bound::{AboveCase, Absolute, OfCase, Times};
 use super::results::{Results, Row};
 use super::tables;
 use crate::cases;
 use crate::metric::Metric::{self, *};
 use crate::metric::number;
-use crate::subject::Subject::{self, Baseline, Floor, Kafka, Ottla, Redis};
+use crate::subject::Subject::{self, Baseline, Floor, Kafka, MirrorMaker, Ottla, Redis};
 
 const PEAK: &[Bound] = &[Times(1.0, Kafka), Times(0.85, Floor)];
 const SUSTAINED: &[Bound] = &[Absolute(25.0), Times(1.5, Floor)];
@@ -32,6 +32,10 @@ const LIMITS: &[(&str, Metric, &[Bound])] = &[
     ("registry-validated", CpuUsPerRequest, &[OfCase(1.15, "registry-plain")]),
     ("registry-look-up", CpuUsPerRequest, &[Absolute(50.0)]),
     ("registry-failover", FailoverMs, &[Absolute(2_000.0)]),
+    ("mirror", MbPerS, &[Times(2.0, MirrorMaker)]),
+    ("mirror", CpuSPerGb, &[Times(0.2, MirrorMaker)]),
+    ("mirror-distant", MbPerS, &[Absolute(50.0)]),
+    ("mirror-partitions", ResidentMb, &[AboveCase(100.0, "mirror-none")]),
 ];
 
 /// The share by which any figure of the page may be worse than the baseline's.
@@ -43,8 +47,18 @@ enum Bound {
     Absolute(f64),
     /// A multiple of another subject's figure in the same case.
     Times(f64, Subject),
-    /// A multiple of Ottla's figure in another case.
+    /// A multiple of Ottla's figure in the case before it: round by round, if they were measured together.
     OfCase(f64, &'static str),
+    /// So much more than Ottla's figure in another case.
+    AboveCase(f64, &'static str),
+}
+
+/// The other case of which a limit of `case` is a multiple, and the limit's metric.
+pub(crate) fn reference(case: &str) -> Option<(&'static str, Metric)> {
+    LIMITS.iter().find_map(|limit| match *limit {
+        (name, metric, &[OfCase(_, other)]) if name == case => Some((other, metric)),
+        _ => None,
+    })
 }
 
 /// A line for each limit that can be judged: first those against the baseline, then the [`LIMITS`].
@@ -62,14 +76,24 @@ pub(super) fn verdicts(results: &Results) -> Vec<String> {
 
 fn verdict(results: &Results, case: &str, metric: Metric, bounds: &[Bound]) -> Option<String> {
     let ottla = results.row(case, Ottla)?;
-    let multiple = |factor: f64, name: &str, other: &Row| {
+    let compared = |name: &str, other: &Row| {
         let remark = if other.run == ottla.run { "" } else { " (another run)" };
-        Some((factor * other.median(metric)?, format!("{factor} × {name} {}{remark}", evidence(other, metric))))
+        Some((other.median(metric)?, format!("{name} {}{remark}", evidence(other, metric))))
+    };
+    let multiple = |factor: f64, name: &str, other: &Row| {
+        compared(name, other).map(|(figure, text)| (factor * figure, format!("{factor} × {text}")))
     };
     let resolve = |bound: &Bound| match *bound {
         Absolute(limit) => Some((limit, number(limit))),
         Times(factor, subject) => multiple(factor, &subject.to_string(), results.row(case, subject)?),
-        OfCase(factor, other) => multiple(factor, other, results.row(other, Ottla)?),
+        OfCase(factor, other) => match ottla.median(metric).zip(ottla.median(PairedRatio)) {
+            Some((own, ratio)) => {
+                Some((factor * own / ratio, format!("{factor} × {other} (paired rounds: {ratio} ×)")))
+            }
+            None => multiple(factor, other, results.row(other, Ottla)?),
+        },
+        AboveCase(more, other) => compared(other, results.row(other, Ottla)?)
+            .map(|(figure, text)| (more + figure, format!("{more} + {text}"))),
     };
     let (limits, texts): (Vec<f64>, Vec<String>) = bounds.iter().filter_map(resolve).unzip();
     if limits.is_empty() {
@@ -118,6 +142,30 @@ mod tests {
         };
         assert!(verdict(71.0).starts_with("met"));
         assert!(verdict(69.0).starts_with("MISSED"));
+    }
+
+    #[test]
+    fn paired_rounds_count_instead_of_the_medians() {
+        let verdict = |ratio| {
+            let mut results = measured("registry-plain", CpuUsPerRequest, &[(Ottla, 30.0)]);
+            let case = cases::named("registry-validated").unwrap();
+            results.put(Row::new(&case, Ottla, 1, &[[(CpuUsPerRequest, 40.0), (PairedRatio, ratio)].into()]));
+            verdicts(&results).remove(0)
+        };
+        assert!(verdict(1.14).starts_with("met"));
+        assert!(verdict(1.16).starts_with("MISSED"));
+    }
+
+    #[test]
+    fn bound_may_be_a_margin_above_another_case() {
+        let verdict = |megabytes| {
+            let mut results = measured("mirror-none", ResidentMb, &[(Ottla, 200.0)]);
+            let case = cases::named("mirror-partitions").unwrap();
+            results.put(Row::new(&case, Ottla, 1, &[[(ResidentMb, megabytes)].into()]));
+            verdicts(&results).remove(0)
+        };
+        assert!(verdict(299.0).starts_with("met"));
+        assert!(verdict(301.0).starts_with("MISSED"));
     }
 
     #[test]

@@ -10,6 +10,7 @@ use std::path::Path;
 
 use anyhow::Result;
 
+pub(crate) use self::limits::reference;
 pub(crate) use self::results::{Results, Row};
 
 /// The published results. Like the documents' paths, it is relative to the workspace, in which the program runs.

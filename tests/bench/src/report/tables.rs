@@ -5,7 +5,7 @@ use crate::case::{Case, Table};
 use crate::cases;
 use crate::metric::Metric::{self, *};
 use crate::metric::{number, significant};
-use crate::subject::Subject::{self, Floor, Kafka, Ottla, Redis};
+use crate::subject::Subject::{self, Floor, Kafka, MirrorMaker, Ottla, Redis};
 
 const ABSENT: &str = "–";
 
@@ -53,6 +53,8 @@ pub(super) fn layout(table: Table) -> Layout {
         Table::Jobs => short("jobs", &[RecordsPerS, CpuUsPerRecord, Cores]),
         Table::Streams => short("streams", &[RecordsPerS, CpuUsPerRecord]),
         Table::Registry => short("registry", &[RequestsPerS, CpuUsPerRequest, FailoverMs]),
+        Table::Mirror => long("mirror", &[MbPerS, CpuSPerGb, SourceCpuSPerGb]),
+        Table::MirrorPartitions => long("mirrored partitions", &[ResidentMb, Cores]),
     }
 }
 
@@ -61,7 +63,7 @@ pub(super) fn table(results: &Results, table: Table) -> String {
     let Layout { metrics, has_windows, .. } = layout(table);
     let mut cases = cases::all();
     cases.retain(|case| case.table == table && results.row(&case.name, Ottla).is_some());
-    let mut subjects = vec![Ottla, Kafka, Redis, Floor];
+    let mut subjects = vec![Ottla, Kafka, Redis, MirrorMaker, Floor];
     subjects.retain(|subject| cases.iter().any(|case| results.row(&case.name, *subject).is_some()));
     let legend = side_by_side(subjects.iter().map(Subject::to_string));
     let mut head = vec![legend.as_str()];

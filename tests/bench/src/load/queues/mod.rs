@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-pub(super) use self::schedules::Schedules;
+pub(super) use self::schedules::with_schedules;
 use super::{ACK_LATENCY, Driver};
 use crate::case::Queue;
 use crate::cluster::{Cluster, Server};

@@ -1,6 +1,4 @@
-//! [`Schedules`]: a node that has nothing to do but to wait for the ticks of many schedules.
-
-use std::time::Duration;
+//! A node that has nothing to do but to wait for the ticks of many schedules.
 
 use anyhow::{Context as _, Result, ensure};
 use ottla_base::{TopicId, Uuid};
@@ -12,49 +10,30 @@ use testkit::{Client, requests};
 use super::create_on_ottla;
 use crate::batches;
 use crate::cluster::{Cluster, wait_for};
-use crate::load::Driver;
-use crate::meter::Meter;
-use crate::metric::Round;
+use crate::load::Idle;
 
 /// A window of less than a second has its share of them.
 const SCHEDULES: f64 = 10_000.0;
 const COMMANDS_PER_REQUEST: usize = 100;
 const SHARE_ACKNOWLEDGE_VERSION: i16 = 2;
 
-pub(in crate::load) struct Schedules<'c> {
-    cluster: &'c Cluster,
-}
-
-impl<'c> Schedules<'c> {
-    /// Gives one queue daily schedules whose next ticks are about half a day away.
-    pub(in crate::load) fn new(cluster: &'c Cluster, seconds: f64) -> Result<Schedules<'c>> {
-        let queue = create_on_ottla(cluster)?;
-        let mut client = cluster.connect(0)?;
-        let topic_id = TopicId(Uuid(requests::topic_id(&mut client, &queue)?.into_bytes()));
-        let hour = (batches::now()?.0 / 3_600_000 + 12) % 24;
-        let command = |number| QueueCommand {
-            group_id: queue.clone(),
-            topic_id,
-            partition: SCHEDULE_PARTITION,
-            action: QueueAction::Schedules(ScheduleAction::Set(Box::new(daily(number, hour)))),
-        };
-        let commands = Vec::from_iter((0..(seconds.min(1.0) * SCHEDULES).ceil() as u64).map(command));
-        for commands in commands.chunks(COMMANDS_PER_REQUEST) {
-            wait_for("the schedules to be stored", || Ok(set(&mut client, commands)?.then_some(())))?;
-        }
-        Ok(Schedules { cluster })
+/// Gives one queue daily schedules whose next ticks are about half a day away.
+pub(in crate::load) fn with_schedules(cluster: &Cluster, seconds: f64) -> Result<Idle<'_>> {
+    let queue = create_on_ottla(cluster)?;
+    let mut client = cluster.connect(0)?;
+    let topic_id = TopicId(Uuid(requests::topic_id(&mut client, &queue)?.into_bytes()));
+    let hour = (batches::now()?.0 / 3_600_000 + 12) % 24;
+    let command = |number| QueueCommand {
+        group_id: queue.clone(),
+        topic_id,
+        partition: SCHEDULE_PARTITION,
+        action: QueueAction::Schedules(ScheduleAction::Set(Box::new(daily(number, hour)))),
+    };
+    let commands = Vec::from_iter((0..(seconds.min(1.0) * SCHEDULES).ceil() as u64).map(command));
+    for commands in commands.chunks(COMMANDS_PER_REQUEST) {
+        wait_for("the schedules to be stored", || Ok(set(&mut client, commands)?.then_some(())))?;
     }
-}
-
-impl Driver for Schedules<'_> {
-    fn turn(&mut self, meter: &Meter, seconds: f64) -> Result<Round> {
-        let idle = || {
-            // This is the measured window: the node must do nothing in it, so there is no condition to wait for.
-            std::thread::sleep(Duration::from_secs_f64(seconds));
-            Ok(())
-        };
-        Ok(meter.measure(&self.cluster.pids(), idle)?.1.round)
-    }
+    Ok(Idle(cluster))
 }
 
 fn daily(number: u64, hour: i64) -> Schedule {

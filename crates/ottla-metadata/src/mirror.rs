@@ -137,6 +137,8 @@ pub struct MirroredPartition {
     pub source_epoch: Option<SourceEpoch>,
     /// A time at which the copy began or lacked nothing. It is kept recent only for compacted topics.
     pub synced_at: Option<Timestamp>,
+    /// The offset that a log must reach for `synced_at` to hold. One that is elected uncleanly may end before it.
+    pub synced_end: Option<Offset>,
     /// The reason why nothing more is copied.
     pub failure: Option<CopyFailure>,
     /// The first leader epoch in which the mirror cannot append, once the topic is stopping.
@@ -254,6 +256,7 @@ impl TopicMirror {
             start: None,
             source_epoch: None,
             synced_at: None,
+            synced_end: None,
             failure: None,
             stop_epoch: None,
             end: None,

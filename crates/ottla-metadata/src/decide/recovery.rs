@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::levels::new_generation;
 use super::{Context, Decide, Decision, require_level_2};
 use crate::{
-    BrokerRegistrationChangeRecord, Error, Partition, PartitionRecord, ProducerIdsRecord, Record,
+    BrokerRegistrationChangeRecord, Error, Mirror, MirrorState, Partition, PartitionRecord, ProducerIdsRecord, Record,
     UnregisterControllerRecord,
 };
 
@@ -51,6 +51,11 @@ impl Decide for RecoverQuorum {
             let partitions = topic.indexed_partitions();
             records.extend(partitions.map(|(index, p)| Record::Partition(without_leader(topic.topic_id, index, p))));
         }
+        // The metadata may have lost a promotion, and the mirror would then write among the records of clients.
+        let mirrors = image.mirrors.values().filter(|mirror| mirror.state == MirrorState::Mirroring);
+        records.extend(
+            mirrors.map(|it| Record::Mirror(Mirror { state: MirrorState::Paused, ..Mirror::clone(it) }.into())),
+        );
         Decision { records, response }
     }
 }

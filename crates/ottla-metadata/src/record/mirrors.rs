@@ -113,6 +113,7 @@ pub(super) fn encode_partition(record: &MirroredPartitionRecord, w: &mut Writer<
         w.signed(seen.offset.0);
     });
     w.option(state.synced_at.as_ref(), |w, time| w.signed(time.0));
+    w.option(state.synced_end.as_ref(), |w, offset| w.signed(offset.0));
     w.option(state.failure.as_ref(), encode_failure);
     w.option(state.stop_epoch.as_ref(), |w, epoch| w.signed(epoch.0.into()));
     w.option(state.end.as_ref(), encode_end);
@@ -124,6 +125,7 @@ pub(super) fn decode_partition(r: &mut Reader<'_>) -> Result<MirroredPartitionRe
         start: r.option(|r| Ok(CopyStart { offset: decode_offset(r)?, base_offset: decode_offset(r)? }))?,
         source_epoch: r.option(|r| Ok(SourceEpoch { epoch: LeaderEpoch(r.signed()?), offset: decode_offset(r)? }))?,
         synced_at: r.option(Reader::signed)?.map(Timestamp),
+        synced_end: r.option(decode_offset)?,
         failure: r.option(decode_failure)?,
         stop_epoch: r.option(Reader::signed)?.map(LeaderEpoch),
         end: r.option(decode_end)?,

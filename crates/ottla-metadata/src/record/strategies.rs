@@ -115,7 +115,7 @@ fn mirrored_topic() -> impl Strategy<Value = MirroredTopic> {
 }
 
 fn mirrored_partition() -> impl Strategy<Value = MirroredPartition> {
-    (any::<[i64; 11]>(), any::<[i32; 2]>(), any::<[bool; 6]>(), 0..6_usize).prop_map(
+    (any::<[i64; 12]>(), any::<[i32; 2]>(), any::<[bool; 6]>(), 0..6_usize).prop_map(
         |(numbers, epochs, has, failure)| {
             let at = numbers.map(Offset);
             let failures = [
@@ -130,6 +130,7 @@ fn mirrored_partition() -> impl Strategy<Value = MirroredPartition> {
                 start: has[0].then_some(CopyStart { offset: at[2], base_offset: at[3] }),
                 source_epoch: has[1].then_some(SourceEpoch { epoch: LeaderEpoch(epochs[0]), offset: at[4] }),
                 synced_at: has[2].then_some(Timestamp(numbers[5])),
+                synced_end: has[2].then_some(at[11]),
                 failure: failures.get(failure).copied(),
                 stop_epoch: has[3].then_some(LeaderEpoch(epochs[1])),
                 end: has[4].then_some(CopyEnd { mirrored_end: at[6], writable_from: at[7], source_end, aborted }),

@@ -280,8 +280,8 @@ impl Partition {
     /// `acks=all` is fulfilled.
     ///
     /// Errors, with nothing appended: `NotLeader`, `Deleted`, `DirectoryOffline`, `NotEnoughReplicas` (for
-    /// [`RequiredAcks::InSyncReplicas`]), `Invalid`, `NoTransaction` (for a transactional batch), `WouldBlock`, `QueueFull`, `Mirrored`, and the
-    /// errors of [`Log::append`].
+    /// [`RequiredAcks::InSyncReplicas`]), `Invalid`, `NoTransaction` (for a transactional batch), `WouldBlock`, `QueueFull`,
+    /// `Mirrored`, and the errors of [`Log::append`].
     pub fn append(self: &Arc<Self>, records: Bytes, options: &ProduceOptions) -> Result<AppendResult, Error> {
         self.append_guarded(records, options, None)
     }

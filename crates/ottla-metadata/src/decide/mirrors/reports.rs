@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_base::{LeaderEpoch, PartitionIndex, Timestamp, TopicId};
+use ottla_base::{LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId};
 use serde::{Deserialize, Serialize};
 
 use super::{partition_record, topic_record};
@@ -36,12 +36,12 @@ pub struct CopyReport {
 /// See [`CopyReport`]. Each sets a field of [`MirroredPartition`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CopyEvent {
-    /// The copy begins, at this time.
+    /// The copy begins, at this time. Until it has fetched records, it may begin again at a higher offset.
     Began(CopyStart, Timestamp),
     /// Records of a newer epoch are about to be appended.
     SawEpoch(SourceEpoch),
-    /// The copy has all records that the source had at this time.
-    Synced(Timestamp),
+    /// Below this offset, the copy has all records that the source had at this time.
+    Synced(Timestamp, Offset),
     /// The copy cannot go on.
     Failed(CopyFailure),
     /// The markers of the promotion are below the high watermark.
@@ -78,19 +78,25 @@ impl CopyReport {
         match &self.event {
             CopyEvent::Ended(end) if state.stop_epoch.is_some() && state.end.is_none() => state.end = Some(end.clone()),
             _ if !is_copying => return None,
-            CopyEvent::Began(start, time) if state.start.is_none() => {
-                (state.start, state.synced_at) = (Some(*start), Some(*time));
+            CopyEvent::Began(start, time) if may_begin(&state, *start) => {
+                state = MirroredPartition { start: Some(*start), synced_at: Some(*time), ..Default::default() };
             }
             CopyEvent::Failed(failure) => state.failure = Some(*failure),
             _ if state.start.is_none() => return None,
             CopyEvent::SawEpoch(seen) if state.source_epoch.is_none_or(|known| known.epoch < seen.epoch) => {
                 state.source_epoch = Some(*seen);
             }
-            CopyEvent::Synced(time) if state.synced_at < Some(*time) => state.synced_at = Some(*time),
-            CopyEvent::Began(..) | CopyEvent::SawEpoch(_) | CopyEvent::Synced(_) | CopyEvent::Ended(_) => return None,
+            CopyEvent::Synced(time, end) if state.synced_at < Some(*time) => {
+                (state.synced_at, state.synced_end) = (Some(*time), Some(*end));
+            }
+            CopyEvent::Began(..) | CopyEvent::SawEpoch(_) | CopyEvent::Synced(..) | CopyEvent::Ended(_) => return None,
         }
         Some(state)
     }
+}
+
+fn may_begin(state: &MirroredPartition, start: CopyStart) -> bool {
+    state.source_epoch.is_none() && state.start.is_none_or(|before| before.offset < start.offset)
 }
 
 /// The record that promotes a stopping topic, if all its partitions have ended after `changes`.

@@ -123,6 +123,23 @@ fn late_reports_are_ignored() {
 }
 
 #[test]
+fn copy_without_records_may_begin_again_at_a_higher_offset() {
+    let mut cluster = mirroring();
+    let later = CopyStart { offset: Offset(99), base_offset: Offset(99) };
+    for start in [START, later, START] {
+        cluster.report_copy(0, 0, CopyEvent::Began(start, Timestamp(1)));
+    }
+    assert_eq!(cluster.copy_of_a().start, Some(later));
+}
+
+#[test]
+fn recovery_of_the_quorum_pauses_a_mirror() {
+    let mut cluster = mirroring();
+    cluster.submit(&crate::RecoverQuorum {}).unwrap();
+    assert_eq!(cluster.mirror().state, MirrorState::Paused);
+}
+
+#[test]
 fn only_a_gap_is_skipped_and_only_on_request() {
     let overtaken = CopyFailure::Overtaken { position: Offset(20), log_start: Offset(50) };
     let truncated = CopyFailure::Truncated { end: Offset(15) };

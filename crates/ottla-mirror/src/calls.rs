@@ -32,7 +32,14 @@ pub(crate) fn admit(rights: &Rights, body: &[u8]) -> Result<Call, CallError> {
     }
     let unknown = |_| invalid("the broker does not understand the call; it may run an older version".to_owned());
     let call: Call = serde_json::from_slice(body).map_err(unknown)?;
-    check(if matches!(call, Call::Status { .. }) { AclOperation::Describe } else { AclOperation::Alter })?;
+    match call {
+        // `ottla topic describe` asks this for any user, so a denial is not worth an audit event.
+        Call::Status { name: None } if !rights.allows(AclOperation::Describe, Resource::CLUSTER) => {
+            return Err(CallError::Unauthorized);
+        }
+        Call::Status { .. } => check(AclOperation::Describe)?,
+        _ => check(AclOperation::Alter)?,
+    }
     Ok(call)
 }
 

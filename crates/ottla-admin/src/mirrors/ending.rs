@@ -120,6 +120,17 @@ pub enum GroupObstacle {
         /// True if it has members here, which may catch up.
         has_members: bool,
     },
+    /// The group would skip records in this partition: it has been used here, or its offset was deleted in the source.
+    Ahead {
+        /// The topic.
+        topic: String,
+        /// The partition's index.
+        partition: i32,
+        /// The offset here.
+        offset: i64,
+        /// The offset in the source, if there is one.
+        source_offset: Option<i64>,
+    },
 }
 
 impl Obstacle {
@@ -130,7 +141,9 @@ impl Obstacle {
             Obstacle::Problem(problem) => is_permanent(problem.kind),
             Obstacle::Topic { cause, .. } => matches!(cause, TopicObstacle::Missing | TopicObstacle::Recreated),
             Obstacle::Partition { cause, .. } => matches!(cause, PartitionObstacle::Failed(_)),
-            Obstacle::Group { cause, .. } => matches!(cause, GroupObstacle::Behind { has_members: false, .. }),
+            Obstacle::Group { cause, .. } => {
+                matches!(cause, GroupObstacle::Behind { has_members: false, .. } | GroupObstacle::Ahead { .. })
+            }
             Obstacle::More(_) => false,
         }
     }
@@ -201,6 +214,14 @@ impl fmt::Display for GroupObstacle {
         match self {
             GroupObstacle::Active { topic } => write!(f, "still has members in the source that read {topic}"),
             GroupObstacle::Committing => f.write_str("still commits offsets in the source"),
+            GroupObstacle::Ahead { topic, partition, offset, source_offset } => {
+                let source = source_offset.map_or_else(|| "none".to_owned(), |offset| offset.to_string());
+                write!(
+                    f,
+                    "would skip records: in partition {partition} of {topic} it has offset {offset} here, and {source} \
+                     in the source"
+                )
+            }
             GroupObstacle::Behind { topic, partition, offset, source_offset, .. } => {
                 let here = offset.map_or_else(|| "no offset".to_owned(), |offset| format!("offset {offset}"));
                 write!(

@@ -29,8 +29,8 @@ impl Problem {
             ),
             ProblemKind::AccessDenied => (
                 "access_denied",
-                "in the source, allow the mirror's user READ and DESCRIBE_CONFIGS on the topics, and DESCRIBE on the \
-                 groups and the cluster"
+                "in the source, allow the mirror's user READ on the topics, DESCRIBE on the groups and the cluster, \
+                 and DESCRIBE_CONFIGS on the topics and groups"
                     .to_owned(),
             ),
             ProblemKind::WrongCluster => (

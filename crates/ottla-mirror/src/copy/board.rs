@@ -33,6 +33,8 @@ pub(super) struct Observations(Arc<Mutex<Observed>>);
 struct Observed {
     /// The source's high watermark, and the time of the response that had it.
     source_end: Option<(Offset, Instant)>,
+    /// The time for which a rate limit has held back the next request.
+    rest: Duration,
     /// A high watermark of the source that the copy has not reached yet, and a time at which the source had no more.
     goal: Option<(Offset, Timestamp)>,
     /// The time of the last goal that was reached.
@@ -88,6 +90,10 @@ impl Observations {
         self.0.lock().source_end.map(|(end, _)| end)
     }
 
+    pub(super) fn on_throttled(&self, rest: Duration) {
+        self.0.lock().rest = rest;
+    }
+
     pub(super) fn on_copied(&self, timestamp: Timestamp) {
         self.0.lock().last_timestamp = (timestamp != Timestamp::NONE).then_some(timestamp);
     }
@@ -104,6 +110,7 @@ impl Observations {
         let mut observed = self.0.lock();
         let source_end = source_end.or(observed.source_end.map(|(end, _)| end))?;
         observed.source_end = Some((source_end, now));
+        observed.rest = Duration::ZERO;
         for goal in [observed.goal.take(), Some((source_end, asked_at))].into_iter().flatten() {
             match goal.0 <= high_watermark {
                 true => observed.caught_up_at = Some(goal.1),
@@ -123,7 +130,7 @@ impl Observed {
     fn lag(&self, high_watermark: Offset, now: Instant) -> Option<u64> {
         let (source_end, at) = self.source_end.filter(|_| self.problem.is_none())?;
         let lag = distance(high_watermark, source_end);
-        (now < at + if lag == 0 { IDLE_AGE_MAX } else { BUSY_AGE_MAX }).then_some(lag)
+        (now < at + self.rest + if lag == 0 { IDLE_AGE_MAX } else { BUSY_AGE_MAX }).then_some(lag)
     }
 
     fn lag_ms(&self, lag: Option<u64>, now: Timestamp) -> Option<u64> {

@@ -71,6 +71,9 @@ pub(super) struct Cursor {
     pub(super) source_log_start: Offset,
     noted_log_start: Offset,
     keeps_records: bool,
+    /// True from the beginning of the copy until it has fetched a record or found none to fetch. Retention in the source
+    /// only moves its beginning meanwhile.
+    pub(super) is_untouched: bool,
     /// A time after which the source may have removed tombstones for the local records, and before which it has not.
     pub(super) intact_at: Option<Timestamp>,
     retry_at: Option<Instant>,
@@ -94,6 +97,7 @@ impl Cursor {
             source_log_start: Offset::ZERO,
             noted_log_start: Offset::ZERO,
             keeps_records: copy.topic.keep_ms.is_some(),
+            is_untouched: false,
             intact_at: None,
             retry_at: None,
             retry_delay: RETRY_DELAY_MIN,
@@ -185,6 +189,7 @@ impl Cursor {
     }
 
     pub(super) fn begin(&mut self, start: CopyStart, now: Timestamp) {
+        self.is_untouched = true;
         self.advance(Step::Report(CopyEvent::Began(start, now)));
     }
 
@@ -228,11 +233,13 @@ impl Cursor {
         }
         match divergence(self.fetch_offset(position), seen, found) {
             Some(end) => self.suspect(CopyFailure::Truncated { end }),
-            None => {
-                self.suspicion = None;
-                self.advance(Step::Copy(position));
-            }
+            None => self.on_verified(position),
         }
+    }
+
+    pub(super) fn on_verified(&mut self, position: MirrorPosition) {
+        self.suspicion = None;
+        self.advance(Step::Copy(position));
     }
 
     /// The replica has appended what there was, and knows `source_log_start`.

@@ -11,6 +11,8 @@ pub(super) struct Scan {
     pub(super) len: usize,
     /// The offset at which the first begins.
     pub(super) base_offset: Offset,
+    /// The offset at which the last begins.
+    pub(super) last_base_offset: Offset,
     /// The leader epoch of the last, and its first offset among them.
     pub(super) epoch: Option<SourceEpoch>,
     /// True if an offset from the requested one on has no record.
@@ -29,11 +31,19 @@ impl Scan {
             Err(malformed) => return Err(malformed),
         };
         let base_offset = first.base_offset;
-        let mut scan = Scan { len: 0, base_offset, epoch: None, has_gaps: false, timestamp: Timestamp::NONE };
+        let mut scan = Scan {
+            len: 0,
+            base_offset,
+            last_base_offset: base_offset,
+            epoch: None,
+            has_gaps: false,
+            timestamp: Timestamp::NONE,
+        };
         let mut expected = offset;
         for header in headers(records) {
             scan.len += header.size_in_bytes();
             scan.has_gaps |= header.base_offset > expected || header.record_count <= header.last_offset_delta;
+            scan.last_base_offset = header.base_offset;
             scan.timestamp = header.max_timestamp;
             if header.leader_epoch > scan.epoch.map_or(LeaderEpoch::NONE, |seen| seen.epoch) {
                 scan.epoch = Some(SourceEpoch { epoch: header.leader_epoch, offset: header.base_offset });
@@ -73,7 +83,17 @@ mod tests {
         let scan = Scan::of(&records[..records.len() - 1], Offset(11)).unwrap().unwrap();
         let epoch = Some(SourceEpoch { epoch: LeaderEpoch(3), offset: Offset(12) });
         let len = records.len() / 4 * 3;
-        assert_eq!(scan, Scan { len, base_offset: Offset(10), epoch, has_gaps: false, timestamp: Timestamp(14) });
+        assert_eq!(
+            scan,
+            Scan {
+                len,
+                base_offset: Offset(10),
+                last_base_offset: Offset(14),
+                epoch,
+                has_gaps: false,
+                timestamp: Timestamp(14)
+            }
+        );
         assert_eq!(Scan::of(&records[..70], Offset(10)), Ok(None));
     }
 

@@ -12,7 +12,6 @@ use ottla_protocol::messages::fetch_response::PartitionData;
 use ottla_protocol::messages::{FetchRequest, FetchResponse, TopicName, Uuid};
 
 use super::cursor::Cursor;
-use super::link::RESPONSE_BYTES_MAX;
 
 /// The versions of Fetch with sessions and names, and the first with topic ids.
 const BY_NAME: RangeInclusive<i16> = 7..=12;
@@ -39,6 +38,7 @@ pub(super) struct Key {
 pub(super) struct Wanted {
     pub(super) offset: Offset,
     pub(super) leader_epoch: LeaderEpoch,
+    pub(super) bytes_max: usize,
 }
 
 /// The partitions that a source broker has in its session for one connection. The default is no session.
@@ -91,6 +91,12 @@ impl Session {
             .with_forgotten_topics_data(forgotten.collect())
     }
 
+    /// Makes the next request a full one, whose response has all partitions.
+    pub(super) fn restart(&mut self) {
+        self.epoch = 0;
+        self.partitions.clear();
+    }
+
     /// Takes the id from a response without an error. It is 0 if the broker keeps no session.
     pub(super) fn on_response(&mut self, response: &FetchResponse) {
         self.id = response.session_id;
@@ -106,7 +112,7 @@ pub(super) fn request_for<'a>(wanted: impl Iterator<Item = &'a (Key, Wanted)>) -
             .with_partition(key.partition)
             .with_current_leader_epoch(wanted.leader_epoch.0)
             .with_fetch_offset(wanted.offset.0)
-            .with_partition_max_bytes(RESPONSE_BYTES_MAX as i32);
+            .with_partition_max_bytes(wanted.bytes_max as i32);
         match topics.last_mut().filter(|last| last.topic_id == key.topic_id && last.topic == key.topic) {
             Some(topic) => topic.partitions.push(partition),
             None => {
@@ -134,7 +140,7 @@ mod tests {
 
     fn wanted(partitions: &[(i32, i64)]) -> Vec<(Key, Wanted)> {
         let key = |partition| Key { topic_id: Uuid::from_bytes([1; 16]), topic: TopicName::default(), partition };
-        let at = |offset| Wanted { offset: Offset(offset), leader_epoch: LeaderEpoch(0) };
+        let at = |offset| Wanted { offset: Offset(offset), leader_epoch: LeaderEpoch(0), bytes_max: 1 };
         partitions.iter().map(|(partition, offset)| (key(*partition), at(*offset))).collect()
     }
 
@@ -153,6 +159,15 @@ mod tests {
         assert_eq!(exchange(session, &[(0, 5), (1, 5), (2, 5)], 77), (0, 0, vec![0, 1, 2], vec![]));
         assert_eq!(exchange(session, &[(0, 5), (1, 6), (3, 0)], 77), (77, 1, vec![1, 3], vec![2]));
         assert_eq!(exchange(session, &[(0, 5), (1, 6), (3, 0)], 77), (77, 2, vec![], vec![]));
+    }
+
+    #[test]
+    fn restart_closes_the_session_and_asks_for_all_partitions() {
+        let session = &mut Session::default();
+        exchange(session, &[(0, 5), (1, 5)], 77);
+        session.restart();
+        assert_eq!(exchange(session, &[(0, 5), (1, 5)], 78), (77, 0, vec![0, 1], vec![]));
+        assert_eq!(exchange(session, &[(0, 5), (1, 5)], 78), (78, 1, vec![], vec![]));
     }
 
     #[test]

@@ -9,29 +9,23 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::time::Duration;
 
 use ottla_admin::mirrors::{Problem, ProblemKind};
 use ottla_base::{Lane, Offset, Timestamp};
 use ottla_client::BrokerClient;
 use ottla_metadata::CopyEvent;
 use ottla_net::offload;
-use ottla_records::Header;
 use ottla_replica::Partition;
 use ottla_storage::{Access, ReadRequest};
 
 use super::cursor::Cursor;
 use super::link::Link;
+use super::queries;
 use super::scan::headers;
-use super::session::{self, Naming, Wanted};
-use crate::problem;
 
 /// The largest copy that is compared with the source, and the size of each read.
 const COMPARED_BYTES_MAX: usize = 64 << 20;
 const READ_BYTES: usize = 1 << 20;
-
-/// The time for which a fetch of the comparison waits, so that a source reads cold records.
-const FETCH_WAIT: Duration = Duration::from_secs(5);
 
 /// The shortest interval at which the metadata learns that a copy is intact.
 const REPORT_INTERVAL_MIN_MS: i64 = 60_000;
@@ -41,7 +35,8 @@ type RecordCounts = BTreeMap<Offset, i32>;
 
 /// True if a gap at `now` may be a tombstone that the copy needs.
 pub(super) fn is_overdue(cursor: &Cursor, now: Timestamp) -> bool {
-    let intact_at = cursor.intact_at.max(cursor.stored.synced_at);
+    let is_reached = cursor.stored.synced_end.is_none_or(|end| cursor.replica.log().log_end_offset() >= end);
+    let intact_at = cursor.intact_at.max(cursor.stored.synced_at.filter(|_| is_reached));
     retention_ms(cursor).is_some_and(|retention_ms| intact_at.is_none_or(|at| now.0 - at.0 >= retention_ms))
 }
 
@@ -49,7 +44,8 @@ pub(super) fn is_overdue(cursor: &Cursor, now: Timestamp) -> bool {
 pub(super) fn due_report(cursor: &Cursor) -> Option<CopyEvent> {
     let (intact_at, stored_at) = cursor.intact_at.zip(cursor.stored.synced_at)?;
     let age_ms = intact_at.0 - stored_at.0;
-    (age_ms >= REPORT_INTERVAL_MIN_MS && age_ms >= retention_ms(cursor)? / 8).then_some(CopyEvent::Synced(intact_at))
+    let is_due = age_ms >= REPORT_INTERVAL_MIN_MS && age_ms >= retention_ms(cursor)? / 8;
+    is_due.then(|| CopyEvent::Synced(intact_at, cursor.replica.high_watermark()))
 }
 
 fn retention_ms(cursor: &Cursor) -> Option<i64> {
@@ -60,7 +56,6 @@ fn retention_ms(cursor: &Cursor) -> Option<i64> {
 pub(super) async fn source_has_all(
     link: &Link,
     broker: &BrokerClient,
-    naming: Naming,
     cursor: &Cursor,
     end: Offset,
 ) -> Result<bool, Problem> {
@@ -71,7 +66,7 @@ pub(super) async fn source_has_all(
     let mut offset = start;
     while offset < end && !unseen.is_empty() {
         let before = offset;
-        for header in fetch_headers(broker, naming, cursor, offset).await? {
+        for header in queries::batches(link, broker, cursor, offset, READ_BYTES).await? {
             if unseen.get(&header.base_offset).is_some_and(|count| *count <= header.record_count) {
                 unseen.remove(&header.base_offset);
             }
@@ -107,22 +102,4 @@ fn count_records(replica: &Partition, offsets: Range<Offset>) -> ottla_storage::
         from = read.end_offset;
     }
     Ok((from >= offsets.end).then_some(counts))
-}
-
-async fn fetch_headers(
-    broker: &BrokerClient,
-    naming: Naming,
-    cursor: &Cursor,
-    offset: Offset,
-) -> Result<Vec<Header>, Problem> {
-    let wanted = (naming.key(cursor), Wanted { offset, leader_epoch: cursor.source_leader_epoch });
-    let request = session::request_for([&wanted].into_iter())
-        .with_max_bytes(READ_BYTES as i32)
-        .with_max_wait_ms(FETCH_WAIT.as_millis() as i32);
-    let response = broker.call(naming.versions(), &request).await.map_err(|error| problem::of_broker(&error))?;
-    let data = session::partitions_of(response).remove(&wanted.0).unwrap_or_default();
-    match data.error_code {
-        0 => Ok(headers(&data.records.unwrap_or_default()).collect()),
-        error_code => Err(problem::of_code(error_code)),
-    }
 }

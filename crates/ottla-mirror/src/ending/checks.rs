@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ottla_admin::mirrors::{GroupObstacle, Obstacle, Problem};
+use ottla_admin::mirrors::{GroupObstacle, Obstacle, Problem, ProblemKind};
 use ottla_metadata::Mirror;
 use ottla_net::timer;
 
@@ -60,7 +60,9 @@ impl Checks<'_> {
         let mut obstacles = rules::differences(&survey);
         // Other topics do not hold up those that are named.
         if matches!(self.scope, Scope::Mirror) {
-            obstacles.extend(unmirrored.into_iter().map(Obstacle::Problem));
+            // A named topic that neither side has leaves nothing behind.
+            let left_behind = unmirrored.into_iter().filter(|problem| problem.kind != ProblemKind::TopicMissing);
+            obstacles.extend(left_behind.map(Obstacle::Problem));
         }
         Ok((survey, obstacles))
     }

@@ -45,8 +45,10 @@ pub(super) struct Outcome {
     pub(super) changed: BTreeSet<String>,
     /// Those of them that are share groups, and have no queues here in which clients write.
     pub(super) share_groups: BTreeSet<String>,
-    /// The groups that differ and are left alone, each with a partition in which it is behind the source.
+    /// The groups that differ and are left alone, each with a partition in which it is behind or ahead.
     pub(super) in_use: BTreeMap<String, Option<GroupObstacle>>,
+    /// The groups with copied offsets that the source no longer has. Only a round that `requires_stable` finds all.
+    pub(super) orphaned: Vec<(String, GroupObstacle)>,
     /// The reasons why other offsets may differ.
     pub(super) problems: Vec<Problem>,
     has_held_back_rewinds: bool,
@@ -90,13 +92,17 @@ impl<'a> Round<'a> {
         let partitions = partitions_of(&source);
         let topic_ids = self.source_topic_ids(&partitions).await?;
         let local = Local::now(self.context, self.mirror).await?;
-        let present = if partitions.is_empty() { Census::default() } else { local.census(query).await };
+        let is_needless = partitions.is_empty() && !self.requires_stable;
+        let present = if is_needless { Census::default() } else { local.census(query).await };
         let logs = logs(&local, partitions, &topic_ids).await;
 
         let mut pass =
             Pass { context: self.context, logs, may_rewind, writes: Vec::new(), outcome: Outcome::default() };
         source.groups.iter().for_each(|(id, group)| pass.decide(id, group, present.groups.get(id)));
         let Pass { writes, mut outcome, .. } = pass;
+        if source.failures.is_empty() {
+            outcome.orphaned = orphaned(&source, &present);
+        }
         outcome.problems.extend(source.failures.iter().map(problem::of_client));
         outcome.problems.extend(local.write_all(writes).await);
         Ok(Outcome { source, ..outcome })
@@ -145,7 +151,11 @@ impl Pass<'_> {
             Some(_) if changes.advances.is_empty() && changes.rewinds.is_empty() => {}
             Some(group) => {
                 let behind = behind(&changes.advances, wanted, present, !group.listing.is_empty);
-                self.outcome.in_use.insert(id.to_owned(), behind);
+                // A group that is running here has moved already, and knows what it has read.
+                let ahead = || {
+                    ahead(wanted, present, |name| changes.rewinds.contains_key(name)).filter(|_| group.listing.is_empty)
+                };
+                self.outcome.in_use.insert(id.to_owned(), behind.or_else(ahead));
             }
             None => {
                 if kind == Kind::Share && self.are_mirrored(&present.other_topics) {
@@ -229,6 +239,27 @@ fn behind(
     })
 }
 
+/// The first partition that `is_wanted` in which a group has a higher offset here, or one that the source lacks.
+fn ahead(source: &Offsets, present: &Offsets, is_wanted: impl Fn(&TopicPartition) -> bool) -> Option<GroupObstacle> {
+    present.positions.iter().filter(|(name, _)| is_wanted(name)).find_map(|(name, &Position { offset, .. })| {
+        let source_offset = source.positions.get(name).map(|it| it.offset);
+        let (topic, partition) = (name.topic.clone(), name.partition);
+        (source_offset < Some(offset)).then_some(GroupObstacle::Ahead { topic, partition, offset, source_offset })
+    })
+}
+
+/// The groups that only the mirror has written, and that have an offset which the source lacks.
+fn orphaned(source: &Census, present: &Census) -> Vec<(String, GroupObstacle)> {
+    let none = Offsets::default();
+    let of_group = |(id, group): (&String, &Group)| {
+        let copied =
+            group.offsets.as_ref().ok().filter(|it| !rules::is_in_use(Kind::Simple, group.listing.kind, it))?;
+        let wanted = source.groups.get(id).map_or(Ok(&none), |group| group.offsets.as_ref()).ok()?;
+        Some((id.clone(), ahead(wanted, copied, |name| !wanted.positions.contains_key(name))?))
+    };
+    present.groups.iter().filter_map(of_group).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use ottla_base::Offset;
@@ -243,6 +274,20 @@ mod tests {
         assert!(!has_same_offsets(Some((one, other)), None));
         assert!(!has_same_offsets(None, Some(CopyFailure::Truncated { end: Offset(5) })));
         assert!(!has_same_offsets(None, Some(CopyFailure::Recreated)));
+    }
+
+    #[test]
+    fn a_group_is_ahead_with_a_higher_offset_or_one_that_the_source_lacks() {
+        let at = |offset| {
+            let position = Position { offset, metadata: String::new() };
+            Offsets { positions: ByPartition::from([(TopicPartition::new("b", 0), position)]), ..Offsets::default() }
+        };
+        let expected = |source_offset| {
+            Some(GroupObstacle::Ahead { topic: "b".to_owned(), partition: 0, offset: 7, source_offset })
+        };
+        assert_eq!(ahead(&at(7), &at(7), |_| true), None);
+        assert_eq!(ahead(&at(6), &at(7), |_| true), expected(Some(6)));
+        assert_eq!(ahead(&Offsets::default(), &at(7), |_| true), expected(None));
     }
 
     #[test]

@@ -41,7 +41,8 @@ pub(crate) async fn settle(
     let active = members::active(&outcome.source, topics).await.map_err(|error| problem::of_client(&error))?;
     let active = active.into_iter().map(|(group, topic)| (group, GroupObstacle::Active { topic }));
     let behind = outcome.in_use.into_iter().filter_map(|(group, behind)| Some((group, behind?)));
-    obstacles.extend(active.chain(behind).map(|(group, cause)| Obstacle::Group { group, cause }));
+    obstacles
+        .extend(active.chain(behind).chain(outcome.orphaned).map(|(group, cause)| Obstacle::Group { group, cause }));
     Ok(Settlement { obstacles, changed: outcome.changed })
 }
 

@@ -29,6 +29,8 @@ pub(super) struct TopicFacts {
     pub(super) replication_factor: usize,
     pub(super) settings: TopicSettings,
     pub(super) has_old_format: bool,
+    /// True if a log start is above 0. Retention is then at work, and the oldest segment is always about to go.
+    pub(super) has_deleted: bool,
     /// A sentence for each setting that is skipped or changed.
     pub(super) deviations: Vec<String>,
 }
@@ -127,7 +129,8 @@ impl TopicFacts {
         let TopicSettings { cleanup_policy, retention, retention_bytes, .. } = &self.settings;
         let bytes = self.planned.bytes.and_then(|bytes| bytes.checked_div(self.planned.partitions as u64));
         let is_nearly_full = retention_bytes.is_some_and(|limit| bytes.is_none_or(|bytes| bytes >= limit / 2));
-        cleanup_policy.delete && (is_nearly_full || retention.is_some_and(|retention| retention <= short))
+        let expires_soon = retention.is_some_and(|retention| self.has_deleted || retention <= short);
+        cleanup_policy.delete && (is_nearly_full || expires_soon)
     }
 }
 
@@ -145,6 +148,7 @@ mod tests {
             replication_factor: 1,
             settings: TopicSettings::resolve(&Layers::default(), &configs).unwrap(),
             has_old_format: false,
+            has_deleted: false,
             deviations: Vec::new(),
         }
     }

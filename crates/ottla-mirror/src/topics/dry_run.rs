@@ -96,6 +96,7 @@ async fn plan_topics(
         replication_factor: described.topic.replication_factor,
         settings: TopicSettings::of_existing(&layers, described.configs()).0,
         has_old_format: described.has_old_format,
+        has_deleted: extents.has_deleted(described.topic),
         deviations: described.translation.deviations,
     };
     let mut topics = Vec::from_iter(described?.into_iter().map(facts));
@@ -135,6 +136,11 @@ impl Extents {
             join_all(sizes),
         );
         Extents { starts, ends, bytes: bytes.into_iter().flatten().collect() }
+    }
+
+    fn has_deleted(&self, topic: &SourceTopic) -> bool {
+        let start = |index: &i32| self.starts.get(&TopicPartition::new(topic.name.as_str(), *index));
+        topic.leaders.iter().any(|(index, _)| start(index).is_some_and(|start| *start > 0))
     }
 
     fn of(&self, topic: &SourceTopic) -> PlannedTopic {

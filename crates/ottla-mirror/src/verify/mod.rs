@@ -241,6 +241,8 @@ fn copied_end(image: &Image, topic: &Topic, partition: PartitionIndex, high_wate
     match (&copy.end, copy.stop_epoch) {
         (Some(end), _) => Ok(end.mirrored_end.0),
         (None, Some(_)) => Err("its promotion is under way".to_owned()),
-        (None, None) => Ok(high_watermark),
+        (None, None) => {
+            copy.failure.map_or(Ok(high_watermark), |failure| Err(format!("its copy has failed: {failure}")))
+        }
     }
 }

@@ -21,7 +21,7 @@ const VERSIONS: RangeInclusive<i16> = 10..=12;
 /// The size of a response, unless its first batch is larger.
 const WINDOW_BYTES: i32 = 512 << 10;
 
-/// The wait for records. A response without any counts as a gap, so a slow disk must not cause one.
+/// The wait for records. In a compacted topic a response without any counts as a gap.
 const WAIT_MS: i32 = 500;
 
 /// The time for which a fetch is repeated.
@@ -76,8 +76,13 @@ impl Reader<'_> {
             }
         }
         let data = self.call(offset, false).await?;
-        // A new leader's high watermark is too low at first.
-        if offset < data.high_watermark { Ok((data, false)) } else { Err(rejected(ErrorCode::OffsetNotAvailable)) }
+        // A new leader's high watermark is too low at first, and a slow read from tiered storage returns no records.
+        let is_cut_short = !needs_outcomes && data.records.as_ref().is_none_or(|records| records.is_empty());
+        if offset < data.high_watermark && !is_cut_short {
+            Ok((data, false))
+        } else {
+            Err(rejected(ErrorCode::OffsetNotAvailable))
+        }
     }
 
     async fn call(&self, offset: i64, is_read_committed: bool) -> Result<PartitionData, Error> {

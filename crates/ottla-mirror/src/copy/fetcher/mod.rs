@@ -11,9 +11,10 @@ use std::time::Duration;
 use ottla_admin::mirrors::Problem;
 use ottla_base::{Lane, Offset};
 use ottla_client::BrokerClient;
-use ottla_metadata::{CopyFailure, CopyReport, CopyStart};
+use ottla_metadata::{CopyFailure, CopyReport, CopyStart, SourceEpoch};
 use ottla_net::transport::Endpoint;
 use ottla_net::{Backoff, offload, timer};
+use ottla_replica::MirrorPosition;
 
 use super::PartitionId;
 use super::cursor::{Cursor, Step};
@@ -139,6 +140,9 @@ impl Fetcher {
             let Step::Diagnose(local) = cursor.step else { continue };
             let position = cursor.fetch_offset(local);
             match offsets {
+                (Ok(log_start), _) if log_start > position && cursor.is_untouched => {
+                    cursor.advance(Step::Probe(log_start))
+                }
                 (Ok(log_start), _) if log_start > position => {
                     cursor.fail(CopyFailure::Overtaken { position, log_start })
                 }
@@ -189,7 +193,7 @@ impl Fetcher {
         let mut cursors = due(&mut self.cursors, |step| matches!(step, Step::Verify(_)));
         for unused in cursors.extract_if(.., |cursor| cursor.stored.source_epoch.is_none()) {
             if let Step::Verify(position) = unused.step {
-                unused.advance(Step::Copy(position));
+                unused.on_verified(position);
             }
         }
         if cursors.is_empty() {
@@ -201,6 +205,9 @@ impl Fetcher {
                 continue;
             };
             match end {
+                Ok(found) if is_compacted_away(&self.link, broker, cursor, position, found).await => {
+                    cursor.on_verified(position)
+                }
                 Ok(found) => cursor.on_epoch_end(position, seen, found),
                 Err(error_code) => cursor.retry(Some(problem::of_code(error_code))),
             }
@@ -208,6 +215,23 @@ impl Fetcher {
         }
         Ok(())
     }
+}
+
+/// True if the source's leader does not know the stored epoch only because no record of it is left. Kafka's replicas
+/// learn the epochs from the batches that they copy, and its compaction may remove all of an epoch.
+async fn is_compacted_away(
+    link: &Link,
+    broker: &BrokerClient,
+    cursor: &Cursor,
+    position: MirrorPosition,
+    found: SourceEpoch,
+) -> bool {
+    let is_compacted = cursor.replica.config().rules.is_compacted;
+    let Some(seen) = cursor.stored.source_epoch.filter(|seen| is_compacted && found.epoch < seen.epoch) else {
+        return false;
+    };
+    let next = queries::batches(link, broker, cursor, seen.offset, 1).await.unwrap_or_default();
+    next.first().is_some_and(|it| it.leader_epoch > seen.epoch && it.base_offset >= cursor.fetch_offset(position))
 }
 
 fn new_backoff() -> Backoff {

@@ -17,6 +17,7 @@ use ottla_records::Malformed;
 
 use super::{Fetcher, on_error};
 use crate::copy::cursor::{Cursor, Step};
+use crate::copy::link::RESPONSE_BYTES_MAX;
 use crate::copy::scan::Scan;
 use crate::copy::session::{self, Key, Naming, Session, Wanted};
 use crate::copy::tombstones;
@@ -34,6 +35,9 @@ const REPLICATION_WAIT: Duration = Duration::from_millis(100);
 
 /// The shortest round of a fetcher that has caught up, so that a trickle of records shares requests and syncs.
 const ROUND_MIN: Duration = Duration::from_millis(10);
+
+/// The size of a probe, which needs one header. The first partition in a response gets a whole batch of any size.
+const PROBE_BYTES: usize = 64 << 10;
 
 /// The complete batches that were fetched for a cursor.
 struct Fetched {
@@ -61,20 +65,32 @@ impl Fetcher {
         let throttled_until =
             timer::now() + Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
         let mut partitions = session::partitions_of(response);
+        let bytes = partitions.values().filter_map(|data| data.records.as_ref()).map(Bytes::len).sum();
         let mut fetched = Vec::new();
         for (index, (key, _)) in indexes.into_iter().zip(&wanted) {
             match partitions.remove(key) {
                 None if !is_complete => {}
+                // The session has told its high watermark to a probe or an earlier cursor, and does not repeat it.
+                None if self.cursors[index].observations.source_end().is_none() => self.session.restart(),
                 data => fetched.extend(self.on_partition(index, data, asked_at)),
             }
         }
-        let bytes = fetched.iter().map(|it| it.records.len()).sum();
-        self.check_tombstones(broker, naming, &mut fetched, asked_at).await;
+        self.check_tombstones(broker, &mut fetched, asked_at).await;
         self.store_epochs(&mut fetched).await;
         self.append(fetched).await;
         let paced_until = if bytes < bytes_max / 2 { began + ROUND_MIN } else { began };
-        timer::sleep_until(self.link.throttle(bytes).max(throttled_until).max(paced_until)).await;
+        self.rest_until(self.link.throttle(bytes).max(throttled_until).max(paced_until)).await;
         Ok(())
+    }
+
+    async fn rest_until(&mut self, until: Instant) {
+        let rest = until.saturating_duration_since(timer::now());
+        if rest > WAIT_MAX {
+            self.cursors.iter().for_each(|cursor| cursor.observations.on_throttled(rest));
+        }
+        if !rest.is_zero() {
+            timer::sleep_until(until).await;
+        }
     }
 
     /// Holds the copy to the pace of our followers and disks, with one append in flight behind the one that they have.
@@ -149,7 +165,7 @@ impl Fetcher {
             cursor.source_log_start = Offset(data.log_start_offset.max(0));
         }
         let records = data.and_then(|data| data.records).unwrap_or_default();
-        let scan = scan(cursor, &records)?;
+        let scan = scan(cursor, &records, source_end)?;
         match cursor.step {
             Step::Probe(offset) => {
                 let is_empty = source_end.is_some_and(|end| end <= offset);
@@ -164,6 +180,8 @@ impl Fetcher {
                 None
             }
             _ => {
+                let is_caught_up = cursor.stored.start.zip(source_end).is_some_and(|(start, end)| end <= start.offset);
+                cursor.is_untouched &= scan.is_none() && !is_caught_up;
                 let (replica, now) = (&cursor.replica, timer::now());
                 let caught_up_at = cursor.observations.on_response(source_end, replica.high_watermark(), asked_at, now);
                 let is_empty = replica.log().log_start_offset() == replica.log().log_end_offset();
@@ -174,20 +192,14 @@ impl Fetcher {
     }
 
     /// Drops the records of the partitions whose gaps may be tombstones that they need.
-    async fn check_tombstones(
-        &mut self,
-        broker: &BrokerClient,
-        naming: Naming,
-        all: &mut Vec<Fetched>,
-        asked_at: Timestamp,
-    ) {
+    async fn check_tombstones(&mut self, broker: &BrokerClient, all: &mut Vec<Fetched>, asked_at: Timestamp) {
         let now = self.link.context.clock.wall();
         for fetched in all.iter().filter(|fetched| fetched.scan.is_some_and(|scan| scan.has_gaps)) {
             let cursor = &mut self.cursors[fetched.cursor];
             if let Step::Copy(position) = cursor.step
                 && tombstones::is_overdue(cursor, now)
             {
-                match tombstones::source_has_all(&self.link, broker, naming, cursor, position.offset).await {
+                match tombstones::source_has_all(&self.link, broker, cursor, position.offset).await {
                     Ok(true) => cursor.intact_at = Some(asked_at),
                     Ok(false) => cursor.fail(CopyFailure::TombstonesMissed),
                     Err(problem) => cursor.retry(Some(problem)),
@@ -269,28 +281,34 @@ fn is_blocked(cursor: &Cursor) -> bool {
 
 /// The cursor's part of a Fetch at `now`.
 fn wanted(cursor: &Cursor, now: Instant) -> Option<Wanted> {
-    let offset = match cursor.due_step(now)? {
-        Step::Probe(offset) => *offset,
-        Step::Copy(position) if !is_blocked(cursor) => cursor.fetch_offset(*position),
+    let (offset, bytes_max) = match cursor.due_step(now)? {
+        Step::Probe(offset) => (*offset, PROBE_BYTES),
+        Step::Copy(position) if !is_blocked(cursor) => (cursor.fetch_offset(*position), RESPONSE_BYTES_MAX),
         _ => return None,
     };
-    Some(Wanted { offset, leader_epoch: cursor.source_leader_epoch })
+    Some(Wanted { offset, leader_epoch: cursor.source_leader_epoch, bytes_max })
 }
 
 /// Scans the `records` of `cursor`. Returns `None` if they are unusable, and the cursor has been told.
-fn scan(cursor: &mut Cursor, records: &[u8]) -> Option<Option<Scan>> {
+fn scan(cursor: &mut Cursor, records: &[u8], source_end: Option<Offset>) -> Option<Option<Scan>> {
     let position = match cursor.step {
         Step::Probe(offset) => offset,
         Step::Copy(position) => cursor.fetch_offset(position),
         _ => return None,
     };
-    match Scan::of(records, position) {
-        Ok(scan) => return Some(scan),
-        Err(Malformed::Magic(0 | 1)) => cursor.fail(CopyFailure::OldFormat { position }),
-        Err(malformed) => {
-            let message = format!("the source's records at offset {position} are damaged: {malformed}");
-            cursor.retry(Some(Problem::new(ProblemKind::Other, message)));
+    let damage = match Scan::of(records, position) {
+        // The CRC does not cover the base offset.
+        Ok(Some(scan)) if source_end.is_some_and(|end| scan.last_base_offset >= end) => {
+            format!("a batch begins at {}, beyond the high watermark", scan.last_base_offset)
         }
-    }
+        Ok(scan) => return Some(scan),
+        Err(Malformed::Magic(0 | 1)) => {
+            cursor.fail(CopyFailure::OldFormat { position });
+            return None;
+        }
+        Err(malformed) => malformed.to_string(),
+    };
+    let message = format!("the source's records from offset {position} on are damaged: {damage}");
+    cursor.retry(Some(Problem::new(ProblemKind::Other, message)));
     None
 }

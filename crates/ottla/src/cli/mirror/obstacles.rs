@@ -37,7 +37,10 @@ fn remedy(obstacle: &Obstacle, name: &str, source: &str) -> Option<String> {
             PartitionObstacle::UnknownEnd => "see `ottla cluster describe`".to_owned(),
             PartitionObstacle::UnknownSourceEnd => "check that all brokers of the source are running".to_owned(),
             PartitionObstacle::OpenTransaction { .. } => "end the source's transactions, or let them expire".to_owned(),
-            PartitionObstacle::Growing { .. } => "stop the source's producers".to_owned(),
+            PartitionObstacle::Growing { .. } => format!(
+                "stop the source's producers; end a topic that the source writes by itself with `ottla mirror failover \
+                 {name} --topic TOPIC`"
+            ),
         },
         Obstacle::Group { cause: GroupObstacle::Active { .. } | GroupObstacle::Committing, .. } => {
             "stop the source's consumers, or add --ignore-active-groups and they may read records again".to_owned()
@@ -45,6 +48,11 @@ fn remedy(obstacle: &Obstacle, name: &str, source: &str) -> Option<String> {
         Obstacle::Group { cause: GroupObstacle::Behind { .. }, .. } => {
             "stop such a group here and give it the source's offsets with `ottla group reset-offsets`, or add \
              --ignore-active-groups"
+                .to_owned()
+        }
+        Obstacle::Group { cause: GroupObstacle::Ahead { .. }, .. } => {
+            "delete such a group here with `ottla group delete` if it reads no other topics, or reset its offsets; if it \
+             has moved early, add --ignore-active-groups"
                 .to_owned()
         }
         Obstacle::More(_) => return None,

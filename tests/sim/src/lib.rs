@@ -9,6 +9,7 @@
 //!   `stream_options.rs`, `stream_run.rs`: for Redis streams. `registry_options.rs`, `registry_run.rs`: for schemas.
 //! - `power_cut.rs`: the options and the fault of worlds in which all nodes lose their power at once.
 //! - `storage/`: the faults and the verdict of worlds whose files are corrupted, lost and replaced by older copies.
+//! - `mirror/`: worlds of two clusters, one of which mirrors the other.
 //! - `journal.rs`: the recorded events. `invariants/`: the properties that must hold. `verdict.rs`: the history for the checker of
 //!   `tests/history`. `stored.rs`: reads the replicas from the disks after the end.
 //! - `run.rs`: the run of one seed. `seeds.rs`: the runs of many seeds, each with a limit of real time.
@@ -24,6 +25,7 @@ mod group_options;
 mod group_run;
 mod invariants;
 mod journal;
+mod mirror;
 mod nemesis;
 mod node;
 mod options;

@@ -7,6 +7,7 @@
 //!
 //! In a world of transactions, `transaction_run.rs` has the steps between the clients and the stop. In one of queues,
 //! `queue_run.rs` has them, in one of streams `stream_run.rs`, and in one of schemas `registry_run.rs`.
+//! `mirror/` has all steps of a world with two clusters.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -37,7 +38,7 @@ use crate::storage::StorageRun;
 use crate::stream_run::StreamRun;
 use crate::transaction_run::TransactionRun;
 use crate::world::{World, simulate};
-use crate::{power_cut, stored, verdict};
+use crate::{mirror, power_cut, stored, verdict};
 
 /// Time after the last fault within which every client must have been served.
 const SERVED_WITHIN: Duration = Duration::from_secs(60);
@@ -106,6 +107,8 @@ pub enum Kind {
     Streams,
     /// Schemas that are registered, read and deleted at any node, and a topic that validates their ids.
     Registry,
+    /// Two clusters, one of which mirrors the other until it is promoted or failed over.
+    Mirror,
     /// All nodes lose their power under load, and return, often one of them late.
     PowerCut,
     /// All nodes lose their power under load, and one never returns.
@@ -140,6 +143,7 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
             Kind::Queues => Options::draw_with_queues(&entropy, workload.nodes),
             Kind::Streams => Options::draw_with_stream(&entropy, workload.nodes),
             Kind::Registry => Options::draw_with_registry(&entropy, workload.nodes),
+            Kind::Mirror => return Box::pin(mirror::run(seed, workload.nodes, prints)).await,
             Kind::PowerCut | Kind::PowerCutWithLoss => power_cut::draw_options(&entropy, workload),
         };
         if matches!(workload.kind, Kind::StorageRecords | Kind::StorageMoves | Kind::StorageTransactions) {
@@ -207,6 +211,7 @@ impl Run {
             | Kind::Queues
             | Kind::Streams
             | Kind::Registry => Box::pin(nemesis.inject_faults(world, until)).await,
+            Kind::Mirror => unreachable!("two clusters have a run of their own"),
             Kind::PowerCut | Kind::PowerCutWithLoss => {
                 Box::pin(power_cut::inject(world, &mut nemesis, self.kind)).await
             }
@@ -424,7 +429,7 @@ impl Run {
 type Client = (std::net::IpAddr, (String, tokio::task::JoinHandle<()>));
 
 /// Checks the replicas on the disks of the nodes `stopped`, which were running when each partition had its high watermark.
-fn judge_disks(world: &World, stopped: &[usize], ends: impl Iterator<Item = (PartitionId, i64)>) {
+pub(crate) fn judge_disks(world: &World, stopped: &[usize], ends: impl Iterator<Item = (PartitionId, i64)>) {
     for (partition, high_watermark) in ends {
         let folder = format!("{}-{}", world.options.topics[partition.topic].name, partition.partition);
         let read = stopped.iter().map(|node| stored::read_replica(world.nodes[*node].disk(), *node, &folder));
@@ -438,7 +443,7 @@ fn judge_disks(world: &World, stopped: &[usize], ends: impl Iterator<Item = (Par
     }
 }
 
-fn outcome(seed: u64, world: &World, report: Option<Report>, committed: usize) -> Outcome {
+pub(crate) fn outcome(seed: u64, world: &World, report: Option<Report>, committed: usize) -> Outcome {
     for panic in PANICS.take() {
         world.journal.firm_violation(format_args!("{panic}"));
     }

@@ -34,6 +34,8 @@ pub struct World {
     pub clients: TaskScope,
     /// The source of all further random choices.
     pub entropy: SeededEntropy,
+    /// The second byte of all its addresses.
+    subnet: u8,
     client_count: u8,
 }
 
@@ -49,9 +51,18 @@ impl World {
     pub fn new(options: Options, entropy: SeededEntropy, prints: bool) -> World {
         let network = SimNetwork::new(options.network.clone(), Arc::new(entropy.fork()));
         let journal = Journal::new(&options.topics, prints);
+        World::in_subnet(0, options, entropy, network, journal)
+    }
+
+    /// Creates the world of another cluster, which shares this one's network and journal.
+    pub(crate) fn neighbour(&self, options: Options) -> World {
+        World::in_subnet(self.subnet + 1, options, self.entropy.fork(), self.network.clone(), self.journal.clone())
+    }
+
+    fn in_subnet(subnet: u8, options: Options, entropy: SeededEntropy, network: SimNetwork, journal: Journal) -> World {
         let machine = |number: u8| {
             let disk = SimDisk::new(DiskOptions { seed: entropy.next_u64(), ..options.disk });
-            let address = IpAddr::from(Ipv4Addr::new(10, 0, 0, number));
+            let address = IpAddr::from(Ipv4Addr::new(10, subnet, 0, number));
             let mut node = options.node.clone();
             node.settings.push(format!("node.id={number}"));
             if options.has_own_controller() {
@@ -63,11 +74,12 @@ impl World {
                 node.settings.extend([
                     format!("process.roles={role}"),
                     format!("listeners={listener}"),
-                    format!("controller.quorum.voters={last}@10.0.0.{last}:{CONTROLLER_PORT}"),
+                    format!("controller.quorum.voters={last}@10.{subnet}.0.{last}:{CONTROLLER_PORT}"),
                 ]);
             } else if options.nodes > 1 {
-                let voters: Vec<_> =
-                    (1..=options.nodes).map(|number| format!("{number}@10.0.0.{number}:{CONTROLLER_PORT}")).collect();
+                let voters: Vec<_> = (1..=options.nodes)
+                    .map(|number| format!("{number}@10.{subnet}.0.{number}:{CONTROLLER_PORT}"))
+                    .collect();
                 node.settings.push(format!("controller.quorum.voters={}", voters.join(",")));
             }
             if options.stream.is_some() {
@@ -80,7 +92,7 @@ impl World {
         let nodes = (1..=options.nodes).map(machine).collect();
         let clients = TaskScope::new("clients", Handle::current(), Arc::new(entropy.fork()));
         let clock = Arc::new(SimClock::new());
-        World { options, nodes, network, clock, journal, clients, entropy, client_count: 0 }
+        World { options, nodes, network, clock, journal, clients, entropy, subnet, client_count: 0 }
     }
 
     /// The first node, for worlds that have only one.
@@ -104,8 +116,8 @@ impl World {
 
     fn client_host(&mut self) -> SimTransport {
         self.client_count += 1;
-        let address = IpAddr::from(Ipv4Addr::new(10, 0, 1, self.client_count));
-        self.network.host(&format!("client-{}", self.client_count), address)
+        let address = IpAddr::from(Ipv4Addr::new(10, self.subnet, 1, self.client_count));
+        self.network.host(&format!("client-{address}"), address)
     }
 
     /// Makes room for new clients after all earlier ones were ended.

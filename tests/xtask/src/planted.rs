@@ -27,6 +27,7 @@ const TRANSACTIONS: Judge = Judge::World { name: "cluster_transactions" };
 const QUEUES: Judge = Judge::World { name: "node_queues" };
 const STREAMS: Judge = Judge::World { name: "node_streams" };
 const REGISTRY: Judge = Judge::World { name: "cluster_registry" };
+const MIRROR: Judge = Judge::World { name: "clusters_mirror" };
 const JOURNAL: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::crashes" };
 const JOURNAL_FAULTS: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::faults" };
 const REPLICATION: Judge = Judge::Unit { package: "ottla-replica", module: "tests" };
@@ -54,6 +55,9 @@ const PLANTED: &[(&str, Judge)] = &[
     ("stream-deletions-forgotten-at-load", STREAMS),
     ("registry-reply-before-high-watermark", REGISTRY),
     ("registry-highest-id-forgotten", REGISTRY),
+    ("mirror-keeps-producers", MIRROR),
+    ("mirror-trusts-new-leader", MIRROR),
+    ("mirror-group-ahead", MIRROR),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
     ("created-before-served", Judge::Script { test: "a_broker_that_lags", verdict: "that node 4 knows" }),
     ("isr-from-the-answer", Judge::Script { test: "min_isr_is_raised", verdict: "lacks an acknowledged record" }),

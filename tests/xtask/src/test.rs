@@ -41,7 +41,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         return execute(harness::select(PROCESSES, is_wanted)?.arg(threads));
     }
     let mut worlds = harness::select(SIMULATION, |path| path.starts_with("worlds::"))?;
-    // Two at once, because the last seed of a world and a comparison of traces each use only one core.
+    // Two at once, because the last seed of a world and a repeated one each use only one core.
     let mut simulation = with_low_priority(worlds.args(["--ignored", "--test-threads=2"]));
     let mut idle = harness::select(WIDE, |path| path.contains(IDLE))?;
     thread::scope(|scope| {

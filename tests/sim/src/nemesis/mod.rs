@@ -122,6 +122,14 @@ impl Nemesis {
         }
     }
 
+    /// Ends any node at once, and injects one more fault. The next [`Nemesis::inject_faults`] ends both.
+    pub(crate) async fn strike(&mut self, world: &mut World) {
+        let node = self.entropy.below(world.nodes.len() as u64) as usize;
+        let fault = if self.entropy.one_in(3) { Fault::Kill } else { Fault::PowerCut };
+        self.inject(world, node, fault).await;
+        self.inject_any(world).await;
+    }
+
     /// Ends every fault, and starts every node that is not running.
     pub(crate) async fn heal(&mut self, world: &mut World) {
         world.journal.trace(format_args!("the trouble is over"));
@@ -213,9 +221,7 @@ impl Nemesis {
         }
         match entry.remove() {
             PlannedAction::InjectFault => {
-                let node = self.entropy.below(world.nodes.len() as u64) as usize;
-                let fault = self.faults[self.entropy.below(self.faults.len() as u64) as usize];
-                self.inject(world, node, fault).await;
+                self.inject_any(world).await;
                 self.plan_fault(world);
             }
             PlannedAction::Start(node) => self.start(world, node),
@@ -241,6 +247,12 @@ impl Nemesis {
             }
             PlannedAction::SpeedUp(from, to) => world.network.set_rate(from, to, None),
         }
+    }
+
+    async fn inject_any(&mut self, world: &mut World) {
+        let node = self.entropy.below(world.nodes.len() as u64) as usize;
+        let fault = self.faults[self.entropy.below(self.faults.len() as u64) as usize];
+        self.inject(world, node, fault).await;
     }
 
     async fn inject(&mut self, world: &mut World, index: usize, fault: Fault) {
@@ -474,7 +486,8 @@ pub(crate) async fn next_event(nodes: &mut [SimNode]) -> (usize, NodeEvent) {
     select_all(events).await.0
 }
 
-fn heal_link(network: &SimNetwork, one: IpAddr, other: IpAddr) {
+/// Ends the faults of the links between two hosts.
+pub(crate) fn heal_link(network: &SimNetwork, one: IpAddr, other: IpAddr) {
     for (from, to) in [(one, other), (other, one)] {
         network.heal(from, to);
         network.set_rate(from, to, None);

@@ -13,7 +13,8 @@ const THREADS: usize = 2;
 /// So many seeds must use every feature of their world, although each draws only some.
 const SEEDS_FOR_ALL_FEATURES: u64 = 10;
 
-/// Makes two tests of each row. The fixed seeds are those that have found a bug, and the `first` ones.
+/// Makes a test of each row. The fixed seeds are those that have found a bug, and the `first` ones, which must include those that
+/// [`assert_deterministic`] repeats.
 macro_rules! worlds {
     ($($name:ident: $kind:ident on $nodes:literal, found_bugs $found_bugs:expr, first $first:literal;)+) => {
         mod fixed_seeds {
@@ -21,15 +22,8 @@ macro_rules! worlds {
             #[ignore = "takes up to minutes: cargo xtask test"]
             fn $name() {
                 let seeds = super::seeds(&$found_bugs, $first);
-                super::assert_no_violations(sim::Workload { kind: sim::Kind::$kind, nodes: $nodes }, seeds);
-            })+
-        }
-
-        mod same_trace {
-            $(#[test]
-            #[ignore = "runs seeds twice: cargo xtask test"]
-            fn $name() {
-                super::assert_deterministic(sim::Workload { kind: sim::Kind::$kind, nodes: $nodes });
+                let workload = sim::Workload { kind: sim::Kind::$kind, nodes: $nodes };
+                super::check_seeds(workload, seeds, |outcome| super::assert_deterministic(workload, outcome));
             })+
         }
     };
@@ -47,6 +41,7 @@ worlds! {
     node_streams: Streams on 1, found_bugs [], first 20;
     cluster_streams: Streams on 3, found_bugs [], first 5;
     cluster_registry: Registry on 3, found_bugs [7, 11], first 2;
+    clusters_mirror: Mirror on 3, found_bugs [], first 4;
     power_cut: PowerCut on 3, found_bugs [62], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], first 10;
     storage_records: StorageRecords on 3, found_bugs [23, 27, 33], first 8;
@@ -56,7 +51,7 @@ worlds! {
 
 #[test]
 fn one_seed_of_each_workload() {
-    for kind in [Kind::Records, Kind::Groups, Kind::Queues, Kind::Streams, Kind::Registry] {
+    for kind in [Kind::Records, Kind::Groups, Kind::Queues, Kind::Streams, Kind::Registry, Kind::Mirror] {
         assert_no_violations(Workload { kind, nodes: 1 }, vec![1]);
     }
 }
@@ -71,11 +66,16 @@ fn seeds(found_bugs: &[u64], first: u64) -> Vec<u64> {
     found_bugs.iter().copied().chain(proof::cases(first).filter(|seed| !found_bugs.contains(seed))).collect()
 }
 
-/// A run without operations or without faults is a violation too. Only a proof goes on after the first seed with one.
 fn assert_no_violations(workload: Workload, seeds: Vec<u64>) {
+    check_seeds(workload, seeds, |_| ());
+}
+
+/// A run without operations or without faults is a violation too. Only a proof goes on after the first seed with one.
+fn check_seeds(workload: Workload, seeds: Vec<u64>, check_more: impl Fn(&Outcome)) {
     record_panics();
     let summary = run_seeds(workload, seeds, THREADS, |outcome| {
         print_violations(workload, outcome);
+        check_more(outcome);
         outcome.violations.is_empty() || proof::is_proving()
     });
     let Summary { seeds, failed, simulated, acknowledged, polled, committed, excused, faults, exercised } = summary;
@@ -117,14 +117,17 @@ fn print_violations(Workload { kind, nodes }: Workload, Outcome { seed, violatio
     }
 }
 
-/// Runs seeds twice and compares the traces. This is enough to detect a dependency on real time, threads or hash order.
-fn assert_deterministic(workload: Workload) {
+/// Runs some seeds a second time and compares the traces. This is enough to detect a dependency on real time, threads or hash order.
+fn assert_deterministic(workload: Workload, first: &Outcome) {
+    let seed = first.seed;
     // Worlds of one node take a fraction of the time.
-    for seed in 1..=if workload.nodes == 1 { 4 } else { 1 } {
-        let (one, other) = (run_guarded(workload, seed, false), run_guarded(workload, seed, false));
-        if let Some((line, one, other)) = first_difference(&one.trace, &other.trace) {
-            panic!("seed {seed} differs at line {line}:\n{one}\n{other}");
-        }
-        assert_eq!(one.trace_hash, other.trace_hash, "seed {seed}");
+    let repeated = 1..=if workload.nodes == 1 { 4 } else { 1 };
+    if !repeated.contains(&seed) || proof::is_proving() {
+        return;
     }
+    let second = run_guarded(workload, seed, false);
+    if let Some((line, one, other)) = first_difference(&first.trace, &second.trace) {
+        panic!("seed {seed} differs at line {line}:\n{one}\n{other}");
+    }
+    assert_eq!(first.trace_hash, second.trace_hash, "seed {seed}");
 }

@@ -176,6 +176,17 @@ pub(super) const PROOFS: &[Proof] = &[
         round: 50,
     },
     Proof {
+        name: "world-mirror",
+        shows: "Between two simulated clusters with faults on both sides, also during a promotion, a mirror copies every \
+                batch at its offset and writes nothing to its source. A promotion loses and repeats nothing, a failover \
+                keeps a prefix, and no group skips records. A truncated, recreated or overtaken partition fails with that \
+                reason. New producers whose ids collide with the source's lose nothing. A case is one seed.",
+        method: Method::World { name: "clusters_mirror" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
         name: "power-cut",
         shows: "After a simultaneous power failure, three simulated nodes have lost no acknowledged record and elect a leader for every \
                 partition, even if one node never returns. That takes an operator's election only if the in-sync survivors' logs are \

@@ -37,6 +37,7 @@ mod log_dirs;
 mod manual;
 mod memory;
 mod migration;
+mod mirror;
 mod monitoring;
 mod moving;
 mod neighbours;

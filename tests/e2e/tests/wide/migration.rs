@@ -3,17 +3,25 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use tempfile::TempDir;
-use testkit::{ClusterPlan, Kafka, KafkaApplication, KafkaTools, wait};
+use e2e::EAGER_CLEANER;
+use testkit::{ClientProgram, ClusterPlan, Kafka, KafkaApplication, KafkaTools, wait};
 
-use crate::manual::{commands, run};
-
-const PAGE: &str = include_str!("../../../../docs/operating/migration.md");
+use crate::mirror::history;
+use crate::mirror::operator::{Operator, section};
 
 /// The time for MirrorMaker to start and to catch up on a small machine.
 const TIMEOUT: Duration = Duration::from_secs(240);
 
-const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+const PROGRAMS: [ClientProgram; 2] = [ClientProgram::Java, ClientProgram::Rdkafka];
+
+/// The settings of both clusters.
+const SETTINGS: [(&str, &str); 5] = [
+    ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+    ("super.users", "User:ANONYMOUS"),
+    ("group.initial.rebalance.delay.ms", "0"),
+    ("offsets.topic.num.partitions", "3"),
+    ("transaction.state.log.num.partitions", "3"),
+];
 
 /// The test's Kafka has one node, where the page assumes three.
 const ONE_REPLICA: &str = "
@@ -25,109 +33,86 @@ const ONE_REPLICA: &str = "
     offset.storage.replication.factor=1
     status.storage.replication.factor=1";
 
-/// State in Kafka. Its first records are deleted, so that the offsets differ between the clusters.
-const HISTORY: &str = r#"
-    kafka() { ottla "$@" --bootstrap-server "$KAFKA"; }
-    kafka topic create orders --partitions 3 --config retention.ms=123456789
-    seq 50 | sed 's/.*/&:deleted/' | kafka produce orders --key-separator :
-    kafka topic delete-records orders --before end --yes
-    kafka acl add --user billing --consumer --topic orders --group billing
-    kafka acl add --user "CN=Shop's till,O=Example" --producer --topic ord --transactional-id shop- --prefixed
-    kafka acl add --user '*' --operation describe-configs --cluster
-    kafka acl add --user guest --operation all --topic '*' --host 192.0.2.1 --deny"#;
+/// State in Kafka, besides that of [`history`].
+const STATE: &str = r#"
+    original topic create orders --partitions 3 --config retention.ms=123456789
+    seq 50 | sed 's/.*/&:deleted/' | original produce orders --key-separator :
+    original topic delete-records orders --before end --yes
+    original acl add --user billing --consumer --topic orders --group billing
+    original acl add --user "CN=Shop's till,O=Example" --producer --topic ord --transactional-id shop- --prefixed
+    original acl add --user '*' --operation describe-configs --cluster
+    original acl add --user guest --operation all --topic '*' --host 192.0.2.1 --deny"#;
 
 #[test]
 #[ignore = "takes minutes: `cargo xtask prove migration`"]
 fn clients_move_in_and_back_and_read_each_record_once() {
     let tools = KafkaTools::with_applications().expect("Kafka's applications");
-    let settings = format!("authorizer.class.name={AUTHORIZER}\nsuper.users=User:ANONYMOUS");
-    let kafka = Kafka::start_small_cluster(&tools, 1, &settings).expect("Kafka starts").remove(0);
-    let plan = ClusterPlan::combined(3).setting("authorizer.class.name", AUTHORIZER);
-    let cluster = plan.setting("super.users", "User:ANONYMOUS").start().expect("the cluster starts");
+    let settings = SETTINGS.iter().chain(&EAGER_CLEANER).map(|(name, value)| format!("{name}={value}\n"));
+    let kafka = Kafka::start_small_cluster(&tools, 1, &String::from_iter(settings)).expect("Kafka starts").remove(0);
+    let plan = ClusterPlan::combined(3).setting("mirror.source.kafka.bootstrap.servers", kafka.bootstrap());
+    let plan = SETTINGS.iter().fold(plan, |plan, (name, value)| plan.setting(name, value));
+    let cluster = plan.start().expect("the cluster starts");
     let (kafka, ottla) = (&kafka.bootstrap(), &cluster.bootstrap());
-    let operator = Operator { tools, directory: tempfile::tempdir().expect("a temporary directory"), kafka, ottla };
-    operator.run(HISTORY);
-    operator.produce_and_consume(kafka, 0..1000);
+    let operator = Operator::new(kafka, ottla);
+    history::write(kafka, &PROGRAMS);
+    operator.run(STATE);
+    produce_and_consume(&operator, "original", 0..1000);
 
-    operator.run(&commands::<2>(PAGE, "Users and ACLs").concat());
-    let acls = |cluster| operator.run(&format!("ottla acl list --json --bootstrap-server {cluster}"));
-    wait::until("the ACLs are equal", || (acls(ottla) == acls(kafka)).then_some(()));
-    assert!(acls(ottla).contains("Shop's till"));
-    assert!(operator.run("ottla user list --bootstrap-server $OTTLA").contains("billing"));
+    move_in(&operator, kafka, ottla);
+    history::assert_same_records(kafka, ottla);
+    history::assert_groups_resume(ottla, &PROGRAMS);
+    history::assert_new_producers_lose_nothing(ottla);
+    assert!(operator.assert_acls_are_copied().contains("Shop's till"));
+    assert!(operator.run("copy user list").contains("billing"));
+    assert!(operator.run("copy topic describe orders").contains("123456789"));
+    operator.run(section::<2>("Cut over")[1]);
 
-    let mirror_maker = operator.start_mirror_maker("Mirror", "in.properties", "");
-    operator.cut_over(kafka, ottla, &mirror_maker);
-    // Clients keep working while MirrorMaker runs.
-    operator.produce_and_consume(kafka, 1000..2000);
-    operator.cut_over(kafka, ottla, &mirror_maker);
-    stop(mirror_maker);
-    assert!(!operator.run("ottla topic list --bootstrap-server $KAFKA").contains("mm2"), "MirrorMaker wrote to Kafka");
-    assert!(operator.run("ottla topic describe orders --bootstrap-server $OTTLA").contains("123456789"));
+    move_back(&operator, &tools);
+    produce_and_consume(&operator, "original", 3000..4000);
+    let all = |cluster| numbers(&operator.run(&format!("{cluster} consume orders --from beginning --exit")));
+    assert_eq!(["original", "copy"].map(all), [0..4000, 0..3000].map(Vec::from_iter));
+}
 
-    let mirror_maker = operator.start_mirror_maker("The way back", "back.properties", ONE_REPLICA);
+/// Follows the page up to the promotion.
+fn move_in(operator: &Operator, kafka: &str, ottla: &str) {
+    operator.run(section::<1>("What carries over")[0]);
+    operator.run(section::<1>("Define the source")[0]);
+    let topics = operator.run("original topic list");
+    let [dry_run, create] = section("Mirror");
+    assert!(operator.run(dry_run).contains("compacted"));
+    operator.run(create);
+    operator.wait_for("kafka", |mirror| mirror["lag"] == 0);
+    history::assert_same_batches(kafka, ottla);
+
+    // Clients keep working while the mirror runs.
+    produce_and_consume(operator, "original", 1000..2000);
+    operator.run(section::<2>("Cut over")[0]);
+    assert_eq!(operator.run("original topic list"), topics, "the mirror has created a topic in Kafka");
+}
+
+/// Lets clients work in Ottla while MirrorMaker runs, and waits until Kafka has their records and offsets.
+fn move_back(operator: &Operator, tools: &KafkaTools) {
+    let [configure, check] = section("The way back");
+    let settings = operator.run(&format!("{configure}cat back.properties")) + ONE_REPLICA;
+    let main = "org.apache.kafka.connect.mirror.MirrorMaker";
+    let mut mirror_maker = KafkaApplication::start(tools, main, &settings).expect("it starts");
     let has_position =
         |partition| mirror_maker.log().contains(&format!("Resetting offset for partition orders-{partition}"));
     assert!(wait::for_up_to(TIMEOUT, || (0..3).all(has_position).then_some(())).is_some(), "{}", mirror_maker.log());
-    operator.produce_and_consume(ottla, 2000..3000);
-    operator.cut_over(ottla, kafka, &mirror_maker);
-    stop(mirror_maker);
 
-    operator.produce_and_consume(kafka, 3000..4000);
-    let count =
-        |cluster| operator.run(&format!("ottla consume orders --from beginning --exit --bootstrap-server {cluster}"));
-    assert_eq!([kafka, ottla].map(|cluster| numbers(&count(cluster))), [0..4000, 0..3000].map(Vec::from_iter));
-}
-
-/// Follows the page in one directory.
-struct Operator<'a> {
-    tools: KafkaTools,
-    directory: TempDir,
-    kafka: &'a str,
-    ottla: &'a str,
-}
-
-impl Operator<'_> {
-    #[track_caller]
-    fn run(&self, commands: &str) -> String {
-        let variables = [("KAFKA", self.kafka), ("OTTLA", self.ottla), ("PASSWORD", "secret")];
-        run(self.directory.path(), &variables, commands).unwrap_or_else(|output| panic!("{commands}\n{output}"))
-    }
-
-    /// Writes `records` to a cluster, and checks that the group reads exactly these.
-    #[track_caller]
-    fn produce_and_consume(&self, cluster: &str, records: Range<u32>) {
-        let (first, last) = (records.start, records.end - 1);
-        self.run(&format!(
-            "seq {first} {last} | sed 's/.*/&:&/' | ottla produce orders --key-separator : --bootstrap-server {cluster}"
-        ));
-        let read = self
-            .run(&format!("ottla consume orders --group billing --from beginning --exit --bootstrap-server {cluster}"));
-        assert_eq!(numbers(&read), Vec::from_iter(records));
-    }
-
-    /// Starts MirrorMaker with the `file` that the section `heading` writes, followed by `more` settings.
-    fn start_mirror_maker(&self, heading: &str, file: &str, more: &str) -> KafkaApplication {
-        let [write] = commands(PAGE, heading);
-        let settings = self.run(&format!("{write}cat {file}")) + more;
-        KafkaApplication::start(&self.tools, "org.apache.kafka.connect.mirror.MirrorMaker", &settings)
-            .expect("it starts")
-    }
-
-    /// Repeats the check of the cut-over until it succeeds.
-    fn cut_over(&self, from: &str, to: &str, mirror_maker: &KafkaApplication) {
-        let [check] = commands(PAGE, "Cut over");
-        let mut outcome = Ok(String::new());
-        wait::for_up_to(TIMEOUT, || {
-            outcome = run(self.directory.path(), &[("KAFKA", from), ("OTTLA", to)], check);
-            outcome.is_ok().then_some(())
-        });
-        outcome.unwrap_or_else(|output| panic!("{output}\n{}", mirror_maker.log()));
-    }
-}
-
-/// Stops MirrorMaker, which must have logged no error.
-fn stop(mut mirror_maker: KafkaApplication) {
+    produce_and_consume(operator, "copy", 2000..3000);
+    wait::for_up_to(TIMEOUT, || operator.attempt(check).ok());
+    operator.attempt(check).unwrap_or_else(|output| panic!("{output}\n{}", mirror_maker.log()));
     mirror_maker.assert_healthy();
+}
+
+/// Writes `records` to `cluster`, which is `original` or `copy`, and checks that the group reads exactly these.
+#[track_caller]
+fn produce_and_consume(operator: &Operator, cluster: &str, records: Range<u32>) {
+    let (first, last) = (records.start, records.end - 1);
+    operator.run(&format!("seq {first} {last} | sed 's/.*/&:&/' | {cluster} produce orders --key-separator :"));
+    let read = operator.run(&format!("{cluster} consume orders --group billing --from beginning --exit"));
+    assert_eq!(numbers(&read), Vec::from_iter(records));
 }
 
 /// The lines of `output` that are numbers, sorted.

@@ -141,8 +141,9 @@ pub(super) const PROOFS: &[Proof] = &[
     },
     Proof {
         name: "migration",
-        shows: "The manual's steps move records, topic settings, group offsets and ACLs from Apache Kafka to three nodes, and move records \
-                and offsets back.",
+        shows: "The manual's steps mirror Apache Kafka to three nodes, with all codecs, compaction, aborted transactions and deleted \
+                records. Every record is equal at its offset, Java and librdkafka groups resume exactly, and new producers with colliding \
+                ids lose nothing. MirrorMaker 2 moves records and offsets back.",
         method: Method::RealBinary { module: "migration" },
         counted: "cases",
         goal: 1,

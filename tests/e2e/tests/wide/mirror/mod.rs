@@ -1,5 +1,6 @@
 //! Mirrors from one node of Ottla, which demands TLS and a password, to another. `migration.rs` has Apache Kafka as the source.
 
+mod cleanup;
 pub(crate) mod history;
 mod logs;
 pub(crate) mod operator;

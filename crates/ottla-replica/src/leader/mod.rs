@@ -78,8 +78,6 @@ pub(crate) struct Leader {
     pub(crate) transactions: Transactions,
     /// The bounds on the next batch's time, in a LogAppendTime topic.
     pub(crate) append_times: Box<AppendTimes>,
-    /// In a mirrored partition, the offset below which the source has deleted its records.
-    pub(crate) source_log_start: Offset,
     /// Present while the log may be outdated, and no record of this epoch is committed.
     handover: Option<Box<handover::Handover>>,
 }
@@ -99,7 +97,6 @@ impl Leader {
             low_watermark: OffsetWatch::new(Offset::ZERO),
             transactions: Transactions::default(),
             append_times: Box::default(),
-            source_log_start: Offset::ZERO,
             handover: None,
         };
         leader.assign_followers(now);

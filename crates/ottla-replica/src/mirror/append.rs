@@ -89,8 +89,8 @@ impl Partition {
         let _folder = self.lock_folder()?;
         let mut state = self.lock();
         let high_watermark = state.high_watermark;
+        state.source_log_start = source_log_start;
         let (log, leader) = self.for_mirror(&mut state, leader_epoch)?;
-        leader.source_log_start = source_log_start;
         let fetches = leader.log_end().cloned();
         if log.advance_log_start_offset(log_start.min(high_watermark), high_watermark)? {
             self.publish_and_flush(state);

@@ -89,7 +89,7 @@ impl State {
     pub(crate) fn kept_for_mirror(&self) -> Offset {
         let ReplicaRole::Lead(leader) = &self.replica_role else { return Offset::MAX };
         match leader.assignment().writer {
-            Writer::Mirror | Writer::Promotion { .. } => leader.source_log_start,
+            Writer::Mirror | Writer::Promotion { .. } => self.source_log_start,
             Writer::Clients | Writer::Promoted { .. } => Offset::MAX,
         }
     }

@@ -164,6 +164,7 @@ impl Partition {
                 replica_role: ReplicaRole::None,
                 is_added: false,
                 is_switching: false,
+                source_log_start: Offset::ZERO,
                 refused: None,
                 high_watermark,
                 checkpointed_high_watermark,

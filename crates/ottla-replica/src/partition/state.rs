@@ -33,6 +33,8 @@ pub(crate) struct State {
     pub(crate) is_added: bool,
     /// True while a copy in another directory takes the place of the log. Appends wait for the lock of the folder meanwhile.
     pub(crate) is_switching: bool,
+    /// In a mirrored partition, the offset below which the source is known to have deleted its records.
+    pub(crate) source_log_start: Offset,
     /// The offset of the last fetched records that found no room, and the time at which they first did, under whichever leader.
     pub(crate) refused: Option<(Offset, Timestamp)>,
 }

@@ -319,6 +319,7 @@ impl Run {
 
     async fn await_promotion(&self) {
         while self.destination.image().mirrors[MIRROR].state != MirrorState::Promoted {
+            self.destination.elect_for_new_partitions().await;
             timer::sleep(INTERVAL).await;
         }
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use ottla_admin::{Admin, Options};
 use ottla_base::PartitionIndex;
-use ottla_metadata::{Image, Partition};
+use ottla_metadata::{ElectLeaders, ElectionReason, Image, LogPosition, Partition};
 use ottla_net::timer;
 use ottla_net::transport::SimNetwork;
 use tokio::sync::watch;
@@ -78,6 +78,27 @@ impl Site {
         Box::pin(self.nemesis.inject_faults(&mut self.world, until)).await;
         heal_links(&self.world.network, hosts);
         Box::pin(self.nemesis.heal(&mut self.world)).await;
+        self.elect_for_new_partitions().await;
+    }
+
+    /// The operator's part if a machine is lost for good while a partition is created. The survivors have no log, and
+    /// cannot tell that from a lost one, so the partition waits. The judges still demand every record that was read.
+    pub(super) async fn elect_for_new_partitions(&self) {
+        let Some(node) = self.world.nodes.iter().find_map(|node| node.running()) else { return };
+        let is_stranded = |it: &Partition| {
+            let is_empty = it.candidates.iter().all(|candidate| candidate.position == LogPosition::NONE);
+            it.leader.is_none() && it.replicas.len() > 1 && it.candidates.len() == it.replicas.len() - 1 && is_empty
+        };
+        let mut stranded = Vec::new();
+        for topic in node.image().topics.iter() {
+            let partitions = topic.indexed_partitions().filter(|(_, partition)| is_stranded(partition));
+            stranded.extend(partitions.map(|(index, _)| (topic.topic_id, index)));
+        }
+        if !stranded.is_empty() {
+            self.world.journal.trace(format_args!("the operator elects leaders of {stranded:?}"));
+            let request = ElectLeaders { reason: ElectionReason::Unclean, partitions: Some(stranded) };
+            _ = timer::timeout(Duration::from_secs(15), node.submissions().submit(request)).await;
+        }
     }
 
     /// The metadata of each running node.

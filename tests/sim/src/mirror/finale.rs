@@ -51,6 +51,8 @@ impl Run {
     pub(super) async fn judge(&mut self, source_end: &SourceEnd) {
         let mut served = BTreeMap::new();
         for partition in self.destination.partitions() {
+            // The last commit is acknowledged before its markers are written. The first read waits for them.
+            self.operator.copy.read(partition, 0, Isolation::Committed).await;
             let contents = self.operator.copy.read(partition, 0, Isolation::Committed).await;
             served.insert(partition, (contents, self.copy_of(partition)));
         }

@@ -189,8 +189,8 @@ pub(crate) enum Registry {
     LookUp,
     /// The loss of the registry's leader.
     Failover,
-    /// The hot path of a topic that does or does not check schema ids.
-    Produce { load: HotPath, is_validated: bool },
+    /// The hot path of a topic that checks schema ids, by turns with one that does not.
+    Produce(HotPath),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -188,12 +188,7 @@ fn registry() -> Vec<Case> {
     let load = HotPath { batch: MEDIUM, is_fetch: false, connections: 1, in_flight: 5, requests_per_second: 7_500 };
     vec![
         registry("registry-look-up", "look up a schema by id, 50 connections", Registry::LookUp),
-        registry(
-            "registry-plain",
-            "produce 150 records, not validated",
-            Registry::Produce { load, is_validated: false },
-        ),
-        registry("registry-validated", "the same, with ids checked", Registry::Produce { load, is_validated: true }),
+        registry("registry-validated", "produce 150 records, with ids checked", Registry::Produce(load)),
     ]
 }
 

@@ -38,6 +38,8 @@ pub(crate) enum Metric {
     CpuUsPerRequest,
     CpuUsPerRecord,
     CpuSPerGb,
+    /// The CPU time for a topic with a setting, divided by that for one without it.
+    CpuRatio,
     /// That of the cluster from which a mirror copies.
     SourceCpuSPerGb,
     /// The peak of the largest node.
@@ -87,6 +89,7 @@ impl Metric {
             Metric::CpuUsPerRequest => "CPU per request, µs",
             Metric::CpuUsPerRecord => "CPU per record, µs",
             Metric::CpuSPerGb => "CPU per GB, s",
+            Metric::CpuRatio => "CPU, × a plain topic's",
             Metric::SourceCpuSPerGb => "the source's CPU per GB, s",
             Metric::ResidentMb => "memory, MB",
             Metric::DiskWritesPerS => "disk writes/s",

@@ -226,7 +226,7 @@ mod tests {
     #[test]
     fn registry_serves_every_id_and_accepts_its_records() {
         check("registry-look-up", Metric::CpuUsPerRequest);
-        check("registry-validated", Metric::RequestsPerS);
+        check("registry-validated", Metric::CpuRatio);
     }
 
     #[test]

@@ -82,11 +82,10 @@ pub(crate) fn prepare<'c>(
         Load::Unmirrored => Box::new(mirror::unmirrored(topic)?),
         Load::Registry(Registry::LookUp) => Box::new(registry::LookingUp::new(topic.cluster, seconds)?),
         Load::Registry(Registry::Failover) => Box::new(registry::Failover::new(topic.cluster, seconds)?),
-        Load::Registry(Registry::Produce { load, is_validated }) => {
-            if is_validated {
-                registry::validate_ids(topic)?;
-            }
-            Box::new(hot_path::Replaying::new(case, load, topic)?)
+        Load::Registry(Registry::Produce(load)) => {
+            registry::validate_ids(topic)?;
+            let without = hot_path::Replaying::new(case, load, &Topic::for_case(topic.cluster, case)?)?;
+            Box::new(hot_path::Alternating { with: hot_path::Replaying::new(case, load, topic)?, without })
         }
     })
 }

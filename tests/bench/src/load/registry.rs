@@ -4,10 +4,12 @@ use std::net::SocketAddr;
 use std::time::Instant;
 
 use anyhow::{Context, Result};
+use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::MetadataRequest;
+use ottla_records::Compression;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
-use testkit::requests::METADATA_VERSION;
+use testkit::requests::{self, METADATA_VERSION, PRODUCE_VERSION};
 
 use super::http_clients::{HttpClients, request};
 use super::{ACK_LATENCY, Driver};
@@ -81,7 +83,13 @@ impl Driver for Failover<'_> {
 pub(super) fn validate_ids(topic: &Topic<'_>) -> Result<()> {
     let register = |_| register(&format!("{}-value", topic.name), &json!("bytes"));
     HttpClients::connect(address(topic.cluster, 0)?, 1)?.run(1, register)?;
-    topic.cluster.configure(TOPIC_RESOURCE, &topic.name, "confluent.value.schema.validation", "true")
+    topic.cluster.configure(TOPIC_RESOURCE, &topic.name, "confluent.value.schema.validation", "true")?;
+    let without_id = requests::produce(&topic.name, 0, requests::batch(Compression::None, [&b"text"[..]]), 1);
+    wait_for("a record without an id to be rejected", || {
+        let response = topic.cluster.connect(0)?.call(PRODUCE_VERSION, &without_id)?;
+        let mut partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
+        Ok(partitions.any(|it| it.error_code == ErrorCode::InvalidRecord.code()).then_some(()))
+    })
 }
 
 /// Registers the versions for a window of `seconds`, and returns their number.

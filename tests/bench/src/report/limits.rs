@@ -29,7 +29,7 @@ const LIMITS: &[(&str, Metric, &[Bound])] = &[
     ("jobs-node-10", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-node-100", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-schedules", Cores, &[Absolute(0.01)]),
-    ("registry-validated", CpuUsPerRequest, &[OfCase(1.15, "registry-plain")]),
+    ("registry-validated", CpuRatio, &[Absolute(1.15)]),
     ("registry-look-up", CpuUsPerRequest, &[Absolute(50.0)]),
     ("registry-failover", FailoverMs, &[Absolute(2_000.0)]),
     ("mirror", MbPerS, &[Times(2.0, MirrorMaker)]),
@@ -147,13 +147,13 @@ mod tests {
     #[test]
     fn paired_rounds_count_instead_of_the_medians() {
         let verdict = |ratio| {
-            let mut results = measured("registry-plain", CpuUsPerRequest, &[(Ottla, 30.0)]);
-            let case = cases::named("registry-validated").unwrap();
-            results.put(Row::new(&case, Ottla, 1, &[[(CpuUsPerRequest, 40.0), (PairedRatio, ratio)].into()]));
+            let mut results = measured("jobs-unordered", RecordsPerS, &[(Ottla, 100.0)]);
+            let case = cases::named("jobs-ordered").unwrap();
+            results.put(Row::new(&case, Ottla, 1, &[[(RecordsPerS, 40.0), (PairedRatio, ratio)].into()]));
             verdicts(&results).remove(0)
         };
-        assert!(verdict(1.14).starts_with("met"));
-        assert!(verdict(1.16).starts_with("MISSED"));
+        assert!(verdict(0.71).starts_with("met"));
+        assert!(verdict(0.69).starts_with("MISSED"));
     }
 
     #[test]

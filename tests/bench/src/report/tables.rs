@@ -52,7 +52,7 @@ pub(super) fn layout(table: Table) -> Layout {
         Table::Queues => short("queues", &[RecordsPerS, CpuUsPerRecord, P50Ms]),
         Table::Jobs => short("jobs", &[RecordsPerS, CpuUsPerRecord, Cores]),
         Table::Streams => short("streams", &[RecordsPerS, CpuUsPerRecord]),
-        Table::Registry => short("registry", &[RequestsPerS, CpuUsPerRequest, FailoverMs]),
+        Table::Registry => short("registry", &[RequestsPerS, CpuUsPerRequest, CpuRatio, FailoverMs]),
         Table::Mirror => long("mirror", &[MbPerS, CpuSPerGb, SourceCpuSPerGb]),
         Table::MirrorPartitions => long("mirrored partitions", &[ResidentMb, Cores]),
     }

@@ -1,11 +1,13 @@
 //! [`Replaying`]: the cost of a single request to one node, from a client that does next to nothing.
 
+mod alternating;
 mod prebuilt;
 mod replay;
 
 use anyhow::Result;
 use ottla_base::Offset;
 
+pub(super) use self::alternating::Alternating;
 use self::prebuilt::PrebuiltRequest;
 use self::replay::Replayer;
 use super::bulk::Log;
@@ -45,11 +47,16 @@ impl Replaying {
         let replayer = Replayer::connect(node.address, load.connections, load.in_flight, &requests.all)?;
         Ok(Replaying { load, replayer, batch_bytes: requests.batch_bytes as u64, pid: node.pid })
     }
+
+    /// The number of requests in a window of nominally `seconds`.
+    fn requests_in(&self, seconds: f64) -> u64 {
+        (seconds * f64::from(self.load.requests_per_second)).ceil() as u64
+    }
 }
 
 impl Driver for Replaying {
     fn turn(&mut self, meter: &Meter, seconds: f64) -> Result<Round> {
-        let count = (seconds * f64::from(self.load.requests_per_second)).ceil() as u64;
+        let count = self.requests_in(seconds);
         if !self.load.is_fetch {
             meter.level_memory(count * self.batch_bytes)?;
         }

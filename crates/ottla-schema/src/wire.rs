@@ -47,8 +47,8 @@ impl Part {
     /// The subject of this part of the records in `topic`.
     pub fn subject(self, topic: &str) -> String {
         match self {
-            Part::Key => format!("{topic}-key"),
-            Part::Value => format!("{topic}-value"),
+            Part::Key => [topic, "-key"].concat(),
+            Part::Value => [topic, "-value"].concat(),
         }
     }
 }

@@ -7,11 +7,11 @@ use bytes::Bytes;
 use ottla_net::timer;
 use ottla_net::timer::Instant;
 use ottla_protocol::ErrorCode;
-use ottla_records::{Batch, ValidationError, scan_records};
+use ottla_records::{Batch, RecordRef, ValidationError, scan_records};
 use ottla_replica::{Partition, SchemaValidation};
 use ottla_schema::wire::Part;
 
-use super::subject::Subject;
+use super::subject::{Shortcut, Subject};
 use crate::error::Failure;
 use crate::registry::{Registry, Unavailable};
 
@@ -136,16 +136,39 @@ impl SchemaCheck {
         checks_payloads: bool,
     ) -> Result<Vec<(i32, String)>, ValidationError> {
         let mut errors = Vec::new();
-        let registry = &*self.registry;
-        let subjects = &mut self.subjects[..];
+        let [mut keys, mut values] = self.shortcuts(checks_payloads);
         scan_records(batch, decoded_bytes_max, |record| {
-            if errors.len() < RECORD_ERRORS_MAX
-                && let Err(error) = subjects.iter_mut().try_for_each(|it| it.check(registry, &record, checks_payloads))
-            {
-                errors.push((record.index, error));
+            if !(values.covers(&record, Part::Value) && keys.covers(&record, Part::Key)) {
+                [keys, values] = self.check_record(record, checks_payloads, &mut errors);
             }
         })?;
         Ok(errors)
+    }
+
+    /// Adds the record's error to `errors`, and returns the shortcuts for the next records.
+    #[inline(never)]
+    fn check_record(
+        &mut self,
+        record: RecordRef<'_>,
+        checks_payloads: bool,
+        errors: &mut Vec<(i32, String)>,
+    ) -> [Shortcut; 2] {
+        if errors.len() < RECORD_ERRORS_MAX
+            && let Err(error) =
+                self.subjects.iter_mut().try_for_each(|it| it.check(&self.registry, &record, checks_payloads))
+        {
+            errors.push((record.index, error));
+        }
+        self.shortcuts(checks_payloads)
+    }
+
+    /// The shortcuts for keys and for values.
+    fn shortcuts(&self, checks_payloads: bool) -> [Shortcut; 2] {
+        [Part::Key, Part::Value].map(|part| match self.subjects.iter().find(|it| it.topic_and_part().1 == part) {
+            None => Shortcut::All,
+            Some(_) if checks_payloads => Shortcut::None,
+            Some(subject) => subject.shortcut(),
+        })
     }
 }
 

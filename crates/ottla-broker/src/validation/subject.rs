@@ -30,6 +30,29 @@ pub(super) struct Subject {
     unresolved: Vec<SchemaKey>,
 }
 
+/// The keys or values that are known to be valid. Unlike a [`Subject`], it fits into a register during a scan.
+#[derive(Clone, Copy)]
+pub(super) enum Shortcut {
+    All,
+    /// Those that begin with these bytes, unless a header names their schema.
+    Prefix([u8; 5]),
+    None,
+}
+
+impl Shortcut {
+    #[inline(always)]
+    pub(super) fn covers(self, record: &RecordRef<'_>, part: Part) -> bool {
+        match self {
+            Shortcut::All => true,
+            Shortcut::Prefix(prefix) => {
+                part_of(record, part).is_none_or(|bytes| bytes.first_chunk() == Some(&prefix))
+                    && record.last_header(part.header()).is_none()
+            }
+            Shortcut::None => false,
+        }
+    }
+}
+
 impl Subject {
     pub(super) fn new(topic: &str, part: Part) -> Subject {
         Subject {
@@ -55,25 +78,24 @@ impl Subject {
         self.unresolved.clear();
     }
 
+    /// The keys or values that need no [`Subject::check`], unless their payloads are checked.
+    pub(super) fn shortcut(&self) -> Shortcut {
+        self.last_prefix.map_or(Shortcut::None, Shortcut::Prefix)
+    }
+
     /// Returns the error of a record that is known to be invalid. An unknown schema is noted for [`Subject::resolve`].
-    #[inline(always)]
     pub(super) fn check(
         &mut self,
         registry: &Registry,
         record: &RecordRef<'_>,
         checks_payload: bool,
     ) -> Result<(), String> {
-        let bytes = match self.part {
-            Part::Key => record.key,
-            Part::Value => record.value,
-        };
-        let Some(bytes) = bytes else { return Ok(()) };
-        let header = record.last_header(self.part.header());
-        let has_last_prefix = self.last_prefix.is_some_and(|prefix| bytes.first_chunk() == Some(&prefix));
-        if has_last_prefix && header.is_none() && !checks_payload {
-            return Ok(());
+        let Some(bytes) = part_of(record, self.part) else { return Ok(()) };
+        match Framed::parse(bytes, record.last_header(self.part.header())) {
+            Some(framed) if self.last_found == Some(framed.key) && !checks_payload => Ok(()),
+            Some(framed) => self.check_framed(registry, &framed, checks_payload),
+            None => Err(self.missing_id()),
         }
-        self.check_name(registry, bytes, header, checks_payload)
     }
 
     /// Stops at the first schema that is not in the subject. That decides the batch, and each such answer costs the
@@ -91,21 +113,6 @@ impl Subject {
             }
         }
         Ok(())
-    }
-
-    #[inline(never)]
-    fn check_name(
-        &mut self,
-        registry: &Registry,
-        bytes: &[u8],
-        header: Option<&[u8]>,
-        checks_payload: bool,
-    ) -> Result<(), String> {
-        match Framed::parse(bytes, header) {
-            Some(framed) if self.last_found == Some(framed.key) && !checks_payload => Ok(()),
-            Some(framed) => self.check_framed(registry, &framed, checks_payload),
-            None => Err(self.missing_id()),
-        }
     }
 
     fn check_framed(&mut self, registry: &Registry, framed: &Framed<'_>, checks_payload: bool) -> Result<(), String> {
@@ -159,5 +166,13 @@ impl Subject {
             Part::Key => "key",
             Part::Value => "value",
         }
+    }
+}
+
+#[inline(always)]
+fn part_of<'a>(record: &RecordRef<'a>, part: Part) -> Option<&'a [u8]> {
+    match part {
+        Part::Key => record.key,
+        Part::Value => record.value,
     }
 }

@@ -41,18 +41,9 @@ pub fn scan_records(
 
 impl<'a> RecordRef<'a> {
     /// The value of the last header that has `key`; `None` also if that value is null.
-    #[inline]
+    #[inline(always)]
     pub fn last_header(&self, key: &str) -> Option<&'a [u8]> {
-        let mut rest = self.headers;
-        let mut last = None;
-        for _ in 0..take_varint(&mut rest)? {
-            let found = take_field(&mut rest)?;
-            let value = take_field(&mut rest)?;
-            if found == Some(key.as_bytes()) {
-                last = value;
-            }
-        }
-        last
+        if matches!(self.headers, [0]) { None } else { find_last_header(self.headers, key) }
     }
 
     /// Returns the first record of `bytes`, and the bytes after it.
@@ -65,6 +56,18 @@ impl<'a> RecordRef<'a> {
         let value = take_field(&mut fields)?;
         Some((RecordRef { index, key, value, headers: fields }, bytes))
     }
+}
+
+fn find_last_header<'a>(mut headers: &'a [u8], key: &str) -> Option<&'a [u8]> {
+    let mut last = None;
+    for _ in 0..take_varint(&mut headers)? {
+        let found = take_field(&mut headers)?;
+        let value = take_field(&mut headers)?;
+        if found == Some(key.as_bytes()) {
+            last = value;
+        }
+    }
+    last
 }
 
 /// The error of the record with which `bytes` begin.

@@ -138,6 +138,7 @@ pub struct MirroredPartition {
     /// A time at which the copy began or lacked nothing. It is kept recent only for compacted topics.
     pub synced_at: Option<Timestamp>,
     /// The offset that a log must reach for `synced_at` to hold. One that is elected uncleanly may end before it.
+    /// It is unset until the first copy is known to have all tombstones.
     pub synced_end: Option<Offset>,
     /// The reason why nothing more is copied.
     pub failure: Option<CopyFailure>,
@@ -186,7 +187,9 @@ pub enum CopyFailure {
     #[error("the topic was deleted in the source and created again")]
     Recreated,
     /// The source's compaction may have removed tombstones or markers that were not copied.
-    #[error("the copy fell behind by more than delete.retention.ms, so it may lack tombstones or transaction markers")]
+    #[error(
+        "the source may have removed tombstones or transaction markers, after delete.retention.ms, that were not copied"
+    )]
     TombstonesMissed,
     /// The source has records in message format 0 or 1.
     #[error("the records from offset {position} on have message format 0 or 1, which Ottla does not store")]

@@ -9,8 +9,9 @@ use ottla_admin::mirrors::CallError;
 use ottla_admin::{Admin, Options};
 use ottla_base::{Clock, Principal, Workers};
 use ottla_broker::{BrokerConfig, ClusterView, ControllerChannel, Forwarder, Partitions};
-use ottla_metadata::{Image, MIRROR_FEATURE, Mirror, MirrorError, RequestType};
+use ottla_metadata::{Image, MIRROR_FEATURE, Mirror, MirrorError, RequestType, Topic};
 use ottla_net::{Forwarded, TaskScope};
+use ottla_settings::TopicSettings;
 use parking_lot::Mutex;
 
 use crate::copy::Board;
@@ -90,6 +91,11 @@ impl Context {
     /// The mirror with this name, in the current metadata.
     pub(crate) fn mirror(&self, name: &str) -> Result<Arc<Mirror>, CallError> {
         self.cluster.image().mirrors.get(name).cloned().ok_or_else(|| CallError::UnknownMirror(name.to_owned()))
+    }
+
+    /// True if `topic` is compacted here.
+    pub(crate) fn is_compacted(&self, topic: &Topic) -> bool {
+        TopicSettings::of_existing(&self.config.layers(), &topic.configs).0.cleanup_policy.compact
     }
 
     /// Drops the clients that no mirror of `image` uses, and with them their connections.

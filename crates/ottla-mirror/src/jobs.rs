@@ -34,7 +34,7 @@ pub(crate) async fn follow_metadata(context: Arc<Context>) {
         let jobs = jobs_of(&image, context.cluster.broker_id());
         tasks.retain(|job, _| jobs.contains(job));
         context.notes.retain(|mirror_id, subject| match subject {
-            Subject::Records => jobs.contains(&Job::Copy(mirror_id)),
+            Subject::Records | Subject::FirstCopies => jobs.contains(&Job::Copy(mirror_id)),
             _ => jobs.contains(&Job::Topics(mirror_id)),
         });
         context.drop_unused_clients(&image);

@@ -6,6 +6,7 @@
 //! - `copy/`: each leader fetches the records of its partitions.
 //! - `topics/`, `selection.rs`, `groups/`: one broker chooses and follows the source's topics and groups.
 //! - `ending/`: promotion and failover. `verify`: the comparison of both sides.
+//! - `queries.rs`: the offsets and epochs that a leader knows. `divergence.rs`: the check for a truncated source.
 //! - `problem.rs`, `notes.rs`: the causes that hold a mirror up. `status.rs`, `metrics.rs`: its state, for operators.
 //!
 //! **Architecture invariant:** nothing is ever written to a source. All that must survive a restart is in the metadata
@@ -15,12 +16,14 @@ mod audit;
 mod calls;
 mod context;
 mod copy;
+mod divergence;
 mod ending;
 mod groups;
 mod jobs;
 mod metrics;
 mod notes;
 mod problem;
+mod queries;
 mod selection;
 mod service;
 mod sources;

@@ -20,6 +20,8 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Subject {
     Records,
+    /// The check of the first copies of compacted partitions.
+    FirstCopies,
     Topics,
     Settings,
     Groups,

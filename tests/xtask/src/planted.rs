@@ -58,6 +58,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("mirror-keeps-producers", MIRROR),
     ("mirror-trusts-new-leader", MIRROR),
     ("mirror-group-ahead", MIRROR),
+    ("mirror-group-misled", MIRROR),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
     ("created-before-served", Judge::Script { test: "a_broker_that_lags", verdict: "that node 4 knows" }),
     ("isr-from-the-answer", Judge::Script { test: "min_isr_is_raised", verdict: "lacks an acknowledged record" }),

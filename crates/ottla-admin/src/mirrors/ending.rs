@@ -88,6 +88,8 @@ pub enum PartitionObstacle {
         /// The last stable offset there.
         first_offset: i64,
     },
+    /// The first copy of a compacted partition is not known to have all tombstones yet.
+    Unconfirmed,
     /// The source has got records during the checks.
     Growing {
         /// Its high watermark at their start.
@@ -202,6 +204,7 @@ impl fmt::Display for PartitionObstacle {
             PartitionObstacle::OpenTransaction { first_offset } => {
                 write!(f, "has an open transaction in the source, from offset {first_offset} on")
             }
+            PartitionObstacle::Unconfirmed => f.write_str("is still being checked for missing tombstones"),
             PartitionObstacle::Growing { from, to } => {
                 write!(f, "is still written in the source: its end has moved from offset {from} to {to}")
             }

@@ -6,13 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_admin::mirrors::{Problem, Progress};
-use ottla_base::{BrokerId, Offset, Timestamp};
+use ottla_base::{BrokerId, LeaderEpoch, Offset, Timestamp};
 use ottla_metadata::Image;
 use ottla_net::timer::{self, Instant};
 use ottla_replica::Partition;
 use parking_lot::Mutex;
 
 use super::PartitionId;
+use super::first_copy::Origin;
 
 /// The age from which a lag is unknown. An idle partition is polled twice a second, and a busy one may take long.
 const IDLE_AGE_MAX: Duration = Duration::from_secs(3);
@@ -39,6 +40,7 @@ struct Observed {
     goal: Option<(Offset, Timestamp)>,
     /// The time of the last goal that was reached.
     caught_up_at: Option<Timestamp>,
+    origin: Origin,
     /// The timestamp of the last record that was copied.
     last_timestamp: Option<Timestamp>,
     /// The lag at the start of the last period, and of this one.
@@ -57,6 +59,11 @@ impl Board {
             let topic = image.topics.by_id(*topic_id).filter(|topic| topic.is_mirrored());
             topic.and_then(|topic| topic.partition(*index)).is_some_and(|it| it.leader == Some(broker_id))
         });
+    }
+
+    /// The partitions whose origin is [`Origin::Spliced`].
+    pub(super) fn spliced(&self) -> Vec<PartitionId> {
+        self.0.lock().iter().filter(|(_, it)| it.origin() == Origin::Spliced).map(|(id, _)| *id).collect()
     }
 
     /// The progress of `replica`; `None` unless this broker leads it. Unless it `is_copying`, its lag is unknown.
@@ -90,6 +97,22 @@ impl Observations {
         self.0.lock().source_end.map(|(end, _)| end)
     }
 
+    pub(super) fn origin(&self) -> Origin {
+        self.0.lock().origin
+    }
+
+    /// The copy begins, perhaps not for the first time.
+    pub(super) fn on_begin(&self) {
+        let mut observed = self.0.lock();
+        (observed.origin, observed.goal) = (Origin::default(), None);
+    }
+
+    /// The source's leader of `epoch` has responded, to a copy that `is_empty` or not.
+    pub(super) fn on_leader(&self, epoch: LeaderEpoch, is_empty: bool) {
+        let mut observed = self.0.lock();
+        observed.origin = observed.origin.after_response(epoch, is_empty);
+    }
+
     pub(super) fn on_throttled(&self, rest: Duration) {
         self.0.lock().rest = rest;
     }
@@ -113,7 +136,7 @@ impl Observations {
         observed.rest = Duration::ZERO;
         for goal in [observed.goal.take(), Some((source_end, asked_at))].into_iter().flatten() {
             match goal.0 <= high_watermark {
-                true => observed.caught_up_at = Some(goal.1),
+                true => (observed.caught_up_at, observed.origin) = (Some(goal.1), observed.origin.caught_up()),
                 false => observed.goal = observed.goal.or(Some(goal)),
             }
         }

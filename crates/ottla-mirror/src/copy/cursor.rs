@@ -24,6 +24,8 @@ use ottla_replica::{Error, MirrorPosition, Partition};
 
 use super::PartitionId;
 use super::board::{Board, Observations};
+use crate::divergence::Agreement;
+use crate::queries::Target;
 
 /// The bounds on the delay before a step is repeated. It doubles with each failure.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(20);
@@ -114,6 +116,11 @@ impl Cursor {
         self.replica.topic_partition().topic.as_str()
     }
 
+    /// The partition in the source, fenced by the epoch of the leader that the cursor knows.
+    pub(super) fn target(&self) -> Target<'_> {
+        Target { topic: self.topic(), partition: self.id().1.0, leader_epoch: self.source_leader_epoch }
+    }
+
     pub(super) fn is_gone(&self) -> bool {
         self.step == Step::Gone
     }
@@ -190,6 +197,7 @@ impl Cursor {
 
     pub(super) fn begin(&mut self, start: CopyStart, now: Timestamp) {
         self.is_untouched = true;
+        self.observations.on_begin();
         self.advance(Step::Report(CopyEvent::Began(start, now)));
     }
 
@@ -197,12 +205,7 @@ impl Cursor {
         if matches!(self.step, Step::Report(CopyEvent::Failed(_)) | Step::Gone) {
             return;
         }
-        tracing::error!(
-            code = "mirror-partition-failed",
-            partition = %self.replica.topic_partition(),
-            reason = %failure,
-            "stopped mirroring the partition; its records stay readable"
-        );
+        log_failure(&self.replica, failure);
         self.show(Some(Problem::new(ProblemKind::Other, failure)));
         self.advance(Step::Report(CopyEvent::Failed(failure)));
     }
@@ -225,15 +228,15 @@ impl Cursor {
         }
     }
 
-    /// The source's leader has said where the stored epoch ends: see [`divergence`].
+    /// The source's leader has said where the stored epoch ends.
     pub(super) fn on_epoch_end(&mut self, position: MirrorPosition, seen: SourceEpoch, found: SourceEpoch) {
-        if found.epoch < LeaderEpoch(0) {
-            let message = format!("the source's leader does not know the epoch {} of fetched records", seen.epoch);
-            return self.retry(Some(Problem::new(ProblemKind::Other, message)));
-        }
-        match divergence(self.fetch_offset(position), seen, found) {
-            Some(end) => self.suspect(CopyFailure::Truncated { end }),
-            None => self.on_verified(position),
+        match Agreement::of(self.fetch_offset(position), seen, found) {
+            Some(Agreement::Same) => self.on_verified(position),
+            Some(Agreement::DiffersFrom(end)) => self.suspect(CopyFailure::Truncated { end }),
+            None => {
+                let message = format!("the source's leader does not know the epoch {} of fetched records", seen.epoch);
+                self.retry(Some(Problem::new(ProblemKind::Other, message)));
+            }
         }
     }
 
@@ -271,42 +274,15 @@ impl Cursor {
     }
 }
 
+pub(super) fn log_failure(replica: &Partition, failure: CopyFailure) {
+    tracing::error!(
+        code = "mirror-partition-failed",
+        partition = %replica.topic_partition(),
+        reason = %failure,
+        "stopped mirroring the partition; its records stay readable"
+    );
+}
+
 fn first_step(stored: &MirroredPartition) -> Step {
     if stored.start.is_some() { Step::Align } else { Step::Locate }
-}
-
-/// The offset from which on the source's log differs from the one that was fetched up to `position`, if it does.
-///
-/// `seen` is the newest epoch of the fetched records, and `found` is the leader's largest epoch up to that one, with its
-/// end offset (KIP-320). Only records below the high watermark are fetched, so a sound source never loses them.
-fn divergence(position: Offset, seen: SourceEpoch, found: SourceEpoch) -> Option<Offset> {
-    let has_all = found.epoch == seen.epoch && found.offset >= position.max(seen.offset + 1);
-    (!has_all).then_some(found.offset.min(position))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn at(epoch: i32, offset: i64) -> SourceEpoch {
-        SourceEpoch { epoch: LeaderEpoch(epoch), offset: Offset(offset) }
-    }
-
-    #[test]
-    fn source_must_have_the_epoch_up_to_the_position() {
-        assert_eq!(divergence(Offset(100), at(5, 80), at(5, 100)), None);
-        assert_eq!(divergence(Offset(100), at(5, 80), at(5, 99)), Some(Offset(99)));
-    }
-
-    #[test]
-    fn longer_log_of_an_older_epoch_has_diverged() {
-        assert_eq!(divergence(Offset(100), at(5, 80), at(4, 500)), Some(Offset(100)));
-    }
-
-    /// The epoch is stored before its records are appended, and our next leader may lack them.
-    #[test]
-    fn source_must_have_the_seen_record_although_it_was_not_appended() {
-        assert_eq!(divergence(Offset(60), at(5, 80), at(5, 81)), None);
-        assert_eq!(divergence(Offset(60), at(5, 80), at(5, 80)), Some(Offset(60)));
-    }
 }

@@ -9,8 +9,9 @@
 //! Each partition has one [`Cursor`], which the copier or one fetcher owns, so two fetches of it never race.
 //!
 //! - `cursor.rs`: the steps of one partition. `routes.rs`: its leader in the source.
-//! - `fetcher/`: one round of all steps. `queries.rs`, `session.rs` and `scan.rs`: its requests, and their records.
-//! - `tombstones.rs`: the check that the source's compaction has not overtaken the copy.
+//! - `fetcher/`: one round of all steps. `session.rs`, `peek.rs` and `scan.rs`: its requests, and their records.
+//! - `tombstones.rs`: the check that the source's compaction has not overtaken the copy. `first_copy.rs`: the same
+//!   for a first copy from several of its replicas.
 //! - `link.rs`: the parts that all fetchers share. `board.rs`: the progress, for operators.
 //! - `ending.rs`: a leader's part in a promotion.
 
@@ -18,8 +19,9 @@ mod board;
 mod cursor;
 mod ending;
 mod fetcher;
+mod first_copy;
 mod link;
-mod queries;
+mod peek;
 mod routes;
 mod scan;
 mod session;
@@ -44,6 +46,7 @@ use self::fetcher::{Fetcher, FetcherId};
 use self::link::Link;
 use self::routes::Routes;
 use crate::context::Context;
+use crate::jobs::Task;
 use crate::notes::Subject;
 
 /// The interval between look-ups of the source's leaders while all is well, and its minimum.
@@ -63,7 +66,9 @@ pub(crate) async fn run(context: Arc<Context>, mirror: Arc<Mirror>) {
         timer::sleep(REFRESH_INTERVAL).await;
     };
     context.notes.set(mirror.mirror_id, Subject::Records, Vec::new());
-    Copier::new(Link::new(context, mirror, source)).run().await;
+    let link = Arc::new(Link::new(context, mirror, source));
+    let _checks = Task::spawn(&link.context.scope, first_copy::check_all(link.clone()));
+    Copier::new(link).run().await;
 }
 
 /// Hands each partition to the fetcher of its leader in the source.
@@ -86,9 +91,9 @@ struct Copier {
 }
 
 impl Copier {
-    fn new(link: Link) -> Copier {
+    fn new(link: Arc<Link>) -> Copier {
         Copier {
-            link: Arc::new(link),
+            link,
             adopted: BTreeMap::new(),
             routes: Routes::default(),
             routes_version: 0,

@@ -4,7 +4,8 @@
 //! a record, and comes to the tombstone's offset later than that, would keep a deleted key or an open transaction for
 //! ever. So a gap in fetched records is safe only if one of these holds:
 //!
-//! - The copy was empty, or lacked nothing, less than `delete.retention.ms` ago.
+//! - The copy was empty, or lacked nothing, less than `delete.retention.ms` ago. For an empty copy, that holds only
+//!   as long as it stays with one replica: see `first_copy.rs`.
 //! - The source still has all records of the copy. Only a small copy is compared.
 
 use std::collections::BTreeMap;
@@ -19,8 +20,9 @@ use ottla_replica::Partition;
 use ottla_storage::{Access, ReadRequest};
 
 use super::cursor::Cursor;
+use super::first_copy::Origin;
 use super::link::Link;
-use super::queries;
+use super::peek;
 use super::scan::headers;
 
 /// The largest copy that is compared with the source, and the size of each read.
@@ -40,11 +42,14 @@ pub(super) fn is_overdue(cursor: &Cursor, now: Timestamp) -> bool {
     retention_ms(cursor).is_some_and(|retention_ms| intact_at.is_none_or(|at| now.0 - at.0 >= retention_ms))
 }
 
-/// The report that our next leader needs for [`is_overdue`], if one is due.
+/// The report that confirms a first copy, or that our next leader needs for [`is_overdue`], if one is due.
 pub(super) fn due_report(cursor: &Cursor) -> Option<CopyEvent> {
     let (intact_at, stored_at) = cursor.intact_at.zip(cursor.stored.synced_at)?;
-    let age_ms = intact_at.0 - stored_at.0;
-    let is_due = age_ms >= REPORT_INTERVAL_MIN_MS && age_ms >= retention_ms(cursor)? / 8;
+    let interval_ms = REPORT_INTERVAL_MIN_MS.max(retention_ms(cursor)? / 8);
+    let is_due = match cursor.stored.synced_end {
+        Some(_) => intact_at.0 - stored_at.0 >= interval_ms,
+        None => cursor.observations.origin() == Origin::Whole,
+    };
     is_due.then(|| CopyEvent::Synced(intact_at, cursor.replica.high_watermark()))
 }
 
@@ -66,7 +71,7 @@ pub(super) async fn source_has_all(
     let mut offset = start;
     while offset < end && !unseen.is_empty() {
         let before = offset;
-        for header in queries::batches(link, broker, cursor, offset, READ_BYTES).await? {
+        for header in peek::batches(link, broker, cursor, offset, READ_BYTES).await? {
             if unseen.get(&header.base_offset).is_some_and(|count| *count <= header.record_count) {
                 unseen.remove(&header.base_offset);
             }

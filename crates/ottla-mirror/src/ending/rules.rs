@@ -5,6 +5,7 @@ use std::mem::discriminant;
 use ottla_admin::mirrors::{Obstacle, PartitionObstacle, TopicObstacle};
 
 use super::survey::{PartitionFacts, Survey, TopicFacts};
+use crate::divergence::Agreement;
 
 /// The most obstacles of one kind in a reply.
 const LISTED_MAX: usize = 10;
@@ -88,20 +89,24 @@ fn of_partition(facts: &PartitionFacts) -> Option<PartitionObstacle> {
     if let Some(failure) = facts.failure {
         return Some(PartitionObstacle::Failed(failure));
     }
-    let (Some(source_end), Some(stable_end), Some(epoch_end)) =
-        (facts.source_end, facts.source_stable_end, facts.source_epoch_end)
+    let Some(end) = facts.end else { return Some(PartitionObstacle::UnknownEnd) };
+    let (Some(source_end), Some(stable_end), Some(agreement)) =
+        (facts.source_end, facts.source_stable_end, facts.agreement)
     else {
         return Some(PartitionObstacle::UnknownSourceEnd);
     };
-    let Some(end) = facts.end else { return Some(PartitionObstacle::UnknownEnd) };
     if !facts.has_begun {
         Some(PartitionObstacle::NotBegun)
     } else if end < source_end {
         Some(PartitionObstacle::Lag { end, source_end })
-    } else if source_end.min(epoch_end) < end {
-        Some(PartitionObstacle::Diverged { offset: source_end.min(epoch_end) })
+    } else if let Agreement::DiffersFrom(offset) = agreement {
+        Some(PartitionObstacle::Diverged { offset: offset.0.min(source_end) })
+    } else if source_end < end {
+        Some(PartitionObstacle::Diverged { offset: source_end })
     } else if stable_end < source_end {
         Some(PartitionObstacle::OpenTransaction { first_offset: stable_end })
+    } else if facts.is_unconfirmed {
+        Some(PartitionObstacle::Unconfirmed)
     } else {
         // The last stable offset was read after the high watermark.
         (stable_end > source_end).then_some(PartitionObstacle::Growing { from: source_end, to: stable_end })
@@ -110,6 +115,7 @@ fn of_partition(facts: &PartitionFacts) -> Option<PartitionObstacle> {
 
 #[cfg(test)]
 mod tests {
+    use ottla_base::Offset;
     use ottla_broker::wire;
     use ottla_metadata::CopyFailure;
     use ottla_protocol::messages::Uuid;
@@ -121,11 +127,12 @@ mod tests {
         let end = Some(end);
         PartitionFacts {
             has_begun: true,
+            is_unconfirmed: false,
             failure: None,
             end,
             source_end: end,
             source_stable_end: end,
-            source_epoch_end: end,
+            agreement: Some(Agreement::Same),
         }
     }
 
@@ -147,13 +154,14 @@ mod tests {
         for (facts, expected) in [
             (PartitionFacts { failure: Some(CopyFailure::Recreated), ..level }, Failed(CopyFailure::Recreated)),
             (PartitionFacts { has_begun: false, ..level }, NotBegun),
+            (PartitionFacts { is_unconfirmed: true, ..level }, Unconfirmed),
             (PartitionFacts { end: None, ..level }, UnknownEnd),
             (PartitionFacts { source_end: None, ..level }, UnknownSourceEnd),
             (PartitionFacts { source_stable_end: None, ..level }, UnknownSourceEnd),
-            (PartitionFacts { source_epoch_end: None, ..level }, UnknownSourceEnd),
+            (PartitionFacts { agreement: None, ..level }, UnknownSourceEnd),
             (PartitionFacts { end: Some(8), ..level }, Lag { end: 8, source_end: 9 }),
             (PartitionFacts { end: Some(10), ..level }, Diverged { offset: 9 }),
-            (PartitionFacts { source_epoch_end: Some(7), ..level }, Diverged { offset: 7 }),
+            (PartitionFacts { agreement: Some(Agreement::DiffersFrom(Offset(7))), ..level }, Diverged { offset: 7 }),
             (PartitionFacts { source_stable_end: Some(5), ..level }, OpenTransaction { first_offset: 5 }),
             (PartitionFacts { source_stable_end: Some(11), ..level }, Growing { from: 9, to: 11 }),
         ] {

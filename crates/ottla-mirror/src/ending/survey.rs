@@ -1,26 +1,21 @@
 //! [`Survey`]: the ends of mirrored topics on both sides, as their leaders tell them now.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 
-use futures_util::future::join_all;
 use ottla_admin::mirrors::{Problem, ProblemKind};
 use ottla_admin::{ByPartition, TopicPartition};
-use ottla_base::{LeaderEpoch, PartitionIndex, TopicId};
+use ottla_base::{PartitionIndex, TopicId};
 use ottla_broker::topics::internal::CONSUMER_OFFSETS;
 use ottla_broker::wire;
 use ottla_client::offsets::{self, Position};
-use ottla_client::{ClusterClient, Topics, topic_name};
-use ottla_metadata::{CopyFailure, Mirror, MirroredPartition, Topic, TopicMirror};
-use ottla_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
-use ottla_protocol::messages::{BrokerId, MetadataResponse, OffsetForLeaderEpochRequest};
+use ottla_client::{ClusterClient, Topics};
+use ottla_metadata::{CopyFailure, Mirror, MirroredPartition};
+use ottla_protocol::messages::MetadataResponse;
 
 use crate::context::Context;
+use crate::divergence::{self, Agreement};
 use crate::groups::Local;
 use crate::problem;
-
-/// Begins with the first version that consumers may send.
-const EPOCH_END_VERSIONS: RangeInclusive<i16> = 3..=4;
 
 /// The facts about some topics, by name.
 #[derive(Clone, Debug, Default)]
@@ -49,12 +44,13 @@ pub(super) struct SourceTopic {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PartitionFacts {
     pub(super) has_begun: bool,
+    /// True if the topic is compacted, and the first copy is not known to have all tombstones yet.
+    pub(super) is_unconfirmed: bool,
     pub(super) failure: Option<CopyFailure>,
     pub(super) end: Option<i64>,
     pub(super) source_end: Option<i64>,
     pub(super) source_stable_end: Option<i64>,
-    /// The offset at which the source's log leaves the newest epoch that was copied; `i64::MAX` if epochs tell nothing.
-    pub(super) source_epoch_end: Option<i64>,
+    pub(super) agreement: Option<Agreement>,
 }
 
 /// The responses of all leaders.
@@ -62,7 +58,7 @@ struct Ends {
     local: ByPartition<i64>,
     source: ByPartition<i64>,
     stable: ByPartition<i64>,
-    of_epochs: ByPartition<i64>,
+    agreements: ByPartition<Agreement>,
 }
 
 impl Survey {
@@ -80,16 +76,20 @@ impl Survey {
         let partitions = Vec::from_iter(topics.iter().flat_map(|(topic, _)| {
             topic.indexed_partitions().map(move |(index, _)| TopicPartition::new(topic.name.as_str(), index.0))
         }));
+        let high_watermarks = local.high_watermarks(&partitions).await;
         let ends = Ends {
-            local: local.high_watermarks(&partitions).await,
             source: source_offsets(client, &counts, Position::End).await,
             stable: source_offsets(client, &counts, Position::StableEnd).await,
-            of_epochs: epoch_ends(client, &topics).await,
+            agreements: divergence::check(context, client, &high_watermarks).await,
+            local: high_watermarks,
         };
         let found = source_topics(&metadata);
         let facts = topics.iter().map(|(topic, copy)| {
             let name = topic.name.as_str();
-            let partition = |index: PartitionIndex| ends.of(&TopicPartition::new(name, index.0), copy.partition(index));
+            let is_compacted = context.is_compacted(topic);
+            let partition = |index: PartitionIndex| {
+                ends.of(&TopicPartition::new(name, index.0), copy.partition(index), is_compacted)
+            };
             let partitions = topic.indexed_partitions().map(|(index, _)| partition(index)).collect();
             let source_topic_id = copy.topic.source_topic_id;
             (name.to_owned(), TopicFacts { source_topic_id, source: found.get(name).copied(), partitions })
@@ -106,14 +106,15 @@ impl SourceTopic {
 }
 
 impl Ends {
-    fn of(&self, name: &TopicPartition, stored: &MirroredPartition) -> PartitionFacts {
+    fn of(&self, name: &TopicPartition, stored: &MirroredPartition, is_compacted: bool) -> PartitionFacts {
         PartitionFacts {
             has_begun: stored.start.is_some(),
+            is_unconfirmed: is_compacted && stored.synced_end.is_none(),
             failure: stored.failure,
             end: self.local.get(name).copied(),
             source_end: self.source.get(name).copied(),
             source_stable_end: self.stable.get(name).copied(),
-            source_epoch_end: epoch_of(stored).map_or(Some(i64::MAX), |_| self.of_epochs.get(name).copied()),
+            agreement: self.agreements.get(name).copied(),
         }
     }
 }
@@ -151,46 +152,4 @@ fn check_coordinators(metadata: &MetadataResponse) -> Result<(), Problem> {
     let message =
         format!("some groups are unknown: partition {index} of {CONSUMER_OFFSETS} has no leader in the source");
     Err(Problem::new(ProblemKind::SourceUnreachable, message))
-}
-
-fn epoch_of(stored: &MirroredPartition) -> Option<LeaderEpoch> {
-    stored.source_epoch.map(|seen| seen.epoch).filter(|epoch| epoch.0 >= 0)
-}
-
-/// Equal high watermarks prove too little: the source may have been truncated and written again a moment ago.
-async fn epoch_ends(client: &ClusterClient, topics: &[(&Topic, &TopicMirror)]) -> ByPartition<i64> {
-    let mut by_leader: BTreeMap<Option<BrokerId>, BTreeMap<&str, Vec<_>>> = BTreeMap::new();
-    for (topic, copy) in topics {
-        for (index, _) in topic.indexed_partitions() {
-            let Some(epoch) = epoch_of(copy.partition(index)) else { continue };
-            let partition = OffsetForLeaderPartition::default()
-                .with_partition(index.0)
-                .with_current_leader_epoch(-1)
-                .with_leader_epoch(epoch.0);
-            let name = topic.name.as_str();
-            by_leader.entry(client.leader(name, index.0)).or_default().entry(name).or_default().push(partition);
-        }
-    }
-    let calls = Vec::from_iter(by_leader.into_iter().map(|(leader, topics)| epoch_ends_at(client, leader, topics)));
-    join_all(calls).await.into_iter().flatten().flatten().collect()
-}
-
-async fn epoch_ends_at(
-    client: &ClusterClient,
-    leader: Option<BrokerId>,
-    topics: BTreeMap<&str, Vec<OffsetForLeaderPartition>>,
-) -> Option<ByPartition<i64>> {
-    let mut request = OffsetForLeaderEpochRequest::default().with_replica_id(BrokerId(-1));
-    for (name, partitions) in topics {
-        request.topics.push(OffsetForLeaderTopic::default().with_topic(topic_name(name)).with_partitions(partitions));
-    }
-    let broker = client.leader_connection(leader).await.ok()?;
-    let response = broker.call(EPOCH_END_VERSIONS, &request).await.ok()?;
-    let ends = response.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().filter(|it| it.error_code == 0).map(move |it| {
-            let end = if it.end_offset < 0 { i64::MAX } else { it.end_offset };
-            (TopicPartition::new(topic.topic.as_str(), it.partition), end)
-        })
-    });
-    Some(ends.collect())
 }

@@ -18,22 +18,15 @@ use ottla_client::{Rejection, Topics, group_id, topic_name};
 use ottla_metadata::{Image, Mirror, Topic, TopicMirror, TopicState};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use ottla_protocol::messages::{BrokerId, ListOffsetsRequest, MetadataResponse, OffsetCommitRequest, StrBytes};
+use ottla_protocol::messages::{BrokerId, MetadataResponse, OffsetCommitRequest, StrBytes};
 
 use super::census::{Census, Query};
 use super::fetch::Position;
 use crate::context::Context;
-
-/// Begins with the first version that takes a leader epoch.
-const LIST_OFFSETS_VERSIONS: RangeInclusive<i16> = 4..=7;
+use crate::queries::{self, LogEnd, Target};
 
 const COMMIT_VERSIONS: RangeInclusive<i16> = 5..=8;
-
-/// The timestamps that stand for the ends of a log in ListOffsets.
-const EARLIEST: i64 = -2;
-const LATEST: i64 = -1;
 
 /// The most groups that are written at a time, and the time for each.
 const WRITES_MAX: usize = 32;
@@ -77,12 +70,12 @@ impl<'a> Local<'a> {
 
     /// The high watermarks of those of `partitions` whose leaders respond.
     pub(crate) async fn high_watermarks(&self, partitions: &[TopicPartition]) -> ByPartition<i64> {
-        self.list_offsets(partitions, LATEST).await
+        self.list_offsets(partitions, LogEnd::HighWatermark).await
     }
 
     /// The log start offsets of those of `partitions` whose leaders respond.
     pub(super) async fn log_starts(&self, partitions: &[TopicPartition]) -> ByPartition<i64> {
-        self.list_offsets(partitions, EARLIEST).await
+        self.list_offsets(partitions, LogEnd::Start).await
     }
 
     /// The groups here.
@@ -154,37 +147,25 @@ impl<'a> Local<'a> {
         Ok(partitions.try_for_each(|partition| Rejection::check(partition.error_code, None))?)
     }
 
-    async fn list_offsets(&self, partitions: &[TopicPartition], timestamp: i64) -> ByPartition<i64> {
-        let mut by_leader: BTreeMap<BrokerId, BTreeMap<&str, Vec<_>>> = BTreeMap::new();
+    async fn list_offsets(&self, partitions: &[TopicPartition], end: LogEnd) -> ByPartition<i64> {
+        let mut by_leader: BTreeMap<BrokerId, Vec<Target<'_>>> = BTreeMap::new();
         for name in partitions {
             let partition = self.topic(&name.topic).and_then(|(it, _)| it.partition(PartitionIndex(name.partition)));
-            let Some((leader, epoch)) = partition.and_then(|it| Some((it.leader?, it.leader_epoch))) else { continue };
-            let partition = ListOffsetsPartition::default()
-                .with_partition_index(name.partition)
-                .with_current_leader_epoch(epoch.0)
-                .with_timestamp(timestamp);
-            by_leader.entry(BrokerId(leader.0)).or_default().entry(&name.topic).or_default().push(partition);
+            let Some((leader, leader_epoch)) = partition.and_then(|it| Some((it.leader?, it.leader_epoch))) else {
+                continue;
+            };
+            let target = Target { topic: &name.topic, partition: name.partition, leader_epoch };
+            by_leader.entry(BrokerId(leader.0)).or_default().push(target);
         }
-        let calls = Vec::from_iter(by_leader.into_iter().map(|(leader, topics)| self.list_at(leader, topics)));
+        let calls = Vec::from_iter(by_leader.into_iter().map(|(leader, targets)| self.list_at(leader, targets, end)));
         join_all(calls).await.into_iter().flatten().flatten().collect()
     }
 
-    async fn list_at(
-        &self,
-        leader: BrokerId,
-        topics: BTreeMap<&str, Vec<ListOffsetsPartition>>,
-    ) -> Option<ByPartition<i64>> {
-        let mut request = ListOffsetsRequest::default().with_replica_id(BrokerId(-1));
-        for (name, partitions) in topics {
-            request.topics.push(ListOffsetsTopic::default().with_name(topic_name(name)).with_partitions(partitions));
-        }
+    async fn list_at(&self, leader: BrokerId, targets: Vec<Target<'_>>, end: LogEnd) -> Option<ByPartition<i64>> {
         let broker = self.admin.client().broker(leader).await.ok()??;
-        let response = broker.call(LIST_OFFSETS_VERSIONS, &request).await.ok()?;
-        let offsets = response.topics.iter().flat_map(|topic| {
-            let found = topic.partitions.iter().filter(|it| it.error_code == 0 && it.offset >= 0);
-            found.map(move |it| (TopicPartition::new(topic.name.as_str(), it.partition_index), it.offset))
-        });
-        Some(offsets.collect())
+        let offsets = queries::offsets(&broker, &targets, end).await.ok()?;
+        let names = targets.iter().map(|target| TopicPartition::new(target.topic, target.partition));
+        Some(names.zip(offsets).filter_map(|(name, offset)| Some((name, offset.ok()?.0))).collect())
     }
 }
 

@@ -1,12 +1,13 @@
 //! [`Round`]: one copy of the offsets of all groups.
 //!
-//! The order of its reads matters. The source's topic ids are read after its offsets, which so cannot be those of a
-//! recreated topic. The high watermarks are read after the offsets here, so that a clamp never undoes a newer commit.
+//! The order of its reads matters. The source's topic ids and leader epochs are read after its offsets, which so cannot
+//! be those of a recreated or truncated log. The high watermarks are read after the offsets here, so that a clamp never
+//! undoes a newer commit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ottla_admin::mirrors::{GroupObstacle, Problem};
+use ottla_admin::mirrors::{GroupObstacle, Problem, ProblemKind};
 use ottla_admin::{Admin, ByPartition, TopicPartition};
 use ottla_base::{PartitionIndex, TopicId};
 use ottla_broker::wire;
@@ -20,6 +21,7 @@ use super::local::{Local, Write, failure};
 use super::rules::{self, Bounds, Changes, Logs};
 use super::{about, matcher};
 use crate::context::Context;
+use crate::divergence::{self, Agreement};
 use crate::problem;
 use crate::selection::Matcher;
 
@@ -94,7 +96,7 @@ impl<'a> Round<'a> {
         let local = Local::now(self.context, self.mirror).await?;
         let is_needless = partitions.is_empty() && !self.requires_stable;
         let present = if is_needless { Census::default() } else { local.census(query).await };
-        let logs = logs(&local, partitions, &topic_ids).await;
+        let logs = self.logs(&local, partitions, &topic_ids).await;
 
         let mut pass =
             Pass { context: self.context, logs, may_rewind, writes: Vec::new(), outcome: Outcome::default() };
@@ -125,6 +127,27 @@ impl<'a> Round<'a> {
         let found = response.topics.iter().filter(|topic| topic.error_code == 0);
         Ok(found.filter_map(|it| Some((it.name.as_ref()?.to_string(), wire::named_topic_id(it.topic_id)))).collect())
     }
+
+    /// The logs of those of `partitions` in which an offset names the same record on both sides.
+    async fn logs(&self, local: &Local<'_>, partitions: BTreeSet<TopicPartition>, topic_ids: &TopicIds) -> Logs {
+        let mut partitions = Vec::from_iter(partitions);
+        partitions.retain(|name| {
+            let index = PartitionIndex(name.partition);
+            local.topic(&name.topic).zip(topic_ids.get(&name.topic)).is_some_and(|((topic, copy), found)| {
+                let ids = copy.topic.source_topic_id.zip(*found);
+                topic.partition(index).is_some() && has_same_offsets(ids, copy.partition(index).failure)
+            })
+        });
+        let log_starts = local.log_starts(&partitions).await;
+        let high_watermarks = local.high_watermarks(&partitions).await;
+        let agreements = divergence::check(self.context, self.source.client(), &high_watermarks).await;
+        let log = |name: TopicPartition| {
+            let ends = log_starts.get(&name).copied().zip(high_watermarks.get(&name).copied());
+            let is_in_source = agreements.get(&name) == Some(&Agreement::Same);
+            (name, ends.map(|(log_start, high_watermark)| Bounds { log_start, high_watermark, is_in_source }))
+        };
+        partitions.into_iter().map(log).collect()
+    }
 }
 
 type TopicIds = BTreeMap<String, Option<TopicId>>;
@@ -146,6 +169,10 @@ impl Pass<'_> {
         if let Some(partition) = &changes.unknown {
             let action = format!("store the offsets of group {id}");
             self.outcome.problems.push(failure(&action, format!("the leader of {partition} is unavailable")));
+        }
+        if let Some(partition) = &changes.doubtful {
+            let message = format!("its offset in {partition} waits until the source confirms the copied records");
+            self.outcome.problems.push(about(id, Problem::new(ProblemKind::Other, message)));
         }
         match local.filter(|group| rules::is_in_use(kind, group.listing.kind, present)) {
             Some(_) if changes.advances.is_empty() && changes.rewinds.is_empty() => {}
@@ -189,25 +216,6 @@ impl Pass<'_> {
 pub(super) fn partitions_of(census: &Census) -> BTreeSet<TopicPartition> {
     let offsets = census.groups.values().filter_map(|group| group.offsets.as_ref().ok());
     BTreeSet::from_iter(offsets.flat_map(|offsets| offsets.positions.keys())).into_iter().cloned().collect()
-}
-
-/// The logs of those of `partitions` in which an offset names the same record on both sides.
-async fn logs(local: &Local<'_>, partitions: BTreeSet<TopicPartition>, topic_ids: &TopicIds) -> Logs {
-    let mut partitions = Vec::from_iter(partitions);
-    partitions.retain(|name| {
-        let index = PartitionIndex(name.partition);
-        local.topic(&name.topic).zip(topic_ids.get(&name.topic)).is_some_and(|((topic, copy), found)| {
-            let ids = copy.topic.source_topic_id.zip(*found);
-            topic.partition(index).is_some() && has_same_offsets(ids, copy.partition(index).failure)
-        })
-    });
-    let log_starts = local.log_starts(&partitions).await;
-    let high_watermarks = local.high_watermarks(&partitions).await;
-    let log = |name: TopicPartition| {
-        let ends = log_starts.get(&name).copied().zip(high_watermarks.get(&name).copied());
-        (name, ends.map(|(log_start, high_watermark)| Bounds { log_start, high_watermark }))
-    };
-    partitions.into_iter().map(log).collect()
 }
 
 /// `ids` are those that the source's topic had and has, if both are known.

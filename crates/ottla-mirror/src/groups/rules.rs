@@ -5,11 +5,13 @@ use ottla_admin::{ByPartition, TopicPartition};
 use super::census::Kind;
 use super::fetch::{Offsets, Position};
 
-/// The ends of a mirrored log here. All records between them are the source's.
+/// The ends of a mirrored log here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Bounds {
     pub(super) log_start: i64,
     pub(super) high_watermark: i64,
+    /// True if the source still had these records after its offsets were read. Otherwise those may name other records.
+    pub(super) is_in_source: bool,
 }
 
 /// The partitions whose offsets may be copied, each with its bounds unless its leader is unavailable.
@@ -24,6 +26,8 @@ pub(super) struct Changes {
     pub(super) rewinds: ByPartition<Position>,
     /// A partition that is left out because its bounds are unknown.
     pub(super) unknown: Option<TopicPartition>,
+    /// A partition whose change is left out because the source may have been truncated.
+    pub(super) doubtful: Option<TopicPartition>,
 }
 
 /// Compares the positions of a group of this `kind`.
@@ -35,8 +39,8 @@ pub(super) fn changes(
 ) -> Changes {
     let mut changes = Changes::default();
     for (partition, position) in source {
-        let target = match logs.get(partition) {
-            Some(Some(bounds)) => target(kind, position, *bounds),
+        let (target, is_in_source) = match logs.get(partition) {
+            Some(Some(bounds)) => (target(kind, position, *bounds), bounds.is_in_source),
             Some(None) => {
                 changes.unknown = Some(partition.clone());
                 continue;
@@ -45,6 +49,10 @@ pub(super) fn changes(
         };
         let list = match local.get(partition) {
             Some(present) if *present == target => continue,
+            _ if !is_in_source => {
+                changes.doubtful = Some(partition.clone());
+                continue;
+            }
             Some(present) if present.offset > target.offset => &mut changes.rewinds,
             _ => &mut changes.advances,
         };
@@ -87,7 +95,7 @@ fn moved(position: &Position, offset: i64) -> Position {
 mod tests {
     use super::*;
 
-    const BOUNDS: Bounds = Bounds { log_start: 10, high_watermark: 20 };
+    const BOUNDS: Bounds = Bounds { log_start: 10, high_watermark: 20, is_in_source: true };
 
     fn at(offset: i64, metadata: &str) -> Position {
         Position { offset, metadata: metadata.to_owned() }
@@ -106,7 +114,7 @@ mod tests {
 
     #[test]
     fn an_offset_of_a_copy_that_had_not_begun_is_raised_to_the_log_start() {
-        let early = target(Kind::Classic, &at(1500, "m"), Bounds { log_start: 0, high_watermark: 0 });
+        let early = target(Kind::Classic, &at(1500, "m"), Bounds { log_start: 0, high_watermark: 0, ..BOUNDS });
         assert_eq!(early, at(0, ""));
         assert_eq!(renewed(&early, Some(1000)), at(1000, ""));
         assert_eq!(renewed(&at(1500, "m"), Some(1000)), at(1500, "m"));
@@ -126,6 +134,15 @@ mod tests {
         let source = by_index([(0, at(15, "")), (1, at(15, ""))]);
         let found = changes(Kind::Simple, &source, &ByPartition::new(), &by_index([(0, None)]));
         assert_eq!(found, Changes { unknown: Some(TopicPartition::new("t", 0)), ..Changes::default() });
+    }
+
+    #[test]
+    fn an_offset_stays_while_the_source_may_have_other_records() {
+        let logs = by_index([(0, Some(Bounds { is_in_source: false, ..BOUNDS }))]);
+        let towards =
+            |offset| changes(Kind::Simple, &by_index([(0, at(offset, ""))]), &by_index([(0, at(12, ""))]), &logs);
+        assert_eq!(towards(15), Changes { doubtful: Some(TopicPartition::new("t", 0)), ..Changes::default() });
+        assert_eq!(towards(12), Changes::default());
     }
 
     #[test]

@@ -59,6 +59,12 @@ impl Comparison {
         comparison
     }
 
+    /// The same, for a caller that never sends the state, and so can afford a larger one.
+    pub(super) fn held_in_memory(mut self) -> Comparison {
+        self.keys.iter_mut().for_each(|keys| keys.is_in_memory = true);
+        self
+    }
+
     pub(super) fn partition(&self) -> i32 {
         self.partition
     }

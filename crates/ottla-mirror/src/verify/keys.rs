@@ -20,6 +20,9 @@ use super::window::{Entry, Side};
 /// The most pending keys. Each takes about 40 bytes in the state of a step.
 pub(super) const PENDING_MAX: usize = if cfg!(test) { 64 } else { 32_768 };
 
+/// The same for a state that stays in one broker's memory.
+const PENDING_IN_MEMORY_MAX: usize = 1 << 20;
+
 /// The most passes that seem worth their time. Each takes at least half of [`PENDING_MAX`].
 pub(super) const PASSES_MAX: u64 = 32;
 
@@ -30,6 +33,8 @@ pub(super) struct Keys {
     first: u64,
     last: u64,
     pending: BTreeMap<u64, Lone>,
+    #[serde(skip)]
+    pub(super) is_in_memory: bool,
 }
 
 /// The offset of a lone record, its holder, and its verdict so far.
@@ -46,7 +51,7 @@ enum Kind {
 
 impl Keys {
     pub(super) fn new() -> Keys {
-        Keys { first: 0, last: u64::MAX, pending: BTreeMap::new() }
+        Keys { first: 0, last: u64::MAX, pending: BTreeMap::new(), is_in_memory: false }
     }
 
     pub(super) fn is_first_pass(&self) -> bool {
@@ -69,8 +74,9 @@ impl Keys {
         };
         let kind = if entry.record.value.is_some() { Kind::Value } else { Kind::Tombstone };
         self.pending.insert(hash, Lone(entry.record.offset.0, holder, kind));
-        if self.pending.len() > PENDING_MAX
-            && let Some(median) = self.pending.keys().nth(PENDING_MAX / 2).copied()
+        let pending_max = if self.is_in_memory { PENDING_IN_MEMORY_MAX } else { PENDING_MAX };
+        if self.pending.len() > pending_max
+            && let Some(median) = self.pending.keys().nth(pending_max / 2).copied()
         {
             self.last = median;
             self.pending.retain(|hash, _| *hash <= median);
@@ -122,7 +128,7 @@ impl Keys {
                     .to_owned(),
             );
         }
-        *self = Keys { first, ..Keys::new() };
+        (self.first, self.last) = (first, u64::MAX);
         Ok(true)
     }
 }

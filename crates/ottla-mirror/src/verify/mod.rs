@@ -1,6 +1,6 @@
 //! The broker's part in `ottla mirror verify`. It reads both clusters as a consumer, and replies with offsets, counts
 //! and hashes of keys, never with records. The caller carries a partition's state from step to step, so any broker can
-//! serve the next one.
+//! serve the next one. A leader also compares a first copy by itself: see `copy/first_copy.rs`.
 //!
 //! - `comparison.rs`: the comparison of one partition, without I/O. `keys.rs`: its check of compacted keys.
 //! - `reader.rs`: reads a partition on one side. `window.rs`: the records of one fetch.
@@ -19,16 +19,17 @@ use std::time::Duration;
 use futures_util::future::{join_all, try_join, try_join3};
 use ottla_admin::Admin;
 use ottla_admin::mirrors::{
-    CallError, Reply, StepFindings, TopicPair, VERIFY_STEPS_MAX, VerifyCall, VerifyReply, VerifyStep,
+    CallError, Difference, Problem, ProblemKind, Reply, StepFindings, TopicPair, VERIFY_STEPS_MAX, VerifyCall,
+    VerifyReply, VerifyStep,
 };
 use ottla_admin::offsets::OffsetSpec;
 use ottla_base::{Lane, PartitionIndex, TopicName};
 use ottla_broker::wire;
 use ottla_client::Topics;
 use ottla_metadata::{CopyFailure, Image, Mirror, MirrorError, Topic, TopicState};
-use ottla_net::{offload, timer};
+use ottla_net::offload;
+use ottla_net::timer::{self, Instant};
 use ottla_protocol::messages::metadata_response::MetadataResponseTopic;
-use ottla_settings::TopicSettings;
 
 use self::comparison::{Comparison, Stage};
 use self::reader::Reader;
@@ -45,13 +46,16 @@ const STEP_TIME_MAX: Duration = Duration::from_secs(15);
 /// The reason why a topic or partition cannot be compared.
 type Fault = String;
 
+/// Counts so many bytes of the source against a rate limit, and returns the time from which more may be read.
+type Throttle<'a> = &'a (dyn Fn(usize) -> Instant + Sync);
+
 /// Serves one part of a comparison.
 pub(crate) async fn serve(context: &Arc<Context>, call: VerifyCall) -> Result<Reply, CallError> {
     let reply = match call {
         VerifyCall::Topics { name, topics } => {
             let mirror = context.mirror(&name)?;
             let topics = select(&context.cluster.image(), &mirror, topics)?;
-            let clusters = Clusters::look_up(context, &mirror, &topics).await?;
+            let clusters = Clusters::look_up(context, &mirror, &topics).await.map_err(CallError::Source)?;
             VerifyReply::Topics(topics.iter().map(|topic| clusters.pair(topic)).collect())
         }
         VerifyCall::Compare { name, steps } => {
@@ -60,6 +64,19 @@ pub(crate) async fn serve(context: &Arc<Context>, call: VerifyCall) -> Result<Re
         }
     };
     Ok(Reply::Verify(reply))
+}
+
+/// Compares a whole partition on this broker, and returns its first differences.
+pub(crate) async fn compare_partition(
+    context: &Context,
+    mirror: &Mirror,
+    topic: &Arc<Topic>,
+    partition: PartitionIndex,
+    throttle: Throttle<'_>,
+) -> Result<Vec<Difference>, Problem> {
+    let clusters = Clusters::look_up(context, mirror, std::slice::from_ref(topic)).await?;
+    let compared = Clusters { throttle: Some(throttle), ..clusters }.run_to_end(topic, partition).await;
+    compared.map_err(|fault| Problem::new(ProblemKind::Other, fault))
 }
 
 /// The mirror's topics with these `names`, or all of them.
@@ -88,7 +105,7 @@ async fn compare(context: &Context, mirror: &Mirror, steps: &[VerifyStep]) -> Re
     let find = |step: &VerifyStep| image.topics.by_id(step.topic_id).filter(|it| belongs_to(it, mirror)).cloned();
     let topics = Vec::from_iter(steps.iter().map(find));
     let existing = Vec::from_iter(topics.iter().flatten().cloned());
-    let clusters = Clusters::look_up(context, mirror, &existing).await?;
+    let clusters = Clusters::look_up(context, mirror, &existing).await.map_err(CallError::Source)?;
     let mut runs = Vec::new();
     for (step, topic) in steps.iter().zip(&topics) {
         runs.push(clusters.run(step, topic.as_deref()));
@@ -103,20 +120,21 @@ struct Clusters<'a> {
     source: Arc<Admin>,
     /// The source's metadata of the call's topics.
     source_topics: BTreeMap<String, MetadataResponseTopic>,
+    throttle: Option<Throttle<'a>>,
 }
 
 impl<'a> Clusters<'a> {
     /// Finds the leaders of `topics` on both sides, and checks the source's cluster id.
-    async fn look_up(context: &'a Context, mirror: &Mirror, topics: &[Arc<Topic>]) -> Result<Clusters<'a>, CallError> {
+    async fn look_up(context: &'a Context, mirror: &Mirror, topics: &[Arc<Topic>]) -> Result<Clusters<'a>, Problem> {
         let here = context.local(&mirror.name);
-        let source = context.sources.admin(&mirror.spec.source).map_err(CallError::Source)?;
+        let source = context.sources.admin(&mirror.spec.source)?;
         let names = wire::distinct(Vec::from_iter(topics.iter().map(|topic| topic.name.as_str())));
         let response = source.client().metadata(Topics::Named(&names)).await;
-        let response = response.map_err(|error| CallError::Source(problem::of_cluster(&error)))?;
-        problem::check_cluster_id(mirror, &response).map_err(CallError::Source)?;
+        let response = response.map_err(|error| problem::of_cluster(&error))?;
+        problem::check_cluster_id(mirror, &response)?;
         here.client().refresh(&names).await;
         let named = response.topics.into_iter().filter_map(|topic| Some((topic.name.as_ref()?.to_string(), topic)));
-        Ok(Clusters { context, here, source, source_topics: named.collect() })
+        Ok(Clusters { context, here, source, source_topics: named.collect(), throttle: None })
     }
 
     fn pair(&self, topic: &Topic) -> TopicPair {
@@ -177,6 +195,16 @@ impl<'a> Clusters<'a> {
         Ok(None)
     }
 
+    async fn run_to_end(&self, topic: &Topic, partition: PartitionIndex) -> Result<Vec<Difference>, Fault> {
+        self.source_topic(topic)?;
+        let mut findings = StepFindings::default();
+        let mut comparison = self.begin(topic, partition.0, &mut findings).await?.held_in_memory();
+        while let Some(stage) = comparison.next_stage(&mut findings)? {
+            comparison = self.read(topic, comparison, stage, &mut findings).await?;
+        }
+        Ok(findings.differences)
+    }
+
     async fn begin(&self, topic: &Topic, partition: i32, findings: &mut StepFindings) -> Result<Comparison, Fault> {
         let here = self.reader(Side::Here, topic, partition);
         let source = self.reader(Side::Source, topic, partition);
@@ -189,8 +217,7 @@ impl<'a> Clusters<'a> {
             source.find(OffsetSpec::Latest),
         )
         .await?;
-        let (settings, _) = TopicSettings::of_existing(&self.context.config.layers(), &topic.configs);
-        Ok(Comparison::new(partition, start..end, source_start..source_end, settings.cleanup_policy.compact, findings))
+        Ok(Comparison::new(partition, start..end, source_start..source_end, self.context.is_compacted(topic), findings))
     }
 
     /// Reads what `stage` needs next, and has a worker pass it to `comparison`.
@@ -229,8 +256,8 @@ impl<'a> Clusters<'a> {
     }
 
     fn reader<'b>(&'b self, side: Side, topic: &'b Topic, partition: i32) -> Reader<'b> {
-        let admin = if side == Side::Here { &self.here } else { &self.source };
-        Reader { side, admin, topic: topic.name.as_str(), partition }
+        let (admin, throttle) = if side == Side::Here { (&self.here, None) } else { (&self.source, self.throttle) };
+        Reader { side, admin, throttle, topic: topic.name.as_str(), partition }
     }
 }
 

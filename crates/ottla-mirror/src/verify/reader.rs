@@ -7,13 +7,14 @@ use ottla_admin::offsets::OffsetSpec;
 use ottla_admin::text::with_causes;
 use ottla_admin::{Admin, Error, Rejection};
 use ottla_client::{Retry, topic_name};
+use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_protocol::messages::fetch_response::PartitionData;
 use ottla_protocol::messages::{BrokerId, FetchRequest};
 
-use super::Fault;
 use super::window::{Side, Window};
+use super::{Fault, Throttle};
 
 /// The versions of Fetch with names and every codec.
 const VERSIONS: RangeInclusive<i16> = 10..=12;
@@ -31,6 +32,7 @@ const RETRY_TIME: Duration = Duration::from_secs(10);
 pub(super) struct Reader<'a> {
     pub(super) side: Side,
     pub(super) admin: &'a Admin,
+    pub(super) throttle: Option<Throttle<'a>>,
     pub(super) topic: &'a str,
     pub(super) partition: i32,
 }
@@ -98,6 +100,9 @@ impl Reader<'_> {
         let is_whole = |data: &PartitionData| !is_throttled || data.records.as_ref().is_some_and(|it| !it.is_empty());
         let data = data.filter(is_whole).ok_or_else(|| rejected(ErrorCode::ThrottlingQuotaExceeded))?;
         Rejection::check(data.error_code, None)?;
+        if let Some((throttle, records)) = self.throttle.zip(data.records.as_ref()) {
+            timer::sleep_until(throttle(records.len())).await;
+        }
         Ok(data)
     }
 

@@ -9,7 +9,7 @@ use ottla_records::{Batch, EndTxnMarker};
 
 use super::Run;
 use super::client::{Contents, Isolation};
-use super::plan::{COMPACTED, Course, FRAGILE};
+use super::plan::{COMPACTED, Course, FRAGILE, MISLED_GROUP};
 use super::verdict::Judge;
 use crate::journal::PartitionId;
 use crate::run::judge_disks;
@@ -57,6 +57,10 @@ impl Run {
             served.insert(partition, (contents, self.copy_of(partition)));
         }
         let offsets = self.group_offsets(&self.operator.admin).await;
+        let misled = self.operator.retry("fetch offsets", || self.operator.admin.committed_offsets(MISLED_GROUP)).await;
+        if !misled.is_empty() {
+            self.operator.journal.violation(format_args!("group {MISLED_GROUP} skips records: it is at {misled:?}"));
+        }
         self.destination.await_replicas().await;
         let stopped = self.destination.nemesis.stop_all(&mut self.destination.world).await;
         let ends = served.iter().map(|(partition, (contents, _))| (*partition, contents.high_watermark));

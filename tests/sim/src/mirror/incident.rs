@@ -10,7 +10,7 @@ use ottla_protocol::ErrorCode;
 
 use super::Run;
 use super::client::{Client, Isolation};
-use super::plan::{FRAGILE, Incident, MIRROR};
+use super::plan::{FRAGILE, Incident, MIRROR, MISLED_GROUP};
 use super::site::INTERVAL;
 use crate::client::topics;
 
@@ -104,10 +104,12 @@ impl Run {
     }
 
     /// Mostly makes the new log longer than the copy, so that no offset is out of range. The source's ledger keeps the
-    /// records that were lost, because the copy must.
+    /// records that were lost, because the copy must. A group then reads the new records.
     async fn write_other_records(&self) {
         let mut client = Client { ledger: Default::default(), ..self.source.new_client("usurper") };
         client.write(FRAGILE, if self.source.world.entropy.one_in(4) { 1 } else { 4 }).await;
+        let end = client.ledger.lock().end(FRAGILE);
+        client.commit(MISLED_GROUP, FRAGILE, end).await;
     }
 }
 

@@ -14,6 +14,9 @@ use crate::options::{Options, Promise, TopicPlan, one_of};
 /// The name of the mirror, and of its source.
 pub(super) const MIRROR: &str = "old";
 
+/// A group that has read records of [`FRAGILE`] which the copy lacks. Its offset must never be copied.
+pub(super) const MISLED_GROUP: &str = "misled";
+
 /// Its log does not start at 0, and DeleteRecords moves the start on.
 pub(super) const PRUNED: PartitionId = PartitionId { topic: 0, partition: 0 };
 /// It is added to the same topic while the mirror runs.

@@ -86,7 +86,7 @@ impl CopyReport {
             CopyEvent::SawEpoch(seen) if state.source_epoch.is_none_or(|known| known.epoch < seen.epoch) => {
                 state.source_epoch = Some(*seen);
             }
-            CopyEvent::Synced(time, end) if state.synced_at < Some(*time) => {
+            CopyEvent::Synced(time, end) if state.synced_end.is_none() || state.synced_at < Some(*time) => {
                 (state.synced_at, state.synced_end) = (Some(*time), Some(*end));
             }
             CopyEvent::Began(..) | CopyEvent::SawEpoch(_) | CopyEvent::Synced(..) | CopyEvent::Ended(_) => return None,

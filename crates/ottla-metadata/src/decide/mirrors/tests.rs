@@ -123,6 +123,15 @@ fn late_reports_are_ignored() {
 }
 
 #[test]
+fn first_copy_is_confirmed_also_by_a_leader_whose_clock_is_behind() {
+    let mut cluster = mirroring();
+    cluster.report_copy(0, 0, CopyEvent::Began(START, Timestamp(9)));
+    cluster.report_copy(0, 0, CopyEvent::Synced(Timestamp(5), Offset(50)));
+    cluster.report_copy(0, 0, CopyEvent::Synced(Timestamp(4), Offset(40)));
+    assert_eq!(cluster.copy_of_a().synced_end, Some(Offset(50)));
+}
+
+#[test]
 fn copy_without_records_may_begin_again_at_a_higher_offset() {
     let mut cluster = mirroring();
     let later = CopyStart { offset: Offset(99), base_offset: Offset(99) };

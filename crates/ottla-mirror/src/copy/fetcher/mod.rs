@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_admin::mirrors::Problem;
-use ottla_base::{Lane, Offset};
+use ottla_base::{Lane, LeaderEpoch, Offset};
 use ottla_client::BrokerClient;
 use ottla_metadata::{CopyFailure, CopyReport, CopyStart, SourceEpoch};
 use ottla_net::transport::Endpoint;
@@ -19,9 +19,10 @@ use ottla_replica::MirrorPosition;
 use super::PartitionId;
 use super::cursor::{Cursor, Step};
 use super::link::Link;
-use super::queries::{self, LogEnd};
+use super::peek;
 use super::session::Session;
 use crate::problem;
+use crate::queries::{self, LogEnd, Target};
 
 /// Names a fetcher of a mirror.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -117,7 +118,7 @@ impl Fetcher {
         if cursors.is_empty() {
             return Ok(());
         }
-        let starts = queries::offsets(broker, &cursors, LogEnd::Start).await?;
+        let starts = queries::offsets(broker, &targets(&cursors), LogEnd::Start).await?;
         let now = self.link.context.clock.wall();
         for (cursor, start) in cursors.into_iter().zip(starts) {
             match start {
@@ -134,8 +135,8 @@ impl Fetcher {
         if cursors.is_empty() {
             return Ok(());
         }
-        let starts = queries::offsets(broker, &cursors, LogEnd::Start).await?;
-        let ends = queries::offsets(broker, &cursors, LogEnd::HighWatermark).await?;
+        let starts = queries::offsets(broker, &targets(&cursors), LogEnd::Start).await?;
+        let ends = queries::offsets(broker, &targets(&cursors), LogEnd::HighWatermark).await?;
         for (cursor, offsets) in cursors.into_iter().zip(starts.into_iter().zip(ends)) {
             let Step::Diagnose(local) = cursor.step else { continue };
             let position = cursor.fetch_offset(local);
@@ -199,7 +200,9 @@ impl Fetcher {
         if cursors.is_empty() {
             return Ok(());
         }
-        let ends = queries::epoch_ends(broker, &cursors).await?;
+        let epochs = cursors.iter().map(|it| it.stored.source_epoch.map_or(LeaderEpoch::NONE, |seen| seen.epoch));
+        let asked = Vec::from_iter(targets(&cursors).into_iter().zip(epochs));
+        let ends = queries::epoch_ends(broker, &asked).await?;
         for (cursor, end) in cursors.into_iter().zip(ends) {
             let (Step::Verify(position), Some(seen)) = (cursor.step.clone(), cursor.stored.source_epoch) else {
                 continue;
@@ -230,7 +233,7 @@ async fn is_compacted_away(
     let Some(seen) = cursor.stored.source_epoch.filter(|seen| is_compacted && found.epoch < seen.epoch) else {
         return false;
     };
-    let next = queries::batches(link, broker, cursor, seen.offset, 1).await.unwrap_or_default();
+    let next = peek::batches(link, broker, cursor, seen.offset, 1).await.unwrap_or_default();
     next.first().is_some_and(|it| it.leader_epoch > seen.epoch && it.base_offset >= cursor.fetch_offset(position))
 }
 
@@ -242,6 +245,10 @@ fn new_backoff() -> Backoff {
 fn due(cursors: &mut [Cursor], is_wanted: impl Fn(&Step) -> bool) -> Vec<&mut Cursor> {
     let now = timer::now();
     cursors.iter_mut().filter(|cursor| cursor.due_step(now).is_some_and(&is_wanted)).collect()
+}
+
+fn targets<'a>(cursors: &'a [&mut Cursor]) -> Vec<Target<'a>> {
+    cursors.iter().map(|cursor| cursor.target()).collect()
 }
 
 fn on_error(cursor: &mut Cursor, error_code: i16, has_stale_routes: &mut bool) {

@@ -1,0 +1,46 @@
+//! A Fetch beside the regular one, which looks at the source's batches and copies none.
+
+use std::time::Duration;
+
+use ottla_admin::mirrors::Problem;
+use ottla_base::Offset;
+use ottla_client::BrokerClient;
+use ottla_net::timer;
+use ottla_records::Header;
+
+use super::cursor::Cursor;
+use super::link::Link;
+use super::scan::headers;
+use super::session::{self, Naming, Wanted};
+use crate::problem;
+
+/// The time for which [`batches`] lets the source read cold records, and the most responses that it lets be throttled.
+const FETCH_WAIT_MS: i32 = 5000;
+const THROTTLED_MAX: usize = 10;
+
+/// The headers of the batches from `offset` on, in about `bytes_max` of the cursor's partition. It obeys rate limits.
+pub(super) async fn batches(
+    link: &Link,
+    broker: &BrokerClient,
+    cursor: &Cursor,
+    offset: Offset,
+    bytes_max: usize,
+) -> Result<Vec<Header>, Problem> {
+    let naming = Naming::choose(broker, std::slice::from_ref(cursor));
+    let wanted = (naming.key(cursor), Wanted { offset, leader_epoch: cursor.source_leader_epoch, bytes_max });
+    let request = session::request_for([&wanted].into_iter()).with_max_wait_ms(FETCH_WAIT_MS);
+    for _ in 0..THROTTLED_MAX {
+        let response = broker.call(naming.versions(), &request).await.map_err(|error| problem::of_broker(&error))?;
+        let throttled = Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
+        let data = session::partitions_of(response).remove(&wanted.0).unwrap_or_default();
+        if data.error_code != 0 {
+            return Err(problem::of_code(data.error_code));
+        }
+        let records = data.records.unwrap_or_default();
+        timer::sleep_until(link.throttle(records.len()).max(timer::now() + throttled)).await;
+        if !records.is_empty() || throttled.is_zero() {
+            return Ok(headers(&records).collect());
+        }
+    }
+    Ok(Vec::new())
+}

@@ -1,0 +1,121 @@
+//! Tells by leader epochs whether the source still has the records that were copied from it (KIP-320). Its offsets prove
+//! too little: it may have been truncated and written again a moment ago.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::join_all;
+use ottla_admin::{ByPartition, TopicPartition};
+use ottla_base::{LeaderEpoch, Offset, PartitionIndex};
+use ottla_client::ClusterClient;
+use ottla_metadata::{Image, SourceEpoch};
+use ottla_protocol::messages::BrokerId;
+
+use crate::context::Context;
+use crate::queries::{self, Target};
+
+/// The result of comparing a copy with its source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Agreement {
+    /// The source has not replaced any record of the copy.
+    Same,
+    /// The logs differ from this offset on, or from an earlier one.
+    DiffersFrom(Offset),
+}
+
+/// A copy that has records: its partition, its end and its newest epoch.
+type Copied<'a> = (&'a TopicPartition, Offset, SourceEpoch);
+
+impl Agreement {
+    /// Judges a copy that was fetched up to `position`; `None` if the source's leader does not know its epoch.
+    ///
+    /// `seen` is the newest epoch of the fetched records, and `found` is the leader's largest epoch up to that one, with
+    /// its end offset. Only records below the high watermark are fetched, so a sound source never loses them.
+    pub(crate) fn of(position: Offset, seen: SourceEpoch, found: SourceEpoch) -> Option<Agreement> {
+        let has_all = found.epoch == seen.epoch && found.offset >= position.max(seen.offset + 1);
+        let agreement = if has_all { Agreement::Same } else { Agreement::DiffersFrom(found.offset.min(position)) };
+        (found.epoch >= LeaderEpoch(0)).then_some(agreement)
+    }
+}
+
+/// Judges the copies that have just had these `high_watermarks`, as far as the leaders in the last metadata of `source`
+/// respond.
+pub(crate) async fn check(
+    context: &Context,
+    source: &ClusterClient,
+    high_watermarks: &ByPartition<i64>,
+) -> ByPartition<Agreement> {
+    // An epoch is stored before its records are appended, so an earlier image might lack the one that covers them.
+    let image = context.cluster.image();
+    let mut agreements = ByPartition::new();
+    let mut by_leader: BTreeMap<Option<BrokerId>, Vec<Copied<'_>>> = BTreeMap::new();
+    for (name, end) in high_watermarks {
+        match newest_epoch(&image, name) {
+            Some(seen) => {
+                by_leader.entry(source.leader(&name.topic, name.partition)).or_default().push((
+                    name,
+                    Offset(*end),
+                    seen,
+                ));
+            }
+            None => drop(agreements.insert(name.clone(), Agreement::Same)),
+        }
+    }
+    let calls = Vec::from_iter(by_leader.into_iter().map(|(leader, copies)| check_at(source, leader, copies)));
+    agreements.extend(join_all(calls).await.into_iter().flatten().flatten());
+    agreements
+}
+
+fn newest_epoch(image: &Image, name: &TopicPartition) -> Option<SourceEpoch> {
+    image.topics.by_name(&name.topic)?.mirror.as_ref()?.partition(PartitionIndex(name.partition)).source_epoch
+}
+
+async fn check_at(
+    source: &ClusterClient,
+    leader: Option<BrokerId>,
+    copies: Vec<Copied<'_>>,
+) -> Option<ByPartition<Agreement>> {
+    let targets = Vec::from_iter(copies.iter().map(|(name, _, seen)| {
+        (Target { topic: &name.topic, partition: name.partition, leader_epoch: LeaderEpoch::NONE }, seen.epoch)
+    }));
+    let broker = source.leader_connection(leader).await.ok()?;
+    let ends = queries::epoch_ends(&broker, &targets).await.ok()?;
+    let judged = copies.into_iter().zip(ends);
+    Some(
+        judged
+            .filter_map(|((name, end, seen), found)| Some((name.clone(), Agreement::of(end, seen, found.ok()?)?)))
+            .collect(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Agreement::{DiffersFrom, Same};
+    use super::*;
+
+    fn at(epoch: i32, offset: i64) -> SourceEpoch {
+        SourceEpoch { epoch: LeaderEpoch(epoch), offset: Offset(offset) }
+    }
+
+    #[test]
+    fn source_must_have_the_epoch_up_to_the_position() {
+        assert_eq!(Agreement::of(Offset(100), at(5, 80), at(5, 100)), Some(Same));
+        assert_eq!(Agreement::of(Offset(100), at(5, 80), at(5, 99)), Some(DiffersFrom(Offset(99))));
+    }
+
+    #[test]
+    fn longer_log_of_an_older_epoch_has_diverged() {
+        assert_eq!(Agreement::of(Offset(100), at(5, 80), at(4, 500)), Some(DiffersFrom(Offset(100))));
+    }
+
+    /// The epoch is stored before its records are appended, and our next leader may lack them.
+    #[test]
+    fn source_must_have_the_seen_record_although_it_was_not_appended() {
+        assert_eq!(Agreement::of(Offset(60), at(5, 80), at(5, 81)), Some(Same));
+        assert_eq!(Agreement::of(Offset(60), at(5, 80), at(5, 80)), Some(DiffersFrom(Offset(60))));
+    }
+
+    #[test]
+    fn leader_that_does_not_know_the_epoch_proves_nothing() {
+        assert_eq!(Agreement::of(Offset(100), at(5, 80), at(-1, -1)), None);
+    }
+}

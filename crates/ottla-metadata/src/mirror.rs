@@ -138,7 +138,7 @@ pub struct MirroredPartition {
     /// A time at which the copy began or lacked nothing. It is kept recent only for compacted topics.
     pub synced_at: Option<Timestamp>,
     /// The offset that a log must reach for `synced_at` to hold. One that is elected uncleanly may end before it.
-    /// It is unset until the first copy is known to have all tombstones.
+    /// It is set only for compacted topics, once the first copy is known to have all tombstones.
     pub synced_end: Option<Offset>,
     /// The reason why nothing more is copied.
     pub failure: Option<CopyFailure>,

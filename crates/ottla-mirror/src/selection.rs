@@ -38,6 +38,14 @@ impl Matcher {
     }
 }
 
+/// The names and patterns of `selection` that none of `found` matches. They are probably mistyped.
+pub(crate) fn unmatched<'a>(selection: &'a Selection, found: &[&str]) -> Vec<&'a str> {
+    let names = selection.names.iter().filter(|name| !found.contains(&name.as_str()));
+    let is_unmatched = |pattern: Pattern| !found.iter().any(|name| pattern.matches(name));
+    let patterns = selection.patterns.iter().filter(|text| Pattern::new(text).is_some_and(is_unmatched));
+    names.chain(patterns).map(String::as_str).collect()
+}
+
 fn compile(expressions: &[String]) -> Result<Vec<Pattern>, MirrorError> {
     let invalid = |text: &str| MirrorError::Invalid(format!("'{text}' is not a regular expression, or is too large"));
     expressions.iter().map(|text| Pattern::new(text).ok_or_else(|| invalid(text))).collect()
@@ -74,5 +82,13 @@ mod tests {
     fn malformed_and_too_many_patterns_are_rejected() {
         assert!(matcher(&[], &[], &["*"]).unwrap_err().to_string().starts_with("'*' is not a regular expression"));
         assert!(matcher(&[], &["a"; PATTERNS_MAX], &["b"]).is_err());
+    }
+
+    #[test]
+    fn a_name_or_pattern_without_a_match_is_found() {
+        let list = |items: [&str; 2]| items.map(str::to_owned).to_vec();
+        let selection =
+            Selection { names: list(["a", "typo"]), patterns: list(["pay.*", "pay*"]), excluded: Vec::new() };
+        assert_eq!(unmatched(&selection, &["a", "payments"]), ["typo", "pay*"]);
     }
 }

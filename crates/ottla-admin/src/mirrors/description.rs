@@ -128,6 +128,12 @@ impl MirrorDescription {
     pub fn partitions(&self) -> impl Iterator<Item = (&TopicCopy, &PartitionCopy)> {
         self.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)))
     }
+
+    /// The problems by which more than the lag may stay behind, such as whole topics, groups or schemas.
+    pub fn omissions(&self) -> Vec<String> {
+        let problems = self.summary.problems.iter().filter(|problem| problem.kind != "source_unreachable");
+        problems.map(|problem| problem.message.clone()).collect()
+    }
 }
 
 impl PartitionCopy {

@@ -35,6 +35,8 @@ pub struct Outcome {
     pub partitions: Vec<EndedPartition>,
     /// The others. Each needs a leader, enough in-sync replicas, and disk space.
     pub waiting_for: Vec<TopicPartition>,
+    /// See [`MirrorDescription::omissions`], as of the beginning of a failover.
+    pub omissions: Vec<String>,
 }
 
 /// The end of a partition's copy.
@@ -152,6 +154,7 @@ impl Outcome {
             topics: topics.iter().map(|topic| topic.name.to_string()).collect(),
             partitions: Vec::new(),
             waiting_for: Vec::new(),
+            omissions: before.map(MirrorDescription::omissions).unwrap_or_default(),
         };
         let before = before.into_iter().flat_map(MirrorDescription::partitions);
         let before = BTreeMap::from_iter(before.map(|(topic, it)| ((topic.name.as_str(), it.partition), it)));

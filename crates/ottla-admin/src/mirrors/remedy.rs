@@ -50,13 +50,20 @@ impl Problem {
             ),
             ProblemKind::TopicExists => (
                 "topic_exists",
-                "delete the topic here with `ottla topic delete`, or create the mirror with `--exclude-topic`"
+                "leave the topic out, with `--exclude-topic` for a new mirror or by promoting the others with `--topic`; or, \
+                 if nobody needs its records here, run `ottla topic delete`"
                     .to_owned(),
             ),
             ProblemKind::GroupInUse => (
                 "group_in_use",
                 "nothing, if the group has moved here; otherwise stop its members here, and set its offsets with \
                  `ottla group reset-offsets`"
+                    .to_owned(),
+            ),
+            ProblemKind::SchemaRejected => (
+                "schema_rejected",
+                "if another schema has that id or version here, and no records need it, delete it with `ottla schema \
+                 delete`, and again with `--permanent`"
                     .to_owned(),
             ),
             ProblemKind::SourceWritten => (

@@ -108,7 +108,9 @@ pub enum ProblemKind {
     TopicExists,
     /// A group has had members here, so its offsets are left alone.
     GroupInUse,
-    /// The source has got records after the promotion.
+    /// The registry here has rejected a schema of the source.
+    SchemaRejected,
+    /// The source has got records or topics after the promotion.
     SourceWritten,
     /// The ISR here is below `min.insync.replicas`.
     NotEnoughReplicas,

@@ -25,7 +25,7 @@ const STATES_BYTES_MAX: usize = 2 << 20;
 pub struct Verification {
     /// The mirror's name.
     pub name: String,
-    /// The worst verdict of its topics.
+    /// The worst verdict of its topics; incomplete if it has none.
     pub verdict: Verdict,
     /// The topics, by name.
     pub topics: Vec<TopicVerification>,
@@ -136,8 +136,8 @@ pub enum VerifyReply {
 pub struct TopicPair {
     /// Its name.
     pub name: String,
-    /// Its id here.
-    pub topic_id: TopicId,
+    /// Its id here, if it is mirrored.
+    pub topic_id: Option<TopicId>,
     /// See [`TopicVerification::partition_count`].
     pub partition_count: usize,
     /// The number of partitions in the source, or the reason why the topic cannot be compared.
@@ -182,7 +182,8 @@ impl Admin {
         let Reply::Verify(VerifyReply::Topics(pairs)) = self.call_mirror(Call::Verify(call)).await? else {
             return Err(Error::InvalidResponse(ApiKey::ShareAcknowledge));
         };
-        let mut topics = BTreeMap::from_iter(pairs.iter().map(|pair| (pair.topic_id, TopicVerification::of(pair))));
+        let mut topics = BTreeMap::from_iter(pairs.iter().map(|pair| (&pair.name, TopicVerification::of(pair))));
+        let names = BTreeMap::from_iter(pairs.iter().filter_map(|pair| Some((pair.topic_id?, &pair.name))));
         let mut pending = VecDeque::from_iter(pairs.iter().flat_map(TopicPair::first_steps));
         while !pending.is_empty() {
             let steps = take_steps(&mut pending);
@@ -195,12 +196,11 @@ impl Admin {
                 if let Some(state) = findings.state.take() {
                     pending.push_front(VerifyStep { state: Some(state), ..step });
                 }
-                topics.entry(step.topic_id).or_default().add(step.partition, findings);
+                topics.entry(names[&step.topic_id]).or_default().add(step.partition, findings);
             }
         }
-        let mut topics = Vec::from_iter(topics.into_values());
-        topics.sort_by(|a, b| a.name.cmp(&b.name));
-        let verdict = topics.iter().map(|topic| topic.verdict).max().unwrap_or_default();
+        let topics = Vec::from_iter(topics.into_values());
+        let verdict = topics.iter().map(|topic| topic.verdict).max().unwrap_or(Verdict::Incomplete);
         Ok(Verification { name: name.to_owned(), verdict, topics })
     }
 }
@@ -218,9 +218,15 @@ fn take_steps(pending: &mut VecDeque<VerifyStep>) -> Vec<VerifyStep> {
 }
 
 impl TopicPair {
+    /// A topic of the source that the mirror selects, and has not created for this `cause`.
+    pub fn unmirrored(name: String, cause: &str) -> TopicPair {
+        let source_partition_count = Err(format!("the topic is not mirrored: {cause}"));
+        TopicPair { name, topic_id: None, partition_count: 0, source_partition_count }
+    }
+
     fn first_steps(&self) -> impl Iterator<Item = VerifyStep> {
         let count = self.source_partition_count.as_ref().map_or(0, |count| self.partition_count.min(*count));
-        (0..).take(count).map(|partition| VerifyStep { topic_id: self.topic_id, partition, state: None })
+        (0..).take(count).filter_map(|partition| Some(VerifyStep { topic_id: self.topic_id?, partition, state: None }))
     }
 }
 
@@ -299,7 +305,7 @@ mod tests {
     use super::*;
 
     fn pair(source_partition_count: Result<usize, String>) -> TopicPair {
-        let topic_id = TopicId(Uuid([1; 16]));
+        let topic_id = Some(TopicId(Uuid([1; 16])));
         TopicPair { name: "orders".to_owned(), topic_id, partition_count: 2, source_partition_count }
     }
 

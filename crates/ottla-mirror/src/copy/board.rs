@@ -61,9 +61,9 @@ impl Board {
         });
     }
 
-    /// The partitions whose origin is [`Origin::Spliced`].
+    /// The partitions whose origin [`Origin::is_spliced`].
     pub(super) fn spliced(&self) -> Vec<PartitionId> {
-        self.0.lock().iter().filter(|(_, it)| it.origin() == Origin::Spliced).map(|(id, _)| *id).collect()
+        self.0.lock().iter().filter(|(_, it)| it.origin().is_spliced()).map(|(id, _)| *id).collect()
     }
 
     /// The progress of `replica`; `None` unless this broker leads it. Unless it `is_copying`, its lag is unknown.
@@ -103,14 +103,12 @@ impl Observations {
 
     /// The copy begins, perhaps not for the first time.
     pub(super) fn on_begin(&self) {
-        let mut observed = self.0.lock();
-        (observed.origin, observed.goal) = (Origin::default(), None);
+        *self.0.lock() = Observed::default();
     }
 
-    /// The source's leader of `epoch` has responded, to a copy that `is_empty` or not.
+    /// See [`Origin::on_response`].
     pub(super) fn on_leader(&self, epoch: LeaderEpoch, is_empty: bool) {
-        let mut observed = self.0.lock();
-        observed.origin = observed.origin.after_response(epoch, is_empty);
+        self.0.lock().origin.on_response(epoch, is_empty);
     }
 
     pub(super) fn on_throttled(&self, rest: Duration) {
@@ -136,7 +134,7 @@ impl Observations {
         observed.rest = Duration::ZERO;
         for goal in [observed.goal.take(), Some((source_end, asked_at))].into_iter().flatten() {
             match goal.0 <= high_watermark {
-                true => (observed.caught_up_at, observed.origin) = (Some(goal.1), observed.origin.caught_up()),
+                true => (observed.caught_up_at, observed.origin.has_caught_up) = (Some(goal.1), true),
                 false => observed.goal = observed.goal.or(Some(goal)),
             }
         }

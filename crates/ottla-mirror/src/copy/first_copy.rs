@@ -5,141 +5,175 @@
 //! up, its leader compares it with the source key by key. Until a copy is confirmed, its `synced_end` is unset, and it
 //! cannot be promoted.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_admin::mirrors::{DifferenceKind, Problem, ProblemKind};
+use ottla_admin::mirrors::{Difference, DifferenceKind, Problem, ProblemKind};
 use ottla_base::{LeaderEpoch, Offset};
 use ottla_client::offsets::{self, Position};
 use ottla_metadata::{CopyEvent, CopyFailure, CopyReport, Topic, TopicState};
 use ottla_net::timer;
 use ottla_replica::Partition;
 
+use super::PartitionId;
 use super::cursor::log_failure;
 use super::link::Link;
 use crate::notes::Subject;
 use crate::{problem, verify};
 
-/// The shortest pause between two passes over the partitions.
+/// The shortest pause between two passes over the partitions, and between two reports of one verdict.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// The time in which a copy that has caught up must do so again.
 const CATCH_UP_MAX: Duration = Duration::from_secs(30);
 
 /// The replicas of the source that a first copy has come from.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Origin {
-    /// Perhaps several, and the copy has not caught up yet.
-    #[default]
-    Several,
-    /// Only the leader of this epoch so far.
-    One(LeaderEpoch),
-    /// Only one, with which it has caught up.
-    Whole,
-    /// Perhaps several, and it has caught up.
-    Spliced,
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Origin {
+    /// The epoch of the leader that has sent all of it; `None` if several may have.
+    sole_leader: Option<LeaderEpoch>,
+    /// This ends the first copy. All later tombstones are new, and stay on every replica for a while.
+    pub(super) has_caught_up: bool,
 }
 
-/// A copy that this broker leads, and has to compare.
-struct Suspect {
+/// A spliced copy that this broker leads.
+struct Unconfirmed<'a> {
+    link: &'a Link,
+    id: PartitionId,
     topic: Arc<Topic>,
     replica: Arc<Partition>,
     leader_epoch: LeaderEpoch,
 }
 
 impl Origin {
-    /// The origin after a response of the leader in `epoch`.
-    pub(super) fn after_response(self, epoch: LeaderEpoch, is_empty: bool) -> Origin {
-        match self {
-            Origin::Several | Origin::One(_) if is_empty => Origin::One(epoch),
-            Origin::One(first) if first != epoch => Origin::Several,
-            origin => origin,
+    /// The source's leader of `epoch` has responded, to a copy that `is_empty` or not.
+    pub(super) fn on_response(&mut self, epoch: LeaderEpoch, is_empty: bool) {
+        if !self.has_caught_up {
+            self.sole_leader = Some(epoch).filter(|_| is_empty || self.sole_leader == Some(epoch));
         }
     }
 
-    /// The origin once the copy has caught up. All later tombstones are new, and stay on every replica for a while.
-    pub(super) fn caught_up(self) -> Origin {
-        match self {
-            Origin::One(_) | Origin::Whole => Origin::Whole,
-            Origin::Several | Origin::Spliced => Origin::Spliced,
-        }
+    /// True if the first copy is over, and has come from one replica.
+    pub(super) fn is_whole(self) -> bool {
+        self.has_caught_up && self.sole_leader.is_some()
+    }
+
+    /// True if it is over, and may have come from several.
+    pub(super) fn is_spliced(self) -> bool {
+        self.has_caught_up && self.sole_leader.is_none()
     }
 }
 
 /// Checks the spliced copies of `link`, one at a time, for as long as the future lives.
 pub(super) async fn check_all(link: Arc<Link>) {
-    let mut pause = INTERVAL;
+    let mut problems = BTreeMap::new();
+    let note = |problems: &BTreeMap<PartitionId, Problem>| {
+        link.context.notes.set(link.mirror.mirror_id, Subject::FirstCopies, problems.values().cloned().collect());
+    };
     loop {
-        timer::sleep(pause).await;
-        let mut problems = Vec::new();
-        pause = INTERVAL;
-        for suspect in suspects(&link) {
+        let mut pause = INTERVAL;
+        for copy in link.context.board.spliced().into_iter().filter_map(|id| Unconfirmed::find(&link, id)) {
             let began_at = timer::now();
-            if let Err(Problem { kind, message }) = suspect.check(&link).await {
-                let partition = suspect.replica.topic_partition();
-                problems.push(Problem::new(kind, format!("failed to check the first copy of {partition}: {message}")));
+            problems.remove(&copy.id);
+            if let Err(Problem { kind, message }) = copy.check().await {
+                let message =
+                    format!("failed to check the first copy of {}: {message}", copy.replica.topic_partition());
+                problems.insert(copy.id, Problem::new(kind, message));
                 // A comparison that fails late must not keep the source busy.
                 pause = pause.max(began_at.elapsed());
             }
+            note(&problems);
         }
-        link.context.notes.set(link.mirror.mirror_id, Subject::FirstCopies, problems);
+        timer::sleep(pause).await;
+        problems.retain(|id, _| Unconfirmed::find(&link, *id).is_some());
+        note(&problems);
     }
 }
 
-fn suspects(link: &Link) -> Vec<Suspect> {
-    let image = link.context.cluster.image();
-    let suspect = |(topic_id, index)| {
-        let topic = image.topics.by_id(topic_id)?;
+impl<'a> Unconfirmed<'a> {
+    /// The copy of the partition `id`, if it needs a check now.
+    fn find(link: &'a Link, id: PartitionId) -> Option<Unconfirmed<'a>> {
+        let topic = link.context.cluster.image().topics.by_id(id.0)?.clone();
         let copy = topic.mirror.as_ref().filter(|copy| copy.topic.mirror_id == link.mirror.mirror_id)?;
-        let stored = copy.partition(index);
-        let is_open = copy.topic.state == TopicState::Mirroring && stored.start.is_some() && stored.failure.is_none();
-        let replica = link.context.partitions.get_by_id(topic_id, index).ok()?;
+        let stored = copy.partition(id.1);
+        let is_copied = copy.topic.state == TopicState::Mirroring && stored.start.is_some() && stored.failure.is_none();
+        let replica = link.context.partitions.get_by_id(id.0, id.1).ok()?;
         let leader_epoch = replica.leader_epoch().ok()?;
-        let is_due = is_open && stored.synced_end.is_none() && replica.config().rules.is_compacted;
-        is_due.then(|| Suspect { topic: topic.clone(), replica, leader_epoch })
-    };
-    link.context.board.spliced().into_iter().filter_map(suspect).collect()
-}
+        // The replica's settings are at hand, but the comparison goes by those of the metadata.
+        let is_compacted = replica.config().rules.is_compacted && link.context.is_compacted(&topic);
+        (is_copied && stored.synced_end.is_none() && is_compacted).then_some(Unconfirmed {
+            link,
+            id,
+            topic,
+            replica,
+            leader_epoch,
+        })
+    }
 
-impl Suspect {
     /// Confirms the copy, or fails it.
-    async fn check(&self, link: &Link) -> Result<(), Problem> {
-        let (topic_id, partition) = (self.topic.topic_id, self.replica.topic_partition().partition);
-        let began_at = link.context.clock.wall();
-        let source_stable_end = self.source_offset(link, Position::StableEnd).await?;
-        let source_end = self.source_offset(link, Position::End).await?;
+    async fn check(&self) -> Result<(), Problem> {
+        let began_at = self.link.context.clock.wall();
+        let source_stable_end = self.source_offset(Position::StableEnd).await?;
+        let source_start = self.source_offset(Position::Beginning).await?;
+        let source_end = self.source_offset(Position::End).await?;
         _ = timer::timeout(CATCH_UP_MAX, self.replica.wait_for_high_watermark(source_end)).await;
         if self.replica.high_watermark() < source_end {
             return Err(Problem::new(ProblemKind::Other, "it has fallen behind again"));
         }
-        let lacks_marker = self.replica.last_stable_offset() < source_stable_end;
-        let event = if lacks_marker || self.has_other_keys(link).await? {
+        // A last stable offset is never below the log start, even if a transaction is.
+        let lacks_marker = self.replica.last_stable_offset().max(source_start) < source_stable_end;
+        if !lacks_marker && !self.differs().await? {
+            self.report(CopyEvent::Synced(began_at, source_end)).await;
+        } else if self.is_current() {
             log_failure(&self.replica, CopyFailure::TombstonesMissed);
-            CopyEvent::Failed(CopyFailure::TombstonesMissed)
-        } else {
-            CopyEvent::Synced(began_at, source_end)
-        };
-        link.report(vec![CopyReport { topic_id, partition, leader_epoch: self.leader_epoch, event }]).await;
+            self.report(CopyEvent::Failed(CopyFailure::TombstonesMissed)).await;
+        }
         Ok(())
     }
 
-    async fn source_offset(&self, link: &Link, position: Position) -> Result<Offset, Problem> {
-        let partition = self.replica.topic_partition().partition.0;
-        let found = offsets::find(&link.source, self.topic.name.as_str(), &[partition], position).await;
+    async fn source_offset(&self, position: Position) -> Result<Offset, Problem> {
+        let partition = self.id.1.0;
+        let found = offsets::find(&self.link.source, self.topic.name.as_str(), &[partition], position).await;
         let offset = found.map_err(|error| problem::of_client(&error))?.remove(&partition);
         offset.map(Offset).ok_or_else(|| Problem::new(ProblemKind::Other, "the source has not told its offsets"))
     }
 
-    async fn has_other_keys(&self, link: &Link) -> Result<bool, Problem> {
-        let partition = self.replica.topic_partition().partition;
-        let throttle = |bytes| link.throttle(bytes);
-        let differences =
-            verify::compare_partition(&link.context, &link.mirror, &self.topic, partition, &throttle).await?;
+    /// A key that is deleted and compacted away during a comparison looks like a difference, but only in that one.
+    async fn differs(&self) -> Result<bool, Problem> {
+        let first = self.differences().await?;
+        let second = if first.is_empty() { Vec::new() } else { self.differences().await? };
+        match second.iter().any(|difference| first.contains(difference)) {
+            false if !second.is_empty() => Err(Problem::new(ProblemKind::Other, "the source compacts it too quickly")),
+            differs => Ok(differs),
+        }
+    }
+
+    async fn differences(&self) -> Result<Vec<Difference>, Problem> {
+        let Link { context, mirror, .. } = self.link;
+        let throttle = |bytes| self.link.throttle(bytes);
+        let differences = verify::compare_partition(context, mirror, &self.topic, self.id.1, &throttle).await?;
         if differences.iter().any(|it| matches!(it.kind, DifferenceKind::Changed | DifferenceKind::SourceEnds)) {
             // The fetcher finds out why.
             return Err(Problem::new(ProblemKind::Other, "the source has another log"));
         }
-        Ok(!differences.is_empty())
+        Ok(differences)
+    }
+
+    /// Repeats the report until it has an effect, because another check would read the whole partition again.
+    async fn report(&self, event: CopyEvent) {
+        let report = CopyReport { topic_id: self.id.0, partition: self.id.1, leader_epoch: self.leader_epoch, event };
+        loop {
+            self.link.report(vec![report.clone()]).await;
+            if !self.is_current() {
+                return;
+            }
+            timer::sleep(INTERVAL).await;
+        }
+    }
+
+    fn is_current(&self) -> bool {
+        Unconfirmed::find(self.link, self.id).is_some_and(|now| now.leader_epoch == self.leader_epoch)
     }
 }
 
@@ -149,20 +183,23 @@ mod tests {
 
     /// The origin of a copy that catches up after responses with these epochs, each with true if the log was empty.
     fn origin_after(responses: &[(i32, bool)]) -> Origin {
-        let respond =
-            |origin: Origin, (epoch, is_empty): &(i32, bool)| origin.after_response(LeaderEpoch(*epoch), *is_empty);
-        responses.iter().fold(Origin::default(), respond).caught_up()
+        let mut origin = Origin::default();
+        responses.iter().for_each(|(epoch, is_empty)| origin.on_response(LeaderEpoch(*epoch), *is_empty));
+        assert!(!origin.is_whole() && !origin.is_spliced());
+        Origin { has_caught_up: true, ..origin }
     }
 
     #[test]
     fn copy_is_whole_only_if_one_leader_is_known_to_have_sent_all_records() {
-        assert_eq!(origin_after(&[(1, true), (2, true), (2, false)]), Origin::Whole);
-        assert_eq!(origin_after(&[(1, true), (1, false), (2, false)]), Origin::Spliced);
-        assert_eq!(origin_after(&[(1, false), (1, false)]), Origin::Spliced);
+        assert!(origin_after(&[(1, true), (2, true), (2, false)]).is_whole());
+        assert!(origin_after(&[(1, true), (1, false), (2, false), (2, false)]).is_spliced());
+        assert!(origin_after(&[(1, false), (1, false)]).is_spliced());
     }
 
     #[test]
     fn election_after_catching_up_changes_nothing() {
-        assert_eq!(Origin::Whole.after_response(LeaderEpoch(9), false).caught_up(), Origin::Whole);
+        let mut origin = origin_after(&[(1, true)]);
+        origin.on_response(LeaderEpoch(9), false);
+        assert!(origin.is_whole());
     }
 }

@@ -20,7 +20,6 @@ use ottla_replica::Partition;
 use ottla_storage::{Access, ReadRequest};
 
 use super::cursor::Cursor;
-use super::first_copy::Origin;
 use super::link::Link;
 use super::peek;
 use super::scan::headers;
@@ -48,7 +47,7 @@ pub(super) fn due_report(cursor: &Cursor) -> Option<CopyEvent> {
     let interval_ms = REPORT_INTERVAL_MIN_MS.max(retention_ms(cursor)? / 8);
     let is_due = match cursor.stored.synced_end {
         Some(_) => intact_at.0 - stored_at.0 >= interval_ms,
-        None => cursor.observations.origin() == Origin::Whole,
+        None => cursor.observations.origin().is_whole(),
     };
     is_due.then(|| CopyEvent::Synced(intact_at, cursor.replica.high_watermark()))
 }

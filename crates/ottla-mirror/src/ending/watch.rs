@@ -1,4 +1,5 @@
-//! Reports the records that the source has beyond the end of a promoted topic's copy. Nothing can fence its producers.
+//! Reports the records that the source has beyond the end of a promoted topic's copy, and the topics that a promoted
+//! mirror lacks. Nothing can fence the source's producers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,38 +7,49 @@ use std::time::Duration;
 
 use ottla_admin::ByPartition;
 use ottla_admin::mirrors::{Problem, ProblemKind};
-use ottla_admin::text::counted;
+use ottla_admin::text::{counted, first_few};
 use ottla_base::{PartitionIndex, Uuid};
 use ottla_client::Topics;
 use ottla_client::offsets::Position;
-use ottla_metadata::{Ending, Image, Mirror, TopicMirror, TopicState};
+use ottla_metadata::{Ending, Image, Mirror, MirrorState, TopicMirror, TopicState};
 use ottla_net::timer;
 
 use super::survey::{source_offsets, source_topics};
 use crate::context::Context;
 use crate::notes::Subject;
-use crate::problem;
+use crate::{problem, topics};
 
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// The promoted topics of a mirror, by name.
 type Promoted<'a> = BTreeMap<&'a str, (&'a TopicMirror, Ending)>;
 
+/// The last news of the source. It stays while that is unreachable, which is usual after a move.
+#[derive(Default)]
+struct Known {
+    source_ends: ByPartition<i64>,
+    unmirrored: Vec<String>,
+}
+
 /// Watches the source of a mirror for as long as the future lives.
 pub(crate) async fn watch(context: Arc<Context>, mirror_id: Uuid) {
-    let mut source_ends = ByPartition::new();
+    let mut known = Known::default();
     loop {
-        report(&context, mirror_id, &mut source_ends).await;
+        report(&context, mirror_id, &mut known).await;
         timer::sleep(INTERVAL).await;
     }
 }
 
-/// The last known `source_ends` stay while the source is unreachable, which is usual after a move.
-async fn report(context: &Context, mirror_id: Uuid, source_ends: &mut ByPartition<i64>) {
+async fn report(context: &Context, mirror_id: Uuid, Known { source_ends, unmirrored }: &mut Known) {
     let image = context.cluster.image();
     let promoted = promoted(&image, mirror_id);
     if let Some(mirror) = image.mirror_by_id(mirror_id).filter(|_| !promoted.is_empty()) {
         source_ends.extend(look_up(context, mirror, &promoted).await.unwrap_or_default());
+    }
+    if let Some(mirror) = image.mirror_by_id(mirror_id).filter(|mirror| mirror.state == MirrorState::Promoted)
+        && let Ok(topics) = topics::unmirrored(context, mirror).await
+    {
+        *unmirrored = topics.into_keys().collect();
     }
     let mut excesses: BTreeMap<(&str, bool), i64> = BTreeMap::new();
     for (name, source_end) in source_ends.iter() {
@@ -48,7 +60,7 @@ async fn report(context: &Context, mirror_id: Uuid, source_ends: &mut ByPartitio
     }
     let problems = excesses.into_iter().filter(|(_, count)| *count > 0);
     let problems = problems.map(|((topic, is_failover), count)| written(topic, is_failover, count));
-    context.notes.set(mirror_id, Subject::Writes, problems.collect());
+    context.notes.set(mirror_id, Subject::Writes, problems.chain(left_behind(unmirrored)).collect());
 }
 
 fn promoted(image: &Image, mirror_id: Uuid) -> Promoted<'_> {
@@ -74,6 +86,15 @@ async fn look_up(context: &Context, mirror: &Mirror, promoted: &Promoted<'_>) ->
 /// The offsets that only the source has. A partition that it has got later has no `mirrored_end`.
 fn excess(source_end: i64, mirrored_end: Option<i64>) -> i64 {
     source_end.saturating_sub(mirrored_end.unwrap_or(0)).max(0)
+}
+
+fn left_behind(topics: &[String]) -> Option<Problem> {
+    let message = format!(
+        "the source has {} without a copy here ({})",
+        counted(topics.len(), "topic", "topics"),
+        first_few(topics)
+    );
+    (!topics.is_empty()).then(|| Problem::new(ProblemKind::SourceWritten, message))
 }
 
 fn written(topic: &str, is_failover: bool, count: i64) -> Problem {

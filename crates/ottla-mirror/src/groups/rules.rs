@@ -26,7 +26,7 @@ pub(super) struct Changes {
     pub(super) rewinds: ByPartition<Position>,
     /// A partition that is left out because its bounds are unknown.
     pub(super) unknown: Option<TopicPartition>,
-    /// A partition whose change is left out because the source may have been truncated.
+    /// A partition whose advance is left out because the source may have been truncated.
     pub(super) doubtful: Option<TopicPartition>,
 }
 
@@ -49,11 +49,11 @@ pub(super) fn changes(
         };
         let list = match local.get(partition) {
             Some(present) if *present == target => continue,
+            Some(present) if present.offset > target.offset => &mut changes.rewinds,
             _ if !is_in_source => {
                 changes.doubtful = Some(partition.clone());
                 continue;
             }
-            Some(present) if present.offset > target.offset => &mut changes.rewinds,
             _ => &mut changes.advances,
         };
         list.insert(partition.clone(), target);
@@ -137,12 +137,13 @@ mod tests {
     }
 
     #[test]
-    fn an_offset_stays_while_the_source_may_have_other_records() {
+    fn an_offset_only_moves_back_while_the_source_may_have_other_records() {
         let logs = by_index([(0, Some(Bounds { is_in_source: false, ..BOUNDS }))]);
         let towards =
             |offset| changes(Kind::Simple, &by_index([(0, at(offset, ""))]), &by_index([(0, at(12, ""))]), &logs);
         assert_eq!(towards(15), Changes { doubtful: Some(TopicPartition::new("t", 0)), ..Changes::default() });
         assert_eq!(towards(12), Changes::default());
+        assert_eq!(towards(11).rewinds, by_index([(0, at(11, ""))]));
     }
 
     #[test]

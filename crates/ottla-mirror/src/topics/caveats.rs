@@ -96,7 +96,10 @@ impl Facts<'_> {
         let transactions = "transactional ids are not copied: producers must restart here, and a failover aborts the \
                             transactions that are open";
         let acls = match self.spec.copies_acls {
-            true => "ACLs on the cluster, users and delegation tokens are not copied, nor is the removal of any ACL",
+            true => {
+                "ACLs on the cluster, users and delegation tokens are not copied, nor are those that allow access to \
+                     a single topic outside of the mirror, nor is the removal of any ACL"
+            }
             false => "ACLs are not copied unless they are requested",
         };
         let schemas = match (self.is_ottla, self.spec.copies_schemas) {

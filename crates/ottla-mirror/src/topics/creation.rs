@@ -78,7 +78,7 @@ impl Proposal {
 
     async fn find_blockers(&self, context: &Context) -> Result<Vec<Problem>, Problem> {
         let spec = &self.request.spec;
-        let mut blockers = self.survey.problems.summary();
+        let mut blockers = self.survey.problems.blockers();
         if spec.copies_acls && !context.config.at_startup().authorization.has_authorizer() {
             let message = "ACLs cannot be copied, because this cluster enforces none: set authorizer.class.name";
             blockers.push(Problem::new(ProblemKind::Other, message));

@@ -20,7 +20,7 @@ use super::settings::Configs;
 use super::survey::{SourceTopic, Survey};
 use super::{acls, changes, schemas};
 use crate::context::Context;
-use crate::groups;
+use crate::{groups, selection};
 
 /// The longest wait for offsets, sizes and the controller, so that one broker that hangs does not fail the call.
 const WAIT_MAX: Duration = Duration::from_secs(10);
@@ -64,13 +64,33 @@ pub(crate) async fn plan(context: &Arc<Context>, name: String, spec: MirrorSpec)
         plan.caveats.extend(groups.caveats.into_iter().map(|message| Caveat::new(CaveatKind::Groups, message)));
     }
     plan.acls = tolerate(&mut plan, acls).map(|acls| acls.len());
-    plan.schema_subjects = tolerate(&mut plan, subjects).map(|subjects| subjects.len());
+    if let Some(subjects) = tolerate(&mut plan, subjects) {
+        plan.schema_subjects = Some(subjects.len());
+        let caveat = schemas::collision_caveat(&context.local(&plan.name), &subjects).await;
+        let caveat = tolerate(&mut plan, caveat.transpose());
+        plan.caveats.extend(caveat);
+    }
+    plan.caveats.extend(unmatched(spec, &survey, &plan));
     if let Some(topic) = survey.audit_topic {
         let message = "a topic with the name of this cluster's audit topic is not copied";
         plan.caveats.push(Caveat { topics: vec![topic], ..Caveat::new(CaveatKind::Other, message) });
     }
     plan.caveats.sort_by_key(|caveat| caveat.kind);
     Ok(Reply::Plan(Box::new(plan)))
+}
+
+/// A caveat for each option that selects nothing.
+fn unmatched(spec: &MirrorSpec, survey: &Survey, plan: &Plan) -> Vec<Caveat> {
+    let blocked = survey.problems.iter().map(|(name, _)| name);
+    let topics = Vec::from_iter(survey.topics().map(|topic| topic.name.as_str()).chain(blocked));
+    let groups = Vec::from_iter(plan.consumer_groups.iter().chain(&plan.share_groups).map(String::as_str));
+    let of_topics = selection::unmatched(&spec.topics, &topics)
+        .into_iter()
+        .map(|text| Caveat::new(CaveatKind::Other, format!("no topic matches '{text}'")));
+    let of_groups = selection::unmatched(&spec.groups, &groups)
+        .into_iter()
+        .map(|text| Caveat::new(CaveatKind::Groups, format!("no group with offsets in these topics matches '{text}'")));
+    of_topics.chain(of_groups).collect()
 }
 
 /// Adds the topics, their problems and the caveats to `plan`.

@@ -18,11 +18,12 @@ mod schemas;
 mod settings;
 mod survey;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_admin::Admin;
-use ottla_admin::mirrors::Problem;
+use ottla_admin::mirrors::{Problem, ProblemKind};
 use ottla_base::Uuid;
 use ottla_client::Topics;
 use ottla_metadata::{AlterMirror, Image, Mirror, MirrorChange, MirrorState};
@@ -71,6 +72,15 @@ pub(crate) async fn sync(context: &Context, mirror: &Mirror) -> Result<Vec<Probl
     let mut problems = changes::extend(context, mirror, &survey).await?;
     problems.extend(changes::configure(context, mirror, &survey).await?);
     Ok(problems)
+}
+
+/// The topics of the source that `mirror` selects and has not created, each with the reason.
+pub(crate) async fn unmirrored(context: &Context, mirror: &Mirror) -> Result<BTreeMap<String, String>, Problem> {
+    let survey = Survey::take(context, &mirror.spec, Some(mirror)).await?;
+    let new = survey.new.iter().map(|topic| (topic.name.to_string(), "this cluster does not have it".to_owned()));
+    // A named topic that neither side has leaves nothing behind.
+    let blocked = survey.problems.iter().filter(|(_, cause)| cause.kind != ProblemKind::TopicMissing);
+    Ok(new.chain(blocked.map(|(name, cause)| (name.to_owned(), cause.message.clone()))).collect())
 }
 
 /// Copies ACLs and schemas now, if `mirror` has them.

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_admin::mirrors::Problem;
 
-/// The most topics that a message names.
+/// The most topics that a message names, and the same before a mirror is created, when they can still be excluded.
 const NAMES_MAX: usize = 5;
+const BLOCKERS_MAX: usize = 100;
 
 /// The topics that have each problem.
 #[derive(Debug, Default)]
@@ -16,10 +17,24 @@ impl TopicProblems {
         self.0.entry(cause).or_default().insert(topic.to_owned());
     }
 
+    /// Each topic with its problem.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &Problem)> {
+        self.0.iter().flat_map(|(cause, topics)| topics.iter().map(move |topic| (topic.as_str(), cause)))
+    }
+
     /// One problem for each cause.
     pub(super) fn summary(&self) -> Vec<Problem> {
+        self.naming(NAMES_MAX)
+    }
+
+    /// The same with more names.
+    pub(super) fn blockers(&self) -> Vec<Problem> {
+        self.naming(BLOCKERS_MAX)
+    }
+
+    fn naming(&self, names_max: usize) -> Vec<Problem> {
         let problem = |(cause, topics): (&Problem, &BTreeSet<String>)| {
-            Problem::new(cause.kind, format!("{}: {}", enumerate(topics), cause.message))
+            Problem::new(cause.kind, format!("{}: {}", enumerate(topics, names_max), cause.message))
         };
         self.0.iter().map(problem).collect()
     }
@@ -30,12 +45,12 @@ pub(super) fn about(what: &str, cause: Problem) -> Problem {
     Problem::new(cause.kind, format!("{what}: {}", cause.message))
 }
 
-fn enumerate(topics: &BTreeSet<String>) -> String {
-    let names = Vec::from_iter(topics.iter().take(NAMES_MAX).map(String::as_str)).join(", ");
+fn enumerate(topics: &BTreeSet<String>, names_max: usize) -> String {
+    let names = Vec::from_iter(topics.iter().take(names_max).map(String::as_str)).join(", ");
     match topics.len() {
         1 => format!("topic {names}"),
-        count if count <= NAMES_MAX => format!("topics {names}"),
-        count => format!("topics {names} and {} more", count - NAMES_MAX),
+        count if count <= names_max => format!("topics {names}"),
+        count => format!("topics {names} and {} more", count - names_max),
     }
 }
 

@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use ottla_admin::Admin;
-use ottla_admin::mirrors::{CallError, Problem, ProblemKind};
+use ottla_admin::mirrors::{CallError, Caveat, CaveatKind, Problem, ProblemKind};
 use ottla_admin::schemas::{Archive, ImportReport};
+use ottla_admin::text::first_few;
 use ottla_metadata::{AlterMirroredTopics, Mirror, MirrorState, TopicsChange};
 use ottla_protocol::registry::{Call, Deleted, Error, ErrorKind, Mode, Summary};
 
@@ -53,6 +54,22 @@ pub(super) async fn subjects(source: &Admin) -> Result<Vec<Summary>, Problem> {
         true => source.schema_subjects("", Deleted::Include).await.map_err(of_source),
         false => Ok(Vec::new()),
     }
+}
+
+/// Warns of the subjects in `local` that are no copies of `theirs`. Both registries count ids from 1.
+pub(super) async fn collision_caveat(local: &Admin, theirs: &[Summary]) -> Result<Option<Caveat>, Problem> {
+    if !local.is_registry_in_use().await.map_err(of_local)? {
+        return Ok(None);
+    }
+    let theirs = BTreeSet::from_iter(theirs.iter().map(|latest| (&latest.subject, latest.id)));
+    let ours = local.schema_subjects("", Deleted::Include).await.map_err(of_local)?;
+    let own = Vec::from_iter(ours.iter().filter(|it| !theirs.contains(&(&it.subject, it.id))).map(|it| &it.subject));
+    let message = format!(
+        "the registry here has schemas of its own ({}): a schema of the source whose id is taken is not copied, which \
+         blocks a promotion, and its records are decoded wrongly here",
+        first_few(&own)
+    );
+    Ok((!own.is_empty()).then(|| Caveat::new(CaveatKind::Schemas, message)))
 }
 
 /// Ends the IMPORT mode of a `mirror` that is stopping or was deleted, unless another mirror needs it.
@@ -133,8 +150,9 @@ fn problems(report: ImportReport) -> Vec<Problem> {
         (Some(subject), None) => format!("cannot copy subject {subject}: {}", it.message),
         (None, _) => format!("cannot copy the settings of the schema registry: {}", it.message),
     });
-    let stopped = report.stopped.map(|reason| format!("cannot import schemas here: {reason}"));
-    stopped.into_iter().chain(of_subjects).map(|message| Problem::new(ProblemKind::Other, message)).collect()
+    let stopped =
+        report.stopped.map(|reason| Problem::new(ProblemKind::Other, format!("cannot import schemas here: {reason}")));
+    stopped.into_iter().chain(of_subjects.map(|message| Problem::new(ProblemKind::SchemaRejected, message))).collect()
 }
 
 fn of_source(error: Error) -> Problem {

@@ -23,7 +23,7 @@ use ottla_admin::mirrors::{
     VerifyReply, VerifyStep,
 };
 use ottla_admin::offsets::OffsetSpec;
-use ottla_base::{Lane, PartitionIndex, TopicName};
+use ottla_base::{Lane, Offset, PartitionIndex, TopicName};
 use ottla_broker::wire;
 use ottla_client::Topics;
 use ottla_metadata::{CopyFailure, Image, Mirror, MirrorError, Topic, TopicState};
@@ -35,7 +35,7 @@ use self::comparison::{Comparison, Stage};
 use self::reader::Reader;
 use self::window::Side;
 use crate::context::Context;
-use crate::problem;
+use crate::{problem, topics};
 
 /// The time after which a step begins no further fetch.
 const STEP_TIME: Duration = Duration::from_secs(2);
@@ -49,14 +49,28 @@ type Fault = String;
 /// Counts so many bytes of the source against a rate limit, and returns the time from which more may be read.
 type Throttle<'a> = &'a (dyn Fn(usize) -> Instant + Sync);
 
+/// The terms on which a broker reads the source for a comparison of its own.
+#[derive(Clone, Copy)]
+struct Terms<'a> {
+    throttle: Throttle<'a>,
+    /// Replicas compact independently, so all records must come from the leader of this epoch.
+    leader_epoch: i32,
+}
+
 /// Serves one part of a comparison.
 pub(crate) async fn serve(context: &Arc<Context>, call: VerifyCall) -> Result<Reply, CallError> {
     let reply = match call {
         VerifyCall::Topics { name, topics } => {
             let mirror = context.mirror(&name)?;
+            let unmirrored = match topics.is_empty() {
+                true => topics::unmirrored(context, &mirror).await.map_err(CallError::Source)?,
+                false => BTreeMap::new(),
+            };
             let topics = select(&context.cluster.image(), &mirror, topics)?;
             let clusters = Clusters::look_up(context, &mirror, &topics).await.map_err(CallError::Source)?;
-            VerifyReply::Topics(topics.iter().map(|topic| clusters.pair(topic)).collect())
+            // A topic that has been created meanwhile replaces its earlier entry.
+            let pairs = unmirrored.into_iter().map(|(name, cause)| TopicPair::unmirrored(name, &cause));
+            VerifyReply::Topics(pairs.chain(topics.iter().map(|topic| clusters.pair(topic))).collect())
         }
         VerifyCall::Compare { name, steps } => {
             let mirror = context.mirror(&name)?;
@@ -75,8 +89,11 @@ pub(crate) async fn compare_partition(
     throttle: Throttle<'_>,
 ) -> Result<Vec<Difference>, Problem> {
     let clusters = Clusters::look_up(context, mirror, std::slice::from_ref(topic)).await?;
-    let compared = Clusters { throttle: Some(throttle), ..clusters }.run_to_end(topic, partition).await;
-    compared.map_err(|fault| Problem::new(ProblemKind::Other, fault))
+    let problem = |fault| Problem::new(ProblemKind::Other, fault);
+    let found =
+        clusters.source_topic(topic).map_err(problem)?.partitions.iter().find(|it| it.partition_index == partition.0);
+    let terms = Terms { throttle, leader_epoch: found.map_or(-1, |it| it.leader_epoch) };
+    Clusters { terms: Some(terms), ..clusters }.run_to_end(topic, partition).await.map_err(problem)
 }
 
 /// The mirror's topics with these `names`, or all of them.
@@ -120,7 +137,7 @@ struct Clusters<'a> {
     source: Arc<Admin>,
     /// The source's metadata of the call's topics.
     source_topics: BTreeMap<String, MetadataResponseTopic>,
-    throttle: Option<Throttle<'a>>,
+    terms: Option<Terms<'a>>,
 }
 
 impl<'a> Clusters<'a> {
@@ -134,7 +151,7 @@ impl<'a> Clusters<'a> {
         problem::check_cluster_id(mirror, &response)?;
         here.client().refresh(&names).await;
         let named = response.topics.into_iter().filter_map(|topic| Some((topic.name.as_ref()?.to_string(), topic)));
-        Ok(Clusters { context, here, source, source_topics: named.collect(), throttle: None })
+        Ok(Clusters { context, here, source, source_topics: named.collect(), terms: None })
     }
 
     fn pair(&self, topic: &Topic) -> TopicPair {
@@ -144,7 +161,7 @@ impl<'a> Clusters<'a> {
         };
         TopicPair {
             name: topic.name.to_string(),
-            topic_id: topic.topic_id,
+            topic_id: Some(topic.topic_id),
             partition_count: topic.indexed_partitions().filter(|(index, _)| is_copied(*index)).count(),
             source_partition_count: self.source_topic(topic).map(|found| found.partitions.len()),
         }
@@ -196,7 +213,6 @@ impl<'a> Clusters<'a> {
     }
 
     async fn run_to_end(&self, topic: &Topic, partition: PartitionIndex) -> Result<Vec<Difference>, Fault> {
-        self.source_topic(topic)?;
         let mut findings = StepFindings::default();
         let mut comparison = self.begin(topic, partition.0, &mut findings).await?.held_in_memory();
         while let Some(stage) = comparison.next_stage(&mut findings)? {
@@ -217,6 +233,10 @@ impl<'a> Clusters<'a> {
             source.find(OffsetSpec::Latest),
         )
         .await?;
+        let has_begun = topic.mirror.as_ref().is_some_and(|it| it.partition(PartitionIndex(partition)).start.is_some());
+        if has_begun && end < source_start {
+            return Err(CopyFailure::Overtaken { position: Offset(end), log_start: Offset(source_start) }.to_string());
+        }
         Ok(Comparison::new(partition, start..end, source_start..source_end, self.context.is_compacted(topic), findings))
     }
 
@@ -256,8 +276,8 @@ impl<'a> Clusters<'a> {
     }
 
     fn reader<'b>(&'b self, side: Side, topic: &'b Topic, partition: i32) -> Reader<'b> {
-        let (admin, throttle) = if side == Side::Here { (&self.here, None) } else { (&self.source, self.throttle) };
-        Reader { side, admin, throttle, topic: topic.name.as_str(), partition }
+        let (admin, terms) = if side == Side::Here { (&self.here, None) } else { (&self.source, self.terms) };
+        Reader { side, admin, terms, topic: topic.name.as_str(), partition }
     }
 }
 

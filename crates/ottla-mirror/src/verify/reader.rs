@@ -14,7 +14,7 @@ use ottla_protocol::messages::fetch_response::PartitionData;
 use ottla_protocol::messages::{BrokerId, FetchRequest};
 
 use super::window::{Side, Window};
-use super::{Fault, Throttle};
+use super::{Fault, Terms};
 
 /// The versions of Fetch with names and every codec.
 const VERSIONS: RangeInclusive<i16> = 10..=12;
@@ -32,7 +32,7 @@ const RETRY_TIME: Duration = Duration::from_secs(10);
 pub(super) struct Reader<'a> {
     pub(super) side: Side,
     pub(super) admin: &'a Admin,
-    pub(super) throttle: Option<Throttle<'a>>,
+    pub(super) terms: Option<Terms<'a>>,
     pub(super) topic: &'a str,
     pub(super) partition: i32,
 }
@@ -100,8 +100,8 @@ impl Reader<'_> {
         let is_whole = |data: &PartitionData| !is_throttled || data.records.as_ref().is_some_and(|it| !it.is_empty());
         let data = data.filter(is_whole).ok_or_else(|| rejected(ErrorCode::ThrottlingQuotaExceeded))?;
         Rejection::check(data.error_code, None)?;
-        if let Some((throttle, records)) = self.throttle.zip(data.records.as_ref()) {
-            timer::sleep_until(throttle(records.len())).await;
+        if let Some((terms, records)) = self.terms.zip(data.records.as_ref()) {
+            timer::sleep_until((terms.throttle)(records.len())).await;
         }
         Ok(data)
     }
@@ -109,7 +109,7 @@ impl Reader<'_> {
     fn request(&self, offset: i64, is_read_committed: bool) -> FetchRequest {
         let partition = FetchPartition::default()
             .with_partition(self.partition)
-            .with_current_leader_epoch(-1)
+            .with_current_leader_epoch(self.terms.map_or(-1, |terms| terms.leader_epoch))
             .with_fetch_offset(offset)
             .with_partition_max_bytes(WINDOW_BYTES);
         FetchRequest::default()

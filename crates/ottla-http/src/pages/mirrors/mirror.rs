@@ -130,7 +130,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
 fn topics(call: &Call, mut mirror: MirrorDescription) -> Result<Response> {
     let listed = Listed::new(call, &TOPIC_COLUMNS, std::mem::take(&mut mirror.topics), |it| vec![&it.name])?;
     let summary = &mirror.summary;
-    let advice = html! { p { "The mirror creates each topic of the source that it selects." } };
+    let advice = html! { p { "While it runs, the mirror creates each topic of the source that it selects." } };
     Ok(layout(call, &summary.name).with_tools(listed.filter("topics")).render(live(html! {
         (unresponsive(&mirror.unresponsive_brokers))
         (problems(summary))
@@ -142,7 +142,7 @@ fn topics(call: &Call, mut mirror: MirrorDescription) -> Result<Response> {
             (tile("Time left", millis(summary.state, summary.time_left_ms)))
         }
         (origin(&mirror))
-        @if summary.topic_count == 0 { (empty("No topics yet", advice)) } @else { (listed.table("topics")) }
+        @if summary.topic_count == 0 { (empty("No topics", advice)) } @else { (listed.table("topics")) }
     })))
 }
 

@@ -133,9 +133,9 @@ fn next_step(MirrorSummary { name, state, lag, problems, .. }: &MirrorSummary) -
         )),
         CopyState::Paused => Some(format!("continue with `ottla mirror resume {name}`")),
         CopyState::Stopping => Some("the promotion goes on by itself".to_owned()),
-        CopyState::Promoted => {
-            Some(format!("the mirror only watches the source for later writes, until `ottla mirror delete {name}`"))
-        }
+        CopyState::Promoted => Some(format!(
+            "the mirror only watches the source for later writes, while it can reach it, until `ottla mirror delete {name}`"
+        )),
         CopyState::Mirroring | CopyState::Failed => None,
     }
 }

@@ -33,7 +33,10 @@ fn remedy(obstacle: &Obstacle, name: &str, source: &str) -> Option<String> {
         Obstacle::Partition { cause, .. } => match cause {
             PartitionObstacle::Failed(_) => format!("`ottla mirror describe {name}` has the ways out of a failure"),
             PartitionObstacle::Diverged { .. } => abandon(),
-            PartitionObstacle::NotBegun | PartitionObstacle::Lag { .. } | PartitionObstacle::Unconfirmed => wait.to_owned(),
+            PartitionObstacle::NotBegun | PartitionObstacle::Lag { .. } => wait.to_owned(),
+            PartitionObstacle::Unconfirmed => format!(
+                "{wait}, which may take as long as the copy; `ottla mirror failover {name} --topic TOPIC` skips the check"
+            ),
             PartitionObstacle::UnknownEnd => "see `ottla cluster describe`".to_owned(),
             PartitionObstacle::UnknownSourceEnd => "check that all brokers of the source are running".to_owned(),
             PartitionObstacle::OpenTransaction { .. } => "end the source's transactions, or let them expire".to_owned(),

@@ -3,7 +3,7 @@
 use ottla_admin::mirrors::{EndedPartition, Outcome};
 use ottla_admin::text::{counted, first_few};
 
-use super::millis;
+use super::{millis, printable};
 use crate::cli::terminal::table::{Table, or_dash};
 
 /// A promotion leaves nothing behind, unless it repeats a failover or the source has got records meanwhile.
@@ -23,7 +23,13 @@ pub(super) fn of_failover(outcome: &Outcome) -> String {
         text += "these open transactions are aborted here, but the source may have committed them:\n";
         text += &format!("{}\n", aborted_table(&outcome.partitions));
     }
-    text + &missing_summary(outcome)
+    text + &omission_lines(&outcome.omissions) + &missing_summary(outcome)
+}
+
+/// Lists the problems of a mirror that is failed over, if it has any.
+pub(super) fn omission_lines(omissions: &[String]) -> String {
+    let heading = (!omissions.is_empty()).then(|| "more may stay behind, because of these problems:\n".to_owned());
+    heading.into_iter().chain(omissions.iter().map(|problem| format!("  - {}\n", printable(problem)))).collect()
 }
 
 /// Says that clients can write, or what the promotion waits for.
@@ -105,7 +111,13 @@ mod tests {
             aborted_transactions: Vec::new(),
         };
         let partitions = (0..).zip(missing).map(ended).collect();
-        Outcome { is_complete: true, topics: vec!["orders".to_owned()], partitions, waiting_for: Vec::new() }
+        Outcome {
+            is_complete: true,
+            topics: vec!["orders".to_owned()],
+            partitions,
+            waiting_for: Vec::new(),
+            omissions: Vec::new(),
+        }
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! `ottla mirror pause` and `resume`.
 
+use anyhow::ensure;
 use ottla_admin::TopicPartition;
 use ottla_admin::mirrors::MirrorDescription;
 use ottla_admin::text::{counted, first_few};
@@ -70,8 +71,16 @@ pub(super) fn resume(Resume { skip_gaps, yes, mirror }: &Resume) -> anyhow::Resu
         let named = format!("{} ({})", counted(restarted.len(), "partition", "partitions"), first_few(&restarted));
         if !restarted.is_empty() && !yes {
             confirm(&format!("This drops the records here of {named}, which the source may no longer have"))?;
+            let (now, _) = failed_partitions(&admin.describe_mirror(name).await?, true);
+            ensure!(
+                now == restarted,
+                "other partitions have failed meanwhile, so nothing was changed: run the command again"
+            );
         }
         admin.resume_mirror(name, !restarted.is_empty()).await?;
+        if *skip_gaps && restarted.is_empty() {
+            note(format_args!("nothing was skipped, because no partition has failed at a gap yet"));
+        }
         if failed_count > 0 {
             let failed = counted(failed_count, "partition stays", "partitions stay");
             note(format_args!("warning: {failed} failed: see `ottla mirror describe {name}`"));

@@ -16,6 +16,9 @@ pub(super) fn render(plan: &Plan) -> String {
     if !plan.caveats.is_empty() {
         text += "\nwhat will not carry over, and other risks:\n";
         text.extend(plan.caveats.iter().map(caveat_line));
+        if text.contains('…') {
+            text += "--json lists all topics and groups\n";
+        }
     }
     let problems = plan.problems.iter().map(|problem| problem_lines("problem", &problem.with_remedy(source)));
     let problems: String = problems.chain(plan.blockers.iter().map(|it| blocker_lines(it, source))).collect();
@@ -42,7 +45,8 @@ fn contents(plan: &Plan) -> Vec<String> {
     };
     let lines = [
         Some(topics),
-        groups(&plan.consumer_groups, "consumer group", "consumer groups"),
+        groups(&plan.consumer_groups, "consumer group", "consumer groups")
+            .or_else(|| Some("no consumer group".to_owned())),
         groups(&plan.share_groups, "share group", "share groups"),
         plan.acls.map(|count| counted(count, "ACL", "ACLs")),
         plan.schema_subjects.map(|count| counted(count, "schema subject", "schema subjects")),

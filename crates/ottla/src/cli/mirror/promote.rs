@@ -122,7 +122,10 @@ fn failover_warning(mirror: &MirrorDescription, topics: &[String]) -> String {
         mirror.topics.iter().filter(|it| !it.state.has_ended() && (topics.is_empty() || topics.contains(&it.name)));
     let lag = chosen.map(|topic| topic.lag).try_fold(0, |sum: u64, lag| Some(sum.saturating_add(lag?)));
     let lag = lag.map_or_else(|| "unknown".to_owned(), |lag| counted(lag, "record", "records"));
-    format!("This ends the copy of {subject} for good. Records that are not copied stay behind, and the lag is {lag}")
+    let omissions = outcome::omission_lines(&mirror.omissions());
+    format!(
+        "{omissions}This ends the copy of {subject} for good. Records that are not copied stay behind, and the lag is {lag}"
+    )
 }
 
 impl Ending {

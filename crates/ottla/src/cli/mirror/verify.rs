@@ -15,7 +15,7 @@ const FAILURES_MAX: usize = 10;
 #[command(
     after_help = "A broker reads both sides and compares the records at each offset that both have, so this takes about as long as a copy.
 NOT COPIED counts the later offsets that only the source has, and NOT KEPT the earlier ones. The exit code is 1 if the sides
-differ, or if a part could not be compared.
+differ, or if a part could not be compared, such as a selected topic that is not mirrored.
 
 Examples:
     ottla mirror verify old
@@ -36,6 +36,7 @@ pub(super) fn run(Verify { topics, mirror }: &Verify) -> anyhow::Result<()> {
         mirror.output.show(&verification, &render(&verification))?;
         match verification.verdict {
             Verdict::Equal => Ok(()),
+            Verdict::Incomplete if verification.topics.is_empty() => bail!("the mirror has no topics"),
             Verdict::Incomplete => bail!("no difference was found, but a part could not be compared"),
             Verdict::Different => bail!("the mirror differs from its source"),
         }

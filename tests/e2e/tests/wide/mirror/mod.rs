@@ -3,6 +3,7 @@
 mod cleanup;
 pub(crate) mod history;
 mod logs;
+mod omissions;
 pub(crate) mod operator;
 
 use anyhow::Result;

@@ -60,11 +60,9 @@ pub enum Mark {
 }
 
 impl Mark {
-    /// The 64-bit FNV-1a hash of a group id. **It is stored in the due index.**
+    /// The hash of a group id. **It is stored in the due index.**
     pub fn group_hash(group_id: &[u8]) -> u64 {
-        group_id
-            .iter()
-            .fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3))
+        crate::fnv1a(group_id.iter().copied())
     }
 }
 

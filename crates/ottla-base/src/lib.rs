@@ -8,6 +8,7 @@
 mod clock;
 mod due;
 mod entropy;
+mod hash;
 mod histogram;
 mod ids;
 mod offset;
@@ -24,6 +25,7 @@ mod workers;
 pub use clock::{Clock, Instant, Now, SystemClock, Timestamp};
 pub use due::{Delayed, DueKey, Lookahead, Mark, RetryOverride, queue_headers};
 pub use entropy::{Entropy, OsEntropy, SeededEntropy};
+pub use hash::fnv1a;
 pub use histogram::{BUCKET_BOUNDS, DurationCounts, DurationHistogram};
 pub use ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, ProducerEpoch, ProducerId};
 pub use offset::Offset;

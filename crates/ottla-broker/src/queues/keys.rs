@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use ottla_base::{Mark, Offset};
+use ottla_base::{Offset, fnv1a};
 use ottla_protocol::ErrorCode;
 use ottla_queue::KeyHash;
 use ottla_records::batches;
@@ -56,7 +56,7 @@ fn keys_of(partition: &Partition, wanted: Range<Offset>, isolation: Isolation) -
         }
         for record in batch.records(usize::MAX) {
             let record = record.map_err(|error| Failure::new(ErrorCode::CorruptMessage, error))?;
-            keys.hashes.extend(record.key.map(|key| (record.offset, Mark::group_hash(&key))));
+            keys.hashes.extend(record.key.map(|key| (record.offset, fnv1a(key.iter().copied()))));
         }
     }
     if keys.offsets.is_empty() { Err(ErrorCode::OffsetNotAvailable.into()) } else { Ok(keys) }

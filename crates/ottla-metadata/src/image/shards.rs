@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use ottla_base::{TopicId, TopicName};
+use ottla_base::{TopicId, TopicName, fnv1a};
 
 use super::topics::metric_name;
 
@@ -31,9 +31,7 @@ impl ShardKey for TopicId {
 /// Names that collide (`a.b` and `a_b`) are in the same shard, so that a collision is found without a search of all shards.
 impl ShardKey for str {
     fn shard(&self) -> usize {
-        let fnv = |hash: u64, b: u8| (hash ^ u64::from(b)).wrapping_mul(0x0100_0000_01b3);
-        let hash = metric_name(self).fold(0xcbf2_9ce4_8422_2325, fnv);
-        (hash >> 32) as usize
+        (fnv1a(metric_name(self)) >> 32) as usize
     }
 }
 

@@ -1,5 +1,6 @@
 """A client program on kafka-python, which is written in pure Python. It runs on 2.0.2 and on the newest version."""
 
+import itertools
 import sys
 import time
 
@@ -70,8 +71,10 @@ def group(bootstrap, group_id, topic, member, instance_id=None):
     )
     consumer.subscribe([topic], listener=RebalancePrinter(member))
     ended = input_end()
+    # Version 3 drops a join that completes between two polls, and joins again. If a static leader does that, its group rebalances.
+    timeouts = itertools.chain([3000] if instance_id else [], itertools.repeat(100))
     while not ended.is_set():
-        for part, batch in retrying(consumer.poll, timeout_ms=100, max_records=1).items():
+        for part, batch in retrying(consumer.poll, timeout_ms=next(timeouts), max_records=1).items():
             for record in batch:
                 print_line(member=member, event="record", partition=part.partition, offset=record.offset)
                 # The offset to commit is that of the next record to read.

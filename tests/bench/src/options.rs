@@ -151,10 +151,12 @@ mod tests {
 
     #[test]
     fn compared_cases_alternate() {
-        let options = Options::parse_from("bench --rounds 2 --case registry-*".split(' '));
+        let options = Options::parse_from(
+            "bench --rounds 2 --case jobs-unordered --case jobs-ordered --case jobs-schedules".split(' '),
+        );
         let cases = cases::all();
-        let names = Vec::from_iter(options.all_turns(&cases).iter().map(|turn| &turn.case.name["registry-".len()..]));
-        assert_eq!(names, ["look-up", "look-up", "plain", "validated", "plain", "validated", "failover", "failover"]);
+        let names = Vec::from_iter(options.all_turns(&cases).iter().map(|turn| &turn.case.name["jobs-".len()..]));
+        assert_eq!(names, ["unordered", "ordered", "unordered", "ordered", "schedules", "schedules"]);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! `cargo xtask test`: the wide tests, which `cargo test` leaves out because they need more than Rust, or minutes.
 //!
-//! They are the tests of `tests/e2e` and `tests/bench`, and more seeds of the simulation. Tests of real processes mostly wait, so several
-//! run at once, and the simulation gets the CPU time that they leave.
+//! They are the tests of the packages that are no default members, and more seeds of the simulation. Tests of real processes mostly wait,
+//! so several run at once, and the simulation gets the CPU time that they leave.
 
 use std::io::{self, Write as _};
 use std::process::Output;
@@ -18,7 +18,17 @@ const TESTS_FOR_TWO_CORES: usize = 3;
 /// Marks the tests that only let time pass. They run in a process of their own, so that they keep no other test waiting.
 const IDLE: &str = "::idle_for_";
 
-const PROCESSES: &[&str] = &["test", "--locked", "--no-fail-fast", "--package", "e2e", "--package", "bench"];
+const PROCESSES: &[&str] = &[
+    "test",
+    "--locked",
+    "--no-fail-fast",
+    "--package=e2e",
+    "--package=bench",
+    "--package=parity",
+    "--package=history",
+    "--package=testkit",
+    "--package=xtask",
+];
 const WIDE: &[&str] = &["test", "--locked", "--package", "e2e", "--test", "wide"];
 const SIMULATION: &[&str] = &["test", "--locked", "--package", "sim", "--test", "sim"];
 

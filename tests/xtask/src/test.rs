@@ -1,4 +1,4 @@
-//! `cargo xtask test`: the wide tests, which `cargo test` leaves out because they need more than Rust, or minutes.
+//! `cargo xtask test`: the wide tests, which `cargo test` leaves out because they need more than Rust, or too much time.
 //!
 //! They are the tests of the packages that are no default members, and more seeds of the simulation. Tests of real processes mostly wait,
 //! so several run at once, and the simulation gets the CPU time that they leave.

@@ -129,7 +129,7 @@ impl MirrorDescription {
         self.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)))
     }
 
-    /// The problems by which more than the lag may stay behind, such as whole topics, groups or schemas.
+    /// The problems for which a failover may leave whole topics, groups or schemas behind.
     pub fn omissions(&self) -> Vec<String> {
         let problems = self.summary.problems.iter().filter(|problem| problem.kind != "source_unreachable");
         problems.map(|problem| problem.message.clone()).collect()

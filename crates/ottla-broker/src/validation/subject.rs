@@ -30,7 +30,7 @@ pub(super) struct Subject {
     unresolved: Vec<SchemaKey>,
 }
 
-/// The keys or values that are known to be valid. Unlike a [`Subject`], it fits into a register during a scan.
+/// The keys or values that are known to be valid. A scan tests this first, because a [`Subject`] takes longer.
 #[derive(Clone, Copy)]
 pub(super) enum Shortcut {
     All,

@@ -61,7 +61,7 @@ impl Board {
         });
     }
 
-    /// The partitions whose origin [`Origin::is_spliced`].
+    /// The partitions whose first copy may have come from several replicas of the source.
     pub(super) fn spliced(&self) -> Vec<PartitionId> {
         self.0.lock().iter().filter(|(_, it)| it.origin().is_spliced()).map(|(id, _)| *id).collect()
     }

@@ -1,8 +1,8 @@
 //! [`Round`]: one copy of the offsets of all groups.
 //!
-//! The order of its reads matters. The source's topic ids and leader epochs are read after its offsets, which so cannot
-//! be those of a recreated or truncated log. The high watermarks are read after the offsets here, so that a clamp never
-//! undoes a newer commit.
+//! The order of its reads matters. The source's topic ids and leader epochs are read after its offsets, so they show
+//! whether those belong to a recreated or truncated log. The high watermarks are read after the offsets here, so that a
+//! clamp never undoes a newer commit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

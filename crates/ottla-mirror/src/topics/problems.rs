@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_admin::mirrors::Problem;
 
-/// The most topics that a message names, and the same before a mirror is created, when they can still be excluded.
+/// The most topics that a message names.
 const NAMES_MAX: usize = 5;
+
+/// The same before a mirror is created. The operator needs the names to exclude them.
 const BLOCKERS_MAX: usize = 100;
 
 /// The topics that have each problem.
@@ -27,7 +29,7 @@ impl TopicProblems {
         self.naming(NAMES_MAX)
     }
 
-    /// The same with more names.
+    /// Like [`TopicProblems::summary`], with up to [`BLOCKERS_MAX`] names each.
     pub(super) fn blockers(&self) -> Vec<Problem> {
         self.naming(BLOCKERS_MAX)
     }

@@ -1,11 +1,13 @@
 //! [`Reconciler`]: the unit that keeps the replicas of this node as the metadata says.
 //!
 //! - `publisher.rs`: [`MetadataPublisher`], which applies the difference between two images.
-//! - `replica_store.rs`: opens, creates and deletes replicas. `roles.rs`: makes them leaders and followers.
+//! - `replica_store.rs`: opens and creates replicas. `removal.rs`: deletes them.
+//! - `roles.rs`: makes them leaders and followers.
 //! - `partition_config.rs`: turns a topic's configs into the configuration of its partitions.
 
 mod partition_config;
 mod publisher;
+mod removal;
 mod replica_store;
 mod roles;
 

@@ -3,10 +3,35 @@
 use std::sync::Arc;
 
 use ottla_base::PartitionIndex;
+use ottla_metadata::Topic;
 use ottla_records::{Compression, Origin, Rules, TimestampType};
 use ottla_replica::{PartitionConfig, PartitionSet, QueueConfig, SchemaValidation, Throttled};
 use ottla_settings::{BrokerSettings, CompressionType, TopicSettings};
 use ottla_storage::{CompactionConfig, LogConfig};
+
+use super::replica_store::ReplicaStore;
+
+impl ReplicaStore {
+    /// The configuration of the partitions of `topic`.
+    pub(super) fn config_of(&self, topic: &Topic) -> PartitionConfig {
+        // The settings were checked when they were set. An error means that a newer version has set one that this version does not know.
+        let (resolved, errors) = TopicSettings::of_existing(&self.settings.layers(), &topic.configs);
+        for error in errors {
+            tracing::error!(
+                code = "topic-config-invalid",
+                topic = %topic.name,
+                %error,
+                "ignored invalid topic config; using the broker default"
+            );
+        }
+        let mut config = partition_config(&resolved, &self.settings.get());
+        if let Some(mirror) = topic.mirror.as_ref().filter(|_| topic.is_mirrored()) {
+            // The source decides what is deleted: it may keep unfinished jobs for longer than its settings say.
+            (config.log.retention_ms, config.log.retention_bytes) = (mirror.topic.keep_ms, None);
+        }
+        config
+    }
+}
 
 /// The configuration of `topic`'s partitions on a node with the settings `broker`.
 pub(super) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -> PartitionConfig {

@@ -20,7 +20,8 @@ use ottla_replica::{Partition, PartitionConfig};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::replica_store::{Expected, RemovedReplica, ReplicaStore, no_space};
+use super::removal::RemovedReplica;
+use super::replica_store::{Expected, ReplicaStore, no_space};
 use super::roles::{Roles, may_change_roles};
 use crate::lifecycle::NodeContext;
 use crate::logs::{PlacementError, Storage};

@@ -1,19 +1,15 @@
-//! [`ReplicaStore`]: opens, creates, reconfigures and deletes the replicas of this node, in whatever log directory they are.
+//! [`ReplicaStore`]: opens and creates the replicas of this node, in whatever log directory they are.
 
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use ottla_base::{Clock, DirectoryId, PartitionIndex, TopicId, TopicPartition};
-use ottla_metadata::Topic;
 use ottla_replica::{Partition, PartitionConfig, Replicas};
-use ottla_settings::{LiveSettings, TopicSettings};
+use ottla_settings::LiveSettings;
 use ottla_storage::{Checkpoint, Condition, RecoveryReport, ReplaceError, disk};
 use parking_lot::Mutex;
 
-use super::partition_config::partition_config;
 use crate::lifecycle::NodeContext;
-use crate::logs::{DirectoryLogs, NodeLogs, PlacementError, RecoveredLog, Removal, Storage};
+use crate::logs::{DirectoryLogs, NodeLogs, PlacementError, RecoveredLog, Storage};
 
 /// Opens, creates and deletes the replicas of this node.
 #[derive(Debug)]
@@ -36,15 +32,6 @@ pub(super) struct Expected {
     /// True if the replica is from before the restart, so that it may have had records.
     pub(super) is_old: bool,
     pub(super) has_durable_acks: bool,
-}
-
-/// A replica that is no longer assigned to this node.
-pub(super) struct RemovedReplica {
-    pub(super) name: TopicPartition,
-    pub(super) topic_id: TopicId,
-    pub(super) delay: Duration,
-    /// True if the partition lives on elsewhere.
-    pub(super) is_reassigned: bool,
 }
 
 impl ReplicaStore {
@@ -141,62 +128,6 @@ impl ReplicaStore {
             log.mark(if was_moved { Condition::Suspect } else { Condition::Lacking })?;
         }
         Ok(())
-    }
-
-    /// Removes replicas that have been stopped. Their directories are renamed now, so that topics of the same names can be created. They
-    /// are deleted after `file.delete.delay.ms`, so that readers can finish, or at once if disk space is low.
-    pub(super) fn remove(&self, removed: &[RemovedReplica]) {
-        let mut moved_folders: Vec<(&Arc<DirectoryLogs>, PathBuf, Duration)> = Vec::new();
-        for RemovedReplica { name, topic_id, delay, is_reassigned } in removed {
-            let holders = self.logs.all().iter().filter(|logs| *is_reassigned && logs.holds(name, *topic_id));
-            holders.for_each(|logs| logs.keep_cut_files(name));
-            match self.logs.move_to_delete(name, *topic_id) {
-                Ok(Some((logs, folder))) => moved_folders.push((logs, folder, *delay)),
-                Ok(None) => {}
-                Err(error) => tracing::error!(
-                    code = "delete-failed",
-                    partition = %name,
-                    %error,
-                    "failed to rename the directory of a deleted partition"
-                ),
-            }
-        }
-        for logs in self.logs.all() {
-            let is_here = |of: &Arc<DirectoryLogs>| Arc::ptr_eq(of, logs);
-            if moved_folders.iter().any(|(of, ..)| is_here(of))
-                && let Err(error) = logs.directory().sync_names()
-            {
-                tracing::error!(
-                    code = "delete-failed",
-                    %error,
-                    "failed to sync log directory; deleted partitions stay on disk until the next startup"
-                );
-                moved_folders.retain(|(of, ..)| !is_here(of));
-            }
-        }
-        for (logs, folder, delay) in moved_folders {
-            logs.remove(Removal::Folder(folder), self.clock.now() + delay);
-        }
-    }
-
-    /// The configuration of the partitions of `topic`.
-    pub(super) fn config_of(&self, topic: &Topic) -> PartitionConfig {
-        // The settings were checked when they were set. An error means that a newer version has set one that this version does not know.
-        let (resolved, errors) = TopicSettings::of_existing(&self.settings.layers(), &topic.configs);
-        for error in errors {
-            tracing::error!(
-                code = "topic-config-invalid",
-                topic = %topic.name,
-                %error,
-                "ignored invalid topic config; using the broker default"
-            );
-        }
-        let mut config = partition_config(&resolved, &self.settings.get());
-        if let Some(mirror) = topic.mirror.as_ref().filter(|_| topic.is_mirrored()) {
-            // The source decides what is deleted: it may keep unfinished jobs for longer than its settings say.
-            (config.log.retention_ms, config.log.retention_bytes) = (mirror.topic.keep_ms, None);
-        }
-        config
     }
 }
 

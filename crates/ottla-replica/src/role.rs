@@ -154,6 +154,7 @@ impl Partition {
     pub fn delete(&self) {
         let _folder = self.lock_folder();
         self.step_down(Role::Deleted);
+        self.lock().log.release_files();
     }
 
     /// Stops serving because the node stops. Waits for work on the files that is under way.

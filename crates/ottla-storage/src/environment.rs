@@ -22,6 +22,8 @@ pub struct LogEnvironment {
     pub(crate) entropy: Arc<dyn Entropy>,
     pub(crate) segment_cache: SegmentCache,
     pub(crate) file_tokens: FileTokens,
+    /// Held while removed segments are saved (`segment/rescue.rs`).
+    pub(crate) rescue_turn: Mutex<()>,
     rings: [Arc<Mutex<Ring>>; RINGS],
     /// The number of logs that were opened so far.
     openings: AtomicU64,
@@ -37,6 +39,7 @@ impl LogEnvironment {
             entropy,
             segment_cache,
             file_tokens: FileTokens::default(),
+            rescue_turn: Mutex::default(),
             rings: Default::default(),
             openings: AtomicU64::new(0),
         })

@@ -194,6 +194,10 @@ mod tests {
     struct BusyFileSystem(DirectoryHealth);
 
     impl FileSystem for BusyFileSystem {
+        fn contains(&self, _: disk::FileId) -> bool {
+            true
+        }
+
         fn can_sync(&self) -> bool {
             false
         }

@@ -31,6 +31,8 @@ pub enum Cause {
     },
     /// The file does not have the bytes that were written to it.
     Corrupt,
+    /// The name leads to another file than the one that was written.
+    Replaced,
     /// The two names of a rename are in different folders.
     OtherFolder,
     /// The simulated machine has lost power, so that every operation fails.
@@ -125,6 +127,7 @@ impl fmt::Display for Cause {
             Cause::UnexpectedEnd => f.write_str("the file ends too early"),
             Cause::TooLarge { len, len_max } => write!(f, "it has {len} bytes, more than the {len_max} that are read"),
             Cause::Corrupt => f.write_str("it does not have the bytes that were written"),
+            Cause::Replaced => f.write_str("another file has replaced the one that was written"),
             Cause::OtherFolder => f.write_str("the new name is in another directory"),
             Cause::PowerLost => f.write_str("the simulated power is gone"),
         }

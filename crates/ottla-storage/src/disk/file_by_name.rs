@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::disk::{Cause, Disk, Error, File, Map, Open, Result, retry_read};
+use crate::disk::{Cause, Disk, Error, File, FileId, Map, Open, Result, retry_read};
 
 /// Returns true if a file that was just synced has the bytes that were written to it.
 type ReadBack = Box<dyn Fn(&dyn File) -> Result<bool> + Send + Sync>;
@@ -53,6 +53,10 @@ impl FileByName {
 }
 
 impl File for FileByName {
+    fn id(&self) -> Result<FileId> {
+        Ok(self.disk.stat(&self.path)?.id)
+    }
+
     fn len(&self) -> Result<u64> {
         self.open()?.len()
     }

@@ -36,6 +36,19 @@ pub(crate) fn rewrite(file: &dyn File, range: Range<u64>) -> disk::Result<()> {
     each_chunk(file, range, |bytes, position| file.write_all_at(&[IoSlice::new(bytes)], position))
 }
 
+/// True if the first `len` bytes of two files are the same.
+pub(crate) fn begin_alike(first: &dyn File, second: &dyn File, len: u64) -> disk::Result<bool> {
+    let mut are_alike = true;
+    let mut others = Vec::new();
+    each_chunk(first, 0..len, |bytes, position| {
+        others.resize(bytes.len(), 0);
+        second.read_exact_at(&mut others, position)?;
+        are_alike &= others == bytes;
+        Ok(())
+    })?;
+    Ok(are_alike)
+}
+
 fn each_chunk(
     file: &dyn File,
     range: Range<u64>,

@@ -12,7 +12,8 @@
 //!
 //! Until then a crash keeps or loses each page, length and name independently, in any order. If a sync fails, some of the data may be lost
 //! for good: the kernel may have dropped the dirty pages, so a later sync that succeeds proves nothing. Nor does a sync of a file
-//! that was closed since the write: see `segment/read_back.rs`.
+//! that was closed since the write: see `segment/read_back.rs`. A sync also succeeds for a file that
+//! has lost its name: see `segment/presence.rs`.
 
 mod atomic_write;
 mod error;
@@ -79,6 +80,9 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// Returns the kind of the file or folder at `path`; `None` if there is none.
     fn entry(&self, path: &Path) -> Result<Option<EntryKind>>;
 
+    /// Returns the identity and the length of the file or folder at `path`. Errors: [`Error::is_not_found`].
+    fn stat(&self, path: &Path) -> Result<Stat>;
+
     /// Returns true if `path` is a symbolic link. All other methods follow links, except those that rename and remove names.
     fn is_link(&self, _path: &Path) -> Result<bool> {
         Ok(false)
@@ -127,9 +131,28 @@ pub enum EntryKind {
     Directory,
 }
 
+/// Identifies a file, whatever its name. Some file systems keep it the same only while the file is open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FileId {
+    device: u64,
+    inode: u64,
+}
+
+/// The file or folder that a name leads to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Stat {
+    /// Its identity.
+    pub id: FileId,
+    /// The length of a file, in bytes.
+    pub len: u64,
+}
+
 /// An open file. Reads and writes take a position, so that threads can share one handle.
 #[expect(clippy::len_without_is_empty, reason = "the length is asked of the disk, and nobody asks whether it is zero")]
 pub trait File: Send + Sync + fmt::Debug {
+    /// Returns the file's identity.
+    fn id(&self) -> Result<FileId>;
+
     /// Returns the length in bytes.
     fn len(&self) -> Result<u64>;
 
@@ -195,9 +218,11 @@ fn holder(process_id: &Option<u32>) -> String {
 
 /// A file system, for its free space and for syncing all its files at once.
 pub trait FileSystem: Send + Sync + fmt::Debug {
-    /// True if [`FileSystem::sync`] is supported and reports errors: on ext4, xfs and btrfs with Linux 5.8 or later, unless a
-    /// link in the directory leads to another file system.
+    /// True if [`FileSystem::sync`] is supported and reports errors: on ext4, xfs and btrfs with Linux 5.8 or later.
     fn can_sync(&self) -> bool;
+
+    /// True if `file` is on this file system. Any name within it may be a link to another one, or a mount point.
+    fn contains(&self, file: FileId) -> bool;
 
     /// Makes all data, lengths and names of the file system durable (syncfs). An error does not tell which file it is about, and the data
     /// may be lost for good.

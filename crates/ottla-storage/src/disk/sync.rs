@@ -28,8 +28,8 @@ fn sync_if_there(disk: &dyn Disk, directory: &Path) -> Result<bool> {
 /// programs have written could take longer.
 const FILES_TO_WRITE_TOGETHER_MIN: usize = 512;
 
-/// Makes `files` and the names in `directories` durable with one sync of `file_system`, which must contain them. If it has no such sync,
-/// this is [`sync_each`].
+/// Makes `files` and the names in `directories` durable with one sync of `file_system`, and one of each that is
+/// not on it. If it has no such sync, this is [`sync_each`].
 pub fn sync_together(
     disk: &dyn Disk,
     file_system: &dyn FileSystem,
@@ -44,12 +44,16 @@ pub fn sync_together(
         return sync_each(disk, files, directories);
     }
     match file_system.sync() {
-        Err(_) if !file_system.can_sync() => sync_each(disk, files, directories),
-        synced => {
-            synced?;
-            confirm_sync(disk, files, directories)
-        }
+        Err(_) if !file_system.can_sync() => return sync_each(disk, files, directories),
+        synced => synced?,
     }
+    // If a file cannot be found, its own sync tells whether that is an error.
+    let (files, other_files): (Vec<_>, Vec<_>) =
+        files.iter().cloned().partition(|file| file.id().is_ok_and(|id| file_system.contains(id)));
+    let (directories, other_directories): (Vec<_>, Vec<_>) =
+        directories.iter().cloned().partition(|path| disk.stat(path).is_ok_and(|stat| file_system.contains(stat.id)));
+    confirm_sync(disk, &files, &directories)?;
+    sync_each(disk, &other_files, &other_directories)
 }
 
 /// Syncs one of the files, or one of the folders if there is no file. That fails if the sync of the whole file system has succeeded without

@@ -24,6 +24,10 @@ struct CountingFileSystem {
 }
 
 impl FileSystem for CountingFileSystem {
+    fn contains(&self, file: disk::FileId) -> bool {
+        self.inner.contains(file)
+    }
+
     fn can_sync(&self) -> bool {
         self.inner.can_sync()
     }

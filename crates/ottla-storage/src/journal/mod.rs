@@ -41,7 +41,7 @@ use self::marker::LogId;
 use self::writer::Writer;
 use crate::disk::{self, Cause, Disk, File, Open, remove_if_there, retry_read};
 use crate::segment::Segment;
-use crate::{DirectoryFailure, LogDirectory, ReplaceError};
+use crate::{DirectoryFailure, LogDirectory, LogEnvironment, ReplaceError};
 
 pub use replay::Replayed;
 
@@ -63,6 +63,7 @@ pub(crate) struct JournalId(pub(crate) u64);
 pub struct Tail {
     pub(crate) log_id: LogId,
     pub(crate) folder: Arc<Path>,
+    pub(crate) environment: Arc<LogEnvironment>,
     pub(crate) segment: Arc<Segment>,
     pub(crate) file: Arc<dyn File>,
     pub(crate) bytes: Range<u64>,
@@ -200,15 +201,33 @@ impl Journal {
     /// Makes `tails` durable. Returns false if the journal cannot take them now. Errors: a write or sync has failed, and the caller takes
     /// the directory offline.
     pub(crate) fn append(&self, tails: &[&Tail], now: Instant) -> disk::Result<bool> {
+        for tail in tails.iter().filter(|tail| tail.segment.take_due_check(now)) {
+            tail.segment.check_presence(&tail.environment, None)?;
+        }
+
         let mut state = self.state.lock();
         if matches!(*state, State::Absent { retry_at } if now >= retry_at) {
             let created = self.create()?.map(Box::new);
             *state = created.map_or(State::Absent { retry_at: now + RETRY_INTERVAL }, State::Open);
         }
-        match &mut *state {
-            State::Open(writer) => writer.append(tails),
-            State::Absent { .. } | State::Closed => Ok(false),
+        let (Some(directory), State::Open(writer)) = (self.directory.upgrade(), &mut *state) else { return Ok(false) };
+        let is_appended = writer.append(tails)?;
+        if writer.is_in_place(&**directory.disk())? {
+            return Ok(is_appended);
         }
+
+        // The segments still have every byte, in the page cache at least.
+        writer.sync_segments()?;
+        *state = State::Closed;
+        drop(state);
+        tracing::error!(
+            code = "journal-removed",
+            directory = %directory.path().display(),
+            "journal was removed or replaced while in use; syncing segments directly until the next restart"
+        );
+        // If this fails, a start after a crash takes the journal for corrupt, which loses nothing.
+        _ = Journal::discard(&directory);
+        Ok(false)
     }
 
     /// Returns jobs that sync the next few segments, or start to write one, if it is time for that. Called after

@@ -2,8 +2,8 @@
 //!
 //! The syncs keep pace with the file that is being written, a few at a time, so that no flush waits behind a burst of
 //! them. If one job cannot keep up, several run side by side, and share the device's flushes. If they still fall
-//! behind, one sync of the file system does the rest. They take no log's lock, and find each segment by its name.
-//! A segment that was closed meanwhile is read back (`segment/read_back.rs`).
+//! behind, one sync of the file system does the rest. They take no log's lock. The sync of a segment that was removed
+//! from outside fails (`segment/written_file.rs`), so the journal keeps its entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -13,12 +13,12 @@ use ottla_base::{Job, Lane, Offset};
 use parking_lot::Mutex;
 
 use super::Tail;
-use super::marker::{LogId, Marker};
+use super::marker::LogId;
 use crate::disk::file_by_name::FileByName;
 use crate::disk::{self, Disk, File, FileSystem, sync_each, sync_together};
 use crate::formats::file_names::{self, LOG};
-use crate::segment::Segment;
-use crate::{DirectoryFailure, DirectoryHealth, LogDirectory};
+use crate::segment::{Segment, WrittenFile};
+use crate::{DirectoryFailure, DirectoryHealth, LogDirectory, LogEnvironment};
 
 /// The most segments that one job syncs while the syncs keep pace.
 const BATCH: usize = 16;
@@ -38,7 +38,7 @@ pub(super) type Segments = BTreeMap<(LogId, Offset), JournaledSegment>;
 /// A segment that has entries in the journal.
 #[derive(Clone, Debug)]
 pub(super) struct JournaledSegment {
-    log_id: LogId,
+    environment: Arc<LogEnvironment>,
     path: PathBuf,
     /// Weak, so that the file of a deleted segment is closed.
     segment: Weak<Segment>,
@@ -47,23 +47,15 @@ pub(super) struct JournaledSegment {
 impl JournaledSegment {
     pub(super) fn of(tail: &Tail) -> JournaledSegment {
         let path = file_names::path(&tail.folder, tail.segment.base_offset(), LOG);
-        JournaledSegment { log_id: tail.log_id, path, segment: Arc::downgrade(&tail.segment) }
+        JournaledSegment { environment: tail.environment.clone(), path, segment: Arc::downgrade(&tail.segment) }
     }
 
     /// The file, in a form whose sync fails if one of the writes so far was lost.
-    fn file(&self, disk: &Arc<dyn Disk>) -> Arc<dyn File> {
-        let Some(segment) = self.segment.upgrade() else {
-            return FileByName::open_when_used(disk.clone(), self.path.clone());
-        };
-        let len = segment.published().size;
-        let log_id = self.log_id;
-        let disk = disk.clone();
-        FileByName::with_read_back(disk.clone(), self.path.clone(), move |_| {
-            let Err(error) = segment.confirm_sync(&*disk, len) else { return Ok(true) };
-            // Without its marker the entries are void, and the name may belong to another log by now.
-            let markers = Marker::list(&*disk, segment.directory())?;
-            if markers.iter().any(|marker| marker.log_id == log_id) { Err(error) } else { Ok(true) }
-        })
+    fn file(&self) -> Arc<dyn File> {
+        match self.segment.upgrade() {
+            Some(segment) => WrittenFile::of(&self.environment, &segment),
+            None => FileByName::open_when_used(self.environment.disk.clone(), self.path.clone()),
+        }
     }
 }
 
@@ -82,7 +74,8 @@ pub(super) struct WriteBack {
 struct State {
     /// The segments that no job has taken yet.
     unsynced: Vec<JournaledSegment>,
-    total: usize,
+    /// All segments of the previous file.
+    all: Vec<JournaledSegment>,
     running_jobs: usize,
 }
 
@@ -96,7 +89,7 @@ impl WriteBack {
     /// Takes on the `segments` of a file that is full. Those of the file before it must be [done](WriteBack::is_done).
     pub(super) fn begin(&self, segments: Segments) {
         let unsynced: Vec<_> = segments.into_values().collect();
-        *self.state.lock() = State { total: unsynced.len(), unsynced, running_jobs: 0 };
+        *self.state.lock() = State { all: unsynced.clone(), unsynced, running_jobs: 0 };
     }
 
     /// True if all segments are synced. A failed sync by anybody else may have been one of theirs, and is not reported again.
@@ -121,11 +114,19 @@ impl WriteBack {
         self.state.lock().unsynced.len() < left
     }
 
+    /// Syncs the segments of the previous file and the `current` ones on the caller's thread, whatever the jobs do.
+    pub(super) fn sync_all(&self, current: &Segments) -> disk::Result<()> {
+        let mut segments = self.state.lock().all.clone();
+        segments.extend(current.values().cloned());
+        // A job may be about to take the error that the shared handle reports once, so each file is synced.
+        segments.chunks(BATCH).try_for_each(|batch| self.sync(batch))
+    }
+
     /// Returns a job for as many segments as `count` makes of the numbers of all and of the unsynced ones.
     fn job(self: &Arc<Self>, count: impl FnOnce(usize, usize) -> usize) -> Option<Job> {
         let mut state = self.state.lock();
         let left = state.unsynced.len();
-        let count = count(state.total, left);
+        let count = count(state.all.len(), left);
         // One job is kept for `write_behind.rs`.
         let jobs_max = if count == BATCH { Lane::WRITE_BACK_JOBS_MAX - 1 } else { 1 };
         if count == 0 || state.running_jobs >= jobs_max {
@@ -145,7 +146,7 @@ impl WriteBack {
     }
 
     fn sync(&self, segments: &[JournaledSegment]) -> disk::Result<()> {
-        let files: Vec<_> = segments.iter().map(|segment| segment.file(&self.disk)).collect();
+        let files: Vec<_> = segments.iter().map(JournaledSegment::file).collect();
         if files.len() > BATCH {
             let live = segments.iter().filter_map(|journaled| journaled.segment.upgrade());
             let lens: Vec<_> = live.map(|segment| (segment.published().size, segment)).collect();

@@ -1,6 +1,7 @@
 //! [`Writer`]: appends groups to one of the journal's two files, and recycles the other once its segments are synced.
 
 use std::io::IoSlice;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use ottla_base::{Instant, Job};
@@ -10,7 +11,7 @@ use super::write_back::{JournaledSegment, Segments, WriteBack};
 use super::write_behind::WriteBehind;
 use super::{Erasure, JournalId, Tail, paths};
 use crate::LogDirectory;
-use crate::disk::{self, DirectBuffer, File, Open};
+use crate::disk::{self, DirectBuffer, Disk, File, Open};
 
 /// The most zeros that are written ahead of a group when a file grows, in bytes. A sync of overwritten blocks changes no metadata, so it
 /// takes one write less. Acknowledgements wait for the zeros.
@@ -40,6 +41,7 @@ pub(super) struct Writer {
 
 #[derive(Debug)]
 struct JournalFile {
+    path: PathBuf,
     file: Arc<dyn File>,
     len: u64,
     /// The sequence number of its first group.
@@ -58,7 +60,7 @@ impl Writer {
             match file.allocate(file_len_max) {
                 Err(error) if error.is_no_space() => Err(error),
                 // Not every file system can reserve space.
-                _ => Ok(JournalFile { len: file.len()?, file, first_sequence: 1, needs_erasure: false }),
+                _ => Ok(JournalFile { len: file.len()?, path, file, first_sequence: 1, needs_erasure: false }),
             }
         });
         let (current, previous) = (current?, previous?);
@@ -96,6 +98,25 @@ impl Writer {
                 .or_insert_with(|| JournaledSegment::of(tail));
         }
         Ok(true)
+    }
+
+    /// False if a file was removed, replaced or shortened from outside, so that a replay would miss groups.
+    pub(super) fn is_in_place(&self, disk: &dyn Disk) -> disk::Result<bool> {
+        for JournalFile { path, file, len, .. } in [&self.current, &self.previous] {
+            let stat = match disk.stat(path) {
+                Err(error) if error.is_not_found() => return Ok(false),
+                stat => stat?,
+            };
+            if stat.id != file.id()? || stat.len < *len {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Syncs all segments that have entries, after which the journal is not needed.
+    pub(super) fn sync_segments(&self) -> disk::Result<()> {
+        self.write_back.sync_all(&self.segments)
     }
 
     /// Returns the jobs that are due: syncs of the previous file's segments, and an early write of one of `tails`.

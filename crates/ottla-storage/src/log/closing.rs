@@ -63,6 +63,8 @@ impl Log {
     ///
     /// Errors: `Disk`, also if the file is no longer in its folder although its handle still works.
     pub(super) fn seal_active(&mut self) -> Result<()> {
+        self.active.expect_file(self.topic_id());
+        self.active.check_presence(&self.environment, None)?;
         let size = self.active.published().size;
         let path = self.active.path(LOG);
         let len = file_len(self.disk(), &path)?.ok_or_else(|| disk::Error::not_found("finish", &path))?;

@@ -18,9 +18,9 @@ use crate::disk::File;
 use crate::disk::file_by_name::FileByName;
 use crate::error::{Error, Result};
 use crate::flush::{FlushPlan, FlushTicket};
-use crate::formats::file_names::{LOG, OFFSET_INDEX, TIME_INDEX, TXN_INDEX};
+use crate::formats::file_names::{OFFSET_INDEX, TIME_INDEX, TXN_INDEX};
 use crate::journal::Tail;
-use crate::segment::Segment;
+use crate::segment::{Segment, WrittenFile};
 
 /// The files and names of one log that are written and not known to be durable.
 #[derive(Debug, Default)]
@@ -191,7 +191,8 @@ impl Log {
         let log_id = self.journaling.log_id().filter(|_| unsynced.has_only_appends())?;
         let (folder, segment) = (self.directory.clone(), self.active.clone());
         let start = unsynced.segments.get(&segment.base_offset())?.appended_at?;
-        Some(Tail { log_id, folder, segment, file: file.clone(), bytes: start..self.active.published().size })
+        let bytes = start..self.active.published().size;
+        Some(Tail { log_id, folder, environment: self.environment.clone(), segment, file: file.clone(), bytes })
     }
 
     fn files_to_sync(&self, unsynced: &Unsynced) -> Vec<Arc<dyn File>> {
@@ -199,7 +200,8 @@ impl Log {
         let mut files = Vec::with_capacity(1);
         for DirtySegment { segment, indexes, .. } in unsynced.segments.values() {
             if segment.is_dirty() {
-                files.push(self.segment_to_sync(segment));
+                segment.expect_file(self.topic_id());
+                files.push(WrittenFile::of(&self.environment, segment));
             }
             if *indexes {
                 files.extend([OFFSET_INDEX, TIME_INDEX, TXN_INDEX].map(|suffix| by_name(segment.path(suffix))));
@@ -210,20 +212,25 @@ impl Log {
         files
     }
 
-    /// The file of `segment`, in a form whose sync fails if one of its writes was lost.
-    fn segment_to_sync(&self, segment: &Arc<Segment>) -> Arc<dyn File> {
-        if let Some(file) = segment.open_file().filter(|_| !segment.needs_read_back()) {
-            return file;
+    /// Has it count as a fault if the file of one of the present segments goes.
+    pub(super) fn expect_files(&self) {
+        self.segments().iter().for_each(|segment| segment.expect_file(self.topic_id()));
+    }
+
+    /// Announces that the log's files are about to be removed or renamed on purpose. Otherwise a sync that misses one
+    /// takes the log directory offline. A later flush expects the files that it covers again.
+    pub fn release_files(&self) {
+        self.release_files_except(&[]);
+    }
+
+    /// Releases the files of the segments that are not among `kept`.
+    pub(super) fn release_files_except(&self, kept: &[Arc<Segment>]) {
+        for segment in self.segments().iter() {
+            let slot = kept.binary_search_by_key(&segment.base_offset(), |it| it.base_offset());
+            if !slot.is_ok_and(|slot| Arc::ptr_eq(&kept[slot], segment)) {
+                segment.release_file();
+            }
         }
-        let segment = segment.clone();
-        let len = segment.published().size;
-        let reader = self.reader();
-        let generation = self.generation();
-        FileByName::with_read_back(self.environment.disk.clone(), segment.path(LOG), move |_| {
-            let confirmed = segment.confirm_sync(&*reader.environment().disk, len);
-            // The flush of an older generation counts for nothing, and the name may belong to another log by now.
-            if reader.generation() == generation { confirmed.map(|()| true) } else { Ok(true) }
-        })
     }
 
     /// Reports that the flush of `ticket` has succeeded, and raises the durable offset. Returns true if the offset changed. The flush of an
@@ -311,13 +318,16 @@ impl Log {
             && (Arc::ptr_eq(segment, &self.active) || self.dirty_files.has_segment(segment.base_offset()))
     }
 
-    /// Syncs the segments and voids the log's entries in the journal, durably. Errors: `Sync`, `Disk`.
+    /// Syncs the segments and voids the log's entries in the journal, durably. It releases the files, so that a
+    /// truncation can change them. Errors: `Sync`, `Disk`.
     pub(super) fn leave_journal(&mut self) -> Result<()> {
         let has_marker = self.journaling.has_marker();
         let segments = self.segments();
         for segment in segments.iter().filter(|it| self.is_unsynced(it) && (has_marker || it.needs_read_back())) {
             segment.sync(&self.environment).map_err(Error::Sync)?;
         }
-        self.journaling.void_all(&self.environment, &self.directory, &mut self.dirty_files)
+        self.journaling.void_all(&self.environment, &self.directory, &mut self.dirty_files)?;
+        self.release_files();
+        Ok(())
     }
 }

@@ -102,6 +102,7 @@ impl FutureLog {
         self.log.close()?;
         self.log.on_checkpointed(self.log.recovery_point())?;
         let folder = self.directory.partition_path(&self.partition);
+        self.log.release_files();
         self.log.disk().rename(&self.folder, &folder)?;
         self.folder = folder;
         self.directory.sync_names()?;
@@ -148,6 +149,7 @@ impl Log {
     pub fn continue_in(&mut self, copy: Log, token: &FileToken) {
         assert_eq!(*token.directory(), self.directory, "the move has kept compactions away from this log");
         assert_eq!(copy.durable_offset(), self.log_end_offset(), "the copy has all records on disk");
+        self.release_files();
         self.shared.segments.store(copy.segments());
         self.shared.durable_offset.set(copy.durable_offset());
         *self = Log {

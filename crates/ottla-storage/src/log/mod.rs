@@ -238,6 +238,7 @@ impl Log {
         if is_new {
             log.persist_condition()?;
         }
+        log.expect_files();
         log.check_invariants();
         Ok((log, recovered))
     }
@@ -373,6 +374,7 @@ impl Log {
     }
 
     fn publish_segments(&mut self, segments: Vec<Arc<Segment>>) {
+        self.release_files_except(&segments);
         self.active = segments.last().expect("a log has an active segment").clone();
         self.shared.segments.store(Arc::new(segments));
     }

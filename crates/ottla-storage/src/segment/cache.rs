@@ -56,6 +56,11 @@ impl SegmentCache {
         }
     }
 
+    /// The segments that are open now.
+    pub(super) fn segments(&self) -> Vec<Arc<Segment>> {
+        self.open.lock().iter().filter_map(Weak::upgrade).collect()
+    }
+
     fn shrink_to(&self, len: usize) {
         // Segments are closed without the lock, because closing may wait for a segment's own locks.
         while let Some(segment) = self.next_to_close(len) {

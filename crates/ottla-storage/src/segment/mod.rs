@@ -12,9 +12,12 @@ pub(crate) mod cache;
 mod check;
 mod indexes;
 mod lookup;
+mod presence;
 mod read_back;
 pub(crate) mod recent;
+mod rescue;
 mod times;
+mod written_file;
 
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
@@ -27,7 +30,9 @@ use parking_lot::Mutex;
 
 use self::indexes::{Aborted, Indexes, TimeCheck, TxnCheck};
 pub(crate) use self::lookup::segments_from;
+use self::presence::Presence;
 use self::recent::RecentBatches;
+pub(crate) use self::written_file::WrittenFile;
 use crate::LogConfig;
 use crate::disk::{self, Disk, File, Map, Open, file_len, remove_if_there};
 use crate::error::Result;
@@ -51,6 +56,9 @@ pub(crate) struct Segment {
     published: AtomicU64,
     handles: Mutex<Handles>,
     allocation: Allocation,
+    presence: Presence,
+    /// The first error of a sync. Only syncs of this segment take the lock.
+    sync_error: Mutex<Option<Box<disk::Error>>>,
     /// Set by every use, cleared when the cache examines the segment.
     recently_used: AtomicBool,
     /// True if the file has bytes that are not synced.
@@ -151,6 +159,8 @@ impl Segment {
             published: AtomicU64::new(0),
             handles: Mutex::default(),
             allocation: Allocation::default(),
+            presence: Presence::default(),
+            sync_error: Mutex::default(),
             recently_used: AtomicBool::new(false),
             is_dirty: AtomicBool::new(false),
             has_stale_tail: AtomicBool::new(false),
@@ -281,6 +291,11 @@ impl Segment {
         // This comes before the write, so that nothing can fail between the write and its publication.
         self.prepare_time_index(disk, cache, position)?;
         let file = self.file(disk, cache)?;
+        let is_reopened = position > 0 && self.handles.lock().opened_at_len == position;
+        if is_reopened && file.len()? < position {
+            // An older copy has replaced the closed file. The write would hide that behind a gap of zeros.
+            return Err(disk::Error::new("append to", &self.path(LOG), disk::Cause::UnexpectedEnd).into());
+        }
         self.set_dirty(true);
         if self.has_stale_tail.load(Ordering::Relaxed) {
             // The tail may hold whole batches of an earlier leader, which recovery would find behind the new one's.

@@ -24,8 +24,26 @@ impl Segment {
     /// Makes the published bytes durable.
     pub(crate) fn sync(self: &Arc<Segment>, environment: &LogEnvironment) -> disk::Result<()> {
         let len = self.published().size;
-        self.file(&*environment.disk, &environment.segment_cache)?.sync_data()?;
+        let file = self.file(&*environment.disk, &environment.segment_cache)?;
+        self.sync_through(&*file)?;
+        self.check_presence(environment, Some(&file))?;
         self.confirm_sync(&*environment.disk, len)
+    }
+
+    /// Syncs `file`, which is the segment's. A descriptor reports an error to only one of the threads that share it,
+    /// so they take turns, and the error is kept for the others.
+    pub(super) fn sync_through(&self, file: &dyn File) -> disk::Result<()> {
+        let mut sync_error = self.sync_error.lock();
+        if let Some(error) = sync_error.as_deref() {
+            return Err(error.clone());
+        }
+        file.sync_data().inspect_err(|error| *sync_error = Some(Box::new(error.clone())))
+    }
+
+    /// The open file, if all unsynced bytes were written through it.
+    pub(super) fn sole_writer(&self) -> Option<Arc<dyn File>> {
+        let handles = self.handles.lock();
+        handles.file.clone().filter(|_| handles.opened_at_len <= self.synced_len.load(Ordering::SeqCst))
     }
 
     /// Confirms a successful sync that began when the segment had `len` bytes. Errors: [`Cause::Corrupt`] if a write

@@ -13,10 +13,10 @@ use std::ops::Range;
 use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
-use rustix::fs::{FallocateFlags, FlockOperation, OFlags, Timespec, Timestamps, UTIME_NOW};
+use rustix::fs::{AtFlags, CWD, FallocateFlags, FlockOperation, OFlags, StatxFlags, Timespec, Timestamps, UTIME_NOW};
 use rustix::io::Errno;
 
 pub(crate) use direct_buffer::DirectBuffer;
@@ -24,7 +24,9 @@ pub(super) use map::Mirror;
 pub use map::{Map, file_of, is_in_memory, load};
 pub use process::{raise_open_files_limit, survive_file_length_limit};
 
-use super::{Cause, Disk, Entry, EntryKind, Error, File, FileSystem, Lock, LockError, Open, Result, Space};
+use super::{
+    Cause, Disk, Entry, EntryKind, Error, File, FileId, FileSystem, Lock, LockError, Open, Result, Space, Stat,
+};
 
 /// The operating system's file system.
 #[derive(Debug)]
@@ -59,7 +61,7 @@ impl Disk for OsDisk {
             Err(error) if error.raw_os_error() == Some(libc::EPERM) => options.open(path),
             opened => opened,
         })?;
-        Ok(Arc::new(OsFile { file: Arc::new(file), path: path.into() }))
+        Ok(Arc::new(OsFile { file: Arc::new(file), path: path.into(), id: OnceLock::new() }))
     }
 
     fn create_dir(&self, path: &Path) -> Result<()> {
@@ -77,6 +79,17 @@ impl Disk for OsDisk {
             Err(error) if error.is_not_found() => Ok(None),
             Err(error) => Err(error),
         }
+    }
+
+    fn stat(&self, path: &Path) -> Result<Stat> {
+        // Once somebody has asked for a file's times, Linux dirties its inode at the next write.
+        if let Ok(stat) = rustix::fs::statx(CWD, path, AtFlags::empty(), StatxFlags::INO | StatxFlags::SIZE) {
+            let device = rustix::fs::makedev(stat.stx_dev_major, stat.stx_dev_minor);
+            return Ok(Stat { id: FileId { device, inode: stat.stx_ino }, len: stat.stx_size });
+        }
+        // Old kernels and some containers have no statx. Any other error shows again.
+        let metadata = call("stat", path, || fs::metadata(path))?;
+        Ok(Stat { id: id_of(&metadata), len: metadata.len() })
     }
 
     fn is_link(&self, path: &Path) -> Result<bool> {
@@ -141,11 +154,10 @@ impl Disk for OsDisk {
         let folder = call("open directory", directory, || fs::File::open(directory))?;
         let kind = call("stat the file system of", directory, || rustix::fs::fstatfs(&folder))?.f_type;
         let release = rustix::system::uname().release().to_string_lossy().into_owned();
-        let can_sync = [EXT4, XFS, BTRFS].contains(&(kind as u64))
-            && reports_sync_errors(&release)
-            && !call("list", directory, || links_to_other_file_system(directory))?;
+        let can_sync = [EXT4, XFS, BTRFS].contains(&(kind as u64)) && reports_sync_errors(&release);
+        let device = call("stat", directory, || folder.metadata())?.dev();
         let is_in_memory = kind as u64 == TMPFS;
-        Ok(Arc::new(OsFileSystem { folder, path: directory.into(), can_sync: can_sync.into(), is_in_memory }))
+        Ok(Arc::new(OsFileSystem { folder, device, path: directory.into(), can_sync: can_sync.into(), is_in_memory }))
     }
 }
 
@@ -163,17 +175,8 @@ fn list(directory: &Path) -> io::Result<Vec<Entry>> {
     Ok(entries)
 }
 
-/// True if a link in `directory` leads to another file system, or may do so once that is mounted. A sync of this one does not cover it.
-fn links_to_other_file_system(directory: &Path) -> io::Result<bool> {
-    let device = fs::metadata(directory)?.dev();
-    for entry in fs::read_dir(directory)? {
-        let entry = entry?;
-        let is_link = entry.file_type().is_ok_and(|kind| kind.is_symlink());
-        if is_link && !fs::metadata(entry.path()).is_ok_and(|target| target.dev() == device) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
+fn id_of(metadata: &fs::Metadata) -> FileId {
+    FileId { device: metadata.dev(), inode: metadata.ino() }
 }
 
 /// File systems whose syncfs is known to wait for all writes and to report errors (statfs(2), `f_type`).
@@ -207,6 +210,7 @@ impl Lock for OsLock {}
 #[derive(Debug)]
 struct OsFile {
     file: Arc<fs::File>,
+    id: OnceLock<FileId>,
     path: Box<Path>,
 }
 
@@ -232,6 +236,14 @@ impl OsFile {
 }
 
 impl File for OsFile {
+    fn id(&self) -> Result<FileId> {
+        if let Some(id) = self.id.get() {
+            return Ok(*id);
+        }
+        let metadata = call("stat", &self.path, || self.file.metadata())?;
+        Ok(*self.id.get_or_init(|| id_of(&metadata)))
+    }
+
     fn len(&self) -> Result<u64> {
         Ok(call("stat", &self.path, || self.file.metadata())?.len())
     }
@@ -324,12 +336,17 @@ const SLICES_MAX: usize = 1024;
 struct OsFileSystem {
     /// Opened before any write, because a sync reports only the errors of writes after that.
     folder: fs::File,
+    device: u64,
     path: Box<Path>,
     can_sync: AtomicBool,
     is_in_memory: bool,
 }
 
 impl FileSystem for OsFileSystem {
+    fn contains(&self, file: FileId) -> bool {
+        file.device == self.device
+    }
+
     fn can_sync(&self) -> bool {
         self.can_sync.load(Ordering::Relaxed)
     }

@@ -207,13 +207,25 @@ fn a_link_within_a_removed_folder_is_not_followed() {
 }
 
 #[test]
-fn one_sync_does_not_serve_a_directory_with_a_link_to_another_file_system() {
-    let (data, elsewhere) = (folder(), folder());
-    std::os::unix::fs::symlink(elsewhere.path(), data.path().join("t-0")).expect("the name is free");
-    assert!(!links_to_other_file_system(data.path()).expect("it is there"));
-    std::os::unix::fs::symlink("/proc", data.path().join("t-1")).expect("the name is free");
-    assert!(links_to_other_file_system(data.path()).expect("it is there"));
-    assert!(!OsDisk.file_system(data.path()).expect("it is there").can_sync());
+fn a_file_system_does_not_contain_what_a_link_leads_to_on_another_one() {
+    let data = folder();
+    let file_system = OsDisk.file_system(data.path()).unwrap();
+    let link = data.path().join("t-1");
+    std::os::unix::fs::symlink("/proc", &link).unwrap();
+    assert!(!file_system.contains(OsDisk.stat(&link).unwrap().id));
+    assert!(file_system.contains(file_with(&data, b"one").id().unwrap()));
+}
+
+#[test]
+fn a_copy_under_the_same_name_has_another_id() {
+    let data = folder();
+    let path = data.path().join("a");
+    let file = file_with(&data, b"one");
+    assert_eq!(OsDisk.stat(&path), Ok(Stat { id: file.id().unwrap(), len: 3 }));
+    fs::remove_file(&path).unwrap();
+    assert!(OsDisk.stat(&path).unwrap_err().is_not_found());
+    fs::write(&path, b"one").unwrap();
+    assert_ne!(OsDisk.stat(&path).unwrap().id, file.id().unwrap());
 }
 
 #[test]

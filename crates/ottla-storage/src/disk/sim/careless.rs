@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::SimDisk;
-use crate::disk::{Disk, Entry, EntryKind, File, FileSystem, Lock, LockError, Map, Open, Result, Space};
+use crate::disk::{Disk, Entry, EntryKind, File, FileId, FileSystem, Lock, LockError, Map, Open, Result, Space, Stat};
 
 /// A call that makes something durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +54,10 @@ impl Disk for CarelessDisk {
         self.disk.entry(path)
     }
 
+    fn stat(&self, path: &Path) -> Result<Stat> {
+        self.disk.stat(path)
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> Result<()> {
         self.disk.rename(from, to)
     }
@@ -95,6 +99,10 @@ struct CarelessFile {
 }
 
 impl File for CarelessFile {
+    fn id(&self) -> Result<FileId> {
+        self.file.id()
+    }
+
     fn len(&self) -> Result<u64> {
         self.file.len()
     }
@@ -140,6 +148,10 @@ struct CarelessFileSystem {
 }
 
 impl FileSystem for CarelessFileSystem {
+    fn contains(&self, file: FileId) -> bool {
+        self.file_system.contains(file)
+    }
+
     fn can_sync(&self) -> bool {
         self.file_system.can_sync()
     }

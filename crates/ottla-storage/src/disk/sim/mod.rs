@@ -34,9 +34,11 @@ pub use effect::Fate;
 pub use faults::SyncFault;
 pub use page::PAGE_SIZE;
 
-use super::{Cause, Disk, Entry, EntryKind, Error, File, FileSystem, Lock, LockError, Map, Open, Result, Space};
+use super::{
+    Cause, Disk, Entry, EntryKind, Error, File, FileId, FileSystem, Lock, LockError, Map, Open, Result, Space, Stat,
+};
 use state::State;
-use tree::{Inode, Node};
+use tree::{Inode, Node, ROOT};
 
 /// The options of a simulated disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -151,6 +153,12 @@ impl SimDisk {
         self.state.lock().before_read = Some(hook);
     }
 
+    /// Puts the file at `path`, or the folder with its files, on another file system until a crash, as a mount or a
+    /// link does. [`FileSystem::sync`] then leaves them out.
+    pub fn mount(&self, path: &Path) -> Result<()> {
+        self.run("mount", path, |state| state.mount(path))
+    }
+
     /// Changes the capacity in bytes. Existing data stays, even if it is larger.
     pub fn set_capacity(&self, capacity: Option<u64>) {
         self.state.lock().set_capacity(capacity);
@@ -241,6 +249,14 @@ impl Disk for SimDisk {
         })
     }
 
+    fn stat(&self, path: &Path) -> Result<Stat> {
+        self.run("stat", path, |state| {
+            let tree = state.live()?;
+            let inode = tree.find(path)?;
+            Ok(Stat { id: state.id_of(inode), len: tree.contents(inode).map_or(0, |contents| contents.len) })
+        })
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> Result<()> {
         if from.parent() != to.parent() {
             return Err(Error::new("rename", from, Cause::OtherFolder));
@@ -321,6 +337,10 @@ impl SimFile {
 }
 
 impl File for SimFile {
+    fn id(&self) -> Result<FileId> {
+        self.run("stat", |state| Ok(state.id_of(self.inode)))
+    }
+
     fn len(&self) -> Result<u64> {
         self.run("stat", |state| Ok(state.contents(self.inode)?.len))
     }
@@ -383,6 +403,10 @@ struct SimFileSystem {
 }
 
 impl FileSystem for SimFileSystem {
+    fn contains(&self, file: FileId) -> bool {
+        file.device == ROOT
+    }
+
     fn can_sync(&self) -> bool {
         self.disk.lock().options().has_syncfs
     }

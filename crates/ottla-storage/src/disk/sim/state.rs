@@ -10,7 +10,7 @@ use ottla_base::{Entropy, SeededEntropy};
 use rustix::io::Errno;
 
 use super::super::os::Mirror;
-use super::super::{Cause, Map, Open, Space};
+use super::super::{Cause, FileId, Map, Open, Space};
 use super::SimOptions;
 use super::crash::{CrashPoint, Image};
 use super::effect::{Effect, Fate};
@@ -45,6 +45,8 @@ pub(super) struct State {
     effects: BTreeMap<Inode, Vec<Effect>>,
     /// The number of open handles of each file.
     handles: BTreeMap<Inode, usize>,
+    /// The files and folders that are on file systems of their own.
+    mounts: BTreeSet<Inode>,
     /// Open files without a name.
     orphans: BTreeSet<Inode>,
     /// The number of pages reserved from the start of each file, written or not.
@@ -86,6 +88,7 @@ impl State {
             durable: image.tree,
             effects: BTreeMap::new(),
             handles: BTreeMap::new(),
+            mounts: BTreeSet::new(),
             orphans: BTreeSet::new(),
             reserved: BTreeMap::new(),
             mirrors: BTreeMap::new(),
@@ -150,6 +153,18 @@ impl State {
 
     pub(super) fn contents(&self, file: Inode) -> Result<&Contents> {
         Ok(self.live()?.contents(file).expect("an open file has contents"))
+    }
+
+    pub(super) fn mount(&mut self, path: &Path) -> Result<()> {
+        self.mounts.insert(self.live()?.find(path)?);
+        Ok(())
+    }
+
+    /// The identity of `inode`. A device has the number of the inode at which it is mounted.
+    pub(super) fn id_of(&self, inode: Inode) -> FileId {
+        let is_in = |folder: Inode| self.live.names(folder).is_some_and(|names| names.values().any(|it| *it == inode));
+        let mount = self.mounts.iter().copied().find(|mount| *mount == inode || is_in(*mount));
+        FileId { device: mount.unwrap_or(ROOT), inode }
     }
 
     /// Counts an I/O and runs the hook. Every call that changes something or makes it durable starts with this.
@@ -447,15 +462,16 @@ impl State {
         self.sync_owners(vec![inode])
     }
 
-    /// Syncs everything. `drops_reported` is the value of [`Faults::drops`] that this handle has reported last; a newer value is an error,
-    /// reported once.
+    /// Syncs everything but the mounts. `drops_reported` is the value of [`Faults::drops`] that this handle has
+    /// reported last; a newer value is an error, reported once.
     pub(super) fn sync_all(&mut self, drops_reported: &mut u64) -> Result<()> {
         match self.begin_io() {
             // Linux takes it that a read-only file system has nothing to write.
             Err(_) if self.faults.is_read_only && self.has_power => return Ok(()),
             begun => begun?,
         }
-        let synced = self.sync_owners(self.effects.keys().copied().collect());
+        let owners = self.effects.keys().copied().filter(|owner| self.id_of(*owner).device == ROOT);
+        let synced = self.sync_owners(owners.collect());
         let has_new_drops = std::mem::replace(drops_reported, self.faults.drops) != self.faults.drops;
         if has_new_drops { Err(Errno::IO.into()) } else { synced }
     }

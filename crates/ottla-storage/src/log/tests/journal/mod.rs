@@ -3,6 +3,7 @@
 mod crashes;
 mod faults;
 mod node;
+mod outside_changes;
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,0 +1,125 @@
+//! Saves segments that were removed or replaced from outside, and that are still readable through their descriptors.
+//!
+//! | under the segment's name | the bytes go to |
+//! |---|---|
+//! | nothing, or an older copy | that name, so that the next start finds a complete log |
+//! | other bytes, or no partition directory | a stray directory |
+//!
+//! Nothing is overwritten. The logs do not continue in the copies: their log directory goes offline.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
+
+use super::Segment;
+use super::presence::is_displaced;
+use crate::disk::file_copy::{append_to_file, begin_alike};
+use crate::disk::{self, Disk, File, Open, atomic_write};
+use crate::error::{Error, Result};
+use crate::formats::file_names::{self, LOG};
+use crate::formats::meta_properties::META_PROPERTIES_FILE;
+use crate::formats::partition_metadata::{self, PartitionMetadata};
+use crate::set_aside::REASON;
+use crate::{Condition, LogEnvironment, PartitionFolder};
+
+/// Saves the displaced segments in the log directory of `missed`. A job that has removed one has usually removed more.
+pub(super) fn rescue_beside(environment: &LogEnvironment, missed: &Segment) {
+    let Some(log_directory) = missed.directory().parent() else { return };
+    // A second caller waits, because its error may end the process.
+    let _turn = environment.rescue_turn.lock();
+    if environment.disk.stat(log_directory).is_err() || missed.presence.is_rescued.load(Ordering::SeqCst) {
+        return;
+    }
+
+    let mut displaced = Vec::new();
+    for segment in environment.segment_cache.segments() {
+        if segment.directory().parent() == Some(log_directory)
+            && let Some(file) = segment.open_file()
+            && segment.locate(&*environment.disk, Some(&file)).is_err_and(|error| is_displaced(&error))
+        {
+            displaced.push((segment, file));
+        }
+    }
+
+    let mut rescue = Rescue { environment, disk: &*environment.disk, log_directory, strays: BTreeMap::new() };
+    for (segment, file) in displaced {
+        if segment.is_file_expected() && !segment.presence.is_rescued.swap(true, Ordering::SeqCst) {
+            report(&segment, rescue.save(&segment, &*file));
+        }
+    }
+}
+
+struct Rescue<'a> {
+    environment: &'a LogEnvironment,
+    disk: &'a dyn Disk,
+    log_directory: &'a Path,
+    /// The stray directory of each partition directory that has needed one.
+    strays: BTreeMap<PathBuf, PathBuf>,
+}
+
+impl Rescue<'_> {
+    /// Copies the published bytes of `file`, durably, and returns the directory that has them.
+    fn save(&mut self, segment: &Segment, file: &dyn File) -> Result<PathBuf> {
+        let len = segment.published().size;
+        let (directory, start) = match self.len_in_place(segment, file, len)? {
+            Some(start) => (segment.directory().to_owned(), start),
+            None => (self.stray_of(segment)?, 0),
+        };
+        append_to_file(self.disk, file, start..len, &file_names::path(&directory, segment.base_offset(), LOG))?;
+        self.disk.sync_dir(&directory)?;
+        Ok(directory)
+    }
+
+    /// The number of the `len` bytes of `file` that are under the segment's name. `None` if the rest cannot go there.
+    fn len_in_place(&self, segment: &Segment, file: &dyn File, len: u64) -> disk::Result<Option<u64>> {
+        let copy = match self.disk.open(&segment.path(LOG), Open::Read) {
+            Err(error) if error.is_not_found() => return Ok(self.disk.entry(segment.directory())?.map(|_| 0)),
+            copy => copy?,
+        };
+        let copied = copy.len()?;
+        Ok((copied <= len && begin_alike(file, &*copy, copied)?).then_some(copied))
+    }
+
+    fn stray_of(&mut self, segment: &Segment) -> Result<PathBuf> {
+        if let Some(stray) = self.strays.get(segment.directory()) {
+            return Ok(stray.clone());
+        }
+        let name = segment.directory().file_name().and_then(|name| PartitionFolder::parse(name.to_str()?));
+        let Some(PartitionFolder::Live(partition)) = name else {
+            return Err(Error::invalid_file(segment.directory(), "it is not the directory of a partition"));
+        };
+        // Without this file, the path may be the empty mount point of a disk that is gone.
+        self.disk.stat(&self.log_directory.join(META_PROPERTIES_FILE))?;
+
+        let stray = self.log_directory.join(PartitionFolder::stray_name(&partition, &*self.environment.entropy));
+        disk::ensure_dir(self.disk, &stray)?;
+        if let Some(&topic_id) = segment.presence.topic_id.get() {
+            partition_metadata::write(
+                self.disk,
+                &stray,
+                PartitionMetadata { topic_id, condition: Condition::Lacking },
+            )?;
+        }
+        atomic_write(self.disk, &stray.join(REASON), b"segments that were removed or replaced while in use\n")?;
+        self.strays.insert(segment.directory().to_owned(), stray.clone());
+        Ok(stray)
+    }
+}
+
+fn report(segment: &Segment, saved: Result<PathBuf>) {
+    let path = segment.path(LOG);
+    match saved {
+        Ok(directory) => tracing::error!(
+            code = "segment-removed",
+            path = %path.display(),
+            saved_in = %directory.display(),
+            "segment was removed or replaced while in use; saved its records"
+        ),
+        Err(error) => tracing::error!(
+            code = "segment-removed",
+            path = %path.display(),
+            %error,
+            "segment was removed or replaced while in use; failed to save its records"
+        ),
+    }
+}

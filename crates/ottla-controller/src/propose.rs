@@ -16,8 +16,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::ReadPolicy;
 use openraft::errors::{ClientWriteError, ForwardToLeader, LinearizableReadError, RaftError};
-use ottla_base::{Entropy, Offset};
-use ottla_metadata::{Bootstrap, Context, Decide, Image, RECORDS_PER_REQUEST_MAX, Record, encode_records};
+use ottla_base::{Entropy, Offset, Uuid};
+use ottla_metadata::{Bootstrap, Context, Decide, Image, RECORDS_PER_REQUEST_MAX, Record, TermRecord, encode_records};
 use ottla_net::timer;
 use ottla_storage::Ballast;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -93,6 +93,8 @@ pub(crate) struct Proposer {
     pub(crate) ballast: Option<Arc<Ballast>>,
     /// The time of the last attempt to give up the active role since the disk is full, and the pause before the next one.
     pub(crate) last_hand_over: Option<(timer::Instant, Duration)>,
+    /// The id of the term that this process has proposed last.
+    pub(crate) term_id: Option<Uuid>,
 }
 
 impl Proposer {
@@ -113,9 +115,22 @@ impl Proposer {
                 continue;
             }
             let image = self.images.borrow().clone();
-            let batch = Batch::decide(&image, &*self.entropy, self.founding(&image), &self.options, &mut waiting);
+            let mut batch = Batch::decide(&image, &*self.entropy, self.founding(&image), &self.options, &mut waiting);
+            self.begin_term(&image, &mut batch);
             self.propose(batch, &mut waiting).await;
         }
+    }
+
+    /// Has `batch` begin a term, unless the last change in `image` is this process's own.
+    fn begin_term(&mut self, image: &Image, batch: &mut Batch) {
+        let has_begun = self.term_id.is_some() && self.term_id == image.term_id();
+        if has_begun || batch.records.is_empty() || batch.record_level < 4 {
+            return;
+        }
+
+        let term_id = Uuid::random(&*self.entropy);
+        batch.records.push(Record::Term(TermRecord { term_id, after: batch.decided_on }));
+        self.term_id = Some(term_id);
     }
 
     /// The request that founds the cluster, if that has not happened yet.
@@ -188,6 +203,8 @@ impl Proposer {
 struct Batch {
     decided_on: Offset,
     records: Vec<Record>,
+    /// The level of records once these are applied.
+    record_level: i16,
     requests: Vec<Box<dyn PendingRequest>>,
 }
 
@@ -218,7 +235,7 @@ impl Batch {
             records.extend(decided);
             requests.push(request);
         }
-        Batch { decided_on, records, requests }
+        Batch { decided_on, records, record_level: image.record_level(), requests }
     }
 
     fn refuse(self, error: &Error) {

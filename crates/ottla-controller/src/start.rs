@@ -95,6 +95,7 @@ impl Handle {
             entropy: scope.entropy().clone(),
             ballast: seams.ballast.clone(),
             last_hand_over: None,
+            term_id: None,
         };
         scope.spawn(proposer.run());
         let incoming_snapshot = Mutex::default();

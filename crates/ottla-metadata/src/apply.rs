@@ -81,6 +81,7 @@ impl Image {
             Record::RemoveMirror(r) => drop(Arc::make_mut(&mut self.mirrors).remove(&r.name)),
             Record::MirroredTopic(r) => self.set_mirrored_topic(r),
             Record::MirroredPartition(r) => self.set_mirrored_partition(r),
+            Record::Term(r) => self.begin_term(*r),
         }
     }
 

@@ -24,7 +24,7 @@ pub const FOUNDING_FEATURE: &str = "ottla.founding.version";
 pub const METADATA_FEATURE: &str = "ottla.metadata.version";
 
 /// The levels of the metadata that this version reads and writes. Level 1 is that of a cluster of one node.
-pub const METADATA_LEVELS: LevelRange = LevelRange { min: 1, max: 3 };
+pub const METADATA_LEVELS: LevelRange = LevelRange { min: 1, max: 4 };
 
 /// The feature of transactions. A cluster has none at level 0, because it may have nodes that cannot end them. Level 1 has those in which
 /// clients add partitions themselves, and level 2 also those with an epoch for each transaction (KIP-890).

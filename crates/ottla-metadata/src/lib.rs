@@ -41,16 +41,19 @@ pub use decide::{
     NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock, QuotaAlteration, RECORDS_PER_REQUEST_MAX,
     RaiseStartCounter, Reassignment, RecoverQuorum, RegisterBroker, RegisterController, RegisteredBroker,
     RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport, ReportCopies,
-    ReportReplicas, ResignReplicas, Resignation, ResourceChange, SetTokenExpiry, SettleVote, ShutDownBroker,
-    TopicReference, TopicsChange, UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures,
-    effective_min_isr, internal_replication_factor, unclean_election,
+    ReportReplicas, ResignReplicas, Resignation, ResourceChange, RestoreCluster, SetTokenExpiry, SettleVote,
+    ShutDownBroker, TopicReference, TopicsChange, UnfenceBroker, UnregisterBroker, UnregisterController,
+    UpdateFeatures, effective_min_isr, internal_replication_factor, skip_epoch, skip_schema_id, unclean_election,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{
     FOUNDING_FEATURE, GROUP_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, MIRROR_FEATURE,
     QUEUE_FEATURE, REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE, TRANSACTION_FEATURE, supported_features,
 };
-pub use image::{Acls, Broker, Brokers, Configs, Credentials, Image, Partition, Topic, TopicChanges, Topics};
+pub use image::{
+    Acls, Broker, Brokers, Configs, Credentials, DELETION_PAUSED, Image, Partition, Position, Relation, SCHEMA_ID_MIN,
+    Topic, TopicChanges, Topics,
+};
 pub use invariants::check_invariants;
 pub use mirror::{
     CopyEnd, CopyFailure, CopyStart, Ending, Mirror, MirrorSpec, MirrorState, MirroredPartition, MirroredTopic,
@@ -62,7 +65,7 @@ pub use record::{
     ConfigResource, DecodeError, FeatureLevelRecord, GenerationRecord, InitialUserRecord, LeaderRecoveryState,
     Listener, LogPosition, MirroredPartitionRecord, MirroredTopicRecord, PartitionChangeRecord, PartitionRecord,
     ProducerIdsRecord, Record, RegisterControllerRecord, RemoveDelegationTokenRecord, RemoveMirrorRecord,
-    RemoveTopicRecord, SecurityProtocol, TopicRecord, UnregisterBrokerRecord, UnregisterControllerRecord,
+    RemoveTopicRecord, SecurityProtocol, TermRecord, TopicRecord, UnregisterBrokerRecord, UnregisterControllerRecord,
     UserScramCredentialRecord, WantedReplicasRecord, decode_records, encode_records,
 };
 pub use request::{MalformedMessage, Request, RequestType, Response};

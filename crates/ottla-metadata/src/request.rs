@@ -12,8 +12,8 @@ use crate::{
     Bootstrap, Context, CreateAcls, CreateDelegationToken, CreateMirror, CreatePartitions, CreateTopics, Decide,
     Decision, DeleteAcls, DeleteTopics, ElectLeaders, FenceBroker, OfflineDirectories, RaiseStartCounter,
     RecoverQuorum, RegisterBroker, RegisterController, RemoveExpiredTokens, ReportCopies, ReportReplicas,
-    ResignReplicas, SetTokenExpiry, ShutDownBroker, UnfenceBroker, UnregisterBroker, UnregisterController,
-    UpdateFeatures,
+    ResignReplicas, RestoreCluster, SetTokenExpiry, ShutDownBroker, UnfenceBroker, UnregisterBroker,
+    UnregisterController, UpdateFeatures,
 };
 
 /// A type of request that [`Request`] has a variant for.
@@ -96,6 +96,7 @@ requests! {
     ReportCopies,
     ReportReplicas,
     ResignReplicas,
+    RestoreCluster,
     SetTokenExpiry,
     ShutDownBroker,
     UnfenceBroker,

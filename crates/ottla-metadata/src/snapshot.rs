@@ -19,6 +19,7 @@ impl Image {
         records.extend(self.features.iter().map(feature));
         records
             .extend(self.generation.iter().map(|generation| Record::Generation(GenerationRecord::clone(generation))));
+        records.extend(self.terms.iter().copied().map(Record::Term));
         let controllers = self.controllers.values().map(|controller| RegisterControllerRecord::clone(controller));
         records.extend(controllers.map(Record::RegisterController));
         records.extend(self.brokers.iter().map(|broker| Record::RegisterBroker(Broker::clone(broker))));

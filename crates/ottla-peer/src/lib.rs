@@ -32,6 +32,7 @@ pub use connections::route::Route;
 pub use connections::{CallError, Connections};
 pub use handshake::identity::{ControllerIdentity, Identity, KnownNode, KnownStart, Lineage};
 pub use handshake::local_node::LocalNode;
+pub use handshake::rollback::ROLLBACK_REMEDY;
 pub use handshake::{HandshakeParty, HandshakeRejection, HandshakeRequest, Purpose, check};
 pub use messages::VERSIONS;
 pub use quorum::bootstrap::{ConfiguredVoter, join_quorum};

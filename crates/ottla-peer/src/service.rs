@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_base::{BrokerId, Incarnation};
 use ottla_controller::{CallError, FeedRequest, Heartbeat, QuorumRequest};
-use ottla_metadata::{AclOperation, Request};
+use ottla_metadata::{AclOperation, Position, Relation, Request};
 use ottla_net::transport::{BoxFuture, FilePosition};
 use ottla_net::{ConnectionInfo, Frame, Limits, MemoryPermit, PreAuthLimits, Reply, Service, ServiceOutcome};
 use ottla_security::acl::{Authorizer, Resource};
 
+use crate::handshake::rollback::{Caller, check_with_history};
 use crate::messages::{
     BatchesRequest, Decided, GREETING, HEARTBEAT, HandshakeResponse, Header, METADATA, QUORUM_CALL, QUORUM_REQUEST,
     REPLICA_BATCHES, REPLICA_PROGRESS, SUBMISSION, VERSIONS, decode_call, decode_progress, encode_answer,
@@ -20,7 +20,7 @@ use crate::messages::{
 };
 use crate::quorum::submissions::ControllerRequest;
 use crate::replication::progress::is_follower;
-use crate::{HandshakeParty, HandshakeRejection, HandshakeRequest, LocalNode, Purpose, check};
+use crate::{HandshakeParty, HandshakeRejection, HandshakeRequest, LocalNode, Purpose};
 
 /// The largest message of another node, in bytes: an entry of the metadata log is smaller than a segment of 32 MiB.
 const MESSAGE_BYTES_MAX: usize = 40 << 20;
@@ -70,8 +70,7 @@ struct HandshakeReceived;
 /// The facts that a connection has after its handshake.
 struct Session {
     purpose: Purpose,
-    caller: BrokerId,
-    incarnation: Incarnation,
+    caller: Caller,
     node: LocalNode,
 }
 
@@ -79,7 +78,7 @@ impl Drop for Session {
     /// The connection is over.
     fn drop(&mut self) {
         if let (Purpose::Heartbeats, Some(controller)) = (self.purpose, self.node.controller()) {
-            controller.on_disconnect(self.caller, self.incarnation);
+            controller.on_disconnect(self.caller.node_id, self.caller.incarnation);
         }
     }
 }
@@ -119,17 +118,20 @@ impl PeerService {
         ServiceOutcome::later(async move {
             let caller = handshake_request.caller.identity.node_id;
             let introduction = node.introduction(Some(caller)).await;
-            let checked =
-                if is_misplaced { Err(misplaced(&introduction)) } else { check(&handshake_request, &introduction) };
+            let checked = if is_misplaced {
+                Err(misplaced(&introduction))
+            } else {
+                check_with_history(&node, &handshake_request, &introduction).await
+            };
             let handshake_response = match checked {
                 Ok(version) => {
-                    let (purpose, incarnation) =
-                        (handshake_request.purpose, handshake_request.caller.identity.incarnation);
+                    let purpose = handshake_request.purpose;
+                    let caller = Caller::of(&handshake_request.caller.identity);
                     node.on_handshake(&handshake_request.caller.identity);
                     if purpose == Purpose::Metadata {
                         node.on_broker();
                     }
-                    connection.session.begin(Session { purpose, caller, incarnation, node });
+                    connection.session.begin(Session { purpose, caller, node });
                     connection.session.admit();
                     HandshakeResponse::Accepted { version, identity: introduction.identity }
                 }
@@ -149,10 +151,13 @@ impl PeerService {
         body: Bytes,
         memory: MemoryPermit,
     ) -> ServiceOutcome {
-        let is_voter = connection.session.get().is_some_and(|session: &Session| session.purpose.is_between_voters());
-        let Some(controller) = self.node.controller().filter(|_| is_voter).cloned() else {
+        let voter = connection.session.get().filter(|session: &&Session| session.purpose.is_between_voters());
+        let Some((controller, voter)) = self.node.controller().cloned().zip(voter) else {
             return refuse(connection, "quorum request without a matching handshake");
         };
+        if self.node.known_relation(&voter.caller) == Relation::Forked {
+            return ServiceOutcome::Close;
+        }
         let (target, call) = match decode_call(body) {
             Ok(decoded) => decoded,
             Err(error) => {
@@ -176,16 +181,22 @@ impl PeerService {
         body: &Bytes,
         memory: MemoryPermit,
     ) -> ServiceOutcome {
-        let has_handshake = connection.session.get::<Session>().is_some();
-        let Some(controller) = self.node.controller().filter(|_| has_handshake).cloned() else {
+        let Some((controller, session)) = self.node.controller().cloned().zip(connection.session.get::<Session>())
+        else {
             return refuse(connection, "controller request without a handshake, or to a node that is not a controller");
         };
         let request: Q = match from_json(body) {
             Ok(request) => request,
             Err(error) => return unsupported(connection, header, error),
         };
+        let (node, caller) = (self.node.clone(), session.caller.clone());
         ServiceOutcome::later(async move {
-            let decided = Decided::from(request.ask(&controller).await);
+            let decided = match node.compare_history(&caller).await {
+                Relation::Included | Relation::Superseded => Decided::from(request.ask(&controller).await),
+                Relation::Ahead => Decided::NotActive { active: controller.active().await },
+                // The next handshake gives the reason.
+                Relation::Forked | Relation::Unrelated => return Reply::Close,
+            };
             drop(memory);
             Reply::Send(reply_frame(header.correlation_id, &to_json(&decided)).into())
         })
@@ -198,7 +209,7 @@ impl PeerService {
         };
         match decode_progress(body) {
             Ok((broker_epoch, proof, progress)) => {
-                let (node, caller) = (&self.node, follower.caller);
+                let (node, caller) = (&self.node, follower.caller.node_id);
                 if !is_follower(&node.image(), caller, broker_epoch, &proof) {
                     return refuse(connection, "replica progress report without a follower's credentials");
                 }
@@ -219,7 +230,7 @@ impl PeerService {
             Ok(request) => request,
             Err(error) => return unsupported(connection, header, error),
         };
-        if !is_follower(&self.node.image(), replica.caller, request.broker_epoch, &request.proof) {
+        if !is_follower(&self.node.image(), replica.caller.node_id, request.broker_epoch, &request.proof) {
             return refuse(connection, "repair request without a follower's credentials");
         }
         connection.session.mark_as_broker();
@@ -232,8 +243,8 @@ impl PeerService {
 
     /// Gives a node without a controller the metadata that it lacks.
     fn answer_feed(&self, connection: &ConnectionInfo, header: Header, body: &Bytes) -> ServiceOutcome {
-        let has_handshake = session(connection, Purpose::Metadata).is_some();
-        let Some(controller) = self.node.controller().filter(|_| has_handshake).cloned() else {
+        let Some((controller, session)) = self.node.controller().cloned().zip(session(connection, Purpose::Metadata))
+        else {
             return refuse(
                 connection,
                 "metadata fetch without a matching handshake, or from a node that is not a controller",
@@ -243,19 +254,32 @@ impl PeerService {
             Ok(request) => request,
             Err(error) => return refuse(connection, error),
         };
+        let (node, mut caller) = (self.node.clone(), session.caller.clone());
+        // Since the handshake, the caller may have got newer metadata from another controller.
+        if let Some(ottla_controller::Position { generation, offset }) = request.position
+            && request.term_id.is_some()
+            && caller.position.as_ref().is_none_or(|old| old.generation != generation || old.offset < offset)
+        {
+            let earlier = caller.position.map(|old| old.earlier).unwrap_or_default();
+            caller.position = Some(Position { generation, earlier, term: request.term_id, offset });
+        }
+
         ServiceOutcome::later(async move {
-            match controller.feed(request).await {
-                Ok(piece) => Reply::Send(reply_frame(header.correlation_id, &encode_piece(piece.as_ref())).into()),
+            let piece = controller.feed(request).await;
+            match (piece, node.compare_history(&caller).await) {
+                (Ok(piece), Relation::Included | Relation::Superseded) | (Ok(piece @ None), Relation::Ahead) => {
+                    Reply::Send(reply_frame(header.correlation_id, &encode_piece(piece.as_ref())).into())
+                }
                 // The node goes on with another controller.
-                Err(_) => Reply::Close,
+                _ => Reply::Close,
             }
         })
     }
 
     /// Has the local controller answer a heartbeat. One that is not the active one answers `null`.
     fn answer_broker(&self, connection: &ConnectionInfo, header: Header, body: &Bytes) -> ServiceOutcome {
-        let has_handshake = session(connection, Purpose::Heartbeats).is_some();
-        let Some(controller) = self.node.controller().filter(|_| has_handshake).cloned() else {
+        let Some((controller, session)) = self.node.controller().cloned().zip(session(connection, Purpose::Heartbeats))
+        else {
             return refuse(
                 connection,
                 "broker heartbeat without a matching handshake, or to a node that is not a controller",
@@ -265,8 +289,13 @@ impl PeerService {
             Ok(heartbeat) => heartbeat,
             Err(error) => return refuse(connection, error),
         };
+        let (node, caller) = (self.node.clone(), session.caller.clone());
         ServiceOutcome::later(async move {
-            let answer = controller.heartbeat(heartbeat).await.ok();
+            let answer = match node.compare_history(&caller).await {
+                Relation::Included | Relation::Superseded => controller.heartbeat(heartbeat).await.ok(),
+                Relation::Ahead => None,
+                Relation::Forked | Relation::Unrelated => return Reply::Close,
+            };
             Reply::Send(reply_frame(header.correlation_id, &to_json(&answer)).into())
         })
     }
@@ -305,7 +334,7 @@ fn unauthorized(connection: &ConnectionInfo, frame: Bytes) -> ServiceOutcome {
 /// there are no such messages.
 fn unsupported(connection: &ConnectionInfo, header: Header, reason: impl Display) -> ServiceOutcome {
     let Some(Session { caller, .. }) = connection.session.get::<Session>() else { return refuse(connection, reason) };
-    tracing::debug!(node = %caller, %reason, "received an unsupported request from another node");
+    tracing::debug!(node = %caller.node_id, %reason, "received an unsupported request from another node");
     ServiceOutcome::Done(reply_frame(header.correlation_id, &to_json(&Decided::<()>::Unsupported)).into())
 }
 

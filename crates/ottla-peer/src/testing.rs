@@ -143,6 +143,7 @@ pub(crate) fn identity(
         start_counter: directory.start_counter,
         directories: vec![directory.directory_id],
         cluster_id: None,
+        position: None,
         is_new: true,
         generation: None,
         is_broker: true,

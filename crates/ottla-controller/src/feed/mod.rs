@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
 use openraft::{EntryPayload, RaftLogReader};
-use ottla_base::{Generation, Lane, Offset, Workers};
+use ottla_base::{Generation, Lane, Offset, Uuid, Workers};
 use ottla_metadata::{DecodeError, Image, decode_records, encode_records};
 use ottla_net::timer::{self, Instant};
 use serde::{Deserialize, Serialize};
@@ -56,6 +56,9 @@ pub struct Update {
 pub struct FeedRequest {
     /// The position of the node's image; `None` if it has none.
     pub position: Option<Position>,
+    /// The id of the newest term in the node's image.
+    #[serde(default)]
+    pub term_id: Option<Uuid>,
     /// The update of which the node has the first bytes, and their number.
     pub received: Option<(Update, u64)>,
 }

@@ -3,3 +3,4 @@
 pub(crate) mod recover;
 pub(crate) mod rejoin;
 pub(crate) mod repair;
+pub(crate) mod rollback;

@@ -1,4 +1,4 @@
-//! [`recover`]: lets one surviving voter go on alone, after the majority of its quorum is lost for good.
+//! [`recover`]: lets one surviving voter go on alone, after the majority of its quorum is lost or restored from a backup.
 //!
 //! It runs while the node is stopped. The new state is one snapshot: the image after every entry that the survivor has, changed by
 //! [`RecoverQuorum`], with the survivor as the only voter. Its file replaces the old one at once, so a crash leaves either the old state or
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::vote::RaftLeaderId;
 use ottla_base::{Generation, Offset};
-use ottla_metadata::{Context, Decide, Decision, Error as DecisionError, RecoverQuorum};
+use ottla_metadata::{Context, Decide, Decision, RecoverQuorum};
 
 use crate::raft::snapshot::SnapshotFile;
 use crate::raft::types::{LeaderId, LogId, Membership, SnapshotMeta, StoredMembership, Vote, Voter};
@@ -23,29 +23,25 @@ pub enum RecoverError {
     /// The quorum's files cannot be read or written.
     #[error(transparent)]
     Files(#[from] StartError),
-    /// This node is the only voter.
-    #[error("this node is the only voter of its quorum, which needs no recovery: start it")]
-    SoleVoter,
     /// This node has never had the metadata, or has not got all of it back after damage.
     #[error("this node has no metadata to recover from: recover the quorum on another controller")]
     Empty,
-    /// The metadata cannot be recovered.
-    #[error("recover the metadata: {0}")]
-    Refused(#[from] DecisionError),
 }
 
 /// The outcome of a recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Recovered {
-    /// The new generation of the metadata log.
-    pub generation: Generation,
+    /// The new generation of the metadata log; `None` on a single node.
+    pub generation: Option<Generation>,
     /// The offset of the metadata from which the cluster goes on.
     pub metadata_offset: Offset,
 }
 
 /// Makes the node of `options`, which is stopped, the only voter of its quorum. Blocks. The caller has the lock of the surrounding log
 /// directory, and the operator's word that the other voters do not come back as a majority: two clusters would go on from one.
-pub fn recover(options: &Options, seams: &Seams) -> Result<Recovered, RecoverError> {
+///
+/// The recovery also ends the generations that the node has `seen`.
+pub fn recover(options: &Options, seams: &Seams, seen: Vec<Generation>) -> Result<Recovered, RecoverError> {
     let failed = |reason: String| StartError::Files { directory: options.directory.clone(), reason };
     let Opened { store, mut machine, is_abstaining } = repair::open_marked(options, seams)?;
     if is_abstaining {
@@ -56,16 +52,12 @@ pub fn recover(options: &Options, seams: &Seams) -> Result<Recovered, RecoverErr
     for entry in store.entries_after(machine.state().0).map_err(|error| failed(error.to_string()))? {
         machine.apply_entry(entry).map_err(|error| failed(error.to_string()))?;
     }
-    let (last_applied, membership, image) = machine.state();
+    let (last_applied, _, image) = machine.state();
     let Some(last) = last_applied.filter(|_| image.cluster_id.is_some()) else { return Err(RecoverError::Empty) };
     let own = raft_id(options.node_id);
-    if membership.voter_ids().eq([own]) {
-        return Err(RecoverError::SoleVoter);
-    }
 
     let context = Context { image, entropy: &**seams.scope.entropy(), defaults: &options.defaults };
-    let Decision { records, response } = RecoverQuorum {}.decide(&context);
-    let generation = response?;
+    let Decision { records, response: generation } = RecoverQuorum { now: seams.clock.wall(), seen }.decide(&context);
     // A term of its own: no lost leader can have written another entry with this term and index.
     let term = store.term().max(last.committed_leader_id().term) + 1;
     let log_id = LogId::new(LeaderId::new(term, own), last.index() + 1);

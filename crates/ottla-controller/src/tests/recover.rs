@@ -16,7 +16,7 @@ use crate::{RecoverError, Recovered};
 
 fn recover_on(disk: &Arc<SimDisk>, node_id: i32) -> Result<Recovered, RecoverError> {
     let (_scope, seams) = Node::surroundings(disk, 1);
-    recover(&options(node_id), &seams)
+    recover(&options(node_id), &seams, Vec::new())
 }
 
 /// Has three voters record some requests. Returns the image of one of them, and its disk; the others are lost.
@@ -41,7 +41,6 @@ fn one_survivor_of_three_goes_on_and_gets_new_voters() {
         simulate(seed, async {
             let (before, survivor, disk) = survivor_of_three(seed).await;
             let recovered = recover_on(&disk, survivor).expect("it has all of the metadata");
-            assert!(matches!(recover_on(&disk, survivor), Err(RecoverError::SoleVoter)), "once is enough");
 
             let mut cluster = Cluster::start(seed, [(survivor, disk.kill())].into()).await;
             assert_eq!(cluster.active().await, survivor);
@@ -49,7 +48,7 @@ fn one_survivor_of_three_goes_on_and_gets_new_voters() {
             assert_eq!((image.cluster_id, image.metadata_offset), (before.cluster_id, recovered.metadata_offset));
             let (old, new) =
                 (before.generation.as_ref().expect("level 2"), image.generation.as_ref().expect("level 2"));
-            assert_eq!((new.generation, &new.earlier[..]), (recovered.generation, &[old.generation][..]));
+            assert_eq!((Some(new.generation), &new.earlier[..]), (recovered.generation, &[old.generation][..]));
             assert!(image.next_producer_id > before.next_producer_id);
             assert_eq!(image.brokers.get(BrokerId(7)).expect("registered").start_counter, 39);
 
@@ -86,7 +85,7 @@ fn a_crash_during_the_recovery_leaves_the_old_quorum_or_the_new_one() {
             assert_eq!((node.voters().len(), node.is_active()), if is_new { (1, true) } else { (3, false) });
             if is_new { &mut new } else { &mut old }.add_assign(1);
             let disk = cluster.crash(survivor).await;
-            assert_eq!(recover_on(&disk, survivor).is_ok(), !is_new, "it can be repeated until it is done");
+            recover_on(&disk, survivor).expect("it can be repeated");
         }
         assert!(old > 3 && new > 0, "{old} crashes before and {new} after the change");
     });

@@ -249,6 +249,10 @@ impl<'a> Change<'a> {
         }
         let candidates: Vec<_> = able.iter().copied().filter(|id| is_forced || self.position(*id).is_some()).collect();
         let leader = self.longest_log(&candidates, complete)?;
+        // The recovered metadata may lack a reassignment. The records are then set aside on other brokers.
+        if self.position(leader) == Some(LogPosition::MISSING) && !is_forced {
+            return None;
+        }
         Some(Leadership { leader, isr: vec![leader], is_clean: are_all_back && complete.contains(&leader) })
     }
 
@@ -261,8 +265,8 @@ impl<'a> Change<'a> {
         let candidates: Vec<_> =
             candidates.iter().copied().filter(|id| is_current(id) || complete.contains(id)).collect();
         // A log of unknown length is better than an empty one.
-        let rank =
-            |id: &BrokerId| (self.position(*id) != Some(LogPosition::NONE), self.position(*id), complete.contains(id));
+        let is_empty = |id| matches!(self.position(id), Some(LogPosition::NONE | LogPosition::MISSING));
+        let rank = |id: &BrokerId| (!is_empty(*id), self.position(*id), complete.contains(id));
         // A replica that was out of sync may end in a later epoch in which nothing was acknowledged. So it beats a
         // suspect member only with a longer log of the same epoch.
         let member = complete.iter().filter(|id| candidates.contains(id)).filter_map(|id| self.position(*id)).max();

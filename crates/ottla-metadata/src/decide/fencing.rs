@@ -5,8 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use super::brokers::current;
 use super::election::{Change, change_partitions_of};
+use super::skipped_ids::skip_logged_epoch;
 use super::{Context, Decide, Decision, require_level_2};
-use crate::{Broker, BrokerRegistrationChangeRecord, Error, LogPosition, Partition, Record};
+use crate::{Broker, BrokerRegistrationChangeRecord, Error, Image, LogPosition, Partition, PartitionRecord, Record};
 
 /// A registered broker has caught up with the metadata, and is ready to lead and follow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -126,7 +127,7 @@ impl Decide for UnfenceBroker {
         if !broker.fenced {
             return Decision::unchanged(Ok(()));
         }
-        let reports = Reports::new(&self.replicas);
+        let reports = Reports::new(context.image, &self.replicas);
         // At level 1 the only replica leads whatever it has.
         let unnamed = (context.image.metadata_level() < 2).then_some(LogPosition::NONE);
         let mut records = vec![registration_change(broker, |change| change.fenced = Some(false))];
@@ -137,6 +138,7 @@ impl Decide for UnfenceBroker {
             let condition = report.map_or(ReplicaCondition::Sound, |r| r.condition);
             take_back(partition, self.broker_id, position.or(unnamed), condition, change);
         }));
+        reports.skip_logged_epochs(context.image, &mut records);
         Decision { records, response: Ok(()) }
     }
 }
@@ -149,8 +151,8 @@ impl Decide for ReportReplicas {
         {
             return Decision::unchanged(Err(error));
         }
-        let reports = Reports::new(&self.replicas);
-        let records =
+        let reports = Reports::new(context.image, &self.replicas);
+        let mut records =
             change_partitions_of(context, context.image, self.broker_id, |topic, index, partition, change| {
                 let Some(report) = reports.get(topic.topic_id, index) else { return };
                 let is_current = report.leader_epoch == partition.leader_epoch;
@@ -164,6 +166,7 @@ impl Decide for ReportReplicas {
                     take_back(partition, self.broker_id, position, report.condition, change);
                 }
             });
+        reports.skip_logged_epochs(context.image, &mut records);
         Decision { records, response: Ok(()) }
     }
 }
@@ -172,10 +175,37 @@ impl Decide for ReportReplicas {
 struct Reports(Vec<ReplicaReport>);
 
 impl Reports {
-    fn new(replicas: &[ReplicaReport]) -> Reports {
+    fn new(image: &Image, replicas: &[ReplicaReport]) -> Reports {
         let mut sorted = replicas.to_vec();
         sorted.sort_unstable_by_key(|report| (report.topic_id, report.partition));
+        sorted.dedup_by_key(|report| (report.topic_id, report.partition));
+
+        if image.is_deletion_paused() && image.metadata_level() >= 2 {
+            for report in &mut sorted {
+                if report.condition == ReplicaCondition::Lacking && report.position == LogPosition::NONE {
+                    report.position = LogPosition::MISSING;
+                }
+            }
+        }
         Reports(sorted)
+    }
+
+    /// Adds records that raise the leader epochs which a recovery has left below those in the reported logs.
+    fn skip_logged_epochs(&self, image: &Image, records: &mut Vec<Record>) {
+        if image.generation.as_ref().is_none_or(|generation| generation.earlier.is_empty()) {
+            return;
+        }
+
+        let after = image.apply(records, image.metadata_offset);
+        for &ReplicaReport { topic_id, partition, position, .. } in &self.0 {
+            if let Some((old, new)) = image.partition(topic_id, partition).zip(after.partition(topic_id, partition))
+                && old.isr.is_empty()
+                && old.leader_epoch <= position.leader_epoch
+            {
+                let state = skip_logged_epoch(new, position.leader_epoch);
+                records.push(Record::Partition(PartitionRecord { topic_id, partition, state }));
+            }
+        }
     }
 
     fn get(&self, topic_id: TopicId, partition: PartitionIndex) -> Option<&ReplicaReport> {

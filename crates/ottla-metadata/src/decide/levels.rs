@@ -241,15 +241,15 @@ mod tests {
     #[test]
     fn level_needs_the_support_of_every_node() {
         let mut cluster = Cluster::of(1);
-        let features = LevelRanges::from([(METADATA_FEATURE.to_owned(), LevelRange { min: 1, max: 4 })]);
+        let features = LevelRanges::from([(METADATA_FEATURE.to_owned(), LevelRange { min: 1, max: 5 })]);
         let newer = RegisterBroker { features: features.clone(), ..cluster.registration(1, 1, true) };
         cluster.submit(&newer).expect("new");
         let check = |cluster: &Cluster| {
             let Cluster { image, entropy, defaults, .. } = cluster;
-            check_level(&Context { image, entropy, defaults }, &features, METADATA_FEATURE, 4, 3)
+            check_level(&Context { image, entropy, defaults }, &features, METADATA_FEATURE, 5, 4)
         };
         let feature = METADATA_FEATURE.to_owned();
-        assert_eq!(check(&cluster), Err(Error::LevelNotSupported { node_id: BrokerId(0), feature, level: 4 }));
+        assert_eq!(check(&cluster), Err(Error::LevelNotSupported { node_id: BrokerId(0), feature, level: 5 }));
         let upgraded = RegisterBroker { features: features.clone(), ..cluster.registration(0, 2, true) };
         cluster.submit(&upgraded).expect("restarted");
         assert_eq!(check(&cluster), Ok(()));

@@ -1,91 +1,182 @@
-//! RecoverQuorum: a cluster goes on after the majority of its controllers is lost for good.
+//! RestoreCluster and RecoverQuorum: a cluster continues from metadata that may lack its newest changes.
 
-use ottla_base::{BrokerId, Generation, LeaderEpoch, PartitionEpoch, PartitionIndex, ProducerId, TopicId};
+use ottla_base::{Generation, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::levels::new_generation;
-use super::{Context, Decide, Decision, require_level_2};
+use super::skipped_ids::{skip_epochs, skip_producer_id, skip_schema_id};
+use super::{Context, Decide, Decision};
 use crate::{
-    BrokerRegistrationChangeRecord, Error, Mirror, MirrorState, Partition, PartitionRecord, ProducerIdsRecord, Record,
-    UnregisterControllerRecord,
+    BrokerRegistrationChangeRecord, ConfigRecord, ConfigResource, DELETION_PAUSED, Mirror, MirrorState, Partition,
+    PartitionRecord, ProducerIdsRecord, Record, SCHEMA_ID_MIN, UnregisterControllerRecord,
 };
 
-/// The number of leader and partition epochs that a recovery leaves out.
-const EPOCHS_SKIPPED: i32 = 1_000_000;
-
-/// The number of producer ids that a recovery leaves out.
-const PRODUCER_IDS_SKIPPED: i64 = 1 << 40;
-
-/// Goes on from the metadata of one surviving controller, which may lack the newest entries.
-///
-/// All controllers have to register again, so that new ones may take the ids of those that are lost. No epoch and no producer id that the
-/// missing entries may have given out is given out again, and no ISR is believed: a partition gets a leader when all
-/// its replicas are back, except those on brokers that have been [unregistered](super::UnregisterBroker). The one with the highest log
-/// position leads.
+/// The cluster's state has been rolled back. Pauses deletion and mirrors, and skips the ids and epochs that may have
+/// been issued since.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RecoverQuorum {}
+pub struct RestoreCluster {
+    /// The wall clock.
+    pub now: Timestamp,
+}
+
+impl Decide for RestoreCluster {
+    type Response = ();
+
+    fn decide(&self, context: &Context<'_>) -> Decision<()> {
+        Decision { records: after_rollback(context, self.now, |partition| partition), response: () }
+    }
+}
+
+/// Continues from the metadata of one controller, which may be older than the logs of brokers. It includes all that
+/// [`RestoreCluster`] does.
+///
+/// All controllers have to register again, so that new ones may take the ids of those that are lost. No ISR is trusted:
+/// a partition gets a leader when all its replicas are back, except those on brokers that have been
+/// [unregistered](super::UnregisterBroker). The one with the highest log position leads.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecoverQuorum {
+    /// The wall clock.
+    pub now: Timestamp,
+    /// The generations that the node has seen. Restored metadata may not know the newest.
+    pub seen: Vec<Generation>,
+}
+
+impl RecoverQuorum {
+    /// A recovery by a node that knows no more than its metadata.
+    pub fn at(now: Timestamp) -> RecoverQuorum {
+        RecoverQuorum { now, seen: Vec::new() }
+    }
+}
 
 impl Decide for RecoverQuorum {
-    /// The new generation of the metadata log.
-    type Response = Result<Generation, Error>;
+    /// The new generation of the metadata log; `None` on a single node.
+    type Response = Option<Generation>;
 
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
-        if let Err(error) = require_level_2(context) {
-            return Decision::unchanged(Err(error));
-        }
         let image = context.image;
-        let generation = new_generation(context);
-        let next_producer_id = ProducerId(image.next_producer_id.0.saturating_add(PRODUCER_IDS_SKIPPED));
-        let response = Ok(generation.generation);
-        let mut records =
-            vec![Record::Generation(generation), Record::ProducerIds(ProducerIdsRecord { next_producer_id })];
-        let controllers = image.controllers.keys().copied();
-        records.extend(
-            controllers.map(|controller_id| Record::UnregisterController(UnregisterControllerRecord { controller_id })),
-        );
+        if image.metadata_level() < 2 {
+            return Decision { records: RestoreCluster { now: self.now }.decide(context).records, response: None };
+        }
+
+        let mut generation = new_generation(context);
+        for seen in &self.seen {
+            if !generation.earlier.contains(seen) {
+                generation.earlier.push(*seen);
+            }
+        }
+        let response = Some(generation.generation);
+        let mut records = vec![Record::Generation(generation)];
+
+        for &controller_id in image.controllers.keys() {
+            records.push(Record::UnregisterController(UnregisterControllerRecord { controller_id }));
+        }
         records.extend(image.brokers.unfenced().map(|broker| {
             let change = BrokerRegistrationChangeRecord::of(broker.broker_id, broker.broker_epoch);
             Record::BrokerRegistrationChange(BrokerRegistrationChangeRecord { fenced: Some(true), ..change })
         }));
-        for topic in image.topics.iter() {
-            let partitions = topic.indexed_partitions();
-            records.extend(partitions.map(|(index, p)| Record::Partition(without_leader(topic.topic_id, index, p))));
-        }
-        // The metadata may have lost a promotion, and the mirror would then write among the records of clients.
-        let mirrors = image.mirrors.values().filter(|mirror| mirror.state == MirrorState::Mirroring);
-        records.extend(
-            mirrors.map(|it| Record::Mirror(Mirror { state: MirrorState::Paused, ..Mirror::clone(it) }.into())),
-        );
+
+        records.extend(after_rollback(context, self.now, without_leader));
         Decision { records, response }
     }
 }
 
-fn without_leader(topic_id: TopicId, index: PartitionIndex, partition: &Partition) -> PartitionRecord {
-    let nobody = Vec::<BrokerId>::new;
-    let state = Partition {
-        isr: nobody(),
-        elr: nobody(),
-        last_known_elr: nobody(),
+/// The records that make older metadata safe to continue from. `change` is applied to every partition.
+fn after_rollback(context: &Context<'_>, now: Timestamp, change: fn(Partition) -> Partition) -> Vec<Record> {
+    let Context { image, entropy, .. } = *context;
+    let next_producer_id = skip_producer_id(image.next_producer_id, now, entropy);
+    let mut records = vec![
+        cluster_setting(DELETION_PAUSED, true),
+        cluster_setting(SCHEMA_ID_MIN, skip_schema_id(image.schema_id_min(), now, entropy)),
+        Record::ProducerIds(ProducerIdsRecord { next_producer_id }),
+    ];
+
+    for topic in image.topics.iter() {
+        for (partition, state) in topic.indexed_partitions() {
+            let state = change(skip_epochs(state, now));
+            records.push(Record::Partition(PartitionRecord { topic_id: topic.topic_id, partition, state }));
+        }
+    }
+
+    // The metadata may have lost a promotion, and the mirror would then write among the records of clients.
+    for mirror in image.mirrors.values().filter(|mirror| mirror.state == MirrorState::Mirroring) {
+        records.push(Record::Mirror(Mirror { state: MirrorState::Paused, ..Mirror::clone(mirror) }.into()));
+    }
+    records
+}
+
+fn cluster_setting(name: &str, value: impl ToString) -> Record {
+    let resource = ConfigResource::ClusterDefault;
+    Record::Config(ConfigRecord { resource, name: name.to_owned(), value: Some(value.to_string()) })
+}
+
+fn without_leader(partition: Partition) -> Partition {
+    Partition {
+        isr: Vec::new(),
+        elr: Vec::new(),
+        last_known_elr: Vec::new(),
         candidates: Vec::new(),
         leader: None,
-        leader_epoch: LeaderEpoch(partition.leader_epoch.0 + EPOCHS_SKIPPED),
-        partition_epoch: PartitionEpoch(partition.partition_epoch.0 + EPOCHS_SKIPPED),
-        ..partition.clone()
-    };
-    PartitionRecord { topic_id, partition: index, state }
+        ..partition
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use ottla_base::BrokerId;
+
     use super::*;
+    use crate::decide::skipped_ids::MARGIN;
     use crate::testing::{Cluster, roles};
     use crate::{RegisterBroker, ReplicaCondition, UnregisterBroker};
+
+    const NOW: Timestamp = Timestamp(1_800_000_000_000);
+
+    #[test]
+    fn two_restores_of_one_backup_pause_deletion_and_issue_different_ids() {
+        let mut cluster = Cluster::of(1);
+        let backup = cluster.image.clone();
+        let [first, second] = [0, 1].map(|_| {
+            cluster.image = backup.clone();
+            cluster.submit(&RestoreCluster { now: NOW });
+            cluster.image.clone()
+        });
+
+        assert!(first.is_deletion_paused() && !backup.is_deletion_paused());
+        assert!(first.next_producer_id.0.abs_diff(second.next_producer_id.0) > 1_000_000);
+        assert!(first.schema_id_min().abs_diff(second.schema_id_min()) > 1000);
+    }
+
+    #[test]
+    fn the_leader_epoch_passes_those_in_the_logs() {
+        let mut cluster = Cluster::of(2);
+        cluster.create_on("t", &[0, 1], &[]);
+        cluster.submit(&RecoverQuorum::at(NOW));
+        let logged = cluster.partition("t").leader_epoch.0 + 3;
+
+        cluster.unfence_with(0, vec![cluster.report("t", logged, 5, ReplicaCondition::Sound)]);
+        cluster.unfence_with(1, vec![cluster.report("t", 0, 9, ReplicaCondition::Sound)]);
+        assert_eq!(cluster.partition("t").leader, Some(BrokerId(0)));
+        assert!(cluster.partition("t").leader_epoch.0 > logged + MARGIN);
+    }
+
+    #[test]
+    fn a_partition_whose_logs_are_all_missing_does_not_come_back_empty() {
+        for (second, leader) in [(ReplicaCondition::Lacking, None), (ReplicaCondition::Sound, Some(BrokerId(1)))] {
+            let mut cluster = Cluster::of(2);
+            cluster.create_on("t", &[0, 1], &[]);
+            cluster.submit(&RecoverQuorum::at(NOW));
+
+            cluster.unfence_with(0, vec![cluster.report("t", -1, 0, ReplicaCondition::Lacking)]);
+            cluster.unfence_with(1, vec![cluster.report("t", -1, 0, second)]);
+            assert_eq!(cluster.partition("t").leader, leader);
+        }
+    }
 
     #[test]
     fn replica_of_an_unregistered_broker_gets_a_directory_of_its_successor() {
         let mut cluster = Cluster::of(3);
         cluster.create_on("t", &[0, 1, 2], &[]);
-        cluster.submit(&RecoverQuorum {}).expect("level 2");
+        cluster.submit(&RecoverQuorum::at(NOW)).expect("level 2");
         cluster.submit(&UnregisterBroker { broker_id: BrokerId(1) }).expect("it is fenced");
         let empty = ottla_base::DirectoryId(ottla_base::Uuid([99; 16]));
         for id in [1, 2] {
@@ -103,7 +194,7 @@ mod tests {
         cluster.create_on("t", &[0, 1, 2], &[]);
         let before = cluster.image.clone();
         let founded = before.generation.as_ref().expect("level 2").generation;
-        let generation = cluster.submit(&RecoverQuorum {}).expect("level 2");
+        let generation = cluster.submit(&RecoverQuorum::at(NOW)).expect("level 2");
         let recovered = cluster.image.generation.as_ref().expect("level 2");
         assert_eq!((recovered.generation, &recovered.earlier), (generation, &vec![founded]));
         assert_ne!(generation, founded);
@@ -117,7 +208,7 @@ mod tests {
         assert_eq!(roles(cluster.partition("t")), (Some(1), vec![1], vec![]));
         let epochs = cluster.partition("t").leader_epoch.0
             - before.topics.by_name("t").expect("it exists").partitions[0].leader_epoch.0;
-        assert!(epochs > EPOCHS_SKIPPED);
+        assert!(epochs > MARGIN);
         assert_eq!(cluster.through_snapshot(), cluster.image);
     }
 }

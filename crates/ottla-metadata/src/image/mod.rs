@@ -6,6 +6,7 @@
 mod acls;
 mod brokers;
 mod credentials;
+mod history;
 mod shards;
 mod topics;
 
@@ -17,14 +18,21 @@ use ottla_base::{BrokerId, DirectoryId, Generation, Offset, PartitionIndex, Prod
 pub use acls::Acls;
 pub use brokers::{Broker, Brokers};
 pub use credentials::Credentials;
+pub use history::{Position, Relation};
 pub(crate) use topics::metric_name;
 pub use topics::{Partition, Topic, TopicChanges, Topics};
 
 use crate::feature::{REGISTRY_TOPIC_FEATURE, newest_levels};
 use crate::{
     ClientQuotas, ConfigResource, FOUNDING_FEATURE, GenerationRecord, METADATA_FEATURE, METADATA_LEVELS, Mirrors,
-    REGISTRY_TOPIC, RegisterControllerRecord,
+    REGISTRY_TOPIC, RegisterControllerRecord, TermRecord,
 };
+
+/// The setting of the cluster that suspends all deletion by policy.
+pub const DELETION_PAUSED: &str = "deletion.paused";
+
+/// The setting of the cluster that has the lowest id for new schemas.
+pub const SCHEMA_ID_MIN: &str = "schema.registry.id.min";
 
 /// The dynamic settings of a [`ConfigResource`], by name.
 pub type Configs = Arc<BTreeMap<String, String>>;
@@ -53,6 +61,8 @@ pub struct Image {
     pub next_producer_id: ProducerId,
     /// The generation of the metadata log, with its secret; `None` at metadata level 1.
     pub generation: Option<Arc<GenerationRecord>>,
+    /// The newest terms of active controllers, the oldest first. Empty below level 4.
+    pub terms: Arc<Vec<TermRecord>>,
     /// The registered controllers, by id. Empty at metadata level 1.
     pub controllers: Arc<BTreeMap<BrokerId, Arc<RegisterControllerRecord>>>,
     /// The ACLs. Two images have the same pointer if no ACL has changed between them.
@@ -79,6 +89,7 @@ impl Image {
             client_metrics: Arc::default(),
             next_producer_id: ProducerId(0),
             generation: None,
+            terms: Arc::default(),
             controllers: Arc::default(),
             acls: Arc::default(),
             credentials: Credentials::default(),
@@ -113,6 +124,20 @@ impl Image {
     /// The generation of the metadata log. Only together with it does an offset say which metadata somebody has.
     pub fn generation_id(&self) -> Option<Generation> {
         self.generation.as_ref().map(|record| record.generation)
+    }
+
+    /// Returns true while no policy may delete anything, as after a recovery or a restore.
+    pub fn is_deletion_paused(&self) -> bool {
+        self.cluster_setting(DELETION_PAUSED).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// The lowest id that a new schema may get.
+    pub fn schema_id_min(&self) -> i32 {
+        self.cluster_setting(SCHEMA_ID_MIN).and_then(|value| value.parse().ok()).unwrap_or(1)
+    }
+
+    fn cluster_setting(&self, name: &str) -> Option<&str> {
+        Some(self.broker_configs.get(&None)?.get(name)?.trim())
     }
 
     /// The number of brokers that the cluster has, with those that have not joined it yet but are known as controllers.

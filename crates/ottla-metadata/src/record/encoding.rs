@@ -7,7 +7,7 @@
 //! written in version 0. So the bytes follow from the record alone, and at level 1 they are those of the first release.
 
 use ottla_base::{
-    BrokerEpoch, DirectoryId, Generation, Incarnation, LeaderEpoch, PartitionEpoch, PartitionIndex, Principal,
+    BrokerEpoch, DirectoryId, Generation, Incarnation, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, Principal,
     ProducerId, TopicId,
 };
 
@@ -17,8 +17,8 @@ use super::mirrors::{self, RemoveMirrorRecord};
 use super::{
     BrokerRegistrationChangeRecord, ClientQuotaRecord, ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource,
     FeatureLevelRecord, GenerationRecord, LeaderRecoveryState, PartitionChangeRecord, PartitionRecord,
-    ProducerIdsRecord, Record, RegisterControllerRecord, RemoveTopicRecord, TopicRecord, UnregisterBrokerRecord,
-    UnregisterControllerRecord, WantedReplicasRecord,
+    ProducerIdsRecord, Record, RegisterControllerRecord, RemoveTopicRecord, TermRecord, TopicRecord,
+    UnregisterBrokerRecord, UnregisterControllerRecord, WantedReplicasRecord,
 };
 use crate::{
     Acl, AclOperation, AclPermission, AclResourceType, Broker, EntityName, LevelRanges, METADATA_FEATURE,
@@ -78,6 +78,7 @@ fn record_type(record: &Record) -> u64 {
         Record::RemoveMirror(_) => 24,
         Record::MirroredTopic(_) => 25,
         Record::MirroredPartition(_) => 26,
+        Record::Term(_) => 27,
     }
 }
 
@@ -126,6 +127,7 @@ pub(crate) fn level_of(record: &Record) -> i16 {
         | Record::Config(ConfigRecord {
             resource: ConfigResource::Group(_) | ConfigResource::ClientMetrics(_), ..
         }) => 3,
+        Record::Term(_) => 4,
         _ if version(record) > 0 || record_type(record) > 10 => 2,
         _ => 1,
     }
@@ -196,6 +198,10 @@ fn encode_record(record: &Record, w: &mut Writer<'_>) {
         Record::RemoveMirror(r) => w.string(&r.name),
         Record::MirroredTopic(r) => mirrors::encode_topic(r, w),
         Record::MirroredPartition(r) => mirrors::encode_partition(r, w),
+        Record::Term(r) => {
+            w.uuid(r.term_id);
+            w.signed(r.after.0);
+        }
     }
 }
 
@@ -253,6 +259,7 @@ fn decode_record(bytes: &[u8]) -> Result<Record, DecodeError> {
         24 => Record::RemoveMirror(RemoveMirrorRecord { name: r.string()? }),
         25 => Record::MirroredTopic(mirrors::decode_topic(r)?),
         26 => Record::MirroredPartition(mirrors::decode_partition(r)?),
+        27 => Record::Term(TermRecord { term_id: r.uuid()?, after: Offset(r.signed()?) }),
         _ => return Err(DecodeError::UnknownType { record_type }),
     };
     match reader.0.len() {
@@ -521,7 +528,7 @@ mod tests {
         let newer = encoded(&[Record::FeatureLevel(FeatureLevelRecord { name, level: METADATA_LEVELS.max + 1 })]);
         assert_eq!(
             decode_records(&newer).expect_err("unknown").to_string(),
-            "the cluster's metadata has level 4, and this version of Ottla knows levels up to 3: run the version that the other nodes \
+            "the cluster's metadata has level 5, and this version of Ottla knows levels up to 4: run the version that the other nodes \
              run, or a newer one"
         );
     }

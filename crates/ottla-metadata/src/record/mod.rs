@@ -90,6 +90,17 @@ pub enum Record {
     MirroredTopic(MirroredTopicRecord),
     /// The copy of a partition has another state.
     MirroredPartition(MirroredPartitionRecord),
+    /// A controller makes its first change since it became the active one. Level 4.
+    Term(TermRecord),
+}
+
+/// See [`Record::Term`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TermRecord {
+    /// A random id. Unlike the number of a Raft term, it is not used again after a restore.
+    pub term_id: Uuid,
+    /// The last metadata offset before the term.
+    pub after: Offset,
 }
 
 /// See [`Record::ClusterId`].
@@ -206,6 +217,9 @@ impl LogPosition {
 
     /// The position of a candidate whose report was outdated. An election waits for its next one.
     pub const UNKNOWN: LogPosition = LogPosition { leader_epoch: LeaderEpoch::NONE, end_offset: Offset(-1) };
+
+    /// The position of a candidate that had no log at all after a recovery.
+    pub const MISSING: LogPosition = LogPosition { leader_epoch: LeaderEpoch::NONE, end_offset: Offset(-2) };
 }
 
 /// A replica that is back, while its partition has no leader because no sound in-sync replica is.

@@ -32,6 +32,7 @@ pub(crate) fn record() -> impl Strategy<Value = Record> {
             name,
             value
         })),
+        (uuid(), any::<i64>()).prop_map(|(term_id, n)| Record::Term(TermRecord { term_id, after: Offset(n) })),
         any::<i64>().prop_map(|n| Record::ProducerIds(ProducerIdsRecord { next_producer_id: ProducerId(n) })),
         (uuid(), any::<[u8; 32]>(), vec(uuid().prop_map(Generation), 0..3)).prop_map(
             |(generation, secret, earlier)| {

@@ -25,7 +25,7 @@ use crate::background::Housekeeping;
 use crate::broker::BrokerRole;
 use crate::listeners::Listeners;
 use crate::logs::Storage;
-use crate::quorum::Quorum;
+use crate::quorum::{MetadataCheckpoints, Quorum};
 use crate::reconcile::Reconciler;
 use crate::redis::RedisListeners;
 use crate::replication::ReplicationService;
@@ -42,6 +42,7 @@ pub struct Node {
     replication: ReplicationService,
     storage: Arc<Storage>,
     quorum: Quorum,
+    metadata_checkpoints: MetadataCheckpoints,
     /// `None` on a controller-only node.
     broker: Option<BrokerRole>,
     reconciler: Reconciler,

@@ -19,7 +19,7 @@ use crate::background::{ClockMonitor, DueIndexer, Housekeeping, LogCleaner};
 use crate::broker::BrokerRole;
 use crate::listeners::Listeners;
 use crate::logs::{LogDirectories, Storage};
-use crate::quorum::Quorum;
+use crate::quorum::{MetadataCheckpoints, Quorum};
 use crate::reconcile::Reconciler;
 use crate::redis::RedisListeners;
 use crate::registry::{self, RegistryListeners};
@@ -50,6 +50,8 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     let join = async {
         let cluster_id = quorum.cluster_id()?;
         storage.directories.adopt_cluster(&cluster_id)?;
+        quorum.reach_stored_position().await?;
+        quorum.report_restore(&context).await?;
         let (broker, reconciler) = if settings.node.process_roles.broker {
             let (broker, reconciler) =
                 BrokerRole::start(&context, &quorum, &storage, &replication, &coordinators, &sockets).await?;
@@ -66,6 +68,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     security.on_joined(quorum.images()).await;
 
     // Start the background work.
+    let metadata_checkpoints = MetadataCheckpoints::start(&context, &quorum, &storage.directories);
     let housekeeping = Housekeeping::start(&context, &storage);
     if let Some(broker_epoch) = broker_epoch {
         IsrProposer::start(&context, &quorum, &storage, broker_epoch);
@@ -119,6 +122,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         replication,
         storage,
         quorum,
+        metadata_checkpoints,
         broker,
         reconciler,
         housekeeping,

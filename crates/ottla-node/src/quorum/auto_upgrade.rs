@@ -3,7 +3,7 @@
 //! A single node stays at metadata level 1, at which its own configuration decides all settings. It is upgraded only when a broker needs
 //! that.
 
-use ottla_metadata::{METADATA_FEATURE, METADATA_LEVELS, UpdateFeatures};
+use ottla_metadata::{METADATA_FEATURE, UpdateFeatures};
 use ottla_peer::LocalNode;
 use ottla_settings::{BrokerSettings, Endpoint, SecurityProtocol};
 
@@ -35,7 +35,7 @@ pub(super) fn expects_brokers(settings: &BrokerSettings) -> bool {
 pub(super) async fn may_upgrade(quorum: &Quorum) -> bool {
     let mut images = quorum.images();
     let founded = images.wait_for(|image| image.cluster_id.is_some()).await;
-    founded.is_ok_and(|image| image.metadata_level() < MULTI_NODE_LEVEL && image.record_level() == METADATA_LEVELS.max)
+    founded.is_ok_and(|image| image.metadata_level() < MULTI_NODE_LEVEL && image.record_level() >= MULTI_NODE_LEVEL)
 }
 
 /// Upgrades the metadata once a broker has connected.
@@ -44,7 +44,7 @@ pub(super) async fn upgrade_for_first_broker(quorum: Quorum, node: LocalNode) {
     if quorum.image().metadata_level() >= MULTI_NODE_LEVEL {
         return;
     }
-    let levels = [(METADATA_FEATURE.to_owned(), METADATA_LEVELS.max)].into();
+    let levels = [(METADATA_FEATURE.to_owned(), quorum.image().record_level())].into();
     match quorum.submit(UpdateFeatures { levels, validate_only: false }).await.map(|answer| answer.response) {
         Ok(Ok(())) => {
             tracing::info!("upgraded the single-node metadata so that another broker can join")

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ottla_base::{BrokerId, Incarnation, Uuid};
 use ottla_controller::{Options, Seams};
-use ottla_metadata::{Bootstrap, Defaults};
+use ottla_metadata::{Bootstrap, Defaults, Position};
 use ottla_net::TaskScope;
 use ottla_net::transport::Endpoint;
 use ottla_peer::{ConfiguredVoter, ControllerIdentity, Identity, VERSIONS};
@@ -55,7 +55,12 @@ pub(super) fn seams(scope: &TaskScope, environment: &Environment, directory: &Lo
 }
 
 /// The identity that this node presents in handshakes.
-pub(super) fn identity(settings: &BrokerSettings, incarnation: Incarnation, directories: &LogDirectories) -> Identity {
+pub(super) fn identity(
+    settings: &BrokerSettings,
+    incarnation: Incarnation,
+    directories: &LogDirectories,
+    position: Option<Position>,
+) -> Identity {
     let (roles, metadata) = (settings.node.process_roles, directories.metadata());
     let had_cluster = metadata.cluster_id().is_some();
     let controller = ControllerIdentity::new(metadata.id(), had_cluster);
@@ -68,6 +73,7 @@ pub(super) fn identity(settings: &BrokerSettings, incarnation: Incarnation, dire
         cluster_id: metadata.cluster_id().or_else(|| settings.cluster_id()).and_then(|id| id.parse::<Uuid>().ok()),
         is_new: !had_cluster,
         generation: None,
+        position,
         is_broker: roles.broker,
         controller: roles.controller.then_some(controller),
     }

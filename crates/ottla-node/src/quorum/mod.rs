@@ -6,10 +6,13 @@
 //! - `start.rs`: starts a standalone controller, a reachable controller, or a broker's metadata feed. `config.rs`: their options.
 //! - `tasks.rs`: serves other nodes, and keeps this node's registration current.
 //! - `auto_upgrade.rs`: upgrades a single node when the first broker joins. `recover.rs`: `ottla quorum recover`.
+//! - `checkpoint.rs`: stores the position that this node has reached. `rollback.rs`: compares it at the next start.
 
 mod auto_upgrade;
+mod checkpoint;
 mod config;
 mod recover;
+mod rollback;
 mod start;
 mod tasks;
 
@@ -19,7 +22,7 @@ use std::time::Duration;
 use anyhow::Context;
 use ottla_base::{BrokerEpoch, Incarnation};
 use ottla_controller::{Answer, Error, Handle, Submit};
-use ottla_metadata::{Defaults, Image, RequestType};
+use ottla_metadata::{Defaults, Image, Position, RequestType};
 use ottla_net::timer;
 use ottla_peer::{Connections, Heartbeats, LocalNode, MetadataFeed};
 use ottla_settings::BrokerSettings;
@@ -28,6 +31,7 @@ use tokio::sync::watch;
 use crate::lifecycle::NodeContext;
 use crate::listeners::advertise::{Advertised, DefaultHost};
 
+pub(crate) use checkpoint::MetadataCheckpoints;
 pub use recover::recover_quorum;
 
 /// The lowest metadata level at which a cluster can have several nodes.
@@ -56,6 +60,8 @@ pub(crate) struct Quorum {
     /// The source of `images` if the node has no controller.
     feed: Option<MetadataFeed>,
     is_sole_voter: bool,
+    /// The metadata that this node had reached before its start.
+    stored_position: Option<Position>,
 }
 
 /// The connections to other nodes.

@@ -4,7 +4,7 @@ use ottla_controller::Recovered;
 use ottla_net::TaskScope;
 use ottla_settings::Configuration;
 
-use super::config;
+use super::{checkpoint, config};
 use crate::Environment;
 use crate::logs::LogDirectories;
 
@@ -17,12 +17,21 @@ pub fn recover_quorum(environment: &Environment, loaded: &Configuration) -> anyh
     let directories = LogDirectories::open(&environment.disk, &loaded.broker, &*environment.entropy)?;
     let directory = directories.metadata();
     let options = config::options(&loaded.broker, &loaded.layers, directory)?;
-    let recovered = ottla_controller::recover(&options, &config::seams(&scope, environment, directory));
+    let stored = checkpoint::read(&directories)?;
+    let seen = stored.into_iter().flat_map(|it| it.earlier.into_iter().chain(it.generation)).collect();
+    let recovered = ottla_controller::recover(&options, &config::seams(&scope, environment, directory), seen);
+
     // The logs of partitions are untouched, so their clean shutdown markers are restored.
     for directory in directories.all() {
         if let Some(mark) = directory.clean_shutdown() {
             directory.mark_clean_shutdown(mark)?;
         }
     }
-    Ok(recovered?)
+
+    // A single node has no generation by which its next start could tell that the operator has accepted the metadata.
+    let recovered = recovered?;
+    if recovered.generation.is_none() {
+        checkpoint::remove(&directories)?;
+    }
+    Ok(recovered)
 }

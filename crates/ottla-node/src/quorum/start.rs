@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use ottla_base::Incarnation;
 use ottla_controller::{Handle, Options, Seams};
-use ottla_metadata::Bootstrap;
+use ottla_metadata::{Bootstrap, Position};
 use ottla_net::transport::Endpoint;
 use ottla_peer::{Connections, Identity, LocalNode, MetadataFeed, Route, Submissions, join_quorum};
 use tokio::sync::{oneshot, watch};
 
-use super::{MULTI_NODE_LEVEL, Peers, Quorum, config};
+use super::{MULTI_NODE_LEVEL, Peers, Quorum, checkpoint, config};
 use crate::lifecycle::NodeContext;
 use crate::listeners::{BoundSocket, advertise, bind_endpoints};
 use crate::logs::LogDirectories;
@@ -38,8 +38,9 @@ impl Quorum {
         let mut options = config::options(settings, &context.live_settings.layers(), directories.metadata())?;
         options.has_other_voters = settings.voters.len() > 1;
         let seams = config::seams(scope, environment, directories.metadata());
+        let stored_position = checkpoint::read(directories)?;
         if settings.is_sole_voter() && settings.controller_listeners().next().is_none() {
-            return Quorum::standalone(options, seams, incarnation).await;
+            return Quorum::standalone(options, seams, incarnation, stored_position).await;
         }
         directories.metadata().keep_id()?;
         let bound =
@@ -51,11 +52,11 @@ impl Quorum {
                     error = format!("{error:#}"),
                     "failed to open the controller listener; no other node can join this one"
                 );
-                return Quorum::standalone(options, seams, incarnation).await;
+                return Quorum::standalone(options, seams, incarnation, stored_position).await;
             }
             sockets => sockets?,
         };
-        let identity = config::identity(settings, incarnation, directories);
+        let identity = config::identity(settings, incarnation, directories, stored_position);
         let (on_registered, registered) = oneshot::channel();
         let start_counter = directories.keep_raising_start_counter(registered, environment.workers.clone(), scope);
         let peer_config =
@@ -70,7 +71,12 @@ impl Quorum {
 
     /// Starts a sole voter that no other node can reach, and bootstraps the cluster if there is none. The voter is the active controller
     /// when this returns.
-    async fn standalone(options: Options, seams: Seams, incarnation: Incarnation) -> anyhow::Result<Quorum> {
+    async fn standalone(
+        options: Options,
+        seams: Seams,
+        incarnation: Incarnation,
+        stored_position: Option<Position>,
+    ) -> anyhow::Result<Quorum> {
         let defaults = options.defaults.clone();
         let controller = Handle::start(options, seams).await?;
         Ok(Quorum {
@@ -82,6 +88,7 @@ impl Quorum {
             incarnation,
             feed: None,
             is_sole_voter: true,
+            stored_position,
         })
     }
 
@@ -100,6 +107,7 @@ impl Quorum {
         let own_listener = addresses.iter().min_by_key(|(name, _)| **name != route.listener);
         let connections = Connections::by(route, scope.clone());
         let controller = Handle::start_voter(options, seams, Arc::new(connections.clone())).await?;
+        let stored_position = identity.position.clone();
         let node = LocalNode::new(identity, controller.images(), Some(controller.clone()));
         connections.introduce(node.clone());
         if let Some((name, address)) = own_listener {
@@ -117,6 +125,7 @@ impl Quorum {
             incarnation,
             feed: None,
             is_sole_voter: settings.is_sole_voter() || is_standalone(),
+            stored_position,
         };
         let (authorizer, sasl) = (security.authorizer.clone(), security.sasl.clone());
         scope.spawn(quorum.clone().serve_peers(context.clone(), sockets, authorizer, sasl));
@@ -170,6 +179,7 @@ impl Quorum {
         let feed =
             MetadataFeed::start(connections.clone(), config::voters(settings), environment.workers.clone(), scope);
         let incarnation = identity.incarnation;
+        let stored_position = identity.position.clone();
         let node = LocalNode::new(identity, feed.images(), None);
         connections.introduce(node.clone());
         let submissions = Submissions::new(connections.clone(), node.clone(), options.request_timeout);
@@ -188,6 +198,7 @@ impl Quorum {
             images,
             feed: Some(feed),
             is_sole_voter: false,
+            stored_position,
         })
     }
 }

@@ -62,6 +62,10 @@ impl Quorum {
     ) {
         let Some(Peers { connections, node }) = &self.peers else { return };
         self.wait_until_joinable().await;
+        // Below metadata level 4, each entry that a rolled back quorum writes helps to hide the rollback.
+        if self.is_sole_voter && self.reach_stored_position().await.is_err() {
+            return;
+        }
         let mut advertised = self.advertised(&settings);
         if let (DefaultHost::Unused, [voter]) = (&advertised.default_host, &settings.voters[..]) {
             advertised.default_host = DefaultHost::Named(voter.host.clone());

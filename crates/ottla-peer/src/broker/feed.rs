@@ -184,7 +184,7 @@ impl Puller {
         let received = self.received.as_ref().map(|(update, bytes)| (*update, bytes.len() as u64));
         let is_short = position.is_some() && received.is_none();
         let within = if is_short { ANSWER_MAX } else { SNAPSHOT_ANSWER_MAX };
-        let request = to_json(&FeedRequest { position, received });
+        let request = to_json(&FeedRequest { position, term_id: image.term_id(), received });
         let answer = self.connections.call(self.source, Purpose::Metadata, METADATA, &request, within).await;
         let answer = answer.map_err(|error| FeedFailure::Source(error.to_string()))?;
         match decode_piece(answer).map_err(|error| FeedFailure::Source(error.to_string()))? {

@@ -21,7 +21,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::Shared;
 use ottla_base::{BrokerEpoch, BrokerId, Entropy, Incarnation};
-use ottla_metadata::Image;
+use ottla_metadata::{Image, Position};
 use ottla_net::timer::{self, Instant};
 use ottla_net::transport::{BoxFuture, Endpoint, Stream, Transport};
 use ottla_net::{Client, TaskScope};
@@ -79,6 +79,8 @@ struct Connection {
     endpoint: Endpoint,
     /// The run of the process at the other end.
     incarnation: Incarnation,
+    /// The metadata that it had reached at the handshake.
+    position: Option<Arc<Position>>,
     /// The time since which the other node has given no sign of life though it was sent messages.
     silent_since: Arc<Mutex<Option<Instant>>>,
     /// True if the other node was found to be gone while an answer was awaited.
@@ -223,6 +225,10 @@ impl Connections {
         let opened = timer::timeout(opening_max, attempt).await;
         let connection = opened.map_err(|_| DialError::Pending { node_id })?;
         let connection = connection.map_err(|failure| CallError::NotConnected(failure.error))?;
+        if purpose.is_between_voters() && self.conflicts_with(&connection) {
+            let reason = format!("voter {node_id} has metadata that this node lacks");
+            return Err(DialError::Refused { reason }.into());
+        }
 
         connection.silent_since.lock().get_or_insert_with(timer::now);
         let answer = tokio::select! {
@@ -234,6 +240,13 @@ impl Connections {
             *connection.silent_since.lock() = None;
         }
         answer.map_err(|error| unanswered(error.to_string()))
+    }
+
+    /// Returns true if Raft must not reach the voter at the other end. It takes entries with equal terms and indexes
+    /// for equal, which they need not be after a rollback.
+    fn conflicts_with(&self, connection: &Connection) -> bool {
+        let controller = self.state.node.get().and_then(LocalNode::controller);
+        controller.zip(connection.position.as_ref()).is_some_and(|(own, position)| own.conflicts_with(position))
     }
 
     /// Waits until the process at the other end of `connection` is not there any more. A host that loses its power resets no connection,
@@ -303,6 +316,7 @@ impl State {
             version,
             endpoint,
             incarnation,
+            position: identity.position.map(Arc::new),
             silent_since: Arc::default(),
             is_gone: Arc::default(),
             probe: Arc::default(),

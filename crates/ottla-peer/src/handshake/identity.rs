@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use ottla_base::{BrokerId, DirectoryId, Generation, Incarnation, Uuid};
+use ottla_metadata::Position;
 use serde::{Deserialize, Serialize};
 
 /// A node, as it introduces itself.
@@ -29,6 +30,9 @@ pub struct Identity {
     pub is_new: bool,
     /// The metadata log, once the node knows it.
     pub generation: Option<Lineage>,
+    /// The newest metadata that the node has ever had, also before a restart.
+    #[serde(default)]
+    pub position: Option<Position>,
     /// True if the node serves partitions.
     pub is_broker: bool,
     /// The node as a member of the quorum; `None` if it is no controller.
@@ -56,6 +60,11 @@ impl Lineage {
     /// True if this log continues `other`, which has then missed a recovery of the quorum.
     pub fn continues(&self, other: &Lineage) -> bool {
         self.earlier.contains(&other.generation)
+    }
+
+    /// True if both logs were recovered from a common one, and `other` does not continue this one.
+    pub(crate) fn is_sibling_of(&self, other: &Lineage) -> bool {
+        !other.continues(self) && self.earlier.iter().any(|generation| other.earlier.contains(generation))
     }
 }
 

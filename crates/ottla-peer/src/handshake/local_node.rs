@@ -6,11 +6,12 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use ottla_base::{BrokerEpoch, BrokerId, Clock, Generation, Offset, Workers};
 use ottla_controller::Handle;
-use ottla_metadata::{Acls, Image};
+use ottla_metadata::{Acls, Image, Position};
 use ottla_replica::Replicas;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
+use super::rollback::Witnesses;
 use crate::messages::{BatchesRequest, PartitionProgress};
 use crate::replication::progress::Leading;
 use crate::{HandshakeParty, Identity, KnownNode, KnownStart, Lineage};
@@ -36,14 +37,28 @@ struct Shared {
     broker_has_come: Notify,
     /// The partitions that the node may lead, once it has them.
     leading: OnceLock<Leading>,
+    /// The position of the last handshake, and at first the stored one.
+    position: Mutex<Option<Position>>,
+    witnesses: Witnesses,
 }
 
 impl LocalNode {
     /// `identity` has the facts of this start. Those that change are taken from the newest of `images` and from `controller`, which is
     /// `None` on a node that has no vote.
     pub fn new(identity: Identity, images: watch::Receiver<Arc<Image>>, controller: Option<Handle>) -> LocalNode {
-        let (voters, callers_with_data, broker_has_come, leading) = Default::default();
-        let shared = Shared { identity, images, controller, voters, callers_with_data, broker_has_come, leading };
+        let (voters, callers_with_data, broker_has_come, leading, witnesses) = Default::default();
+        let position = Mutex::new(identity.position.clone());
+        let shared = Shared {
+            identity,
+            images,
+            controller,
+            voters,
+            callers_with_data,
+            broker_has_come,
+            leading,
+            position,
+            witnesses,
+        };
         LocalNode { shared: Arc::new(shared) }
     }
 
@@ -117,6 +132,19 @@ impl LocalNode {
         self.controller().filter(|_| node_id == self.identity().node_id)
     }
 
+    pub(super) fn witnesses(&self) -> &Witnesses {
+        &self.shared.witnesses
+    }
+
+    /// The newest metadata that the node has ever had.
+    fn position(&self, image: &Image) -> Option<Position> {
+        let mut position = self.shared.position.lock();
+        if image.cluster_id.is_some() {
+            *position = Some(position.as_ref().map_or_else(|| image.position(), |last| last.advanced_to(image)));
+        }
+        position.clone()
+    }
+
     pub(crate) fn set_voters(&self, voters: BTreeSet<BrokerId>) {
         *self.shared.voters.lock() = voters;
     }
@@ -127,6 +155,7 @@ impl LocalNode {
         let mut identity = self.shared.identity.clone();
         identity.cluster_id = image.cluster_id.or(identity.cluster_id);
         identity.is_new &= image.cluster_id.is_none();
+        identity.position = self.position(&image);
         if let Some(record) = &image.generation {
             identity.generation = Some(Lineage { generation: record.generation, earlier: record.earlier.clone() });
         }

@@ -5,6 +5,7 @@
 
 pub(crate) mod identity;
 pub(crate) mod local_node;
+pub(crate) mod rollback;
 
 use ottla_base::{BrokerId, DirectoryId, Uuid};
 use serde::{Deserialize, Serialize};
@@ -175,6 +176,8 @@ impl Pair<'_> {
         let left_behind = match (of_called.continues(of_caller), of_caller.continues(of_called)) {
             (true, _) => Some((caller, called)),
             (_, true) => Some((called, caller)),
+            // A broker follows the second recovery from one backup too. Its position keeps it from going back.
+            _ if caller.controller.is_none() && of_called.is_sibling_of(of_caller) => Some((caller, called)),
             _ => None,
         };
         if let Some((node, other)) = left_behind {
@@ -226,10 +229,24 @@ impl Pair<'_> {
         if node.start_counter > start_counter || node.incarnation == last_start.incarnation || !is_same_disk {
             return Ok(());
         }
+        // An operator has accepted the old copy by recovering the quorum from it.
+        if let (Some(own), Some(known_in)) = (&node.generation, &other.generation)
+            && own.generation != known_in.generation
+            && !known_in.continues(own)
+        {
+            return Ok(());
+        }
+
+        let for_quorum = match node.controller {
+            Some(_) => {
+                "; but if most controllers have only old copies, stop them all and run `ottla quorum recover` on one"
+            }
+            None => "",
+        };
         Err(self.refuse(node, other, |node_name, _| {
             format!(
                 "{node_name} has the start counter {}, but the cluster has seen {start_counter}: its disk is an old copy that may lack \
-                 acknowledged writes; start it on its newest disk or, if that is lost, with empty log.dirs, and keep this copy",
+                 acknowledged writes; start it on its newest disk or, if that is lost, with empty log.dirs, and keep this copy{for_quorum}",
                 node.start_counter
             )
         }))

@@ -20,6 +20,7 @@ fn node(node_id: u8) -> HandshakeParty {
         start_counter: 5,
         directories: vec![directory_id],
         cluster_id: Some(id(50)),
+        position: None,
         is_new: false,
         generation: Some(Lineage { generation: Generation(id(60)), earlier: Vec::new() }),
         is_broker: true,

@@ -4,6 +4,7 @@
 //! They are one program, and run side by side. So a test asserts a time only with room for a busy machine, or only in a proof, which runs
 //! its tests alone. One that does nothing but measure is ignored here, and names its proof.
 
+mod accidents;
 mod admin;
 mod admin_pages;
 mod avro;

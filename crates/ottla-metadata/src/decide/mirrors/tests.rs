@@ -144,7 +144,7 @@ fn copy_without_records_may_begin_again_at_a_higher_offset() {
 #[test]
 fn recovery_of_the_quorum_pauses_a_mirror() {
     let mut cluster = mirroring();
-    cluster.submit(&crate::RecoverQuorum {}).unwrap();
+    cluster.submit(&crate::RecoverQuorum::at(ottla_base::Timestamp(0))).unwrap();
     assert_eq!(cluster.mirror().state, MirrorState::Paused);
 }
 

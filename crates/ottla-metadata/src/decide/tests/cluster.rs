@@ -164,7 +164,7 @@ fn entries_about_200_000_partitions_fit_into_the_log() {
     let broker_epoch = cluster.broker_epoch(0);
     measure(&cluster.decide(&FenceBroker { broker_id: BrokerId(0), broker_epoch }).records);
     measure(&cluster.decide(&cluster.registration(0, 2, false)).records);
-    measure(&cluster.decide(&RecoverQuorum {}).records);
+    measure(&cluster.decide(&RecoverQuorum::at(ottla_base::Timestamp(0))).records);
     assert!(sizes.iter().all(|mib| *mib < 24), "{sizes:?} MiB");
 }
 

@@ -19,6 +19,7 @@ fn step_of(own: i32, change: impl FnOnce(&mut [Result<Identity, DialError>])) ->
             start_counter: 1,
             directories: vec![directory_id],
             cluster_id: None,
+            position: None,
             is_new: true,
             generation: None,
             is_broker: true,

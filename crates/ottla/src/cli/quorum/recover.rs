@@ -10,11 +10,12 @@ use crate::cli::terminal::output::write_to_stdout;
 /// The arguments of `ottla quorum recover`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The last resort when a majority of the voters is permanently lost. Stop one of the surviving controllers, and run
-this with its usual configuration. Then start it: it is now the only voter. The other controllers rejoin as observers
-when they start; promote them with `ottla quorum add`.
+    after_help = "The last resort when a majority of the voters is permanently lost, or was restored from an older copy. Stop all
+controllers, and run this with the usual configuration of the one that has the newest metadata. Then start it: it is now
+the only voter. The other controllers rejoin as observers when they start; promote them with `ottla quorum add`.
 
 Run `ottla broker unregister` for each broker that is permanently lost, or its partitions keep waiting for it.
+Deletion stays paused until `ottla cluster resume-deletion`.
 
 The latest metadata changes may be lost. If a majority can still be started, start it instead: if it came back after a
 recovery, there would be two clusters (split brain).
@@ -37,7 +38,7 @@ pub(super) fn run(recover: &Recover) -> anyhow::Result<()> {
     if !recover.yes {
         confirm(&format!(
             "this makes node {node} the only voter, and its metadata log the cluster's. Continue only if a majority of the voters is \
-             permanently lost: if it came back, there would be two clusters"
+             permanently lost or restored from an older copy: if it came back, there would be two clusters"
         ))?;
     }
     let recovered = in_environment(&loaded, |environment, _| recover_quorum(&environment, &loaded))?;

@@ -52,6 +52,11 @@ pub(super) struct Start {
     /// A cluster that `ottla mirror create` can copy from; short for the setting mirror.source.NAME.bootstrap.servers
     #[arg(long = "mirror-source", value_name = "NAME=HOST:PORT", value_parser = parse_mirror_source)]
     mirror_sources: Vec<String>,
+
+    /// All disks were restored from a backup: pause deletion, and skip the ids that were issued since; short for the setting
+    /// restored.from.backup=true
+    #[arg(long)]
+    restored: bool,
 }
 
 /// Reads `NAME=HOST:PORT[,..]` as the setting that it is short for.
@@ -68,7 +73,11 @@ pub(super) fn run(start: &Start) -> anyhow::Result<()> {
 fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
     let loggers = logging::init(format)?;
     tracing::info!("{}", screen::version());
-    let examination = start.extra_listeners.examine(&start.sources, &start.mirror_sources)?;
+    let mut overrides = start.mirror_sources.clone();
+    if start.restored {
+        overrides.push("restored.from.backup=true".to_owned());
+    }
+    let examination = start.extra_listeners.examine(&start.sources, &overrides)?;
     Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!(code = "config-warning", "{line}"));
     let mut loaded = examination.into_configuration()?;
     identity::adopt_cluster_id(&OsDisk, &mut loaded.broker)?;

@@ -1,0 +1,80 @@
+//! The ids and epochs with which a cluster continues after its state may have been rolled back.
+//!
+//! Adding a constant would give the same ids at the second restore of one backup. The wall clock is not restored, and
+//! runs faster than a cluster uses ids, so it gives a floor. Ids only have to differ, and also get a random gap in case
+//! the clock is wrong. Epochs have to rise: the logs correct them (`fencing.rs`).
+
+use ottla_base::{Entropy, LeaderEpoch, PartitionEpoch, ProducerId, Timestamp};
+
+use crate::Partition;
+
+/// The time at which the floors are zero: the beginning of 2025.
+const ORIGIN: Timestamp = Timestamp(1_735_689_600_000);
+
+/// No skip goes beyond this value, so that a clock far in the future cannot use up 31 bits.
+const FLOOR_MAX: i32 = 2_000_000_000;
+
+/// The least number of epochs or schema ids that are skipped.
+pub(super) const MARGIN: i32 = 10_000;
+
+/// The bound of the random gap in schema ids.
+const SCHEMA_ID_GAP: u64 = 1_000_000;
+
+/// The rise of the floor of producer ids. They stay below 2^53, which JSON readers can hold.
+const PRODUCER_IDS_PER_SECOND: i64 = 1 << 21;
+
+/// The least number of producer ids that are skipped, and the bound of their random gap.
+const PRODUCER_ID_MARGIN: i64 = 1 << 40;
+
+/// An epoch beyond all that may have followed `epoch` until `now`.
+pub fn skip_epoch(epoch: i32, now: Timestamp) -> i32 {
+    let skipped = epoch.saturating_add(MARGIN).max(seconds_at(now));
+    skipped.min(FLOOR_MAX).max(epoch.saturating_add(1))
+}
+
+/// A schema id beyond all that may have followed `schema_id` until `now`.
+pub fn skip_schema_id(schema_id: i32, now: Timestamp, entropy: &dyn Entropy) -> i32 {
+    let floor = skip_epoch(schema_id, now);
+    let gap = entropy.below(SCHEMA_ID_GAP) as i32;
+    floor.saturating_add(gap).min(FLOOR_MAX).max(floor)
+}
+
+/// A producer id beyond all that may have followed `producer_id` until `now`.
+pub(super) fn skip_producer_id(producer_id: ProducerId, now: Timestamp, entropy: &dyn Entropy) -> ProducerId {
+    let floor = producer_id.0.max(i64::from(seconds_at(now)) * PRODUCER_IDS_PER_SECOND);
+    let gap = PRODUCER_ID_MARGIN + entropy.below(PRODUCER_ID_MARGIN as u64) as i64;
+    ProducerId(floor.saturating_add(gap))
+}
+
+/// `partition` with both epochs skipped.
+pub(super) fn skip_epochs(partition: &Partition, now: Timestamp) -> Partition {
+    Partition {
+        leader_epoch: LeaderEpoch(skip_epoch(partition.leader_epoch.0, now)),
+        partition_epoch: PartitionEpoch(skip_epoch(partition.partition_epoch.0, now)),
+        ..partition.clone()
+    }
+}
+
+/// `partition` with a leader epoch beyond `logged`, the epoch of a batch in one of its logs.
+pub(super) fn skip_logged_epoch(partition: &Partition, logged: LeaderEpoch) -> Partition {
+    let leader_epoch = LeaderEpoch(logged.0.min(FLOOR_MAX)).max(partition.leader_epoch);
+    skip_epochs(&Partition { leader_epoch, ..partition.clone() }, ORIGIN)
+}
+
+fn seconds_at(now: Timestamp) -> i32 {
+    (now.0.saturating_sub(ORIGIN.0) / 1000).clamp(0, FLOOR_MAX.into()) as i32
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn epochs_rise_with_any_clock_and_are_not_used_up() {
+        let day = |n: i64| Timestamp(ORIGIN.0 + n * 86_400_000);
+        assert_eq!([skip_epoch(7, day(1)), skip_epoch(7, day(2))], [86_400, 172_800]);
+        assert_eq!(skip_epoch(7, Timestamp(0)), 7 + MARGIN);
+        assert_eq!(skip_epoch(7, Timestamp(i64::MAX)), FLOOR_MAX);
+        assert_eq!(skip_epoch(FLOOR_MAX, day(1)), FLOOR_MAX + 1);
+    }
+}

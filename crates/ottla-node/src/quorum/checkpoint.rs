@@ -1,0 +1,147 @@
+//! The file `metadata-checkpoint`: the [`Position`] that this node has reached. **This shapes bytes on disk.**
+//!
+//! Every log directory has one, beside the partitions and outside the metadata log, so that it outlives a restore of
+//! the metadata. It has a line of JSON, and a line with the CRC-32C of that in hexadecimal. It is written after each
+//! change, and nothing waits for it: a failover must not take another sync.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_base::Lane;
+use ottla_metadata::Position;
+use ottla_net::{TaskScope, offload, timer};
+use ottla_storage::LogDirectory;
+use ottla_storage::disk::{self, atomic_write, read_file};
+
+use super::Quorum;
+use crate::lifecycle::{DRAIN_MAX, NodeContext};
+use crate::logs::LogDirectories;
+
+const FILE_NAME: &str = "metadata-checkpoint";
+const FILE_BYTES_MAX: u64 = 1 << 20;
+
+/// The least time between two writes, so that a burst of changes shares one.
+const WRITE_PAUSE: Duration = Duration::from_millis(20);
+
+/// The backoff after a failed write.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The tasks that keep the files current.
+pub(crate) struct MetadataCheckpoints {
+    scope: TaskScope,
+}
+
+impl MetadataCheckpoints {
+    /// Starts a task for each directory, so that a disk that hangs delays no other.
+    pub(crate) fn start(context: &NodeContext, quorum: &Quorum, directories: &LogDirectories) -> MetadataCheckpoints {
+        let scope = context.scope.child("metadata checkpoints", context.environment.control.clone());
+        for directory in directories.all() {
+            scope.spawn(keep_current(context.clone(), quorum.clone(), directory.clone(), scope.stopping()));
+        }
+        MetadataCheckpoints { scope }
+    }
+
+    /// Writes the last position.
+    pub(crate) async fn stop(&self) {
+        self.scope.stop(DRAIN_MAX).await;
+    }
+}
+
+async fn keep_current(
+    context: NodeContext,
+    quorum: Quorum,
+    directory: Arc<LogDirectory>,
+    stopping: impl Future<Output = ()>,
+) {
+    tokio::pin!(stopping);
+    let mut images = quorum.images();
+    let mut position = quorum.stored_position.clone().unwrap_or_else(|| quorum.image().position());
+    let mut is_stopping = false;
+
+    while directory.health().failure().is_none() {
+        position = position.advanced_to(&images.borrow_and_update());
+        let (target, text) = (directory.clone(), encode(&position));
+        let write = move || atomic_write(&**target.disk(), &target.path().join(FILE_NAME), text.as_bytes());
+        let written = offload(&*context.environment.workers, Lane::Background, write).await;
+        if is_stopping {
+            return;
+        }
+
+        let mut pause = WRITE_PAUSE;
+        if let Err(error) = written {
+            // The other writers of the directory report a full or failed disk.
+            tracing::debug!(%error, "failed to write the metadata checkpoint");
+            images.mark_changed();
+            pause = RETRY_INTERVAL;
+        }
+        is_stopping = tokio::select! {
+            biased;
+            () = &mut stopping => true,
+            changed = async { timer::sleep(pause).await; images.changed().await } => changed.is_err(),
+        };
+        if is_stopping && !images.has_changed().unwrap_or(false) {
+            return;
+        }
+    }
+}
+
+/// The newest position in any directory. Blocks.
+pub(super) fn read(directories: &LogDirectories) -> disk::Result<Option<Position>> {
+    let mut positions = Vec::new();
+    for directory in directories.all() {
+        let path = directory.path().join(FILE_NAME);
+        let Some(bytes) = read_file(&**directory.disk(), &path, FILE_BYTES_MAX)? else { continue };
+        match decode(&bytes) {
+            Some(position) => positions.push(position),
+            None => {
+                tracing::warn!(code = "metadata-checkpoint-corrupt", file = %path.display(), "ignored a corrupt metadata checkpoint")
+            }
+        }
+    }
+    Ok(positions.into_iter().max_by_key(|position| (position.earlier.len(), position.offset)))
+}
+
+/// Removes the files, so that the node accepts the metadata that it has. Blocks.
+pub(super) fn remove(directories: &LogDirectories) -> disk::Result<()> {
+    for directory in directories.all() {
+        match directory.disk().remove_file(&directory.path().join(FILE_NAME)) {
+            Err(error) if error.is_not_found() => {}
+            removed => removed.and_then(|()| directory.sync_names())?,
+        }
+    }
+    Ok(())
+}
+
+fn encode(position: &Position) -> String {
+    let json = serde_json::to_string(position).expect("a position has no map");
+    format!("{json}\n{:08x}\n", crc32c::crc32c(json.as_bytes()))
+}
+
+fn decode(bytes: &[u8]) -> Option<Position> {
+    let (json, checksum) = str::from_utf8(bytes).ok()?.split_once('\n')?;
+    if u32::from_str_radix(checksum.trim(), 16) != Ok(crc32c::crc32c(json.as_bytes())) {
+        return None;
+    }
+    serde_json::from_str(json).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_base::{Offset, Uuid};
+
+    use super::*;
+
+    #[test]
+    fn a_flipped_bit_never_gives_another_position() {
+        let position =
+            Position { generation: None, earlier: Vec::new(), term: Some(Uuid([7; 16])), offset: Offset(41) };
+        let bytes = encode(&position).into_bytes();
+        assert_eq!(decode(&bytes).as_ref(), Some(&position));
+
+        for bit in 0..bytes.len() * 8 {
+            let mut flipped = bytes.clone();
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            assert!(decode(&flipped).is_none_or(|decoded| decoded == position), "bit {bit}");
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! The steps of a start that keep a node from acting on older metadata than it has had.
+
+use std::time::Duration;
+
+use anyhow::bail;
+use ottla_metadata::{Relation, RestoreCluster};
+use ottla_net::timer;
+use ottla_peer::ROLLBACK_REMEDY;
+
+use super::Quorum;
+use crate::lifecycle::NodeContext;
+
+/// The interval at which a node that waits checks whether its own controller has been elected.
+const ELECTION_CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+impl Quorum {
+    /// Waits until the metadata has reached this node's stored position. Errors: it never will.
+    pub(crate) async fn reach_stored_position(&self) -> anyhow::Result<()> {
+        let Some(stored) = &self.stored_position else { return Ok(()) };
+        let mut images = self.images();
+        loop {
+            let image = images.borrow_and_update().clone();
+            let relation = image.relation_of(stored);
+            if relation.is_acceptable() {
+                return Ok(());
+            }
+
+            // A voter with a log from before a recovery discards it once it meets the recovered quorum.
+            let may_catch_up =
+                relation == Relation::Ahead || image.generation_id().is_some_and(|id| stored.earlier.contains(&id));
+            let is_elected = self.controller.as_ref().is_some_and(|own| own.is_active() && own.conflicts_with(stored));
+            if is_elected || !may_catch_up {
+                let remedy = if image.metadata_level() < super::MULTI_NODE_LEVEL {
+                    "put the newest __cluster_metadata-0 back or, if it is lost, run `ottla quorum recover`"
+                } else {
+                    ROLLBACK_REMEDY
+                };
+                bail!(
+                    "the metadata lacks changes that this node has seen, as after a restore from an older copy: {remedy}"
+                );
+            }
+
+            if let Ok(changed) = timer::timeout(ELECTION_CHECK_INTERVAL, images.changed()).await {
+                changed?;
+            }
+        }
+    }
+
+    /// Returns true if the metadata may lack changes that this node had applied before its start.
+    pub(crate) fn has_missed_recovery(&self) -> bool {
+        self.stored_position.as_ref().is_some_and(|stored| !self.image().includes(stored))
+    }
+
+    /// Pauses deletion and skips ids if the operator says that all disks were restored, which no node can detect.
+    pub(crate) async fn report_restore(&self, context: &NodeContext) -> anyhow::Result<()> {
+        if !context.settings.node.restored_from_backup {
+            return Ok(());
+        }
+
+        self.submit(RestoreCluster { now: context.environment.clock.wall() }).await?;
+        tracing::warn!(
+            code = "restored-from-backup",
+            "paused deletion after a restore: run `ottla cluster resume-deletion`, and leave out --restored at the next start"
+        );
+        Ok(())
+    }
+}

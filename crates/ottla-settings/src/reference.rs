@@ -103,6 +103,7 @@ fn write_ignored(page: &mut String, subject: &Subject) -> std::fmt::Result {
 fn update_mode(setting: &Setting) -> Option<&'static str> {
     match setting.update {
         _ if setting.scope != Scope::Broker => None,
+        _ if setting.is_dynamic_only => Some("cluster-wide only. It cannot be set in a node's configuration"),
         _ if setting.is_shared => {
             Some("cluster-wide only. The initial value comes from the node that bootstraps the cluster")
         }

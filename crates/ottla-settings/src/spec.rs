@@ -117,6 +117,9 @@ pub(crate) struct Setting {
     /// True if the controller decides by the setting, so that it has one value in a cluster. It can be altered for all brokers, whatever
     /// `update` says, and never for one.
     pub(crate) is_shared: bool,
+    /// True if the setting is state of the cluster, which only the metadata can hold. A node's configuration must not
+    /// have it.
+    pub(crate) is_dynamic_only: bool,
     /// The settings that give this one its value while it is not set, strongest first. A topic setting lists the
     /// broker settings that give its default.
     pub(crate) synonyms: &'static [Synonym],
@@ -144,6 +147,7 @@ impl Setting {
             scope: Scope::Broker,
             update: Update::ReadOnly,
             is_shared: false,
+            is_dynamic_only: false,
             synonyms: &[],
             deviation: None,
             ours: false,
@@ -241,6 +245,10 @@ impl Setting {
 
     pub(crate) const fn shared(self) -> Setting {
         Setting { is_shared: true, ..self }
+    }
+
+    pub(crate) const fn dynamic_only(self) -> Setting {
+        Setting { is_dynamic_only: true, ..self.cluster_wide().shared() }
     }
 
     /// Makes this a group's setting whose default comes from these broker settings.

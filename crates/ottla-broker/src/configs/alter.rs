@@ -28,12 +28,14 @@ use crate::validation;
 const TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The settings of all brokers that [`Mode::Replace`] leaves alone unless they are named. Kafka has them in each node's
-/// file, or does not delete them, so no client means to.
-const KEPT: [&str; 5] = [
+/// file, does not delete them, or does not know them, so no client means to.
+const KEPT: [&str; 7] = [
     "default.replication.factor",
+    "deletion.paused",
     "log.write.caching",
     "min.insync.replicas",
     "num.partitions",
+    "schema.registry.id.min",
     "unclean.leader.election.enable",
 ];
 

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ottla_base::{Clock, Lane, PartitionIndex, TopicId, Workers};
+use ottla_broker::topics::internal::is_internal_in;
 use ottla_broker::{PublishedImage, is_internal};
 use ottla_net::{offload, timer};
 use ottla_replica::{Error, Partition, Replicas};
@@ -95,6 +96,15 @@ impl LogCleaner {
         storage.log_cleaner_enable && storage.log_cleaner_threads > 0 && self.cluster_clock.is_own_trusted()
     }
 
+    /// Returns true if the cleaner may work on `partition` now. While deletion is paused, it still compacts the logs of
+    /// coordinators, which must stay small enough to load, and frees what users have trimmed from streams.
+    fn may_clean(&self, partition: &Partition) -> bool {
+        let is_paused = self.settings.get().storage.deletion_paused
+            && partition.config().log.compaction.is_some()
+            && !is_internal_in(&self.published.get(), partition.topic_partition().topic.as_str());
+        self.is_on() && !is_paused
+    }
+
     async fn clean_directory(&self, logs: &DirectoryLogs) {
         loop {
             sleep_from(timer::now(), || self.settings.get().storage.log_cleaner_backoff.max(BACKOFF_MIN)).await;
@@ -102,16 +112,18 @@ impl LogCleaner {
                 return;
             }
             let mut partitions = logs.partitions(&self.replicas);
-            partitions.retain(|partition| is_cleaned(partition));
+            partitions.retain(|partition| is_cleaned(partition) && self.may_clean(partition));
             self.skip_uncleanable(&mut partitions);
-            if partitions.is_empty() || !self.is_on() {
+            if partitions.is_empty() {
                 continue;
             }
             // A round may take hours, and must not keep the files of deleted partitions open meanwhile.
             let round: Vec<_> = partitions.iter().map(Arc::downgrade).collect();
             self.roll(partitions).await;
             for partition in round {
-                if let Some(partition) = partition.upgrade().filter(|it| self.is_on() && it.is_in(logs.directory())) {
+                if let Some(partition) =
+                    partition.upgrade().filter(|it| self.may_clean(it) && it.is_in(logs.directory()))
+                {
                     self.record_outcome(&partition, self.compact(logs, &partition).await);
                 }
             }
@@ -190,11 +202,11 @@ impl LogCleaner {
     async fn run(&self, partition: &Arc<Partition>, compaction: Compaction) -> Result<CompactionReport, Error> {
         let (mut report, mut next) = (compaction.report(), Some(compaction));
         while let Some(mut compaction) = next {
-            let (partition, is_on, began, bytes_before) =
-                (partition.clone(), self.is_on(), timer::now(), report.io_bytes);
+            let (partition, may_clean, began, bytes_before) =
+                (partition.clone(), self.may_clean(partition), timer::now(), report.io_bytes);
             // A compaction that has ended is dropped by its job, because closing the replaced files takes time.
             let step = move || {
-                if is_on {
+                if may_clean {
                     partition.compact(&mut compaction)?
                 } else {
                     compaction.abandon()

@@ -10,7 +10,7 @@ use std::time::Duration;
 use ottla_base::{Clock, Instant, Lane, Offset, PartitionIndex, Timestamp, TopicId, Workers};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, Replicas};
-use ottla_settings::BrokerSettings;
+use ottla_settings::{BrokerSettings, LiveSettings};
 use ottla_storage::{Checkpoint, Deletion, LogDirectory, ReplaceError};
 
 use super::ClusterClock;
@@ -25,6 +25,7 @@ pub(crate) struct Housekeeping {
     replicas: Arc<Replicas>,
     clock: Arc<dyn Clock>,
     cluster_clock: Arc<ClusterClock>,
+    settings: LiveSettings,
     intervals: Intervals,
 }
 
@@ -99,6 +100,7 @@ impl Housekeeping {
                 replicas: storage.replicas.clone(),
                 clock: context.environment.clock.clone(),
                 cluster_clock: context.cluster_clock.clone(),
+                settings: context.live_settings.clone(),
                 intervals: Intervals::of(&context.settings),
             };
             housekeeping.spawn(context.environment.workers.clone(), &context.scope)
@@ -230,8 +232,11 @@ impl Housekeeping {
         self.partitions().iter().map(progress_of).collect()
     }
 
-    /// Applies retention to `partition`, by age only if the clock can be trusted.
+    /// Applies retention to `partition` unless deletion is paused, and by age only if the clock can be trusted.
     fn retain(&self, partition: &Partition, now: Timestamp) -> Result<Deletion, ottla_replica::Error> {
+        if self.settings.get().storage.deletion_paused {
+            return partition.trim_to_log_start(now);
+        }
         if self.cluster_clock.is_own_trusted() { partition.retain(now) } else { partition.retain_by_size(now) }
     }
 

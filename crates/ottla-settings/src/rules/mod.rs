@@ -30,7 +30,8 @@ use crate::layers::Layers;
 /// are not allowed, and `broker` has the defaults in their place.
 pub(crate) fn broker_conflicts(broker: &BrokerSettings, layers: &Layers) -> Vec<Conflict> {
     let values = Values::of_broker(layers);
-    let of_node = node::conflicts(values).into_iter().chain(cluster::conflicts(broker, values));
+    let of_node =
+        node::conflicts(values).into_iter().chain(node::dynamic_only(layers)).chain(cluster::conflicts(broker, values));
     let of_access = authorization::conflicts(broker, values).into_iter().chain(console::conflicts(broker, values));
     let of_services = broker.resp_conflicts(layers).into_iter().chain(registry::conflicts(broker, values));
     of_node.chain(of_access).chain(of_services).chain(logs::broker_conflicts(layers)).collect()
@@ -60,6 +61,14 @@ a:4: max.connections.per.ip (0) lets no client connect: for no limit, leave it o
 a:2: log.cleaner.min.compaction.lag.ms (50) must be at most log.cleaner.max.compaction.lag.ms (46, a:3)
 a:1: log.retention.hours (0) would delete every record; for no limit, set -1";
         assert_eq!(refused, expected);
+    }
+
+    #[test]
+    fn state_of_the_cluster_is_rejected_in_the_configuration_of_a_node() {
+        for setting in ["deletion.paused=true", "deletion.paused=false", "schema.registry.id.min=7"] {
+            let error = load(None, &[setting.to_owned()]).map(|_| ()).unwrap_err().to_string();
+            assert!(error.contains("is only a dynamic config"), "{error}");
+        }
     }
 
     #[test]

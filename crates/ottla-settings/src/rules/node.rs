@@ -2,11 +2,21 @@
 //! `KafkaConfig.validateValues`.
 
 use super::values::{Conflict, Values};
+use crate::layers::Layers;
 
 pub(super) fn conflicts(values: Values<'_>) -> Vec<Conflict> {
     let conflicts =
         [two_ids(values), request_budget(values), address_without_connections(values), compaction_lags(values)];
     conflicts.into_iter().flatten().collect()
+}
+
+/// A static value of a setting that only the metadata can hold would be ignored. Kafka has no such settings.
+pub(super) fn dynamic_only(layers: &Layers) -> impl Iterator<Item = Conflict> {
+    let configured = layers.statics.keys().filter_map(|name| layers.table.broker(name));
+    configured.filter(|setting| setting.is_dynamic_only).map(|setting| {
+        let fault = "is only a dynamic config: remove it here, and set it with `ottla config alter --cluster`";
+        Values::of_broker(layers).conflict(setting.name, fault)
+    })
 }
 
 fn two_ids(values: Values<'_>) -> Option<Conflict> {

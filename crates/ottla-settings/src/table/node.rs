@@ -22,6 +22,10 @@ settings! {
 
         /// Rack or availability zone of the broker. A partition's replicas are spread across racks.
         broker_rack: Option<String> = Setting::string("broker.rack");
+
+        /// Declares that all disks of the cluster were restored from a backup, as `ottla start --restored` does. The
+        /// cluster pauses deletion, and skips the ids that it may have issued after the backup. Set it for one startup.
+        restored_from_backup: bool = Setting::boolean("restored.from.backup").default("false").ours();
     }
 
     names {

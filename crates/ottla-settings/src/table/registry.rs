@@ -26,4 +26,10 @@ settings! {
         /// header are rejected.
         hosts: Vec<String> = Setting::list("registry.hosts").default("").ours();
     }
+
+    names {
+        /// Lowest id that the registry assigns to a new schema. A quorum recovery or a restore raises it, so that no
+        /// id is issued twice.
+        _ = Setting::int("schema.registry.id.min").default("1").at_least(1).dynamic_only().ours();
+    }
 }

@@ -28,6 +28,10 @@ settings! {
         num_recovery_threads_per_data_dir: usize = Setting::int("num.recovery.threads.per.data.dir").default("2")
             .at_least(1);
 
+        /// Pauses retention, the compaction of users' topics, the expiry of committed offsets, and the removal of
+        /// replicas. A quorum recovery or a restore sets it, and `ottla cluster resume-deletion` removes it.
+        deletion_paused: bool = Setting::boolean("deletion.paused").default("false").dynamic_only().ours();
+
         /// Interval between retention checks.
         log_retention_check_interval: Duration = Setting::long("log.retention.check.interval.ms").default("300000")
             .at_least(1);

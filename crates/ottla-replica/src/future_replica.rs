@@ -15,7 +15,10 @@ use std::sync::Arc;
 use arc_swap::ArcSwapOption;
 use ottla_base::{Offset, Timestamp};
 use ottla_storage::disk::sync_each;
-use ottla_storage::{Access, Condition, FileToken, FutureLog, Log, LogDirectory, LogReader, ReadRequest};
+use ottla_storage::{
+    Access, Condition, FileToken, FutureLog, Log, LogDirectory, LogReader, LogStartReason, ReadRequest,
+    TruncationReason,
+};
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::follower::{append, diverging_offset};
@@ -230,7 +233,7 @@ impl LogCopy {
         check_takes(self.future.directory(), bytes, now)?;
         let log = self.future.log();
         append(log, records, now)?;
-        log.advance_log_start_offset(offsets.start, Offset::MAX)?;
+        log.advance_log_start_offset(offsets.start, Offset::MAX, LogStartReason::Original)?;
         self.unsynced_bytes += bytes;
         if self.unsynced_bytes >= UNSYNCED_BYTES_MAX {
             self.unsynced_bytes = 0;
@@ -268,9 +271,13 @@ impl LogCopy {
                     return Ok(Some(offsets));
                 }
                 Ok(Some(divergence)) if is_usable => {
-                    copy.truncate_to(copy.independent_end(diverging_offset(copy, end, divergence)), now)?;
+                    copy.truncate_to(
+                        copy.independent_end(diverging_offset(copy, end, divergence)),
+                        TruncationReason::OutdatedCopy,
+                        now,
+                    )?;
                 }
-                _ => copy.truncate_fully_and_start_at(offsets.start, now)?,
+                _ => copy.truncate_fully_and_start_at(offsets.start, TruncationReason::OutdatedCopy, now)?,
             }
         }
     }

@@ -5,6 +5,7 @@
 //! - `transactions.rs`: the guards under which transactions begin, and the markers that end them.
 //! - `unsynced.rs`: records that wait for a sync, which clients may already consider written.
 //! - `log_start.rs`: deleting the records before an offset, durably.
+//! - `losses.rs`: lost records, until an operator acknowledges them.
 //! - `maintenance.rs`: retention, compaction, checkpoints and other background work.
 //! - `queue/`: the due index, and retention that waits for queues.
 //! - `stream/`: append times that never go back, and the reads and appends of Redis streams.
@@ -29,6 +30,7 @@ mod leader;
 mod log_dir_binding;
 mod log_start;
 mod lookup;
+mod losses;
 mod maintenance;
 mod mirror;
 mod partition;

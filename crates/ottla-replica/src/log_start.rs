@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use ottla_base::{Offset, OffsetWatch, Wait};
+use ottla_storage::LogStartReason;
 
 use crate::{Error, Partition};
 
@@ -36,7 +37,11 @@ impl Partition {
             return Err(Error::OffsetNotAvailable { high_watermark, epoch_start: leader.epoch_start() });
         }
         let (low_watermark, fetches) = (leader.low_watermark().clone(), leader.log_end().cloned());
-        let has_moved = state.log.advance_log_start_offset(offset.unwrap_or(high_watermark), high_watermark)?;
+        let has_moved = state.log.advance_log_start_offset(
+            offset.unwrap_or(high_watermark),
+            high_watermark,
+            LogStartReason::DeleteRecords,
+        )?;
         let wait = low_watermark.wait(state.log.log_start_offset());
         self.publish_and_flush(state);
         if has_moved {

@@ -51,7 +51,7 @@ impl Partition {
         let is_sound = assignment.leader.is_some() && own.is_in_sync && own.is_active;
         state.may_have_copied_gaps =
             assignment.is_recovering || (state.may_have_copied_gaps && (!is_sound || self.has_set_aside()));
-        let repaired = if is_sound { state.log.on_in_sync() } else { Ok(false) };
+        let repaired = if is_sound { self.on_in_sync(&mut state) } else { Ok(false) };
         self.publish_and_flush(state);
         if is_new_epoch {
             self.interrupt_waits();

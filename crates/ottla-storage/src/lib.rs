@@ -54,7 +54,10 @@ pub use formats::partition_metadata::{mark_lacking, read_topic_id};
 pub use index::txn::AbortedTxn;
 pub use journal::{Erasure, Journal, Replayed, Tail};
 pub use log::token::FileToken;
-pub use log::{AppendInfo, Comparison, Condition, FutureLog, Log, LogOpenOptions, LogOutline, RecoveryPoint, Repair};
+pub use log::{
+    AppendInfo, Comparison, Condition, FutureLog, Log, LogHistory, LogOpenOptions, LogOutline, LogStartReason,
+    Preserved, RecoveryPoint, Redundancy, Repair, TruncationReason,
+};
 pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadPacer, ReadRequest, RecordLocation, TimestampOffset};
 pub use recovery::{Cut, RecoveryReport};

@@ -22,7 +22,7 @@ use ottla_storage::disk::{self, ensure_dir};
 use ottla_storage::flush::{FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSeams};
 use ottla_storage::{
     Access, Ballast, DirectoryFailure, DirectoryHealth, Log, LogConfig, LogEnvironment, LogOpenOptions, LogReader,
-    ReadRequest, RecoveryReport,
+    LogStartReason, ReadRequest, RecoveryReport, TruncationReason,
 };
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
@@ -149,7 +149,10 @@ impl LogStore {
         let start = start_of(state.quorum.purged);
         if state.log.log_end_offset() < start {
             // A snapshot was installed, and the power failed before the log was restarted behind it.
-            state.log.truncate_fully_and_start_at(start, self.shared.clock.wall()).map_err(io::Error::other)?;
+            state
+                .log
+                .truncate_fully_and_start_at(start, TruncationReason::Raft, self.shared.clock.wall())
+                .map_err(io::Error::other)?;
         }
         self.shared.sync_now(&mut state)
     }
@@ -290,7 +293,8 @@ impl Shared {
     fn begin_at(&self, log: &mut Log, first: Offset) -> io::Result<()> {
         let end = log.log_end_offset();
         if first > end && log.log_start_offset() == end {
-            log.truncate_fully_and_start_at(first, self.clock.wall()).map_err(io::Error::other)?;
+            log.truncate_fully_and_start_at(first, TruncationReason::Raft, self.clock.wall())
+                .map_err(io::Error::other)?;
         }
         Ok(())
     }
@@ -416,7 +420,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let recovery_point = {
             let mut state = self.shared.state.lock();
             let end = last.map_or(start_of(state.quorum.purged), |last| offset_of(&last) + 1);
-            state.log.truncate_to(end, self.shared.clock.wall()).map_err(io::Error::other)?;
+            state.log.truncate_to(end, TruncationReason::Raft, self.shared.clock.wall()).map_err(io::Error::other)?;
             state.last = state.last.min(last.or(state.quorum.purged));
             self.shared.write_progress(&state)?;
             state.log.recovery_point()
@@ -435,9 +439,12 @@ impl RaftLogStorage<TypeConfig> for LogStore {
                 (start_of(state.quorum.purged), state.log.log_end_offset(), self.shared.clock.wall());
             state.last = state.last.max(state.quorum.purged);
             if end < start {
-                return state.log.truncate_fully_and_start_at(start, now).map_err(io::Error::other);
+                return state
+                    .log
+                    .truncate_fully_and_start_at(start, TruncationReason::Raft, now)
+                    .map_err(io::Error::other);
             }
-            state.log.advance_log_start_offset(start, end).map_err(io::Error::other)?;
+            state.log.advance_log_start_offset(start, end, LogStartReason::Snapshot).map_err(io::Error::other)?;
             state.log.delete_old_segments(end, now).map_err(io::Error::other)?
         };
         let delete = move || deletion.rename().and_then(|()| deletion.remove());

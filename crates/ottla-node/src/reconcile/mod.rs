@@ -3,8 +3,10 @@
 //! - `publisher.rs`: [`MetadataPublisher`], which applies the difference between two images.
 //! - `replica_store.rs`: opens and creates replicas. `removal.rs`: deletes them.
 //! - `roles.rs`: makes them leaders and followers.
+//! - `log_history.rs`: the offsets that a log is known to have had.
 //! - `partition_config.rs`: turns a topic's configs into the configuration of its partitions.
 
+mod log_history;
 mod partition_config;
 mod publisher;
 mod removal;

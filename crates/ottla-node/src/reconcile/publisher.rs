@@ -332,6 +332,7 @@ impl MetadataPublisher {
                 others_have_it: partition.isr.iter().chain(&partition.elr).any(|id| *id != self.broker_id()),
                 is_old: is_startup || self.unreported.lock().contains(&key),
                 has_durable_acks: partition.durable_acks,
+                is_mirrored: topic.is_mirrored(),
             };
             let outcome = self.store.open(name, topic.topic_id, &config, expected);
             if is_startup && outcome.is_err() {

@@ -8,6 +8,7 @@ use ottla_settings::LiveSettings;
 use ottla_storage::{Checkpoint, Condition, RecoveryReport, ReplaceError, disk};
 use parking_lot::Mutex;
 
+use super::log_history::prepare_claim;
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, NodeLogs, PlacementError, RecoveredLog, Storage};
 
@@ -32,6 +33,7 @@ pub(super) struct Expected {
     /// True if the replica is from before the restart, so that it may have had records.
     pub(super) is_old: bool,
     pub(super) has_durable_acks: bool,
+    pub(super) is_mirrored: bool,
 }
 
 impl ReplicaStore {
@@ -69,13 +71,7 @@ impl ReplicaStore {
             }
             placed => placed?,
         };
-        let claimed = logs.claim(name, topic_id, &config.log).and_then(|mut found| {
-            if expected.is_replicated {
-                self.mark_doubts(logs, name, &mut found, expected).inspect_err(|_| logs.leave_unopened(name))?;
-            }
-            Ok(found)
-        });
-        let claimed = claimed.inspect_err(|error| {
+        let claimed = self.claim(logs, name, topic_id, config, expected).inspect_err(|error| {
             if let Some(cause) = no_space(error) {
                 logs.directory().health().report_full_disk(cause, self.clock.wall());
             }
@@ -102,6 +98,30 @@ impl ReplicaStore {
         Ok((replica, recovered.created))
     }
 
+    /// Claims the log, and records its losses and doubts.
+    fn claim(
+        &self,
+        logs: &DirectoryLogs,
+        name: &TopicPartition,
+        topic_id: TopicId,
+        config: &PartitionConfig,
+        expected: Expected,
+    ) -> anyhow::Result<RecoveredLog> {
+        let history = prepare_claim(logs, name, topic_id, expected)?;
+        let mut found = logs.claim(name, topic_id, &config.log)?;
+        let marked = if expected.is_replicated { self.mark_doubts(logs, name, &mut found, expected) } else { Ok(()) };
+        let checked = marked.and_then(|()| found.log.find_losses(&mut found.recovered, history, self.clock.wall()));
+        if let Err(error) = checked {
+            logs.leave_unopened(name);
+            if error.is_no_space() {
+                // This makes space for the retry: retention frees nothing in a log that is not open.
+                logs.release_ballast();
+            }
+            return Err(error.into());
+        }
+        Ok(found)
+    }
+
     /// Puts a log in doubt, durably, if it may not be the one that was in sync.
     fn mark_doubts(
         &self,
@@ -112,12 +132,6 @@ impl ReplicaStore {
     ) -> ottla_storage::Result<()> {
         if recovered.created {
             return log.mark(if expected.is_old { Condition::Lacking } else { Condition::Sound });
-        }
-        // A log that was moved by hand, or whose checkpoint is lost, may start late for a good reason.
-        let has_entry = |checkpoint| logs.checkpoints().contains(checkpoint, name);
-        let is_young = logs.directory().id() == expected.directory && !has_entry(Checkpoint::RecoveryPoint);
-        if recovered.starts_late && (has_entry(Checkpoint::LogStartOffset) || is_young || recovered.has_early_index) {
-            recovered.missing.extend(log.restore_log_start()?);
         }
         if expected.has_durable_acks && log.log_end_offset() < logs.checkpoints().get(Checkpoint::HighWatermark, name) {
             log.mark(Condition::Lacking)?;

@@ -33,6 +33,11 @@ impl Roles {
         if partition.leader.is_some() && !is_counted_on {
             replica.discard_damaged(partition.leader_epoch);
         }
+        // Below level 4, the metadata forgets such an election with the next change of the ISR.
+        let is_unclean = assignment.is_recovering && partition.leader.is_some();
+        if let Some(epoch) = is_unclean.then_some(partition.leader_epoch) {
+            replica.on_unclean_election(epoch);
+        }
         replica.apply_role(&assignment, self.clock.now());
         if partition.leader == Some(self.broker_id) {
             self.unfollow(replica);

@@ -19,7 +19,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, OffsetWatch, Timestamp, Wait};
-use ottla_storage::{Log, SetAsideReason};
+use ottla_storage::{Log, LogStartReason, SetAsideReason, TruncationReason};
 
 use crate::follower::initial_copy::Preparation;
 use crate::follower::truncation::Truncation;
@@ -250,7 +250,9 @@ impl Partition {
         // A replica without room for the records follows the log start all the same, which may give it some.
         let followed = match appended {
             Err(error) if !error.is_no_space() => Err(error),
-            appended => appended.and(log.advance_log_start_offset(log_start_offset, *high_watermark)),
+            appended => {
+                appended.and(log.advance_log_start_offset(log_start_offset, *high_watermark, LogStartReason::Leader))
+            }
         };
         self.publish_and_flush(state);
         followed.map_err(|error| self.on_append_error(error, now)).and(room)
@@ -318,7 +320,7 @@ pub(crate) fn append(log: &mut Log, records: Bytes, now: Timestamp) -> ottla_sto
     }
     match log.append_replicated(records.clone(), now) {
         Err(ottla_storage::Error::UnexpectedOffset { found, expected }) if is_empty && found < expected => {
-            log.truncate_fully_and_start_at(found, now)?;
+            log.truncate_fully_and_start_at(found, TruncationReason::NoRecords, now)?;
             log.append_replicated(records, now).map(|_| ())
         }
         appended => appended.map(|_| ()),

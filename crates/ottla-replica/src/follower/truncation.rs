@@ -74,15 +74,14 @@ impl Partition {
             Truncation::To(offset) => state.log.independent_end(offset),
             Truncation::Restart(offset) => offset,
         };
-        let truncate = |log: &mut Log| match truncation {
-            Truncation::To(_) => log.truncate_to(from, now).map(drop),
-            Truncation::Restart(_) => log.truncate_fully_and_start_at(from, now),
+        let truncate = |log: &mut Log, preserved| match truncation {
+            Truncation::To(_) => log.truncate_to(from, preserved, now).map(drop),
+            Truncation::Restart(_) => log.truncate_fully_and_start_at(from, preserved, now),
         };
         let has_diverged = reason == SetAsideReason::Diverged;
         // A loss that the operator has accepted raises no alarm.
         let is_accepted = has_diverged && state.allows_unclean_election;
-        let high_watermark =
-            if is_accepted { Offset::ZERO } else { state.high_watermark.max(state.checkpointed_high_watermark) };
+        let high_watermark = if is_accepted { Offset::ZERO } else { state.acknowledged_end() };
         let aside = state.log.preserving(from, high_watermark, reason, truncate)?;
         state.checkpointed_high_watermark = Offset::ZERO;
         let partition = self.topic_partition();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use ottla_base::{LeaderEpoch, Offset, OffsetWatch, ProducerEpoch, ProducerId, Timestamp};
 use ottla_records::{Attributes, Batch, Header, NO_SEQUENCE, batches};
-use ottla_storage::{Error as LogError, Log};
+use ottla_storage::{Error as LogError, Log, LogStartReason, TruncationReason};
 
 use super::Writer;
 use crate::leader::Leader;
@@ -92,7 +92,11 @@ impl Partition {
         state.source_log_start = source_log_start;
         let (log, leader) = self.for_mirror(&mut state, leader_epoch)?;
         let fetches = leader.log_end().cloned();
-        if log.advance_log_start_offset(log_start.min(high_watermark), high_watermark)? {
+        if log.advance_log_start_offset(
+            log_start.min(high_watermark),
+            high_watermark,
+            LogStartReason::DeletedAtSource,
+        )? {
             self.publish_and_flush(state);
             self.faults.on_corruption_removed();
             fetches.iter().for_each(OffsetWatch::interrupt);
@@ -130,7 +134,7 @@ impl Partition {
         if log.log_end_offset() >= offset {
             return Ok(());
         }
-        if let Err(error) = log.truncate_fully_and_start_at(offset, now) {
+        if let Err(error) = log.truncate_fully_and_start_at(offset, TruncationReason::DeletedAtSource, now) {
             drop(state);
             return Err(self.on_log_error(error));
         }

@@ -13,6 +13,7 @@
 mod state;
 
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
@@ -116,6 +117,8 @@ pub struct Partition {
     pub(crate) queue: QueueState,
     pub(crate) faults: Faults,
     pub(crate) set_aside: UnverifiedRecords,
+    /// A copy of [`Log::losses`].
+    pub(crate) losses: Mutex<Vec<Range<Offset>>>,
     /// True if the metadata has this replica in the ISR.
     pub(crate) is_in_sync: AtomicBool,
     /// See [`Partition::is_mirrored`].
@@ -157,6 +160,7 @@ impl Partition {
             queue: QueueState::default(),
             faults: Faults::new(),
             set_aside: UnverifiedRecords::default(),
+            losses: Mutex::new(log.losses()),
             is_in_sync: AtomicBool::new(false),
             is_mirrored: AtomicBool::new(false),
             state: Mutex::new(State {
@@ -170,6 +174,7 @@ impl Partition {
                 checkpointed_high_watermark,
                 may_be_outdated: false,
                 first_epoch: None,
+                unclean_epoch: None,
                 may_have_copied_gaps: false,
                 allows_unclean_election: false,
                 partition_epoch: PartitionEpoch(0),

@@ -19,6 +19,8 @@ pub(crate) struct State {
     pub(crate) may_be_outdated: bool,
     /// The leader epoch of the first role since the log was opened.
     pub(crate) first_epoch: Option<LeaderEpoch>,
+    /// The last leader epoch whose leader was not known to have all acknowledged records.
+    pub(crate) unclean_epoch: Option<LeaderEpoch>,
     /// True if set-aside records may have been fetched again from a leader with gaps.
     pub(crate) may_have_copied_gaps: bool,
     /// `unclean.leader.election.enable`.

@@ -9,7 +9,9 @@ use ottla_base::{BrokerEpoch, BrokerId, Instant, Lane, ProducerEpoch, ProducerId
 use ottla_records::{BatchBuilder, Compression, EndTxnMarker, TransactionResult};
 use ottla_storage::disk::sim::{SimDisk, SimOptions, SyncFault};
 use ottla_storage::disk::{Disk, ensure_dir};
-use ottla_storage::{Access, DirectoryHealth, Flusher, FlusherSeams, LogConfig, LogEnvironment, LogOpenOptions};
+use ottla_storage::{
+    Access, DirectoryHealth, Flusher, FlusherSeams, LogConfig, LogEnvironment, LogOpenOptions, LogStartReason,
+};
 
 use super::*;
 use crate::{AssignedReplica, FetchPosition, FollowerFetch, FoundOffset, Isolation, OffsetLookup, ReadRequest};
@@ -288,7 +290,10 @@ fn a_reader_below_the_log_start_is_out_of_range_whatever_the_epochs_say() {
     fixture.append(0).unwrap();
     fixture.append(1).unwrap();
     fixture.lead(4, AckLevel::Appended);
-    fixture.partition.with_log(|log| log.advance_log_start_offset(Offset(1), Offset(2))).unwrap();
+    fixture
+        .partition
+        .with_log(|log| log.advance_log_start_offset(Offset(1), Offset(2), LogStartReason::DeleteRecords))
+        .unwrap();
     let read = |from| {
         fixture.partition.read(&ReadRequest {
             from: Offset(from),

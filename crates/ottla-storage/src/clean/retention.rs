@@ -13,7 +13,8 @@ use ottla_base::{Offset, Timestamp};
 use crate::disk::{Disk, remove_if_there};
 use crate::error::{Error, Result};
 use crate::formats::file_names::{DELETED, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TXN_INDEX, path};
-use crate::log::Log;
+use crate::formats::log_start_marker;
+use crate::log::{Log, LogStartReason};
 use crate::producers::snapshot_file;
 use crate::segment::Segment;
 use crate::set_aside::cut_files;
@@ -99,6 +100,7 @@ impl Deletion {
         // The first kept segment is made durable before anything is deleted: after a crash a log without any segment would start from
         // scratch, and only the snapshot still has the producers' state from the deleted segments.
         snapshot_file::sync(&*self.disk, &self.directory, self.kept_from)?;
+        log_start_marker::move_to(&*self.disk, &self.directory, self.kept_from)?;
         self.disk.sync_dir(&self.directory)?;
         cut_files::remove_below(&*self.disk, &self.directory, self.kept_from)?;
         for files in &self.segments {
@@ -145,7 +147,12 @@ impl Log {
     /// segments below it.
     ///
     /// Errors: `OffsetOutOfRange` if `offset` is above the high watermark or the log end offset.
-    pub fn advance_log_start_offset(&mut self, offset: Offset, high_watermark: Offset) -> Result<bool> {
+    pub fn advance_log_start_offset(
+        &mut self,
+        offset: Offset,
+        high_watermark: Offset,
+        reason: LogStartReason,
+    ) -> Result<bool> {
         let available = self.log_start_offset()..high_watermark.min(self.log_end_offset());
         if offset > available.end {
             return Err(Error::OffsetOutOfRange { offset, available });
@@ -153,6 +160,8 @@ impl Log {
         if offset <= available.start {
             return Ok(false);
         }
+        // A capped stream does this with each append. The deletion of segments is logged at a higher level.
+        tracing::debug!(directory = %self.directory().display(), offset = offset.0, ?reason, "moved the log start");
         self.set_log_start_offset(offset);
         Ok(true)
     }

@@ -3,15 +3,14 @@
 //! out of the ISR; then the log discards the records, and fetches them again.
 
 use std::ops::{Range, RangeBounds};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use ottla_base::{LeaderEpoch, Offset, Timestamp};
+use ottla_base::{LeaderEpoch, Offset};
 
 use super::{Condition, Log, copy_epoch};
 use crate::disk::remove_if_there;
 use crate::error::{Error, Result};
-use crate::segment::{Published, Segment, segments_from};
+use crate::segment::segments_from;
 
 /// The number of leader epochs that are compared with their batches, the newest first. These are the ones that
 /// followers and consumers ask for, and each takes two reads of the disk.
@@ -34,26 +33,6 @@ impl Log {
         self.integrity.first_gap().is_none() && self.corrupt_at().is_none()
     }
 
-    /// Makes a log that [starts late](crate::RecoveryReport::starts_late) begin with a gap, durably. Otherwise the
-    /// other replicas would follow its log start offset once it leads, and delete the last copies. Returns the missing
-    /// offsets. Errors: `Disk`.
-    pub fn restore_log_start(&mut self) -> Result<Option<Range<Offset>>> {
-        let segments = self.segments();
-        let missing = self.checkpoints.log_start_max()..segments[0].base_offset();
-        self.mark(Condition::Lacking)?;
-        if missing.is_empty() || i32::try_from(missing.end - missing.start).is_err() {
-            return Ok(None);
-        }
-        let empty = Segment::create(self.disk(), self.directory.clone(), missing.start)?;
-        empty.publish(Published { end_offset: missing.end, size: 0 });
-        self.disk().sync_dir(&self.directory)?;
-        self.publish_segments([&[Arc::new(empty)], &segments[..]].concat());
-        self.shared.log_start_offset.set(missing.start);
-        self.integrity.on_gap(missing.start);
-        self.check_invariants();
-        Ok(Some(missing))
-    }
-
     /// The end of the records that are all there: the log end offset, or the first gap. A corrupt segment does not
     /// count at all, because the damage may be in a header before the one at which it has shown.
     pub fn whole_up_to(&self) -> Offset {
@@ -66,15 +45,6 @@ impl Log {
     pub fn fetch_offset(&self) -> Offset {
         let needs_all = self.config.compaction.is_some() && !self.is_whole();
         if needs_all { self.segments()[0].base_offset() } else { self.whole_up_to() }
-    }
-
-    /// Removes the records from [`Log::fetch_offset`] on and makes a corrupt log writable again, durably, so that a
-    /// follower can fetch them. Does nothing if the log is whole. Errors: those of [`Log::truncate_to`].
-    pub fn truncate_to_whole(&mut self, now: Timestamp) -> Result<()> {
-        if !self.is_whole() {
-            self.truncate_to(self.fetch_offset(), now)?;
-        }
-        Ok(())
     }
 
     /// Notes that the replica is in sync, so that it lacks nothing any more. The next flush makes that durable. Returns
@@ -135,7 +105,7 @@ impl Log {
     }
 
     /// Discards the segment in which damage was found, with its indexes, and all later ones: the log is
-    /// [`Condition::Lacking`], and [`Log::truncate_to_whole`] removes them. Returns the offset at which they begin;
+    /// [`Condition::Lacking`], and the follower truncates them. Returns the offset at which they begin;
     /// `None` if no damage was found.
     pub fn discard_damaged(&mut self) -> Option<Offset> {
         let damaged_from = self.reader().damaged_from()?;

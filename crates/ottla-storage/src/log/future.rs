@@ -12,6 +12,8 @@ use crate::clean::compaction::CleanerCheckpoint;
 use crate::directory::handover;
 use crate::disk::{self, remove_tree};
 use crate::error::{Error, Result};
+use crate::formats::log_start_marker;
+use crate::formats::loss_marker::Loss;
 use crate::journal::marker::Marker;
 use crate::producers::snapshot_file;
 use crate::set_aside::cut_files;
@@ -82,6 +84,11 @@ impl FutureLog {
     /// checkpoints must have its offsets. After an error it can only be discarded.
     pub fn take_name(&mut self, now: Timestamp) -> Result<Log> {
         cut_files::copy_all(self.log.disk(), &self.source, &self.folder)?;
+        log_start_marker::create(self.log.disk(), &self.folder, self.log.segments()[0].base_offset())?;
+        for loss in Loss::list(self.log.disk(), &self.source)? {
+            loss.create(self.log.disk(), &self.folder)?;
+        }
+        self.log.dirty_files.mark_folder();
         if !Marker::list(self.log.disk(), &self.source)?.is_empty() {
             // A replay takes a directory without a marker for one that has lost it.
             self.log.join_journal();

@@ -11,6 +11,7 @@
 //!
 //! Its operations are in `append.rs`, `durability.rs` (flushes), `closing.rs`, `truncate.rs`, `preserve.rs` (keeping
 //! truncated records), `damage.rs`, `compact.rs`, `future.rs` (moving to another directory) and `clean/retention.rs`.
+//! `reasons.rs` lists what permits them to erase records. `missing.rs` and `losses.rs` deal with missing files.
 //!
 //! [`Integrity`], [`Journaling`], [`Checkpoints`], [`SegmentAge`] and [`DirtyFiles`] each own a part of its state.
 //! [`Repair`], [`LogOutline`] and [`FileToken`](crate::FileToken) serve work that goes on without its lock.
@@ -26,8 +27,11 @@ mod durability;
 pub(crate) mod epochs;
 mod future;
 mod journaling;
+mod losses;
+mod missing;
 mod outline;
 mod preserve;
+mod reasons;
 mod repair;
 mod segment_age;
 #[cfg(test)]
@@ -50,6 +54,7 @@ use crate::error::{Error, Result};
 use crate::flush::FlushPlan;
 use crate::formats::file_names;
 use crate::formats::file_names::{EPOCHS, SNAPSHOT};
+use crate::formats::loss_marker::Loss;
 use crate::formats::partition_metadata;
 use crate::formats::partition_metadata::PartitionMetadata;
 use crate::journal::marker::Marker;
@@ -69,7 +74,10 @@ pub use condition::Condition;
 pub(crate) use durability::DirtyFiles;
 pub use durability::RecoveryPoint;
 pub use future::FutureLog;
+pub(crate) use missing::Head;
+pub use missing::{LogHistory, Redundancy};
 pub use outline::LogOutline;
+pub use reasons::{LogStartReason, Preserved, TruncationReason};
 pub use repair::{Comparison, Repair};
 
 /// Arguments of [`Log::open`].
@@ -123,6 +131,9 @@ pub struct Log {
     compacted: CleanerCheckpoint,
     copy_epoch: Option<LeaderEpoch>,
     integrity: Integrity,
+    /// The beginning of the log, as recovery found it.
+    head: Head,
+    losses: Vec<Loss>,
 }
 
 impl Log {
@@ -163,7 +174,7 @@ impl Log {
         let disk = &*environment.disk;
         let stored = check_topic_id(disk, directory, options.topic_id)?;
         let directory: Arc<Path> = directory.into();
-        let (mut restored, recovered) = recovery::restore(environment, &directory, &options)?;
+        let (mut restored, recovered, head) = recovery::restore(environment, &directory, &options)?;
         let is_new = recovered.created;
         if is_new {
             restored.dirty_files.mark_folder();
@@ -203,6 +214,7 @@ impl Log {
         let compacted = CleanerCheckpoint::read(disk, &directory)?;
         let copy_epoch = copy_epoch::read(disk, &directory)?;
         let journaling = Journaling::found(Marker::list(disk, &directory)?);
+        let losses = Loss::list(disk, &directory)?;
         let on_file = stored.map(|stored| PartitionMetadata { condition: marked, ..stored }).or(created);
         let mut log = Log {
             environment: environment.clone(),
@@ -229,6 +241,8 @@ impl Log {
             compacted,
             copy_epoch,
             integrity: Integrity::new(&recovered, recovery_point, condition, on_file),
+            head,
+            losses,
         };
         if recovered.cut.is_some() || is_new || !log.journaling.admits(log.active.base_offset()) {
             log.leave_journal()?;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::Offset;
 
-use super::{Condition, Log};
+use super::{Condition, Log, Preserved, TruncationReason};
 use crate::disk::file_copy::append_to_file;
 use crate::disk::{self, Open, atomic_write, file_len, remove_tree};
 use crate::error::{Error, Result};
@@ -33,25 +33,26 @@ impl Log {
         from: Offset,
         high_watermark: Offset,
         reason: SetAsideReason,
-        truncate: impl FnOnce(&mut Log) -> Result<()>,
+        truncate: impl FnOnce(&mut Log, TruncationReason) -> Result<()>,
     ) -> Result<Option<SetAside>> {
+        let preserved = TruncationReason::Preserved(Preserved(reason));
         let from = from.max(self.log_start_offset());
         let removed = self.files_from(from)?;
         if removed.is_empty() {
-            return truncate(self).map(|()| None);
+            return truncate(self, preserved).map(|()| None);
         }
         if from >= high_watermark && self.is_whole() {
             return match self.save(&removed, &self.directory, CUT) {
                 Err(error) if !error.is_no_space() => Err(error.into()),
                 // A follower on a full disk has to get rid of an unacknowledged end all the same.
-                _ => truncate(self).map(|()| None),
+                _ => truncate(self, preserved).map(|()| None),
             };
         }
         // The high watermark of a log that cannot be read to its end has gone back with that end.
         let high_watermark =
             self.integrity.corruption().map_or(high_watermark, |it| it.recovery_point.max(high_watermark));
         let aside = self.set_aside(&removed, high_watermark, reason)?;
-        match truncate(self) {
+        match truncate(self, preserved) {
             // The records are still in the log, and each retry would leave another directory.
             Err(error @ (Error::Disk(_) | Error::CorruptBatch { .. })) if self.has_files(&removed) => {
                 aside.delete().and(Err(error))

@@ -13,12 +13,12 @@ use std::sync::atomic::Ordering;
 
 use ottla_base::{Offset, Timestamp};
 
-use super::Log;
+use super::{Log, TruncationReason};
 use crate::disk::file_copy::copy_to_new_file;
 use crate::disk::remove_if_there;
 use crate::error::{Error, Result};
-use crate::formats::file_names;
 use crate::formats::file_names::{CLEANED, LOG, OF_SEGMENT, SNAPSHOT};
+use crate::formats::{file_names, log_start_marker};
 use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK};
 use crate::segment::{Published, Segment};
 use crate::{FileToken, recovery};
@@ -48,13 +48,13 @@ impl Log {
     /// log with corruption at or above `offset` accepts appends again.
     ///
     /// Errors: `Disk`, which leaves the records as they were, `Sync` and `HalfRemoved`.
-    pub fn truncate_to(&mut self, offset: Offset, now: Timestamp) -> Result<bool> {
+    pub fn truncate_to(&mut self, offset: Offset, reason: TruncationReason, now: Timestamp) -> Result<bool> {
         if offset >= self.log_end_offset() && self.corrupt_at().is_none() {
             return Ok(false);
         }
         let segments = self.segments();
         if offset < segments[0].base_offset() {
-            self.truncate_fully_and_start_at(offset, now)?;
+            self.truncate_fully_and_start_at(offset, reason, now)?;
             return Ok(true);
         }
         let kept = segments.partition_point(|segment| segment.base_offset() <= offset);
@@ -64,6 +64,7 @@ impl Log {
         self.persist_condition()?;
         self.void_recovery_point(cut.end_offset)?;
         self.forget_compaction_above(last.base_offset())?;
+        self.log_truncation(cut.end_offset, reason);
         let _token = FileToken::seize(self);
         let before = self.hide_from_readers(&segments[..kept], &cut);
         if self.shared.mapped_end.get() <= cut.end_offset {
@@ -102,7 +103,12 @@ impl Log {
     /// follower's log end offset.
     ///
     /// Errors: `Disk`, which leaves the records as they were, `Sync` and `HalfRemoved`.
-    pub fn truncate_fully_and_start_at(&mut self, offset: Offset, now: Timestamp) -> Result<()> {
+    pub fn truncate_fully_and_start_at(
+        &mut self,
+        offset: Offset,
+        reason: TruncationReason,
+        now: Timestamp,
+    ) -> Result<()> {
         let segments = self.segments();
         self.leave_journal()?;
         self.persist_condition()?;
@@ -110,8 +116,20 @@ impl Log {
         // makes recovery treat none of them as durable.
         self.void_recovery_point(offset.min(segments[0].base_offset()))?;
         self.forget_compaction_above(Offset::ZERO)?;
+        // Any of the segments may be the first one after a crash.
+        if log_start_marker::move_to(self.disk(), &self.directory, offset.max(self.active.base_offset()))? {
+            self.disk().sync_dir(&self.directory)?;
+        }
+        self.log_truncation(self.log_start_offset(), reason);
         let _token = FileToken::seize(self);
         self.start_anew(&segments, offset, now).map_err(half_removed)
+    }
+
+    fn log_truncation(&self, from: Offset, reason: TruncationReason) {
+        let (directory, to) = (self.directory.display(), self.log_end_offset());
+        if from < to {
+            tracing::info!(%directory, from = from.0, to = to.0, ?reason, "removing records from the log");
+        }
     }
 
     fn start_anew(&mut self, segments: &[Arc<Segment>], offset: Offset, now: Timestamp) -> Result<()> {
@@ -127,6 +145,9 @@ impl Log {
         self.remove_snapshots_above(Offset(-1))?;
         let segment = Arc::new(Segment::create(self.disk(), self.directory.clone(), offset)?);
         self.disk().sync_dir(&self.directory)?;
+        if offset < self.active.base_offset() && log_start_marker::move_to(self.disk(), &self.directory, offset)? {
+            self.disk().sync_dir(&self.directory)?;
+        }
         self.publish_segments(vec![segment]);
         self.shared.mapped_end.set(offset);
         self.producers.clear();

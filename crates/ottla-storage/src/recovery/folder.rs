@@ -4,12 +4,15 @@ use std::path::Path;
 
 use ottla_base::Offset;
 
-use crate::disk::{Disk, TEMPORARY_SUFFIX};
+use crate::disk::{Disk, TEMPORARY_SUFFIX, file_len, remove_if_there};
 use crate::error::{Error, Result};
 use crate::formats::file_names;
 use crate::formats::file_names::{
-    CLEANED, DELETED, LOG, OFFSET_INDEX, REBUILDING, SNAPSHOT, TIME_INDEX, TXN_INDEX, offset_of,
+    CLEANED, DELETED, LOG, OF_SEGMENT, OFFSET_INDEX, REBUILDING, SNAPSHOT, TIME_INDEX, TXN_INDEX, offset_of,
 };
+use crate::formats::log_start_marker;
+use crate::formats::loss_marker::Loss;
+use crate::log::Head;
 
 /// The files in a partition's folder, each list in ascending order.
 pub(super) struct Folder {
@@ -17,10 +20,8 @@ pub(super) struct Folder {
     pub(super) segments: Vec<Offset>,
     /// The offsets of the producer snapshots.
     pub(super) snapshots: Vec<Offset>,
-    /// True if it had segments that retention has marked for deletion.
-    pub(super) has_deleted_segments: bool,
-    /// True if it had an offset index before its first segment.
-    pub(super) has_early_index: bool,
+    pub(super) head: Head,
+    pub(super) losses: Vec<Loss>,
 }
 
 impl Folder {
@@ -31,13 +32,14 @@ impl Folder {
     pub(super) fn read(disk: &dyn Disk, directory: &Path) -> Result<Folder> {
         let entries = disk.list(directory)?;
         let of = |suffix| entries.iter().filter_map(move |entry| offset_of(&entry.name, suffix));
-        let has_deleted_segments = entries.iter().any(|entry| entry.name.ends_with(DELETED));
+        let was_deleting = entries.iter().any(|entry| entry.name.ends_with(DELETED));
         let has_early_index = of(OFFSET_INDEX).next().is_some_and(|index| Some(index) < of(LOG).next());
+        let marker = entries.iter().filter_map(|entry| log_start_marker::offset_of(&entry.name)).max();
         let folder = Folder {
             segments: of(LOG).collect(),
             snapshots: of(SNAPSHOT).collect(),
-            has_deleted_segments,
-            has_early_index,
+            head: marker.map_or(Head::Unmarked { was_deleting, has_early_index }, Head::Marked),
+            losses: entries.iter().filter_map(|entry| Loss::parse(&entry.name)).collect(),
         };
         if let Some(pair) = folder.segments.windows(2).find(|pair| u32::try_from(pair[1] - pair[0]).is_err()) {
             let problem = format!("it cannot follow the segment at {}", pair[0]);
@@ -54,5 +56,27 @@ impl Folder {
             }
         }
         Ok(folder)
+    }
+
+    /// Removes the empty segments that stand in for lost ones and are not needed. An operator may have put back a file
+    /// that begins before such a segment, and that would seem to end there.
+    pub(super) fn remove_stand_ins(&mut self, disk: &dyn Disk, directory: &Path) -> Result<()> {
+        for at in (1..self.segments.len().saturating_sub(1)).rev() {
+            let base_offset = self.segments[at];
+            let path = |suffix| file_names::path(directory, base_offset, suffix);
+            if self.losses.iter().any(|loss| loss.offsets.contains(&base_offset))
+                && i32::try_from(self.segments[at + 1] - self.segments[at - 1]).is_ok()
+                && file_len(disk, &path(LOG))? == Some(0)
+            {
+                OF_SEGMENT.into_iter().try_for_each(|suffix| remove_if_there(disk, &path(suffix)))?;
+                self.segments.remove(at);
+            }
+        }
+        Ok(())
+    }
+
+    /// True if a segment that ends at `end` may be followed by one at `next`. The records below `log_start` do not count.
+    pub(super) fn may_follow(&self, end: Offset, next: Offset, log_start: Offset) -> bool {
+        end == next || (end < next && self.losses.iter().any(|loss| loss.explains(&(end.max(log_start)..next))))
     }
 }

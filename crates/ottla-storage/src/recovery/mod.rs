@@ -40,13 +40,14 @@ use crate::environment::LogEnvironment;
 use crate::error::{Error, Result};
 use crate::formats::file_names;
 use crate::formats::file_names::{CUT, EPOCHS, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TRUNCATION, TXN_INDEX};
-use crate::formats::partition_metadata;
+use crate::formats::loss_marker::{Loss, LossState};
+use crate::formats::{log_start_marker, partition_metadata};
 use crate::log::epochs::LeaderEpochs;
-use crate::log::{DirtyFiles, LogOpenOptions};
+use crate::log::{DirtyFiles, Head, LogOpenOptions};
 use crate::producers::Producers;
 use crate::producers::snapshot_file;
 use crate::segment::{Published, Segment, segments_from};
-use crate::{Condition, LogConfig};
+use crate::{Condition, LogConfig, Reason};
 
 use folder::Folder;
 use replay::{Fault, Replay};
@@ -64,11 +65,8 @@ pub struct RecoveryReport {
     pub cut: Option<Cut>,
     /// The first unreadable offset below the recovery point. Nothing was cut off; the log ends there and refuses appends.
     pub corrupt_at: Option<Offset>,
-    /// True if the first segment begins above the checkpointed log start offset, and nothing shows that retention has
-    /// deleted those before it.
-    pub starts_late: bool,
-    /// True if a segment before the first has left its index behind, which shows its loss without a checkpoint.
-    pub has_early_index: bool,
+    /// True if no bytes follow `corrupt_at`: the last files are missing, and none is damaged.
+    pub ends_early: bool,
     /// The condition that recovery wrote to `partition.metadata` before it removed the evidence.
     pub(crate) marked: Condition,
 }
@@ -113,38 +111,33 @@ pub(crate) fn restore(
     environment: &Arc<LogEnvironment>,
     directory: &Arc<Path>,
     options: &LogOpenOptions,
-) -> Result<(Restored, RecoveryReport)> {
+) -> Result<(Restored, RecoveryReport, Head)> {
     let recovery = Recovery { environment, directory, config: &options.config };
     compaction::recover(recovery.disk(), directory)?;
-    let folder = Folder::read(recovery.disk(), directory)?;
+    let mut folder = Folder::read(recovery.disk(), directory)?;
+    folder.remove_stand_ins(recovery.disk(), directory)?;
     let truncated_to = read_truncation(recovery.disk(), directory)?;
     let recovery_point = truncated_to.map_or(options.recovery_point, |offset| offset.min(options.recovery_point));
     if folder.segments.is_empty() {
         partition_metadata::mark(recovery.disk(), directory, Condition::Lacking)?;
-        let (restored, mut recovered) = recovery.create(options)?;
-        recovered.marked = Condition::Lacking;
+        let start = match folder.head {
+            Head::Marked(offset) if truncated_to.is_none() => offset.max(options.log_start_offset),
+            Head::Marked(_) | Head::Unmarked { .. } => options.log_start_offset,
+        };
+        let known_end =
+            folder.snapshots.last().filter(|_| options.was_clean).map_or(recovery_point, |it| recovery_point.max(*it));
         // If the truncation file exists, a crash has interrupted a truncation that removed the segments on purpose.
-        if truncated_to.is_none() && restored.log_start_offset < recovery_point {
-            recovered.missing.push(restored.log_start_offset..recovery_point);
-        }
-        return Ok((restored, recovered));
+        let missing = Vec::from_iter((truncated_to.is_none() && start < known_end).then_some(start..known_end));
+        missing.iter().try_for_each(|offsets| recovery.record_loss(offsets.clone()))?;
+        let (restored, recovered) = recovery.create(start, options)?;
+        return Ok((restored, RecoveryReport { missing, marked: Condition::Lacking, ..recovered }, folder.head));
     }
-    let starts_late =
-        folder.segments[0] > options.log_start_offset && (options.was_clean || !folder.has_deleted_segments);
     if options.was_clean
         && let Some(mut restored) = recovery.after_clean_stop(&folder, options, recovery_point)?
     {
         restored.truncated_to = truncated_to;
         let missing = recovery.find_missing(&restored.segments);
-        return Ok((
-            restored,
-            RecoveryReport {
-                missing,
-                starts_late,
-                has_early_index: folder.has_early_index,
-                ..RecoveryReport::default()
-            },
-        ));
+        return Ok((restored, RecoveryReport { missing, ..RecoveryReport::default() }, folder.head));
     }
     // No crash explains files that differ from those of a clean shutdown, and the recovery point may be lost too.
     let marked = if options.was_clean { Condition::Lacking } else { Condition::Sound };
@@ -155,10 +148,8 @@ pub(crate) fn restore(
     let is_suspect = recovered.cut.as_ref().is_some_and(|cut| cut.suspect);
     recovered.marked = marked.max(if is_suspect { Condition::Suspect } else { Condition::Sound });
     restored.truncated_to = truncated_to;
-    recovered.starts_late = starts_late;
-    recovered.has_early_index = folder.has_early_index;
     recovered.missing = recovery.find_missing(&restored.segments);
-    Ok((restored, recovered))
+    Ok((restored, recovered, folder.head))
 }
 
 /// Rebuilds the producers' state at the end of `segments`, which are published and undamaged, and the missing last entries of the last
@@ -210,8 +201,13 @@ impl Recovery<'_> {
         &*self.environment.disk
     }
 
-    fn create(&self, options: &LogOpenOptions) -> Result<(Restored, RecoveryReport)> {
-        let start = options.log_start_offset;
+    /// Records a loss durably, before a step that removes its evidence.
+    fn record_loss(&self, offsets: Range<Offset>) -> Result<()> {
+        Loss { offsets, state: LossState::Pending }.create(self.disk(), self.directory)?;
+        Ok(self.disk().sync_dir(self.directory)?)
+    }
+
+    fn create(&self, start: Offset, options: &LogOpenOptions) -> Result<(Restored, RecoveryReport)> {
         let truncation = self.directory.join(TRUNCATION);
         // The checkpointed recovery point belongs to an older log whose files are missing. It says nothing about records that are appended
         // to this one.
@@ -296,7 +292,9 @@ impl Recovery<'_> {
             }
             fault = replay.replay_segment(segment, !is_durable, recovery_point)?;
             let next = segments.get(replayed + 1).map(|next| next.base_offset());
-            fault = fault.or_else(|| next.filter(|next| *next != replay.end_offset()).map(|_| replay.fault_at_end()));
+            if next.is_some_and(|next| !folder.may_follow(replay.end_offset(), next, options.log_start_offset)) {
+                fault.get_or_insert(replay.fault_at_end());
+            }
             if fault.is_none() && next.is_some() {
                 segment.write_indexes(self.disk(), true)?;
                 self.save_snapshot(&mut replay, &mut dirty_files)?;
@@ -307,6 +305,14 @@ impl Recovery<'_> {
         let mut recovered = RecoveryReport::default();
         let cut_segments = segments.split_off(replayed);
         let last = segments.last().expect("at least one segment is replayed");
+        recovered.ends_early = fault.is_none() && end_offset < recovery_point;
+        // A clean shutdown leaves a snapshot at the log end offset, which tells it even without a checkpoint.
+        let closed_at = folder.snapshots.last().filter(|_| options.was_clean && end_offset >= recovery_point);
+        if let Some(closed_at) = closed_at.filter(|closed_at| **closed_at > end_offset) {
+            self.record_loss(end_offset..*closed_at)?;
+        } else if recovered.ends_early {
+            self.record_loss(end_offset..recovery_point)?;
+        }
         match fault {
             _ if end_offset < recovery_point => recovered.corrupt_at = Some(end_offset),
             Some(fault) => recovered.cut = self.cut_off(last, &cut_segments, &fault)?,
@@ -424,6 +430,9 @@ impl Recovery<'_> {
         // The active segment is never removed.
         let dropped = dropped.min(segments.len() - 1);
         if dropped > 0 {
+            let (directory, reason) = (self.directory.display(), Reason::BelowLogStart);
+            tracing::info!(%directory, segments = dropped, log_start_offset = log_start_offset.0, %reason, "deleted log segments");
+            log_start_marker::move_to(self.disk(), self.directory, segments[dropped].base_offset())?;
             snapshot_file::sync(self.disk(), self.directory, segments[dropped].base_offset())?;
             self.disk().sync_dir(self.directory)?;
         }

@@ -252,16 +252,7 @@ impl DirectoryLogs {
                 found.log.set_config(config.clone());
                 found
             }
-            None => {
-                let end = self.checkpoints.get(Checkpoint::RecoveryPoint, topic_partition);
-                let mut created = self.create(topic_partition, topic_id, config)?;
-                if end > Offset::ZERO && !self.has_started.load(Ordering::Relaxed) {
-                    // The partition's directory has disappeared since the shutdown. After the start this means nothing: the entry is then
-                    // that of a deleted partition of the same name.
-                    created.recovered.missing.push(Offset::ZERO..end);
-                }
-                created
-            }
+            None => self.create(topic_partition, topic_id, config)?,
             Some(other) => {
                 drop(other);
                 self.move_to_stray(topic_partition)?;

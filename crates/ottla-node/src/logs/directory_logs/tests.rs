@@ -227,21 +227,6 @@ fn a_failed_sync_at_a_stop_is_returned() {
 }
 
 #[test]
-fn a_partition_whose_folder_is_missing_at_a_start_is_reported() {
-    let claimed_after_kill = |has_started| {
-        let disk = SimDisk::new(SimOptions::default());
-        write_checkpoint(&logs(&disk), Checkpoint::RecoveryPoint, 9);
-        let logs = logs(&disk.kill());
-        if has_started {
-            logs.set_strays_aside();
-        }
-        claim(&logs, NEW).recovered.missing
-    };
-    assert_eq!(claimed_after_kill(false), [Offset(0)..Offset(9)]);
-    assert_eq!(claimed_after_kill(true), [], "what was written down is about a namesake that was deleted");
-}
-
-#[test]
 fn creation_continues_in_the_same_folder_after_a_crash() {
     for seed in 0..100 {
         let disk = SimDisk::new(SimOptions::default());

@@ -14,7 +14,7 @@ use ottla_storage::disk::sim::{SimDisk, SimOptions};
 use ottla_storage::disk::{Disk as _, ensure_dir};
 use ottla_storage::{
     Access, Checkpoint, Compaction, CompactionConfig, CompactionOptions, CompactionStep, Condition, LogConfig,
-    QUORUM_FOLDER, ReadRequest,
+    QUORUM_FOLDER, ReadRequest, TruncationReason,
 };
 
 use super::*;
@@ -256,7 +256,7 @@ fn the_copy_follows_truncations_and_deletions() {
     let (_, story) = filled();
     story.write(2);
     story.copy_to(1);
-    story.partition.with_log(|log| log.truncate_to(Offset(10), NOW)).unwrap();
+    story.partition.with_log(|log| log.truncate_to(Offset(10), TruncationReason::OutdatedCopy, NOW)).unwrap();
     story.lead(2);
     story.write(2);
     story.delete_before(8);

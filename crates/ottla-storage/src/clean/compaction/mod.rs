@@ -269,14 +269,18 @@ impl Compaction {
         let chunk = Chunk::read(&self.reader, self.copy_from..end, self.step_bytes)?;
         let ends_source = chunk.end_offset == end;
         let mut ends_segment = ends_source;
+        // The batch before missing segments stays, or the next start would find a wider gap.
+        let ends_at_gap = !ends_source && self.reader.skip_gap(chunk.end_offset) >= end;
         for batch in &chunk.batches {
             let is_last = batch.header().next_offset() == end;
             if let Some(next) = self.sources.get(1).filter(|_| is_last) {
                 ends_segment = !staged.has_room_for(batch, next)?;
             }
             let aborted = chunk.aborted_transaction(batch.header());
+            let must_stay =
+                (is_last && ends_segment) || (ends_at_gap && batch.header().next_offset() == chunk.end_offset);
             let kept = match &mut self.filter {
-                Some(filter) => filter.apply(batch, &self.keys, aborted.is_some(), is_last && ends_segment)?,
+                Some(filter) => filter.apply(batch, &self.keys, aborted.is_some(), must_stay)?,
                 None => Some(batch.clone()),
             };
             if let Some(kept) = kept {

@@ -229,11 +229,11 @@ fn damage_or_a_full_disk_ends_a_compaction_and_changes_nothing() {
 fn a_compaction_goes_on_behind_deleted_records_and_ends_after_a_truncation() {
     let table = Table::with(EAGER);
     table.segment(0, "a=1 a=2");
-    table.compact_after(|log| assert!(log.truncate_to(Offset::ZERO, NOW).unwrap()));
+    table.compact_after(|log| assert!(log.truncate_to(Offset::ZERO, DIVERGED, NOW).unwrap()));
     table.segment(0, "a=1");
     table.segment(0, "b=1 c=1 c=2");
     table.compact_after(|log| {
-        log.advance_log_start_offset(Offset(2), Offset::MAX).unwrap();
+        log.advance_log_start_offset(Offset(2), Offset::MAX, REQUESTED).unwrap();
         log.delete_below_log_start(Offset::MAX).rename().unwrap();
     });
     assert_eq!(table.records(), "c=2");
@@ -250,7 +250,7 @@ fn aborted_records_replace_nothing_if_their_marker_is_cut_off_during_a_compactio
     table.log.lock().append(&marker(1, TransactionResult::Abort), LeaderEpoch(0), NOW).unwrap();
     table.append(0, "b=2");
     // After a start, the log no longer knows that a marker lies above the high watermark.
-    table.compact_after(|log| assert!(log.truncate_to(Offset(3), NOW).unwrap()));
+    table.compact_after(|log| assert!(log.truncate_to(Offset(3), DIVERGED, NOW).unwrap()));
     assert_eq!(table.records(), "a=committed a=aborted b=1");
 }
 
@@ -265,7 +265,7 @@ fn a_follower_keeps_no_records_that_depend_on_a_part_that_it_loses() {
     table.fixture.disk.remove_file(&table.fixture.path("00000000000000000003.log")).unwrap();
     let (mut log, _) = table.fixture.recover(5);
     assert_eq!((log.whole_up_to(), log.fetch_offset()), (Offset(3), Offset::ZERO));
-    log.truncate_to_whole(NOW).unwrap();
+    log.truncate_to(log.fetch_offset(), DIVERGED, NOW).unwrap();
     assert_eq!(log.log_end_offset(), Offset::ZERO);
 }
 
@@ -383,7 +383,7 @@ fn a_mostly_trimmed_segment_is_rewritten_with_all_its_other_records() {
     append_numbers(&mut table.log.lock(), 100);
     let size = table.log.lock().size_in_bytes();
     for (start, is_rewritten) in [(40, false), (90, true), (99, false)] {
-        table.log.lock().advance_log_start_offset(Offset(start), Offset(100)).unwrap();
+        table.log.lock().advance_log_start_offset(Offset(start), Offset(100), REQUESTED).unwrap();
         assert_eq!(table.log.lock().roll_if_overdue(NOW).unwrap(), is_rewritten);
         table.checkpoint();
         assert_eq!(compact(&table.log, options(NOW)).unwrap(), is_rewritten);

@@ -131,7 +131,7 @@ impl Workload {
         let end =
             left.iter().map(|batch| batch.header().next_offset()).rfind(|end| *end <= offset).unwrap_or(Offset::ZERO);
         self.model.update(|model| (model.batches, model.durable) = (left, model.durable.min(end)));
-        log.truncate_to(offset, NOW).unwrap();
+        log.truncate_to(offset, DIVERGED, NOW).unwrap();
         assert_eq!(log.log_end_offset(), end);
         self.model.update(|model| model.batches.retain(|batch| batch.header().base_offset < end));
     }

@@ -70,7 +70,7 @@ fn a_log_with_a_gap_continues_there_and_goes_on_lacking_records() {
 
         let (mut log, _) = fixture.recover(12);
         assert_eq!((log.condition(), log.whole_up_to()), (Condition::Lacking, Offset(bases[1])));
-        log.truncate_to_whole(NOW).unwrap();
+        log.truncate_to(log.fetch_offset(), DIVERGED, NOW).unwrap();
         assert_eq!(log.log_end_offset(), Offset(bases[1]));
         append_numbers(&mut log, 5);
         assert_eq!(read_all(&log.reader()), numbers(0..bases[1] + 5));

@@ -191,7 +191,7 @@ impl Workload {
             (promised.durable, promised.restarting_at) = (0, Some(offset));
             promised.log_start_max = promised.log_start_max.max(offset);
         });
-        self.log.truncate_fully_and_start_at(Offset(offset), NOW).unwrap();
+        self.log.truncate_fully_and_start_at(Offset(offset), DIVERGED, NOW).unwrap();
         self.promises.update(|promised| {
             (promised.durable, promised.restarting_at) = (offset, None);
             promised.log_start_min = offset;
@@ -260,7 +260,7 @@ impl Workload {
             promised.cutting_to = Some(offset);
             promised.durable = promised.durable.min(offset);
         });
-        self.log.truncate_to(Offset(offset), NOW).unwrap();
+        self.log.truncate_to(Offset(offset), DIVERGED, NOW).unwrap();
         self.promises.update(|promised| {
             promised.cutting_to = None;
             promised.batches.retain(|batch| batch.header.base_offset.0 < offset);
@@ -282,7 +282,7 @@ impl Workload {
         if self.entropy.one_in(2) && durable > start {
             let offset = start + self.entropy.below((durable - start) as u64 + 1) as i64;
             self.promises.update(|promised| promised.log_start_max = promised.log_start_max.max(offset));
-            self.log.advance_log_start_offset(Offset(offset), Offset(durable)).unwrap();
+            self.log.advance_log_start_offset(Offset(offset), Offset(durable), REQUESTED).unwrap();
             atomic_write(&*self.disk, Path::new(LOG_START), offset.to_string().as_bytes()).unwrap();
             self.promises.update(|promised| promised.log_start_min = promised.log_start_min.max(offset));
         } else {
@@ -375,7 +375,7 @@ fn check(image: Arc<SimDisk>, promised: &Guarantees, bug: PlantedBug) -> Result<
         None => {}
         // The crash interrupted a complete truncation, so any of its files may be missing. The replica truncates the rest.
         Some(at) if promised.restarting_at.is_some() => {
-            log.truncate_to(at, NOW).map_err(|error| error.to_string())?;
+            log.truncate_to(at, DIVERGED, NOW).map_err(|error| error.to_string())?;
         }
         Some(at) => return Err(format!("rot at {at}, and the disk has kept what was durable")),
     }

@@ -115,16 +115,16 @@ impl World {
             60..78 => self.tend().unwrap(),
             78..84 => self.fixture.flush(&mut self.log),
             84..87 => {
-                self.log.truncate_to(self.recent_offset(30), NOW).unwrap();
+                self.log.truncate_to(self.recent_offset(30), DIVERGED, NOW).unwrap();
                 self.on_records_lost();
             }
             87..90 => {
                 let start = (self.log.log_start_offset() + self.below(40)).min(self.log.log_end_offset());
-                self.log.advance_log_start_offset(start, Offset::MAX).unwrap();
+                self.log.advance_log_start_offset(start, Offset::MAX, REQUESTED).unwrap();
                 self.highest_log_start = self.highest_log_start.max(start);
             }
             90 if self.random.one_in(4) => {
-                self.log.truncate_fully_and_start_at(self.log.log_end_offset() + 3, NOW).unwrap();
+                self.log.truncate_fully_and_start_at(self.log.log_end_offset() + 3, DIVERGED, NOW).unwrap();
                 self.jobs.clear();
             }
             90..93 => self.damage_a_run(),
@@ -308,7 +308,7 @@ fn runs_below_the_log_start_are_removed() {
     let (mut log, mut index) = (fixture.create(), None);
     append_delayed(&mut log, 60);
     catch_up(&mut index, &log, Offset(60)).unwrap();
-    log.advance_log_start_offset(Offset(60), Offset::MAX).unwrap();
+    log.advance_log_start_offset(Offset(60), Offset::MAX, REQUESTED).unwrap();
     assert_eq!(everything(ready(&mut index, &log).unwrap(), Offset(60)).unwrap().due, []);
     assert_eq!(run_names(&fixture), [""; 0]);
 }

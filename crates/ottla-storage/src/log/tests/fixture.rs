@@ -11,11 +11,17 @@ use crate::disk::sim::{SimDisk, SimOptions};
 use crate::disk::{Disk, Open, ensure_dir};
 use crate::environment::LogEnvironment;
 use crate::flush::FlushPlan;
-use crate::{Access, Error, Log, LogConfig, LogOpenOptions, LogReader, ReadRequest, RecoveryReport};
+use crate::log::reasons::Preserved;
+use crate::{
+    Access, Error, Log, LogConfig, LogOpenOptions, LogReader, LogStartReason, ReadRequest, RecoveryReport,
+    SetAsideReason, TruncationReason,
+};
 
 pub(super) const DIRECTORY: &str = "/data/topic-0";
 /// A time in 2024, in milliseconds.
 pub(super) const NOW: Timestamp = Timestamp(1_720_000_000_000);
+pub(super) const DIVERGED: TruncationReason = TruncationReason::Preserved(Preserved(SetAsideReason::Diverged));
+pub(super) const REQUESTED: LogStartReason = LogStartReason::DeleteRecords;
 const OPEN_SEGMENTS_MAX: usize = 8;
 
 /// The disk, settings and environment of a log.

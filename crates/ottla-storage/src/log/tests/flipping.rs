@@ -41,7 +41,7 @@ fn serve_and_repair(log: &mut Log, leader: &Log, case: &str) {
     // The first repair may leave a damaged batch before the place where the damage has shown.
     for _ in 0..2 {
         log.discard_damaged();
-        log.truncate_to_whole(NOW).unwrap();
+        log.truncate_to(log.fetch_offset(), DIVERGED, NOW).unwrap();
         for offset in log.log_end_offset().0..RECORDS {
             log.append_replicated(batch_of(leader, offset).unwrap(), NOW).unwrap();
         }
@@ -84,7 +84,7 @@ fn a_segment_can_be_given_up_though_its_indexes_cannot_be_read() {
     for suffix in ["index", "timeindex"] {
         fixture.disk.fail_reads(&fixture.path(&format!("{base_offset:020}.{suffix}")), 0..4096).unwrap();
     }
-    assert!(log.truncate_to(base_offset, NOW).unwrap());
+    assert!(log.truncate_to(base_offset, DIVERGED, NOW).unwrap());
     assert_eq!(log.log_end_offset(), base_offset);
 }
 

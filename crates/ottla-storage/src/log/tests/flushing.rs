@@ -50,7 +50,7 @@ fn a_flush_of_an_old_generation_does_not_move_the_durable_offset() {
     assert_eq!(log.durable_offset(), Offset(0));
 
     let plan = log.begin_flush().unwrap();
-    log.truncate_to(Offset(2), NOW).unwrap();
+    log.truncate_to(Offset(2), DIVERGED, NOW).unwrap();
     append_numbers(&mut log, 2);
     assert!(!log.on_flushed(plan.ticket), "what was synced has been cut");
     assert!(log.durable_offset() <= Offset(2));

@@ -12,6 +12,7 @@ mod flipping;
 mod flushing;
 mod indexes;
 mod journal;
+mod losses;
 mod model;
 mod preserving;
 mod producer_reset;

@@ -153,7 +153,7 @@ impl LogAndModel {
                 // The durable offset serves as the high watermark.
                 let up_to = self.model.durable.max(self.model.log_start);
                 let offset = self.model.log_start + (up_to - self.model.log_start) * i64::from(*of_16) / 16;
-                self.log.advance_log_start_offset(Offset(offset), Offset(up_to)).unwrap();
+                self.log.advance_log_start_offset(Offset(offset), Offset(up_to), REQUESTED).unwrap();
                 self.model.log_start = offset;
             }
             Step::Retain { bytes } => self.retain(*bytes),
@@ -209,7 +209,7 @@ impl LogAndModel {
     fn truncate(&mut self, keep_of_16: u8) {
         let from = self.model.log_start;
         let offset = from + (self.model.end - from) * i64::from(keep_of_16) / 16;
-        self.log.truncate_to(Offset(offset), NOW).unwrap();
+        self.log.truncate_to(Offset(offset), DIVERGED, NOW).unwrap();
         self.model.cut(offset);
         self.model.durable = self.model.durable.min(self.model.end);
         // The current leader epoch stays the same after a truncation.

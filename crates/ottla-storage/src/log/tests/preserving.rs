@@ -19,7 +19,7 @@ fn filled(fixture: &Fixture) -> Log {
 }
 
 fn truncate(log: &mut Log, to: i64, high_watermark: i64) -> Option<SetAside> {
-    let truncate = |log: &mut Log| log.truncate_to(Offset(to), NOW).map(drop);
+    let truncate = |log: &mut Log, reason| log.truncate_to(Offset(to), reason, NOW).map(drop);
     log.preserving(Offset(to), Offset(high_watermark), SetAsideReason::Refetched, truncate).unwrap()
 }
 
@@ -111,10 +111,9 @@ fn a_missing_first_segment_is_a_gap_and_does_not_move_the_log_start() {
     let fixture = Fixture::with_small_segments(300);
     filled(&fixture).close().unwrap();
     fixture.disk.remove_file(&fixture.path(FIRST)).unwrap();
-    let (mut log, recovered) = fixture.open_with(LogOpenOptions { was_clean: true, ..fixture.open_options(12) });
-    assert!(recovered.starts_late);
-    assert!(recovered.has_early_index);
-    assert_eq!(log.restore_log_start().unwrap(), Some(Offset(0)..Offset(4)));
+    let (mut log, mut recovered) = fixture.open_with(LogOpenOptions { was_clean: true, ..fixture.open_options(12) });
+    log.find_losses(&mut recovered, super::losses::history(crate::Redundancy::Replicas), NOW).unwrap();
+    assert_eq!(recovered.missing, [Offset(0)..Offset(4)]);
 
     let (mut log, _) = fixture.after_power_cut(1).recover(12);
     assert_eq!(

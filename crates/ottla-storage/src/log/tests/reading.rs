@@ -57,7 +57,7 @@ fn reads_below_the_log_start_or_above_the_end_fail() {
     let fixture = Fixture::new();
     let mut log = fixture.create();
     append_numbers(&mut log, 5);
-    log.advance_log_start_offset(Offset(2), Offset(5)).unwrap();
+    log.advance_log_start_offset(Offset(2), Offset(5), REQUESTED).unwrap();
     let reader = log.reader();
     for offset in [1, 6] {
         let error = reader.read(request(offset, i64::MAX, 100)).unwrap_err();
@@ -174,7 +174,7 @@ fn the_first_record_at_or_after_a_time_is_found_among_unordered_timestamps() {
     assert!(log.segment_count() > 1);
     let reader = log.reader();
     for start in 0..timestamps.len() {
-        log.advance_log_start_offset(Offset(start as i64), Offset(12)).unwrap();
+        log.advance_log_start_offset(Offset(start as i64), Offset(12), REQUESTED).unwrap();
         for end in start..=timestamps.len() {
             for wanted in (0..=100).step_by(5) {
                 let expected = (start..end).find(|at| timestamps[*at] >= wanted);
@@ -241,7 +241,7 @@ fn lookups_by_time_pass_over_the_deleted_records_of_a_batch() {
     }
     let reader = log.reader();
     for (start, largest) in (0..).zip([0, 2, 2, 5, 5, 5, 6, 7]) {
-        log.advance_log_start_offset(Offset(start), Offset(8)).unwrap();
+        log.advance_log_start_offset(Offset(start), Offset(8), REQUESTED).unwrap();
         let found = reader.offset_of_max_timestamp(Offset(8)).unwrap();
         assert_eq!(found.map(|found| found.offset.0), Some(largest), "from {start}");
         for wanted in (0..100).step_by(5) {
@@ -297,7 +297,7 @@ fn reads_outside_the_log_are_out_of_range() {
     let mut log = fixture.create();
     append_numbers(&mut log, 60);
     fixture.flush(&mut log);
-    log.advance_log_start_offset(Offset(30), Offset(60)).unwrap();
+    log.advance_log_start_offset(Offset(30), Offset(60), REQUESTED).unwrap();
     log.delete_old_segments(Offset(60), NOW).unwrap().rename().unwrap();
     let reader = log.reader();
     for offset in [i64::MIN, -1, 0, i64::MAX] {

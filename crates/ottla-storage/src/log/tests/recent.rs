@@ -40,7 +40,7 @@ fn a_log_with_copies_reads_like_one_without() {
                 ((entropy.below(30) == 0).then(near_end), format!("{step:4}").repeat(entropy.below(60) as usize));
             for log in [&mut copied, &mut plain] {
                 match cut {
-                    Some(offset) => _ = log.truncate_to(offset, NOW).unwrap(),
+                    Some(offset) => _ = log.truncate_to(offset, DIVERGED, NOW).unwrap(),
                     None => _ = append(log, &[value.as_str(); 2][..1 + step % 2]),
                 }
             }

@@ -146,7 +146,7 @@ fn damage_below_the_recovery_point_is_rot_and_never_cut() {
     assert_eq!(fixture.read_file(LOG), before);
 
     // The replica fetches the lost records again.
-    log.truncate_to(Offset(5), NOW).unwrap();
+    log.truncate_to(Offset(5), DIVERGED, NOW).unwrap();
     append_numbers(&mut log, 3);
     assert_eq!(read_all(&log.reader()), numbers(0..8));
 }

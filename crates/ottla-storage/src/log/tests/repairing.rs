@@ -154,7 +154,7 @@ fn a_repair_is_not_written_over_records_that_came_after_a_truncation() {
     let (repair, comparison) = compare(&log, &peer);
     assert_eq!(comparison, Comparison::Complete);
 
-    log.truncate_to(Offset(0), NOW).unwrap();
+    log.truncate_to(Offset(0), DIVERGED, NOW).unwrap();
     append_numbers(&mut log, 4);
     assert!(!repair.apply(&mut log).unwrap());
     assert_eq!(read_all(&log.reader()), numbers(0..4));

@@ -56,7 +56,7 @@ fn a_deletion_reports_its_reason_and_size() {
     let check = |retention_ms, retention_bytes, log_start, told: &str| {
         let fixture = Fixture::with(LogConfig { retention_ms, retention_bytes, ..LogConfig::default() });
         let mut log = three_segments(&fixture);
-        log.advance_log_start_offset(Offset(log_start), Offset(6)).unwrap();
+        log.advance_log_start_offset(Offset(log_start), Offset(6), REQUESTED).unwrap();
         let before = log.size_in_bytes();
         let deletion = log.delete_old_segments(Offset(6), Timestamp(1102)).unwrap();
         assert_eq!(deletion.bytes(), before - log.size_in_bytes());
@@ -102,7 +102,7 @@ fn a_log_without_delete_policy_loses_only_segments_below_the_log_start() {
     let fixture = Fixture::with(config);
     let mut log = three_segments(&fixture);
     assert_eq!(delete(&mut log, 6, NOW.0), 0);
-    assert!(log.advance_log_start_offset(Offset(3), Offset(6)).unwrap());
+    assert!(log.advance_log_start_offset(Offset(3), Offset(6), REQUESTED).unwrap());
     assert_eq!(delete(&mut log, 6, NOW.0), 1);
     assert_eq!(read_all(&log.reader()), numbers(3..6));
 }
@@ -111,9 +111,9 @@ fn a_log_without_delete_policy_loses_only_segments_below_the_log_start() {
 fn the_log_start_moves_forward_only_and_not_past_the_high_watermark() {
     let fixture = Fixture::new();
     let mut log = three_segments(&fixture);
-    assert!(log.advance_log_start_offset(Offset(3), Offset(5)).unwrap());
-    assert!(!log.advance_log_start_offset(Offset(2), Offset(5)).unwrap());
-    let refused = log.advance_log_start_offset(Offset(6), Offset(5));
+    assert!(log.advance_log_start_offset(Offset(3), Offset(5), REQUESTED).unwrap());
+    assert!(!log.advance_log_start_offset(Offset(2), Offset(5), REQUESTED).unwrap());
+    let refused = log.advance_log_start_offset(Offset(6), Offset(5), REQUESTED);
     assert!(matches!(refused, Err(Error::OffsetOutOfRange { .. })));
     assert_eq!(log.log_start_offset(), Offset(3));
 }

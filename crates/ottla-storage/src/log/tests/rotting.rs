@@ -42,7 +42,7 @@ fn rot_is_still_rot_after_a_checkpoint() {
 #[test]
 fn truncating_at_rot_voids_the_old_recovery_point() {
     let (fixture, mut log) = log_with_rot();
-    log.truncate_to(Offset(5), NOW).unwrap();
+    log.truncate_to(Offset(5), DIVERGED, NOW).unwrap();
     append_numbers(&mut log, 1);
     // The checkpoint still has the recovery point 8.
     let (log, recovered) = fixture.after_power_cut(2).recover(8);
@@ -125,7 +125,7 @@ fn a_truncation_does_not_hide_damage_in_the_index_of_aborted_transactions() {
     let mut log = fixture.reopen();
     append_numbers(&mut log, 1);
     HARMS[0](&fixture);
-    assert!(log.truncate_to(Offset(6), NOW).unwrap_err().directory_failure().is_some());
+    assert!(log.truncate_to(Offset(6), DIVERGED, NOW).unwrap_err().directory_failure().is_some());
     let (log, _) = fixture.after_kill().recover(6);
     assert_eq!(log.reader().aborted_transactions(Offset(0)..Offset(6)).unwrap().len(), 3);
 }

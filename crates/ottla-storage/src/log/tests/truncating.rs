@@ -13,8 +13,8 @@ fn truncation_removes_records_and_appends_continue_there() {
     let fixture = Fixture::with_small_segments(500);
     let mut log = fixture.create();
     append_numbers(&mut log, 40);
-    assert!(log.truncate_to(Offset(17), NOW).unwrap());
-    assert!(!log.truncate_to(Offset(17), NOW).unwrap(), "there is nothing left to cut");
+    assert!(log.truncate_to(Offset(17), DIVERGED, NOW).unwrap());
+    assert!(!log.truncate_to(Offset(17), DIVERGED, NOW).unwrap(), "there is nothing left to cut");
     assert_eq!(read_all(&log.reader()), numbers(0..17));
     assert!(matches!(read(&log.reader(), 18, 40), Err(Error::OffsetOutOfRange { .. })));
     append(&mut log, &["new"]);
@@ -29,7 +29,7 @@ fn truncation_is_durable_on_return() {
     let mut log = fixture.create();
     append_numbers(&mut log, 40);
     fixture.flush(&mut log);
-    log.truncate_to(Offset(9), NOW).unwrap();
+    log.truncate_to(Offset(9), DIVERGED, NOW).unwrap();
     for seed in 0..8 {
         let point = fixture.disk.crash_point();
         let image = SimDisk::from_image(point.image(&point.draw_fates(seed)), fixture.disk.options());
@@ -46,7 +46,7 @@ fn records_appended_after_a_truncation_are_not_taken_for_durable() {
     let mut log = fixture.create();
     append_numbers(&mut log, 40);
     fixture.flush(&mut log);
-    log.truncate_to(Offset(9), NOW).unwrap();
+    log.truncate_to(Offset(9), DIVERGED, NOW).unwrap();
     append(&mut log, &["new"]);
     let point = fixture.disk.crash_point();
     let lost = SimDisk::from_image(point.image(&vec![Fate::Lost; point.effect_count()]), fixture.disk.options());
@@ -62,7 +62,7 @@ fn checkpointing_the_new_recovery_point_removes_the_truncation_file() {
     append_numbers(&mut log, 10);
     fixture.flush(&mut log);
     let stale = log.recovery_point();
-    log.truncate_to(Offset(5), NOW).unwrap();
+    log.truncate_to(Offset(5), DIVERGED, NOW).unwrap();
     let has_note = || fixture.names().contains(&"truncation-checkpoint".to_owned());
     log.on_checkpointed(stale).unwrap();
     assert!(has_note(), "a checkpoint that was taken before the cut proves nothing");
@@ -77,7 +77,7 @@ fn truncating_unsynced_records_writes_no_truncation_file() {
     append_numbers(&mut log, 5);
     fixture.flush(&mut log);
     append_numbers(&mut log, 5);
-    log.truncate_to(Offset(7), NOW).unwrap();
+    log.truncate_to(Offset(7), DIVERGED, NOW).unwrap();
     assert!(!fixture.names().contains(&"truncation-checkpoint".to_owned()));
 }
 
@@ -87,7 +87,7 @@ fn truncating_inside_a_batch_removes_the_whole_batch() {
     let mut log = fixture.create();
     append(&mut log, &["0", "1", "2"]);
     append(&mut log, &["3", "4", "5"]);
-    log.truncate_to(Offset(4), NOW).unwrap();
+    log.truncate_to(Offset(4), DIVERGED, NOW).unwrap();
     assert_eq!(log.log_end_offset(), Offset(3));
 }
 
@@ -99,7 +99,7 @@ fn truncation_restores_producers_epochs_and_transactions() {
     log.append(&transactional(2, 0, &["1"]), LeaderEpoch(1), NOW).unwrap();
     log.append(&sequenced(1, 0, 1, &["2"]), LeaderEpoch(4), NOW).unwrap();
     log.append(&marker(2, TransactionResult::Abort), LeaderEpoch(4), NOW).unwrap();
-    log.truncate_to(Offset(2), NOW).unwrap();
+    log.truncate_to(Offset(2), DIVERGED, NOW).unwrap();
 
     assert_eq!(log.latest_epoch(), Some(LeaderEpoch(1)));
     assert_eq!(log.last_stable_offset(Offset(2)), Offset(1), "the transaction is open again");
@@ -116,7 +116,7 @@ fn truncation_updates_the_largest_timestamp() {
     for timestamp in [10, 40, 20, 90] {
         log.append(&batch_at(timestamp, "x"), LeaderEpoch(0), NOW).unwrap();
     }
-    log.truncate_to(Offset(3), NOW).unwrap();
+    log.truncate_to(Offset(3), DIVERGED, NOW).unwrap();
     let reader = log.reader();
     assert_eq!(reader.offset_of_max_timestamp(Offset(3)).unwrap().unwrap().offset, Offset(1));
     assert_eq!(reader.offset_for_timestamp(Timestamp(41), Offset(3)).unwrap(), None);
@@ -127,10 +127,10 @@ fn truncating_below_the_first_segment_empties_the_log() {
     let fixture = Fixture::with_small_segments(500);
     let mut log = fixture.create();
     append_numbers(&mut log, 40);
-    log.truncate_fully_and_start_at(Offset(100), NOW).unwrap();
+    log.truncate_fully_and_start_at(Offset(100), DIVERGED, NOW).unwrap();
     check_empty_at(&mut log, 100);
     assert_eq!(log.latest_epoch(), Some(LeaderEpoch(0)));
-    log.truncate_to(Offset(50), NOW).unwrap();
+    log.truncate_to(Offset(50), DIVERGED, NOW).unwrap();
     check_empty_at(&mut log, 50);
     let (mut log, recovered) = fixture.after_kill().recover(40);
     assert_eq!((recovered.cut, recovered.corrupt_at), (None, None));
@@ -142,11 +142,11 @@ fn truncating_below_the_first_segment_empties_the_log() {
 fn a_truncation_that_fails_changes_nothing_or_says_that_the_log_is_half_removed() {
     type Cut = fn(&mut Log) -> Result<(), Error>;
     let cuts: [Cut; 3] = [
-        |log| log.truncate_fully_and_start_at(Offset(100), NOW),
-        |log| log.truncate_to(Offset(9), NOW).map(drop),
+        |log| log.truncate_fully_and_start_at(Offset(100), DIVERGED, NOW),
+        |log| log.truncate_to(Offset(9), DIVERGED, NOW).map(drop),
         |log| {
             read_mapped(&log.reader(), 19, i64::MAX).unwrap();
-            log.truncate_to(Offset(9), NOW).map(drop)
+            log.truncate_to(Offset(9), DIVERGED, NOW).map(drop)
         },
     ];
     for cut in cuts {
@@ -179,8 +179,8 @@ fn a_lack_of_descriptors_in_the_midst_of_a_truncation_takes_the_directory_offlin
         append_numbers(&mut log, 2);
         fixture.disk.fail_next_open();
         let cut = match offset {
-            0 => log.truncate_fully_and_start_at(Offset(offset), NOW),
-            _ => log.truncate_to(Offset(offset), NOW).map(drop),
+            0 => log.truncate_fully_and_start_at(Offset(offset), DIVERGED, NOW),
+            _ => log.truncate_to(Offset(offset), DIVERGED, NOW).map(drop),
         };
         assert!(cut.unwrap_err().directory_failure().is_some());
     }
@@ -201,7 +201,7 @@ fn readers_keep_truncated_bytes_that_they_have_mapped() {
     append_numbers(&mut log, 100);
     let held = read_mapped(&log.reader(), 0, i64::MAX).unwrap();
     let copy = held.to_vec();
-    log.truncate_to(Offset(1), NOW).unwrap();
+    log.truncate_to(Offset(1), DIVERGED, NOW).unwrap();
     for _ in 0..200 {
         append(&mut log, &["something else"]);
     }
@@ -240,7 +240,7 @@ fn mapped_reads_return_whole_batches_during_truncations() {
             for _ in 0..20 {
                 append(&mut log, &[&large]);
             }
-            log.truncate_to(Offset(round % 20), NOW).unwrap();
+            log.truncate_to(Offset(round % 20), DIVERGED, NOW).unwrap();
         }
         append(&mut log, &[&large]);
         writes.store(false, Ordering::SeqCst);
@@ -257,11 +257,11 @@ fn truncation_without_space_for_a_copy_changes_nothing() {
     // The simulated disk has no maps, but a read that asks for one still raises `mapped_end`, so the truncation needs a copy.
     assert!(!read_mapped(&log.reader(), 0, i64::MAX).unwrap().is_empty());
     fixture.disk.set_capacity(Some(6 * 4096));
-    let refused = log.truncate_to(Offset(150), NOW).unwrap_err();
+    let refused = log.truncate_to(Offset(150), DIVERGED, NOW).unwrap_err();
     assert!(refused.is_no_space(), "{refused}");
     assert_eq!(read_all(&log.reader()), numbers(0..200));
     fixture.disk.set_capacity(None);
-    log.truncate_to(Offset(150), NOW).unwrap();
+    log.truncate_to(Offset(150), DIVERGED, NOW).unwrap();
     assert_eq!(read_all(&log.reader()), numbers(0..150));
     assert!(fixture.disk.entry(&fixture.path("00000000000000000000.log.cleaned")).unwrap().is_none());
 }

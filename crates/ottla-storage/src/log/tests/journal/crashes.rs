@@ -121,7 +121,7 @@ impl Workload {
             if index == COMPACTED { log.compacted.first_dirty } else { Offset::ZERO }.max(log.log_start_offset());
         let offset = (log.log_end_offset().0 - 1 - self.entropy.below(3) as i64).max(first.0);
         self.models.update(|models| models[index].durable = models[index].durable.min(offset as usize));
-        log.truncate_to(Offset(offset), NOW).unwrap();
+        log.truncate_to(Offset(offset), DIVERGED, NOW).unwrap();
         self.models.update(|models| models[index].records.truncate(offset as usize));
     }
 

@@ -135,7 +135,7 @@ fn a_write_that_is_lost_with_its_closed_segment_keeps_the_journal() {
         },
         erase,
         |node| assert!(node.log(0).close().is_err()),
-        |node| assert!(node.log(0).truncate_to(Offset(2), NOW).is_err()),
+        |node| assert!(node.log(0).truncate_to(Offset(2), DIVERGED, NOW).is_err()),
     ];
     for sync in syncs {
         let disk = SimDisk::new(SimOptions { has_syncfs: false, ..SimOptions::default() });

@@ -1,0 +1,73 @@
+//! Gathers what a log directory knows of a replica's log beyond the log's own files, to find those that are missing.
+
+use ottla_base::{Offset, TopicId, TopicPartition};
+use ottla_storage::{Checkpoint, LogHistory, Redundancy, read_topic_id};
+
+use super::replica_store::Expected;
+use crate::logs::DirectoryLogs;
+
+/// The history of a log that is about to be claimed.
+///
+/// If the directory of a sole replica has vanished, this creates an empty one. Recovery then records the loss, whereas
+/// a new log would begin by erasing its entries in the checkpoints, which are the only evidence.
+pub(super) fn prepare_claim(
+    logs: &DirectoryLogs,
+    name: &TopicPartition,
+    topic_id: TopicId,
+    expected: Expected,
+) -> ottla_storage::Result<LogHistory> {
+    let (directory, checkpoints) = (logs.directory(), logs.checkpoints());
+    let redundancy = match expected {
+        Expected { is_replicated: true, .. } => Redundancy::Replicas,
+        Expected { is_mirrored: true, .. } => Redundancy::MirrorSource,
+        Expected { .. } => Redundancy::None,
+    };
+    let was_clean = directory.clean_shutdown().is_some();
+    let unknown = LogHistory {
+        log_start_offset: None,
+        durable_offset: Offset::ZERO,
+        high_watermark: Offset::ZERO,
+        was_clean,
+        redundancy,
+    };
+    let entry = |checkpoint| checkpoints.contains(checkpoint, name).then(|| checkpoints.get(checkpoint, name));
+    let log_start_offset = entry(Checkpoint::LogStartOffset);
+    let high_watermark = entry(Checkpoint::HighWatermark);
+    let known_end = entry(Checkpoint::RecoveryPoint).max(high_watermark).max(log_start_offset);
+    let Some(known_end) = known_end.filter(|_| expected.is_old) else { return Ok(unknown) };
+    let high_watermark = high_watermark.unwrap_or_default();
+    let durable_offset = if expected.has_durable_acks { high_watermark } else { Offset::ZERO };
+    let history = LogHistory { log_start_offset, durable_offset, high_watermark, ..unknown };
+    if logs.holds(name, topic_id) {
+        return Ok(history);
+    }
+
+    let (disk, folder) = (&**directory.disk(), directory.partition_path(name));
+    if disk.entry(&folder)?.is_some() {
+        let is_of_other_topic = read_topic_id(disk, &folder)?.is_some_and(|found| found != topic_id);
+        return Ok(if is_of_other_topic { unknown } else { history });
+    }
+    if !was_clean && has_deleted_namesake(logs, name, topic_id)? {
+        return Ok(unknown);
+    }
+    if redundancy != Redundancy::None {
+        return Ok(LogHistory { durable_offset: known_end, ..history });
+    }
+    disk.create_dir(&folder)?;
+    checkpoints.set_unopened(name, true);
+    // After a crash, even a log that was empty at its last checkpoint may have had records.
+    Ok(LogHistory { durable_offset: known_end + i64::from(!was_clean), ..history })
+}
+
+/// True if the checkpoints may still have the entries of a deleted topic of the same name.
+fn has_deleted_namesake(logs: &DirectoryLogs, name: &TopicPartition, topic_id: TopicId) -> ottla_storage::Result<bool> {
+    let name = name.to_string();
+    for folder in logs.directory().folders()?.to_delete {
+        if folder.file_stem().is_some_and(|stem| *stem == *name)
+            && read_topic_id(&**logs.directory().disk(), &folder)? != Some(topic_id)
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}

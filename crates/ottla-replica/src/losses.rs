@@ -1,0 +1,65 @@
+//! Records that the partition has lost, or may have: missing files, and elections without a sound replica.
+
+use std::ops::Range;
+
+use ottla_base::{LeaderEpoch, Offset};
+
+use crate::partition::State;
+use crate::{Error, Partition};
+
+impl Partition {
+    /// The offsets whose records this replica has lost and replication has not repaired, until an operator
+    /// acknowledges them. Does not take the partition's lock.
+    pub fn losses(&self) -> Vec<Range<Offset>> {
+        self.losses.lock().clone()
+    }
+
+    /// Acknowledges [`Partition::losses`] durably, and returns them. Blocks. Errors: `Deleted`, `Log`.
+    pub fn acknowledge_losses(&self) -> Result<Vec<Range<Offset>>, Error> {
+        let _folder = self.lock_folder()?;
+        let losses = self.losses();
+        let sync = self.lock().log.acknowledge_losses();
+        sync.and_then(|sync| sync()).map_err(|error| self.on_log_error(error))?;
+        self.with_log(|log| *self.losses.lock() = log.losses());
+        Ok(losses)
+    }
+
+    /// Notes that the leader of `epoch` was not known to have all acknowledged records. The caller does this before it
+    /// applies the role of that epoch or a later one.
+    pub fn on_unclean_election(&self, epoch: LeaderEpoch) {
+        let mut state = self.lock();
+        state.unclean_epoch = state.unclean_epoch.max(Some(epoch));
+    }
+
+    /// Ends the doubt about a replica that is in sync, and reports the losses that remain. Returns true if there is
+    /// anything to flush.
+    pub(crate) fn on_in_sync(&self, state: &mut State) -> ottla_storage::Result<bool> {
+        let unclean_epoch = state.unclean_epoch.filter(|epoch| Some(*epoch) > state.first_epoch);
+        let has_settled = state.log.settle_losses(unclean_epoch)?;
+        if has_settled {
+            let losses = state.log.losses();
+            let known = std::mem::replace(&mut *self.losses.lock(), losses.clone());
+            for lost in losses.iter().filter(|lost| !known.contains(lost)) {
+                tracing::error!(
+                    code = "segments-missing",
+                    partition = %self.topic_partition(),
+                    from = lost.start.0,
+                    to = lost.end.0,
+                    "no replica has supplied the missing records"
+                );
+            }
+        }
+        Ok(state.log.on_in_sync()? || has_settled)
+    }
+}
+
+impl State {
+    /// The end of the records that must not be truncated without an alarm.
+    ///
+    /// A replica learns of an acknowledgement late, and checkpoints it later still. That is harmless while each leader
+    /// has all acknowledged records. Any record from before an unclean election may have been acknowledged.
+    pub(crate) fn acknowledged_end(&self) -> Offset {
+        let in_doubt = self.unclean_epoch.map_or(Offset::ZERO, |epoch| self.log.end_offset_before(epoch));
+        self.high_watermark.max(self.checkpointed_high_watermark).max(in_doubt)
+    }
+}

@@ -1,0 +1,79 @@
+//! The empty files `loss-<first offset>-<end offset>.<state>`: offsets whose records a log has lost.
+//!
+//! The name holds everything, so that a full disk can take it and no write can tear it. Each change is durable after
+//! the next sync of the directory.
+
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use ottla_base::Offset;
+
+use super::file_names::offset_of;
+use crate::disk::{Disk, Open, Result, remove_if_there};
+
+/// Offsets whose records were durable and are missing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Loss {
+    pub(crate) offsets: Range<Offset>,
+    pub(crate) state: LossState,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LossState {
+    /// A start has found it, and replication may repair it.
+    Pending,
+    /// The partition has continued behind it. The records may still come back.
+    Gap,
+    /// The partition has continued before its end, so that other records take the offsets.
+    Truncated,
+    /// A gap that an operator has acknowledged. Each start finds it again.
+    Acknowledged,
+}
+
+impl LossState {
+    const ALL: [LossState; 4] = [LossState::Pending, LossState::Gap, LossState::Truncated, LossState::Acknowledged];
+
+    fn suffix(self) -> &'static str {
+        match self {
+            LossState::Pending => ".pending",
+            LossState::Gap => ".gap",
+            LossState::Truncated => ".truncated",
+            LossState::Acknowledged => ".acknowledged",
+        }
+    }
+}
+
+impl Loss {
+    pub(crate) fn parse(name: &str) -> Option<Loss> {
+        let (first, end) = name.strip_prefix("loss-")?.split_once('-')?;
+        let parse =
+            |state: LossState| Some(Loss { offsets: offset_of(first, "")?..offset_of(end, state.suffix())?, state });
+        LossState::ALL.into_iter().find_map(parse)
+    }
+
+    pub(crate) fn list(disk: &dyn Disk, directory: &Path) -> Result<Vec<Loss>> {
+        Ok(disk.list(directory)?.iter().filter_map(|entry| Loss::parse(&entry.name)).collect())
+    }
+
+    /// True if this loss accounts for `gap`.
+    pub(crate) fn explains(&self, gap: &Range<Offset>) -> bool {
+        self.state != LossState::Truncated && self.offsets.start <= gap.start && gap.end <= self.offsets.end
+    }
+
+    pub(crate) fn create(&self, disk: &dyn Disk, directory: &Path) -> Result<()> {
+        disk.open(&self.path(directory), Open::CreateIfMissing).map(drop)
+    }
+
+    /// Replaces the file by that of `successor`, or removes it.
+    pub(crate) fn replace(&self, disk: &dyn Disk, directory: &Path, successor: Option<&Loss>) -> Result<()> {
+        let Some(successor) = successor else { return remove_if_there(disk, &self.path(directory)) };
+        match disk.rename(&self.path(directory), &successor.path(directory)) {
+            Err(error) if error.is_not_found() => successor.create(disk, directory),
+            renamed => renamed,
+        }
+    }
+
+    fn path(&self, directory: &Path) -> PathBuf {
+        directory.join(format!("loss-{:020}-{:020}{}", self.offsets.start, self.offsets.end, self.state.suffix()))
+    }
+}

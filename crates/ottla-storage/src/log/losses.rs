@@ -1,0 +1,103 @@
+//! The known losses of a log, from the start that finds them (`missing.rs`) to their end.
+//!
+//! ```text
+//!   pending ──► re-replicated: forgotten
+//!      ├──► gap ──► acknowledged       (either is forgotten if the records come back)
+//!      └──► truncated ──► acknowledged: forgotten
+//! ```
+
+use std::ops::Range;
+
+use ottla_base::{LeaderEpoch, Offset};
+
+use super::{Condition, Log};
+use crate::error::Result;
+use crate::formats::loss_marker::{Loss, LossState};
+use crate::segment::segments_from;
+
+impl Log {
+    /// The offsets that the partition has continued without, until an operator acknowledges that.
+    pub fn losses(&self) -> Vec<Range<Offset>> {
+        let reported = self.losses.iter().filter(|loss| matches!(loss.state, LossState::Gap | LossState::Truncated));
+        reported.map(|loss| loss.offsets.clone()).collect()
+    }
+
+    /// Acknowledges [`Log::losses`]. The returned function makes that durable, and needs no lock. Errors: `Disk`.
+    pub fn acknowledge_losses(&mut self) -> Result<impl FnOnce() -> Result<()> + use<>> {
+        self.update_losses(|_, loss| match loss.state {
+            LossState::Pending => Some(LossState::Pending),
+            LossState::Gap | LossState::Acknowledged => Some(LossState::Acknowledged),
+            LossState::Truncated => None,
+        })?;
+        let (disk, directory) = (self.environment.disk.clone(), self.directory.clone());
+        Ok(move || Ok(disk.sync_dir(&directory)?))
+    }
+
+    /// Decides which losses replication has repaired, because the replica is in sync. `unclean_epoch` is that of an
+    /// election without a sound replica since the log was opened. Returns true if there is a change, which the next
+    /// flush makes durable. Errors: `Disk`.
+    pub fn settle_losses(&mut self, unclean_epoch: Option<LeaderEpoch>) -> Result<bool> {
+        if self.condition() == Condition::Sound && self.losses.iter().all(|it| it.state != LossState::Pending) {
+            return Ok(false);
+        }
+        let before = self.losses.clone();
+        let elected_end = unclean_epoch.map(|epoch| self.end_offset_before(epoch));
+        self.update_losses(|log, loss| match (loss.state, elected_end) {
+            (LossState::Pending, Some(end)) if end < loss.offsets.end => Some(LossState::Truncated),
+            // The log has what a sound leader has, and that one reports its own losses.
+            (LossState::Pending, None) if log.is_whole() => None,
+            (LossState::Pending, _) if loss.offsets.end <= log.log_start_offset() => None,
+            (LossState::Pending, _) => Some(LossState::Gap),
+            (state, _) => Some(state),
+        })?;
+        if self.is_whole() {
+            self.forget_filled_gaps()?;
+        }
+        Ok(self.losses != before)
+    }
+
+    /// The end of the records of the leader epochs before `epoch`.
+    pub fn end_offset_before(&self, epoch: LeaderEpoch) -> Offset {
+        let later = self.epochs.newest_first(self.log_end_offset()).take_while(|(it, _)| *it >= epoch);
+        later.last().map_or(self.log_end_offset(), |(_, offsets)| offsets.start)
+    }
+
+    /// Forgets the gaps whose records are back, and the acknowledged ones that retention has passed.
+    pub(super) fn forget_filled_gaps(&mut self) -> Result<()> {
+        self.update_losses(|log, Loss { offsets, state }| {
+            let rest = offsets.start.max(log.log_start_offset())..offsets.end;
+            let is_over = match state {
+                LossState::Pending | LossState::Truncated => false,
+                LossState::Gap | LossState::Acknowledged if rest.is_empty() => *state == LossState::Acknowledged,
+                LossState::Gap | LossState::Acknowledged => {
+                    log.has_batch_at(rest.start) && log.has_batch_at(rest.end + -1)
+                }
+            };
+            (!is_over).then_some(*state)
+        })
+    }
+
+    /// False after an error too.
+    fn has_batch_at(&self, offset: Offset) -> bool {
+        let segments = self.segments();
+        let segment = &segments_from(&segments, offset)[0];
+        let Ok(file) = segment.file(self.disk(), &self.environment.segment_cache) else { return false };
+        offset < self.log_end_offset()
+            && matches!(segment.find(self.disk(), &file, offset), Ok(Some(found)) if found.header.base_offset <= offset)
+    }
+
+    /// Gives each loss the state that `decide` returns, or forgets it. The next flush makes that durable.
+    pub(super) fn update_losses(&mut self, decide: impl Fn(&Log, &Loss) -> Option<LossState>) -> Result<()> {
+        for loss in self.losses.clone() {
+            let successor = decide(self, &loss).map(|state| Loss { state, ..loss.clone() });
+            if successor.as_ref() == Some(&loss) {
+                continue;
+            }
+            loss.replace(self.disk(), &self.directory, successor.as_ref())?;
+            self.dirty_files.mark_folder();
+            self.losses.retain(|known| *known != loss && Some(known) != successor.as_ref());
+            self.losses.extend(successor);
+        }
+        Ok(())
+    }
+}

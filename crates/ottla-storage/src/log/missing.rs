@@ -1,0 +1,228 @@
+//! Finds the records that a log lacks when a partition opens it. `losses.rs` follows them from there.
+//!
+//! Missing files never move the log start offset: other replicas would follow it, and files that an operator puts back
+//! would lie below it. Empty segments stand in for a missing head. A log without other replicas continues behind a
+//! missing end, so that no offset is issued twice.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
+use ottla_records::{Attributes, Batch, Header, NO_SEQUENCE};
+
+use super::{Condition, Log, TruncationReason};
+use crate::RecoveryReport;
+use crate::error::Result;
+use crate::formats::log_start_marker;
+use crate::formats::loss_marker::{Loss, LossState};
+use crate::segment::{Published, Segment};
+
+/// The offsets that are skipped behind a missing end after a crash. No partition takes as many between two checkpoints.
+const OFFSETS_SKIPPED: i64 = 100_000_000;
+
+/// The most offsets of one empty segment. Indexes hold offsets as 32-bit distances.
+const SPAN_MAX: i64 = 1 << 30;
+
+/// The widest gap that is filled with empty segments.
+const GAP_MAX: i64 = 4096 * SPAN_MAX;
+
+/// The owner's knowledge of a log, beyond the log's own files.
+#[derive(Clone, Copy, Debug)]
+pub struct LogHistory {
+    /// The entry in `log-start-offset-checkpoint`.
+    pub log_start_offset: Option<Offset>,
+    /// The log had the records below this offset on disk.
+    pub durable_offset: Offset,
+    /// Consumers may have read up to this offset.
+    pub high_watermark: Offset,
+    /// True after a clean shutdown. Otherwise these offsets may be some seconds old.
+    pub was_clean: bool,
+    /// The place from which missing records can come back.
+    pub redundancy: Redundancy,
+}
+
+/// The other copies of a log's records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Redundancy {
+    /// Other replicas.
+    Replicas,
+    /// The source of a mirror, which copies from the log end offset on.
+    MirrorSource,
+    /// There are none.
+    None,
+}
+
+/// The signs in a log's directory of where the log began.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Head {
+    /// Its marker has this offset.
+    Marked(Offset),
+    /// It has no marker, so its last owner may have deleted segments before it wrote the checkpoint.
+    Unmarked { was_deleting: bool, has_early_index: bool },
+}
+
+impl Log {
+    /// Records the log's losses durably, and leaves those that no operator has acknowledged in `recovered`. The owner
+    /// calls this once, before it uses the log. Errors: `Disk`, `Sync`, `HalfRemoved`; the log must be opened again.
+    pub fn find_losses(&mut self, recovered: &mut RecoveryReport, history: LogHistory, now: Timestamp) -> Result<()> {
+        self.forget_filled_gaps()?;
+        // Unlike ours, Kafka's compaction removes the last batches of segments.
+        let is_from_kafka = matches!(self.head, Head::Unmarked { .. }) && !self.journaling.has_marker();
+        if is_from_kafka
+            && self.config.compaction.is_some()
+            && self.compacted.first_dirty <= Offset::ZERO
+            && !recovered.created
+        {
+            recovered.missing.iter().try_for_each(|gap| self.add_loss(gap.clone(), LossState::Acknowledged))?;
+        }
+        let start = history.log_start_offset.unwrap_or_default();
+        recovered.missing.iter_mut().for_each(|gap| gap.start = gap.start.max(start));
+        recovered.missing.retain(|gap| !gap.is_empty());
+        if let Some(head) = self.restore_head(history)? {
+            recovered.missing.insert(0, head);
+        }
+        self.place_marker()?;
+
+        let is_corrupt = self.corrupt_at().is_some() && !recovered.ends_early;
+        let tail = self.log_end_offset().max(start)..history.durable_offset;
+        if !tail.is_empty() && !is_corrupt {
+            recovered.missing.retain(|gap| gap.start != tail.start || gap.end > tail.end);
+            recovered.missing.push(tail);
+        }
+        recovered.missing.iter().try_for_each(|gap| self.add_loss(gap.clone(), LossState::Pending))?;
+        let is_acknowledged =
+            |gap: &_| self.losses.iter().any(|it| it.state == LossState::Acknowledged && it.explains(gap));
+        recovered.missing.retain(|gap| !is_acknowledged(gap));
+        if history.redundancy == Redundancy::Replicas || self.losses.is_empty() {
+            return Ok(());
+        }
+
+        if !is_corrupt {
+            self.truncate_to(self.log_end_offset(), TruncationReason::NoRecords, now)?;
+            recovered.corrupt_at = None;
+            self.continue_alone(history, now)?;
+        }
+        self.update_losses(|_, loss| Some(if loss.state == LossState::Pending { LossState::Gap } else { loss.state }))?;
+        self.sync_now()
+    }
+
+    /// Makes the log begin with a gap, durably, if its first segment is above the log start offset that was decided.
+    fn restore_head(&mut self, history: LogHistory) -> Result<Option<Range<Offset>>> {
+        let checkpointed = history.log_start_offset;
+        let decided = match self.head {
+            Head::Marked(offset) => checkpointed.max(Some(offset)),
+            Head::Unmarked { was_deleting: true, .. } if !history.was_clean => None,
+            Head::Unmarked { has_early_index, .. } => checkpointed.or(has_early_index.then_some(Offset::ZERO)),
+        };
+        let segments = self.segments();
+        let first = segments[0].base_offset();
+        let Some(decided) = decided.filter(|decided| *decided < first) else { return Ok(None) };
+        self.mark(Condition::Lacking)?;
+        self.add_loss(decided..first, LossState::Pending)?;
+        let start = decided.max(first + -GAP_MAX);
+        let empty = self.create_empty_segments(start..first)?;
+        self.publish_segments([&empty[..], &segments[..]].concat());
+        self.shared.log_start_offset.set(start);
+        self.integrity.on_gap(start);
+        self.check_invariants();
+        Ok(Some(decided..first))
+    }
+
+    /// Puts the marker at the first segment. The next flush makes that durable.
+    fn place_marker(&mut self) -> Result<()> {
+        let first = self.segments()[0].base_offset();
+        let placed = match self.head {
+            Head::Marked(offset) if offset == first => return Ok(()),
+            Head::Marked(_) => log_start_marker::move_to(self.disk(), &self.directory, first).map(drop),
+            Head::Unmarked { .. } => log_start_marker::create(self.disk(), &self.directory, first),
+        };
+        self.dirty_files.mark_folder();
+        match placed {
+            // Retention frees nothing in a log that is not open. The next start tries again.
+            Err(error) if error.is_no_space() => Ok(()),
+            placed => Ok(placed?),
+        }
+    }
+
+    /// Continues behind all offsets that the log may have issued.
+    fn continue_alone(&mut self, history: LogHistory, now: Timestamp) -> Result<()> {
+        let end = self.log_end_offset();
+        if history.redundancy == Redundancy::MirrorSource {
+            return self.update_losses(|_, loss| (loss.offsets.start < end).then_some(loss.state));
+        }
+        let gaps = self.losses.iter().filter(|loss| loss.state != LossState::Truncated);
+        let Some(known_end) = gaps.map(|loss| loss.offsets.end).max().filter(|known| *known >= end) else {
+            return Ok(());
+        };
+        if known_end > end {
+            let margin = if history.was_clean { 0 } else { OFFSETS_SKIPPED };
+            let skipped = end..known_end.max(history.high_watermark).min(end + GAP_MAX) + margin;
+            self.add_loss(skipped.clone(), LossState::Pending)?;
+            self.skip_to(skipped.end, now)?;
+        }
+        self.append_empty_batch(now)
+    }
+
+    /// Begins a segment at `offset`, so that the missing files fit in before it if they turn up.
+    fn skip_to(&mut self, offset: Offset, now: Timestamp) -> Result<()> {
+        self.roll(now)?;
+        self.write_indexes(true)?;
+        self.sync_now()?;
+        let active_end = offset.min(self.log_end_offset() + SPAN_MAX);
+        let mut segments = self.segments().to_vec();
+        segments.extend(self.create_empty_segments(active_end..offset)?);
+        segments.push(Arc::new(Segment::create(self.disk(), self.directory.clone(), offset)?));
+        self.disk().sync_dir(&self.directory)?;
+        self.active.publish(Published { end_offset: active_end, size: 0 });
+        self.publish_segments(segments);
+        self.shared.log_end_offset.set(offset);
+        self.shared.durable_offset.set(offset);
+        self.take_snapshot()
+    }
+
+    /// Appends a batch without records. Only a batch takes consumers and followers across a gap at the log's end.
+    fn append_empty_batch(&mut self, now: Timestamp) -> Result<()> {
+        let header = Header {
+            base_offset: self.log_end_offset(),
+            batch_length: 0,
+            leader_epoch: self.epochs.latest().unwrap_or(LeaderEpoch(0)),
+            crc: 0,
+            attributes: Attributes::default(),
+            last_offset_delta: 0,
+            base_timestamp: Timestamp::NONE,
+            max_timestamp: now,
+            producer_id: ProducerId::NONE,
+            producer_epoch: ProducerEpoch::NONE,
+            base_sequence: NO_SEQUENCE,
+            record_count: 0,
+        };
+        let batch = Batch::without_records(&header);
+        let bytes = [&batch.patched_header(header.base_offset, header.leader_epoch)[..], batch.payload()].concat();
+        self.append_replicated(bytes.into(), now).map(drop)
+    }
+
+    fn create_empty_segments(&self, offsets: Range<Offset>) -> Result<Vec<Arc<Segment>>> {
+        let mut segments = Vec::new();
+        for base_offset in (offsets.start.0..offsets.end.0).step_by(SPAN_MAX as usize).map(Offset) {
+            let segment = Segment::create(self.disk(), self.directory.clone(), base_offset)?;
+            segment.publish(Published { end_offset: offsets.end.min(base_offset + SPAN_MAX), size: 0 });
+            segment.write_indexes(self.disk(), true)?;
+            segments.push(Arc::new(segment));
+        }
+        self.disk().sync_dir(&self.directory)?;
+        Ok(segments)
+    }
+
+    /// Records a loss durably, unless it is known. It takes the place of those that it includes.
+    fn add_loss(&mut self, offsets: Range<Offset>, state: LossState) -> Result<()> {
+        if self.losses.iter().any(|known| known.explains(&offsets)) {
+            return Ok(());
+        }
+        let loss = Loss { offsets, state };
+        loss.create(self.disk(), &self.directory)?;
+        self.disk().sync_dir(&self.directory)?;
+        self.update_losses(|_, it| (it.state != state || !loss.explains(&it.offsets)).then_some(it.state))?;
+        self.losses.push(loss);
+        Ok(())
+    }
+}

@@ -1,0 +1,38 @@
+//! The reasons that permit a log to erase records. Each function that does so takes one, and logs it. Retention has
+//! its own, [`Reason`](crate::Reason).
+
+use crate::SetAsideReason;
+
+/// The reason that permits a truncation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TruncationReason {
+    /// A follower has saved the records.
+    Preserved(Preserved),
+    /// The log has no records at those offsets.
+    NoRecords,
+    /// The log is the copy of a move, and its original has changed.
+    OutdatedCopy,
+    /// The source of a mirror has deleted the records.
+    DeletedAtSource,
+    /// Raft has not committed the entries, or has them in a snapshot.
+    Raft,
+}
+
+/// The proof that [`Log::preserving`](crate::Log::preserving) has dealt with the records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Preserved(pub(super) SetAsideReason);
+
+/// The reason that permits a higher log start offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogStartReason {
+    /// A client has asked for it.
+    DeleteRecords,
+    /// The partition's leader has it.
+    Leader,
+    /// The log is the copy of a move, and its original has it.
+    Original,
+    /// The source of a mirror has deleted the records.
+    DeletedAtSource,
+    /// A snapshot has the entries of the metadata log.
+    Snapshot,
+}

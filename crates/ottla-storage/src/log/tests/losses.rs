@@ -1,0 +1,146 @@
+//! Missing files: the log start stays, no offset is issued twice, and the loss stays known.
+
+use ottla_base::{LeaderEpoch, Offset};
+
+use super::fixture::*;
+use crate::disk::{Disk, atomic_write};
+use crate::{Log, LogHistory, LogOpenOptions, Redundancy};
+
+/// The history of a log whose checkpoints are lost.
+pub(super) fn history(redundancy: Redundancy) -> LogHistory {
+    LogHistory {
+        log_start_offset: None,
+        durable_offset: Offset::ZERO,
+        high_watermark: Offset::ZERO,
+        was_clean: true,
+        redundancy,
+    }
+}
+
+fn open(fixture: &Fixture, recovery_point: i64, history: LogHistory) -> Log {
+    let (was_clean, log_start_offset) = (history.was_clean, history.log_start_offset.unwrap_or_default());
+    let options = LogOpenOptions { was_clean, log_start_offset, ..fixture.open_options(recovery_point) };
+    let (mut log, mut recovered) = fixture.open_with(options);
+    log.find_losses(&mut recovered, history, NOW).unwrap();
+    log
+}
+
+fn open_after_crash(fixture: &Fixture, recovery_point: i64) -> Log {
+    open(fixture, recovery_point, LogHistory { was_clean: false, ..history(Redundancy::None) })
+}
+
+/// A closed log with 12 records, in segments at 0, 4 and 8.
+fn filled() -> (Fixture, Log) {
+    let fixture = Fixture::new();
+    let mut log = open(&fixture, 0, history(Redundancy::None));
+    for _ in 0..3 {
+        log.roll(NOW).unwrap();
+        log.append(&batch(&["a", "b", "c", "d"]), LeaderEpoch(0), NOW).unwrap();
+    }
+    log.close().unwrap();
+    (fixture, log)
+}
+
+/// Removes all files of the segments at `base_offsets`, and returns them.
+fn remove(fixture: &Fixture, base_offsets: &[i64]) -> Vec<(String, Vec<u8>)> {
+    let mut removed = Vec::new();
+    for name in fixture.names() {
+        if base_offsets.iter().any(|offset| name.starts_with(&format!("{offset:020}"))) {
+            removed.push((name.clone(), fixture.read_file(&name)));
+            fixture.disk.remove_file(&fixture.path(&name)).unwrap();
+        }
+    }
+    removed
+}
+
+#[test]
+fn a_loss_is_known_across_restarts_until_it_is_acknowledged() {
+    for (segments, lost) in [(&[0][..], 0..4), (&[4], 4..8), (&[8], 8..12), (&[0, 4, 8], 0..12)] {
+        for recovery_point in [12, 0] {
+            let (fixture, _) = filled();
+            remove(&fixture, segments);
+            let lost = [Offset(lost.start)..Offset(lost.end)];
+            assert_eq!(open(&fixture, recovery_point, history(Redundancy::None)).losses(), lost);
+
+            let fixture = fixture.after_power_cut(1);
+            let mut log = open_after_crash(&fixture, recovery_point);
+            assert_eq!((log.log_start_offset(), log.losses()), (Offset(0), lost.to_vec()));
+            log.acknowledge_losses().unwrap()().unwrap();
+
+            let mut log = open_after_crash(&fixture.after_power_cut(2), recovery_point);
+            assert_eq!(log.losses(), []);
+            assert!(log.append(&batch(&["new"]), LeaderEpoch(1), NOW).unwrap().base_offset >= Offset(12));
+            assert_eq!(read_all(&log.reader()).len(), 13 - 4 * segments.len());
+        }
+    }
+}
+
+#[test]
+fn a_deletion_explains_only_its_own_segments() {
+    let (fixture, mut log) = filled();
+    log.advance_log_start_offset(Offset(4), Offset(12), REQUESTED).unwrap();
+    log.delete_below_log_start(Offset(12)).rename().unwrap();
+    assert_eq!(open_after_crash(&fixture.after_power_cut(1), 12).losses(), []);
+
+    remove(&fixture, &[4]);
+    assert_eq!(open_after_crash(&fixture, 12).losses(), [Offset(4)..Offset(8)]);
+}
+
+#[test]
+fn a_restarted_log_has_lost_nothing() {
+    for offset in [2, 100] {
+        let (fixture, mut log) = filled();
+        log.truncate_fully_and_start_at(Offset(offset), DIVERGED, NOW).unwrap();
+        let log = open_after_crash(&fixture.after_power_cut(1), 12);
+        assert_eq!((log.log_start_offset(), log.losses()), (Offset(offset), vec![]));
+    }
+}
+
+#[test]
+fn a_log_without_marker_and_checkpoint_begins_with_its_first_file() {
+    let (fixture, _) = filled();
+    remove(&fixture, &[0]);
+    fixture.disk.remove_file(&fixture.path("log-start-00000000000000000000")).unwrap();
+    let log = open(&fixture, 12, history(Redundancy::None));
+    assert_eq!((log.log_start_offset(), log.losses()), (Offset(4), vec![]));
+}
+
+#[test]
+fn after_a_crash_a_log_continues_far_behind_its_checkpoint() {
+    let (fixture, _) = filled();
+    remove(&fixture, &[4, 8, 12]);
+    let log = open_after_crash(&fixture, 8);
+    assert_eq!(log.losses(), [Offset(4)..Offset(100_000_008)]);
+}
+
+#[test]
+fn files_that_are_put_back_end_the_loss() {
+    for segments in [&[0][..], &[8], &[0, 4, 8]] {
+        let (fixture, _) = filled();
+        let removed = remove(&fixture, segments);
+        let history = LogHistory { log_start_offset: Some(Offset(2)), ..history(Redundancy::None) };
+        let mut log = open(&fixture, 12, history);
+        log.append(&batch(&["new"]), LeaderEpoch(1), NOW).unwrap();
+        log.close().unwrap();
+
+        for (name, bytes) in removed {
+            atomic_write(&*fixture.disk, &fixture.path(&name), &bytes).unwrap();
+        }
+        let log = open(&fixture, log.log_end_offset().0, history);
+        assert_eq!(log.losses(), []);
+        assert_eq!(read_all(&log.reader()).iter().filter(|(offset, _)| *offset >= 2).count(), 11);
+    }
+}
+
+#[test]
+fn a_replica_reports_only_what_replication_has_not_repaired() {
+    for (unclean_epoch, lost) in [(None, vec![]), (Some(LeaderEpoch(1)), vec![Offset(8)..Offset(12)])] {
+        let (fixture, _) = filled();
+        remove(&fixture, &[8]);
+        let mut log = open(&fixture, 12, history(Redundancy::Replicas));
+        log.truncate_to(Offset(8), DIVERGED, NOW).unwrap();
+        log.append(&batch(&["a", "b", "c", "d"]), unclean_epoch.unwrap_or(LeaderEpoch(0)), NOW).unwrap();
+        assert!(log.settle_losses(unclean_epoch).unwrap());
+        assert_eq!(log.losses(), lost);
+    }
+}

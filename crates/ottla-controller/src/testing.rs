@@ -173,6 +173,7 @@ pub(crate) fn registration(start: u64) -> RegisterBroker {
         rack: None,
         features: supported_features(),
         is_dialable: false,
+        deletion_defaults: None,
     }
 }
 

@@ -39,10 +39,10 @@ pub use decide::{
     CreatePartitions, CreateTopics, CreatedTopic, Decide, Decision, Defaults, DeleteAcls, DeleteTopics, DeletedTopic,
     ElectLeaders, ElectionReason, FenceBroker, IsrMember, MirrorChange, MirrorError, NewMirroredTopic, NewPartitions,
     NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock, QuotaAlteration, RECORDS_PER_REQUEST_MAX,
-    RaiseStartCounter, Reassignment, RecoverQuorum, RegisterBroker, RegisterController, RegisteredBroker,
-    RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport, ReportCopies,
-    ReportReplicas, ResignReplicas, Resignation, ResourceChange, RestoreCluster, SetTokenExpiry, SettleVote,
-    ShutDownBroker, TopicReference, TopicsChange, UnfenceBroker, UnregisterBroker, UnregisterController,
+    RaiseStartCounter, Reassignment, RecoverQuorum, RegisterBroker, RegisterController, RegisterDeletionDefaults,
+    RegisteredBroker, RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport,
+    ReportCopies, ReportReplicas, ResignReplicas, Resignation, ResourceChange, RestoreCluster, SetTokenExpiry,
+    SettleVote, ShutDownBroker, TopicReference, TopicsChange, UnfenceBroker, UnregisterBroker, UnregisterController,
     UpdateFeatures, effective_min_isr, internal_replication_factor, skip_epoch, skip_schema_id, unclean_election,
 };
 pub use error::{Error, InvalidAssignment};
@@ -51,8 +51,8 @@ pub use feature::{
     QUEUE_FEATURE, REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE, TRANSACTION_FEATURE, supported_features,
 };
 pub use image::{
-    Acls, Broker, Brokers, Configs, Credentials, DELETION_PAUSED, Image, Partition, Position, Relation, SCHEMA_ID_MIN,
-    Topic, TopicChanges, Topics,
+    Acls, Broker, Brokers, Configs, Credentials, DELETION_PAUSED, DeletionDefaults, Image, Partition, Position,
+    Relation, SCHEMA_ID_MIN, Topic, TopicChanges, Topics,
 };
 pub use invariants::check_invariants;
 pub use mirror::{

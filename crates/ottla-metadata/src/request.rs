@@ -11,8 +11,8 @@ use crate::{
     AlterMirroredTopics, AlterPartition, AlterPartitionReassignments, AlterUserScramCredentials, AssignDirectories,
     Bootstrap, Context, CreateAcls, CreateDelegationToken, CreateMirror, CreatePartitions, CreateTopics, Decide,
     Decision, DeleteAcls, DeleteTopics, ElectLeaders, FenceBroker, OfflineDirectories, RaiseStartCounter,
-    RecoverQuorum, RegisterBroker, RegisterController, RemoveExpiredTokens, ReportCopies, ReportReplicas,
-    ResignReplicas, RestoreCluster, SetTokenExpiry, ShutDownBroker, UnfenceBroker, UnregisterBroker,
+    RecoverQuorum, RegisterBroker, RegisterController, RegisterDeletionDefaults, RemoveExpiredTokens, ReportCopies,
+    ReportReplicas, ResignReplicas, RestoreCluster, SetTokenExpiry, ShutDownBroker, UnfenceBroker, UnregisterBroker,
     UnregisterController, UpdateFeatures,
 };
 
@@ -92,6 +92,7 @@ requests! {
     RecoverQuorum,
     RegisterBroker,
     RegisterController,
+    RegisterDeletionDefaults,
     RemoveExpiredTokens,
     ReportCopies,
     ReportReplicas,
@@ -156,6 +157,7 @@ mod tests {
                 rack: r.rack,
                 features: r.features,
                 is_dialable: r.is_dialable,
+                deletion_defaults: r.deletion_defaults.as_ref().map(|it| (*it.configured).clone()),
             }),
             Record::RegisterController(registration) => RegisterController { registration }.into(),
             Record::Config(r) => {

@@ -98,6 +98,7 @@ impl Cluster {
             rack: None,
             features: supported_features(),
             is_dialable: true,
+            deletion_defaults: None,
         }
     }
 

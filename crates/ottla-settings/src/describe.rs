@@ -125,7 +125,8 @@ fn describe_own(
     configs: &BTreeMap<String, String>,
     source: Source,
 ) -> Result<Vec<ConfigEntry>, Error> {
-    let view = View::of_topic(layers, configs);
+    let in_effect = layers.with_lenient_defaults(configs);
+    let view = View::of_topic(layers, &in_effect);
     let describe = |setting: &'static Setting| {
         let value = view.value(setting)?;
         let own = configs.get(setting.name).map(|_| ConfigSynonym {

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::deletion_defaults::LenientDefaults;
 use crate::error::{Error, Origin};
 use crate::spec::{Scope, Setting, Synonym};
 use crate::table::Table;
@@ -51,6 +52,8 @@ pub struct Layers {
     pub(crate) dynamic_broker: Layer,
     pub(crate) dynamic_cluster: Layer,
     pub(crate) statics: Layer,
+    /// Overrides all three layers for existing topics. Checks of new configs ignore it.
+    pub(crate) lenient: LenientDefaults,
 }
 
 impl Default for Layers {
@@ -63,7 +66,13 @@ impl Default for Layers {
 impl Layers {
     /// Layers with static configs only, which the caller has checked against the table.
     pub(crate) fn of_static(statics: Layer) -> Layers {
-        Layers { table: Table::new(), dynamic_broker: Layer::new(), dynamic_cluster: Layer::new(), statics }
+        Layers {
+            table: Table::new(),
+            dynamic_broker: Layer::new(),
+            dynamic_cluster: Layer::new(),
+            statics,
+            lenient: LenientDefaults::default(),
+        }
     }
 
     /// Returns these layers with new dynamic configs: `cluster` for all brokers, `broker` for this one.

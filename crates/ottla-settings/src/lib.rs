@@ -15,6 +15,7 @@
 //! - `console.rs`, `registry.rs`: who can use the console, and the REST listener of the schema registry.
 //! - `layers.rs`: the layers of values. `broker.rs` and `topic.rs` resolve the settings of a node and of a topic from them.
 //! - `live.rs`: [`LiveSettings`], the settings that are in effect in a running node. `alter.rs` applies and checks changes of them.
+//! - `deletion_defaults.rs`: the retention and cleanup defaults that apply while the configurations of brokers differ.
 //! - `group.rs`, `share_group.rs` and `subscription.rs`: the settings of a group, and of a subscription to clients' metrics.
 //! - `security_properties.rs`: the settings of one listener, or of a client.
 //! - `mirror_source.rs`: the clusters that mirrors can copy from.
@@ -31,6 +32,7 @@ mod alter;
 mod bitnami;
 mod broker;
 mod console;
+mod deletion_defaults;
 mod describe;
 mod environment;
 mod error;
@@ -73,6 +75,7 @@ mod warning;
 pub use alter::{Alteration, Operation, Owner, alter};
 pub use broker::BrokerSettings;
 pub use console::ConsoleAccess;
+pub use deletion_defaults::BrokerDefaults;
 pub use describe::{
     ConfigEntry, ConfigSynonym, describe_broker, describe_cluster, describe_group, describe_subscription,
     describe_topic,

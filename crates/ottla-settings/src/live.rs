@@ -6,6 +6,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 
 use crate::broker::BrokerSettings;
+use crate::deletion_defaults::{BrokerDefaults, LenientDefaults, OFFSETS_RETENTION};
 use crate::describe::family;
 use crate::layers::Layers;
 
@@ -28,6 +29,8 @@ pub struct DynamicConfigs {
     pub broker: Arc<BTreeMap<String, String>>,
     /// True if the settings that a cluster shares are in `cluster` alone, so that the node's static values of them do not count.
     pub has_shared: bool,
+    /// The defaults of the brokers that have registered theirs. Empty unless this broker is among them.
+    pub defaults: Vec<BrokerDefaults>,
 }
 
 #[derive(Debug)]
@@ -78,9 +81,13 @@ impl LiveSettings {
         if dynamic.has_shared {
             layers.drop_shared_statics();
         }
+        layers.lenient = LenientDefaults::of(&layers, &dynamic.cluster, &dynamic.defaults);
         // The start has settled the node's place in its cluster, which the layers alone do not tell.
         let BrokerSettings { node, quorum, voters, .. } = BrokerSettings::clone(&before.broker);
-        let read = BrokerSettings::read(&layers).expect("layers have only values that are allowed");
+        let mut read = BrokerSettings::read(&layers).expect("layers have only values that are allowed");
+        if let Some(minutes) = layers.lenient.values.get(OFFSETS_RETENTION).and_then(|text| text.parse().ok()) {
+            read.groups.offsets_retention_minutes = minutes;
+        }
         let broker = Arc::new(BrokerSettings { node, quorum, voters, ..read });
         self.current.store(Arc::new(Current { dynamic, layers: Arc::new(layers), broker }));
         true
@@ -107,7 +114,7 @@ mod tests {
             assert!(live.update(DynamicConfigs {
                 cluster: configs(cluster),
                 broker: configs(broker),
-                has_shared: false
+                ..DynamicConfigs::default()
             }));
             live.get().network.max_connections
         };

@@ -45,7 +45,7 @@ impl TopicSettings {
                 false
             }
         });
-        let settings = TopicSettings::read(View::of_topic(layers, &known));
+        let settings = TopicSettings::read(View::of_topic(layers, &layers.with_lenient_defaults(&known)));
         (settings.expect("layers and configs were checked"), errors)
     }
 }

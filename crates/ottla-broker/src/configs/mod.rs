@@ -1,11 +1,13 @@
 //! Settings that change while the cluster runs.
 //!
 //! - `request.rs`: reads what AlterConfigs and IncrementalAlterConfigs have in common. `alter.rs` carries it out.
+//! - `deletion.rs`: the pause of deletion, and the retention defaults of all brokers.
 //! - `loggers.rs`: the levels of this node's log, which are not in the metadata.
 
 mod alter;
 mod broker_config;
 mod dead_letters;
+mod deletion;
 mod loggers;
 mod queue_settings;
 pub mod request;
@@ -21,6 +23,7 @@ use ottla_settings::DynamicConfigs;
 
 pub use alter::alter;
 pub use broker_config::BrokerConfig;
+pub use deletion::DELETION_IS_PAUSED;
 pub use loggers::Loggers;
 pub use loggers::describe_loggers;
 pub use request::{Mode, ResourceRequest, SET, code_and_message};
@@ -57,6 +60,7 @@ pub fn dynamic_configs(image: &Image, broker_id: BrokerId) -> DynamicConfigs {
         cluster: image.configs(&ConfigResource::ClusterDefault),
         broker: image.configs(&ConfigResource::Broker(broker_id)),
         has_shared: image.metadata_level() >= 2,
+        defaults: deletion::registered_defaults(image, broker_id),
     }
 }
 

@@ -1,5 +1,6 @@
 //! The registration of brokers and controllers.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_base::{BrokerEpoch, BrokerId, DirectoryId, Incarnation};
@@ -7,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::election::change_partitions_of;
 use super::placement::Placer;
-use super::{Context, Decide, Decision, cordons, require_level_2, require_support};
+use super::{Context, Decide, Decision, cordons, deletion_defaults, require_level_2, require_support};
 use crate::{
     Broker, BrokerRegistrationChangeRecord, Error, LevelRanges, Listener, Partition, Record, RegisterControllerRecord,
     UnregisterBrokerRecord, UnregisterControllerRecord,
@@ -39,6 +40,8 @@ pub struct RegisterBroker {
     pub features: LevelRanges,
     /// True if the active controller could connect to the broker. The controller sets it.
     pub is_dialable: bool,
+    /// See [`DeletionDefaults::configured`](crate::DeletionDefaults::configured). Older versions send none.
+    pub deletion_defaults: Option<BTreeMap<String, String>>,
 }
 
 /// An accepted registration.
@@ -103,6 +106,7 @@ impl Decide for RegisterBroker {
         if !has_level_2 {
             listeners.iter_mut().for_each(|listener| listener.security_protocol = None);
         }
+        let to_register = |configured| deletion_defaults::to_register(context.image, self.broker_id, configured);
         let mut records = vec![Record::RegisterBroker(Broker {
             broker_id: self.broker_id,
             broker_epoch,
@@ -115,6 +119,7 @@ impl Decide for RegisterBroker {
             features: if has_level_2 { self.features.clone() } else { LevelRanges::new() },
             is_dialable: has_level_2 && self.is_dialable,
             shutting_down: false,
+            deletion_defaults: self.deletion_defaults.as_ref().and_then(to_register),
         })];
         let after = context.image.apply(&records, context.image.metadata_offset);
         let broker_id = self.broker_id;

@@ -7,6 +7,7 @@ mod acls;
 mod alter_configs;
 mod brokers;
 mod cordons;
+mod deletion_defaults;
 mod directories;
 mod elect_leaders;
 mod election;
@@ -39,6 +40,7 @@ pub use alter_configs::{AlterConfigs, ConfigChange, ResourceChange};
 pub use brokers::{
     RaiseStartCounter, RegisterBroker, RegisterController, RegisteredBroker, UnregisterBroker, UnregisterController,
 };
+pub use deletion_defaults::RegisterDeletionDefaults;
 pub use directories::AssignDirectories;
 pub use elect_leaders::{ElectLeaders, ElectionReason};
 pub use fencing::{

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ottla_base::{BrokerEpoch, BrokerId, DirectoryId, Incarnation};
 
-use crate::{LevelRanges, Listener};
+use crate::{Configs, LevelRanges, Listener};
 
 /// All registered brokers by id. A clone shares everything with its original.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,6 +40,22 @@ pub struct Broker {
     /// True if the broker is about to stop: it keeps only the leaderships that no other broker can take, and joins no
     /// ISR. Level 2.
     pub shutting_down: bool,
+    /// `None` if the broker has not run since the metadata reached [`DeletionDefaults::LEVEL`].
+    pub deletion_defaults: Option<DeletionDefaults>,
+}
+
+/// The defaults by which a broker deletes records and committed offsets, by the names of the broker settings.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DeletionDefaults {
+    /// The values that the broker's static configuration states.
+    pub configured: Configs,
+    /// The last values of the settings that only earlier registrations of this broker id had.
+    pub dropped: Configs,
+}
+
+impl DeletionDefaults {
+    /// The first metadata level that holds them.
+    pub const LEVEL: i16 = 4;
 }
 
 impl Brokers {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use ottla_base::{BrokerId, DirectoryId, Generation, Offset, PartitionIndex, ProducerId, TopicId, Uuid};
 
 pub use acls::Acls;
-pub use brokers::{Broker, Brokers};
+pub use brokers::{Broker, Brokers, DeletionDefaults};
 pub use credentials::Credentials;
 pub use history::{Position, Relation};
 pub(crate) use topics::metric_name;

@@ -6,7 +6,7 @@
 use ottla_base::{BrokerId, DirectoryId, InvalidTopicName, LeaderEpoch, Offset, TopicName, Uuid};
 
 use super::{Candidate, Listener, LogPosition, SecurityProtocol};
-use crate::{LevelRange, LevelRanges};
+use crate::{Configs, LevelRange, LevelRanges};
 
 /// The cause for which bytes cannot be decoded as metadata records.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -152,6 +152,14 @@ impl Writer<'_> {
         }
     }
 
+    pub(super) fn configs(&mut self, configs: &Configs) {
+        self.unsigned(configs.len() as u64);
+        for (name, value) in configs.iter() {
+            self.string(name);
+            self.string(value);
+        }
+    }
+
     pub(super) fn candidates(&mut self, candidates: &[Candidate]) {
         self.list(candidates, |w, candidate| {
             w.broker(&candidate.broker_id);
@@ -287,6 +295,11 @@ impl<'a> Reader<'a> {
         (0..self.length()?)
             .map(|_| Ok((self.string()?, LevelRange { min: self.signed()?, max: self.signed()? })))
             .collect()
+    }
+
+    pub(super) fn configs(&mut self) -> Result<Configs, DecodeError> {
+        let entries = self.list(|r| Ok((r.string()?, r.string()?)))?;
+        Ok(Configs::new(entries.into_iter().collect()))
     }
 
     pub(super) fn candidates(&mut self) -> Result<Vec<Candidate>, DecodeError> {

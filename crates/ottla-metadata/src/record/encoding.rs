@@ -5,6 +5,7 @@
 //!
 //! Version 1 has the fields of version 0 and after them those of [level](crate::Image::metadata_level) 2. A record without any of these is
 //! written in version 0. So the bytes follow from the record alone, and at level 1 they are those of the first release.
+//! Version 2 of a broker's registration adds its [`DeletionDefaults`].
 
 use ottla_base::{
     BrokerEpoch, DirectoryId, Generation, Incarnation, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, Principal,
@@ -21,8 +22,8 @@ use super::{
     UnregisterBrokerRecord, UnregisterControllerRecord, WantedReplicasRecord,
 };
 use crate::{
-    Acl, AclOperation, AclPermission, AclResourceType, Broker, EntityName, LevelRanges, METADATA_FEATURE,
-    METADATA_LEVELS, Partition, PatternType, QuotaEntity, QuotaKind, QuotaValue,
+    Acl, AclOperation, AclPermission, AclResourceType, Broker, DeletionDefaults, EntityName, LevelRanges,
+    METADATA_FEATURE, METADATA_LEVELS, Partition, PatternType, QuotaEntity, QuotaKind, QuotaValue,
 };
 
 /// Appends the encoding of `records` to `out`.
@@ -84,12 +85,17 @@ fn record_type(record: &Record) -> u64 {
 
 /// The newest version of a record type.
 fn newest_version(record_type: u64) -> u64 {
-    if matches!(record_type, 3 | 4 | 7 | 8) { 1 } else { 0 }
+    match record_type {
+        3 => 2,
+        4 | 7 | 8 => 1,
+        _ => 0,
+    }
 }
 
 /// The version that a record is written in: the first that has all its fields.
 fn version(record: &Record) -> u64 {
     let has_more = match record {
+        Record::RegisterBroker(r) if r.deletion_defaults.is_some() => return 2,
         Record::RegisterBroker(r) => {
             let has_protocol = r.listeners.iter().any(|listener| listener.security_protocol.is_some());
             !r.features.is_empty() || r.is_dialable || r.shutting_down || has_protocol
@@ -113,6 +119,7 @@ fn version(record: &Record) -> u64 {
 /// The level of the metadata from which on `record` may be written.
 pub(crate) fn level_of(record: &Record) -> i16 {
     match record {
+        Record::RegisterBroker(r) if r.deletion_defaults.is_some() => DeletionDefaults::LEVEL,
         Record::ClientQuota(_)
         | Record::Acl(_)
         | Record::RemoveAcl(_)
@@ -217,7 +224,7 @@ fn decode_record(bytes: &[u8]) -> Result<Record, DecodeError> {
     let record = match record_type {
         1 => Record::ClusterId(ClusterIdRecord { cluster_id: r.uuid()? }),
         2 => Record::FeatureLevel(decode_feature_level(r)?),
-        3 => Record::RegisterBroker(decode_register_broker(r, has_more)?),
+        3 => Record::RegisterBroker(decode_register_broker(r, version)?),
         4 => Record::BrokerRegistrationChange(BrokerRegistrationChangeRecord {
             broker_id: r.broker()?,
             broker_epoch: BrokerEpoch(r.signed()?),
@@ -292,9 +299,14 @@ fn encode_register_broker(record: &Broker, has_more: bool, w: &mut Writer<'_>) {
         w.bool(record.shutting_down);
         w.security_protocols(&record.listeners);
     }
+    if let Some(defaults) = &record.deletion_defaults {
+        w.configs(&defaults.configured);
+        w.configs(&defaults.dropped);
+    }
 }
 
-fn decode_register_broker(r: &mut Reader<'_>, has_more: bool) -> Result<Broker, DecodeError> {
+fn decode_register_broker(r: &mut Reader<'_>, version: u64) -> Result<Broker, DecodeError> {
+    let has_more = version > 0;
     let mut record = Broker {
         broker_id: r.broker()?,
         broker_epoch: BrokerEpoch(r.signed()?),
@@ -307,9 +319,13 @@ fn decode_register_broker(r: &mut Reader<'_>, has_more: bool) -> Result<Broker, 
         features: if has_more { r.features()? } else { LevelRanges::new() },
         is_dialable: has_more && r.bool()?,
         shutting_down: has_more && r.bool()?,
+        deletion_defaults: None,
     };
     if has_more {
         r.security_protocols(&mut record.listeners)?;
+    }
+    if version >= 2 {
+        record.deletion_defaults = Some(DeletionDefaults { configured: r.configs()?, dropped: r.configs()? });
     }
     Ok(record)
 }

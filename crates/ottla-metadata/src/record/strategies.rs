@@ -11,9 +11,9 @@ use proptest::sample::select;
 
 use super::*;
 use crate::{
-    Acl, AclOperation, AclPermission, AclResourceType, CopyEnd, CopyFailure, CopyStart, Ending, EntityName, LevelRange,
-    MirrorSpec, MirrorState, MirroredPartition, MirroredTopic, PatternType, ScramCredential, ScramMechanism, Selection,
-    SourceEpoch, TopicState,
+    Acl, AclOperation, AclPermission, AclResourceType, Configs, CopyEnd, CopyFailure, CopyStart, DeletionDefaults,
+    Ending, EntityName, LevelRange, MirrorSpec, MirrorState, MirroredPartition, MirroredTopic, PatternType,
+    ScramCredential, ScramMechanism, Selection, SourceEpoch, TopicState,
 };
 
 /// Any record, sensible or not.
@@ -244,10 +244,12 @@ fn register_controller() -> impl Strategy<Value = Record> {
 
 fn register_broker() -> impl Strategy<Value = Record> {
     let identity = (broker(), any::<i64>(), uuid(), any::<u64>());
-    let state = (any::<bool>(), any::<bool>(), any::<bool>());
+    let configs = || proptest::collection::btree_map(".*", ".*", 0..3).prop_map(Configs::new);
+    let defaults = (configs(), configs()).prop_map(|(configured, dropped)| DeletionDefaults { configured, dropped });
+    let state = (any::<bool>(), any::<bool>(), any::<bool>(), option::of(defaults));
     (identity, directories(), listeners(), option::of(".*"), features(), state).prop_map(
         |((broker_id, epoch, incarnation, start_counter), directories, listeners, rack, features, state)| {
-            let (fenced, is_dialable, shutting_down) = state;
+            let (fenced, is_dialable, shutting_down, deletion_defaults) = state;
             Record::RegisterBroker(Broker {
                 broker_id,
                 broker_epoch: BrokerEpoch(epoch),
@@ -260,6 +262,7 @@ fn register_broker() -> impl Strategy<Value = Record> {
                 features,
                 is_dialable,
                 shutting_down,
+                deletion_defaults,
             })
         },
     )

@@ -2,7 +2,9 @@
 //!
 //! - `registration.rs`: registers the broker, and has it unfenced.
 //! - `membership.rs`: keeps it in the cluster from then on, and performs the controlled shutdown.
+//! - `deletion_policy.rs`: registers its retention defaults after an upgrade, and logs when deletion is held back.
 
+mod deletion_policy;
 mod membership;
 mod registration;
 
@@ -53,6 +55,7 @@ impl BrokerRole {
         registration::wait_for_high_watermarks(&storage.replicas, &published.get()).await;
 
         let membership = heartbeats.map(|heartbeats| Membership::start(context, quorum, &publisher, heartbeats, epoch));
+        deletion_policy::start(context, quorum, publisher.published(), epoch);
         ReplicaMonitor::start(context, quorum, storage, replication, publisher, epoch);
         // Every log that the metadata knows has been claimed by now.
         storage.set_strays_aside(context).await;

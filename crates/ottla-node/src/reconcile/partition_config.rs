@@ -25,6 +25,13 @@ impl ReplicaStore {
             );
         }
         let mut config = partition_config(&resolved, &self.settings.get());
+        // While brokers disagree about the cleanup policy, nothing may be compacted. Records still need keys, or a later
+        // compaction would drop them.
+        let layers = self.settings.layers();
+        if !layers.deletion_problems().is_empty() {
+            let own = TopicSettings::resolve(&layers, &topic.configs);
+            config.rules.is_compacted |= own.is_ok_and(|own| own.cleanup_policy.compact);
+        }
         if let Some(mirror) = topic.mirror.as_ref().filter(|_| topic.is_mirrored()) {
             // The source decides what is deleted: it may keep unfinished jobs for longer than its settings say.
             (config.log.retention_ms, config.log.retention_bytes) = (mirror.topic.keep_ms, None);

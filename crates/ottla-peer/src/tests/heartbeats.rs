@@ -49,6 +49,7 @@ impl Broker<'_> {
             rack: None,
             features: supported_features(),
             is_dialable: false,
+            deletion_defaults: None,
         };
         let broker_epoch = self.submit(registration).await.expect("a new start").broker_epoch;
         let (connections, local) = (self.connections.clone(), self.local.clone());

@@ -73,6 +73,7 @@ fn registration(start: u64) -> RegisterBroker {
         rack: None,
         features: supported_features(),
         is_dialable: false,
+        deletion_defaults: None,
     }
 }
 

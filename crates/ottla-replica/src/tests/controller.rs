@@ -120,6 +120,7 @@ impl Controller {
             rack: None,
             features: supported_features(),
             is_dialable: true,
+            deletion_defaults: None,
         };
         self.submit(|context| register.decide(context)).expect("the start counter rises").broker_epoch
     }

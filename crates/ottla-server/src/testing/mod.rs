@@ -334,6 +334,7 @@ async fn register(controller: &Handle, broker_id: BrokerId) -> BrokerEpoch {
         rack: Some(format!("r{broker_id}")),
         features: supported_features(),
         is_dialable: false,
+        deletion_defaults: None,
     };
     let registered = controller.submit(registration).await.expect("committed").expect("new");
     let unfence = UnfenceBroker {

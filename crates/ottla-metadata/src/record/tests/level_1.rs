@@ -65,6 +65,7 @@ fn registration() -> Broker {
         fenced: true,
         features: LevelRanges::new(),
         is_dialable: false,
+        deletion_defaults: None,
         shutting_down: false,
     }
 }

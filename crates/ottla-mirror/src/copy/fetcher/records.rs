@@ -231,10 +231,11 @@ impl Fetcher {
     async fn append(&mut self, all: Vec<Fetched>) {
         let mut appends = Vec::new();
         let mut of_appends = Vec::new();
+        let is_deletion_paused = self.link.context.cluster.image().is_deletion_paused();
         for Fetched { cursor: index, records, scan } in all {
             let cursor = &mut self.cursors[index];
             let Step::Copy(position) = cursor.step else { continue };
-            let log_starts = cursor.log_starts_to_follow();
+            let log_starts = cursor.log_starts_to_follow(is_deletion_paused);
             if records.is_empty() && log_starts.is_none() {
                 cursor.on_appended(position, position);
                 continue;

@@ -7,6 +7,7 @@
 mod audit;
 mod clients;
 mod compaction;
+mod deletion;
 mod groups;
 mod mirrors;
 mod network;
@@ -52,6 +53,7 @@ pub(super) async fn render(node: &NodeView) -> String {
     tls::write(&mut text, &node.security);
     partitions::write(&mut text, node);
     compaction::write(&mut text, &node.cleaner);
+    deletion::write(&mut text, &node.context.live_settings);
     replication::write(&mut text, node);
     groups::write(&mut text, node, &lags.groups);
     queues::write(&mut text, node.server.queues.statuses(), node.context.environment.clock.wall());

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use ottla_broker::cluster::endpoints::EndpointResolver;
+use ottla_broker::configs::DELETION_IS_PAUSED;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, reports, wire};
 use ottla_metadata::AclOperation;
@@ -68,6 +69,10 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest)
     let mut problems = BrokerProblems::default();
     if call.rights.allows(AclOperation::DescribeConfigs, Resource::CLUSTER) {
         problems.0.extend(problems::of_settings(broker.settings(), &broker.config.layers()));
+        problems.0.extend_from_slice(broker.config.layers().deletion_problems());
+    }
+    if image.is_deletion_paused() && call.rights.allows(AclOperation::Describe, Resource::CLUSTER) {
+        problems.0.push(DELETION_IS_PAUSED.to_owned());
     }
     let response = problems.add_to(BrokerClock(broker.clock().wall()).add_to(response));
     let Some(wanted) = ReportRequest::of(&request) else { return Outcome::Done(response) };

@@ -38,6 +38,7 @@ fn broker(broker_id: BrokerId, listener: &str, fenced: bool) -> Record {
         fenced,
         features: LevelRanges::new(),
         is_dialable: false,
+        deletion_defaults: None,
         shutting_down: false,
     })
 }

@@ -1,0 +1,75 @@
+//! The registration of the defaults by which a broker deletes records. The controller only stores them; the brokers
+//! reconcile them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ottla_base::{BrokerEpoch, BrokerId};
+use serde::{Deserialize, Serialize};
+
+use super::brokers::current;
+use super::{Context, Decide, Decision};
+use crate::{Broker, DeletionDefaults, Error, Image, Record};
+
+/// A broker adds its defaults to a registration that is older than the metadata level which can hold them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RegisterDeletionDefaults {
+    /// The broker.
+    pub broker_id: BrokerId,
+    /// The epoch of its registration.
+    pub broker_epoch: BrokerEpoch,
+    /// See [`DeletionDefaults::configured`].
+    pub configured: BTreeMap<String, String>,
+}
+
+impl Decide for RegisterDeletionDefaults {
+    type Response = Result<(), Error>;
+
+    fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
+        let broker = match current(context, self.broker_id, self.broker_epoch) {
+            Ok(broker) => broker,
+            Err(error) => return Decision::unchanged(Err(error)),
+        };
+        let deletion_defaults = to_register(context.image, self.broker_id, &self.configured);
+        if deletion_defaults == broker.deletion_defaults {
+            return Decision::unchanged(Ok(()));
+        }
+        let records = vec![Record::RegisterBroker(Broker { deletion_defaults, ..broker.clone() })];
+        Decision { records, response: Ok(()) }
+    }
+}
+
+/// The defaults of a broker that now has `configured`; `None` if the metadata cannot hold them yet.
+pub(super) fn to_register(
+    image: &Image,
+    broker_id: BrokerId,
+    configured: &BTreeMap<String, String>,
+) -> Option<DeletionDefaults> {
+    if image.record_level() < DeletionDefaults::LEVEL {
+        return None;
+    }
+    let earlier = image.brokers.get(broker_id).and_then(|broker| broker.deletion_defaults.clone()).unwrap_or_default();
+    let mut dropped = Arc::unwrap_or_clone(earlier.dropped);
+    dropped.extend(Arc::unwrap_or_clone(earlier.configured));
+    dropped.retain(|name, _| !configured.contains_key(name));
+    Some(DeletionDefaults { configured: Arc::new(configured.clone()), dropped: Arc::new(dropped) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::Cluster;
+
+    #[test]
+    fn a_value_is_remembered_until_the_broker_configures_another() {
+        let mut cluster = Cluster::of(1);
+        let Broker { broker_id, broker_epoch, .. } = **cluster.image.brokers.iter().next().unwrap();
+        for (value, dropped) in [(Some("-1"), None), (None, Some("-1")), (None, Some("-1")), (Some("5"), None)] {
+            let configured = value.iter().map(|value| ("n".to_owned(), (*value).to_owned())).collect();
+            cluster.submit(&RegisterDeletionDefaults { broker_id, broker_epoch, configured }).unwrap();
+            let defaults = cluster.image.brokers.get(broker_id).unwrap().deletion_defaults.clone().unwrap();
+            assert_eq!(defaults.configured.get("n").map(String::as_str), value);
+            assert_eq!(defaults.dropped.get("n").map(String::as_str), dropped);
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Keeps the broker's retention defaults registered, and logs when it deletes less than its configuration says.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_base::BrokerEpoch;
+use ottla_broker::configs::DELETION_IS_PAUSED;
+use ottla_metadata::{DeletionDefaults, Image, RegisterDeletionDefaults};
+use ottla_net::timer;
+use ottla_settings::LiveSettings;
+use tokio::sync::watch;
+
+use crate::lifecycle::NodeContext;
+use crate::quorum::Quorum;
+
+/// The backoff after the controller could not store the defaults, as on a full disk.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Starts the tasks for the registration with `broker_epoch`, which the images in `published` have.
+pub(super) fn start(
+    context: &NodeContext,
+    quorum: &Quorum,
+    published: watch::Receiver<Arc<Image>>,
+    broker_epoch: BrokerEpoch,
+) {
+    let broker_id = context.node_id;
+    let is_registered = published.borrow().brokers.get(broker_id).is_some_and(|own| own.deletion_defaults.is_some());
+    if !is_registered {
+        let configured = context.live_settings.layers().deletion_defaults();
+        let request = RegisterDeletionDefaults { broker_id, broker_epoch, configured };
+        context.scope.spawn(register_after_upgrade(quorum.clone(), request));
+    }
+    context.scope.spawn(log_changes(context.live_settings.clone(), published));
+}
+
+async fn register_after_upgrade(quorum: Quorum, request: RegisterDeletionDefaults) {
+    if quorum.images().wait_for(|image| image.record_level() >= DeletionDefaults::LEVEL).await.is_err() {
+        return;
+    }
+    // A rejection is final: the registration has ended, and the next one brings its own defaults.
+    while quorum.submit(request.clone()).await.is_err() {
+        timer::sleep(RETRY_INTERVAL).await;
+    }
+}
+
+async fn log_changes(settings: LiveSettings, mut published: watch::Receiver<Arc<Image>>) {
+    let mut was_paused = false;
+    let mut logged = Vec::new();
+    loop {
+        let is_paused = published.borrow_and_update().is_deletion_paused();
+        if is_paused && !was_paused {
+            tracing::warn!(code = "deletion-paused", "{DELETION_IS_PAUSED}");
+        } else if was_paused && !is_paused {
+            tracing::info!("resumed deletion");
+        }
+        was_paused = is_paused;
+
+        let problems = settings.layers().deletion_problems().to_vec();
+        for problem in problems.iter().filter(|problem| !logged.contains(*problem)) {
+            tracing::warn!(code = "defaults-differ", "{problem}");
+        }
+        logged = problems;
+
+        if published.changed().await.is_err() {
+            return;
+        }
+    }
+}

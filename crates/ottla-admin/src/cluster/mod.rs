@@ -1,6 +1,7 @@
 //! The cluster as a whole: its id, its brokers and its health.
 
 mod clocks;
+mod deletion;
 mod disks;
 mod eligible;
 mod health;
@@ -15,6 +16,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use self::clocks::{ClockOffset, ClockSkew};
+pub use self::deletion::{DeletionPreview, TopicDeletion};
 pub use self::disks::{DiskUsage, TopicSize};
 pub use self::health::{BrokerHealth, Health};
 pub use self::problems::Problem;

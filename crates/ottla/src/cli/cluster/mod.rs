@@ -1,7 +1,8 @@
-//! `ottla cluster`: describes the cluster and its health, rebalances it, and upgrades its metadata.
+//! `ottla cluster`: describes the cluster and its health, rebalances it, resumes deletion, and upgrades its metadata.
 
 mod describe;
 mod rebalance;
+mod resume_deletion;
 mod upgrade;
 
 /// The arguments of `ottla cluster`.
@@ -17,6 +18,8 @@ enum Action {
     Describe(describe::Describe),
     /// Balance replicas and leaders over the brokers, for example after adding one
     Rebalance(rebalance::Rebalance),
+    /// Show what would be deleted after a recovery or a restore, and resume deletion
+    ResumeDeletion(resume_deletion::ResumeDeletion),
     /// Upgrade the metadata version and feature levels, or prepare a single node to join others
     Upgrade(upgrade::Upgrade),
 }
@@ -25,6 +28,7 @@ pub(super) fn run(cluster: Cluster) -> anyhow::Result<()> {
     match cluster.action {
         Action::Describe(describe) => describe::run(&describe),
         Action::Rebalance(rebalance) => rebalance::run(&rebalance),
+        Action::ResumeDeletion(resume) => resume_deletion::run(&resume),
         Action::Upgrade(upgrade) => upgrade::run(&upgrade),
     }
 }

@@ -1,0 +1,141 @@
+//! The end of a pause of deletion, and a preview of what the cluster deletes afterwards.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ottla_base::Timestamp;
+use serde::Serialize;
+
+use crate::configs::{Config, Operation, Resource};
+use crate::offsets::OffsetSpec;
+use crate::text::time;
+use crate::topics::Topic;
+use crate::{Admin, ByPartition, Error, Result, TopicPartition};
+
+const DELETION_PAUSED: &str = "deletion.paused";
+
+/// The data that the cluster's current policies allow it to delete.
+#[derive(Debug, Default, Serialize)]
+pub struct DeletionPreview {
+    /// The topics that may lose records, sorted by name.
+    pub topics: Vec<TopicDeletion>,
+    /// The groups without members. Their offsets expire once they have been empty for `offsets.retention.minutes`.
+    pub empty_groups: Vec<String>,
+}
+
+/// A topic's policy, and the data beyond it. Retention deletes whole segments and may wait for queues, so the amounts
+/// are upper bounds.
+#[derive(Debug, Serialize)]
+pub struct TopicDeletion {
+    /// The topic's name.
+    pub topic: String,
+    /// True if compaction removes replaced records and tombstones.
+    pub compacted: bool,
+    /// The mirror that fills the topic. It deletes what its source has deleted, unless it has a time to keep that.
+    pub mirror: Option<String>,
+    /// `retention.ms`, if it applies.
+    pub retention_ms: Option<u64>,
+    /// `retention.bytes`, if it applies.
+    pub retention_bytes: Option<u64>,
+    /// The records that are older than `retention_ms`; `None` if a partition is offline, or the topic is mirrored.
+    pub expired_records: Option<u64>,
+    /// The bytes by which partitions exceed `retention_bytes`; `None` if a partition is offline.
+    pub excess_bytes: Option<u64>,
+}
+
+impl Admin {
+    /// Returns true if deletion is paused in the cluster.
+    pub async fn is_deletion_paused(&self) -> Result<bool> {
+        let configs = self.describe_configs(&Resource::Cluster).await?;
+        Ok(value(&configs, DELETION_PAUSED).is_some_and(|value| value.eq_ignore_ascii_case("true")))
+    }
+
+    /// Ends the pause of deletion, if there is one.
+    pub async fn resume_deletion(&self) -> Result<()> {
+        self.alter_configs(&Resource::Cluster, &[(DELETION_PAUSED.to_owned(), Operation::Delete)], false).await
+    }
+
+    /// Finds the data that may be deleted at the time `now`, in the topics and groups that the user can describe.
+    pub async fn preview_deletion(&self, now: Timestamp) -> Result<DeletionPreview> {
+        let sizes = self.largest_replica_sizes().await?;
+        let mut mirrors = match self.mirrored_topics().await {
+            Err(Error::MirrorsUnsupported) => BTreeMap::new(),
+            mirrors => mirrors?,
+        };
+        let mut preview = DeletionPreview::default();
+        for topic in self.list_topics().await? {
+            let configs = self.describe_configs(&Resource::Topic(topic.name.clone())).await?;
+            let mut deletion = TopicDeletion::new(&topic, &configs, mirrors.remove(&topic.name));
+            if let Some(retention_ms) = deletion.retention_ms {
+                let kept_from = time::before(now, Duration::from_millis(retention_ms));
+                deletion.expired_records = self.count_records_before(&topic, kept_from).await;
+            }
+            if let Some(retention_bytes) = deletion.retention_bytes {
+                deletion.excess_bytes = excess_bytes(&topic, &sizes, retention_bytes);
+            }
+            if deletion.may_delete() {
+                preview.topics.push(deletion);
+            }
+        }
+        let groups = self.list_groups().await?.into_iter();
+        let empty = groups.filter(|listing| listing.state == "Empty" && !listing.is_share_group());
+        preview.empty_groups = empty.map(|listing| listing.group).collect();
+        Ok(preview)
+    }
+
+    async fn largest_replica_sizes(&self) -> Result<ByPartition<u64>> {
+        let mut sizes = ByPartition::<u64>::new();
+        for broker in self.live_brokers().await? {
+            for replica in self.describe_log_dirs(broker.id).await?.into_iter().flat_map(|log_dir| log_dir.replicas) {
+                let size = sizes.entry(replica.partition).or_default();
+                *size = replica.size_bytes.max(*size);
+            }
+        }
+        Ok(sizes)
+    }
+
+    async fn count_records_before(&self, topic: &Topic, time: Timestamp) -> Option<u64> {
+        // Negative timestamps have other meanings in a lookup.
+        let spec = OffsetSpec::Timestamp(time.max(Timestamp(0)));
+        let first_kept = self.look_up_available(&topic.name, &topic.partition_numbers(), spec).await;
+        let mut count = 0;
+        for partition in self.describe_partitions(topic).await {
+            let found = *first_kept.get(&partition.metadata.partition)?;
+            let end = if found < 0 { partition.end_offset? } else { found };
+            count += u64::try_from(end - partition.start_offset?).unwrap_or(0);
+        }
+        Some(count)
+    }
+}
+
+impl TopicDeletion {
+    /// The policy of `topic`, with no data beyond it.
+    fn new(topic: &Topic, configs: &[Config], mirror: Option<String>) -> TopicDeletion {
+        let policy = value(configs, "cleanup.policy").unwrap_or_default();
+        let has_retention = policy.contains("delete") && mirror.is_none();
+        // A negative limit is none.
+        let limit = |name| value(configs, name).filter(|_| has_retention)?.parse::<u64>().ok();
+        TopicDeletion {
+            topic: topic.name.clone(),
+            compacted: policy.contains("compact") && !topic.is_internal,
+            retention_ms: limit("retention.ms"),
+            retention_bytes: limit("retention.bytes"),
+            expired_records: mirror.is_none().then_some(0),
+            excess_bytes: Some(0),
+            mirror,
+        }
+    }
+
+    fn may_delete(&self) -> bool {
+        self.compacted || self.expired_records != Some(0) || self.excess_bytes != Some(0)
+    }
+}
+
+fn excess_bytes(topic: &Topic, sizes: &ByPartition<u64>, retention_bytes: u64) -> Option<u64> {
+    let excess = |number| Some(sizes.get(&TopicPartition::new(&topic.name, number))?.saturating_sub(retention_bytes));
+    topic.partition_numbers().into_iter().map(excess).sum()
+}
+
+fn value<'a>(configs: &'a [Config], name: &str) -> Option<&'a str> {
+    configs.iter().find(|config| config.name == name)?.value.as_deref().map(str::trim)
+}

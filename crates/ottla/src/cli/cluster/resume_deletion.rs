@@ -1,0 +1,103 @@
+//! `ottla cluster resume-deletion`.
+
+use std::fmt;
+
+use anyhow::Context as _;
+use ottla_admin::cluster::{DeletionPreview, TopicDeletion};
+use ottla_admin::text::{size, span};
+use ottla_base::{Clock as _, SystemClock};
+use serde::Serialize;
+
+use crate::cli::connect::Connect;
+use crate::cli::terminal::confirm::confirm;
+use crate::cli::terminal::output::{Output, note};
+use crate::cli::terminal::table::Table;
+
+const PREVIEW_FAILED: &str = "cannot show what would be deleted (to resume regardless, run `ottla config alter \
+    --cluster --set deletion.paused=false`)";
+
+/// The arguments of `ottla cluster resume-deletion`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "A quorum recovery or a restore pauses deletion, because the metadata may have outdated configs.
+Correct them with `ottla topic alter` before you resume. The amounts shown are upper bounds.
+
+Examples:
+    ottla cluster resume-deletion --dry-run
+    ottla cluster resume-deletion --yes"
+)]
+pub(super) struct ResumeDeletion {
+    /// Only show what would be deleted
+    #[arg(long)]
+    dry_run: bool,
+
+    /// Do not prompt for confirmation
+    #[arg(short, long)]
+    yes: bool,
+
+    #[command(flatten)]
+    connect: Connect,
+
+    #[command(flatten)]
+    output: Output,
+}
+
+/// The output of `ottla cluster resume-deletion`.
+#[derive(Debug, Default, Serialize)]
+struct Report {
+    was_paused: bool,
+    resumed: bool,
+    #[serde(flatten)]
+    preview: DeletionPreview,
+}
+
+pub(super) fn run(ResumeDeletion { dry_run, yes, connect, output }: &ResumeDeletion) -> anyhow::Result<()> {
+    connect.run(async |admin| {
+        if !admin.is_deletion_paused().await? {
+            return output.show(&Report::default(), &"deletion is not paused\n");
+        }
+        let preview = admin.preview_deletion(SystemClock::new().wall()).await.context(PREVIEW_FAILED)?;
+        let report = Report { was_paused: true, resumed: !dry_run, preview };
+        if *dry_run {
+            return output.show(&report, &format_args!("{report}deletion is still paused\n"));
+        }
+        let mut unshown = report.to_string();
+        if !yes {
+            note(std::mem::take(&mut unshown));
+            confirm("this resumes deletion, and deleted data cannot be recovered")?;
+        }
+        admin.resume_deletion().await?;
+        output.show(&report, &format_args!("{unshown}resumed deletion\n"))
+    })
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let DeletionPreview { topics, empty_groups } = &self.preview;
+        if topics.is_empty() {
+            writeln!(f, "no topic is compacted, or has records beyond its retention")?;
+        } else {
+            let mut table = Table::new(["topic", "policy", "expired records", "excess size"]);
+            let unknown = || "unknown".to_owned();
+            for topic in topics {
+                let expired = topic.expired_records.map_or_else(unknown, |count| count.to_string());
+                table.row([topic.topic.clone(), policy(topic), expired, topic.excess_bytes.map_or_else(unknown, size)]);
+            }
+            writeln!(f, "{table}")?;
+        }
+        if !empty_groups.is_empty() {
+            writeln!(f, "the committed offsets of these empty groups may expire: {}", empty_groups.join(", "))?;
+        }
+        Ok(())
+    }
+}
+
+fn policy(topic: &TopicDeletion) -> String {
+    let rules = [
+        topic.compacted.then(|| "compact".to_owned()),
+        topic.mirror.as_ref().map(|mirror| format!("follow the source of mirror {mirror}")),
+        topic.retention_ms.map(|ms| format!("keep {}", span(ms as f64 / 1000.0))),
+        topic.retention_bytes.map(|bytes| format!("keep {} per partition", size(bytes))),
+    ];
+    Vec::from_iter(rules.into_iter().flatten()).join(", ")
+}

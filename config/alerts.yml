@@ -90,6 +90,22 @@ groups:
           summary: "{{ $value }} partitions on {{ $labels.instance }} cannot be compacted: look for compaction-failed in the node's log."
           description: They grow until the cause, corruption or lack of disk space, is removed.
 
+      - alert: OttlaDeletionPaused
+        expr: ottla_deletion_paused > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Deletion is paused on {{ $labels.instance }}: check the topic configs, and run `ottla cluster resume-deletion`."
+          description: Retention and compaction free no disk space. See docs/using/retention.md.
+
+      - alert: OttlaDefaultsDiffer
+        expr: ottla_differing_defaults > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports retention defaults that differ or have vanished: run `ottla cluster describe`."
+          description: The value that deletes the least applies, so disks may grow. See docs/using/retention.md.
+
   # A group's series move to another node with its coordinator. Without `instance`, the alert stays the same one.
   - name: ottla-consumers
     rules:

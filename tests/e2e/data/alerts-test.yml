@@ -54,6 +54,8 @@ tests:
       - {series: 'ottla_log_directory_free_bytes{instance="a", directory="/two"}', values: 10x9 9x20}
       - {series: 'ottla_log_directory_capacity_bytes{instance="a", directory="/two"}', values: 100x30}
       - {series: 'ottla_uncleanable_partitions{instance="a"}', values: 0x9 1x20}
+      - {series: 'ottla_deletion_paused{instance="a"}', values: 0x9 1x20}
+      - {series: 'ottla_differing_defaults{instance="a"}', values: 0x9 1x20}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 9m, exp_samples: []}
       - expr: *firing
@@ -63,6 +65,8 @@ tests:
           - {labels: '{alertname="OttlaDiskFull", instance="a"}', value: 1}
           - {labels: '{alertname="OttlaDiskAlmostFull", instance="a"}', value: 1}
           - {labels: '{alertname="OttlaCompactionFailing", instance="a"}', value: 1}
+          - {labels: '{alertname="OttlaDeletionPaused", instance="a"}', value: 1}
+          - {labels: '{alertname="OttlaDefaultsDiffer", instance="a"}', value: 1}
 
   - name: consumers
     interval: 1m

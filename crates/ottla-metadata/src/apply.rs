@@ -8,8 +8,8 @@ use ottla_base::{LeaderEpoch, Offset, PartitionEpoch};
 use crate::record::level_of;
 use crate::{
     Broker, BrokerRegistrationChangeRecord, ClientQuotaRecord, ConfigRecord, ConfigResource, Configs, Image,
-    MirroredPartitionRecord, MirroredTopicRecord, Partition, PartitionChangeRecord, PartitionRecord, Record, Topic,
-    TopicMirror,
+    LeaderRecoveryState, MirroredPartitionRecord, MirroredTopicRecord, Partition, PartitionChangeRecord,
+    PartitionRecord, Record, Topic, TopicMirror,
 };
 
 impl Image {
@@ -141,9 +141,15 @@ impl Image {
     }
 
     fn change_partition(&mut self, record: &PartitionChangeRecord) {
+        let has_unclean_epochs = self.record_level() >= 4;
         let topic = self.topics.get_mut(record.topic_id).expect("only a topic that exists changes");
         let slot = topic.partitions.get_mut(record.partition.0 as usize).expect("only a partition that exists changes");
-        *slot = Arc::new(slot.changed_by(record));
+        let mut partition = slot.changed_by(record);
+        let is_election = record.leader.flatten().is_some();
+        if has_unclean_epochs && is_election && partition.recovery_state == LeaderRecoveryState::Recovering {
+            partition.unclean_epoch = Some(partition.leader_epoch);
+        }
+        *slot = Arc::new(partition);
     }
 
     fn set_config(&mut self, record: &ConfigRecord) {

@@ -63,6 +63,9 @@ pub struct Partition {
     /// While the partition has no leader: the replicas that are back, of which one is elected if no sound in-sync
     /// replica returns. Level 2.
     pub candidates: Vec<Candidate>,
+    /// The last epoch whose leader was not known to have all acknowledged records. A replica that returns at any later
+    /// time learns from it that the older records which it has to truncate may have been acknowledged. Level 4.
+    pub unclean_epoch: Option<LeaderEpoch>,
 }
 
 /// The topics that differ between two images; see [`Image::changed_topics`](crate::Image::changed_topics).
@@ -180,6 +183,7 @@ impl Partition {
             adding: Vec::new(),
             removing: Vec::new(),
             candidates: Vec::new(),
+            unclean_epoch: None,
         }
     }
 

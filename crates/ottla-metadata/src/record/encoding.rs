@@ -86,8 +86,8 @@ fn record_type(record: &Record) -> u64 {
 /// The newest version of a record type.
 fn newest_version(record_type: u64) -> u64 {
     match record_type {
-        3 => 2,
-        4 | 7 | 8 => 1,
+        3 | 7 => 2,
+        4 | 8 => 1,
         _ => 0,
     }
 }
@@ -101,6 +101,7 @@ fn version(record: &Record) -> u64 {
             !r.features.is_empty() || r.is_dialable || r.shutting_down || has_protocol
         }
         Record::BrokerRegistrationChange(r) => r.shutting_down.is_some() || r.start_counter.is_some(),
+        Record::Partition(r) if r.state.unclean_epoch.is_some() => return 2,
         Record::Partition(r) => {
             !(r.state.adding.is_empty() && r.state.removing.is_empty() && r.state.candidates.is_empty())
         }
@@ -120,6 +121,7 @@ fn version(record: &Record) -> u64 {
 pub(crate) fn level_of(record: &Record) -> i16 {
     match record {
         Record::RegisterBroker(r) if r.deletion_defaults.is_some() => DeletionDefaults::LEVEL,
+        Record::Partition(r) if r.state.unclean_epoch.is_some() => 4,
         Record::ClientQuota(_)
         | Record::Acl(_)
         | Record::RemoveAcl(_)
@@ -235,7 +237,7 @@ fn decode_record(bytes: &[u8]) -> Result<Record, DecodeError> {
         }),
         5 => Record::Topic(TopicRecord { name: r.topic_name()?, topic_id: TopicId(r.uuid()?) }),
         6 => Record::RemoveTopic(RemoveTopicRecord { topic_id: TopicId(r.uuid()?) }),
-        7 => Record::Partition(decode_partition(r, has_more)?),
+        7 => Record::Partition(decode_partition(r, version)?),
         8 => Record::PartitionChange(decode_partition_change(r, has_more)?),
         9 => Record::Config(ConfigRecord {
             resource: decode_resource(r)?,
@@ -364,9 +366,13 @@ fn encode_partition(record: &PartitionRecord, has_more: bool, w: &mut Writer<'_>
         w.brokers(&state.removing);
         w.candidates(&state.candidates);
     }
+    if let Some(epoch) = state.unclean_epoch {
+        w.signed(epoch.0.into());
+    }
 }
 
-fn decode_partition(r: &mut Reader<'_>, has_more: bool) -> Result<PartitionRecord, DecodeError> {
+fn decode_partition(r: &mut Reader<'_>, version: u64) -> Result<PartitionRecord, DecodeError> {
+    let has_more = version > 0;
     let topic_id = TopicId(r.uuid()?);
     let partition = PartitionIndex(r.signed()?);
     let state = Partition {
@@ -383,6 +389,7 @@ fn decode_partition(r: &mut Reader<'_>, has_more: bool) -> Result<PartitionRecor
         adding: if has_more { r.brokers()? } else { Vec::new() },
         removing: if has_more { r.brokers()? } else { Vec::new() },
         candidates: if has_more { r.candidates()? } else { Vec::new() },
+        unclean_epoch: if version >= 2 { Some(LeaderEpoch(r.signed()?)) } else { None },
     };
     Ok(PartitionRecord { topic_id, partition, state })
 }

@@ -288,8 +288,9 @@ fn partition() -> impl Strategy<Value = Record> {
     let identity = (topic_id(), any::<i32>());
     let sets = (brokers(), directories(), brokers(), brokers(), brokers());
     let leadership = (option::of(broker()), any::<i32>(), any::<i32>(), recovery_state(), any::<bool>());
-    (identity, sets, leadership, (brokers(), brokers(), candidates())).prop_map(|(identity, sets, leadership, more)| {
-        let (adding, removing, candidates) = more;
+    let more = (brokers(), brokers(), candidates(), option::of(any::<i32>().prop_map(LeaderEpoch)));
+    (identity, sets, leadership, more).prop_map(|(identity, sets, leadership, more)| {
+        let (adding, removing, candidates, unclean_epoch) = more;
         let (topic_id, partition) = identity;
         let (replicas, directories, isr, elr, last_known_elr) = sets;
         let (leader, leader_epoch, partition_epoch, recovery_state, durable_acks) = leadership;
@@ -307,6 +308,7 @@ fn partition() -> impl Strategy<Value = Record> {
             adding,
             removing,
             candidates,
+            unclean_epoch,
         };
         Record::Partition(PartitionRecord { topic_id, partition: PartitionIndex(partition), state })
     })

@@ -35,7 +35,7 @@ impl Roles {
         }
         // Below level 4, the metadata forgets such an election with the next change of the ISR.
         let is_unclean = assignment.is_recovering && partition.leader.is_some();
-        if let Some(epoch) = is_unclean.then_some(partition.leader_epoch) {
+        if let Some(epoch) = is_unclean.then_some(partition.leader_epoch).or(partition.unclean_epoch) {
             replica.on_unclean_election(epoch);
         }
         replica.apply_role(&assignment, self.clock.now());

@@ -33,6 +33,7 @@ fn partition() -> Partition {
         adding: Vec::new(),
         removing: Vec::new(),
         candidates: Vec::new(),
+        unclean_epoch: None,
     }
 }
 

@@ -11,7 +11,7 @@ pub fn describe(problem: Problem) -> String {
     match problem {
         Problem::NoActiveController(error) => format!(
             "there is no active controller, so metadata cannot change: a majority of the voters must be running and able to reach each \
-             other ({})",
+             other ({}); if they were restored from older copies, stop them and run `ottla quorum recover` on one",
             with_causes(&error)
         ),
         Problem::UnreachableVoter(id) => format!(

@@ -9,10 +9,14 @@ use std::sync::Arc;
 use ottla_base::Lane;
 use ottla_storage::disk::{self, Disk, atomic_write, remove_tree};
 
+use super::repair::{DAMAGED, rename_metadata};
 use crate::raft::job;
 use crate::{Handle, StartError};
 
 const MARK: &str = "start-over";
+
+/// The extension of the old log and snapshot. They may have changes that the recovered metadata lacks.
+const SUPERSEDED: &str = "superseded";
 
 impl Handle {
     /// Gives up this controller's metadata log, for which the cluster has no use any more: it has gone on from that of another controller.
@@ -34,17 +38,21 @@ impl Handle {
 
 /// Empties the quorum's folder if it has the mark. Blocks.
 pub(crate) fn empty_if_marked(disk: &Arc<dyn Disk>, directory: &Path) -> disk::Result<()> {
-    let entries = disk.list(directory)?;
-    if !entries.iter().any(|entry| entry.name == MARK) {
+    if !disk.list(directory)?.iter().any(|entry| entry.name == MARK) {
         return Ok(());
     }
-    for entry in entries.iter().filter(|entry| entry.name != MARK) {
+
+    rename_metadata(disk, directory, SUPERSEDED)?;
+    for entry in disk.list(directory)? {
         let path = directory.join(&entry.name);
+        if entry.name == MARK || path.extension().is_some_and(|it| it == SUPERSEDED || it == DAMAGED) {
+            continue;
+        }
         if entry.is_dir { remove_tree(&**disk, &path)? } else { disk.remove_file(&path)? }
     }
     disk.sync_dir(directory)?;
     disk.remove_file(&directory.join(MARK))?;
     disk.sync_dir(directory)?;
-    tracing::info!("the quorum was recovered without this node; discarded the local metadata log");
+    tracing::info!("the quorum was recovered without this node; set the local metadata log aside");
     Ok(())
 }

@@ -25,6 +25,9 @@ use crate::{Handle, Options, Seams, StartError};
 const SETTING_ASIDE: &str = "setting-aside";
 const ABSTAINING: &str = "abstaining";
 
+/// The extension of corrupt files that are kept.
+pub(super) const DAMAGED: &str = "damaged";
+
 /// The files of a voter, opened.
 pub(crate) struct Opened {
     pub(crate) store: LogStore,
@@ -74,20 +77,26 @@ fn failed(options: &Options, error: impl ToString) -> StartError {
 
 /// Renames the log and the snapshot. They are kept, in case that no other voter has sound ones after all.
 fn set_aside(disk: &Arc<dyn Disk>, directory: &Path) -> Result<(), ReadError> {
+    rename_metadata(disk, directory, DAMAGED)?;
+    QuorumFiles::keep_only_vote(disk, directory)?;
+    disk.rename(&directory.join(SETTING_ASIDE), &directory.join(ABSTAINING))?;
+    Ok(disk.sync_dir(directory)?)
+}
+
+/// Gives the log and the snapshot unused names that end in `extension`.
+pub(super) fn rename_metadata(disk: &Arc<dyn Disk>, directory: &Path, extension: &str) -> disk::Result<()> {
     for entry in disk.list(directory)?.iter().filter(|entry| entry.name == LOG_FOLDER || entry.name == snapshot::FILE) {
         let path = directory.join(&entry.name);
-        let mut aside = path.with_extension("damaged");
+        let mut aside = path.with_extension(extension);
         let mut number = 1;
         // Earlier ones stay too: the voter may not have caught up since.
         while disk.entry(&aside)?.is_some() {
             number += 1;
-            aside = path.with_extension(format!("{number}.damaged"));
+            aside = path.with_extension(format!("{number}.{extension}"));
         }
         disk.rename(&path, &aside)?;
     }
-    QuorumFiles::keep_only_vote(disk, directory)?;
-    disk.rename(&directory.join(SETTING_ASIDE), &directory.join(ABSTAINING))?;
-    Ok(disk.sync_dir(directory)?)
+    Ok(())
 }
 
 /// Lets the voter take part in elections from its next start on. Blocks.

@@ -50,7 +50,8 @@ fn one_survivor_of_three_goes_on_and_gets_new_voters() {
                 (before.generation.as_ref().expect("level 2"), image.generation.as_ref().expect("level 2"));
             assert_eq!((Some(new.generation), &new.earlier[..]), (recovered.generation, &[old.generation][..]));
             assert!(image.next_producer_id > before.next_producer_id);
-            assert_eq!(image.brokers.get(BrokerId(7)).expect("registered").start_counter, 39);
+            let epoch_in = |image: &Image| image.brokers.get(BrokerId(7)).expect("registered").broker_epoch;
+            assert_eq!(epoch_in(&image), epoch_in(&before));
 
             for node_id in [1, 2, 3].into_iter().filter(|id| *id != survivor) {
                 let directory_id = DirectoryId(Uuid([100 + node_id as u8; 16]));

@@ -70,10 +70,13 @@ impl Decide for RecoverQuorum {
         for &controller_id in image.controllers.keys() {
             records.push(Record::UnregisterController(UnregisterControllerRecord { controller_id }));
         }
-        records.extend(image.brokers.unfenced().map(|broker| {
-            let change = BrokerRegistrationChangeRecord::of(broker.broker_id, broker.broker_epoch);
-            Record::BrokerRegistrationChange(BrokerRegistrationChangeRecord { fenced: Some(true), ..change })
-        }));
+        for broker in image.brokers.iter() {
+            let mut change = BrokerRegistrationChangeRecord::of(broker.broker_id, broker.broker_epoch);
+            change.fenced = Some(true);
+            // The broker may have been restored along with its controller. Elections compare the logs anyway.
+            change.start_counter = Some(0);
+            records.push(Record::BrokerRegistrationChange(change));
+        }
 
         records.extend(after_rollback(context, self.now, without_leader));
         Decision { records, response }

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::bail;
-use ottla_metadata::{Relation, RestoreCluster};
+use ottla_metadata::{Position, Relation, RestoreCluster};
 use ottla_net::timer;
 use ottla_peer::ROLLBACK_REMEDY;
 
-use super::Quorum;
+use super::{MULTI_NODE_LEVEL, Quorum};
 use crate::lifecycle::NodeContext;
 
 /// The interval at which a node that waits checks whether its own controller has been elected.
@@ -25,12 +25,8 @@ impl Quorum {
                 return Ok(());
             }
 
-            // A voter with a log from before a recovery discards it once it meets the recovered quorum.
-            let may_catch_up =
-                relation == Relation::Ahead || image.generation_id().is_some_and(|id| stored.earlier.contains(&id));
-            let is_elected = self.controller.as_ref().is_some_and(|own| own.is_active() && own.conflicts_with(stored));
-            if is_elected || !may_catch_up {
-                let remedy = if image.metadata_level() < super::MULTI_NODE_LEVEL {
+            if !self.may_catch_up(stored, relation) {
+                let remedy = if image.metadata_level() < MULTI_NODE_LEVEL {
                     "put the newest __cluster_metadata-0 back or, if it is lost, run `ottla quorum recover`"
                 } else {
                     ROLLBACK_REMEDY
@@ -43,6 +39,15 @@ impl Quorum {
             if let Ok(changed) = timer::timeout(ELECTION_CHECK_INTERVAL, images.changed()).await {
                 changed?;
             }
+        }
+    }
+
+    fn may_catch_up(&self, stored: &Position, relation: Relation) -> bool {
+        match &self.controller {
+            Some(own) if own.is_active() => relation == Relation::Ahead && !own.conflicts_with(stored),
+            // It has to stay up to learn of a recovery. Meanwhile the active controller rejects it, and says why.
+            Some(_) => true,
+            None => relation == Relation::Ahead,
         }
     }
 

@@ -229,10 +229,9 @@ impl Pair<'_> {
         if node.start_counter > start_counter || node.incarnation == last_start.incarnation || !is_same_disk {
             return Ok(());
         }
-        // An operator has accepted the old copy by recovering the quorum from it.
+        // A recovery trusts neither the votes nor the ISRs from before it, so an old copy can do no harm.
         if let (Some(own), Some(known_in)) = (&node.generation, &other.generation)
             && own.generation != known_in.generation
-            && !known_in.continues(own)
         {
             return Ok(());
         }

@@ -31,10 +31,15 @@ fn a_node_is_restored_whole_on_another_machine() {
     let [plain, sasl] = [(); 2].map(|()| format!("127.0.0.1:{}", free_port().expect("a free port")));
     let restored = launcher
         .data_dir(&data)
+        .variable("KAFKA_RESTORED_FROM_BACKUP", "true")
         .listen_at(plain.parse().expect("an address"))
         .setting("listeners", format!("PLAINTEXT://{plain},SASL_PLAINTEXT://{sasl}"))
         .setting("sasl.enabled.mechanisms", "SCRAM-SHA-512");
     let restored = restored.start().expect("the restored node starts");
+    let [_, preview, _] = commands(PAGE, "Restore");
+    run(archives.path(), &[("BROKER", &plain)], preview).expect("the pending deletions are shown");
+    let problems = run(archives.path(), &[("BROKER", &plain)], "ottla cluster describe --bootstrap-server $BROKER");
+    assert!(problems.expect_err("the pause is a problem").contains("deletion is paused"));
     check(archives.path(), &restored, &before);
 
     // The user authenticates, is authorized, and continues at the group's offset.
@@ -83,7 +88,7 @@ fn back_up(archives: &Path, id: u8, node: &Broker) -> Result<String, String> {
 }
 
 fn restore(archives: &Path, id: u8, data: &Path) -> Result<String, String> {
-    let [extract, _] = commands(PAGE, "Restore");
+    let [extract, _, _] = commands(PAGE, "Restore");
     run_on_node(archives, id, data, extract)
 }
 
@@ -93,7 +98,7 @@ fn run_on_node(archives: &Path, id: u8, data: &Path, commands: &str) -> Result<S
 
 /// Runs the page's check until the cluster is healthy, and compares the cluster's state with `expected`.
 fn check(directory: &Path, node: &Broker, expected: &Value) {
-    let ([_, check], broker) = (commands(PAGE, "Restore"), node.bootstrap());
+    let ([_, _, check], broker) = (commands(PAGE, "Restore"), node.bootstrap());
     let output = wait::until("the page's check succeeds", || run(directory, &[("BROKER", &broker)], check).ok());
     assert!(output.contains("orders") && output.contains("billing"), "{output}");
     // Brokers that have just started may respond from older metadata.

@@ -87,11 +87,12 @@ pub async fn join_quorum(
             node.set_voters(ids);
         }
         if !controller.is_empty().await {
-            if controller.has_quorum().await {
-                return Ok(());
-            }
+            // This comes first: after a rollback, the voters that were left behind can be a majority.
             if was_left_behind(node, &answers).await {
                 return controller.start_over().await;
+            }
+            if controller.has_quorum().await {
+                return Ok(());
             }
             interval = (interval * 2).min(INTERVAL_MAX);
         } else {

@@ -1,1 +1,180 @@
-//! Remedies.
+//! Controllers are restored from older copies.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use tempfile::TempDir;
+use testkit::{Broker, Cluster, ClusterPlan, OttlaCli, wait};
+
+use crate::queues::support::ottla;
+
+const METADATA: &str = "__cluster_metadata-0";
+const REMEDY: &str = "`ottla quorum recover`";
+
+#[test]
+fn a_single_node_rejects_older_metadata_until_it_is_recovered() -> Result<()> {
+    let mut node = Broker::start_default()?;
+    let bootstrap = node.bootstrap();
+    ottla(&bootstrap, "topic create t --partitions 1", "")?;
+    let backup = Backup::of(&node, METADATA)?;
+    ottla(&bootstrap, "produce t", "before")?;
+    node.stop()?;
+
+    backup.restore()?;
+    node.start().expect_err("the metadata is older than the partitions");
+    node.wait_for_log(REMEDY);
+    recover(&node)?;
+    node.start()?;
+
+    ottla(&bootstrap, "produce t", "after")?;
+    assert_eq!(consume(&bootstrap)?, "before\nafter\n");
+    resume_deletion(&bootstrap);
+    Ok(())
+}
+
+#[test]
+fn a_sole_controller_is_restored_twice_from_one_backup() -> Result<()> {
+    const CONTROLLER: u8 = 3;
+    let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
+    let bootstrap = cluster.bootstrap();
+    ottla(&bootstrap, "topic create t --partitions 1 --replication-factor 2", "")?;
+    ottla(&bootstrap, "topic create unreplicated --partitions 2 --replication-factor 1", "")?;
+    wait_until_healthy(&bootstrap);
+    let backup = Backup::of(cluster.node(CONTROLLER), "")?;
+
+    for round in ["first", "second"] {
+        ottla(&bootstrap, "produce t", round)?;
+        cluster.node(CONTROLLER).kill()?;
+        backup.restore()?;
+        let rejections = |node: &Broker| node.stderr().matches(REMEDY).count();
+        let earlier = rejections(cluster.node(CONTROLLER));
+        cluster.node(CONTROLLER).spawn()?;
+        wait::until("the rollback is reported", || (rejections(cluster.node(CONTROLLER)) > earlier).then_some(()));
+        cluster.node(1).wait_for_log(REMEDY);
+        assert!(consume(&bootstrap)?.contains(round), "the brokers go on serving");
+
+        cluster.node(CONTROLLER).kill()?;
+        recover(cluster.node(CONTROLLER))?;
+        supervise(&mut cluster, "quorum describe");
+        resume_deletion(&bootstrap);
+    }
+
+    ottla(&bootstrap, "produce t", "third")?;
+    assert_eq!(consume(&bootstrap)?, "first\nsecond\nthird\n");
+    Ok(())
+}
+
+#[test]
+fn the_voter_that_was_not_restored_keeps_its_metadata_and_recovers_the_others() -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3).start()?;
+    let bootstrap = cluster.bootstrap();
+    wait_until_healthy(&bootstrap);
+    let backups = [Backup::of(cluster.node(2), "")?, Backup::of(cluster.node(3), "")?];
+    ottla(&bootstrap, "topic create t --partitions 1 --replication-factor 3", "")?;
+    cluster.wait_until_in_sync("t");
+    ottla(&bootstrap, "produce t", "before")?;
+    cluster.stop()?;
+
+    backups.iter().try_for_each(Backup::restore)?;
+    [2, 3].into_iter().try_for_each(|id| cluster.node(id).spawn())?;
+    [2, 3].into_iter().try_for_each(|id| cluster.node(id).wait_until_ready())?;
+    cluster.node(1).spawn()?;
+    cluster.node(1).wait_for_log("lacks changes that node 1 has seen");
+    wait_until_paused(&cluster.node(2).bootstrap());
+
+    cluster.ids().try_for_each(|id| cluster.node(id).kill())?;
+    recover(cluster.node(1))?;
+    cluster.node(1).start()?;
+    supervise(&mut cluster, "quorum add 2");
+    supervise(&mut cluster, "quorum add 3");
+    resume_deletion(&bootstrap);
+
+    ottla(&bootstrap, "produce t", "after")?;
+    assert_eq!(consume(&bootstrap)?, "before\nafter\n");
+    Ok(())
+}
+
+#[test]
+fn one_voter_with_older_metadata_catches_up_without_a_pause() -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3).start()?;
+    let backup = Backup::of(cluster.node(3), METADATA)?;
+    ottla(&cluster.bootstrap(), "topic create t --partitions 1 --replication-factor 3", "")?;
+    cluster.wait_until_in_sync("t");
+    cluster.node(3).stop()?;
+
+    backup.restore()?;
+    cluster.node(3).start()?;
+    wait_until_healthy(&cluster.node(3).bootstrap());
+    assert_eq!(cluster.partitions(3, "t")?.len(), 1);
+    Ok(())
+}
+
+/// A snapshot of a directory of a running node.
+struct Backup {
+    original: PathBuf,
+    copy: TempDir,
+}
+
+impl Backup {
+    fn of(node: &Broker, directory: &str) -> Result<Backup> {
+        let backup = Backup { original: node.data_dir().join(directory), copy: tempfile::tempdir()? };
+        node.pause()?;
+        backup.run(r#"cp -aT --sparse=always "$ORIGINAL" "$COPY""#)?;
+        node.resume()?;
+        Ok(backup)
+    }
+
+    fn restore(&self) -> Result<()> {
+        self.run(r#"rm -r "$ORIGINAL" && cp -aT "$COPY" "$ORIGINAL""#)
+    }
+
+    fn run(&self, script: &str) -> Result<()> {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", script]).env("ORIGINAL", &self.original).env("COPY", self.copy.path());
+        ensure!(shell.status()?.success(), "{script}");
+        Ok(())
+    }
+}
+
+fn recover(node: &Broker) -> Result<()> {
+    let mut arguments = ["quorum", "recover", "--yes"].map(str::to_owned).to_vec();
+    arguments.extend(node.overrides());
+    OttlaCli::offline().run(&arguments, b"").map(drop)
+}
+
+/// Restarts the nodes that exit, as a service manager does, until `command` succeeds.
+#[track_caller]
+fn supervise(cluster: &mut Cluster, command: &str) {
+    wait::until(command, || {
+        for id in cluster.ids() {
+            if !cluster.node(id).is_running() {
+                cluster.node(id).spawn().expect("the process starts");
+            }
+        }
+        ottla(&cluster.node(1).bootstrap(), &format!("{command} --timeout 3"), "").ok()
+    });
+}
+
+fn resume_deletion(bootstrap: &str) {
+    wait_until_paused(bootstrap);
+    wait::until("deletion is resumed", || ottla(bootstrap, "cluster resume-deletion --yes", "").ok());
+    wait_until_healthy(bootstrap);
+}
+
+#[track_caller]
+fn wait_until_paused(bootstrap: &str) {
+    let describe = || OttlaCli::new(bootstrap).run_to_end(&["cluster", "describe"], b"").ok();
+    wait::until("the pause is reported", || describe().filter(|output| output.stdout.contains("deletion is paused")));
+}
+
+#[track_caller]
+fn wait_until_healthy(bootstrap: &str) {
+    let describe = || OttlaCli::new(bootstrap).run_to_end(&["cluster", "describe"], b"").expect("it runs");
+    let healthy = wait::for_up_to(wait::TIMEOUT, || (describe().code == Some(0)).then_some(()));
+    assert!(healthy.is_some(), "{}", describe().stdout);
+}
+
+fn consume(bootstrap: &str) -> Result<String> {
+    ottla(bootstrap, "consume t --from beginning --exit", "")
+}

@@ -38,5 +38,6 @@ pub use options::{Options, Seams};
 pub use quorum::describe::{QuorumDescription, QuorumMember};
 pub use quorum::membership::{MembershipError, QuorumRequest, QuorumResponse};
 pub use quorum::peers::{Call, CallError, MalformedMessage, NoPeers, Peers, Reply, ReplyFuture, Target, Urgency};
+pub use recovery::rebuild::Remains;
 pub use recovery::recover::{RecoverError, Recovered, recover};
 pub use submit::{Answer, AnswerFuture, QuorumFuture, Submit};

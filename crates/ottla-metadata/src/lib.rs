@@ -39,11 +39,12 @@ pub use decide::{
     CreatePartitions, CreateTopics, CreatedTopic, Decide, Decision, Defaults, DeleteAcls, DeleteTopics, DeletedTopic,
     ElectLeaders, ElectionReason, FenceBroker, IsrMember, MirrorChange, MirrorError, NewMirroredTopic, NewPartitions,
     NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock, QuotaAlteration, RECORDS_PER_REQUEST_MAX,
-    RaiseStartCounter, Reassignment, RecoverQuorum, RegisterBroker, RegisterController, RegisterDeletionDefaults,
-    RegisteredBroker, RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport,
-    ReportCopies, ReportReplicas, ResignReplicas, Resignation, ResourceChange, RestoreCluster, SetTokenExpiry,
-    SettleVote, ShutDownBroker, TopicReference, TopicsChange, UnfenceBroker, UnregisterBroker, UnregisterController,
-    UpdateFeatures, effective_min_isr, internal_replication_factor, skip_epoch, skip_schema_id, unclean_election,
+    RaiseStartCounter, Reassignment, Rebuild, RebuiltTopic, RecoverQuorum, RegisterBroker, RegisterController,
+    RegisterDeletionDefaults, RegisteredBroker, RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaFault,
+    ReplicaReport, ReportCopies, ReportReplicas, ResignReplicas, Resignation, ResourceChange, RestoreCluster,
+    SetTokenExpiry, SettleVote, ShutDownBroker, TopicReference, TopicsChange, UnfenceBroker, UnregisterBroker,
+    UnregisterController, UpdateFeatures, effective_min_isr, internal_replication_factor, skip_epoch, skip_schema_id,
+    unclean_election,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{

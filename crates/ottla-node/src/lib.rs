@@ -45,5 +45,5 @@ mod testing;
 pub use lifecycle::{Environment, Node};
 pub use listeners::{DataThreads, ListenError, RuntimeStarter};
 pub use ottla_broker::Loggers;
-pub use quorum::recover_quorum;
+pub use quorum::{RebuildOptions, Rebuilt, rebuild_metadata, recover_quorum};
 pub use security::{sasl_errors, security_warnings, tls_errors};

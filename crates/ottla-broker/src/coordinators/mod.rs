@@ -33,7 +33,7 @@ pub use leadership::Unacknowledged;
 pub use query::Query;
 pub use shards::{Shards, partition_of};
 pub(crate) use task_queue::TaskQueue;
-pub use topic::create_topic;
+pub use topic::{create_topic, new_topic};
 pub(crate) use writer::ReplicaWriter;
 
 use crate::groups::{GroupCoordinator, GroupSettings};

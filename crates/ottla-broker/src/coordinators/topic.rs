@@ -49,7 +49,7 @@ pub async fn create_topic(creator: &TopicCreator, settings: &BrokerSettings, nam
 
 /// The topic is compacted, so that retention never deletes from it. It has at least the replicas that the settings ask
 /// for, or one on each broker if there are fewer brokers; Kafka would wait for more brokers instead.
-fn new_topic(settings: &BrokerSettings, image: &Image, name: &str) -> NewTopic {
+pub fn new_topic(settings: &BrokerSettings, image: &Image, name: &str) -> NewTopic {
     let groups = &settings.groups;
     let transactions = &settings.transactions;
     let shares = &settings.share_groups;

@@ -542,7 +542,7 @@ fn damaged(reason: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
-fn decode_batch(batch: &Batch) -> io::Result<Entry> {
+pub(crate) fn decode_batch(batch: &Batch) -> io::Result<Entry> {
     let index = batch.header().base_offset.0 as u64;
     let invalid = |reason: String| io::Error::other(format!("metadata log, entry {index}: {reason}"));
     if !batch.crc_is_valid() {

@@ -19,7 +19,7 @@ use crate::background::{ClockMonitor, DueIndexer, Housekeeping, LogCleaner};
 use crate::broker::BrokerRole;
 use crate::listeners::Listeners;
 use crate::logs::{LogDirectories, Storage};
-use crate::quorum::{MetadataCheckpoints, Quorum};
+use crate::quorum::{MetadataCheckpoints, Quorum, check_has_metadata, with_rebuild_remedy};
 use crate::reconcile::Reconciler;
 use crate::redis::RedisListeners;
 use crate::registry::{self, RegistryListeners};
@@ -46,7 +46,9 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     let registry_listeners = RegistryListeners::bind(&context).await?;
 
     // Join the cluster.
-    let quorum = Quorum::start(&context, &storage.directories, &security, incarnation).await?;
+    check_has_metadata(settings, &storage.directories)?;
+    let quorum = Quorum::start(&context, &storage.directories, &security, incarnation).await;
+    let quorum = quorum.map_err(|error| with_rebuild_remedy(settings, error))?;
     let join = async {
         let cluster_id = quorum.cluster_id()?;
         storage.directories.adopt_cluster(&cluster_id)?;

@@ -6,11 +6,13 @@
 //! - `start.rs`: starts a standalone controller, a reachable controller, or a broker's metadata feed. `config.rs`: their options.
 //! - `tasks.rs`: serves other nodes, and keeps this node's registration current.
 //! - `auto_upgrade.rs`: upgrades a single node when the first broker joins. `recover.rs`: `ottla quorum recover`.
+//! - `rebuild/`: `ottla quorum rebuild`, and the errors of a start that name it.
 //! - `checkpoint.rs`: stores the position that this node has reached. `rollback.rs`: compares it at the next start.
 
 mod auto_upgrade;
 mod checkpoint;
 mod config;
+mod rebuild;
 mod recover;
 mod rollback;
 mod start;
@@ -32,6 +34,8 @@ use crate::lifecycle::NodeContext;
 use crate::listeners::advertise::{Advertised, DefaultHost};
 
 pub(crate) use checkpoint::MetadataCheckpoints;
+pub use rebuild::{RebuildOptions, Rebuilt, rebuild_metadata};
+pub(crate) use rebuild::{check_has_metadata, with_rebuild_remedy};
 pub use recover::recover_quorum;
 
 /// The lowest metadata level at which a cluster can have several nodes.

@@ -66,7 +66,7 @@ impl Error {
     }
 
     /// True if the file or some of its bytes are gone, unlike after a lack of memory or of a permission.
-    pub(crate) fn is_loss(&self) -> bool {
+    pub fn is_loss(&self) -> bool {
         self.cause == Cause::UnexpectedEnd || self.is_os(Errno::IO) || self.is_not_found()
     }
 

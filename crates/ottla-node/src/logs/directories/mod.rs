@@ -44,6 +44,25 @@ impl LogDirectories {
         settings: &BrokerSettings,
         entropy: &dyn Entropy,
     ) -> anyhow::Result<LogDirectories> {
+        // One of several voters never bootstraps a cluster alone: it replicates the metadata again.
+        LogDirectories::open_with(disk, settings, entropy, !settings.is_sole_voter())
+    }
+
+    /// Like [`LogDirectories::open`], but the metadata log may be missing.
+    pub(crate) fn open_for_rebuild(
+        disk: &Arc<dyn Disk>,
+        settings: &BrokerSettings,
+        entropy: &dyn Entropy,
+    ) -> anyhow::Result<LogDirectories> {
+        LogDirectories::open_with(disk, settings, entropy, true)
+    }
+
+    fn open_with(
+        disk: &Arc<dyn Disk>,
+        settings: &BrokerSettings,
+        entropy: &dyn Entropy,
+        may_lack_metadata: bool,
+    ) -> anyhow::Result<LogDirectories> {
         let data_paths = &settings.storage.log_dirs;
         let metadata_path = settings.metadata_log_dir();
         let mut paths: Vec<&Path> = Vec::new();
@@ -73,9 +92,7 @@ impl LogDirectories {
         }
         check_ids_differ(&locked)?;
         if let Some(cluster_id) = cluster_id.as_deref().filter(|_| settings.node.process_roles.controller) {
-            // One of several voters never bootstraps a cluster alone: it replicates the metadata again.
-            let may_be_missing = !settings.is_sole_voter();
-            check_metadata_log(&**disk, &locked, metadata_at, cluster_id, may_be_missing)?;
+            check_metadata_log(&**disk, &locked, metadata_at, cluster_id, may_lack_metadata)?;
         }
 
         let has_votes = settings.node.process_roles.controller && !settings.is_sole_voter();
@@ -274,7 +291,7 @@ fn check_metadata_log(
         may_be_missing,
         "there is no metadata log in {expected}, but the node already belongs to cluster {cluster_id}: restore the directory \
          {QUORUM_FOLDER}, or set metadata.log.dir to its location; if it is lost and the cluster has other nodes, start this node with \
-         empty log directories, and keep these until all partitions have leaders"
+         empty log directories, and keep these until all partitions have leaders; on a single node, run `ottla quorum rebuild`"
     );
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! `ottla quorum`: describes the metadata quorum, and changes its voters.
 
 mod describe;
+mod rebuild;
 mod recover;
 mod voters;
 
@@ -23,6 +24,8 @@ enum Action {
     Remove(voters::Remove),
     /// Recover from one controller after a majority of the voters is permanently lost
     Recover(recover::Recover),
+    /// Rebuild the corrupt or lost metadata of a single node from its partition directories
+    Rebuild(rebuild::Rebuild),
 }
 
 pub(super) fn run(quorum: Quorum) -> anyhow::Result<()> {
@@ -31,5 +34,6 @@ pub(super) fn run(quorum: Quorum) -> anyhow::Result<()> {
         Action::Add(add) => voters::add(&add),
         Action::Remove(remove) => voters::remove(&remove),
         Action::Recover(recover) => recover::run(&recover),
+        Action::Rebuild(rebuild) => rebuild::run(&rebuild),
     }
 }

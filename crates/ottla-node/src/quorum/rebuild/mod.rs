@@ -1,0 +1,192 @@
+//! [`rebuild_metadata`]: gives a single node new metadata after the old one was corrupted or lost.
+//!
+//! - `survey.rs`: the topics that the log directories have. `logged_ids.rs`: the epochs and producer ids in their logs.
+
+mod logged_ids;
+mod survey;
+
+use std::path::PathBuf;
+
+use anyhow::{Context as _, anyhow, ensure};
+use ottla_base::{BrokerId, TopicName, TopicPartition, Uuid};
+use ottla_controller::{Remains, StartError};
+use ottla_metadata::{Bootstrap, Context, Decide, Position, Rebuild, RestoreCluster};
+use ottla_net::TaskScope;
+use ottla_security::initial_users;
+use ottla_security::tls::Usage;
+use ottla_settings::{BrokerSettings, Configuration};
+use ottla_storage::{META_PROPERTIES_FILE, QUORUM_FOLDER};
+
+use self::logged_ids::LoggedIds;
+use self::survey::Survey;
+use super::{checkpoint, config};
+use crate::Environment;
+use crate::logs::LogDirectories;
+
+const REMEDY: &str = "if the metadata of a single node is corrupt or lost, run `ottla quorum rebuild`";
+
+const NOT_SINGLE: &str = "only a single node can be rebuilt, and this one belongs to a cluster of several: replace the \
+    node, or run `ottla quorum recover` on a controller that has the metadata or a backup of it";
+
+/// The operator's word for what the files cannot tell.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RebuildOptions {
+    /// No other node belongs to the cluster.
+    pub is_single_node: bool,
+    /// The TLS settings and the initial users of the static configuration are current.
+    pub trusts_static_security: bool,
+}
+
+/// The outcome of a rebuild.
+#[derive(Clone, Debug, Default)]
+pub struct Rebuilt {
+    /// The number of topics.
+    pub topics: usize,
+    /// True if the old metadata was readable to its end, so that nothing is gone.
+    pub is_complete: bool,
+    /// True if some of the old metadata was readable.
+    pub has_remains: bool,
+    /// True if ACLs were added that deny everything.
+    pub denies_all: bool,
+    /// The partitions that have no directory, although their topic has others.
+    pub missing_partitions: Vec<TopicPartition>,
+    /// The topics of the old metadata that have no directory, and count as deleted.
+    pub dropped_topics: Vec<TopicName>,
+    /// The quorum's directory, in which the old files end with `.damaged`.
+    pub directory: PathBuf,
+}
+
+/// Rebuilds the metadata of a stopped single node from its partition directories, and pauses deletion. Blocks.
+///
+/// Errors: the node is running or not the only one, its directories contradict each other, or one of `options` is
+/// needed. The metadata is then as before.
+pub fn rebuild_metadata(
+    environment: &Environment,
+    loaded: &Configuration,
+    options: RebuildOptions,
+) -> anyhow::Result<Rebuilt> {
+    let settings = &loaded.broker;
+    ensure!(may_be_single(settings), NOT_SINGLE);
+    let is_used = |path: &PathBuf| environment.disk.entry(&path.join(META_PROPERTIES_FILE)) != Ok(None);
+    ensure!(
+        settings.storage.log_dirs.iter().any(is_used),
+        "no directory of log.dirs has a {META_PROPERTIES_FILE}: run this with the node's configuration"
+    );
+
+    let directories = LogDirectories::open_for_rebuild(&environment.disk, settings, &*environment.entropy)?;
+    let rebuilt = rebuild(environment, loaded, &directories, options);
+    // The logs of partitions were not opened, so their clean shutdown markers are restored.
+    for directory in directories.all() {
+        if let Some(mark) = directory.clean_shutdown() {
+            directory.mark_clean_shutdown(mark)?;
+        }
+    }
+    rebuilt
+}
+
+fn rebuild(
+    environment: &Environment,
+    loaded: &Configuration,
+    directories: &LogDirectories,
+    confirmed: RebuildOptions,
+) -> anyhow::Result<Rebuilt> {
+    let settings = &loaded.broker;
+    let options = config::options(settings, &loaded.layers, directories.metadata())?;
+    let stored = checkpoint::read(directories)?;
+    let remains = Remains::read(&environment.disk, &options.directory).context("read the old metadata")?;
+    let cluster_id = check_owner(&remains, directories, options.node_id)?;
+
+    let context = Context { image: &remains.image, entropy: &*environment.entropy, defaults: &options.defaults };
+    let metadata_offset = remains.next_offset(stored.as_ref());
+    let now = environment.clock.wall();
+    let mut rebuilt = Rebuilt {
+        is_complete: remains.is_complete(stored.as_ref()),
+        has_remains: remains.image.cluster_id.is_some(),
+        directory: options.directory.clone(),
+        ..Rebuilt::default()
+    };
+    let image = if rebuilt.is_complete {
+        remains.image.apply(&RestoreCluster { now }.decide(&context).records, metadata_offset)
+    } else {
+        check_confirmed(settings, stored.as_ref(), confirmed)?;
+        let Survey { topics, missing_partitions, dropped_topics } = Survey::run(directories, settings, &context)?;
+        let LoggedIds { leader_epoch_max, producer_id_max } = LoggedIds::read(directories)?;
+        // Without an authorizer too: the node may be started with settings that this command was not given.
+        let denies_all =
+            !settings.authorization.has_authorizer() || settings.authorization.allow_everyone_if_no_acl_found;
+        rebuilt = Rebuilt { denies_all, missing_partitions, dropped_topics, ..rebuilt };
+        let bootstrap = Bootstrap { cluster_id: Some(cluster_id), ..Bootstrap::of_one() };
+        let node_id = options.node_id;
+        Rebuild { node_id, bootstrap, topics, leader_epoch_max, producer_id_max, denies_all, now }
+            .image(&context, metadata_offset)
+    };
+
+    let scope = TaskScope::new("rebuild", environment.control.clone(), environment.entropy.clone());
+    let seams = config::seams(&scope, environment, directories.metadata());
+    remains.replace(&options, &seams, &image).context("write the new metadata")?;
+    checkpoint::remove(directories)?;
+    Ok(Rebuilt { topics: image.topics.len(), ..rebuilt })
+}
+
+fn may_be_single(settings: &BrokerSettings) -> bool {
+    let roles = settings.node.process_roles;
+    roles.broker && roles.controller && (settings.is_sole_voter() || settings.alone().is_some())
+}
+
+/// Returns the cluster's id. Errors: `remains` are of another cluster, or name another node.
+fn check_owner(remains: &Remains, directories: &LogDirectories, node_id: BrokerId) -> anyhow::Result<Uuid> {
+    let image = &remains.image;
+    let cluster_id = directories.metadata().cluster_id().and_then(|id| id.parse::<Uuid>().ok());
+    let cluster_id = cluster_id.with_context(|| format!("{META_PROPERTIES_FILE} has no valid cluster id"))?;
+    ensure!(
+        image.cluster_id.is_none_or(|id| id == cluster_id),
+        "{QUORUM_FOLDER} belongs to another cluster than {cluster_id}: move it out of the log directory"
+    );
+    let mut nodes = image.brokers.iter().map(|broker| broker.broker_id).chain(image.controllers.keys().copied());
+    ensure!(remains.members <= 1 && nodes.all(|id| id == node_id), NOT_SINGLE);
+    Ok(cluster_id)
+}
+
+/// Checks that the operator has ruled out the lost changes that would make a rebuild unsafe.
+fn check_confirmed(
+    settings: &BrokerSettings,
+    stored: Option<&Position>,
+    confirmed: RebuildOptions,
+) -> anyhow::Result<()> {
+    let may_have_peers = match stored {
+        Some(stored) => stored.generation.is_some(),
+        None => settings.controller_listeners().next().is_some(),
+    };
+    ensure!(
+        !may_have_peers || confirmed.is_single_node,
+        "other nodes may have joined this one, and a rebuild would forget their replicas: if none has, pass --single-node"
+    );
+
+    let has_initial_users = !settings.credentials.initial_users.expose().trim().is_empty();
+    ensure!(
+        (!has_initial_users && Usage::all(settings).is_empty()) || confirmed.trusts_static_security,
+        "dynamic TLS settings and changes of users are lost, so the static configuration may admit clients that were \
+         locked out: bring its ssl.* settings and {} up to date, and pass --trust-static-security",
+        initial_users::SETTING
+    );
+    Ok(())
+}
+
+/// Keeps a sole voter that already belongs to a cluster from bootstrapping empty metadata over its partitions. Blocks.
+pub(crate) fn check_has_metadata(settings: &BrokerSettings, directories: &LogDirectories) -> anyhow::Result<()> {
+    let directory = directories.metadata();
+    let Some(cluster_id) = directory.cluster_id().filter(|_| settings.is_sole_voter()) else { return Ok(()) };
+    let folder = directory.path().join(QUORUM_FOLDER);
+    ensure!(
+        Remains::has_cluster(&**directory.disk(), &folder).context("read the metadata log")?,
+        "the metadata log in {} is corrupt or empty, but the node already belongs to cluster {cluster_id}: restore the \
+         directory; {REMEDY}",
+        folder.display()
+    );
+    Ok(())
+}
+
+/// Names the rebuild in the error of a controller that may be a single node's, and has failed to start.
+pub(crate) fn with_rebuild_remedy(settings: &BrokerSettings, error: anyhow::Error) -> anyhow::Error {
+    if may_be_single(settings) && error.is::<StartError>() { anyhow!("{error:#}; {REMEDY}") } else { error }
+}

@@ -1,0 +1,143 @@
+//! [`Survey`]: the topics of a single node, as its log directories show them.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use anyhow::{anyhow, ensure};
+use ottla_base::{DirectoryId, PartitionIndex, TopicId, TopicName, TopicPartition, Uuid};
+use ottla_broker::coordinators::new_topic;
+use ottla_broker::topics::internal::is_internal_in;
+use ottla_metadata::{Context, RebuiltTopic};
+use ottla_settings::BrokerSettings;
+use ottla_storage::{Checkpoint, Error, LogDirectory, read_topic_id};
+
+use crate::logs::LogDirectories;
+
+/// The most partitions of a topic that may be missing. A name such as `backup-20250101` must not create millions.
+const MISSING_MAX: usize = 1_000;
+
+/// The topics to rebuild.
+#[derive(Default)]
+pub(super) struct Survey {
+    pub(super) topics: Vec<RebuiltTopic>,
+    pub(super) missing_partitions: Vec<TopicPartition>,
+    pub(super) dropped_topics: Vec<TopicName>,
+}
+
+/// The traces of one topic.
+#[derive(Default)]
+struct Traces {
+    /// The id, with a directory that has it.
+    topic_id: Option<(TopicId, PathBuf)>,
+    /// The partition directories.
+    paths: BTreeMap<i32, PathBuf>,
+    /// The log directory of each partition, also of those that only a checkpoint or the old metadata names.
+    directories: BTreeMap<i32, DirectoryId>,
+}
+
+impl Survey {
+    /// The image of `context` is the readable part of the old metadata. Errors: the directories contradict each other.
+    pub(super) fn run(
+        directories: &LogDirectories,
+        settings: &BrokerSettings,
+        context: &Context<'_>,
+    ) -> anyhow::Result<Survey> {
+        let mut found = BTreeMap::<TopicName, Traces>::new();
+        for directory in directories.data() {
+            for partition in directory.folders()?.live {
+                found.entry(partition.topic.clone()).or_default().add(directory, &partition)?;
+            }
+        }
+        check_ids_differ(&found)?;
+        for directory in directories.data() {
+            for partition in directory.read_checkpoint(Checkpoint::RecoveryPoint).unwrap_or_default().into_keys() {
+                if let Some(traces) = found.get_mut(&partition.topic) {
+                    traces.directories.entry(partition.partition.0).or_insert(directory.id());
+                }
+            }
+        }
+
+        let mut survey = Survey::default();
+        let old_names = context.image.topics.iter().map(|topic| topic.name.clone());
+        survey.dropped_topics.extend(old_names.filter(|name| !found.contains_key(name)));
+        for (name, traces) in found {
+            survey.add_topic(name, traces, directories, settings, context)?;
+        }
+        Ok(survey)
+    }
+
+    fn add_topic(
+        &mut self,
+        name: TopicName,
+        mut traces: Traces,
+        directories: &LogDirectories,
+        settings: &BrokerSettings,
+        context: &Context<'_>,
+    ) -> anyhow::Result<()> {
+        let old_topics = &context.image.topics;
+        let known_id = traces.topic_id.map(|(id, _)| id).or_else(|| Some(old_topics.by_name(name.as_str())?.topic_id));
+        let topic_id = known_id.unwrap_or_else(|| TopicId(Uuid::random(context.entropy)));
+        let old = old_topics.by_id(topic_id);
+        for (index, partition) in old.iter().flat_map(|old| old.indexed_partitions()) {
+            traces.directories.entry(index.0).or_insert(partition.directories[0]);
+        }
+
+        let mut count = traces.directories.keys().last().map_or(0, |last| *last as usize + 1);
+        ensure!(
+            count - traces.directories.len() <= MISSING_MAX,
+            "{name}-{} does not look like a partition: move it out of the log directory",
+            count - 1
+        );
+        let internal =
+            is_internal_in(context.image, name.as_str()).then(|| new_topic(settings, context.image, name.as_str()));
+        // Keys are hashed by the count. The setting may have changed, so it counts only if directories are lost.
+        let may_lack_last = traces.directories.len() < count || directories.data().iter().any(|it| it.is_new());
+        if let Some(internal) = internal.as_ref().filter(|_| old.is_none() && may_lack_last) {
+            count = count.max(internal.partitions as usize);
+        }
+
+        let mut assigned = Vec::new();
+        for index in (0..).take(count) {
+            assigned.push(traces.directories.get(&index).copied().unwrap_or(directories.data()[0].id()));
+            if !traces.paths.contains_key(&index) {
+                self.missing_partitions.push(TopicPartition::new(name.clone(), PartitionIndex(index)));
+            }
+        }
+        let internal_configs = internal.map(|internal| internal.configs);
+        self.topics.push(RebuiltTopic { name, topic_id, directories: assigned, internal_configs });
+        Ok(())
+    }
+}
+
+impl Traces {
+    fn add(&mut self, directory: &LogDirectory, partition: &TopicPartition) -> anyhow::Result<()> {
+        let path = directory.partition_path(partition);
+        if let Some(other) = self.paths.insert(partition.partition.0, path.clone()) {
+            return Err(conflict(&other, &path, "are the same partition"));
+        }
+        self.directories.insert(partition.partition.0, directory.id());
+
+        let topic_id = match read_topic_id(&**directory.disk(), &path) {
+            Ok(Some(topic_id)) => topic_id,
+            // The start deals with such a directory, as it does without a rebuild.
+            Ok(None) | Err(Error::InvalidFile { .. }) => return Ok(()),
+            Err(error) => return Err(error.into()),
+        };
+        let (known, other) = self.topic_id.get_or_insert((topic_id, path.clone()));
+        if *known == topic_id { Ok(()) } else { Err(conflict(other, &path, "have different topic ids")) }
+    }
+}
+
+fn check_ids_differ(found: &BTreeMap<TopicName, Traces>) -> anyhow::Result<()> {
+    let mut seen = BTreeMap::new();
+    for (topic_id, path) in found.values().filter_map(|traces| traces.topic_id.as_ref()) {
+        if let Some(other) = seen.insert(topic_id, path) {
+            return Err(conflict(other, path, "have the same topic id"));
+        }
+    }
+    Ok(())
+}
+
+fn conflict(first: &Path, second: &Path, problem: &str) -> anyhow::Error {
+    anyhow!("{} and {} {problem}: move the outdated one out of the log directory", first.display(), second.display())
+}

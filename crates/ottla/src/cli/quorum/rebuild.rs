@@ -1,0 +1,88 @@
+//! `ottla quorum rebuild`: works on the data of a stopped single node.
+
+use ottla_node::{RebuildOptions, Rebuilt, rebuild_metadata};
+
+use crate::cli::config::sources::Sources;
+use crate::cli::start::in_environment;
+use crate::cli::terminal::confirm::confirm;
+use crate::cli::terminal::output::write_to_stdout;
+
+/// The arguments of `ottla quorum rebuild`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "For a single node whose metadata is corrupt or lost. Stop it, and run this with its usual configuration and
+environment variables, and with all its disks mounted.
+
+Topics, records, committed offsets and schemas are kept. Dynamic configs, quotas and mirrors are kept as far as they
+can be read. Unless all metadata can be read, users and ALLOW ACLs are gone, and topics keep all records until you set
+their retention or cleanup policy again.
+
+Example:
+    ottla quorum rebuild server.properties"
+)]
+pub(super) struct Rebuild {
+    #[command(flatten)]
+    sources: Sources,
+
+    /// Confirm that no other node belongs to the cluster, if the files cannot tell
+    #[arg(long)]
+    single_node: bool,
+
+    /// Confirm that the TLS settings and initial users of the static configuration are current
+    #[arg(long)]
+    trust_static_security: bool,
+
+    /// Do not prompt for confirmation
+    #[arg(short, long)]
+    yes: bool,
+}
+
+pub(super) fn run(rebuild: &Rebuild) -> anyhow::Result<()> {
+    let loaded = rebuild.sources.examine()?.into_configuration()?;
+    let node = loaded.broker.node.node_id;
+    if !rebuild.yes {
+        confirm(&format!("this replaces the metadata of node {node}. Configs, ACLs, users and quotas may be lost"))?;
+    }
+    let options =
+        RebuildOptions { is_single_node: rebuild.single_node, trusts_static_security: rebuild.trust_static_security };
+    let rebuilt = in_environment(&loaded, |environment, _| rebuild_metadata(&environment, &loaded, options))?;
+
+    let mut lines = vec![format!("rebuilt the metadata of node {node} (topics: {}): start it now", rebuilt.topics)];
+    lines.extend(losses(&rebuilt));
+    lines.push(format!("the old files, if any, are kept as {}/*.damaged", rebuilt.directory.display()));
+    lines.push("deletion is paused: run `ottla cluster resume-deletion` once the configs are right\n".to_owned());
+    write_to_stdout(lines.join("\n- ").as_bytes())
+}
+
+fn losses(rebuilt: &Rebuilt) -> Vec<String> {
+    if rebuilt.is_complete {
+        return vec!["all of the old metadata was readable, and nothing is gone".to_owned()];
+    }
+    let fate = if rebuilt.has_remains { "possibly outdated or gone" } else { "gone" };
+    let mut lines = vec![
+        "gone: SCRAM users, delegation tokens, ALLOW ACLs and dynamic TLS settings".to_owned(),
+        format!("{fate}: configs of topics, queues, groups and brokers, DENY ACLs, quotas and mirrors"),
+        "topics keep all records until you set retention.ms, retention.bytes or cleanup.policy again".to_owned(),
+    ];
+    if rebuilt.denies_all {
+        lines.push(
+            "with an authorizer, only super users have access: add your ACLs again, then remove those that deny User:* \
+             everything"
+                .to_owned(),
+        );
+    }
+    if !rebuilt.missing_partitions.is_empty() {
+        lines.push(format!(
+            "partitions without a directory, whose records are gone: {}",
+            list(&rebuilt.missing_partitions)
+        ));
+    }
+    if !rebuilt.dropped_topics.is_empty() {
+        lines.push(format!("topics without a directory, which count as deleted: {}", list(&rebuilt.dropped_topics)));
+    }
+    lines
+}
+
+fn list(names: &[impl ToString]) -> String {
+    names.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}

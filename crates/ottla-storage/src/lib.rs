@@ -61,4 +61,7 @@ pub use log::{
 pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadPacer, ReadRequest, RecordLocation, TimestampOffset};
 pub use recovery::{Cut, RecoveryReport};
-pub use set_aside::{Replacement, SetAside, SetAsideReason, Verification};
+pub use set_aside::{
+    Replacement, SetAside, SetAsideReason, StagedLog, Staging, StrayContent, StrayDeletion, StrayReason, StraySource,
+    Verification, delete_stray,
+};

@@ -6,6 +6,7 @@
 //! gathered under the same lock under which they are written, so that no outdated offsets are written later.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 use std::task::Wake;
 
@@ -122,16 +123,27 @@ impl Checkpoints {
     /// Writes the entries of a partition whose complete copy is about to take its place here, durably. They stay until
     /// [`Checkpoints::end_arrival`].
     pub(crate) fn begin_arrival(&self, partition: &Partition) -> Result<(), ReplaceError> {
+        self.write_arriving(partition.topic_partition(), |checkpoint| match checkpoint {
+            Checkpoint::RecoveryPoint => partition.log().log_end_offset(),
+            Checkpoint::LogStartOffset => partition.log().log_start_offset(),
+            Checkpoint::HighWatermark => partition.high_watermark(),
+        })
+    }
+
+    /// Like [`Checkpoints::begin_arrival`], for an adopted log with `offsets`.
+    pub(crate) fn begin_adoption(&self, name: &TopicPartition, offsets: &Range<Offset>) -> Result<(), ReplaceError> {
+        self.write_arriving(name, |checkpoint| match checkpoint {
+            Checkpoint::LogStartOffset => offsets.start,
+            Checkpoint::RecoveryPoint | Checkpoint::HighWatermark => offsets.end,
+        })
+    }
+
+    fn write_arriving(&self, name: &TopicPartition, offset: impl Fn(Checkpoint) -> Offset) -> Result<(), ReplaceError> {
         let mut files = self.files.lock();
-        self.arriving.lock().insert(partition.topic_partition().clone());
+        self.arriving.lock().insert(name.clone());
         for (checkpoint, file) in &mut *files {
-            let offset = match checkpoint {
-                Checkpoint::RecoveryPoint => partition.log().log_end_offset(),
-                Checkpoint::LogStartOffset => partition.log().log_start_offset(),
-                Checkpoint::HighWatermark => partition.high_watermark(),
-            };
             let mut offsets = file.offsets.clone();
-            offsets.insert(partition.topic_partition().clone(), offset);
+            offsets.insert(name.clone(), offset(*checkpoint));
             file.write(&self.directory, *checkpoint, offsets)?;
         }
         Ok(())

@@ -3,11 +3,12 @@
 //! - `directories/`: [`LogDirectories`], which opens and locks all log directories, or none.
 //! - `node_logs/`: [`NodeLogs`], which finds or chooses the log directory of each partition.
 //! - `directory_logs/`: [`DirectoryLogs`], the logs of one directory. `checkpoints.rs`: their checkpointed offsets. `removals.rs`: their
-//!   deleted files.
+//!   deleted files. `deletion_reason.rs`: what permits the deletion of a directory.
 //! - `recover.rs`: opens the existing logs at startup. `moves/`: hands a log over from one directory to another.
 //! - `failures.rs`: handles a failed log directory. `disk_space.rs`: handles a full disk.
 
 mod checkpoints;
+mod deletion_reason;
 mod directories;
 mod directory_logs;
 mod disk_space;
@@ -31,6 +32,7 @@ use self::failures::FailureState;
 use crate::lifecycle::NodeContext;
 use crate::quorum::Quorum;
 
+pub(crate) use deletion_reason::{DeletionReason, Recorded};
 pub(crate) use directories::LogDirectories;
 pub(crate) use directory_logs::{DirectoryLogs, RecoveredLog};
 pub(crate) use node_logs::{NodeLogs, PlacementError};

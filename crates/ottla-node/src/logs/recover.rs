@@ -7,6 +7,7 @@ use futures_util::{StreamExt as _, stream};
 use ottla_base::{Instant, Lane, TopicPartition, Workers};
 use ottla_net::offload;
 
+use super::DeletionReason;
 use super::directory_logs::DirectoryLogs;
 use super::node_logs::NodeLogs;
 use super::removals::Removal;
@@ -26,8 +27,9 @@ async fn recover_directory(logs: &Arc<DirectoryLogs>, workers: &dyn Workers, at_
     }
     let folders = logs.directory().folders()?;
     for folder in folders.to_delete {
-        logs.removals().add(Instant::default(), Removal::Folder(folder));
+        logs.removals().add(Instant::default(), Removal::Folder(folder, DeletionReason::Resumed));
     }
+    logs.directory().load_staged(&folders.stray);
     if !folders.stray.is_empty() {
         tracing::warn!(
             code = "stray-partition",

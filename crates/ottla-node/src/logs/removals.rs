@@ -7,11 +7,13 @@ use ottla_storage::disk::remove_tree;
 use ottla_storage::{Deletion, LogDirectory};
 use parking_lot::Mutex;
 
+use super::DeletionReason;
+
 /// Deleted files that stay for a while, so that readers can finish.
 #[derive(Debug)]
 pub(crate) enum Removal {
     /// The directory of a deleted partition.
-    Folder(PathBuf),
+    Folder(PathBuf, DeletionReason),
     /// Segments that retention took out of their log.
     Segments(Deletion),
 }
@@ -47,7 +49,10 @@ impl Removal {
     pub(crate) fn run(self, directory: &LogDirectory) {
         let removed: anyhow::Result<()> = match self {
             // The removal is not synced: if a crash undoes it, the next start finds the directory again.
-            Removal::Folder(folder) => remove_tree(&**directory.disk(), &folder).map_err(Into::into),
+            Removal::Folder(folder, reason) => {
+                tracing::info!(path = %folder.display(), ?reason, "deleting partition directory");
+                remove_tree(&**directory.disk(), &folder).map_err(Into::into)
+            }
             Removal::Segments(deletion) => deletion.remove().map_err(Into::into),
         };
         if let Err(error) = removed {

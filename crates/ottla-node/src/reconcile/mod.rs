@@ -5,7 +5,9 @@
 //! - `roles.rs`: makes them leaders and followers.
 //! - `log_history.rs`: the offsets that a log is known to have had.
 //! - `partition_config.rs`: turns a topic's configs into the configuration of its partitions.
+//! - `adoption.rs`: puts adopted logs in the place of replicas.
 
+mod adoption;
 mod log_history;
 mod partition_config;
 mod publisher;

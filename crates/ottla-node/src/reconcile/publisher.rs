@@ -8,7 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{BrokerEpoch, BrokerId, DirectoryId, Lane, PartitionIndex, TopicId, TopicPartition, Workers};
+use ottla_base::{
+    BrokerEpoch, BrokerId, DirectoryId, Lane, LeaderEpoch, PartitionIndex, TopicId, TopicPartition, Workers,
+};
 use ottla_broker::{Coordinators, PublishedImage, Unserved, dynamic_configs};
 use ottla_controller::Answer;
 use ottla_metadata::{
@@ -17,14 +19,15 @@ use ottla_metadata::{
 };
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, PartitionConfig};
+use ottla_storage::Condition;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::removal::RemovedReplica;
+use super::removal::{Disposal, RemovedReplica};
 use super::replica_store::{Expected, ReplicaStore, no_space};
 use super::roles::{Roles, may_change_roles};
 use crate::lifecycle::NodeContext;
-use crate::logs::{PlacementError, Storage};
+use crate::logs::{PlacementError, Recorded, Storage};
 use crate::quorum::Quorum;
 use crate::replication::Fetchers;
 
@@ -108,11 +111,9 @@ impl MetadataPublisher {
         let are_settings_new = self.store.settings.update(dynamic_configs(&image, self.broker_id()));
         self.set_throttles();
         let changes = image.changed_topics(&before);
-        // After `ottla quorum recover`, the metadata may lack topics that were created last. Their files stay: the next start sets them
-        // aside.
-        let are_forgotten = before.generation_id().is_some() && before.generation_id() != image.generation_id();
-        self.remove(&image, changes.deleted.iter().flat_map(|topic| self.assigned(topic)), are_forgotten);
-        self.remove(&image, changes.changed.iter().flat_map(|(old, new)| self.taken_away(old, new)), are_forgotten);
+        let recorded = Recorded::between(&before, &image);
+        self.remove(&image, changes.deleted.iter().flat_map(|topic| self.assigned(topic)), recorded);
+        self.remove(&image, changes.changed.iter().flat_map(|(old, new)| self.taken_away(old, new)), recorded);
         self.unopened.lock().retain(|name, topic_id| {
             image.partition(*topic_id, name.partition).is_some_and(|it| it.replicas.contains(&self.broker_id()))
         });
@@ -138,7 +139,7 @@ impl MetadataPublisher {
         self.open(&image, missing);
         self.unserved.set(self.unserved_in(&image));
         self.published.send_replace(image);
-        if !are_forgotten {
+        if recorded.is_some() {
             self.roles.coordinators.forget(changes.deleted.iter().map(|topic| &**topic));
         }
     }
@@ -175,6 +176,9 @@ impl MetadataPublisher {
                 registered = images.wait_for(|image| image.metadata_offset.0 >= broker_epoch.0) => if registered.is_err() {
                     return;
                 },
+            }
+            if quorum.has_missed_recovery() || quorum.image().is_deletion_paused() {
+                self.store.logs.all().iter().for_each(|logs| logs.distrust_metadata());
             }
             let (mut regained_seen, mut retry_at) = (0, timer::now() + RETRY_INTERVAL);
             loop {
@@ -238,32 +242,25 @@ impl MetadataPublisher {
         self.store.replicas.get(assigned.name.topic.as_str(), assigned.name.partition)
     }
 
-    /// Removes replicas that are no longer assigned to this node, including those that could not be opened. Deletes their files unless
-    /// `keeps_files`.
-    fn remove<'a>(&self, image: &Image, assigned: impl Iterator<Item = Assigned<'a>>, keeps_files: bool) {
-        let end = |Assigned { topic, name, .. }: Assigned<'_>| {
-            self.roles.coordinators.leave(&name);
-            if let Some(replica) = self.store.replicas.remove(&name) {
-                self.roles.end(&replica);
-            }
+    /// Removes replicas that are no longer assigned to this node, including those that could not be opened.
+    fn remove<'a>(&self, image: &Image, assigned: impl Iterator<Item = Assigned<'a>>, recorded: Option<Recorded>) {
+        let end = |Assigned { topic, partition, name }: Assigned<'_>| {
+            let newer = image.topics.by_id(topic.topic_id).and_then(|topic| topic.partition(name.partition));
             RemovedReplica {
+                replica: self.stop_replica(&name),
                 name,
                 topic_id: topic.topic_id,
                 delay: self.store.config_of(topic).log.file_delete_delay,
-                is_reassigned: image.topics.by_id(topic.topic_id).is_some(),
+                disposal: Disposal::of(image, recorded, partition, newer.map(Arc::as_ref)),
             }
         };
-        let removed: Vec<_> = assigned.map(end).collect();
-        if !keeps_files {
-            self.store.remove(&removed);
-        } else if !removed.is_empty() {
-            let partitions = removed.len();
-            tracing::warn!(
-                code = "stray-partition",
-                partitions,
-                "recovered metadata does not contain some local partitions; kept their files"
-            );
-        }
+        self.store.remove(&Vec::from_iter(assigned.map(end)));
+    }
+
+    /// Takes a replica out of service, and returns it if it was open.
+    fn stop_replica(&self, name: &TopicPartition) -> Option<Arc<Partition>> {
+        self.roles.coordinators.leave(name);
+        self.store.replicas.remove(name).inspect(|replica| self.roles.end(replica))
     }
 
     /// Gives the open replicas of a changed topic their settings and roles. Returns the partitions that have no replica here yet.
@@ -276,6 +273,15 @@ impl MetadataPublisher {
             let is_unchanged = before.is_some_and(|before| std::ptr::eq(&**before, assigned.partition));
             if is_unchanged && !is_reconfigured {
                 continue;
+            }
+            if self.store.adopted(self.broker_id(), &assigned.name, topic.topic_id, assigned.partition).is_some()
+                && let Some(replica) = self.stop_replica(&assigned.name)
+            {
+                // If it has taken a record at the last moment, it is opened again instead of the adopted log.
+                for logs in self.store.logs.all().iter().filter(|logs| logs.holds(&assigned.name, topic.topic_id)) {
+                    logs.sync_stopped(&replica);
+                    logs.leave_unopened(&assigned.name);
+                }
             }
             let Some(replica) = self.replica_of(&assigned) else {
                 missing.push((assigned, config.clone()));
@@ -334,16 +340,18 @@ impl MetadataPublisher {
                 has_durable_acks: partition.durable_acks,
                 is_mirrored: topic.is_mirrored(),
             };
-            let outcome = self.store.open(name, topic.topic_id, &config, expected);
+            let open = || self.store.open(name, topic.topic_id, &config, expected);
+            let outcome = match self.store.adopted(self.broker_id(), name, topic.topic_id, partition) {
+                Some(adopted) => self.store.install(adopted, name, open),
+                None => open(),
+            };
             if is_startup && outcome.is_err() {
                 self.unreported.lock().insert(key);
             }
             match outcome {
                 Ok((replica, is_new)) => {
                     self.unopened.lock().remove(name);
-                    if partition.replicas.len() > 1 {
-                        replica.with_log(|log| log.check_epochs(partition.leader_epoch));
-                    }
+                    check_opened(&replica, is_new, image, partition);
                     opened.push((assigned, replica, is_new));
                 }
                 Err(error) if error.is::<PlacementError>() => {
@@ -384,7 +392,7 @@ impl MetadataPublisher {
         }
         self.roles.take(replica, image, topic, partition);
         self.store.replicas.request_isr_check(replica);
-        if partition.replicas.len() > 1 {
+        if is_reported(image, partition) {
             self.pending_reports.lock().extend(needed_report(replica, partition));
         }
     }
@@ -406,7 +414,7 @@ impl MetadataPublisher {
         // A log that cannot be opened now, perhaps because the disk is full, still has its records: the partition waits for it.
         let report = |assigned: Assigned<'_>| needed_report(&*self.replica_of(&assigned)?, assigned.partition);
         let assigned = image.topics.iter().flat_map(|topic| self.assigned(topic));
-        assigned.filter(|assigned| assigned.partition.replicas.len() > 1).filter_map(report).collect()
+        assigned.filter(|assigned| is_reported(image, assigned.partition)).filter_map(report).collect()
     }
 
     /// Replicas whose log lies in another log directory than the metadata says, with the id of the directory that it lies in.
@@ -422,6 +430,33 @@ impl MetadataPublisher {
             }
         }
         moved_replicas
+    }
+}
+
+/// True if no replica is known to be complete, as after a quorum recovery, so that the controller compares their logs.
+fn awaits_election(image: &Image, partition: &PartitionImage) -> bool {
+    image.metadata_level() >= 2 && partition.leader.is_none() && partition.isr.is_empty() && partition.elr.is_empty()
+}
+
+fn is_reported(image: &Image, partition: &PartitionImage) -> bool {
+    partition.replicas.len() > 1 || awaits_election(image, partition)
+}
+
+/// Compares a log that has just been opened or created with the metadata.
+fn check_opened(replica: &Partition, is_new: bool, image: &Image, partition: &PartitionImage) {
+    let awaits_election = awaits_election(image, partition);
+    if partition.replicas.len() > 1 {
+        // Metadata that has gone back may be behind the log. The election then skips beyond the reported epoch.
+        let epoch_max = if awaits_election { LeaderEpoch(i32::MAX) } else { partition.leader_epoch };
+        replica.with_log(|log| log.check_epochs(epoch_max));
+    }
+    // The records may be on a broker that the metadata has forgotten, so this log must not pass for a complete one.
+    if is_new
+        && awaits_election
+        && let Err(error) = replica.with_log(|log| log.mark(Condition::Lacking))
+    {
+        let partition = replica.topic_partition();
+        tracing::error!(code = "partition-open-failed", %partition, %error, "failed to mark a new log as incomplete");
     }
 }
 

@@ -69,6 +69,7 @@ impl ReplicaMonitor {
             repair_queue: Mutex::new(RepairQueue::new()),
             repair_is_due: Notify::new(),
             set_aside: SetAsideVerifier {
+                settings: context.live_settings.clone(),
                 replicas: storage.replicas.clone(),
                 directories: storage.directories.data().to_vec(),
                 workers: context.environment.workers.clone(),

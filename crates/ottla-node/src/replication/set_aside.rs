@@ -8,6 +8,7 @@ use std::time::Duration;
 use ottla_base::{Lane, Workers};
 use ottla_net::{offload, timer};
 use ottla_replica::Replicas;
+use ottla_settings::LiveSettings;
 use ottla_storage::{LogDirectory, PartitionFolder, SetAside, read_topic_id};
 
 /// The pause while no replica can make progress.
@@ -19,6 +20,7 @@ pub(super) struct SetAsideVerifier {
     pub(super) replicas: Arc<Replicas>,
     pub(super) directories: Vec<Arc<LogDirectory>>,
     pub(super) workers: Arc<dyn Workers>,
+    pub(super) settings: LiveSettings,
 }
 
 impl SetAsideVerifier {
@@ -36,6 +38,10 @@ impl SetAsideVerifier {
             let mut is_unfinished = false;
             let due: Vec<_> = self.replicas.all().into_iter().filter(|replica| replica.has_set_aside()).collect();
             for replica in due {
+                // The comparison excuses what lies below the log start, which may be wrong after a recovery or a loss.
+                if self.settings.get().storage.deletion_paused || !replica.losses().is_empty() {
+                    continue;
+                }
                 is_unfinished |= offload(&*self.workers, Lane::Background, move || replica.verify_set_aside()).await;
             }
             if !is_unfinished {

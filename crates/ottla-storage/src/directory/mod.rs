@@ -27,6 +27,7 @@ use std::sync::Arc;
 use ottla_base::{BrokerId, DirectoryId, Entropy, Offset, TopicPartition, Uuid};
 use parking_lot::Mutex;
 
+use crate::StagedLog;
 use crate::directory::ballast::Ballast;
 use crate::directory::health::{DirectoryFailure, DirectoryHealth};
 use crate::directory::lock::LockedDirectory;
@@ -228,6 +229,8 @@ pub struct LogDirectory {
     start_counter: StartCounter,
     is_new: bool,
     clean_shutdown: Option<CleanShutdown>,
+    /// The logs that wait for their adoption.
+    pub(crate) staged: Mutex<Vec<StagedLog>>,
     /// The last field, so that the lock is released last.
     _lock: Box<dyn Lock>,
 }
@@ -289,6 +292,7 @@ impl LogDirectory {
             start_counter,
             is_new,
             clean_shutdown,
+            staged: Mutex::default(),
             _lock: lock,
         })
     }

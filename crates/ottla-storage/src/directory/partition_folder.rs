@@ -89,6 +89,12 @@ impl PartitionFolder {
         [name.trim_end_matches(FUTURE_SUFFIX), STRAY_SUFFIX].concat()
     }
 
+    /// True if the stray called `name` is named after a partition of `topic`.
+    pub fn is_of_topic(name: &str, topic: &str) -> bool {
+        let named = name.rsplit_once('.').and_then(|(partition, _id)| partition.rsplit_once('-'));
+        named.is_some_and(|(named, _)| named == topic || (name.len() == NAME_LEN_MAX && topic.starts_with(named)))
+    }
+
     /// The partition's number in the name of such a copy, or of a stray. The topic's name may be shortened there.
     pub fn future_index(name: &str) -> Option<PartitionIndex> {
         let (partition, _id) = name.rsplit_once('.')?;

@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use ottla_base::Offset;
 
 use crate::PartitionFolder;
-use crate::disk::{self, Disk, Entry, file_len, read_file};
+use crate::disk::{self, Disk, Entry, Open, file_len, read_file};
 use crate::formats::file_names::{CUT, LOG, offset_of};
+use crate::segment::batch_walk;
 use crate::set_aside::REASON;
 
 const REASON_BYTES_MAX: u64 = 4096;
@@ -61,6 +62,17 @@ pub fn base_offset(path: &Path) -> Option<Offset> {
 pub fn has_records(disk: &dyn Disk, directory: &Path) -> disk::Result<bool> {
     let mut segments = files(disk, directory)?.into_iter().filter(|path| base_offset(path).is_some());
     segments.try_fold(false, |found, path| Ok(found || file_len(disk, &path)? > Some(0)))
+}
+
+/// True if a segment in `directory` has anything but batches without records.
+pub fn log_has_records(disk: &dyn Disk, directory: &Path) -> disk::Result<bool> {
+    for path in files(disk, directory)?.iter().filter(|path| offset_of(name(path), LOG).is_some()) {
+        let file = disk.open(path, Open::Read)?;
+        if batch_walk::has_records(&file, 0..file.len()?)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// The files in `directory`, by name; none if it is gone.

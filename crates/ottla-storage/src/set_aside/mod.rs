@@ -9,8 +9,11 @@
 //!
 //! `log/preserve.rs` writes the directory, and `verify.rs` deletes the files whose records are in the log again.
 //! `cut_files.rs` keeps the records that were not known to be acknowledged.
+//! `replicas.rs` sets whole replicas aside, and `adoption/` makes a log of any of these again.
 
+mod adoption;
 pub(crate) mod cut_files;
+mod replicas;
 mod verify;
 
 use std::fmt;
@@ -26,6 +29,8 @@ use crate::formats::file_names::{self, LOG};
 use crate::recovery::salvage::find_whole_batch;
 use crate::segment::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
 
+pub use adoption::{StagedLog, Staging, StrayContent, StraySource};
+pub use replicas::{StrayDeletion, StrayReason, delete_stray};
 pub use verify::{Replacement, Verification};
 
 pub(crate) const REASON: &str = "reason";
@@ -98,9 +103,7 @@ impl SetAside {
     }
 
     fn batches(&self, base_offset: Offset, position: u64) -> Result<IntactBatches> {
-        let file = self.disk.open(&file_names::path(&self.path, base_offset, LOG), Open::Read)?;
-        let len = file.len()?;
-        Ok(IntactBatches { walk: BatchWalk::new(file.clone(), position, len, SCAN_CHUNK), file, len, base_offset })
+        IntactBatches::open(&*self.disk, &file_names::path(&self.path, base_offset, LOG), base_offset, position)
     }
 }
 
@@ -113,6 +116,12 @@ struct IntactBatches {
 }
 
 impl IntactBatches {
+    fn open(disk: &dyn Disk, path: &Path, base_offset: Offset, position: u64) -> Result<IntactBatches> {
+        let file = disk.open(path, Open::Read)?;
+        let len = file.len()?;
+        Ok(IntactBatches { walk: BatchWalk::new(file.clone(), position, len, SCAN_CHUNK), file, len, base_offset })
+    }
+
     fn next(&mut self) -> Result<Option<LocatedBatch>> {
         loop {
             let position = self.walk.position();

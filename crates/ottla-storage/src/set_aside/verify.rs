@@ -8,11 +8,11 @@ use std::ops::Range;
 use ottla_base::Offset;
 use ottla_records::{Header, batches};
 
-use super::{SetAside, UNVERIFIED, cut_files};
-use crate::disk::{remove_if_there, remove_tree};
+use super::{SetAside, StrayDeletion, UNVERIFIED, cut_files, delete_stray};
+use crate::disk::remove_if_there;
 use crate::error::Result;
 use crate::formats::file_names::{self, LOG};
-use crate::{Access, LogReader, PartitionFolder, ReadRequest};
+use crate::{Access, LogReader, ReadRequest};
 
 /// The bytes that one step compares.
 const STEP_BYTES: usize = 1 << 20;
@@ -89,7 +89,7 @@ impl SetAside {
     fn verify_file(&mut self, replacement: Replacement<'_>) -> Result<Verification> {
         let step_end = self.cursor.position + STEP_BYTES as u64;
         let mut batches = self.batches(self.cursor.file, self.cursor.position)?;
-        let mut lookup = Lookup { replacement, offsets: Offset::ZERO..Offset::ZERO, crcs: BTreeMap::new() };
+        let mut lookup = Lookup::new(replacement);
         let unmatched = loop {
             let Some(batch) = batches.next()? else { break None };
             let Some(base_offset) = lookup.find(&batch.header, self.cursor.next_offset)? else { break Some(batch) };
@@ -121,28 +121,29 @@ impl SetAside {
 
     /// Deletes the directory. If a crash interrupts that, the next start completes it.
     pub(crate) fn delete(&self) -> Result<()> {
-        let renamed = PartitionFolder::deleted_stray(&self.path);
-        self.disk.rename(&self.path, &renamed)?;
-        self.disk.sync_dir(renamed.parent().expect("it is in a log directory"))?;
-        Ok(remove_tree(&*self.disk, &renamed)?)
+        Ok(delete_stray(&*self.disk, &self.path, StrayDeletion::VerifiedCopy)?)
     }
 }
 
 impl Replacement<'_> {
-    fn may_get(&self, offset: Offset) -> bool {
+    pub(super) fn may_get(&self, offset: Offset) -> bool {
         offset >= self.durable_offset && (!self.is_complete || offset < self.log.log_end_offset())
     }
 }
 
 /// Finds batches in the log.
-struct Lookup<'a> {
+pub(super) struct Lookup<'a> {
     replacement: Replacement<'a>,
     /// The offsets that were read last, and the CRCs of their batches by base offset.
     offsets: Range<Offset>,
     crcs: BTreeMap<Offset, u32>,
 }
 
-impl Lookup<'_> {
+impl<'a> Lookup<'a> {
+    pub(super) fn new(replacement: Replacement<'a>) -> Lookup<'a> {
+        Lookup { replacement, offsets: Offset::ZERO..Offset::ZERO, crcs: BTreeMap::new() }
+    }
+
     /// The base offset at which the log has the batch with `header`, or had it until retention or compaction.
     fn find(&mut self, header: &Header, expected: Offset) -> Result<Option<Offset>> {
         let Replacement { log, durable_offset, is_compacted, .. } = self.replacement;
@@ -158,7 +159,7 @@ impl Lookup<'_> {
         Ok((is_deleted || (is_compacted && is_same_history && claimed < durable_offset)).then_some(claimed))
     }
 
-    fn crc_at(&mut self, offset: Offset) -> Result<Option<u32>> {
+    pub(super) fn crc_at(&mut self, offset: Offset) -> Result<Option<u32>> {
         let Replacement { log, durable_offset: up_to, .. } = self.replacement;
         let from = offset.max(log.log_start_offset());
         if from < up_to && !self.offsets.contains(&from) {

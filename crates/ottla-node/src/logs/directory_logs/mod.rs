@@ -1,6 +1,9 @@
-//! [`DirectoryLogs`]: the logs of one log directory, opened, deleted and moved aside. `journal.rs`: the life of its journal.
+//! [`DirectoryLogs`]: the logs of one log directory, opened and deleted.
+//!
+//! `journal.rs`: the life of its journal. `strays.rs`: sets logs aside, and installs adopted ones.
 
 mod journal;
+mod strays;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -22,6 +25,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use self::journal::ReplayState;
+use super::DeletionReason;
 use super::checkpoints::{Checkpoints, LogStartSignal};
 use super::removals::{Removal, Removals};
 use crate::Environment;
@@ -58,6 +62,8 @@ pub(crate) struct DirectoryLogs {
     deletions: Notify,
     /// True once every partition that existed before the restart has been claimed.
     has_started: AtomicBool,
+    /// True if the node has started after a recovery or a restore.
+    is_metadata_in_doubt: AtomicBool,
 }
 
 /// An open log, with the report of its recovery.
@@ -100,6 +106,7 @@ impl DirectoryLogs {
             replay: Mutex::default(),
             deletions: Notify::new(),
             has_started: AtomicBool::new(false),
+            is_metadata_in_doubt: AtomicBool::new(false),
         }
     }
 
@@ -166,7 +173,9 @@ impl DirectoryLogs {
     /// does.
     pub(super) fn set_duplicate_aside(&self, topic_partition: &TopicPartition) -> disk::Result<()> {
         if self.directory.health().failure().is_none() {
-            let aside = self.directory.move_to_stray(topic_partition, &*self.entropy)?;
+            let start = self.checkpoints.get(Checkpoint::LogStartOffset, topic_partition);
+            let reason = self.reason_of_unknown();
+            let aside = self.directory.set_replica_aside(topic_partition, start, reason, &*self.entropy)?;
             tracing::warn!(
                 code = "duplicate-partition",
                 partition = %topic_partition,
@@ -255,7 +264,7 @@ impl DirectoryLogs {
             None => self.create(topic_partition, topic_id, config)?,
             Some(other) => {
                 drop(other);
-                self.move_to_stray(topic_partition)?;
+                self.move_to_stray(topic_partition, self.reason_of_unknown())?;
                 self.create(topic_partition, topic_id, config)?
             }
         };
@@ -266,7 +275,7 @@ impl DirectoryLogs {
     /// Marks the directory of a partition that has moved to another log directory as deleted, durably, and returns its new path.
     pub(super) fn retire(&self, topic_partition: &TopicPartition) -> disk::Result<PathBuf> {
         let folder =
-            self.directory.ballast().with_room(|| self.directory.move_to_delete(topic_partition, &*self.entropy))?;
+            self.directory.ballast().with_room(|| self.mark_deleted(topic_partition, DeletionReason::Moved))?;
         self.directory.sync_names()?;
         self.claimed.lock().remove(topic_partition);
         // No checkpoint of this directory may vouch for offsets that the partition reaches from now on.
@@ -310,23 +319,6 @@ impl DirectoryLogs {
             Ok(_) => {}
             Err(error) if error.is_out_of_descriptors() => {}
             Err(error) => self.directory.health().fail(DirectoryFailure::SyncFailed(error)),
-        }
-    }
-
-    /// Moves aside the logs that the start found and no partition has claimed: data is never deleted because metadata is missing.
-    pub(crate) fn set_strays_aside(&self) {
-        self.has_started.store(true, Ordering::Relaxed);
-        let unclaimed = std::mem::take(&mut *self.unclaimed.lock());
-        for (topic_partition, found) in unclaimed {
-            drop(found);
-            if let Err(error) = self.move_to_stray(&topic_partition) {
-                tracing::error!(
-                    code = "stray-partition",
-                    partition = %topic_partition,
-                    %error,
-                    "failed to rename stray partition directory"
-                );
-            }
         }
     }
 
@@ -445,6 +437,7 @@ impl DirectoryLogs {
         &self,
         topic_partition: &TopicPartition,
         topic_id: TopicId,
+        reason: DeletionReason,
     ) -> ottla_storage::Result<Option<PathBuf>> {
         let is_here = {
             let mut claimed = self.claimed.lock();
@@ -468,7 +461,7 @@ impl DirectoryLogs {
         if !is_here && read_topic_id(&**self.directory.disk(), &folder)? != Some(topic_id) {
             return Ok(None);
         }
-        Ok(Some(self.directory.move_to_delete(topic_partition, &*self.entropy)?))
+        Ok(Some(self.mark_deleted(topic_partition, reason)?))
     }
 
     fn create(
@@ -507,16 +500,11 @@ impl DirectoryLogs {
         Ok(RecoveredLog { log, recovered })
     }
 
-    fn move_to_stray(&self, topic_partition: &TopicPartition) -> disk::Result<()> {
-        let moved = self.directory.move_to_stray(topic_partition, &*self.entropy);
-        let aside = moved.inspect_err(|_| self.checkpoints.set_unopened(topic_partition, true))?;
-        tracing::warn!(
-            code = "stray-partition",
-            partition = %topic_partition,
-            path = %aside.display(),
-            "renamed partition directory to stray: the metadata has no such replica on this broker"
-        );
-        Ok(())
+    /// Renames a partition's directory to one that any start removes.
+    fn mark_deleted(&self, partition: &TopicPartition, reason: DeletionReason) -> disk::Result<PathBuf> {
+        let folder = self.directory.move_to_delete(partition, &*self.entropy)?;
+        tracing::info!(%partition, ?reason, "marked partition directory as deleted");
+        Ok(folder)
     }
 }
 

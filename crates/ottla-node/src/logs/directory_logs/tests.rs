@@ -82,7 +82,7 @@ fn old_topic(disk: &Arc<SimDisk>) -> DirectoryLogs {
 fn a_recreated_topic_is_not_affected_by_the_old_ones_checkpoints() {
     let disk = SimDisk::new(SimOptions::default());
     let before = old_topic(&disk);
-    before.move_to_delete(&partition(), OLD).unwrap().expect("there is a folder");
+    before.move_to_delete(&partition(), OLD, DeletionReason::Moved).unwrap().expect("there is a folder");
     append(&mut claim(&before, NEW).log, 60);
 
     let disk = disk.crash(1);
@@ -175,9 +175,9 @@ fn a_partition_that_could_not_be_created_can_be_created_later() {
 fn only_the_folder_of_the_deleted_topic_is_moved() {
     let disk = SimDisk::new(SimOptions::default());
     let logs = old_topic(&disk);
-    assert_eq!(logs.move_to_delete(&partition(), NEW).unwrap(), None);
-    assert!(logs.move_to_delete(&partition(), OLD).unwrap().is_some());
-    assert_eq!(logs.move_to_delete(&partition(), OLD).unwrap(), None);
+    assert_eq!(logs.move_to_delete(&partition(), NEW, DeletionReason::Moved).unwrap(), None);
+    assert!(logs.move_to_delete(&partition(), OLD, DeletionReason::Moved).unwrap().is_some());
+    assert_eq!(logs.move_to_delete(&partition(), OLD, DeletionReason::Moved).unwrap(), None);
 }
 
 #[test]

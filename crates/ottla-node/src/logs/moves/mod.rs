@@ -12,7 +12,7 @@ use ottla_storage::directory::stray_listing;
 use ottla_storage::disk;
 use ottla_storage::{DirectoryFailure, PartitionFolder, read_topic_id};
 
-use super::{DirectoryLogs, NodeLogs, Removal};
+use super::{DeletionReason, DirectoryLogs, NodeLogs, Removal};
 
 impl NodeLogs {
     /// Switches a replica to its copy, which has caught up. Returns its new directory; `None` if it cannot switch now. After an error the
@@ -52,7 +52,10 @@ impl NodeLogs {
             directory = %to.directory().path().display(),
             "moved replica to another log directory"
         );
-        from.remove(Removal::Folder(original), clock.now() + partition.config().log.file_delete_delay);
+        from.remove(
+            Removal::Folder(original, DeletionReason::Moved),
+            clock.now() + partition.config().log.file_delete_delay,
+        );
         Ok(Some(target))
     }
 
@@ -69,7 +72,7 @@ impl NodeLogs {
                 if may_be_needed {
                     logs.set_copy_aside(&folder, partition.is_some());
                 } else {
-                    Removal::Folder(folder).run(logs.directory());
+                    Removal::Folder(folder, DeletionReason::OutdatedCopy).run(logs.directory());
                 }
                 if let Some(partition) = partition
                     && let Err(error) = partition.begin_move(logs.directory(), clock.wall())

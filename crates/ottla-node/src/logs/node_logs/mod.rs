@@ -13,6 +13,7 @@ use ottla_replica::{Partition, Replicas};
 use ottla_settings::BrokerSettings;
 use ottla_storage::{Checkpoint, DirectoryFailure, LogDirectory, LogEnvironment};
 
+use super::DeletionReason;
 use super::directories::LogDirectories;
 use super::directory_logs::DirectoryLogs;
 use crate::Environment;
@@ -163,9 +164,10 @@ impl NodeLogs {
         &self,
         topic_partition: &TopicPartition,
         topic_id: TopicId,
+        reason: DeletionReason,
     ) -> ottla_storage::Result<Option<(&Arc<DirectoryLogs>, PathBuf)>> {
         for logs in &self.directories {
-            if let Some(folder) = logs.move_to_delete(topic_partition, topic_id)? {
+            if let Some(folder) = logs.move_to_delete(topic_partition, topic_id, reason)? {
                 return Ok(Some((logs, folder)));
             }
         }

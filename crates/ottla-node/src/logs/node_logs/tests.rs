@@ -113,7 +113,10 @@ fn a_topic_deleted_while_its_directory_was_offline_is_moved_aside_by_the_next_st
     let (before, [a, b]) = node_logs(&disk);
     claim(&before, &name("t"), TOPIC, a);
     fail(&before.all()[0], &disk);
-    assert!(before.move_to_delete(&name("t"), TOPIC).unwrap().is_none(), "its folder cannot be touched");
+    assert!(
+        before.move_to_delete(&name("t"), TOPIC, DeletionReason::Moved).unwrap().is_none(),
+        "its folder cannot be touched"
+    );
     assert_eq!(claim(&before, &name("t"), OTHER, b).directory().id(), b);
     drop(before);
 
@@ -131,10 +134,11 @@ fn a_deleted_partition_is_moved_in_the_directory_that_holds_it() {
     let disk = SimDisk::new(SimOptions::default());
     let (node_logs, [_, b]) = node_logs(&disk);
     claim(&node_logs, &name("t"), TOPIC, b);
-    assert!(node_logs.move_to_delete(&name("t"), OTHER).unwrap().is_none());
-    let (logs, folder) = node_logs.move_to_delete(&name("t"), TOPIC).unwrap().expect("it is there");
+    assert!(node_logs.move_to_delete(&name("t"), OTHER, DeletionReason::Moved).unwrap().is_none());
+    let (logs, folder) =
+        node_logs.move_to_delete(&name("t"), TOPIC, DeletionReason::Moved).unwrap().expect("it is there");
     assert_eq!((logs.directory().id(), folder.starts_with("/b")), (b, true));
-    assert!(node_logs.move_to_delete(&name("t"), TOPIC).unwrap().is_none());
+    assert!(node_logs.move_to_delete(&name("t"), TOPIC, DeletionReason::Moved).unwrap().is_none());
 }
 
 /// The logs after a restart. Before it, the replica has left the node while `/a` was offline, and has come back to `/b`.
@@ -143,7 +147,10 @@ fn with_partition_in_both_directories() -> (NodeLogs, [DirectoryId; 2]) {
     let (before, [a, b]) = node_logs(&disk);
     claim(&before, &name("t"), TOPIC, a);
     fail(&before.all()[0], &disk);
-    assert!(before.move_to_delete(&name("t"), TOPIC).unwrap().is_none(), "its folder cannot be touched");
+    assert!(
+        before.move_to_delete(&name("t"), TOPIC, DeletionReason::Moved).unwrap().is_none(),
+        "its folder cannot be touched"
+    );
     assert_eq!(claim(&before, &name("t"), TOPIC, b).directory().id(), b);
     drop(before);
     let (after, ids) = node_logs(&disk.kill());

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
 use ottla_admin::text::first_few;
-use ottla_storage::META_PROPERTIES_FILE;
 use ottla_storage::directory::stray_listing::{is_cut_file, is_stray_directory};
-use ottla_storage::disk::{Disk as _, EntryKind, OsDisk, remove_tree};
+use ottla_storage::disk::{Disk as _, EntryKind, OsDisk};
+use ottla_storage::{META_PROPERTIES_FILE, StrayDeletion, delete_stray};
 
 use crate::cli::terminal::confirm::confirm;
 use crate::cli::terminal::output::write_to_stdout;
@@ -45,7 +45,7 @@ pub(super) fn run(delete: &Delete) -> anyhow::Result<()> {
     }
     for (path, kind) in paths.into_iter().zip(kinds) {
         match kind {
-            Kind::Directory => remove_tree(&OsDisk, path)?,
+            Kind::Directory => delete_stray(&OsDisk, path, StrayDeletion::Operator)?,
             Kind::CutFile | Kind::Link => OsDisk.remove_file(path)?,
         }
         let remark = if matches!(kind, Kind::Link) { ", a symbolic link; the files of its target stay" } else { "" };

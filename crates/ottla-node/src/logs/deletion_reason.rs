@@ -1,0 +1,48 @@
+//! [`DeletionReason`]: what permits the deletion of a partition's directory. The functions that delete one take it.
+
+use ottla_base::Offset;
+use ottla_metadata::Image;
+
+/// The reason that permits the deletion of a partition's directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DeletionReason {
+    /// A client has deleted the topic.
+    TopicDeleted(Recorded),
+    /// Other brokers have taken the replica's place.
+    Reassigned(Recorded),
+    /// A verified copy in another log directory has taken its place.
+    Moved,
+    /// It is the copy of an unfinished move, and has nothing that its original lacks.
+    OutdatedCopy,
+    /// It has no records.
+    Empty,
+    /// It was marked as deleted before the restart, for one of the other reasons.
+    Resumed,
+}
+
+/// The proof that records have removed whatever an image lacks. Snapshots hold no deletions, so absence alone may also
+/// mean that the metadata has gone back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Recorded {
+    metadata_offset: Offset,
+}
+
+impl Recorded {
+    /// The proof, if the history of `image` includes `before`.
+    pub(crate) fn between(before: &Image, image: &Image) -> Option<Recorded> {
+        image.includes(&before.position()).then_some(Recorded { metadata_offset: image.metadata_offset })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn metadata_that_has_gone_back_proves_nothing() {
+        let older = Image::empty().apply(&[], Offset(3));
+        let newer = older.apply(&[], Offset(9));
+        assert!(Recorded::between(&older, &newer).is_some());
+        assert!(Recorded::between(&newer, &older).is_none());
+    }
+}

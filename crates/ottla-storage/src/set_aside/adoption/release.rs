@@ -1,0 +1,39 @@
+//! Deletes an adopted stray once a replica has each of its batches on disk. Neither retention nor compaction excuses a
+//! missing one.
+
+use super::{STEP_BYTES, StraySource};
+use crate::directory::stray_listing::is_cut_file;
+use crate::error::Result;
+use crate::set_aside::cut_files;
+use crate::set_aside::verify::Lookup;
+use crate::{LogReader, Replacement, StrayDeletion, Verification, delete_stray};
+
+impl StraySource {
+    /// Compares some more batches with `log`, and deletes the stray after the last one. `is_complete` is false while
+    /// the log is catching up. Errors: those of [`LogReader::read`].
+    pub fn release(&mut self, log: &LogReader, is_complete: bool) -> Result<Verification> {
+        let replacement = Replacement { log, durable_offset: log.durable_offset(), is_complete, is_compacted: false };
+        let mut lookup = Lookup::new(replacement);
+        let began_at = self.content().bytes;
+        while let Some((header, _)) = self.peek()? {
+            if self.content().bytes >= began_at + STEP_BYTES {
+                return Ok(Verification::Unfinished);
+            }
+            if replacement.may_get(header.last_offset()) {
+                let has_advanced = self.content().bytes > began_at;
+                return Ok(if has_advanced { Verification::Unfinished } else { Verification::Waiting });
+            }
+            if lookup.crc_at(header.base_offset)? != Some(header.crc) {
+                return Ok(Verification::Kept);
+            }
+            self.consume();
+        }
+        // A `.cut` file belongs to its log, which may append to it, and lets it expire.
+        if self.content().skipped_bytes > 0 || is_cut_file(&self.path) {
+            return Ok(Verification::Kept);
+        }
+        cut_files::copy_all(&*self.disk, &self.path, log.shared.segments.load_full()[0].directory())?;
+        delete_stray(&*self.disk, &self.path, StrayDeletion::VerifiedCopy)?;
+        Ok(Verification::Deleted)
+    }
+}

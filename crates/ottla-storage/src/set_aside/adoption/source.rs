@@ -1,0 +1,126 @@
+//! [`StraySource`]: reads the intact batches of a stray directory or a `.cut` file, in order.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use ottla_base::{LeaderEpoch, Offset};
+use ottla_records::Header;
+
+use super::STEP_BYTES;
+use crate::directory::stray_listing::{self, base_offset, is_cut_file};
+use crate::disk::Disk;
+use crate::error::Result;
+use crate::formats::file_names::{EPOCHS, OFFSET_INDEX};
+use crate::formats::log_start_marker;
+use crate::set_aside::{IntactBatches, replicas};
+
+/// A summary of the batches that a [`StraySource`] has read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StrayContent {
+    /// True for a whole replica, false for records that were taken out of one.
+    pub is_replica: bool,
+    /// The offsets from the first record to the last. Without records, it is empty and lies at the log's end.
+    pub offsets: Range<Offset>,
+    /// The highest leader epoch.
+    pub leader_epoch: LeaderEpoch,
+    /// The size of the batches.
+    pub bytes: u64,
+    /// The bytes that are corrupt, or repeat the offsets of earlier batches.
+    pub skipped_bytes: u64,
+}
+
+/// A reader of set-aside batches.
+pub struct StraySource {
+    pub(super) disk: Arc<dyn Disk>,
+    pub(super) path: PathBuf,
+    log_start_offset: Offset,
+    unread: VecDeque<(Offset, PathBuf)>,
+    current: Option<IntactBatches>,
+    /// The batch that was read and not consumed yet.
+    peeked: Option<(Header, Bytes)>,
+    content: StrayContent,
+}
+
+impl StraySource {
+    /// Opens the stray at `path`. The `.cut` files of a directory count only if it has no segments. Errors: `Disk`.
+    pub fn open(disk: Arc<dyn Disk>, path: &Path) -> Result<StraySource> {
+        let mut files = vec![path.to_owned()];
+        let mut log_start_offset = Offset::ZERO;
+        if !is_cut_file(path) {
+            files = stray_listing::files(&*disk, path)?;
+            log_start_offset = replicas::log_start_offset(&*disk, path)?;
+        }
+        let mut names = files.iter().filter_map(|file| file.file_name()?.to_str());
+        let is_replica = names
+            .any(|name| name == EPOCHS || name.ends_with(OFFSET_INDEX) || log_start_marker::offset_of(name).is_some());
+        let mut unread = VecDeque::from_iter(files.into_iter().filter_map(|file| Some((base_offset(&file)?, file))));
+        if unread.iter().any(|(_, file)| !is_cut_file(file)) {
+            unread.retain(|(_, file)| !is_cut_file(file));
+        }
+        let start = unread.front().map_or(Offset::ZERO, |(offset, _)| *offset).max(log_start_offset);
+        let leader_epoch = LeaderEpoch::NONE;
+        let content = StrayContent { is_replica, offsets: start..start, leader_epoch, bytes: 0, skipped_bytes: 0 };
+        Ok(StraySource { disk, path: path.to_owned(), log_start_offset, unread, current: None, peeked: None, content })
+    }
+
+    /// Reads some more batches. Returns the summary after the last one. Errors: `Disk`.
+    pub fn measure(&mut self) -> Result<Option<StrayContent>> {
+        let step_end = self.content.bytes + STEP_BYTES;
+        while self.content.bytes < step_end {
+            if self.peek()?.is_none() {
+                return Ok(Some(self.content.clone()));
+            }
+            self.consume();
+        }
+        Ok(None)
+    }
+
+    pub(super) fn content(&self) -> &StrayContent {
+        &self.content
+    }
+
+    /// The next batch, which stays the next until [`StraySource::consume`].
+    pub(super) fn peek(&mut self) -> Result<Option<(Header, Bytes)>> {
+        while self.peeked.is_none() {
+            if let Some(batches) = self.current.take() {
+                self.read_from(batches)?;
+                continue;
+            }
+            let Some((base_offset, file)) = self.unread.pop_front() else { break };
+            self.current = Some(IntactBatches::open(&*self.disk, &file, base_offset, 0)?);
+        }
+        Ok(self.peeked.clone())
+    }
+
+    pub(super) fn consume(&mut self) {
+        self.peeked = None;
+    }
+
+    fn read_from(&mut self, mut batches: IntactBatches) -> Result<()> {
+        let content = &mut self.content;
+        let position = batches.walk.position();
+        let Some(batch) = batches.next()? else {
+            content.skipped_bytes += batches.len.saturating_sub(position);
+            return Ok(());
+        };
+        content.skipped_bytes += batch.position - position;
+
+        // The CRC does not cover the base offset.
+        let header = batch.header;
+        let is_near = header.base_offset.0.abs_diff(batches.base_offset.0) <= i32::MAX as u64;
+        let lowest = if content.bytes == 0 { batches.base_offset } else { content.offsets.end };
+        if !is_near || header.base_offset < lowest {
+            content.skipped_bytes += header.size_in_bytes() as u64;
+        } else if header.last_offset() >= self.log_start_offset {
+            content.offsets.end = header.next_offset();
+            content.leader_epoch = content.leader_epoch.max(header.leader_epoch);
+            content.bytes += header.size_in_bytes() as u64;
+            self.peeked = Some((header, Bytes::copy_from_slice(batches.walk.read(&batch)?)));
+        }
+        self.current = Some(batches);
+        Ok(())
+    }
+}

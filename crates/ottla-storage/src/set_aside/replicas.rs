@@ -1,0 +1,89 @@
+//! Whole replicas that are set aside, and the deletion of stray directories.
+
+use std::path::{Path, PathBuf};
+
+use ottla_base::{Entropy, Offset, TopicPartition};
+
+use super::REASON;
+use crate::disk::{self, Disk, atomic_write, read_file, remove_tree};
+use crate::{LogDirectory, PartitionFolder};
+
+/// The file with the log start offset of a set-aside replica, as text. The checkpoint only has live partitions.
+const LOG_START: &str = "stray-log-start";
+
+/// The reason for which a whole replica may hold the only copy of its records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StrayReason {
+    /// The metadata may have gone back to a time before the replica existed.
+    Forgotten,
+    /// It was reassigned while the ISR could not be trusted.
+    Reassigned,
+    /// It took records while an adoption was replacing it.
+    Replaced,
+}
+
+impl StrayReason {
+    /// The line in the file `reason`. **It is on disk**, where it also identifies the reason.
+    pub fn text(self) -> &'static str {
+        match self {
+            StrayReason::Forgotten => "a replica that the recovered or restored metadata does not have",
+            StrayReason::Reassigned => "a replica that was reassigned after a recovery, a restore or an adoption",
+            StrayReason::Replaced => "records that were written while an adoption replaced the replica",
+        }
+    }
+}
+
+/// The reason that permits the deletion of a stray directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StrayDeletion {
+    /// The log has its records.
+    VerifiedCopy,
+    /// It was staged for an adoption, and its source has been staged again.
+    Restaged,
+    /// An operator has asked for it.
+    Operator,
+}
+
+/// Deletes the stray directory at `path`. If a crash interrupts that, the next start completes it.
+pub fn delete_stray(disk: &dyn Disk, path: &Path, reason: StrayDeletion) -> disk::Result<()> {
+    tracing::info!(path = %path.display(), ?reason, "deleting stray directory");
+    if reason == StrayDeletion::Operator {
+        // A rename can fail on the full disk that the operator wants to free.
+        return remove_tree(disk, path);
+    }
+    let renamed = PartitionFolder::deleted_stray(path);
+    disk.rename(path, &renamed)?;
+    disk.sync_dir(renamed.parent().expect("it is in a log directory"))?;
+    remove_tree(disk, &renamed)
+}
+
+impl LogDirectory {
+    /// Turns a replica into a stray directory, durably, and returns its path. With a `reason` it is a health problem.
+    pub fn set_replica_aside(
+        &self,
+        partition: &TopicPartition,
+        log_start_offset: Offset,
+        reason: Option<StrayReason>,
+        entropy: &dyn Entropy,
+    ) -> disk::Result<PathBuf> {
+        let folder = self.partition_path(partition);
+        let write = |name: &str, line: &str| {
+            let text = format!("{line}\n");
+            self.ballast().with_room(|| atomic_write(&**self.disk(), &folder.join(name), text.as_bytes()))
+        };
+        if log_start_offset > Offset::ZERO {
+            // Without it, an adoption only serves some deleted records again.
+            let _ = write(LOG_START, &log_start_offset.to_string());
+        }
+        if let Some(reason) = reason {
+            write(REASON, reason.text())?;
+        }
+        self.move_to_stray(partition, entropy)
+    }
+}
+
+/// The log start offset of the set-aside replica at `path`; zero if it is not known.
+pub(super) fn log_start_offset(disk: &dyn Disk, path: &Path) -> disk::Result<Offset> {
+    let bytes = read_file(disk, &path.join(LOG_START), 32)?.unwrap_or_default();
+    Ok(String::from_utf8_lossy(&bytes).trim().parse().map_or(Offset::ZERO, Offset))
+}

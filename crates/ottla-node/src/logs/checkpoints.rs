@@ -32,6 +32,7 @@ pub(crate) struct Checkpoints {
     unopened: Mutex<BTreeSet<TopicPartition>>,
     /// Partitions that are about to move here. Their entries stay as they are, too.
     arriving: Mutex<BTreeSet<TopicPartition>>,
+    were_lost: bool,
 }
 
 /// The content of one checkpoint file.
@@ -67,8 +68,18 @@ impl Checkpoints {
             });
             (checkpoint, CheckpointFile { offsets, is_in_doubt: false })
         };
-        let files = Mutex::new(ALL.map(read).into());
-        Checkpoints { directory, files, unopened: Mutex::default(), arriving: Mutex::default() }
+        let mut files = BTreeMap::from(ALL.map(read));
+        let recovery_points = files.entry(Checkpoint::RecoveryPoint).or_default();
+        // Being in doubt, the file is written before the first log is created. So no crash leaves logs without it.
+        recovery_points.is_in_doubt = recovery_points.offsets.is_empty() && lacks_recovery_points(&directory);
+        let were_lost = recovery_points.is_in_doubt && directory.folders().is_ok_and(|it| !it.live.is_empty());
+        let files = Mutex::new(files);
+        Checkpoints { directory, files, unopened: Mutex::default(), arriving: Mutex::default(), were_lost }
+    }
+
+    /// True if the start has found logs, and the file of their recovery points was missing or corrupt.
+    pub(crate) fn were_lost(&self) -> bool {
+        self.were_lost
     }
 
     /// The checkpointed offset of a partition, or zero if there is none.
@@ -178,6 +189,12 @@ impl Checkpoints {
     pub(crate) fn unopened_count(&self) -> usize {
         self.unopened.lock().len()
     }
+}
+
+fn lacks_recovery_points(directory: &LogDirectory) -> bool {
+    let path = directory.path().join(Checkpoint::RecoveryPoint.file_name());
+    matches!(directory.disk().entry(&path), Ok(None))
+        || matches!(directory.read_checkpoint(Checkpoint::RecoveryPoint), Err(CheckpointError::Malformed { .. }))
 }
 
 impl CheckpointFile {

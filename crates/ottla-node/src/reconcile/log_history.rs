@@ -28,16 +28,22 @@ pub(super) fn prepare_claim(
         durable_offset: Offset::ZERO,
         high_watermark: Offset::ZERO,
         was_clean,
+        has_lost_recovery_point: false,
         redundancy,
     };
     let entry = |checkpoint| checkpoints.contains(checkpoint, name).then(|| checkpoints.get(checkpoint, name));
     let log_start_offset = entry(Checkpoint::LogStartOffset);
     let high_watermark = entry(Checkpoint::HighWatermark);
     let known_end = entry(Checkpoint::RecoveryPoint).max(high_watermark).max(log_start_offset);
-    let Some(known_end) = known_end.filter(|_| expected.is_old) else { return Ok(unknown) };
+    if !expected.is_old || (known_end.is_none() && !checkpoints.were_lost()) {
+        return Ok(unknown);
+    }
+    let is_end_exact = was_clean && entry(Checkpoint::RecoveryPoint).max(high_watermark).is_some();
+    let known_end = known_end.unwrap_or_default();
     let high_watermark = high_watermark.unwrap_or_default();
     let durable_offset = if expected.has_durable_acks { high_watermark } else { Offset::ZERO };
-    let history = LogHistory { log_start_offset, durable_offset, high_watermark, ..unknown };
+    let has_lost_recovery_point = checkpoints.were_lost();
+    let history = LogHistory { has_lost_recovery_point, log_start_offset, durable_offset, high_watermark, ..unknown };
     if logs.holds(name, topic_id) {
         return Ok(history);
     }
@@ -56,7 +62,7 @@ pub(super) fn prepare_claim(
     disk.create_dir(&folder)?;
     checkpoints.set_unopened(name, true);
     // After a crash, even a log that was empty at its last checkpoint may have had records.
-    Ok(LogHistory { durable_offset: known_end + i64::from(!was_clean), ..history })
+    Ok(LogHistory { durable_offset: known_end + i64::from(!is_end_exact), was_clean: is_end_exact, ..history })
 }
 
 /// True if the checkpoints may still have the entries of a deleted topic of the same name.

@@ -322,6 +322,23 @@ fn a_follower_sets_acknowledged_records_aside_if_it_is_too_late_for_a_handover()
 }
 
 #[test]
+fn a_follower_sets_aside_what_it_truncates_from_before_an_unclean_election() {
+    for (unclean_epoch, is_set_aside) in [(1, false), (2, true)] {
+        let mut script = Script::new(config(false), &[0, 2]);
+        script.append("a=1").unwrap();
+        script.fetch(1);
+        script.append("b=1").unwrap();
+        for _ in 0..3 {
+            script.elect(1, &[1]);
+            script.append("c=1").unwrap();
+        }
+        script.partition(0).on_unclean_election(LeaderEpoch(unclean_epoch));
+        script.catch_up(0);
+        assert_eq!((script.keys(0).as_str(), script.partition(0).has_set_aside()), ("accc", is_set_aside));
+    }
+}
+
+#[test]
 fn a_successor_does_not_hand_back_for_records_that_were_appended_during_the_handover() {
     let mut script = outdated_leader();
     script.restart(0);

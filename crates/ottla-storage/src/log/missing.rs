@@ -37,6 +37,8 @@ pub struct LogHistory {
     pub high_watermark: Offset,
     /// True after a clean shutdown. Otherwise these offsets may be some seconds old.
     pub was_clean: bool,
+    /// True if the checkpoint was lost, so that recovery has taken missing files for the effect of a crash.
+    pub has_lost_recovery_point: bool,
     /// The place from which missing records can come back.
     pub redundancy: Redundancy,
 }
@@ -84,7 +86,9 @@ impl Log {
         self.place_marker()?;
 
         let is_corrupt = self.corrupt_at().is_some() && !recovered.ends_early;
-        let tail = self.log_end_offset().max(start)..history.durable_offset;
+        let is_end_in_doubt = history.has_lost_recovery_point && !history.was_clean;
+        let named_end = if is_end_in_doubt { self.named_end } else { Offset::ZERO };
+        let tail = self.log_end_offset().max(start)..history.durable_offset.max(named_end);
         if !tail.is_empty() && !is_corrupt {
             recovered.missing.retain(|gap| gap.start != tail.start || gap.end > tail.end);
             recovered.missing.push(tail);

@@ -133,6 +133,8 @@ pub struct Log {
     integrity: Integrity,
     /// The beginning of the log, as recovery found it.
     head: Head,
+    /// See [`Restored::named_end`].
+    named_end: Offset,
     losses: Vec<Loss>,
 }
 
@@ -242,6 +244,7 @@ impl Log {
             copy_epoch,
             integrity: Integrity::new(&recovered, recovery_point, condition, on_file),
             head,
+            named_end: restored.named_end,
             losses,
         };
         if recovered.cut.is_some() || is_new || !log.journaling.admits(log.active.base_offset()) {

@@ -97,6 +97,8 @@ pub(crate) struct Restored {
     pub(crate) epochs_on_file: LeaderEpochs,
     pub(crate) dirty_files: DirtyFiles,
     pub(crate) truncated_to: Option<Offset>,
+    /// The highest offset in the name of a file, which the log has reached at some time.
+    pub(crate) named_end: Offset,
 }
 
 /// The producers' state after a replay of published segments.
@@ -118,6 +120,7 @@ pub(crate) fn restore(
     folder.remove_stand_ins(recovery.disk(), directory)?;
     let truncated_to = read_truncation(recovery.disk(), directory)?;
     let recovery_point = truncated_to.map_or(options.recovery_point, |offset| offset.min(options.recovery_point));
+    let named_end = folder.snapshots.last().max(folder.segments.last()).copied().unwrap_or_default();
     if folder.segments.is_empty() {
         partition_metadata::mark(recovery.disk(), directory, Condition::Lacking)?;
         let start = match folder.head {
@@ -129,7 +132,8 @@ pub(crate) fn restore(
         // If the truncation file exists, a crash has interrupted a truncation that removed the segments on purpose.
         let missing = Vec::from_iter((truncated_to.is_none() && start < known_end).then_some(start..known_end));
         missing.iter().try_for_each(|offsets| recovery.record_loss(offsets.clone()))?;
-        let (restored, recovered) = recovery.create(start, options)?;
+        let (mut restored, recovered) = recovery.create(start, options)?;
+        restored.named_end = named_end.max(start + 1);
         return Ok((restored, RecoveryReport { missing, marked: Condition::Lacking, ..recovered }, folder.head));
     }
     if options.was_clean
@@ -148,6 +152,7 @@ pub(crate) fn restore(
     let is_suspect = recovered.cut.as_ref().is_some_and(|cut| cut.suspect);
     recovered.marked = marked.max(if is_suspect { Condition::Suspect } else { Condition::Sound });
     restored.truncated_to = truncated_to;
+    restored.named_end = named_end;
     recovered.missing = recovery.find_missing(&restored.segments);
     Ok((restored, recovered, folder.head))
 }
@@ -229,6 +234,7 @@ impl Recovery<'_> {
             epochs_on_file: self.read_epochs()?.unwrap_or_default(),
             dirty_files: DirtyFiles::default(),
             truncated_to,
+            named_end: start,
         };
         Ok((restored, RecoveryReport { created: true, ..RecoveryReport::default() }))
     }
@@ -325,6 +331,7 @@ impl Recovery<'_> {
             self.rewrite_past_recovery_point(&segments, recovery_point, &mut dirty_files)?;
         }
         let log_start_offset = self.drop_below_log_start(&mut segments, options.log_start_offset, end_offset)?;
+        dirty_files.forget_before(segments[0].base_offset());
         let durable_offset = recovery_point.min(end_offset).max(first);
         Ok((self.finish(segments, replay, log_start_offset, end_offset, durable_offset, dirty_files), recovered))
     }
@@ -555,6 +562,7 @@ impl Recovery<'_> {
             epochs_on_file,
             dirty_files,
             truncated_to: None,
+            named_end: end_offset,
         }
     }
 }

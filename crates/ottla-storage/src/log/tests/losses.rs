@@ -13,6 +13,7 @@ pub(super) fn history(redundancy: Redundancy) -> LogHistory {
         durable_offset: Offset::ZERO,
         high_watermark: Offset::ZERO,
         was_clean: true,
+        has_lost_recovery_point: false,
         redundancy,
     }
 }
@@ -77,13 +78,14 @@ fn a_loss_is_known_across_restarts_until_it_is_acknowledged() {
 
 #[test]
 fn a_deletion_explains_only_its_own_segments() {
-    let (fixture, mut log) = filled();
-    log.advance_log_start_offset(Offset(4), Offset(12), REQUESTED).unwrap();
-    log.delete_below_log_start(Offset(12)).rename().unwrap();
-    assert_eq!(open_after_crash(&fixture.after_power_cut(1), 12).losses(), []);
-
-    remove(&fixture, &[4]);
-    assert_eq!(open_after_crash(&fixture, 12).losses(), [Offset(4)..Offset(8)]);
+    for (segments, lost) in [(&[][..], None), (&[4], Some(Offset(4)..Offset(8)))] {
+        let (fixture, mut log) = filled();
+        log.advance_log_start_offset(Offset(4), Offset(12), REQUESTED).unwrap();
+        log.delete_below_log_start(Offset(12)).rename().unwrap();
+        let fixture = fixture.after_power_cut(1);
+        remove(&fixture, segments);
+        assert_eq!(open_after_crash(&fixture, 12).losses(), lost.as_slice());
+    }
 }
 
 #[test]
@@ -111,6 +113,18 @@ fn after_a_crash_a_log_continues_far_behind_its_checkpoint() {
     remove(&fixture, &[4, 8, 12]);
     let log = open_after_crash(&fixture, 8);
     assert_eq!(log.losses(), [Offset(4)..Offset(100_000_008)]);
+}
+
+#[test]
+fn the_names_of_files_show_a_loss_after_a_crash_without_a_checkpoint() {
+    for (segments, lost_from) in [(&[][..], None), (&[4], Some(4)), (&[8], Some(8)), (&[0, 4, 8, 12], Some(0))] {
+        let (fixture, _) = filled();
+        remove(&fixture, segments);
+        let history = LogHistory { was_clean: false, has_lost_recovery_point: true, ..history(Redundancy::None) };
+        let log = open(&fixture, 0, history);
+        assert_eq!(log.losses().first().map(|lost| lost.start.0), lost_from);
+        assert!(log.log_end_offset() >= Offset(12));
+    }
 }
 
 #[test]

@@ -1,1 +1,87 @@
-//! Remedies.
+//! Files of a partition that an operator has removed.
+#![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
+
+use std::fs;
+
+use anyhow::Result;
+use testkit::{Broker, ClusterPlan, Launcher, OttlaCli, Page, wait};
+
+const PRODUCE: [&str; 4] = ["produce", "t", "--partition", "0"];
+const CONSUME: [&str; 5] = ["consume", "t", "--from", "beginning", "--exit"];
+const SEGMENT: &str = "t-0/00000000000000000000.log";
+
+#[test]
+fn a_vanished_directory_is_a_problem_until_it_is_acknowledged_and_a_group_skips_nothing() -> Result<()> {
+    let mut broker = Launcher::default().admin()?.setting("group.initial.rebalance.delay.ms", 0).start()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    let consume_in_group = || cli.run(&[&CONSUME[..], &["--group", "g"]].concat(), b"");
+    cli.run(&PRODUCE, b"a\nb\n")?;
+    assert_eq!(consume_in_group()?, "a\nb\n");
+    broker.stop()?;
+    fs::remove_dir_all(broker.data_dir().join("t-0"))?;
+    broker.start()?;
+    cli.run(&PRODUCE, b"c\nd\ne\n")?;
+    assert_eq!(consume_in_group()?, "c\nd\ne\n");
+
+    broker.kill()?;
+    broker.start()?;
+    wait_for_description(&cli, 1, "t-0 at offsets 0 to 1");
+    let metrics = Page::get(broker.admin_address(), "/metrics")?.body;
+    assert!(metrics.lines().any(|line| line.contains("replicas_with_losses{") && line.ends_with(" 1")), "{metrics}");
+
+    cli.run(&["partition", "acknowledge-loss", "t"], b"")?;
+    broker.wait_for_log("acknowledged the loss of records");
+    broker.kill()?;
+    broker.start()?;
+    wait_for_description(&cli, 0, "cluster");
+    Ok(())
+}
+
+#[test]
+fn a_segment_that_is_put_back_is_served_again() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    cli.run(&PRODUCE, b"a\nb\n")?;
+    broker.stop()?;
+    let segment = broker.data_dir().join(SEGMENT);
+    let bytes = fs::read(&segment)?;
+    fs::remove_file(&segment)?;
+    broker.start()?;
+    cli.run(&PRODUCE, b"c\n")?;
+
+    broker.stop()?;
+    fs::write(&segment, bytes)?;
+    broker.start()?;
+    assert_eq!(cli.run(&CONSUME, b"")?, "a\nb\nc\n");
+    wait_for_description(&cli, 0, "cluster");
+    Ok(())
+}
+
+#[test]
+fn replication_repairs_the_loss_of_one_replica_and_reports_that_of_all() -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3).start()?;
+    let cli = OttlaCli::new(cluster.bootstrap());
+    cli.run(&["topic", "create", "t", "--partitions", "1", "--replication-factor", "3"], b"")?;
+    cli.run(&PRODUCE, b"a\nb\n")?;
+    let ids = Vec::from_iter(cluster.ids());
+    for (victims, code, records) in [(&ids[..1], 0, "a\nb\n"), (&ids[..], 1, "")] {
+        for id in victims {
+            cluster.node(*id).stop()?;
+            fs::remove_file(cluster.node(*id).data_dir().join(SEGMENT))?;
+        }
+        victims.iter().try_for_each(|id| cluster.node(*id).spawn())?;
+        cluster.wait_until_joined()?;
+        cluster.wait_until_in_sync("t");
+        wait_for_description(&cli, code, if code == 0 { "cluster" } else { "t-0 at offsets 0 to 1" });
+        assert_eq!(cli.run(&CONSUME, b"")?, records);
+    }
+    cli.run(&["partition", "acknowledge-loss", "t", "--partition", "0"], b"")?;
+    wait_for_description(&cli, 0, "cluster");
+    Ok(())
+}
+
+#[track_caller]
+fn wait_for_description(cli: &OttlaCli, code: i32, text: &str) {
+    let describe = || cli.run_to_end(&["cluster", "describe"], b"").ok();
+    wait::until(text, || describe().filter(|output| output.code == Some(code) && output.stdout.contains(text)));
+}

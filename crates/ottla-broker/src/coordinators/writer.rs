@@ -34,11 +34,10 @@ impl PartitionWriter for ReplicaWriter {
 
     fn read(&mut self, from: Offset) -> Result<Bytes, ReadError> {
         self.partition.leader_epoch().map_err(|_| ReadError::NotLeader)?;
-        if self.partition.with_log(|log| log.corrupt_at()).is_some() {
-            // Without the corrupt records, an older record would pass for the last one of its key.
-            return Err(ReadError::Storage);
+        if let Some(offset) = self.partition.with_log(|log| log.corrupt_at()) {
+            return Err(ReadError::Corrupt(offset));
         }
-        let log = self.partition.log();
+        let log = self.partition.log().verifying();
         let read = log.read(ReadRequest {
             from: from.max(log.log_start_offset()),
             up_to: Offset::MAX,
@@ -53,7 +52,7 @@ impl PartitionWriter for ReplicaWriter {
                 %error,
                 "failed to read coordinator partition"
             );
-            ReadError::Storage
+            log.damaged_from().map_or(ReadError::Storage, ReadError::Corrupt)
         })?;
         whole_batches(read.bytes)
     }

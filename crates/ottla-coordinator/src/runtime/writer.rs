@@ -15,7 +15,7 @@ pub trait PartitionWriter {
     /// [`AppendError`].
     fn append(&mut self, leader_epoch: LeaderEpoch, batch: Batch) -> Result<Offset, AppendError>;
 
-    /// Reads whole batches, some MiB at a time. The first one holds `from` or is the first after it; the result is empty at the log's end.
+    /// Reads intact batches, some MiB at a time. The first one holds `from` or is the first after it; the result is empty at the log's end.
     /// An offset below the log's start stands for the start. Records that are not acknowledged yet are read too.
     fn read(&mut self, from: Offset) -> Result<Bytes, ReadError>;
 }
@@ -29,6 +29,11 @@ pub enum ReadError {
     /// The partition's directory is offline, or reading from it failed.
     #[error("the partition cannot be read")]
     Storage,
+    /// Records are corrupt. Without them, an older record would pass for the last one of its key.
+    #[error(
+        "the log is corrupt from offset {0}; unless another replica repairs it, stop the node and run `ottla log salvage`"
+    )]
+    Corrupt(Offset),
     /// The bytes that were read are not a valid batch.
     #[error(transparent)]
     Malformed(#[from] Malformed),

@@ -3,7 +3,7 @@
 //! - `due.rs`: the due index, which tells queues the effect of the records' headers.
 //! - `retention.rs`: the records that retention must leave, and the limit of a queue that keeps its unfinished ones.
 //!
-//! Unlike a Fetch, queues look into the batches that they read, so they get copies.
+//! Unlike a Fetch, queues look into the batches that they read, so they get verified copies.
 //! The locks are taken in the order index, folder, state.
 
 mod due;
@@ -46,11 +46,12 @@ impl Partition {
         self.leader_epoch()?;
         let from = offsets.start;
         let end = self.visible_end(isolation);
+        let log = self.log().verifying();
         let read = |up_to, bytes_max| {
             let request = ReadRequest { from, up_to, bytes_max, at_least_one_batch: true, access: Access::Copy };
             let read = match isolation {
-                Isolation::ReadUncommitted => self.log().read(request).map(|read| (read, Vec::new())),
-                Isolation::ReadCommitted => self.log().read_with_aborted(request),
+                Isolation::ReadUncommitted => log.read(request).map(|read| (read, Vec::new())),
+                Isolation::ReadCommitted => log.read_with_aborted(request),
             };
             read.map(|(read, aborted)| (read.bytes, aborted)).map_err(|error| self.on_read_error(from, error))
         };

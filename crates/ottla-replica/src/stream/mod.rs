@@ -67,7 +67,7 @@ impl Partition {
     pub fn read_entries(&self, offsets: Range<Offset>, bytes_max: usize) -> Result<(Read, Vec<AbortedTxn>), Error> {
         let (from, up_to) = (offsets.start, offsets.end);
         let request = ReadRequest { from, up_to, bytes_max, at_least_one_batch: true, access: Access::Copy };
-        self.log().read_with_aborted(request).map_err(|error| self.on_read_error(from, error))
+        self.log().verifying().read_with_aborted(request).map_err(|error| self.on_read_error(from, error))
     }
 
     /// The log end offset, and a time that no batch so far is after and that the next one is not before. Blocks once for each leadership.

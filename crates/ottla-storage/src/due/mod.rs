@@ -117,7 +117,7 @@ impl DueIndex {
         }
         let request =
             ReadRequest { from, up_to, bytes_max: STEP_BYTES, at_least_one_batch: true, access: Access::Copy };
-        let read = self.log.read(request);
+        let read = self.log.verifying().read(request);
         if self.log.generation() != self.generation || self.log.log_start_offset() != self.log_start {
             return Ok(true);
         }

@@ -33,6 +33,7 @@ mod locate;
 mod pacer;
 mod timestamps;
 pub(crate) mod verified;
+mod verifying;
 mod window;
 
 use window::Window;
@@ -163,18 +164,28 @@ const JOINED_SEGMENTS_MAX: usize = 32;
 #[derive(Clone, Debug)]
 pub struct LogReader {
     pub(crate) shared: Arc<Shared>,
-    is_strict: bool,
+    scrutiny: Scrutiny,
+}
+
+/// The checks that a handle adds to those of its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Scrutiny {
+    None,
+    /// See [`LogReader::strict`].
+    Strict,
+    /// See [`LogReader::verifying`].
+    Verifying,
 }
 
 impl LogReader {
     pub(crate) fn new(shared: Arc<Shared>) -> LogReader {
-        LogReader { shared, is_strict: false }
+        LogReader { shared, scrutiny: Scrutiny::None }
     }
 
     /// Returns a handle that checks every batch that it reads from a file, for a copy that replaces the original. The
     /// CRC alone would not do: a corrupt offset would make the copy skip records.
     pub fn strict(&self) -> LogReader {
-        LogReader { shared: self.shared.clone(), is_strict: true }
+        LogReader { shared: self.shared.clone(), scrutiny: Scrutiny::Strict }
     }
 
     pub(crate) fn environment(&self) -> &Arc<LogEnvironment> {
@@ -263,6 +274,14 @@ impl LogReader {
     }
 
     fn read_batches(&self, segments: &[Arc<Segment>], request: &ReadRequest) -> Result<Read> {
+        match self.scrutiny {
+            Scrutiny::None | Scrutiny::Strict => self.read_first_segment(segments, request),
+            Scrutiny::Verifying => self.read_verified(segments, request),
+        }
+    }
+
+    /// Reads from the first segment that has anything from `request.from` on.
+    fn read_first_segment(&self, segments: &[Arc<Segment>], request: &ReadRequest) -> Result<Read> {
         let available = self.available();
         if request.from < available.start || request.from > available.end {
             return Err(Error::OffsetOutOfRange { offset: request.from, available });
@@ -280,12 +299,12 @@ impl LogReader {
         self.log_start_offset()..self.log_end_offset()
     }
 
-    /// Runs `read` [consistently](LogReader::consistently). If it meets damage that other replicas can repair, the log counts as damaged
-    /// from `from` on.
+    /// Runs `read` [consistently](LogReader::consistently). If a checked or verifying read meets damage, the log
+    /// counts as damaged from `from` on.
     fn noting_damage<T>(&self, from: Offset, read: impl Fn(&[Arc<Segment>]) -> Result<T>) -> Result<T> {
         match self.consistently(&read) {
             // A replica gives up much for damage, so a disk that has failed once is asked again.
-            Err(error) if error.needs_new_copy() && self.is_checked() => {
+            Err(error) if error.needs_new_copy() && (self.is_checked() || self.scrutiny == Scrutiny::Verifying) => {
                 let swaps = self.shared.swaps.load(Ordering::SeqCst);
                 self.consistently(&read).inspect_err(|error| {
                     let _noting = self.shared.checks.noting.lock();
@@ -355,7 +374,7 @@ impl LogReader {
         let bytes_possible = request.bytes_max.min((published.size - search_from) as usize);
         window.require(search_from..search_from + (LOOKUP_CHUNK + window.loaded_bytes(bytes_possible)) as u64)?;
         let searched = search_from..search_from + (LOOKUP_CHUNK + bytes_possible) as u64;
-        let extent = if self.is_strict {
+        let extent = if self.scrutiny == Scrutiny::Strict {
             checked::sound_extent(&self.shared, segment, &file, &request)?
         } else if !self.is_checked() || self.is_fresh(request.from) {
             window.prefetch(searched);

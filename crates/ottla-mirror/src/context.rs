@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ottla_admin::mirrors::CallError;
 use ottla_admin::{Admin, Options};
-use ottla_base::{Clock, Principal, Workers};
+use ottla_base::{Clock, Entropy, Principal, Workers};
 use ottla_broker::{BrokerConfig, ClusterView, ControllerChannel, Forwarder, Partitions};
 use ottla_metadata::{Image, MIRROR_FEATURE, Mirror, MirrorError, RequestType, Topic};
 use ottla_net::{Forwarded, TaskScope};
@@ -29,6 +29,7 @@ pub(crate) struct Context {
     pub(crate) partitions: Partitions,
     pub(crate) config: BrokerConfig,
     pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) entropy: Arc<dyn Entropy>,
     pub(crate) workers: Arc<dyn Workers>,
     pub(crate) sources: Sources,
     pub(crate) board: Board,
@@ -48,6 +49,7 @@ impl Context {
             partitions: parts.partitions.clone(),
             config: parts.config.clone(),
             clock: parts.seams.clock.clone(),
+            entropy: parts.seams.entropy.clone(),
             workers: parts.seams.workers.clone(),
             sources: Sources::new(&parts.sources, &parts.seams, scope.clone()),
             board: Board::default(),

@@ -32,10 +32,14 @@ impl<'a> Analysis<'a> {
         &self.findings
     }
 
+    pub(super) fn into_findings(self) -> Findings {
+        self.findings
+    }
+
     /// Does the work that the shard has asked for. Errors: `TooLarge`.
     pub(super) fn run(&mut self, step: Step) -> Result<(), Error> {
         match step {
-            Step::Done(_) => {}
+            Step::Done(_) | Step::Reserve(_) => {}
             Step::Parse(inputs) => {
                 let (schema, parsed) = match parse(self.definition, &inputs, &inputs.imports(IMPORT_BYTES_MAX)?) {
                     Ok((schema, parsed)) => (Some(schema), Ok(parsed)),

@@ -15,9 +15,10 @@ use ottla_metadata::REGISTRY_TOPIC;
 use ottla_net::offload;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::registry::{Call, Error, ErrorKind, Reply, Stored, VersionSelector};
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
 
 use super::analysis::Analysis;
+use super::ids::SchemaIds;
 use super::messages::{Request, Response};
 use super::unavailable;
 use crate::coordinators::{Coordinator, Hosted, Leadership, ReplicaWriter};
@@ -46,6 +47,8 @@ pub(super) struct Leader {
     /// The permit to parse. One at a time bounds the CPU and the memory, and producers that start together find their
     /// schema parsed by the first of them.
     parser: Arc<Semaphore>,
+    /// Locked from the reservation of an id until its schema is appended. Look-ups and checks do not wait for that.
+    ids: Mutex<SchemaIds>,
 }
 
 /// The result of an operation, with the shard's offsets after it.
@@ -55,6 +58,9 @@ struct Outcome<T> {
     changed_offset: Offset,
     end_offset: Offset,
 }
+
+/// The outcome of a submission, or else its findings if it lacks only an id.
+type Analyzed = Result<Outcome<Reply>, Findings>;
 
 /// The freshness that a successful response needs. An error always needs `Current`.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -71,6 +77,7 @@ impl Leader {
             clock: parts.clock.clone(),
             workers: parts.workers.clone(),
             parser: Arc::new(Semaphore::new(1)),
+            ids: Mutex::new(SchemaIds::new(&parts.cluster, &parts.controller)),
         }
     }
 
@@ -81,6 +88,15 @@ impl Leader {
 
     pub(super) fn usage(&self) -> Option<Usage> {
         self.coordinators.schemas.of_partition(PartitionIndex(0)).ok()?.inspect(INSPECTION_WAIT_MAX, |it| it.0.usage())
+    }
+
+    /// Raises `schema.registry.id.min` above the ids of the shard, if this broker hosts it.
+    pub(super) async fn protect_ids(&self) -> Result<(), Error> {
+        let Ok(hosted) = self.coordinators.schemas.of_partition(PartitionIndex(0)) else { return Ok(()) };
+        hosted.loaded().await;
+        let max_id = hosted.inspect(INSPECTION_WAIT_MAX, |it| it.0.max_id());
+        let max_id = max_id.ok_or_else(|| not_leader(ErrorCode::CoordinatorLoadInProgress))?;
+        self.ids.lock().await.exclude_up_to(max_id).await
     }
 
     /// Has no deadline: the caller sets one.
@@ -130,7 +146,48 @@ impl Leader {
         if let Ok(outcome) = step(hosted, &submission, &Findings::default())? {
             return Ok(outcome);
         }
+        let id_min = self.cluster.image().schema_id_min();
+        hosted.operate(|SchemaStore(shard), _| shard.on_id_min(id_min)).map_err(not_leader)?;
+        let submission = Arc::new(submission);
+        match self.analyze(hosted, &submission).await? {
+            Ok(outcome) => Ok(outcome),
+            Err(findings) => self.register_new(hosted, &submission, findings).await,
+        }
+    }
+
+    /// Completes a submission that needs a new id. Others may have registered the schema, or changed its subject, while
+    /// it waited for its turn.
+    async fn register_new(
+        &self,
+        hosted: &Arc<Hosted<SchemaStore>>,
+        submission: &Arc<Submission>,
+        mut findings: Findings,
+    ) -> Result<Outcome<Reply>, Error> {
+        let ids = self.ids.lock().await;
+        for _ in 0..STEPS_MAX {
+            match step(hosted, submission, &findings)? {
+                Ok(outcome) => return Ok(outcome),
+                Err(Step::Reserve(wanted)) => {
+                    let id = ids.reserve(wanted).await?;
+                    hosted.operate(|SchemaStore(shard), _| shard.on_reserved(id)).map_err(not_leader)?;
+                }
+                Err(_) => match self.analyze(hosted, submission).await? {
+                    Ok(outcome) => return Ok(outcome),
+                    Err(newer) => findings = newer,
+                },
+            }
+        }
+        Err(kept_changing())
+    }
+
+    /// Runs [`analyze`] on a worker.
+    async fn analyze(
+        &self,
+        hosted: &Arc<Hosted<SchemaStore>>,
+        submission: &Arc<Submission>,
+    ) -> Result<Analyzed, Error> {
         let permit = self.parser.clone().acquire_owned().await;
+        let submission = submission.clone();
         let hosted = hosted.clone();
         let clock = self.clock.clone();
         // The job holds the permit, because it goes on if this future is dropped.
@@ -169,16 +226,21 @@ impl Leader {
     }
 }
 
-/// Takes a submission through all its steps. It blocks, but holds the shard's lock only between them.
-fn analyze(hosted: &Hosted<SchemaStore>, submission: &Submission, clock: &dyn Clock) -> Result<Outcome<Reply>, Error> {
+/// Parses and checks a submission. It blocks, but holds the shard's lock only between the steps.
+fn analyze(hosted: &Hosted<SchemaStore>, submission: &Submission, clock: &dyn Clock) -> Result<Analyzed, Error> {
     let mut analysis = Analysis::new(&submission.candidate().definition, clock);
     for _ in 0..STEPS_MAX {
         match step(hosted, submission, analysis.findings())? {
-            Ok(outcome) => return Ok(outcome),
+            Ok(outcome) => return Ok(Ok(outcome)),
+            Err(Step::Reserve(_)) => return Ok(Err(analysis.into_findings())),
             Err(step) => analysis.run(step)?,
         }
     }
-    Err(unavailable("the subject kept changing during the check"))
+    Err(kept_changing())
+}
+
+fn kept_changing() -> Error {
+    unavailable("the subject kept changing during the check")
 }
 
 /// The outcome of the submission, or else the work that it needs first.

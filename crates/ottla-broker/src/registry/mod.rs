@@ -8,12 +8,14 @@
 //! - `lists.rs`: gathers and filters lists. `cache.rs`: the schemas that this broker has fetched.
 //! - `route.rs`: creates the topic and reaches its leader, with the requests of `messages.rs`.
 //! - `leader.rs`: serves those from the shard. `analysis.rs`: parses and checks a schema on a worker.
+//! - `ids.rs`: reserves the ids of new schemas in the metadata.
 
 mod access;
 mod analysis;
 mod audit;
 mod cache;
 mod calls;
+mod ids;
 mod leader;
 mod lists;
 mod messages;
@@ -25,11 +27,13 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use ottla_base::Workers;
+use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::registry::{Error, ErrorKind, Resolved, SchemaKey};
 use ottla_schema::Schema;
 
 pub use calls::serve_call;
+pub use ids::SchemaIds;
 pub(crate) use leader::SchemaStore;
 pub use ottla_coordinator::registry::Usage;
 
@@ -40,7 +44,7 @@ use crate::cluster::inter_broker::InterBroker;
 use crate::topics::creation::TopicCreator;
 use crate::{Authorization, BrokerParts, ClusterView};
 
-/// The registry's service. It has no task and no topic until it is used.
+/// The registry's service. It has no topic until it is used.
 pub struct Registry {
     cluster: ClusterView,
     authorization: Arc<Authorization>,
@@ -105,6 +109,19 @@ impl Registry {
             self.validated.count_parsed(key, known);
         }
         known.schema()
+    }
+
+    /// Keeps the ids that were issued without a reservation, as by an older version, from being issued again. Returns
+    /// when the node stops.
+    pub async fn protect_ids(self: Arc<Self>) {
+        let mut images = self.cluster.published().clone();
+        loop {
+            if self.route.leader.protect_ids().await.is_err() {
+                timer::sleep(route::WAIT_MAX).await;
+            } else if !images.changed().await {
+                return;
+            }
+        }
     }
 
     /// The size of the registry; `None` unless this broker leads it.

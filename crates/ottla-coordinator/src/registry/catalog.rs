@@ -177,6 +177,20 @@ impl Catalog {
         })
     }
 
+    /// Makes the state consistent after a load. If records were lost, the counters may be too low, and versions may lack
+    /// their schema. Those would fail every list and check, and keep an import from restoring them.
+    pub(super) fn on_loaded(&mut self) {
+        let ids = self.schemas.keys().chain(self.uses.keys().map(|(id, ..)| id));
+        self.max_id = ids.map(|id| id.0).fold(self.max_id, i32::max);
+        for subject in self.subjects.values_mut() {
+            subject.max_version = subject.versions.keys().copied().fold(subject.max_version, i32::max);
+        }
+        let dangling = Vec::from_iter(self.uses.keys().filter(|(id, ..)| !self.schemas.contains_key(id)).cloned());
+        for (_, name, number) in dangling {
+            self.set_version(name, number, None);
+        }
+    }
+
     fn add_schema(&mut self, SchemaValue { stored, fingerprint, target_ids }: SchemaValue) {
         let id = stored.id;
         // A target is missing only if compaction has removed it, and then a later record deletes this schema too.

@@ -26,4 +26,4 @@ pub use fingerprint::Digest;
 pub use listing::{Chunk, Listing, Position, Scan};
 pub use schema::SchemaEntry;
 pub use shard::{RegistryShard, Usage};
-pub use submission::{Baseline, Findings, Inputs, Parsed, Purpose, Step, Submission};
+pub use submission::{Baseline, Findings, Inputs, NewId, Parsed, Purpose, Step, Submission};

@@ -29,6 +29,8 @@ pub(super) struct NewSchema<'a> {
     pub(super) text: &'a str,
     pub(super) fingerprint: Fingerprint,
     pub(super) inputs: &'a Inputs,
+    /// The lowest id that it may be assigned.
+    pub(super) id_min: i32,
 }
 
 impl Catalog {
@@ -182,7 +184,7 @@ impl Catalog {
         if self.schema_bytes + new.text.len() > SCHEMA_BYTES_MAX {
             return Err(full(format!("{SCHEMA_BYTES_MAX} bytes of schemas")));
         }
-        let id = imported.id.map_or_else(|| next(self.max_id, "id").map(SchemaId), Ok)?;
+        let id = imported.id.map_or_else(|| next(self.max_id, "id").map(|id| SchemaId(id.max(new.id_min))), Ok)?;
         let definition = Definition {
             format: given.format,
             text: new.text.to_owned(),

@@ -12,7 +12,7 @@ use super::listing::{Chunk, Scan};
 use super::record::Record;
 use super::registration::NewSchema;
 use super::schema::SchemaEntry;
-use super::submission::{Findings, Inputs, Purpose, Step, Submission, invalid_schema};
+use super::submission::{Findings, Inputs, NewId, Purpose, Step, Submission, invalid_schema};
 use crate::runtime::Journal;
 use crate::{AppendError, LoadError, LoadReport, PartitionWriter};
 
@@ -32,6 +32,8 @@ pub struct RegistryShard<W> {
     is_incomplete: bool,
     /// The fingerprints of texts that were parsed before, by [`spelling`]. Producers all send the same few.
     spellings: BTreeMap<[u8; 32], [Fingerprint; 2]>,
+    /// The only id that a new schema may get now. It outlasts a failed append, so that retries leave no gaps.
+    reserved: Option<NewId>,
 }
 
 /// The size of the registry, with all that is soft-deleted.
@@ -58,7 +60,24 @@ impl<W: PartitionWriter> RegistryShard<W> {
         let (journal, report) = Journal::load(writer, leader_epoch, &mut catalog)?;
         let changed_offset = journal.end_offset();
         let is_incomplete = report.skipped_count > 0;
-        Ok((RegistryShard { journal, catalog, changed_offset, is_incomplete, spellings: BTreeMap::new() }, report))
+        let spellings = BTreeMap::new();
+        catalog.on_loaded();
+        Ok((RegistryShard { journal, catalog, changed_offset, is_incomplete, spellings, reserved: None }, report))
+    }
+
+    /// The highest id that the log knows of; 0 if there is none.
+    pub fn max_id(&self) -> i32 {
+        self.catalog.max_id
+    }
+
+    /// Completes a [`Step::Reserve`].
+    pub fn on_reserved(&mut self, id: NewId) {
+        self.reserved = Some(id);
+    }
+
+    /// Drops an unused reservation, unless it was the last one before `id_min`. Ids were skipped since then.
+    pub fn on_id_min(&mut self, id_min: i32) {
+        self.reserved.take_if(|reserved| matches!(*reserved, NewId::Assigned(id) if id.saturating_add(1) < id_min));
     }
 
     /// The offset after the last record.
@@ -173,11 +192,12 @@ impl<W: PartitionWriter> RegistryShard<W> {
         if let Purpose::Register(imported) = submission.purpose {
             self.catalog.check_mode(subject, imported)?;
         }
+        let id_min = if let Some(NewId::Assigned(id)) = self.reserved { id } else { 0 };
         let new = match parsed {
             None => return Ok(Step::Parse(inputs)),
-            Some(Ok(parsed)) => NewSchema { text: &parsed.text, fingerprint: fingerprints[0], inputs: &inputs },
+            Some(Ok(parsed)) => NewSchema { text: &parsed.text, fingerprint: fingerprints[0], inputs: &inputs, id_min },
             Some(Err(_)) if self.catalog.is_import(submission) => {
-                NewSchema { text: &submission.candidate.definition.text, fingerprint: of_text, inputs: &inputs }
+                NewSchema { text: &submission.candidate.definition.text, fingerprint: of_text, inputs: &inputs, id_min }
             }
             Some(Err(reason)) => return Err(invalid_schema(reason)),
         };
@@ -211,6 +231,14 @@ impl<W: PartitionWriter> RegistryShard<W> {
             return Err(incompatible(subject, baseline.level, conflicts));
         }
         let decision = self.catalog.decide_register(submission, imported, fingerprints, new)?;
+        let new_id = decision.records.iter().find_map(|record| match record {
+            Record::Schema(id, _) if imported.id.is_some() => Some(NewId::Imported(id.0)),
+            Record::Schema(id, _) => Some(NewId::Assigned(id.0)),
+            _ => None,
+        });
+        if let Some(unreserved) = new_id.filter(|id| Some(*id) != self.reserved) {
+            return Ok(Step::Reserve(unreserved));
+        }
         self.commit(decision, now).map(Step::Done)
     }
 

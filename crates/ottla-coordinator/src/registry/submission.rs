@@ -55,6 +55,17 @@ pub enum Step {
     Parse(Inputs),
     /// The caller checks the schema, sets [`Findings::conflicts`], and submits again.
     Check(Baseline),
+    /// The caller reserves the id outside the shard's log, calls [`super::RegistryShard::on_reserved`], and submits again.
+    Reserve(NewId),
+}
+
+/// The id of a schema that is not stored yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NewId {
+    /// The registry's choice. A higher id serves as well.
+    Assigned(i32),
+    /// The choice of an import.
+    Imported(i32),
 }
 
 /// The results of the steps so far.

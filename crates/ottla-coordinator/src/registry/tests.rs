@@ -67,7 +67,7 @@ fn work(step: Step, definition: &Definition, findings: &mut Findings) {
             let conflicts = old_words.filter(|word| !words.contains(word)).map(str::to_owned).collect();
             findings.conflicts = Some((baseline, conflicts));
         }
-        Step::Done(reply) => panic!("there is no work in {reply:?}"),
+        Step::Done(_) | Step::Reserve(_) => panic!("there is no work in {step:?}"),
     }
 }
 
@@ -93,6 +93,7 @@ impl Registry {
         loop {
             match self.shard.submit(submission, &findings, NOW)? {
                 Step::Done(reply) => return Ok(reply),
+                Step::Reserve(id) => self.shard.on_reserved(id),
                 step => {
                     self.parse_count += usize::from(matches!(step, Step::Parse(_)));
                     work(step, &submission.candidate().definition, &mut findings);
@@ -531,4 +532,33 @@ fn check_consistency(registry: &Registry) {
             assert!(schema.resolved().imports.contains(&import));
         }
     }
+}
+
+#[test]
+fn a_new_schema_gets_only_a_reserved_id() {
+    let mut registry = Registry::new();
+    let (submission, findings) = registry.begin(candidate("s", "a"), 1);
+    let shard = &mut registry.shard;
+    let submit = |shard: &mut RegistryShard<_>| shard.submit(&submission, &findings, NOW).unwrap();
+    assert!(matches!(submit(shard), Step::Reserve(NewId::Assigned(1))));
+    shard.on_reserved(NewId::Imported(1));
+    assert!(matches!(submit(shard), Step::Reserve(_)), "an import may name an id that was issued before");
+    shard.on_reserved(NewId::Assigned(5));
+    shard.on_id_min(70);
+    assert!(matches!(submit(shard), Step::Reserve(_)));
+    shard.on_reserved(NewId::Assigned(70));
+    shard.on_id_min(71);
+    assert!(matches!(submit(shard), Step::Done(Reply::Version(version)) if version.schema.id == SchemaId(70)));
+}
+
+#[test]
+fn a_version_whose_schema_is_lost_blocks_nothing_and_keeps_its_numbers() {
+    let value = super::record::VersionValue { id: SchemaId(7), is_deleted: false };
+    let record = Record::Version("s".into(), 3, Some(value)).encode();
+    let mut batch = BatchBuilder::default();
+    batch.append(NOW, Some(&record.key), record.value.as_deref());
+    let mut log = MemoryLog::default();
+    log.push(batch.build());
+    let reply = Registry::load(log).submit(candidate("s", "a"), register());
+    assert!(matches!(reply, Ok(Reply::Version(it)) if (it.version, it.schema.id) == (4, SchemaId(8))));
 }

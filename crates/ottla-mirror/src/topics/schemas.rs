@@ -10,7 +10,8 @@ use ottla_admin::Admin;
 use ottla_admin::mirrors::{CallError, Caveat, CaveatKind, Problem, ProblemKind};
 use ottla_admin::schemas::{Archive, ImportReport};
 use ottla_admin::text::first_few;
-use ottla_metadata::{AlterMirroredTopics, Mirror, MirrorState, TopicsChange};
+use ottla_broker::registry::SchemaIds;
+use ottla_metadata::{AlterMirroredTopics, Ending, Mirror, MirrorState, TopicState, TopicsChange};
 use ottla_protocol::registry::{Call, Deleted, Error, ErrorKind, Mode, Summary};
 
 use super::{COMPARISON_INTERVAL, checked_source};
@@ -76,12 +77,29 @@ pub(super) async fn collision_caveat(local: &Admin, theirs: &[Summary]) -> Resul
 pub(crate) async fn release_registry(context: &Context, mirror: &Mirror) -> Result<(), Problem> {
     let needs_import = |it: &Mirror| it.mirror_id != mirror.mirror_id && it.spec.copies_schemas && it.state.is_open();
     let is_needed = context.cluster.image().mirrors.values().any(|other| needs_import(other));
-    if !mirror.spec.copies_schemas || mirror.state == MirrorState::Promoted || is_needed {
+    if !mirror.spec.copies_schemas || mirror.state == MirrorState::Promoted {
+        return Ok(());
+    }
+    skip_ids_after_failover(context, mirror).await?;
+    if is_needed {
         return Ok(());
     }
     end_import_modes(&context.local(&mirror.name)).await.map_err(|error| {
         let remedy = "`ottla schema config --mode READWRITE` ends it";
         Problem::new(ProblemKind::Other, format!("the schema registry is still in IMPORT mode ({remedy}): {error}"))
+    })
+}
+
+/// After a failover, copied records and the caches of clients may have ids whose schemas were not copied.
+async fn skip_ids_after_failover(context: &Context, mirror: &Mirror) -> Result<(), Problem> {
+    let image = context.cluster.image();
+    let failed_over = TopicState::Promoted(Ending::Failover);
+    if !image.topics_of_mirror(mirror.mirror_id).any(|(_, copy)| copy.topic.state == failed_over) {
+        return Ok(());
+    }
+    let ids = SchemaIds::new(&context.cluster, &context.controller);
+    ids.skip(context.clock.wall(), &*context.entropy).await.map_err(|error| {
+        Problem::new(ProblemKind::Other, format!("the schema registry is still in IMPORT mode: {error}"))
     })
 }
 

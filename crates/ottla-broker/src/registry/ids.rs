@@ -1,0 +1,79 @@
+//! [`SchemaIds`]: keeps `schema.registry.id.min` in the metadata above every schema id that was issued.
+//!
+//! `__schemas` can lose records without a trace, as when an older copy takes its place. So each id is reserved here
+//! before it is appended there. If the metadata goes back too, its recovery raises the setting.
+
+use std::collections::BTreeMap;
+
+use ottla_base::{Entropy, Timestamp};
+use ottla_coordinator::registry::NewId;
+use ottla_metadata::{AlterConfigs, ConfigChange, ConfigResource, ResourceChange, SCHEMA_ID_MIN, skip_schema_id};
+use ottla_protocol::registry::{Error, ErrorKind};
+
+use super::route::WAIT_MAX;
+use super::unavailable;
+use crate::{ClusterView, ControllerChannel};
+
+/// The most attempts at a change, while others change the cluster's settings too.
+const ATTEMPTS_MAX: usize = 10;
+
+/// Reserves and skips schema ids. The errors are `Unavailable`, if the controller is.
+pub struct SchemaIds {
+    cluster: ClusterView,
+    controller: ControllerChannel,
+}
+
+impl SchemaIds {
+    /// The ids of `cluster`.
+    pub fn new(cluster: &ClusterView, controller: &ControllerChannel) -> SchemaIds {
+        SchemaIds { cluster: cluster.clone(), controller: controller.clone() }
+    }
+
+    /// Skips the ids that may have been issued until `now` without a reservation here.
+    pub async fn skip(&self, now: Timestamp, entropy: &dyn Entropy) -> Result<(), Error> {
+        self.raise(|id_min| skip_schema_id(id_min, now, entropy)).await.map(drop)
+    }
+
+    /// Reserves `wanted`. An assigned id is replaced by a higher one if it was reserved before.
+    pub(super) async fn reserve(&self, wanted: NewId) -> Result<NewId, Error> {
+        let least = match wanted {
+            NewId::Imported(id) => return self.exclude_up_to(id).await.map(|()| wanted),
+            NewId::Assigned(least) => least,
+        };
+        let id_min = self.raise(|id_min| id_min.max(least).saturating_add(1)).await?;
+        if id_min == i32::MAX {
+            return Err(Error::new(ErrorKind::NotPermitted, format!("No id is left: {SCHEMA_ID_MIN} is {id_min}")));
+        }
+        Ok(NewId::Assigned(id_min.max(least)))
+    }
+
+    /// Keeps `id` and all lower ones from being reserved.
+    pub(super) async fn exclude_up_to(&self, id: i32) -> Result<(), Error> {
+        self.raise(|_| id.saturating_add(1)).await.map(drop)
+    }
+
+    /// Raises the setting to `next` of its value, atomically, and returns the previous value.
+    async fn raise(&self, next: impl Fn(i32) -> i32) -> Result<i32, Error> {
+        for _ in 0..ATTEMPTS_MAX {
+            let image = self.cluster.image();
+            let id_min = image.schema_id_min();
+            let raised = next(id_min);
+            if raised <= id_min {
+                return Ok(id_min);
+            }
+            let change = ResourceChange {
+                resource: ConfigResource::ClusterDefault,
+                changes: vec![ConfigChange { name: SCHEMA_ID_MIN.to_owned(), value: Some(raised.to_string()) }],
+                based_on: Some(BTreeMap::clone(&image.configs(&ConfigResource::ClusterDefault))),
+            };
+            let request = AlterConfigs { resources: vec![change], validate_only: false };
+            let decided = self.controller.decide(request, WAIT_MAX).await;
+            let results =
+                decided.map_err(|it| unavailable(format_args!("the controller reserved no id: {}", it.code)))?;
+            if results == [Ok(())] {
+                return Ok(id_min);
+            }
+        }
+        Err(unavailable("the settings of the cluster kept changing while an id was reserved"))
+    }
+}

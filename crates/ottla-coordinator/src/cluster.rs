@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_base::{Offset, PartitionIndex, TopicId};
 use ottla_protocol::consumer::NamedPartitions;
@@ -20,12 +21,19 @@ pub trait Cluster: Debug + Send + Sync {
 
     /// The settings that are in effect for a share group.
     fn share_config(&self, group_id: &str) -> ShareConfig;
+
+    /// Time for which an offset is kept after its group has lost its last member, or after its commit:
+    /// `offsets.retention.minutes`.
+    fn offsets_retention(&self) -> Duration;
 }
 
 /// The topics at one offset of the metadata.
 pub trait Topics {
     /// The offset. Topics, racks and rights do not change while it is the same.
     fn metadata_offset(&self) -> Offset;
+
+    /// True while nothing may expire. A topic that is missing then may have been forgotten, and may come back.
+    fn is_deletion_paused(&self) -> bool;
 
     /// The id of the topic with this name, and its number of partitions.
     fn find(&self, name: &str) -> Option<(TopicId, i32)>;

@@ -20,8 +20,6 @@ pub struct Config {
     pub member_memory: MemberMemory,
     /// The longest metadata of a committed offset, in UTF-16 units as Kafka counts it: `offset.metadata.max.bytes`.
     pub offset_metadata_max: usize,
-    /// Time for which an offset is kept after its group has lost its last member, or after its commit: `offsets.retention.minutes`.
-    pub offsets_retention: Duration,
     /// Interval between two searches for expired offsets: `offsets.retention.check.interval.ms`.
     pub offsets_retention_check_interval: Duration,
     /// The topics, and the settings of consumer and share groups.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use ottla_base::{Offset, TopicId};
 use ottla_coordinator::{Assignor, Cluster, ConsumerConfig, PartitionId, ShareConfig, Topics};
@@ -18,7 +19,10 @@ const EXPRESSION_BYTES_MAX: usize = 1 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct NodeCluster(OnceLock<(PublishedImage, LiveSettings)>);
 
-struct ImageTopics(Arc<Image>);
+struct ImageTopics {
+    image: Arc<Image>,
+    is_deletion_paused: bool,
+}
 
 impl NodeCluster {
     /// Follows the node's metadata and settings. Only the first call counts.
@@ -33,7 +37,15 @@ impl NodeCluster {
 
 impl Cluster for NodeCluster {
     fn topics(&self) -> Box<dyn Topics> {
-        Box::new(ImageTopics(self.sources().0.get()))
+        let (published, settings) = self.sources();
+        let image = published.get();
+        // A shard begins before the image that made it the leader is published. The settings are updated before that.
+        let is_deletion_paused = image.is_deletion_paused() || settings.get().storage.deletion_paused;
+        Box::new(ImageTopics { image, is_deletion_paused })
+    }
+
+    fn offsets_retention(&self) -> Duration {
+        Duration::from_secs(60 * u64::from(self.sources().1.get().groups.offsets_retention_minutes))
     }
 
     fn consumer_config(&self, group_id: &str) -> ConsumerConfig {
@@ -76,26 +88,30 @@ impl Cluster for NodeCluster {
 
 impl Topics for ImageTopics {
     fn metadata_offset(&self) -> Offset {
-        self.0.metadata_offset
+        self.image.metadata_offset
+    }
+
+    fn is_deletion_paused(&self) -> bool {
+        self.is_deletion_paused
     }
 
     fn find(&self, name: &str) -> Option<(TopicId, i32)> {
-        let topic = self.0.topics.by_name(name)?;
+        let topic = self.image.topics.by_name(name)?;
         Some((topic.topic_id, i32::try_from(topic.partitions.len()).expect("a topic has fewer than 2^31 partitions")))
     }
 
     fn name_of(&self, topic_id: TopicId) -> Option<Arc<str>> {
-        self.0.topics.by_id(topic_id).map(|topic| topic.name.as_str().into())
+        self.image.topics.by_id(topic_id).map(|topic| topic.name.as_str().into())
     }
 
     fn racks(&self, (topic_id, index): PartitionId) -> BTreeSet<String> {
-        let replicas = self.0.partition(topic_id, index).into_iter().flat_map(|partition| &partition.replicas);
-        replicas.filter_map(|broker_id| self.0.brokers.get(*broker_id)?.rack.clone()).collect()
+        let replicas = self.image.partition(topic_id, index).into_iter().flat_map(|partition| &partition.replicas);
+        replicas.filter_map(|broker_id| self.image.brokers.get(*broker_id)?.rack.clone()).collect()
     }
 
     fn matching(&self, expression: &str) -> Vec<Arc<str>> {
         let Some(pattern) = compile_expression(expression) else { return Vec::new() };
-        self.0
+        self.image
             .topics
             .iter()
             .map(|topic| topic.name.as_str())

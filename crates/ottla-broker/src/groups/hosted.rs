@@ -56,7 +56,6 @@ impl GroupSettings {
             members_max: groups.group_max_size,
             member_memory: MemberMemory::new(MEMBER_MEMORY_BYTES),
             offset_metadata_max: groups.offset_metadata_max_bytes,
-            offsets_retention: Duration::from_secs(60 * u64::from(groups.offsets_retention_minutes)),
             offsets_retention_check_interval: groups.offsets_retention_check_interval,
             cluster: cluster.clone(),
         };

@@ -104,8 +104,10 @@ impl StateStore {
                 Some(token) => shard.write(id, call.into_write(token), now.wall).map(|()| StateReply::default()),
                 None => {
                     // Topics may have been deleted while the shard had no leader. After an error, the next load tries
-                    // again.
-                    let _ = shard.sweep(image.metadata_offset, |id| image.topics.by_id(id).is_some(), now.wall);
+                    // again. After a recovery, a missing topic may only be forgotten, and may be adopted.
+                    if !image.is_deletion_paused() {
+                        let _ = shard.sweep(image.metadata_offset, |id| image.topics.by_id(id).is_some(), now.wall);
+                    }
                     let leader_epoch = LeaderEpoch(call.leader_epoch);
                     let metadata_offset = Offset(call.metadata_offset);
                     shard.lease(id, leader_epoch, metadata_offset, now.wall).map(StateReply::of)

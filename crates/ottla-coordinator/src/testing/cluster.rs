@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ottla_base::{Offset, TopicId, Uuid};
 
-use super::SESSION;
+use super::{RETENTION, SESSION};
 use crate::{Assignor, Cluster, ConsumerConfig, PartitionId, ShareConfig, Topics};
 
 pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
@@ -22,6 +22,7 @@ pub(crate) struct TestCluster {
 #[derive(Clone, Debug, Default)]
 struct TestTopics {
     changes: i64,
+    is_deletion_paused: bool,
     by_name: BTreeMap<Arc<str>, (TopicId, i32)>,
 }
 
@@ -65,6 +66,10 @@ impl TestCluster {
         topics.by_name.remove(name);
     }
 
+    pub(crate) fn pause_deletion(&self, is_paused: bool) {
+        self.topics.lock().unwrap().is_deletion_paused = is_paused;
+    }
+
     pub(crate) fn configure(&self, change: impl FnOnce(&mut ConsumerConfig)) {
         change(&mut self.config.lock().unwrap());
     }
@@ -81,6 +86,10 @@ impl Cluster for TestCluster {
         Box::new(self.topics.lock().unwrap().clone())
     }
 
+    fn offsets_retention(&self) -> Duration {
+        RETENTION
+    }
+
     fn consumer_config(&self, _: &str) -> ConsumerConfig {
         self.config.lock().unwrap().clone()
     }
@@ -93,6 +102,10 @@ impl Cluster for TestCluster {
 impl Topics for TestTopics {
     fn metadata_offset(&self) -> Offset {
         Offset(self.changes)
+    }
+
+    fn is_deletion_paused(&self) -> bool {
+        self.is_deletion_paused
     }
 
     fn find(&self, name: &str) -> Option<(TopicId, i32)> {

@@ -41,7 +41,6 @@ pub(crate) fn config() -> Config {
         members_max: 100,
         member_memory: MemberMemory::new(64 << 20),
         offset_metadata_max: 4096,
-        offsets_retention: RETENTION,
         offsets_retention_check_interval: CHECK_INTERVAL,
         cluster: Arc::new(TestCluster::default()),
     }

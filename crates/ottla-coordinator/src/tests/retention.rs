@@ -1,8 +1,11 @@
 //! `offsets.retention.minutes`: the expiry of offsets, and of groups that have none left.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::testing::{CHECK_INTERVAL, Coordinator, RETENTION, committing, committing_as, joining, partition, seconds};
+use crate::testing::{
+    CHECK_INTERVAL, Coordinator, RETENTION, TestCluster, committing, committing_as, joining, partition, seconds,
+};
 
 /// Keeps the group alive with heartbeats for `span`.
 fn live(coordinator: &mut Coordinator, joined: &crate::JoinedGroup, span: Duration) {
@@ -100,4 +103,19 @@ fn group_that_nobody_joined_is_deleted_at_the_next_check() {
     assert_eq!(coordinator.state(), "Empty");
     coordinator.advance(CHECK_INTERVAL);
     assert_eq!(coordinator.state(), "Dead");
+}
+
+#[test]
+fn nothing_expires_while_deletion_is_paused_nor_for_one_period_after_it() {
+    let cluster = Arc::new(TestCluster::default());
+    let mut coordinator = Coordinator::new();
+    coordinator.shard.reconfigure(crate::Config { cluster: cluster.clone(), ..crate::testing::config() });
+    coordinator.commit(&committing(partition("orders", 0), 5)).unwrap();
+    cluster.pause_deletion(true);
+    coordinator.advance(2 * RETENTION);
+    cluster.pause_deletion(false);
+    coordinator.advance(RETENTION - CHECK_INTERVAL);
+    assert_eq!(coordinator.committed(&partition("orders", 0)), Some(5));
+    coordinator.advance(3 * CHECK_INTERVAL);
+    assert_eq!(coordinator.groups(), []);
 }

@@ -47,6 +47,8 @@ pub struct GroupShard<W> {
     deadlines: Deadlines,
     queue_work: GroupsWithWork,
     next_expiry: Instant,
+    /// The last time at which the shard has found deletion paused.
+    paused_at: Option<Instant>,
     next_ticket: u64,
 }
 
@@ -72,8 +74,18 @@ impl<W: PartitionWriter> GroupShard<W> {
             deadlines.set(group_id, group.next_deadline());
         }
         let next_expiry = now.monotonic + config.offsets_retention_check_interval;
-        let mut shard =
-            GroupShard { journal, config, entropy, groups, deadlines, queue_work, next_expiry, next_ticket: 0 };
+        let paused_at = config.cluster.topics().is_deletion_paused().then_some(now.monotonic);
+        let mut shard = GroupShard {
+            journal,
+            config,
+            entropy,
+            groups,
+            deadlines,
+            queue_work,
+            next_expiry,
+            paused_at,
+            next_ticket: 0,
+        };
         let _ = shard.find_queue_work();
         Ok((shard, report))
     }
@@ -142,7 +154,14 @@ impl<W: PartitionWriter> GroupShard<W> {
 
     /// Deletes the offsets and the groups whose retention is over. Those whose tombstones cannot be appended are left for the next check.
     fn expire_offsets(&mut self, now: Now) {
-        let retention = self.config.offsets_retention;
+        if self.config.cluster.topics().is_deletion_paused() {
+            self.paused_at = Some(now.monotonic);
+        }
+        // The offsets of an old backup are all overdue, so their groups get a whole period to come back.
+        let retention = self.config.cluster.offsets_retention();
+        if self.paused_at.is_some_and(|paused_at| now.monotonic.since(paused_at) <= retention) {
+            return;
+        }
         let groups = self.groups.iter();
         let tombstones = groups.flat_map(|(group_id, group)| group.expire(group_id, retention, now.wall)).collect();
         // After an error the appended tombstones hold, and the next check finds the other expired offsets again.

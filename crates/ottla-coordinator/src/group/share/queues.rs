@@ -89,6 +89,7 @@ impl ShareGroup {
                 Some(QueueWork { topic_id, partitions: topic.partition_count..count, change: QueueChange::Create })
             }
             Some(_) => None,
+            None if topics.is_deletion_paused() => None,
             None => Some(deletion(topic_id, 0)),
         });
         of_known.chain(deleting.iter().map(|(&id, name)| deletion(id, count_of(id, name).unwrap_or(0)))).collect()

@@ -26,7 +26,7 @@ pub(super) struct Log {
 enum Action {
     /// Print the batches and records of a .log file, or the entries of an .index, .timeindex, .txnindex or .snapshot file
     Dump(Dump),
-    /// List, export and delete the data that a node has set aside
+    /// List, adopt, export and delete the data that a node has set aside
     Stray(stray::Stray),
 }
 

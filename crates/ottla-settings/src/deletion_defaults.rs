@@ -10,7 +10,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::describe::family;
 use crate::layers::{Layers, View};
 use crate::spec::Setting;
 use crate::value::Value;
@@ -149,7 +148,7 @@ fn most_lenient(one: Value, other: Value) -> Value {
     }
 }
 
-fn describe(name: &'static str, applied: &Value, brokers: &[BrokerValue]) -> String {
+fn describe(name: &str, applied: &Value, brokers: &[BrokerValue]) -> String {
     let mut by_value = BTreeMap::<_, Vec<String>>::new();
     for BrokerValue { broker_id, value, is_dropped } in brokers {
         by_value.entry((shown(value), *is_dropped)).or_default().push(broker_id.to_string());
@@ -161,7 +160,7 @@ fn describe(name: &'static str, applied: &Value, brokers: &[BrokerValue]) -> Str
     }));
     let is_different = brokers.iter().any(|it| it.value != *applied);
     let cause = if is_different { "differs between brokers" } else { "has vanished from a configuration" };
-    let mut remedy = format!("give every broker the same {}", family(name).join(" or "));
+    let mut remedy = "state the same value in the configuration of every broker".to_owned();
     if name != OFFSETS_RETENTION {
         remedy.push_str(&format!(", or run `ottla config alter --cluster --set {name}=VALUE`"));
     }

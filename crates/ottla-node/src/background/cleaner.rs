@@ -18,6 +18,7 @@ use ottla_storage::{Compaction, CompactionOptions, CompactionReport, CompactionS
 use parking_lot::Mutex;
 
 use super::ClusterClock;
+use super::pause::is_deletion_paused;
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, NodeLogs, Storage};
 
@@ -99,7 +100,7 @@ impl LogCleaner {
     /// Returns true if the cleaner may work on `partition` now. While deletion is paused, it still compacts the logs of
     /// coordinators, which must stay small enough to load, and frees what users have trimmed from streams.
     fn may_clean(&self, partition: &Partition) -> bool {
-        let is_paused = self.settings.get().storage.deletion_paused
+        let is_paused = is_deletion_paused(&self.settings, &self.published)
             && partition.config().log.compaction.is_some()
             && !is_internal_in(&self.published.get(), partition.topic_partition().topic.as_str());
         self.is_on() && !is_paused

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{Clock, Instant, Lane, Offset, PartitionIndex, Timestamp, TopicId, Workers};
+use ottla_broker::PublishedImage;
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, Replicas};
 use ottla_settings::{BrokerSettings, LiveSettings};
@@ -15,6 +16,7 @@ use ottla_storage::{Checkpoint, Deletion, LogDirectory, ReplaceError};
 
 use super::ClusterClock;
 use super::journal_eraser::erase_after_deletions;
+use super::pause::is_deletion_paused;
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, Removal, Storage};
 
@@ -26,6 +28,7 @@ pub(crate) struct Housekeeping {
     clock: Arc<dyn Clock>,
     cluster_clock: Arc<ClusterClock>,
     settings: LiveSettings,
+    published: PublishedImage,
     intervals: Intervals,
 }
 
@@ -93,7 +96,11 @@ type Progress = (TopicId, PartitionIndex, u64, [Offset; 3]);
 
 impl Housekeeping {
     /// Starts a loop for each log directory.
-    pub(crate) fn start(context: &NodeContext, storage: &Storage) -> Vec<Arc<Housekeeping>> {
+    pub(crate) fn start(
+        context: &NodeContext,
+        storage: &Storage,
+        published: &PublishedImage,
+    ) -> Vec<Arc<Housekeeping>> {
         let start = |logs: &Arc<DirectoryLogs>| {
             let housekeeping = Housekeeping {
                 logs: logs.clone(),
@@ -101,6 +108,7 @@ impl Housekeeping {
                 clock: context.environment.clock.clone(),
                 cluster_clock: context.cluster_clock.clone(),
                 settings: context.live_settings.clone(),
+                published: published.clone(),
                 intervals: Intervals::of(&context.settings),
             };
             housekeeping.spawn(context.environment.workers.clone(), &context.scope)
@@ -234,7 +242,7 @@ impl Housekeeping {
 
     /// Applies retention to `partition` unless deletion is paused, and by age only if the clock can be trusted.
     fn retain(&self, partition: &Partition, now: Timestamp) -> Result<Deletion, ottla_replica::Error> {
-        if self.settings.get().storage.deletion_paused {
+        if is_deletion_paused(&self.settings, &self.published) {
             return partition.trim_to_log_start(now);
         }
         if self.cluster_clock.is_own_trusted() { partition.retain(now) } else { partition.retain_by_size(now) }

@@ -3,6 +3,7 @@
 //! - `housekeeping.rs`: [`Housekeeping`]: checkpoints, retention, and the check for overdue syncs.
 //! - `journal_eraser.rs`: removes deleted records from the journal.
 //! - `cleaner.rs`: [`LogCleaner`], which compacts logs.
+//! - `pause.rs`: tells retention and compaction if deletion is paused.
 //! - `due_indexer.rs`: [`DueIndexer`], which indexes the delayed records of queues.
 //! - `mover.rs`: [`ReplicaMover`], which moves replicas between log directories.
 //! - `cluster_clock.rs`: [`ClockMonitor`], which compares the clock of retention and compaction with those of other brokers.
@@ -13,6 +14,7 @@ mod due_indexer;
 mod housekeeping;
 mod journal_eraser;
 mod mover;
+mod pause;
 
 pub(crate) use cleaner::{CleanerMetrics, LogCleaner};
 pub(crate) use cluster_clock::{ClockMonitor, ClusterClock};

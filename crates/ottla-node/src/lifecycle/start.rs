@@ -71,7 +71,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
 
     // Start the background work.
     let metadata_checkpoints = MetadataCheckpoints::start(&context, &quorum, &storage.directories);
-    let housekeeping = Housekeeping::start(&context, &storage);
+    let housekeeping = Housekeeping::start(&context, &storage, published);
     if let Some(broker_epoch) = broker_epoch {
         IsrProposer::start(&context, &quorum, &storage, broker_epoch);
         // Expiry needs a checked clock, and only brokers compare theirs.

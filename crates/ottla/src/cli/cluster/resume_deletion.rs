@@ -63,7 +63,7 @@ pub(super) fn run(ResumeDeletion { dry_run, yes, connect, output }: &ResumeDelet
         }
         let mut unshown = report.to_string();
         if !yes {
-            note(std::mem::take(&mut unshown));
+            note(format_args!("the current policies apply as follows:\n{}", std::mem::take(&mut unshown)));
             confirm("this resumes deletion, and deleted data cannot be recovered")?;
         }
         admin.resume_deletion().await?;

@@ -7,7 +7,7 @@ use ottla_protocol::messages::MetadataResponse;
 use ottla_protocol::{ApiKey, ErrorCode};
 
 use crate::users::ScramMechanism;
-use crate::{Rejection, TopicPartition, log_dirs, mirrors, queues, reassignments};
+use crate::{Rejection, TopicPartition, log_dirs, mirrors, queues, reassignments, strays};
 
 /// The result of an operation.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -66,6 +66,9 @@ pub enum Error {
     /// Replicas cannot move to another log directory.
     #[error(transparent)]
     Relocation(#[from] log_dirs::Error),
+    /// Set-aside records cannot be adopted.
+    #[error(transparent)]
+    Adoption(#[from] strays::Error),
     /// An operation on a queue cannot be carried out.
     #[error(transparent)]
     Queue(#[from] queues::Error),

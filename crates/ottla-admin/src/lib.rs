@@ -34,6 +34,7 @@ pub mod reassignments;
 pub mod records;
 pub mod reports;
 pub mod schemas;
+pub mod strays;
 pub mod text;
 pub mod topics;
 pub mod transactions;

@@ -5,7 +5,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use ottla_base::{BrokerId, Clock, TopicName, Workers};
+use ottla_base::{BrokerId, Clock, Entropy, TopicName, Workers};
 use ottla_coordinator::{GroupShard, Now, Outcome};
 use ottla_metadata::Image;
 use ottla_net::TaskScope;
@@ -28,6 +28,7 @@ use crate::metrics::request_times::RequestTimes;
 use crate::queues::Queues;
 use crate::registry::Registry;
 use crate::state_store::StateStore;
+use crate::strays::Strays;
 use crate::streams::Streams;
 use crate::topics::creation::TopicCreator;
 use crate::transactions::Transactions;
@@ -59,6 +60,8 @@ pub struct Broker {
     pub partitions: Partitions,
     /// The log directories that hold them.
     pub log_dirs: LogDirs,
+    /// Adopts their set-aside records.
+    pub strays: Arc<Strays>,
     /// The state that Fetch requests share.
     pub fetch: Arc<FetchState>,
     /// The groups and transactions that this broker coordinates.
@@ -112,6 +115,8 @@ pub struct BrokerParts {
     pub lost_leaders: LostLeaders,
     /// The node's clock.
     pub clock: Arc<dyn Clock>,
+    /// The source of new ids and names.
+    pub entropy: Arc<dyn Entropy>,
     /// Runs blocking work, such as reading data that is not in memory.
     pub workers: Arc<dyn Workers>,
     /// The APIs whose requests are timed, sorted by key.
@@ -146,6 +151,7 @@ impl Broker {
         let reports = Reports::new(&parts, &inter_broker, queues.clone(), streams.clone(), request_metrics.clone());
         Broker {
             config_manager: ConfigManager::new(&parts),
+            strays: Arc::new(Strays::new(&parts)),
             fetch: Arc::new(FetchState::new(&parts)),
             transactions: Arc::new(Transactions::new(&parts, &inter_broker)),
             held_sequences: HeldSequences::default(),

@@ -22,6 +22,7 @@
 //! - `quotas/`: [`Quotas`], which throttle clients. `telemetry/`: [`Telemetry`], the metrics that clients push.
 //! - `metrics/`: [`RequestMetrics`]. `reports/`: [`Reports`], lag, rates and their history.
 //! - `forwarding.rs`: [`Forwarder`], which reaches all brokers with the rights of an HTTP client.
+//! - `strays/`: the adoption of set-aside records.
 //! - `mirror_hook.rs`: [`MirrorHook`], which hands calls about mirrors to `ottla-mirror`.
 //!
 //! **Architecture invariant:** a service knows neither a handler nor the whole [`Broker`]. It knows no segment and no
@@ -48,6 +49,7 @@ pub mod quotas;
 pub mod registry;
 pub mod reports;
 pub mod state_store;
+pub mod strays;
 pub mod streams;
 pub mod telemetry;
 pub mod topics;

@@ -63,6 +63,7 @@ pub(crate) fn start(
         lost_leaders: replication.lost_leaders(),
         clock,
         workers,
+        entropy: context.environment.entropy.clone(),
         served_apis: Dispatcher::served_apis(),
         to_brokers: replication.transport.clone(),
         scope: replication.scope.clone(),

@@ -30,6 +30,8 @@ pub struct StrayDirectory {
     pub bytes: u64,
     /// The reason, if the records were taken out of a live partition.
     pub reason: Option<String>,
+    /// True for a replica that the metadata lacks after a recovery or a restore.
+    pub is_forgotten: bool,
 }
 
 /// A replica with corrupt records.

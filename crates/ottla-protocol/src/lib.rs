@@ -41,6 +41,7 @@ pub mod schedule;
 pub mod share;
 mod share_codec;
 mod splice;
+pub mod strays;
 pub mod tags;
 
 pub use api::{ApiKey, Request, Response, UnknownApi};

@@ -55,9 +55,16 @@ pub fn describe(problem: Problem) -> String {
         Problem::CorruptReplicas { broker, replicas, rejects_writes } => {
             corrupt_replicas(broker, &replicas, rejects_writes)
         }
+        Problem::SetAsideRecords(disk) if disk.findings.strays.iter().any(|stray| stray.is_forgotten) => format!(
+            "broker {} has set aside replicas that the metadata has forgotten, and that may be the only copies: keep \
+             the stray directories in {}, and run `ottla log stray adopt TOPIC` for {}",
+            disk.broker,
+            disk.path.display(),
+            forgotten_topics(&disk)
+        ),
         Problem::SetAsideRecords(disk) => format!(
-            "broker {} has set aside records that may have no other copy, {}, then `ottla log stray export` and \
-             `ottla log stray delete`",
+            "broker {} has set aside records that may have no other copy, {}; save them with `ottla log stray adopt \
+             PATH --as NAME` or `ottla log stray export` before any `ottla log stray delete`",
             disk.broker,
             strays(&disk, true)
         ),
@@ -69,8 +76,8 @@ pub fn notes(health: &Health) -> Vec<String> {
     let disks = health.log_dirs.iter().filter(|disk| disk.findings.strays.iter().any(|stray| stray.reason.is_none()));
     let note = |disk: &DiskUsage| {
         format!(
-            "broker {} keeps replicas of deleted or moved partitions, {}, and free the disk \
-             space with `ottla log stray delete`",
+            "broker {} keeps replicas that are not assigned to it, {}; if their topics were deleted or are complete \
+             elsewhere, `ottla log stray delete` frees the disk space",
             disk.broker,
             strays(disk, false)
         )
@@ -96,11 +103,13 @@ fn offline_remedy(partitions: &[TopicPartition], running: &[i32], down: &[i32], 
         _ => format!("waiting for one of the brokers {}, so start them", list(down)),
     };
     let cause = if needs_all { "no replica is known to be complete; " } else { "" };
+    let adopt =
+        if needs_all { "if a broker has set its records aside, run `ottla log stray adopt TOPIC`; " } else { "" };
     let unregister =
         if down.is_empty() { "" } else { "run `ottla broker unregister` for one that is permanently lost; " };
     format!(
-        "{cause}{wait}; {unregister}as a last resort, `ottla partition elect-leader {target} --unclean` ends the wait, \
-         and may lose acknowledged records"
+        "{cause}{wait}; {unregister}{adopt}as a last resort, `ottla partition elect-leader {target} --unclean` ends \
+         the wait, and may lose acknowledged records"
     )
 }
 
@@ -117,6 +126,14 @@ fn corrupt_replicas(broker: i32, replicas: &[CorruptReplica], rejects_writes: bo
          is no intact one, restore a backup, or {remedy}",
         first_few(&places)
     )
+}
+
+fn forgotten_topics(disk: &DiskUsage) -> String {
+    let forgotten = disk.findings.strays.iter().filter(|stray| stray.is_forgotten);
+    let mut topics = Vec::from_iter(forgotten.filter_map(|it| Some(it.name.rsplit_once('.')?.0.rsplit_once('-')?.0)));
+    topics.sort_unstable();
+    topics.dedup();
+    first_few(&topics)
 }
 
 /// The stray directories of `disk` with or without a reason, and the command that lists them.

@@ -8,8 +8,8 @@ use ottla_base::{Lane, Workers};
 use ottla_net::offload;
 use ottla_protocol::findings::{CorruptReplica, Findings, StrayDirectory};
 use ottla_replica::Partition;
-use ottla_storage::LogDirectory;
 use ottla_storage::directory::stray_listing::{self, Stray};
+use ottla_storage::{LogDirectory, StrayReason};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -54,7 +54,9 @@ impl Inspector {
 }
 
 fn stray_directory(Stray { path, bytes, reason }: Stray) -> StrayDirectory {
-    StrayDirectory { name: path.file_name().unwrap_or_default().to_string_lossy().into_owned(), bytes, reason }
+    let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let is_forgotten = reason.as_deref() == Some(StrayReason::Forgotten.text());
+    StrayDirectory { name, bytes, reason, is_forgotten }
 }
 
 fn corruption(replica: &Partition) -> Option<CorruptReplica> {

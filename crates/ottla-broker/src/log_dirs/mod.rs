@@ -17,7 +17,7 @@ use ottla_net::{offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::findings::Findings;
 use ottla_replica::Partition;
-use ottla_storage::{DirectoryHealth, LogDirectory};
+use ottla_storage::{DirectoryHealth, LogDirectory, PartitionFolder};
 
 use self::inspector::Inspector;
 use self::move_queue::MoveQueue;
@@ -73,6 +73,18 @@ impl LogDirs {
                 ErrorCode::KafkaStorageError,
                 "The broker's disk is full: delete topics to free disk space",
             ));
+        }
+        Ok(())
+    }
+
+    /// Checks that no replica of the internal `topic` waits here for its adoption, which an empty topic of that name
+    /// would prevent. Errors: COORDINATOR_NOT_AVAILABLE.
+    pub(crate) async fn check_not_forgotten(&self, topic: &str) -> Result<(), Failure> {
+        self.inspect(None).await;
+        let mut strays = self.findings().flat_map(|(_, findings)| findings.strays);
+        if strays.any(|stray| stray.is_forgotten && PartitionFolder::is_of_topic(&stray.name, topic)) {
+            let message = format!("{topic} is set aside: run `ottla log stray adopt {topic}`");
+            return Err(Failure::new(ErrorCode::CoordinatorNotAvailable, message));
         }
         Ok(())
     }

@@ -51,6 +51,11 @@ impl TopicCreator {
         timeout: Duration,
     ) -> Result<Vec<Result<CreatedTopic, Error>>, Failure> {
         self.log_dirs.check_disk_space(request.topics.iter().all(|topic| is_internal(topic.name.as_str()))).await?;
+        for topic in &request.topics {
+            if is_internal(topic.name.as_str()) {
+                self.log_dirs.check_not_forgotten(topic.name.as_str()).await?;
+            }
+        }
         let began_at = timer::now();
         let validate_only = request.validate_only;
         if !validate_only && request.awaits_brokers(&self.cluster.image()) {

@@ -4,6 +4,7 @@
 //! plus the records of the earlier requests in the same batch. It is valid only if its records are applied to exactly that image.
 
 mod acls;
+mod adoption;
 mod alter_configs;
 mod brokers;
 mod cordons;
@@ -37,6 +38,7 @@ mod users;
 use ottla_base::Entropy;
 
 pub use acls::{CreateAcls, DeleteAcls};
+pub use adoption::{AdoptPartitions, AdoptedLog};
 pub use alter_configs::{AlterConfigs, ConfigChange, ResourceChange};
 pub use brokers::{
     RaiseStartCounter, RegisterBroker, RegisterController, RegisteredBroker, UnregisterBroker, UnregisterController,

@@ -55,6 +55,14 @@ const CALLS: &[InternalCall] = &[
         schedule: Outcome::LaterAlone,
         serve: |broker, client, _, body| broker.mirrors.serve(client, body),
     },
+    InternalCall {
+        tag: tags::STRAY_CALL,
+        permission: Permission::BrokerOrAcls,
+        schedule: Outcome::LaterAlone,
+        serve: |broker, client, rights, body| {
+            broker.strays.clone().serve_call(client.session.principal().clone(), rights, body).boxed()
+        },
+    },
 ];
 
 /// A row of the table.
@@ -146,6 +154,11 @@ mod tests {
         (10_005, br#""IsInUse""#, br#"{"Ok":{"IsInUse":false}}"#),
         (10_006, br#"{"Schemas":[1]}"#, NOT_LEADER),
         (10_007, b"echo", b"echo"),
+        (
+            10_020,
+            br#"{"List":{"source":"t","target":"__schemas"}}"#,
+            br#"{"Err":"__schemas is the name of an internal topic"}"#,
+        ),
     ];
 
     const DENIED: Result<&[u8], i16> = Err(31);
@@ -179,7 +192,8 @@ mod tests {
             let mirrors = Arc::new(Echo);
             broker.broker().mirrors.attach(mirrors.clone());
             for (tag, body, released) in RELEASED {
-                let is_for_clients = matches!(tag, tags::QUEUE_COMMANDS | tags::REGISTRY_CALL | tags::MIRROR_CALL);
+                let is_for_clients =
+                    matches!(tag, tags::QUEUE_COMMANDS | tags::REGISTRY_CALL | tags::MIRROR_CALL | tags::STRAY_CALL);
                 let cases = [
                     (&broker, Some(&proof), Ok(released)),
                     (&broker, None, if is_for_clients { Ok(released) } else { DENIED }),
@@ -190,6 +204,15 @@ mod tests {
                     assert_eq!(reply(tag, &broker.call(1, request(tag, body, proof)).await), expected, "tag {tag}");
                 }
             }
+        });
+    }
+
+    #[test]
+    fn a_client_without_acls_cannot_adopt_strays() {
+        run(async {
+            let (broker, _) = clustered(&[AUTHORIZER]).await;
+            let call = request(tags::STRAY_CALL, br#"{"List":{"source":"t","target":"t"}}"#, None);
+            assert_eq!(reply(tags::STRAY_CALL, &broker.call(1, call).await), DENIED);
         });
     }
 

@@ -138,6 +138,7 @@ impl TestBroker {
             lost_leaders: ottla_broker::LostLeaders::new(lost_leaders.subscribe()),
             clock,
             workers,
+            entropy: Arc::new(SeededEntropy::new(4)),
             served_apis: Dispatcher::served_apis(),
             to_brokers: Arc::new(network.host("b1", [10, 0, 0, 1].into())),
             scope: scope.clone(),

@@ -5,9 +5,10 @@ use std::path::PathBuf;
 use ottla_base::{BrokerId, LeaderEpoch, PartitionIndex, Timestamp, TopicName, Uuid};
 use ottla_records::{BatchBuilder, Compression, Rules, validate};
 use ottla_replica::PartitionConfig;
-use ottla_storage::LogDirectoryOptions;
+use ottla_storage::directory::stray_listing;
 use ottla_storage::disk::sim::{SimDisk, SimOptions, SyncFault};
 use ottla_storage::disk::{Disk, Open};
+use ottla_storage::{LogDirectoryOptions, Staging, StrayReason, StraySource, Verification};
 
 use super::*;
 
@@ -303,4 +304,67 @@ fn an_unreadable_checkpoint_is_neither_ignored_nor_overwritten() {
     disk.fail_reads(&Path::new("/data").join(Checkpoint::RecoveryPoint.file_name()), 0..1).unwrap();
     assert!(write(0).is_err());
     assert_eq!(logs(&disk.crash(0)).checkpoints().get(Checkpoint::RecoveryPoint, &partition()), Offset(5));
+}
+
+/// The old topic after a start whose metadata has forgotten it.
+fn forgotten_topic() -> (Arc<SimDisk>, DirectoryLogs, PathBuf) {
+    let disk = SimDisk::new(SimOptions::default());
+    drop(old_topic(&disk));
+    let disk = disk.kill();
+    let logs = logs(&disk);
+    logs.recover(&partition()).unwrap();
+    logs.distrust_metadata();
+    logs.set_strays_aside();
+    let stray = stray_listing::directories(&*disk, logs.directory.path()).unwrap().remove(0);
+    assert_eq!(stray.reason.as_deref(), Some(StrayReason::Forgotten.text()));
+    (disk, logs, stray.path)
+}
+
+/// Takes the steps of an adoption that are still missing after a start.
+fn adopt(logs: &DirectoryLogs, stray: &Path) -> anyhow::Result<Log> {
+    let directory = &logs.directory;
+    let source = || StraySource::open(directory.disk().clone(), stray);
+    let folders = directory.folders()?;
+    folders.to_delete.iter().try_for_each(|folder| remove_tree(&**directory.disk(), folder))?;
+    directory.load_staged(&folders.stray);
+    if folders.live.is_empty() && directory.staged().is_empty() {
+        let entropy = Arc::new(ottla_base::SeededEntropy::new(77));
+        Staging::begin(directory.clone(), source()?, (&partition(), OLD), LeaderEpoch(9), entropy, NOW)?.step(NOW)?;
+    }
+    match directory.staged().first() {
+        Some(staged) => logs.install(staged, &partition())?,
+        None => logs.recover(&partition())?,
+    }
+    let log = logs.claim(&partition(), OLD, &LogConfig::default())?.log;
+    if directory.disk().entry(stray)?.is_some() {
+        assert_eq!(source()?.release(&log.reader(), true)?, Verification::Deleted);
+    }
+    Ok(log)
+}
+
+#[test]
+fn no_crash_during_an_adoption_loses_records_or_brings_deleted_ones_back() {
+    for io in 0.. {
+        let (disk, before, stray) = forgotten_topic();
+        disk.lose_power_at(disk.io_count() + io);
+        let has_finished = adopt(&before, &stray).is_ok();
+        for seed in 0..4 {
+            let log = adopt(&logs(&disk.crash(seed)), &stray).unwrap();
+            assert_eq!((log.log_start_offset(), log.durable_offset()), (Offset(80), Offset(100)), "I/O {io}");
+        }
+        if has_finished {
+            return;
+        }
+    }
+}
+
+#[test]
+fn a_stray_is_not_released_against_a_log_without_its_records() {
+    let (disk, logs, stray) = forgotten_topic();
+    let mut log = claim(&logs, OLD).log;
+    for appended in [0, 99] {
+        append(&mut log, appended);
+        let mut source = StraySource::open(disk.clone(), &stray).unwrap();
+        assert_eq!(source.release(&log.reader(), true).unwrap(), Verification::Kept);
+    }
 }

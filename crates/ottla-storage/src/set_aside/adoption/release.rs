@@ -4,6 +4,7 @@
 use super::{STEP_BYTES, StraySource};
 use crate::directory::stray_listing::is_cut_file;
 use crate::error::Result;
+use crate::formats::loss_marker::{Loss, LossState};
 use crate::set_aside::cut_files;
 use crate::set_aside::verify::Lookup;
 use crate::{LogReader, Replacement, StrayDeletion, Verification, delete_stray};
@@ -30,6 +31,10 @@ impl StraySource {
         }
         // A `.cut` file belongs to its log, which may append to it, and lets it expire.
         if self.content().skipped_bytes > 0 || is_cut_file(&self.path) {
+            return Ok(Verification::Kept);
+        }
+        // The new log does not know of the loss, so only the stray still reports it.
+        if Loss::list(&*self.disk, &self.path)?.iter().any(|loss| loss.state != LossState::Acknowledged) {
             return Ok(Verification::Kept);
         }
         cut_files::copy_all(&*self.disk, &self.path, log.shared.segments.load_full()[0].directory())?;

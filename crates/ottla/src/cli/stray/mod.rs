@@ -1,5 +1,7 @@
-//! `ottla log stray`: the data that a node has set aside. It works on the files, whether or not the node runs.
+//! `ottla log stray`: the data that a node has set aside. `adopt` asks the running cluster; the other commands
+//! work on the files, whether or not the node runs.
 
+mod adopt;
 mod delete;
 mod export;
 mod list;
@@ -16,6 +18,8 @@ pub(super) struct Stray {
 enum Action {
     /// List the stray directories and .cut files of this node
     List(list::List),
+    /// Serve set-aside records again, at their offsets
+    Adopt(Box<adopt::Adopt>),
     /// Print their intact records as JSON, which `ottla produce --from-json` reads
     Export(export::Export),
     /// Delete stray directories and .cut files
@@ -25,6 +29,7 @@ enum Action {
 pub(super) fn run(stray: &Stray) -> anyhow::Result<()> {
     match &stray.action {
         Action::List(list) => list::run(list),
+        Action::Adopt(adopt) => adopt::run(adopt),
         Action::Export(export) => export::run(export),
         Action::Delete(delete) => delete::run(delete),
     }

@@ -56,8 +56,9 @@ fn a_sole_controller_is_restored_twice_from_one_backup() -> Result<()> {
 
         cluster.node(CONTROLLER).kill()?;
         recover(cluster.node(CONTROLLER))?;
-        supervise(&mut cluster, "quorum describe");
-        resume_deletion(&bootstrap);
+        for command in ["quorum describe", "cluster resume-deletion --yes", "cluster describe"] {
+            supervise(&mut cluster, command);
+        }
     }
 
     ottla(&bootstrap, "produce t", "third")?;
@@ -111,13 +112,13 @@ fn one_voter_with_older_metadata_catches_up_without_a_pause() -> Result<()> {
 }
 
 /// A snapshot of a directory of a running node.
-struct Backup {
+pub(super) struct Backup {
     original: PathBuf,
     copy: TempDir,
 }
 
 impl Backup {
-    fn of(node: &Broker, directory: &str) -> Result<Backup> {
+    pub(super) fn of(node: &Broker, directory: &str) -> Result<Backup> {
         let backup = Backup { original: node.data_dir().join(directory), copy: tempfile::tempdir()? };
         node.pause()?;
         backup.run(r#"cp -aT --sparse=always "$ORIGINAL" "$COPY""#)?;
@@ -125,7 +126,7 @@ impl Backup {
         Ok(backup)
     }
 
-    fn restore(&self) -> Result<()> {
+    pub(super) fn restore(&self) -> Result<()> {
         self.run(r#"rm -r "$ORIGINAL" && cp -aT "$COPY" "$ORIGINAL""#)
     }
 
@@ -137,7 +138,7 @@ impl Backup {
     }
 }
 
-fn recover(node: &Broker) -> Result<()> {
+pub(super) fn recover(node: &Broker) -> Result<()> {
     let mut arguments = ["quorum", "recover", "--yes"].map(str::to_owned).to_vec();
     arguments.extend(node.overrides());
     OttlaCli::offline().run(&arguments, b"").map(drop)
@@ -145,7 +146,7 @@ fn recover(node: &Broker) -> Result<()> {
 
 /// Restarts the nodes that exit, as a service manager does, until `command` succeeds.
 #[track_caller]
-fn supervise(cluster: &mut Cluster, command: &str) {
+pub(super) fn supervise(cluster: &mut Cluster, command: &str) {
     wait::until(command, || {
         for id in cluster.ids() {
             if !cluster.node(id).is_running() {
@@ -156,7 +157,7 @@ fn supervise(cluster: &mut Cluster, command: &str) {
     });
 }
 
-fn resume_deletion(bootstrap: &str) {
+pub(super) fn resume_deletion(bootstrap: &str) {
     wait_until_paused(bootstrap);
     wait::until("deletion is resumed", || ottla(bootstrap, "cluster resume-deletion --yes", "").ok());
     wait_until_healthy(bootstrap);

@@ -1,1 +1,107 @@
-//! Remedies.
+//! Set-aside data is adopted.
+#![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
+
+use std::fs;
+
+use anyhow::Result;
+use testkit::{Broker, ClusterPlan, OttlaCli, wait};
+
+use super::rollback::{Backup, recover, resume_deletion, supervise};
+use crate::queues::support::ottla;
+
+#[test]
+fn forgotten_topics_return_with_their_offsets_and_their_groups() -> Result<()> {
+    let mut node = Broker::start_default()?;
+    let bootstrap = node.bootstrap();
+    let backup = Backup::of(&node, "__cluster_metadata-0")?;
+    ottla(&bootstrap, "topic create t --partitions 2", "")?;
+    ottla(&bootstrap, "produce t --partition 0", "a\nb\nc")?;
+    ottla(&bootstrap, "consume t --group g --max-messages 2", "")?;
+    ottla(&bootstrap, "topic delete-records t --partition 0 --before 1 --yes", "")?;
+    node.stop()?;
+
+    backup.restore()?;
+    recover(&node)?;
+    node.start()?;
+    wait_for_advice(&bootstrap);
+    ottla(&bootstrap, "group describe g --timeout 1", "").expect_err("its offsets are set aside");
+    ottla(&bootstrap, "log stray adopt t --dry-run", "")?;
+    ottla(&bootstrap, "topic describe t", "").expect_err("a dry run changes nothing");
+    ottla(&bootstrap, "log stray adopt t", "")?;
+    ottla(&bootstrap, "log stray adopt __consumer_offsets", "")?;
+    ottla(&bootstrap, "produce t --partition 0", "d")?;
+    node.kill()?;
+    node.start()?;
+
+    assert_eq!(ottla(&bootstrap, "consume t --exit", "")?, "b\nc\nd\n");
+    assert_eq!(ottla(&bootstrap, "consume t --group g --exit", "")?, "c\nd\n");
+    ottla(&bootstrap, "produce t --partition 1", "e")?;
+    resume_deletion(&bootstrap);
+    Ok(())
+}
+
+#[test]
+fn a_recovery_undoes_a_reassignment_and_forgets_a_replicated_topic() -> Result<()> {
+    const CONTROLLER: u8 = 3;
+    let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
+    let bootstrap = cluster.bootstrap();
+    ottla(&bootstrap, "topic create moved --partitions 1 --replication-factor 1", "")?;
+    ottla(&bootstrap, "produce moved", "a")?;
+    let backup = Backup::of(cluster.node(CONTROLLER), "")?;
+    let from = cluster.leader("moved", 0);
+    ottla(&bootstrap, &format!("partition reassign moved --to {}", 3 - from), "")?;
+    let original = cluster.node(from).data_dir().join("moved-0");
+    wait::until("the replica has moved", || (!original.exists()).then_some(()));
+    ottla(&bootstrap, "topic create t --partitions 1 --replication-factor 2", "")?;
+    ottla(&bootstrap, "produce t", "a")?;
+
+    cluster.node(CONTROLLER).kill()?;
+    backup.restore()?;
+    recover(cluster.node(CONTROLLER))?;
+    supervise(&mut cluster, "log stray adopt t --dry-run");
+    wait_for_advice(&bootstrap);
+    for topic in ["moved", "t"] {
+        supervise(&mut cluster, &format!("log stray adopt {topic}"));
+        ottla(&bootstrap, &format!("produce {topic}"), "b")?;
+        assert_eq!(ottla(&bootstrap, &format!("consume {topic} --exit"), "")?, "a\nb\n");
+    }
+    resume_deletion(&bootstrap);
+    Ok(())
+}
+
+#[test]
+fn a_tail_overwrites_nothing_and_becomes_a_new_topic_at_its_offsets() -> Result<()> {
+    let node = Broker::start_default()?;
+    let bootstrap = node.bootstrap();
+    let live = node.data_dir().join("t-0");
+    let segment = || fs::read(live.join(format!("{:020}.log", 0)));
+    ottla(&bootstrap, "produce t --partition 0", "a\nb")?;
+    let head = segment()?.len();
+    ottla(&bootstrap, "produce t --partition 0", "c")?;
+    let tail = [b"corrupt", &segment()?[head..]].concat();
+    let stray = node.data_dir().join(format!("t-0.{:032}-stray", 0));
+    let cut = live.join(format!("{:020}.cut", 2));
+    fs::create_dir(&stray)?;
+    fs::copy(live.join("partition.metadata"), stray.join("partition.metadata"))?;
+    fs::write(stray.join(format!("{:020}.log", 2)), &tail)?;
+    fs::write(&cut, &tail)?;
+
+    ottla(&bootstrap, "log stray adopt t", "").expect_err("the partition has records");
+    ottla(&bootstrap, "log stray adopt t --as t", "").expect_err("the name is taken");
+    assert_eq!(ottla(&bootstrap, "consume t --exit", "")?, "a\nb\nc\n");
+    for (path, topic) in [(stray, "tail"), (cut, "cut")] {
+        ottla(&bootstrap, &format!("log stray adopt {} --as {topic}", path.display()), "")?;
+        let records = ottla(&bootstrap, &format!("consume {topic} --exit --json"), "")?;
+        assert!(records.lines().count() == 1 && records.contains(r#""offset":2,"#), "{records}");
+        assert!(path.exists(), "corrupt bytes are left to the operator");
+    }
+    Ok(())
+}
+
+#[track_caller]
+fn wait_for_advice(bootstrap: &str) {
+    let describe = || OttlaCli::new(bootstrap).run_to_end(&["cluster", "describe"], b"").ok();
+    let output = wait::until("strays are reported", || describe().filter(|it| it.stdout.contains("the only copies")));
+    assert_eq!(output.code, Some(1));
+    assert!(output.stdout.contains("stray adopt") && !output.stdout.contains("stray delete"), "{}", output.stdout);
+}

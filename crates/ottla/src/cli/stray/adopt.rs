@@ -1,0 +1,126 @@
+//! `ottla log stray adopt`.
+
+use std::path::Path;
+
+use anyhow::{anyhow, ensure};
+use ottla_admin::strays::{AdoptedPartition, AdoptedTopic, Adoption, Error};
+use ottla_admin::text::{list, size};
+use ottla_base::{TopicId, Uuid};
+use ottla_storage::directory::stray_listing::is_cut_file;
+
+use crate::cli::connect::Connect;
+use crate::cli::terminal::output::{Output, note};
+
+/// The arguments of `ottla log stray adopt`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "It works on the running cluster, from any machine. The longest copy of each partition leads. A partition that has
+records stays as it is. Each broker needs disk space for a second copy, until its stray directory is verified and deleted.
+
+Examples:
+    ottla log stray adopt orders --dry-run
+    ottla log stray adopt orders
+    ottla log stray adopt data/orders-0.*-stray --as orders-tail"
+)]
+pub(super) struct Adopt {
+    /// A topic; with --as, also one path that `ottla log stray list` shows
+    #[arg(value_name = "TOPIC|PATH")]
+    source: String,
+
+    /// Create a new topic for the records
+    #[arg(long = "as", value_name = "NAME")]
+    new_name: Option<String>,
+
+    /// The topic's id, if several topics of this name are set aside
+    #[arg(long, value_name = "ID", allow_hyphen_values = true)]
+    topic_id: Option<Uuid>,
+
+    /// The broker, if several have this path
+    #[arg(long, value_name = "ID", requires = "new_name")]
+    broker: Option<i32>,
+
+    /// Show what would be adopted
+    #[arg(long)]
+    dry_run: bool,
+
+    #[command(flatten)]
+    connect: Connect,
+
+    #[command(flatten)]
+    output: Output,
+}
+
+pub(super) fn run(adopt: &Adopt) -> anyhow::Result<()> {
+    ensure!(adopt.new_name.is_some() || !adopt.source.contains('/'), "name a topic, or pass --as NAME with a path");
+    let adoption = Adoption {
+        source: name_in_log_dir(&adopt.source),
+        new_name: adopt.new_name.clone(),
+        topic_id: adopt.topic_id.map(TopicId),
+        broker: adopt.broker,
+        dry_run: adopt.dry_run,
+    };
+    let outcome = adopt.connect.run(async |admin| admin.adopt_strays(&adoption).await.map_err(advise))?;
+    let verb = if adopt.dry_run { "would adopt" } else { "adopted" };
+    let line = |AdoptedPartition { partition, leader, start_offset, end_offset, .. }: &AdoptedPartition| {
+        let topic = &outcome.topic;
+        format!(
+            "{verb} {topic}-{partition} from broker {leader}: start offset {start_offset}, end offset {end_offset}\n"
+        )
+    };
+    adopt.output.show(&outcome, &String::from_iter(outcome.partitions.iter().map(line)))?;
+    show_notes(&outcome);
+    ensure!(
+        outcome.occupied_partitions.is_empty() || outcome.kept.is_empty(),
+        "some set-aside data was not adopted: pass --as NAME to serve it as a new topic"
+    );
+    Ok(())
+}
+
+/// Brokers know a stray by its path in the log directory.
+fn name_in_log_dir(source: &str) -> String {
+    let parts = Vec::from_iter(source.split('/').filter(|part| !part.is_empty()));
+    let depth = if is_cut_file(Path::new(source)) { 2 } else { 1 };
+    parts[parts.len().saturating_sub(depth)..].join("/")
+}
+
+fn show_notes(outcome: &AdoptedTopic) {
+    let topic = &outcome.topic;
+    if outcome.created && !topic.starts_with("__") {
+        note(format!(
+            "the former settings are not known, so {topic} keeps all records: set its retention and cleanup policy with \
+             `ottla topic alter`, and check its number of partitions and replicas"
+        ));
+    }
+    if !outcome.empty_partitions.is_empty() {
+        note(format!(
+            "no broker has a copy of these partitions, so they are empty: {}",
+            list(&outcome.empty_partitions)
+        ));
+    }
+    if !outcome.occupied_partitions.is_empty() {
+        note(format!("these partitions are in use, and stay as they are: {}", list(&outcome.occupied_partitions)));
+    }
+    for AdoptedPartition { partition, skipped_bytes, open_transactions, .. } in &outcome.partitions {
+        if *skipped_bytes > 0 {
+            note(format!("{topic}-{partition} lacks {} of corrupt or overlapping batches", size(*skipped_bytes)));
+        }
+        if *open_transactions > 0 {
+            note(format!("{topic}-{partition} has open transactions, at which read_committed consumers wait"));
+        }
+    }
+    for kept in &outcome.kept {
+        note(format!("broker {} keeps {}: {}", kept.broker, kept.name, kept.cause));
+    }
+}
+
+fn advise(error: ottla_admin::Error) -> anyhow::Error {
+    let ottla_admin::Error::Adoption(cause) = &error else { return error.into() };
+    let advice = match cause {
+        Error::NeedsNewTopic(_) | Error::NameTaken(_) => "pass --as with an unused name",
+        Error::Unresponsive(_) => "start them, or run `ottla broker unregister` for those that are permanently lost",
+        Error::SeveralTopics(_) => "choose one with --topic-id",
+        Error::SeveralBrokers(_) => "choose one with --broker",
+        Error::InvalidName(_) | Error::NotFound(_) | Error::Failed { .. } => return error.into(),
+    };
+    anyhow!("{error}; {advice}")
+}

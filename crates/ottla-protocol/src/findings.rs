@@ -6,6 +6,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::losses::LostRecords;
 use crate::messages::DescribeLogDirsRequest;
 use crate::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use crate::{json_field, tags};
@@ -18,6 +19,8 @@ pub struct Findings {
     pub strays: Vec<StrayDirectory>,
     /// The replicas with corruption that has not been repaired.
     pub corrupt_replicas: Vec<CorruptReplica>,
+    /// The losses that no operator has acknowledged.
+    pub losses: Vec<LostRecords>,
 }
 
 /// A directory of set-aside data.

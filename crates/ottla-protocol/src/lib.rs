@@ -27,6 +27,7 @@ mod header;
 mod intended_node;
 pub mod job;
 mod json_field;
+pub mod losses;
 mod malformed;
 mod manual_codec;
 pub mod messages;

@@ -36,6 +36,8 @@ registry! {
     FULL_DISK = 10_000 in describe_log_dirs_response::DescribeLogDirsResult;
     /// The request for a log directory's stray directories and corrupt replicas, and those: [`findings`](crate::findings).
     LOG_DIR_FINDINGS = 10_001 in DescribeLogDirsRequest, describe_log_dirs_response::DescribeLogDirsResult;
+    /// The acknowledgement of lost records, and its result: [`losses`](crate::losses).
+    ACKNOWLEDGE_LOSSES = 10_000 in AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse;
     /// The proof that a Fetch comes from a broker of the cluster: [`prove_follower`](crate::prove_follower).
     FOLLOWER_PROOF = 10_000 in fetch_request::ReplicaState;
     /// The generation and the durable offset of a follower's log: [`FollowerLog`](crate::FollowerLog).

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_protocol::findings::CorruptReplica;
+use ottla_protocol::losses::LostRecords;
 
 use super::{Broker, BrokerHealth, ClockSkew, DiskUsage};
 use crate::quorum::{Controller, Quorum};
@@ -63,6 +64,13 @@ pub enum Problem {
         replicas: Vec<CorruptReplica>,
         /// True if they take no appends.
         rejects_writes: bool,
+    },
+    /// Replicas in one log directory have lost records, and no operator has acknowledged that.
+    LostRecords {
+        /// Their broker.
+        broker: i32,
+        /// The records.
+        losses: Vec<LostRecords>,
     },
     /// A log directory has records that were taken out of live partitions.
     SetAsideRecords(DiskUsage),
@@ -132,6 +140,9 @@ pub(super) fn of_under_replicated(topics: &[Topic], reassignments: &[Reassignmen
 /// A stray directory without a reason is no problem: deleting a topic during a rolling restart leaves one.
 pub(super) fn of_findings(disk: &DiskUsage) -> Vec<Problem> {
     let mut problems = Vec::new();
+    if !disk.findings.losses.is_empty() {
+        problems.push(Problem::LostRecords { broker: disk.broker, losses: disk.findings.losses.clone() });
+    }
     for rejects_writes in [true, false] {
         let replicas = disk.findings.corrupt_replicas.iter().filter(|it| it.rejects_writes == rejects_writes);
         let replicas = Vec::from_iter(replicas.cloned());

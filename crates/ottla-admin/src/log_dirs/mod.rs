@@ -1,5 +1,6 @@
 //! The log directories of brokers, and replica moves between the directories of one broker (KIP-113).
 
+mod losses;
 mod relocation;
 
 use std::ops::RangeInclusive;
@@ -12,6 +13,7 @@ use ottla_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDi
 use ottla_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use ottla_protocol::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest, StrBytes};
 
+pub use self::losses::AcknowledgedLoss;
 pub use self::relocation::{Error, Relocation};
 use crate::topics::topic_name;
 use crate::{Admin, ByPartition, Rejection, Result, TopicPartition};

@@ -1,6 +1,7 @@
 //! Describes each problem of a cluster, with its remedy.
 
 use ottla_protocol::findings::CorruptReplica;
+use ottla_protocol::losses::LostRecords;
 
 use super::{counted, first_few, list, size, with_causes};
 use crate::TopicPartition;
@@ -55,6 +56,7 @@ pub fn describe(problem: Problem) -> String {
         Problem::CorruptReplicas { broker, replicas, rejects_writes } => {
             corrupt_replicas(broker, &replicas, rejects_writes)
         }
+        Problem::LostRecords { broker, losses } => lost_records(broker, &losses),
         Problem::SetAsideRecords(disk) if disk.findings.strays.iter().any(|stray| stray.is_forgotten) => format!(
             "broker {} has set aside replicas that the metadata has forgotten, and that may be the only copies: keep \
              the stray directories in {}, and run `ottla log stray adopt TOPIC` for {}",
@@ -110,6 +112,15 @@ fn offline_remedy(partitions: &[TopicPartition], running: &[i32], down: &[i32], 
     format!(
         "{cause}{wait}; {unregister}{adopt}as a last resort, `ottla partition elect-leader {target} --unclean` ends \
          the wait, and may lose acknowledged records"
+    )
+}
+
+fn lost_records(broker: i32, losses: &[LostRecords]) -> String {
+    let place = |it: &LostRecords| format!("{} at offsets {} to {}", it.partition, it.from, it.to.saturating_sub(1));
+    format!(
+        "broker {broker} has lost records that no replica has supplied ({}): find out what removed their files, and \
+         accept the loss with `ottla partition acknowledge-loss TOPIC`",
+        first_few(&Vec::from_iter(losses.iter().map(place)))
     )
 }
 

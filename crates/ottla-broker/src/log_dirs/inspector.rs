@@ -7,6 +7,7 @@ use std::sync::Arc;
 use ottla_base::{Lane, Workers};
 use ottla_net::offload;
 use ottla_protocol::findings::{CorruptReplica, Findings, StrayDirectory};
+use ottla_protocol::losses::LostRecords;
 use ottla_replica::Partition;
 use ottla_storage::directory::stray_listing::{self, Stray};
 use ottla_storage::{LogDirectory, StrayReason};
@@ -45,6 +46,8 @@ impl Inspector {
             }
             if let Some(replicas) = replicas {
                 let here = replicas.iter().filter(|replica| replica.is_in(&self.directory));
+                let losses = here.clone().flat_map(|replica| losses(replica)).collect();
+                self.latest.lock().losses = losses;
                 let corrupt = here.filter_map(|replica| corruption(replica)).collect();
                 self.latest.lock().corrupt_replicas = corrupt;
             }
@@ -57,6 +60,11 @@ fn stray_directory(Stray { path, bytes, reason }: Stray) -> StrayDirectory {
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let is_forgotten = reason.as_deref() == Some(StrayReason::Forgotten.text());
     StrayDirectory { name, bytes, reason, is_forgotten }
+}
+
+fn losses(replica: &Partition) -> impl Iterator<Item = LostRecords> {
+    let name = replica.topic_partition();
+    replica.losses().into_iter().map(|it| LostRecords { partition: name.to_string(), from: it.start.0, to: it.end.0 })
 }
 
 fn corruption(replica: &Partition) -> Option<CorruptReplica> {

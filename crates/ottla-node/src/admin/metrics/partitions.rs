@@ -68,6 +68,7 @@ pub(super) fn write(text: &mut Exposition, node: &NodeView) {
     write_logs(text, &topics, &totals, node.storage.logs.all());
     write_largest_topics(text, node);
     write_strays(text, node);
+    write_losses(text, node);
     let help = "Replicas assigned to this broker, by state: leader (led), offline, or other.";
     text.family("ottla_partitions", Kind::Gauge, help)
         .sample(&[("state", "led")], totals.led)
@@ -203,6 +204,16 @@ fn write_strays(text: &mut Exposition, node: &NodeView) {
             let strays = findings.strays.iter().filter(|stray| stray.reason.is_some() == has_reason);
             family.sample(&[("directory", &path), ("kind", kind)], strays.map(|stray| stray.bytes).sum::<u64>());
         }
+    }
+}
+
+fn write_losses(text: &mut Exposition, node: &NodeView) {
+    let help = "Replicas in the log directory with lost records that no operator has acknowledged.";
+    let mut family = text.family("ottla_log_directory_replicas_with_losses", Kind::Gauge, help);
+    for logs in node.storage.logs.all() {
+        let path = logs.directory().path().display().to_string();
+        let count = logs.partitions(&node.storage.replicas).iter().filter(|it| !it.losses().is_empty()).count();
+        family.sample(&[("directory", &path)], count as u64);
     }
 }
 

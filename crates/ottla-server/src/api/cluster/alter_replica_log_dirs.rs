@@ -2,6 +2,8 @@
 //!
 //! Versions 1 and 2; 2 is flexible. The response says that the move has begun, and DescribeLogDirs shows how far it is. A replica's own
 //! directory cancels its move. Source: Kafka `ReplicaManager.alterReplicaLogDirs`.
+//!
+//! With a tagged field, the request [acknowledges losses](ottla_protocol::losses) instead.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,6 +15,7 @@ use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
 use ottla_net::offload;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::losses::{AcknowledgeLosses, AcknowledgedLosses, LostRecords};
 use ottla_protocol::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
 };
@@ -36,11 +39,35 @@ fn handle(
     call: Call<'_>,
     request: AlterReplicaLogDirsRequest,
 ) -> Outcome<AlterReplicaLogDirsResponse> {
+    let principal = call.connection.session.principal().to_string();
     let (broker, workers, memory) = (broker.clone(), broker.workers().clone(), call.memory);
     Outcome::LaterAlone(Box::pin(async move {
         let _memory = memory;
-        offload(&*workers, Lane::Background, move || begin_all(&broker, &request)).await
+        let work = move || match AcknowledgeLosses::of(&request) {
+            Some(request) => acknowledge(&broker, &request, &principal).to_response(),
+            None => begin_all(&broker, &request),
+        };
+        offload(&*workers, Lane::Background, work).await
     }))
+}
+
+fn acknowledge(broker: &Broker, request: &AcknowledgeLosses, principal: &str) -> AcknowledgedLosses {
+    let mut response = AcknowledgedLosses::default();
+    for replica in broker.partitions.replicas().all().iter().filter(|replica| !replica.losses().is_empty()) {
+        let partition = replica.topic_partition().to_string();
+        if !request.partitions.contains(&partition) {
+            continue;
+        }
+        let losses = match replica.acknowledge_losses() {
+            Ok(losses) => losses,
+            Err(error) => return AcknowledgedLosses { error_code: Failure::from(error).code.code(), ..response },
+        };
+        for (from, to) in losses.into_iter().map(|lost| (lost.start.0, lost.end.0)) {
+            tracing::info!(%partition, from, to, principal, "acknowledged the loss of records");
+            response.losses.push(LostRecords { partition: partition.clone(), from, to });
+        }
+    }
+    response
 }
 
 fn begin_all(broker: &Broker, request: &AlterReplicaLogDirsRequest) -> AlterReplicaLogDirsResponse {
@@ -85,6 +112,9 @@ fn begin(broker: &Broker, topic: &str, index: i32, target: Option<&Arc<LogDirect
 }
 
 fn refusal(request: &AlterReplicaLogDirsRequest, failure: Failure, _: i16) -> AlterReplicaLogDirsResponse {
+    if AcknowledgeLosses::of(request).is_some() {
+        return AcknowledgedLosses { error_code: failure.code.code(), losses: Vec::new() }.to_response();
+    }
     let refused = AlterReplicaLogDirPartitionResult::default().with_error_code(failure.code.code());
     let topics = request.dirs.iter().flat_map(|named| &named.topics).map(|topic| {
         let partitions = topic.partitions.iter().map(|index| refused.clone().with_partition_index(*index));

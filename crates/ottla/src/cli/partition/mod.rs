@@ -1,5 +1,6 @@
-//! `ottla partition`: reassigns partitions, and elects their leaders.
+//! `ottla partition`: reassigns partitions, elects their leaders, and acknowledges their losses.
 
+mod acknowledge_loss;
 mod elect_leader;
 mod reassign;
 mod reassignments;
@@ -29,6 +30,8 @@ enum Action {
     Relocate(relocate::Relocate),
     /// Elect the preferred leaders or, with --unclean, replicas outside the ISR
     ElectLeader(elect_leader::ElectLeader),
+    /// Accept that records are lost, so that the cluster is healthy again
+    AcknowledgeLoss(acknowledge_loss::AcknowledgeLoss),
 }
 
 pub(super) fn run(partition: Partition) -> anyhow::Result<()> {
@@ -37,6 +40,7 @@ pub(super) fn run(partition: Partition) -> anyhow::Result<()> {
         Action::Reassignments(reassignments) => reassignments::run(&reassignments),
         Action::Relocate(relocate) => relocate::run(&relocate),
         Action::ElectLeader(elect_leader) => elect_leader::run(&elect_leader),
+        Action::AcknowledgeLoss(acknowledge_loss) => acknowledge_loss::run(&acknowledge_loss),
     }
 }
 

@@ -128,13 +128,10 @@ fn corrupt_replicas(broker: i32, replicas: &[CorruptReplica], rejects_writes: bo
     let places = Vec::from_iter(replicas.iter().map(|it| format!("{} from offset {}", it.partition, it.offset)));
     let corrupt = counted(replicas.len(), "corrupt replica", "corrupt replicas");
     let effect = if rejects_writes { "rejects writes to" } else { "has not repaired" };
-    let remedy = match rejects_writes {
-        true => "save the intact records with `ottla log stray export PARTITION_DIRECTORY`, and recreate the topic",
-        false => "move consumers past the corruption with `ottla group reset-offsets`",
-    };
+    let partition = if let [only] = replicas { &only.partition } else { "PARTITION" };
     format!(
         "broker {broker} {effect} {corrupt} ({}): check its disk, and start any broker with another replica; if there \
-         is no intact one, restore a backup, or {remedy}",
+         is no intact one, stop the broker and run `ottla log salvage {partition}` with its configuration",
         first_few(&places)
     )
 }

@@ -19,6 +19,7 @@ use super::{Journal, JournalId, group, id_in_files, paths};
 use crate::disk::file_by_name::FileByName;
 use crate::disk::{self, Cause, Disk, File, Open, atomic_write, ensure_dir, sync_together};
 use crate::formats::file_names::{self, LOG};
+use crate::formats::loss_marker::{Loss, LossState};
 use crate::set_aside::REASON;
 use crate::{DirectoryFailure, Error, LogDirectory, PartitionFolder, mark_lacking};
 
@@ -155,7 +156,12 @@ impl<'a> Replay<'a> {
         let path = file_names::path(&folder, base_offset, LOG);
         let reason = match self.disk.entry(&path)? {
             None if was_deleted(self.disk, &folder, base_offset)? => return Ok(()),
-            None => "the journal had records for a missing segment",
+            None => {
+                // The checkpoints may be older than the segment.
+                let loss = Loss { offsets: base_offset..base_offset + 1, state: LossState::Pending };
+                self.directory.ballast().with_room(|| loss.create(self.disk, &folder))?;
+                "the journal had records for a missing segment"
+            }
             Some(_) if may_overwrite || runs.overlap(self.disk, &path)? == Overlap::Complete => {
                 return self.write(path, runs);
             }

@@ -44,6 +44,7 @@ mod testing;
 
 pub use lifecycle::{Environment, Node};
 pub use listeners::{DataThreads, ListenError, RuntimeStarter};
+pub use logs::salvage_partition;
 pub use ottla_broker::Loggers;
 pub use quorum::{RebuildOptions, Rebuilt, rebuild_metadata, recover_quorum};
 pub use security::{sasl_errors, security_warnings, tls_errors};

@@ -6,6 +6,7 @@
 //!   deleted files. `deletion_reason.rs`: what permits the deletion of a directory.
 //! - `recover.rs`: opens the existing logs at startup. `moves/`: hands a log over from one directory to another.
 //! - `failures.rs`: handles a failed log directory. `disk_space.rs`: handles a full disk.
+//! - `salvage.rs`: salvages a corrupt log while the node is stopped.
 
 mod checkpoints;
 mod deletion_reason;
@@ -17,6 +18,7 @@ mod moves;
 mod node_logs;
 mod recover;
 mod removals;
+mod salvage;
 
 use std::sync::Arc;
 
@@ -37,6 +39,7 @@ pub(crate) use directories::LogDirectories;
 pub(crate) use directory_logs::{DirectoryLogs, RecoveredLog};
 pub(crate) use node_logs::{NodeLogs, PlacementError};
 pub(crate) use removals::Removal;
+pub use salvage::salvage_partition;
 
 /// The data of a node.
 pub(crate) struct Storage {

@@ -22,6 +22,8 @@ pub(crate) struct Loss {
 pub(crate) enum LossState {
     /// A start has found it, and replication may repair it.
     Pending,
+    /// A salvage has put empty batches in its place, and replication may repair it.
+    Salvaged,
     /// The partition has continued behind it. The records may still come back.
     Gap,
     /// The partition has continued before its end, so that other records take the offsets.
@@ -31,11 +33,13 @@ pub(crate) enum LossState {
 }
 
 impl LossState {
-    const ALL: [LossState; 4] = [LossState::Pending, LossState::Gap, LossState::Truncated, LossState::Acknowledged];
+    const ALL: [LossState; 5] =
+        [LossState::Pending, LossState::Salvaged, LossState::Gap, LossState::Truncated, LossState::Acknowledged];
 
     fn suffix(self) -> &'static str {
         match self {
             LossState::Pending => ".pending",
+            LossState::Salvaged => ".salvaged",
             LossState::Gap => ".gap",
             LossState::Truncated => ".truncated",
             LossState::Acknowledged => ".acknowledged",
@@ -57,7 +61,9 @@ impl Loss {
 
     /// True if this loss accounts for `gap`.
     pub(crate) fn explains(&self, gap: &Range<Offset>) -> bool {
-        self.state != LossState::Truncated && self.offsets.start <= gap.start && gap.end <= self.offsets.end
+        !matches!(self.state, LossState::Salvaged | LossState::Truncated)
+            && self.offsets.start <= gap.start
+            && gap.end <= self.offsets.end
     }
 
     pub(crate) fn create(&self, disk: &dyn Disk, directory: &Path) -> Result<()> {

@@ -4,6 +4,7 @@
 //!   pending ──► re-replicated: forgotten
 //!      ├──► gap ──► acknowledged       (either is forgotten if the records come back)
 //!      └──► truncated ──► acknowledged: forgotten
+//!   salvaged ──► re-replicated: forgotten, or else truncated
 //! ```
 
 use std::ops::Range;
@@ -25,7 +26,7 @@ impl Log {
     /// Acknowledges [`Log::losses`]. The returned function makes that durable, and needs no lock. Errors: `Disk`.
     pub fn acknowledge_losses(&mut self) -> Result<impl FnOnce() -> Result<()> + use<>> {
         self.update_losses(|_, loss| match loss.state {
-            LossState::Pending => Some(LossState::Pending),
+            LossState::Pending | LossState::Salvaged => Some(loss.state),
             LossState::Gap | LossState::Acknowledged => Some(LossState::Acknowledged),
             LossState::Truncated => None,
         })?;
@@ -45,7 +46,8 @@ impl Log {
         self.update_losses(|log, loss| match (loss.state, elected_end) {
             (LossState::Pending, Some(end)) if end < loss.offsets.end => Some(LossState::Truncated),
             // The log has what a sound leader has, and that one reports its own losses.
-            (LossState::Pending, None) if log.is_whole() => None,
+            (LossState::Pending | LossState::Salvaged, None) if log.is_whole() => None,
+            (LossState::Salvaged, _) => Some(LossState::Truncated),
             (LossState::Pending, _) if loss.offsets.end <= log.log_start_offset() => None,
             (LossState::Pending, _) => Some(LossState::Gap),
             (state, _) => Some(state),
@@ -67,7 +69,7 @@ impl Log {
         self.update_losses(|log, Loss { offsets, state }| {
             let rest = offsets.start.max(log.log_start_offset())..offsets.end;
             let is_over = match state {
-                LossState::Pending | LossState::Truncated => false,
+                LossState::Pending | LossState::Salvaged | LossState::Truncated => false,
                 LossState::Gap | LossState::Acknowledged if rest.is_empty() => *state == LossState::Acknowledged,
                 LossState::Gap | LossState::Acknowledged => {
                     log.has_batch_at(rest.start) && log.has_batch_at(rest.end + -1)

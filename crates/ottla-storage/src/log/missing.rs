@@ -84,6 +84,7 @@ impl Log {
             recovered.missing.insert(0, head);
         }
         self.place_marker()?;
+        self.follow_salvage(history.redundancy)?;
 
         let is_corrupt = self.corrupt_at().is_some() && !recovered.ends_early;
         let is_end_in_doubt = history.has_lost_recovery_point && !history.was_clean;
@@ -130,6 +131,18 @@ impl Log {
         self.integrity.on_gap(start);
         self.check_invariants();
         Ok(Some(decided..first))
+    }
+
+    /// Has a salvaged replica fetch its lost records again. Without other replicas, the loss is final.
+    fn follow_salvage(&mut self, redundancy: Redundancy) -> Result<()> {
+        let is_salvaged = |loss: &Loss| loss.state == LossState::Salvaged;
+        if redundancy != Redundancy::Replicas {
+            return self.update_losses(|_, it| Some(if is_salvaged(it) { LossState::Truncated } else { it.state }));
+        }
+        if let Some(first) = self.losses.iter().filter(|it| is_salvaged(it)).map(|it| it.offsets.start).min() {
+            self.integrity.on_gap(first.max(self.log_start_offset()).min(self.whole_up_to()));
+        }
+        Ok(())
     }
 
     /// Puts the marker at the first segment. The next flush makes that durable.

@@ -184,7 +184,7 @@ pub(crate) fn truncation_text(offset: Offset) -> String {
     format!("0\n{offset}\n")
 }
 
-fn read_truncation(disk: &dyn Disk, directory: &Path) -> Result<Option<Offset>> {
+pub(crate) fn read_truncation(disk: &dyn Disk, directory: &Path) -> Result<Option<Offset>> {
     let path = directory.join(TRUNCATION);
     let Some(bytes) = disk::read_file(disk, &path, 64)? else {
         return Ok(None);

@@ -25,6 +25,7 @@ mod produce;
 mod queue;
 mod quorum;
 mod quota;
+mod salvage;
 mod schema;
 mod secure;
 mod start;

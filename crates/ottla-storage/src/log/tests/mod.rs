@@ -22,5 +22,6 @@ mod recovering;
 mod repairing;
 mod retaining;
 mod rotting;
+mod salvaging;
 mod truncating;
 mod verifying;

@@ -9,8 +9,8 @@ use std::path::PathBuf;
 use anyhow::{Context, bail};
 use ottla_storage::inspect::SegmentFile;
 
-use super::stray;
 use super::terminal::output::{Output, Stdout};
+use super::{salvage, stray};
 
 /// Largest size of a decompressed batch, in bytes.
 pub(super) const DECODED_BYTES_MAX: usize = 1 << 30;
@@ -26,6 +26,8 @@ pub(super) struct Log {
 enum Action {
     /// Print the batches and records of a .log file, or the entries of an .index, .timeindex, .txnindex or .snapshot file
     Dump(Dump),
+    /// Remove the corrupt batches of a partition on a stopped node, and keep all others
+    Salvage(salvage::Salvage),
     /// List, adopt, export and delete the data that a node has set aside
     Stray(stray::Stray),
 }
@@ -55,6 +57,7 @@ struct Dump {
 
 pub(super) fn run(log: &Log) -> anyhow::Result<()> {
     match &log.action {
+        Action::Salvage(salvage) => salvage::run(salvage),
         Action::Stray(stray) => stray::run(stray),
         Action::Dump(dump) => {
             let identified = SegmentFile::identify(&dump.file);

@@ -6,6 +6,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -196,7 +197,12 @@ impl Claim {
         let find = |lookup| {
             self.leader.partition.find_offset(lookup, isolation_of(&terms.policy), Some(self.leader.leader_epoch))
         };
-        let found = match terms.offset_reset.ok_or(ErrorCode::GroupIdNotFound)? {
+        // A queue that replaces a lost one must not skip its jobs, which retention would then delete.
+        let may_replace_lost = self.leader.may_lack_queues.load(Ordering::Relaxed)
+            && self.leader.partition.config().queue.retains_until_finished;
+        let offset_reset = terms.offset_reset.ok_or(ErrorCode::GroupIdNotFound)?;
+        let offset_reset = if may_replace_lost { OffsetReset::Earliest } else { offset_reset };
+        let found = match offset_reset {
             OffsetReset::Earliest => find(OffsetLookup::Earliest)?,
             OffsetReset::Latest => None,
             OffsetReset::ByDuration(age) => {

@@ -3,6 +3,7 @@
 
 use std::future::pending;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -72,6 +73,7 @@ async fn load(host: &Arc<Queues>, leader: &Arc<LeaderQueues>) -> StateLease {
         let (lease, state) = StateLease::load(&host.store, leader.id(), &leader.partition, leader.leader_epoch).await;
         match host.offload(Lane::Groups, leader, move |host, leader| decode(host, leader, &state)).await {
             Ok(queues) => {
+                leader.may_lack_queues.store(lease.has_losses(), Ordering::Relaxed);
                 leader.on_loaded(queues);
                 return lease;
             }
@@ -97,6 +99,7 @@ fn decode(host: &Queues, leader: &LeaderQueues, state: &StoredState) -> Result<P
 /// Returns when the lease is fenced.
 async fn write_changes(leader: &LeaderQueues, mut lease: StateLease) {
     while lease.write(leader.begin_write()).await.is_ok() {
+        leader.may_lack_queues.fetch_and(lease.has_losses(), Ordering::Relaxed);
         leader.on_written();
         leader.write_notify.notified().await;
     }

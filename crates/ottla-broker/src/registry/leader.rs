@@ -96,7 +96,17 @@ impl Leader {
         hosted.loaded().await;
         let max_id = hosted.inspect(INSPECTION_WAIT_MAX, |it| it.0.max_id());
         let max_id = max_id.ok_or_else(|| not_leader(ErrorCode::CoordinatorLoadInProgress))?;
-        self.ids.lock().await.exclude_up_to(max_id).await
+        let ids = self.ids.lock().await;
+        self.skip_unknown_ids(&hosted, &ids).await?;
+        ids.exclude_up_to(max_id).await
+    }
+
+    /// Skips ids if the log has lost records before any id was reserved, as during an upgrade.
+    async fn skip_unknown_ids(&self, hosted: &Hosted<SchemaStore>, ids: &SchemaIds) -> Result<(), Error> {
+        if self.cluster.image().schema_id_min() > 1 || hosted.leadership().partition.losses().is_empty() {
+            return Ok(());
+        }
+        ids.skip(self.clock.wall(), &**self.coordinators.entropy()).await
     }
 
     /// Has no deadline: the caller sets one.
@@ -164,6 +174,7 @@ impl Leader {
         mut findings: Findings,
     ) -> Result<Outcome<Reply>, Error> {
         let ids = self.ids.lock().await;
+        self.skip_unknown_ids(hosted, &ids).await?;
         for _ in 0..STEPS_MAX {
             match step(hosted, submission, &findings)? {
                 Ok(outcome) => return Ok(outcome),

@@ -23,6 +23,7 @@ pub(crate) struct StateLease {
     token: i64,
     /// The number of the last write.
     sequence: i64,
+    has_losses: bool,
 }
 
 /// The state at the start of a lease.
@@ -41,13 +42,18 @@ impl StateLease {
     ) -> (StateLease, StoredState) {
         let partition = partition.topic_partition().clone();
         let mut backoff = Backoff::default();
-        let StateReply { token, entries, .. } = loop {
+        let StateReply { token, entries, has_losses, .. } = loop {
             match try_load(store, id, epoch).await {
                 Ok(reply) => break reply,
                 Err(code) => back_off(&mut backoff, &partition, code).await,
             }
         };
-        (StateLease { store: store.clone(), id, partition, token, sequence: 0 }, StoredState(entries))
+        (StateLease { store: store.clone(), id, partition, token, sequence: 0, has_losses }, StoredState(entries))
+    }
+
+    /// True if a part of the state may be lost, and no operator had acknowledged that at the last load or write.
+    pub(crate) fn has_losses(&self) -> bool {
+        self.has_losses
     }
 
     /// Makes `changes` durable, atomically.
@@ -59,12 +65,19 @@ impl StateLease {
         let parts = parts_of_write(self.id, self.token, self.sequence, changes);
         let mut backoff = Backoff::default();
         loop {
-            match try_write(&self.store, &parts).await {
+            match self.try_write(&parts).await {
                 Ok(()) => return Ok(()),
                 Err(ErrorCode::FencedLeaderEpoch) => return Err(Fenced),
                 Err(code) => back_off(&mut backoff, &self.partition, code).await,
             }
         }
+    }
+
+    async fn try_write(&mut self, parts: &[StateCall]) -> Result<(), ErrorCode> {
+        for part in parts {
+            self.has_losses = self.store.call(part.clone()).await?.has_losses;
+        }
+        Ok(())
     }
 }
 
@@ -91,13 +104,6 @@ async fn try_load(store: &StateStore, id: PartitionId, epoch: LeaderEpoch) -> Re
     create_topic(&store.topic_creator, store.config.at_startup(), QUEUE_STATE).await.map_err(|failure| failure.code)?;
     let metadata_offset = store.cluster.image().metadata_offset.0;
     store.call(StateCall { leader_epoch: epoch.0, metadata_offset, ..StateCall::about(id) }).await
-}
-
-async fn try_write(store: &StateStore, parts: &[StateCall]) -> Result<(), ErrorCode> {
-    for part in parts {
-        store.call(part.clone()).await?;
-    }
-    Ok(())
 }
 
 async fn back_off(backoff: &mut Backoff, partition: &TopicPartition, code: ErrorCode) {

@@ -47,6 +47,9 @@ pub(super) struct StateReply {
     pub(super) token: i64,
     #[prost(message, repeated, tag = "3")]
     pub(super) entries: Vec<Entry>,
+    /// True if the shard's log has a loss that no operator has acknowledged.
+    #[prost(bool, tag = "4")]
+    pub(super) has_losses: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -114,7 +117,7 @@ impl StateCall {
 impl StateReply {
     pub(super) fn of(LeasedState { token, entries }: LeasedState) -> StateReply {
         let entries = entries.into_iter().map(|(key, value)| Entry { key, value: Some(value) }).collect();
-        StateReply { error_code: 0, token, entries }
+        StateReply { token, entries, ..StateReply::default() }
     }
 }
 

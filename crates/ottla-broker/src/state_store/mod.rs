@@ -117,7 +117,8 @@ impl StateStore {
         })?;
         let wait_max = self.config.at_startup().share_groups.share_coordinator_write_timeout;
         let reached = timer::rare_timeout(wait_max, hosted.leadership().reaches(wait_for)).await;
-        reached.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable)).and(reply)
+        reached.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))?;
+        Ok(StateReply { has_losses: !hosted.leadership().partition.losses().is_empty(), ..reply? })
     }
 }
 

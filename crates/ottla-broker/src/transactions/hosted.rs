@@ -92,7 +92,11 @@ impl Coordinator for TransactionCoordinator {
     ) -> Result<(TransactionCoordinator, LoadReport), LoadError> {
         let writer = ReplicaWriter::new(leadership.partition.clone(), clock.clone(), settings.read_bytes_max);
         let now = || Now::of(&**clock);
-        let (shard, report) = TransactionShard::load(writer, leadership.leader_epoch, settings.config.clone(), now)?;
+        let (mut shard, report) =
+            TransactionShard::load(writer, leadership.leader_epoch, settings.config.clone(), now)?;
+        if let Some(lost_end) = leadership.partition.losses().into_iter().map(|lost| lost.end).max() {
+            shard.on_records_lost(lost_end, now());
+        }
         let leadership = leadership.clone();
         let endings = settings.endings.clone();
         Ok((TransactionCoordinator { shard, leadership, endings, preparing: BTreeMap::new() }, report))

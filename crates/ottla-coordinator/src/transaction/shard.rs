@@ -1,5 +1,6 @@
 //! [`TransactionShard`]: the transactional ids of one partition of `__transaction_state`, and the only path by which they change.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -76,6 +77,8 @@ pub struct TransactionShard<W> {
     deadlines: Deadlines,
     next_expiry: Instant,
     endings: Vec<Ending>,
+    /// The ids that expire as soon as their transaction is complete: see [`TransactionShard::on_records_lost`].
+    outdated: BTreeSet<Arc<str>>,
 }
 
 impl<W: PartitionWriter> TransactionShard<W> {
@@ -101,7 +104,18 @@ impl<W: PartitionWriter> TransactionShard<W> {
             }
         }
         let next_expiry = now.monotonic + config.expiration_check_interval;
-        Ok((TransactionShard { journal, config, transactions, deadlines, next_expiry, endings: Vec::new() }, report))
+        let endings = Vec::new();
+        let outdated = BTreeSet::new();
+        Ok((TransactionShard { journal, config, transactions, deadlines, next_expiry, endings, outdated }, report))
+    }
+
+    /// Expires the ids whose last record may be among those that the log has lost below `lost_end`, so that their next
+    /// producers get new producer ids. With an epoch that was issued before, partitions would drop new batches as
+    /// duplicates.
+    pub fn on_records_lost(&mut self, lost_end: Offset, now: Now) {
+        let outdated = self.transactions.iter().filter(|(_, entry)| entry.end_offset < lost_end);
+        self.outdated = outdated.map(|(id, _)| id.clone()).collect();
+        self.expire_outdated(now);
     }
 
     /// InitProducerId. Returns the id and epoch of the producer, and fences all others of the transactional id.
@@ -118,6 +132,10 @@ impl<W: PartitionWriter> TransactionShard<W> {
         self.reply(id, |shard| {
             if !(1..=shard.config.timeout_max.as_millis() as i64).contains(&request.timeout_ms.into()) {
                 return Err(TransactionError::InvalidTimeout);
+            }
+            shard.expire_outdated(now);
+            if shard.outdated.contains(id) && shard.get(id)?.state.is_idle() {
+                return Err(TransactionError::Concurrent);
             }
             let next = request.decide(shard.get(id).ok(), new_id, now.wall)?;
             let response = if next.state == Empty { Ok(next.producer) } else { Err(TransactionError::Concurrent) };
@@ -195,6 +213,7 @@ impl<W: PartitionWriter> TransactionShard<W> {
     /// Handles the deadlines that have passed, and returns the ids whose transactions have timed out. A change that cannot be recorded is
     /// tried again a little later.
     pub fn on_time(&mut self, now: Now) -> Vec<Arc<str>> {
+        self.expire_outdated(now);
         let mut timed_out = Vec::new();
         while let Some(id) = self.deadlines.pop_due(now.monotonic) {
             let Ok(last) = self.get(&id) else { continue };
@@ -298,6 +317,12 @@ impl<W: PartitionWriter> TransactionShard<W> {
     fn idle_for(&self, span: Duration, now: Now) -> impl Iterator<Item = (&Arc<str>, &Transaction)> {
         let latest = now.wall.0.saturating_sub(span.as_millis() as i64);
         self.iter().filter(move |(_, transaction)| transaction.state.is_idle() && transaction.updated_at.0 <= latest)
+    }
+
+    fn expire_outdated(&mut self, now: Now) {
+        let idle = self.outdated.iter().filter(|id| self.get(id).is_ok_and(|it| it.state.is_idle()));
+        self.expire(idle.cloned().collect(), now);
+        self.outdated.retain(|id| self.transactions.get(id).is_some());
     }
 
     fn expire(&mut self, ids: Vec<Arc<str>>, now: Now) {

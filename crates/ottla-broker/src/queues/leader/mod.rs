@@ -10,6 +10,7 @@ mod waiter;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use ottla_base::{Clock, Instant, LeaderEpoch, Now, Offset};
 use ottla_coordinator::PartitionId;
@@ -39,6 +40,8 @@ pub(crate) struct LeaderQueues {
     pub(super) leader_epoch: LeaderEpoch,
     clock: Arc<dyn Clock>,
     pub(super) read_ahead_permits: Arc<Semaphore>,
+    /// True until an operator acknowledges that stored state was lost. Any job may be unfinished meanwhile.
+    pub(super) may_lack_queues: AtomicBool,
     state: Mutex<State>,
     progress: watch::Sender<Progress>,
     /// The thread on which the partition's task should run.
@@ -104,6 +107,7 @@ impl LeaderQueues {
             leader_epoch,
             clock: host.clock.clone(),
             read_ahead_permits: host.read_ahead_permits.clone(),
+            may_lack_queues: AtomicBool::new(false),
             state: Mutex::default(),
             progress: watch::Sender::default(),
             thread: watch::Sender::new(Handle::current()),
@@ -222,7 +226,7 @@ impl LeaderQueues {
     /// rewind since `rewinds`.
     pub(super) fn publish(&self, statuses: Vec<(Arc<str>, QueueStatus)>, rewinds: Rewinds) {
         let mut state = self.state.lock();
-        if state.rewinds == rewinds {
+        if state.rewinds == rewinds && !self.may_lack_queues.load(Ordering::Relaxed) {
             // Without a queue, the jobs wait for the first one.
             let offset = statuses.iter().map(|(_, status)| status.start_offset).min().unwrap_or_default();
             state.retained_from = Some(offset);

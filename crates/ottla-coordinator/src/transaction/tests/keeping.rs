@@ -48,3 +48,19 @@ fn shard_returns_its_memory() {
     drop(coordinator);
     assert_eq!(tally.held_bytes(), 0);
 }
+
+#[test]
+fn no_epoch_is_issued_twice_after_records_were_lost() {
+    let mut coordinator = Coordinator::new();
+    coordinator.init(None).unwrap();
+    let older = coordinator.log().clone();
+    assert_eq!(coordinator.init(None), Ok(producer(1, 1)));
+    let lost_end = coordinator.shard.end_offset();
+    *coordinator.log() = older;
+    coordinator.fail_over();
+    coordinator.shard.on_records_lost(lost_end, coordinator.now);
+    coordinator.fail_over();
+    assert_eq!(coordinator.init(None), Ok(producer(2, 0)));
+    coordinator.shard.on_records_lost(lost_end, coordinator.now);
+    assert_eq!(coordinator.init(None), Ok(producer(2, 1)), "its record is newer than the loss");
+}

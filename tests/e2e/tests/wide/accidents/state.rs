@@ -1,1 +1,115 @@
-//! Remedies.
+//! Corrupt and lost internal topics on a single node.
+#![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
+
+use std::fs;
+
+use anyhow::{Context, Result};
+use testkit::{Broker, Launcher, OttlaCli, wait};
+
+#[test]
+fn a_corrupt_committed_offset_is_not_served_and_a_salvage_returns_to_the_one_before() -> Result<()> {
+    let mut broker = Launcher::default().setting("offsets.topic.num.partitions", 1).start()?;
+    let records = String::from_iter((0..1000).map(|number| format!("{number}\n")));
+    run(&broker, "produce t --partition 0", &records)?;
+    run(&broker, "consume t --group g --from beginning --max-messages 100", "")?;
+    run(&broker, "consume t --group g --max-messages 200", "")?;
+    corrupt(&mut broker, "__consumer_offsets-0", &300_i64.to_be_bytes())?;
+    salvage(&mut broker, "__consumer_offsets-0")?;
+    run(&broker, "group describe g", "")?;
+    assert_eq!(run(&broker, "consume t --group g --max-messages 1", "")?, "100\n");
+    Ok(())
+}
+
+#[test]
+fn a_corrupt_schema_is_not_served_and_an_import_restores_it() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    assert_eq!([register(&broker, "credit")?, register(&broker, "debit")?], [1, 2]);
+    let export = run(&broker, "schema export", "")?;
+    corrupt(&mut broker, "__schemas-0", b"debit")?;
+    run(&broker, "schema get credit --timeout 1", "").expect_err("the registry is not loaded");
+    salvage(&mut broker, "__schemas-0")?;
+    assert_eq!(register(&broker, "other")?, 3);
+    run(&broker, "schema import -", &export)?;
+    assert_eq!([register(&broker, "credit")?, register(&broker, "debit")?], [1, 2]);
+    Ok(())
+}
+
+#[test]
+fn no_schema_id_is_issued_twice_however_often_the_registry_is_lost() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    assert_eq!(register(&broker, "first")?, 1);
+    for (name, id) in [("second", 2), ("third", 3)] {
+        broker.stop()?;
+        fs::remove_dir_all(broker.data_dir().join("__schemas-0"))?;
+        broker.start()?;
+        run(&broker, "partition acknowledge-loss __schemas", "")?;
+        assert_eq!(register(&broker, name)?, id);
+    }
+    Ok(())
+}
+
+#[test]
+fn a_queue_stops_at_a_corrupt_job_until_its_partition_is_salvaged() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    run(&broker, "queue create t --partitions 1", "")?;
+    for job in ["first\n", "second\n", "third\n"] {
+        run(&broker, "produce t", job)?;
+    }
+    corrupt(&mut broker, "t-0", b"second")?;
+    let work = |broker: &Broker| run(broker, "queue work t --max-jobs 1 -- cat", "");
+    assert!(work(&broker)?.contains("first"));
+    run(&broker, "queue job t:0:1 --timeout 1", "").expect_err("the job is corrupt");
+    salvage(&mut broker, "t-0")?;
+    assert!(work(&broker)?.contains("third"));
+    Ok(())
+}
+
+fn run(broker: &Broker, command: &str, input: &str) -> Result<String> {
+    OttlaCli::new(broker.bootstrap()).run(&Vec::from_iter(command.split(' ')), input.as_bytes())
+}
+
+/// Registers a schema under the subject `name`, and returns its id.
+fn register(broker: &Broker, name: &str) -> Result<i64> {
+    let schema = format!(r#"{{"type":"record","name":"R","fields":[{{"name":"{name}","type":"int"}}]}}"#);
+    let output = run(broker, &format!("schema register {name} - --format avro --json"), &schema)?;
+    serde_json::from_str::<serde_json::Value>(&output)?["id"].as_i64().context(output)
+}
+
+/// Restarts the node with a flipped bit in each occurrence of `needle`.
+fn corrupt(broker: &mut Broker, partition: &str, needle: &[u8]) -> Result<()> {
+    broker.stop()?;
+    let segment = broker.data_dir().join(partition).join("00000000000000000000.log");
+    let mut bytes = fs::read(&segment)?;
+    while let Some(position) = bytes.windows(needle.len()).position(|window| window == needle) {
+        bytes[position + needle.len() - 2] ^= 2;
+    }
+    fs::write(&segment, bytes)?;
+    broker.start()
+}
+
+/// Follows the advice of `cluster describe`, and then that of the salvage, until the cluster is healthy.
+fn salvage(broker: &mut Broker, partition: &str) -> Result<()> {
+    wait_for_description(broker, 1, "ottla log salvage");
+    let arguments = [["log", "salvage", partition].map(String::from).to_vec(), broker.overrides()].concat();
+    let salvage = |flag: &str| OttlaCli::offline().run(&[&arguments[..], &[flag.to_owned()]].concat(), b"");
+    salvage("--yes").expect_err("the node is running");
+    broker.kill()?;
+    assert!(salvage("--dry-run")?.contains("has lost offsets"));
+    let advice = salvage("--yes")?;
+    assert!(salvage("--yes")?.contains("no corrupt batches"));
+
+    broker.start()?;
+    wait_for_description(broker, 1, "acknowledge-loss");
+    let advised = |start| advice.split('`').filter_map(|it| it.strip_prefix("ottla ")).find(|it| it.starts_with(start));
+    run(broker, advised("partition").context("no acknowledgement")?, "")?;
+    let deletion = advised("log stray").context("no stray")?.splitn(4, ' ').chain(["--yes"]);
+    OttlaCli::offline().run(&Vec::from_iter(deletion), b"")?;
+    wait_for_description(broker, 0, "cluster");
+    Ok(())
+}
+
+#[track_caller]
+fn wait_for_description(broker: &Broker, code: i32, text: &str) {
+    let describe = || OttlaCli::new(broker.bootstrap()).run_to_end(&["cluster", "describe"], b"").ok();
+    wait::until(text, || describe().filter(|output| output.code == Some(code) && output.stdout.contains(text)));
+}

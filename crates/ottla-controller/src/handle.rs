@@ -132,6 +132,11 @@ impl Handle {
         }
         self.inner.scope.abort();
     }
+
+    /// The environment of the metadata log, which has its open segments. May wait for the disk.
+    pub fn log_environment(&self) -> Arc<ottla_storage::LogEnvironment> {
+        self.inner.files.environment()
+    }
 }
 
 impl std::fmt::Debug for Inner {

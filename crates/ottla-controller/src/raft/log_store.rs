@@ -13,11 +13,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, OptionalSend, RaftLogReader};
-use ottla_base::{Clock, Lane, LeaderEpoch, Offset, Timestamp, Workers};
-use ottla_records::{Batch, BatchBuilder, batches};
+use ottla_base::{Clock, Lane, Offset, Timestamp, Workers};
+use ottla_records::{Batch, batches};
 use ottla_storage::disk::{self, ensure_dir};
 use ottla_storage::flush::{FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSeams};
 use ottla_storage::{
@@ -27,7 +26,7 @@ use ottla_storage::{
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
-use super::encoding::{decode_entry, encode_entry};
+use super::entry_batch::{damaged, decode_batch, encode_batch};
 use super::job;
 use super::quorum_state::{Progress, QuorumFiles, QuorumState};
 use super::types::{Entry, LogId, TypeConfig, Vote};
@@ -42,8 +41,6 @@ const SEGMENT_BYTES: u32 = 32 << 20;
 const OPEN_SEGMENTS_MAX: usize = 4;
 /// Number of bytes of entries that are read at a time, and the limit for one message to another voter.
 const READ_BYTES_MAX: usize = 1 << 20;
-/// Limit of a decoded record. An entry's value is never compressed, so its batch is the limit.
-const RECORD_BYTES_MAX: usize = i32::MAX as usize;
 
 /// The delay of a timer that shows that the whole process stood still, and the time that a sync then gets to come back.
 const STANDSTILL: Duration = Duration::from_secs(1);
@@ -269,7 +266,7 @@ fn start_of(purged: Option<LogId>) -> Offset {
     purged.map_or(Offset::ZERO, |purged| offset_of(&purged) + 1)
 }
 
-fn offset_of(log_id: &LogId) -> Offset {
+pub(super) fn offset_of(log_id: &LogId) -> Offset {
     Offset(i64::try_from(log_id.index()).expect("an index that was an offset"))
 }
 
@@ -492,16 +489,6 @@ fn offsets(range: &impl RangeBounds<u64>) -> (Offset, Offset) {
     (start, end)
 }
 
-fn encode_batch(entry: &Entry, now: ottla_base::Timestamp) -> Batch {
-    let mut value = Vec::new();
-    encode_entry(entry, &mut value);
-    // The leader epoch is for Kafka's tools only; the term itself is in the entry.
-    let term = LeaderEpoch(i32::try_from(entry.log_id.committed_leader_id().term).unwrap_or(i32::MAX));
-    let mut builder = BatchBuilder::default().position(offset_of(&entry.log_id), term);
-    builder.append(now, None, Some(&value));
-    builder.build()
-}
-
 /// Reads the entries from `start` to before `end`, all of which the log has. Stops early once it has read `bytes_max` bytes, but always
 /// returns the first entry.
 fn read_entries(reader: &LogReader, start: Offset, end: Offset, bytes_max: usize) -> io::Result<Vec<Entry>> {
@@ -537,22 +524,6 @@ fn read_entries(reader: &LogReader, start: Offset, end: Offset, bytes_max: usize
     Ok(entries)
 }
 
-/// The error of bytes that are not those that were written, unlike that of a disk that fails or of an entry of a newer version.
-fn damaged(reason: String) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, reason)
-}
-
-pub(crate) fn decode_batch(batch: &Batch) -> io::Result<Entry> {
-    let index = batch.header().base_offset.0 as u64;
-    let invalid = |reason: String| io::Error::other(format!("metadata log, entry {index}: {reason}"));
-    if !batch.crc_is_valid() {
-        return Err(damaged(format!("metadata log, entry {index}: checksum mismatch")));
-    }
-    let record = batch.records(RECORD_BYTES_MAX).next().ok_or_else(|| invalid("its batch is empty".to_owned()))?;
-    let value = record.map_err(|error| invalid(error.to_string()))?.value.unwrap_or_else(Bytes::new);
-    decode_entry(index, &value).map_err(|error| invalid(error.to_string()))
-}
-
 impl LogFiles {
     /// The time at which this node has appended the entry at `offset`; `None` if the log does not have it any more.
     pub(crate) async fn appended_at(&self, offset: Offset) -> Option<Timestamp> {
@@ -569,6 +540,10 @@ impl LogFiles {
             Some(batch.header().max_timestamp)
         };
         job::run(&self.shared.workers, Lane::Background, read).await.ok().flatten()
+    }
+
+    pub(crate) fn environment(&self) -> Arc<LogEnvironment> {
+        self.shared.state.lock().log.reader().environment().clone()
     }
 
     /// Closes the log and makes all of it durable, so that the next start is quick.

@@ -2,6 +2,7 @@
 
 pub(crate) mod backoff;
 pub(crate) mod encoding;
+pub(crate) mod entry_batch;
 pub(crate) mod heartbeat;
 pub(crate) mod job;
 pub(crate) mod log_store;

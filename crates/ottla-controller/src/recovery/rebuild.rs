@@ -17,7 +17,8 @@ use ottla_storage::disk::{self, Disk, atomic_write, ensure_dir, read_file};
 use ottla_storage::inspect::SegmentFile;
 
 use crate::raft::encoding::Malformed;
-use crate::raft::log_store::{LOG_FOLDER, decode_batch};
+use crate::raft::entry_batch::decode_batch;
+use crate::raft::log_store::LOG_FOLDER;
 use crate::raft::quorum_state::{QuorumFiles, QuorumState};
 use crate::raft::snapshot::{self, SnapshotFile};
 use crate::raft::types::{Entry, LeaderId, LogId, Membership, SnapshotMeta, StoredMembership, Vote, Voter};

@@ -106,6 +106,14 @@ impl Node {
         stop::stop(&self).await;
     }
 
+    /// Stops serving after a [failure](Node::failed), and saves the open segments that another program has removed,
+    /// which would be lost with the process. [`Node::kill`] follows.
+    pub async fn save_removed_segments(&self) {
+        self.listeners.connections.abort();
+        self.context.scope.abort();
+        stop::save_removed_segments(self).await;
+    }
+
     /// Ends the node as a crash does: no log is closed and no checkpoint is written.
     pub async fn kill(self) {
         self.listeners.connections.abort();

@@ -30,6 +30,9 @@ const CLOSE_MAX: Duration = Duration::from_secs(60);
 /// The time that the quorum gets to stop, and each log directory to write its clean shutdown marker. Little is left to write by then.
 const FINISH_MAX: Duration = Duration::from_secs(10);
 
+/// The time that a failed node gets to look for removed segments. Its disk may hang.
+const SEARCH_MAX: Duration = Duration::from_secs(2);
+
 /// A log directory, with the result of closing its logs.
 type ClosedDirectory = (Arc<LogDirectory>, anyhow::Result<()>);
 
@@ -61,6 +64,23 @@ pub(super) async fn stop(node: &Node) {
     }
     if is_clean {
         tracing::info!("shut down cleanly");
+    }
+}
+
+/// Saves the removed segments of the metadata log and of all log directories. Only one of them may have noticed.
+pub(super) async fn save_removed_segments(node: &Node) {
+    let workers = &*node.context.environment.workers;
+    let controller = node.quorum.controller.clone();
+    // All partitions share one environment.
+    let of_partitions = node.storage.replicas.all().first().map(|partition| partition.log().environment().clone());
+    let search = move || {
+        let environments = controller.map(|it| it.log_environment()).into_iter().chain(of_partitions);
+        Vec::from_iter(environments.filter(|environment| environment.has_removed_segments()))
+    };
+    let affected = timer::timeout(SEARCH_MAX, offload(workers, Lane::Background, search)).await;
+    for environment in affected.unwrap_or_default() {
+        let save = move || environment.save_removed_segments();
+        _ = timer::timeout(CLOSE_MAX, offload(workers, Lane::Background, save)).await;
     }
 }
 

@@ -180,6 +180,7 @@ impl Log {
             // The parent folder holds the name of the log's folder.
             directories.extend(self.directory.parent().map(Path::to_path_buf));
         }
+        self.active.expect_file(self.topic_id());
         let files = self.files_to_sync(&unsynced);
         let tail = files.first().and_then(|file| self.tail(&unsynced, file));
         self.dirty_files.flushing = Some((ticket, unsynced));
@@ -200,7 +201,6 @@ impl Log {
         let mut files = Vec::with_capacity(1);
         for DirtySegment { segment, indexes, .. } in unsynced.segments.values() {
             if segment.is_dirty() {
-                segment.expect_file(self.topic_id());
                 files.push(WrittenFile::of(&self.environment, segment));
             }
             if *indexes {
@@ -218,7 +218,7 @@ impl Log {
     }
 
     /// Announces that the log's files are about to be removed or renamed on purpose. Otherwise a sync that misses one
-    /// takes the log directory offline. A later flush expects the files that it covers again.
+    /// takes the log directory offline. A later flush expects the active segment's file again.
     pub fn release_files(&self) {
         self.release_files_except(&[]);
     }

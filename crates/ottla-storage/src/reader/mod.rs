@@ -188,7 +188,8 @@ impl LogReader {
         LogReader { shared: self.shared.clone(), scrutiny: Scrutiny::Strict }
     }
 
-    pub(crate) fn environment(&self) -> &Arc<LogEnvironment> {
+    /// The environment that the log shares with others.
+    pub fn environment(&self) -> &Arc<LogEnvironment> {
         &self.shared.environment
     }
 

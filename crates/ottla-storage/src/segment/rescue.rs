@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::Segment;
@@ -22,37 +23,63 @@ use crate::formats::partition_metadata::{self, PartitionMetadata};
 use crate::set_aside::REASON;
 use crate::{Condition, LogEnvironment, PartitionFolder};
 
-/// Saves the displaced segments in the log directory of `missed`. A job that has removed one has usually removed more.
-pub(super) fn rescue_beside(environment: &LogEnvironment, missed: &Segment) {
-    let Some(log_directory) = missed.directory().parent() else { return };
-    // A second caller waits, because its error may end the process.
-    let _turn = environment.rescue_turn.lock();
-    if environment.disk.stat(log_directory).is_err() || missed.presence.is_rescued.load(Ordering::SeqCst) {
-        return;
+impl LogEnvironment {
+    /// True if a segment that is open was removed or replaced, and is not saved yet. Blocks.
+    pub fn has_removed_segments(&self) -> bool {
+        !displaced(self, None).is_empty()
     }
 
+    /// Saves such segments, before the end of the process closes them. Blocks.
+    pub fn save_removed_segments(&self) {
+        save_displaced(self, None);
+    }
+}
+
+/// Saves the displaced segments in the log directory of `missed`. A job that has removed one has usually removed more.
+pub(super) fn rescue_beside(environment: &LogEnvironment, missed: &Segment) {
+    if !missed.presence.is_rescued.load(Ordering::SeqCst) {
+        save_displaced(environment, missed.directory().parent());
+    }
+}
+
+fn save_displaced(environment: &LogEnvironment, log_directory: Option<&Path>) {
+    // A second caller waits, because its error may end the process.
+    let _turn = environment.rescue_turn.lock();
+    let mut rescue = Rescue { environment, disk: &*environment.disk, strays: BTreeMap::new() };
+    for (segment, file) in displaced(environment, log_directory) {
+        // Its log may have released it while others were copied.
+        if needs_rescue(&segment) {
+            report(&segment, rescue.save(&segment, &*file));
+            segment.presence.is_rescued.store(true, Ordering::SeqCst);
+        }
+    }
+}
+
+/// The segments to save, in one log directory or in all. Those of a log directory that is gone have nowhere to go.
+fn displaced(environment: &LogEnvironment, log_directory: Option<&Path>) -> Vec<(Arc<Segment>, Arc<dyn File>)> {
+    let disk = &*environment.disk;
     let mut displaced = Vec::new();
     for segment in environment.segment_cache.segments() {
-        if segment.directory().parent() == Some(log_directory)
+        if let Some(parent) = segment.directory().parent()
+            && log_directory.is_none_or(|it| it == parent)
             && let Some(file) = segment.open_file()
-            && segment.locate(&*environment.disk, Some(&file)).is_err_and(|error| is_displaced(&error))
+            && segment.locate(disk, Some(&file)).is_err_and(|error| is_displaced(&error))
+            && disk.stat(parent).is_ok()
+            && needs_rescue(&segment)
         {
             displaced.push((segment, file));
         }
     }
+    displaced
+}
 
-    let mut rescue = Rescue { environment, disk: &*environment.disk, log_directory, strays: BTreeMap::new() };
-    for (segment, file) in displaced {
-        if segment.is_file_expected() && !segment.presence.is_rescued.swap(true, Ordering::SeqCst) {
-            report(&segment, rescue.save(&segment, &*file));
-        }
-    }
+fn needs_rescue(segment: &Segment) -> bool {
+    segment.is_file_expected() && !segment.presence.is_rescued.load(Ordering::SeqCst)
 }
 
 struct Rescue<'a> {
     environment: &'a LogEnvironment,
     disk: &'a dyn Disk,
-    log_directory: &'a Path,
     /// The stray directory of each partition directory that has needed one.
     strays: BTreeMap<PathBuf, PathBuf>,
 }
@@ -89,9 +116,10 @@ impl Rescue<'_> {
             return Err(Error::invalid_file(segment.directory(), "it is not the directory of a partition"));
         };
         // Without this file, the path may be the empty mount point of a disk that is gone.
-        self.disk.stat(&self.log_directory.join(META_PROPERTIES_FILE))?;
+        self.disk.stat(&segment.directory().with_file_name(META_PROPERTIES_FILE))?;
 
-        let stray = self.log_directory.join(PartitionFolder::stray_name(&partition, &*self.environment.entropy));
+        let stray =
+            segment.directory().with_file_name(PartitionFolder::stray_name(&partition, &*self.environment.entropy));
         disk::ensure_dir(self.disk, &stray)?;
         if let Some(&topic_id) = segment.presence.topic_id.get() {
             partition_metadata::write(

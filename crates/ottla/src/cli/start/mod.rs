@@ -166,6 +166,7 @@ async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Re
             Ok(())
         }
         Some(failure) => {
+            node.save_removed_segments().await;
             // A task that is stuck in a failed disk never ends: the process ends without it.
             let _ = timer::timeout(KILL_MAX, node.kill()).await;
             Err(failure)

@@ -75,6 +75,11 @@ impl Rebuild {
         image.apply(&restored.records, metadata_offset)
     }
 
+    /// True for an ACL that [`Rebuild::denies_all`] adds.
+    pub fn is_denial(acl: &Acl) -> bool {
+        *acl == denial(acl.resource_type)
+    }
+
     fn add_topic(&self, context: &Context<'_>, image: &mut Image, topic: &RebuiltTopic) {
         let RebuiltTopic { name, topic_id, .. } = topic.clone();
         let old = context.image.topics.by_id(topic_id);

@@ -1,6 +1,6 @@
 //! Checks of the security settings, for startup and for `ottla config check`.
 
-use ottla_metadata::Image;
+use ottla_metadata::{Image, Rebuild};
 use ottla_security::audit::Audit;
 use ottla_security::client::ClientSecurity;
 use ottla_security::tls::Usage;
@@ -64,7 +64,9 @@ fn registry_warning(settings: &BrokerSettings) -> Option<&'static str> {
 /// Warns if the settings leave the cluster's ACLs without effect, or allow no principal to create the first one.
 pub(super) fn warn_about_acls(BrokerSettings { authorization, .. }: &BrokerSettings, image: &Image) {
     let is_closed = authorization.super_users().next().is_none() && !authorization.allow_everyone_if_no_acl_found;
-    match (authorization.has_authorizer(), image.acls.is_empty()) {
+    // A rebuild leaves ACLs on a node that may never have had an authorizer, and cannot delete them without one.
+    let has_no_own_acls = image.acls.iter().all(Rebuild::is_denial);
+    match (authorization.has_authorizer(), has_no_own_acls) {
         (false, false) => tracing::warn!(
             code = "acls-not-enforced",
             "the cluster has ACLs, but this node has no authorizer and allows all requests: set authorizer.class.name"

@@ -109,8 +109,11 @@ fn rebuild(
         remains.image.apply(&RestoreCluster { now }.decide(&context).records, metadata_offset)
     } else {
         check_confirmed(settings, stored.as_ref(), confirmed)?;
-        let Survey { topics, missing_partitions, dropped_topics } = Survey::run(directories, settings, &context)?;
+        let survey = Survey::run(directories, settings, &context)?;
         let LoggedIds { leader_epoch_max, producer_id_max } = LoggedIds::read(directories)?;
+        survey.record_losses(directories)?;
+        let Survey { topics, missing_partitions, dropped_topics } = survey;
+
         // Without an authorizer too: the node may be started with settings that this command was not given.
         let denies_all =
             !settings.authorization.has_authorizer() || settings.authorization.allow_everyone_if_no_acl_found;

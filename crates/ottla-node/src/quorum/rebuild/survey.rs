@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, ensure};
-use ottla_base::{DirectoryId, PartitionIndex, TopicId, TopicName, TopicPartition, Uuid};
+use ottla_base::{DirectoryId, Offset, PartitionIndex, TopicId, TopicName, TopicPartition, Uuid};
 use ottla_broker::coordinators::new_topic;
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_metadata::{Context, RebuiltTopic};
@@ -15,6 +15,9 @@ use crate::logs::LogDirectories;
 
 /// The most partitions of a topic that may be missing. A name such as `backup-20250101` must not create millions.
 const MISSING_MAX: usize = 1_000;
+
+/// The assumed end of a log that has left no trace. From offset 0, its groups would skip new records.
+const UNKNOWN_END: Offset = Offset(100_000_000);
 
 /// The topics to rebuild.
 #[derive(Default)]
@@ -64,6 +67,24 @@ impl Survey {
             survey.add_topic(name, traces, directories, settings, context)?;
         }
         Ok(survey)
+    }
+
+    /// Gives each missing partition a recovery point, so that the start reports its loss and continues behind it.
+    pub(super) fn record_losses(&self, directories: &LogDirectories) -> anyhow::Result<()> {
+        let assigned: BTreeMap<_, _> = self.topics.iter().map(|topic| (&topic.name, &topic.directories)).collect();
+        for directory in directories.data() {
+            let mut points = directory.read_checkpoint(Checkpoint::RecoveryPoint).unwrap_or_default();
+            let known = points.len();
+            for missing in &self.missing_partitions {
+                if assigned[&missing.topic][missing.partition.0 as usize] == directory.id() {
+                    points.entry(missing.clone()).or_insert(UNKNOWN_END);
+                }
+            }
+            if points.len() > known {
+                directory.write_checkpoint(Checkpoint::RecoveryPoint, &points)?;
+            }
+        }
+        Ok(())
     }
 
     fn add_topic(

@@ -66,8 +66,8 @@ fn losses(rebuilt: &Rebuilt) -> Vec<String> {
     ];
     if rebuilt.denies_all {
         lines.push(
-            "with an authorizer, only super users have access: add your ACLs again, then remove those that deny User:* \
-             everything"
+            "with an authorizer, only super users have access: add your ACLs again, then run \
+             `ottla acl delete --user '*' --deny --operation all`"
                 .to_owned(),
         );
     }

@@ -1,1 +1,143 @@
-//! Remedies.
+//! Files that are removed under a running node, and the rebuild of a single node's metadata.
+#![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::Result;
+use testkit::{Broker, Launcher, OttlaCli, wait};
+
+const QUORUM: &str = "__cluster_metadata-0";
+const SEGMENT: &str = "00000000000000000000.log";
+const AUTHORIZER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+
+#[test]
+fn a_restart_serves_the_segments_that_a_cleanup_job_has_removed() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    for topic in ["busy", "idle"] {
+        run(&broker, &format!("produce {topic} --partition 0"), "kept\n")?;
+    }
+    for directory in ["busy-0", "idle-0", "__cluster_metadata-0/log"] {
+        fs::remove_file(broker.data_dir().join(directory).join(SEGMENT))?;
+    }
+    run(&broker, "produce busy --partition 0 --timeout 1", &"x".repeat(300_000)).expect_err("its sync does not count");
+    broker.wait_for_log("segment-removed");
+    wait::until("the node exits", || (!broker.is_running()).then_some(()));
+
+    let broker = Launcher::default().data_dir(broker.data_dir()).start()?;
+    for topic in ["busy", "idle"] {
+        assert!(run(&broker, &format!("consume {topic} --from beginning --exit"), "")?.starts_with("kept\n"));
+    }
+    Ok(())
+}
+
+#[test]
+fn a_rebuild_keeps_records_and_committed_offsets() -> Result<()> {
+    let accidents: [fn(&Path) -> std::io::Result<()>; 4] = [
+        |quorum| {
+            let path = quorum.join("log").join(SEGMENT);
+            let mut bytes = fs::read(&path)?;
+            let middle = bytes.len() / 2;
+            bytes[middle..middle + 64].fill(0xff);
+            fs::write(path, bytes)
+        },
+        |quorum| fs::write(quorum.join("quorum-state"), "corrupt"),
+        |quorum| fs::remove_dir_all(quorum),
+        |quorum| fs::remove_dir_all(quorum).and_then(|()| fs::create_dir(quorum)),
+    ];
+    let mut broker = Launcher::default().setting("group.initial.rebalance.delay.ms", 0).start()?;
+    run(&broker, "topic create t --partitions 1", "")?;
+    run(&broker, "produce t", "first\n")?;
+    let consume = "consume t --group g --from beginning --exit";
+    assert_eq!(run(&broker, consume, "")?, "first\n");
+    rebuild(&broker, &[]).expect_err("the node runs");
+
+    for accident in accidents {
+        run(&broker, "produce t", "before\n")?;
+        broker.stop()?;
+        accident(&broker.data_dir().join(QUORUM))?;
+        let error = Launcher::default().data_dir(broker.data_dir()).start().err().expect("it has no metadata");
+        assert!(format!("{error:#}").contains("`ottla quorum rebuild`"), "{error:#}");
+
+        rebuild(&broker, &[])?;
+        broker.start()?;
+        run(&broker, "produce t", "after\n")?;
+        assert_eq!(run(&broker, consume, "")?, "before\nafter\n");
+    }
+    run(&broker, "cluster resume-deletion --yes", "")?;
+    wait::until("no problem is left", || run(&broker, "cluster describe", "").ok());
+    Ok(())
+}
+
+#[test]
+fn a_rebuild_opens_nothing_that_lost_acls_have_closed() -> Result<()> {
+    let open = || Launcher::default().settings([AUTHORIZER, "allow.everyone.if.no.acl.found=true"]);
+    let mut broker = open().start()?;
+    run(&broker, "produce t", "secret\n")?;
+    run(&broker, "acl add --user owner --producer --topic t", "")?;
+    broker.kill()?;
+    fs::remove_dir_all(broker.data_dir().join(QUORUM))?;
+    rebuild(&broker, &[])?;
+    broker.start()?;
+    let consume = "consume t --from beginning --exit";
+    run(&broker, consume, "").expect_err("everything is denied");
+    broker.stop()?;
+
+    let mut as_super_user = open().setting("super.users", "User:ANONYMOUS").data_dir(broker.data_dir()).start()?;
+    run(&as_super_user, "acl delete --user * --deny --operation all --yes", "")?;
+    as_super_user.stop()?;
+    broker.start()?;
+    assert_eq!(run(&broker, consume, "")?, "secret\n");
+    Ok(())
+}
+
+#[test]
+fn a_rebuild_asks_for_what_the_files_cannot_tell() -> Result<()> {
+    let mut broker =
+        Launcher::default().setting("sasl.scram.initial.users", "SCRAM-SHA-512=[name=admin,password=first]").start()?;
+    run(&broker, "produce t --partition 0", "kept\n")?;
+    run(&broker, "cluster upgrade --yes", "")?;
+    broker.stop()?;
+    let data = broker.data_dir().to_owned();
+    fs::remove_dir_all(data.join(QUORUM))?;
+    fs::create_dir(data.join("copy-0"))?;
+    fs::copy(data.join("t-0/partition.metadata"), data.join("copy-0/partition.metadata"))?;
+
+    let flags = ["--single-node", "--trust-static-security"];
+    for (given, expected) in [flags[0], flags[1], "have the same topic id"].into_iter().enumerate() {
+        let error = rebuild(&broker, &flags[..given]).expect_err(expected);
+        assert!(format!("{error:#}").contains(expected), "{error:#}");
+    }
+    fs::remove_dir_all(data.join("copy-0"))?;
+    rebuild(&broker, &flags)?;
+    broker.start()?;
+    assert_eq!(run(&broker, "consume t --from beginning --exit", "")?, "kept\n");
+    Ok(())
+}
+
+#[test]
+fn a_partition_that_is_lost_with_the_metadata_is_a_reported_loss() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    run(&broker, "topic create t --partitions 2", "")?;
+    broker.stop()?;
+    fs::remove_file(broker.data_dir().join("recovery-point-offset-checkpoint"))?;
+    for lost in [QUORUM, "t-0"] {
+        fs::remove_dir_all(broker.data_dir().join(lost))?;
+    }
+    assert!(rebuild(&broker, &[])?.contains("whose records are gone: t-0"));
+    broker.start()?;
+    let describe = || OttlaCli::new(broker.bootstrap()).run_to_end(&["cluster", "describe"], b"").ok();
+    wait::until("the loss is a problem", || describe().filter(|output| output.stdout.contains("acknowledge-loss")));
+    Ok(())
+}
+
+fn run(broker: &Broker, command: &str, input: &str) -> Result<String> {
+    OttlaCli::new(broker.bootstrap()).run(&Vec::from_iter(command.split(' ')), input.as_bytes())
+}
+
+fn rebuild(broker: &Broker, flags: &[&str]) -> Result<String> {
+    let overrides = broker.overrides();
+    let mut arguments = [&["quorum", "rebuild", "--yes"], flags].concat();
+    arguments.extend(overrides.iter().map(String::as_str));
+    OttlaCli::offline().run(&arguments, b"")
+}

@@ -7,6 +7,7 @@ use std::time::Duration;
 use ottla_base::{BrokerEpoch, BrokerId, Clock};
 use ottla_broker::PublishedImage;
 use ottla_controller::RegistrationState;
+use ottla_metadata::Image;
 use ottla_net::timer;
 use ottla_peer::Heartbeats;
 use ottla_replica::Replicas;
@@ -36,6 +37,9 @@ const SUPERSEDED: &str =
 const UNREGISTERED: &str = "this broker is no longer registered, after `ottla quorum recover` or `ottla broker unregister`: restart it, \
      and it rejoins with its data";
 
+const EPOCHS_WENT_BACK: &str =
+    "the recovered metadata has older leader epochs than this broker: restart it, and it rejoins with its data";
+
 /// The membership of one registration of the broker.
 #[derive(Debug)]
 pub(crate) struct Membership {
@@ -63,6 +67,7 @@ impl Membership {
         let published = PublishedImage::new(publisher.published());
         let (mut responses, images) = (heartbeats.answers(), published.clone());
         let (excluded, exclusion) = watch::channel(None);
+        context.scope.spawn(exclude_if_epochs_go_back(publisher.published(), excluded.clone()));
         let rejoin_task = context.scope.spawn(async move {
             let mut unfenced_at = timer::now();
             while responses.changed().await.is_ok() {
@@ -163,4 +168,30 @@ impl Membership {
         let mut responses = self.heartbeats.answers();
         while timer::timeout(RESPONSE_MAX, responses.changed()).await.is_ok_and(|changed| changed.is_ok()) {}
     }
+}
+
+/// A second recovery from one backup may have lower epochs than the first. Open replicas ignore those, so they have to
+/// be opened again before the controller can learn their epochs.
+async fn exclude_if_epochs_go_back(
+    mut images: watch::Receiver<Arc<Image>>,
+    excluded: watch::Sender<Option<&'static str>>,
+) {
+    let mut before = images.borrow_and_update().clone();
+    while images.changed().await.is_ok() {
+        let image = images.borrow_and_update().clone();
+        let is_recovered = before.generation.is_some() && before.generation_id() != image.generation_id();
+        if is_recovered && !have_all_epochs_risen(&before, &image) {
+            excluded.send_replace(Some(EPOCHS_WENT_BACK));
+        }
+        before = image;
+    }
+}
+
+fn have_all_epochs_risen(before: &Image, after: &Image) -> bool {
+    after.topics.iter().all(|topic| {
+        topic.indexed_partitions().all(|(index, new)| {
+            let old = before.partition(topic.topic_id, index);
+            old.is_none_or(|old| old.leader_epoch < new.leader_epoch && old.partition_epoch < new.partition_epoch)
+        })
+    })
 }

@@ -59,7 +59,8 @@ pub fn describe(problem: Problem) -> String {
         Problem::LostRecords { broker, losses } => lost_records(broker, &losses),
         Problem::SetAsideRecords(disk) if disk.findings.strays.iter().any(|stray| stray.is_forgotten) => format!(
             "broker {} has set aside replicas that the metadata has forgotten, and that may be the only copies: keep \
-             the stray directories in {}, and run `ottla log stray adopt TOPIC` for {}",
+             the stray directories in {}, and run `ottla log stray adopt TOPIC` for {}; add `--as NAME` if the \
+             topic has records again",
             disk.broker,
             disk.path.display(),
             forgotten_topics(&disk)

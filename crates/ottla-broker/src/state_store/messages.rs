@@ -165,7 +165,7 @@ mod tests {
         let expected =
             b"\x0a\x01\x01\x10\x02\x18\x03\x20\x04\x28\x05\x30\x06\x3a\x06\x0a\x01k\x12\x01v\x40\x08\x48\x01";
         assert_eq!(call.encode_to_vec(), expected);
-        let reply = StateReply { error_code: 1, token: 2, entries };
+        let reply = StateReply { error_code: 1, token: 2, entries, ..StateReply::default() };
         assert_eq!(reply.encode_to_vec(), b"\x08\x01\x10\x02\x1a\x06\x0a\x01k\x12\x01v");
     }
 }

@@ -185,7 +185,7 @@ mod tests {
 
     #[test]
     fn a_forgotten_topic_returns_with_its_id_and_names_the_partitions_without_a_copy() {
-        let mut cluster = Cluster::of(3);
+        let mut cluster = Cluster::of(4);
         let topic_id = TopicId(Uuid([7; 16]));
         assert_eq!(cluster.submit(&adoption(topic_id, 1, &[3, 1])), Ok(vec![PartitionIndex(0)]));
         let adopted = cluster.image.partition(topic_id, PartitionIndex(1)).unwrap();
@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn an_existing_partition_is_adopted_once_and_only_from_its_own_topic() {
-        let mut cluster = Cluster::of(3);
+        let mut cluster = Cluster::of(4);
         cluster.create_on("t", &[1, 2], &[]);
         let topic_id = cluster.image.topics.by_name("t").unwrap().topic_id;
         cluster.submit(&adoption(TopicId(Uuid([7; 16])), 0, &[3])).unwrap_err();

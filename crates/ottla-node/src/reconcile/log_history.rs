@@ -20,6 +20,8 @@ pub(super) fn prepare_claim(
     let redundancy = match expected {
         Expected { is_replicated: true, .. } => Redundancy::Replicas,
         Expected { is_mirrored: true, .. } => Redundancy::MirrorSource,
+        // A log that continued alone would be elected, and its new records would prevent an adoption.
+        Expected { may_be_elsewhere: true, .. } if !logs.may_have_records(name) => Redundancy::Replicas,
         Expected { .. } => Redundancy::None,
     };
     let was_clean = directory.clean_shutdown().is_some();

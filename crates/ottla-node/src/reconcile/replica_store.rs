@@ -34,6 +34,8 @@ pub(super) struct Expected {
     pub(super) is_old: bool,
     pub(super) has_durable_acks: bool,
     pub(super) is_mirrored: bool,
+    /// True if a recovery may have undone a reassignment, so that another broker has the records.
+    pub(super) may_be_elsewhere: bool,
 }
 
 impl ReplicaStore {

@@ -7,7 +7,8 @@ use ottla_base::{LeaderEpoch, Offset};
 use ottla_records::TransactionResult;
 
 use super::fixture::*;
-use crate::disk::sim::{Judge, Promises, SimDisk};
+use crate::disk::sim::SimDisk;
+use crate::disk::sim::judge::{Judge, Promises};
 use crate::disk::{atomic_write, read_file};
 use crate::{Log, LogHistory, LogOpenOptions, Redundancy, Salvage, SalvageReport};
 
@@ -46,8 +47,14 @@ fn salvage(disk: &SimDisk) -> SalvageReport {
 fn open(fixture: &Fixture, was_clean: bool, redundancy: Redundancy) -> Log {
     let (mut log, mut recovered) = fixture.open_with(LogOpenOptions { was_clean, ..fixture.open_options(RECORDS) });
     let end = Offset(RECORDS);
-    let history =
-        LogHistory { log_start_offset: None, durable_offset: end, high_watermark: end, was_clean, redundancy };
+    let history = LogHistory {
+        log_start_offset: None,
+        durable_offset: end,
+        high_watermark: end,
+        has_lost_recovery_point: false,
+        was_clean,
+        redundancy,
+    };
     log.find_losses(&mut recovered, history, NOW).unwrap();
     log
 }

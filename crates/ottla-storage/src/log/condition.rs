@@ -74,7 +74,8 @@ impl Integrity {
         Integrity {
             topic_id: on_file.map(|file| file.topic_id),
             corruption: recovered.corrupt_at.map(|at| Corruption { at, recovery_point }),
-            first_gap: recovered.missing.first().map(|gap| gap.start),
+            // A new log has no records behind the missing ones.
+            first_gap: recovered.missing.first().filter(|_| !recovered.created).map(|gap| gap.start),
             condition,
             marked: on_file.map_or(Condition::Sound, |file| file.condition),
         }

@@ -175,6 +175,7 @@ impl Log {
             let margin = if history.was_clean { 0 } else { OFFSETS_SKIPPED };
             let skipped = end..known_end.max(history.high_watermark).min(end + GAP_MAX) + margin;
             self.add_loss(skipped.clone(), LossState::Pending)?;
+            self.set_cut_end_aside()?;
             self.skip_to(skipped.end, now)?;
         }
         self.append_empty_batch(now)

@@ -12,6 +12,7 @@ use crate::disk::{self, Open, atomic_write, file_len, remove_tree};
 use crate::error::{Error, Result};
 use crate::formats::file_names::{self, CUT, LOG};
 use crate::formats::partition_metadata::{self, PartitionMetadata};
+use crate::recovery::salvage::find_whole_batch;
 use crate::segment::segments_from;
 use crate::set_aside::{REASON, UNVERIFIED};
 use crate::{PartitionFolder, SetAside, SetAsideReason};
@@ -61,6 +62,26 @@ impl Log {
         }
     }
 
+    /// Moves the `.cut` files behind the log's end to a stray directory, durably, if they have an intact batch. They are
+    /// known to hold acknowledged records, and must not expire.
+    pub(super) fn set_cut_end_aside(&self) -> Result<()> {
+        let mut files = Vec::new();
+        for entry in self.disk().list(&self.directory)? {
+            let base_offset = file_names::offset_of(&entry.name, CUT).filter(|at| *at >= self.log_end_offset());
+            let Some(base_offset) = base_offset else { continue };
+            let path = self.directory.join(entry.name);
+            let file = self.disk().open(&path, Open::Read)?;
+            let bytes = 0..file.len()?;
+            if find_whole_batch(&*file, bytes.clone(), base_offset)?.is_some() {
+                files.push(Removed { path, base_offset, bytes });
+            }
+        }
+        if !files.is_empty() {
+            self.set_aside(&files, Offset::MAX, SetAsideReason::BehindLoss)?;
+        }
+        Ok(files.iter().try_for_each(|file| self.disk().remove_file(&file.path))?)
+    }
+
     /// The bytes from the batch with `from` on. They include those behind corruption, which are no part of the log.
     fn files_from(&self, from: Offset) -> Result<Vec<Removed>> {
         let mut removed = Vec::new();
@@ -103,8 +124,13 @@ impl Log {
                 partition_metadata::write(disk, &unfinished, PartitionMetadata { topic_id, condition })?;
             }
             atomic_write(disk, &unfinished.join(REASON), format!("{reason}\n").as_bytes())?;
-            // In a compacted log, a record that the leader never had looks like one that it has removed.
-            if reason == SetAsideReason::Refetched || self.config.compaction.is_none() {
+            let may_come_back = match reason {
+                // In a compacted log, a record that the leader never had looks like one that it has removed.
+                SetAsideReason::Diverged => self.config.compaction.is_none(),
+                SetAsideReason::Refetched => true,
+                SetAsideReason::BehindLoss => false,
+            };
+            if may_come_back {
                 atomic_write(disk, &unfinished.join(UNVERIFIED), format!("{high_watermark}\n").as_bytes())?;
             }
             self.save(removed, &unfinished, LOG)?;

@@ -36,13 +36,15 @@ pub use verify::{Replacement, Verification};
 pub(crate) const REASON: &str = "reason";
 pub(crate) const UNVERIFIED: &str = "unverified";
 
-/// The reason for which a follower truncates its log.
+/// The reason for which records leave a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SetAsideReason {
     /// The leader does not have the records.
     Diverged,
     /// The follower fetches the records again, because its log is corrupt or has missed tombstones.
     Refetched,
+    /// Recovery has truncated them together with missing ones, and there is no other replica.
+    BehindLoss,
 }
 
 impl fmt::Display for SetAsideReason {
@@ -50,6 +52,7 @@ impl fmt::Display for SetAsideReason {
         f.write_str(match self {
             SetAsideReason::Diverged => "acknowledged records that the leader does not have",
             SetAsideReason::Refetched => "records of a corrupt or incomplete replica that are not re-replicated yet",
+            SetAsideReason::BehindLoss => "records that log recovery found behind missing or corrupt ones",
         })
     }
 }

@@ -124,6 +124,8 @@ fn the_names_of_files_show_a_loss_after_a_crash_without_a_checkpoint() {
         let log = open(&fixture, 0, history);
         assert_eq!(log.losses().first().map(|lost| lost.start.0), lost_from);
         assert!(log.log_end_offset() >= Offset(12));
+        let has_stray = fixture.disk.list("/data".as_ref()).unwrap().iter().any(|it| it.name.ends_with("-stray"));
+        assert_eq!(has_stray, segments == [4], "the segment behind the gap must not expire");
     }
 }
 

@@ -25,7 +25,7 @@ use tokio::sync::watch;
 
 use super::removal::{Disposal, RemovedReplica};
 use super::replica_store::{Expected, ReplicaStore, no_space};
-use super::roles::{Roles, may_change_roles};
+use super::roles::{Roles, may_change_roles, only_reserves_schema_id};
 use crate::lifecycle::NodeContext;
 use crate::logs::{PlacementError, Recorded, Storage};
 use crate::quorum::Quorum;
@@ -121,7 +121,7 @@ impl MetadataPublisher {
         for (older, topic) in &changes.changed {
             missing.extend(self.change_topic(&image, older, topic));
         }
-        if are_settings_new {
+        if are_settings_new && !only_reserves_schema_id(&before, &image) {
             self.store.logs.keep_free(self.store.settings.get().storage.log_dir_min_free_bytes);
             self.reconfigure_all(&image);
         }

@@ -115,5 +115,18 @@ fn writer(topic: &Topic, index: PartitionIndex) -> Writer {
 /// True if the roles of replicas can differ between two images though their partitions do not: a leader counts a replica by its broker's
 /// registration, and `min.insync.replicas` may be the cluster's.
 pub(super) fn may_change_roles(older: &Image, newer: &Image) -> bool {
-    older.brokers != newer.brokers || older.broker_configs != newer.broker_configs
+    older.brokers != newer.brokers || !configs_of_replicas(older).eq(configs_of_replicas(newer))
+}
+
+/// True if the settings differ only by a reserved schema id, which concerns no replica.
+pub(super) fn only_reserves_schema_id(older: &Image, newer: &Image) -> bool {
+    older.schema_id_min() != newer.schema_id_min()
+        && older.features == newer.features
+        && !may_change_roles(older, newer)
+}
+
+/// The dynamic settings of brokers, without the one that changes with each new schema.
+fn configs_of_replicas(image: &Image) -> impl Iterator<Item = (&Option<BrokerId>, (&String, &String))> {
+    let all = image.broker_configs.iter().flat_map(|(owner, configs)| configs.iter().map(move |it| (owner, it)));
+    all.filter(|(_, (name, _))| *name != ottla_metadata::SCHEMA_ID_MIN)
 }

@@ -42,9 +42,9 @@ pub use decide::{
     QuotaAlteration, RECORDS_PER_REQUEST_MAX, RaiseStartCounter, Reassignment, Rebuild, RebuiltTopic, RecoverQuorum,
     RegisterBroker, RegisterController, RegisterDeletionDefaults, RegisteredBroker, RemoveExpiredTokens,
     ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport, ReportCopies, ReportReplicas, ResignReplicas,
-    Resignation, ResourceChange, RestoreCluster, SetTokenExpiry, SettleVote, ShutDownBroker, TopicReference,
-    TopicsChange, UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures, effective_min_isr,
-    internal_replication_factor, skip_epoch, skip_schema_id, unclean_election,
+    Resignation, ResourceChange, RestoreCluster, SeenMetadata, SetTokenExpiry, SettleVote, ShutDownBroker,
+    TopicReference, TopicsChange, UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures,
+    effective_min_isr, internal_replication_factor, skip_epoch, skip_schema_id, unclean_election,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{

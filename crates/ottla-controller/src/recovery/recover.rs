@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::vote::RaftLeaderId;
 use ottla_base::{Generation, Offset};
-use ottla_metadata::{Context, Decide, Decision, RecoverQuorum};
+use ottla_metadata::{Context, Decide, Decision, RecoverQuorum, SeenMetadata};
 
 use crate::raft::snapshot::SnapshotFile;
 use crate::raft::types::{LeaderId, LogId, Membership, SnapshotMeta, StoredMembership, Vote, Voter};
@@ -39,9 +39,7 @@ pub struct Recovered {
 
 /// Makes the node of `options`, which is stopped, the only voter of its quorum. Blocks. The caller has the lock of the surrounding log
 /// directory, and the operator's word that the other voters do not come back as a majority: two clusters would go on from one.
-///
-/// The recovery also ends the generations that the node has `seen`.
-pub fn recover(options: &Options, seams: &Seams, seen: Vec<Generation>) -> Result<Recovered, RecoverError> {
+pub fn recover(options: &Options, seams: &Seams, seen: SeenMetadata) -> Result<Recovered, RecoverError> {
     let failed = |reason: String| StartError::Files { directory: options.directory.clone(), reason };
     let Opened { store, mut machine, is_abstaining } = repair::open_marked(options, seams)?;
     if is_abstaining {

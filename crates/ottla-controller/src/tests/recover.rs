@@ -16,7 +16,7 @@ use crate::{RecoverError, Recovered};
 
 fn recover_on(disk: &Arc<SimDisk>, node_id: i32) -> Result<Recovered, RecoverError> {
     let (_scope, seams) = Node::surroundings(disk, 1);
-    recover(&options(node_id), &seams, Vec::new())
+    recover(&options(node_id), &seams, Default::default())
 }
 
 /// Has three voters record some requests. Returns the image of one of them, and its disk; the others are lost.

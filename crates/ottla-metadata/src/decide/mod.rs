@@ -62,7 +62,7 @@ pub use producer_ids::{AllocateProducerIds, ProducerIdBlock};
 pub use quotas::{AlterClientQuotas, QuotaAlteration};
 pub use reassignments::{AlterPartitionReassignments, Reassignment};
 pub use rebuild::{Rebuild, RebuiltTopic};
-pub use recovery::{RecoverQuorum, RestoreCluster};
+pub use recovery::{RecoverQuorum, RestoreCluster, SeenMetadata};
 pub use resignations::{ReplicaFault, ResignReplicas, Resignation};
 pub use settings::{Defaults, effective_min_isr, internal_replication_factor, unclean_election};
 pub use skipped_ids::{skip_epoch, skip_schema_id};

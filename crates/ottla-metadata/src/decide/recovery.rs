@@ -1,10 +1,10 @@
 //! RestoreCluster and RecoverQuorum: a cluster continues from metadata that may lack its newest changes.
 
-use ottla_base::{Generation, Timestamp};
+use ottla_base::{Generation, LeaderEpoch, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::levels::new_generation;
-use super::skipped_ids::{skip_epochs, skip_producer_id, skip_schema_id};
+use super::skipped_ids::{skip_epochs, skip_logged_epoch, skip_producer_id, skip_schema_id};
 use super::{Context, Decide, Decision};
 use crate::{
     BrokerRegistrationChangeRecord, ConfigRecord, ConfigResource, DELETION_PAUSED, Mirror, MirrorState, Partition,
@@ -37,14 +37,30 @@ impl Decide for RestoreCluster {
 pub struct RecoverQuorum {
     /// The wall clock.
     pub now: Timestamp,
-    /// The generations that the node has seen. Restored metadata may not know the newest.
-    pub seen: Vec<Generation>,
+    /// The node's knowledge beyond its metadata.
+    pub seen: SeenMetadata,
+}
+
+/// The facts that a node has stored outside its metadata log, which may be an older copy.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SeenMetadata {
+    /// The generations. The recovery ends them all.
+    pub generations: Vec<Generation>,
+    /// The highest leader epoch of any partition.
+    pub leader_epoch_max: Option<LeaderEpoch>,
 }
 
 impl RecoverQuorum {
     /// A recovery by a node that knows no more than its metadata.
     pub fn at(now: Timestamp) -> RecoverQuorum {
-        RecoverQuorum { now, seen: Vec::new() }
+        RecoverQuorum { now, seen: SeenMetadata::default() }
+    }
+
+    fn beyond_seen_epochs(&self, partition: Partition) -> Partition {
+        match self.seen.leader_epoch_max {
+            Some(seen) if seen >= partition.leader_epoch => skip_logged_epoch(&partition, seen),
+            _ => partition,
+        }
     }
 }
 
@@ -55,11 +71,12 @@ impl Decide for RecoverQuorum {
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
         let image = context.image;
         if image.metadata_level() < 2 {
-            return Decision { records: RestoreCluster { now: self.now }.decide(context).records, response: None };
+            let records = after_rollback(context, self.now, |partition| self.beyond_seen_epochs(partition));
+            return Decision { records, response: None };
         }
 
         let mut generation = new_generation(context);
-        for seen in &self.seen {
+        for seen in &self.seen.generations {
             if !generation.earlier.contains(seen) {
                 generation.earlier.push(*seen);
             }
@@ -78,13 +95,14 @@ impl Decide for RecoverQuorum {
             records.push(Record::BrokerRegistrationChange(change));
         }
 
-        records.extend(after_rollback(context, self.now, without_leader));
+        records
+            .extend(after_rollback(context, self.now, |partition| without_leader(self.beyond_seen_epochs(partition))));
         Decision { records, response }
     }
 }
 
 /// The records that make older metadata safe to continue from. `change` is applied to every partition.
-fn after_rollback(context: &Context<'_>, now: Timestamp, change: fn(Partition) -> Partition) -> Vec<Record> {
+fn after_rollback(context: &Context<'_>, now: Timestamp, change: impl Fn(Partition) -> Partition) -> Vec<Record> {
     let Context { image, entropy, .. } = *context;
     let next_producer_id = skip_producer_id(image.next_producer_id, now, entropy);
     let mut records = vec![

@@ -17,6 +17,10 @@ const FLOOR_MAX: i32 = 2_000_000_000;
 /// The least number of epochs or schema ids that are skipped.
 pub(super) const MARGIN: i32 = 10_000;
 
+/// Above the floor, a skip grows by this step each second, and starts over after this cycle.
+const CYCLE_STEP: i32 = 32;
+const CYCLE_SECONDS: i32 = 4096;
+
 /// The bound of the random gap in schema ids.
 const SCHEMA_ID_GAP: u64 = 1_000_000;
 
@@ -28,7 +32,12 @@ const PRODUCER_ID_MARGIN: i64 = 1 << 40;
 
 /// An epoch beyond all that may have followed `epoch` until `now`.
 pub fn skip_epoch(epoch: i32, now: Timestamp) -> i32 {
-    let skipped = epoch.saturating_add(MARGIN).max(seconds_at(now));
+    let floor = seconds_at(now);
+    let mut skipped = epoch.saturating_add(MARGIN).max(floor);
+    if skipped > floor {
+        // An earlier skip has passed the floor. The time must still make a difference.
+        skipped = skipped.saturating_add(floor % CYCLE_SECONDS * CYCLE_STEP);
+    }
     skipped.min(FLOOR_MAX).max(epoch.saturating_add(1))
 }
 
@@ -73,6 +82,7 @@ mod tests {
     fn epochs_rise_with_any_clock_and_are_not_used_up() {
         let day = |n: i64| Timestamp(ORIGIN.0 + n * 86_400_000);
         assert_eq!([skip_epoch(7, day(1)), skip_epoch(7, day(2))], [86_400, 172_800]);
+        assert!(skip_epoch(86_400, Timestamp(day(1).0 + 1000)) > skip_epoch(86_400, day(1)) + 10);
         assert_eq!(skip_epoch(7, Timestamp(0)), 7 + MARGIN);
         assert_eq!(skip_epoch(7, Timestamp(i64::MAX)), FLOOR_MAX);
         assert_eq!(skip_epoch(FLOOR_MAX, day(1)), FLOOR_MAX + 1);

@@ -7,11 +7,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::Lane;
-use ottla_metadata::Position;
+use ottla_base::{Lane, LeaderEpoch};
+use ottla_metadata::{Image, Position, SeenMetadata};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_storage::LogDirectory;
 use ottla_storage::disk::{self, atomic_write, read_file};
+use serde::{Deserialize, Serialize};
 
 use super::Quorum;
 use crate::lifecycle::{DRAIN_MAX, NodeContext};
@@ -25,6 +26,15 @@ const WRITE_PAUSE: Duration = Duration::from_millis(20);
 
 /// The backoff after a failed write.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The content of the file.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Checkpoint {
+    #[serde(flatten)]
+    position: Position,
+    /// The highest leader epoch of any partition.
+    leader_epoch_max: Option<LeaderEpoch>,
+}
 
 /// The tasks that keep the files current.
 pub(crate) struct MetadataCheckpoints {
@@ -59,10 +69,11 @@ async fn keep_current(
     let mut is_stopping = false;
 
     while directory.health().failure().is_none() {
-        position = position.advanced_to(&images.borrow_and_update());
-        let (target, text) = (directory.clone(), encode(&position));
-        let write = move || atomic_write(&**target.disk(), &target.path().join(FILE_NAME), text.as_bytes());
-        let written = offload(&*context.environment.workers, Lane::Background, write).await;
+        let image = images.borrow_and_update().clone();
+        position = position.advanced_to(&image);
+        let (target, reached) = (directory.clone(), position.clone());
+        let written =
+            offload(&*context.environment.workers, Lane::Background, move || write(&target, reached, &image)).await;
         if is_stopping {
             return;
         }
@@ -85,20 +96,40 @@ async fn keep_current(
     }
 }
 
+fn write(directory: &LogDirectory, position: Position, image: &Image) -> disk::Result<()> {
+    let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
+    let leader_epoch_max = partitions.map(|partition| partition.leader_epoch).max();
+    let text = encode(&Checkpoint { position, leader_epoch_max });
+    atomic_write(&**directory.disk(), &directory.path().join(FILE_NAME), text.as_bytes())
+}
+
 /// The newest position in any directory. Blocks.
 pub(super) fn read(directories: &LogDirectories) -> disk::Result<Option<Position>> {
-    let mut positions = Vec::new();
+    Ok(read_newest(directories)?.map(|checkpoint| checkpoint.position))
+}
+
+/// The facts that a recovery has to continue beyond. Blocks.
+pub(super) fn read_seen(directories: &LogDirectories) -> disk::Result<SeenMetadata> {
+    let Some(Checkpoint { position, leader_epoch_max }) = read_newest(directories)? else {
+        return Ok(SeenMetadata::default());
+    };
+    let generations = position.earlier.into_iter().chain(position.generation).collect();
+    Ok(SeenMetadata { generations, leader_epoch_max })
+}
+
+fn read_newest(directories: &LogDirectories) -> disk::Result<Option<Checkpoint>> {
+    let mut checkpoints = Vec::new();
     for directory in directories.all() {
         let path = directory.path().join(FILE_NAME);
         let Some(bytes) = read_file(&**directory.disk(), &path, FILE_BYTES_MAX)? else { continue };
         match decode(&bytes) {
-            Some(position) => positions.push(position),
+            Some(checkpoint) => checkpoints.push(checkpoint),
             None => {
                 tracing::warn!(code = "metadata-checkpoint-corrupt", file = %path.display(), "ignored a corrupt metadata checkpoint")
             }
         }
     }
-    Ok(positions.into_iter().max_by_key(|position| (position.earlier.len(), position.offset)))
+    Ok(checkpoints.into_iter().max_by_key(|it| (it.position.earlier.len(), it.position.offset)))
 }
 
 /// Removes the files, so that the node accepts the metadata that it has. Blocks.
@@ -112,12 +143,12 @@ pub(super) fn remove(directories: &LogDirectories) -> disk::Result<()> {
     Ok(())
 }
 
-fn encode(position: &Position) -> String {
-    let json = serde_json::to_string(position).expect("a position has no map");
+fn encode(checkpoint: &Checkpoint) -> String {
+    let json = serde_json::to_string(checkpoint).expect("all keys are strings");
     format!("{json}\n{:08x}\n", crc32c::crc32c(json.as_bytes()))
 }
 
-fn decode(bytes: &[u8]) -> Option<Position> {
+fn decode(bytes: &[u8]) -> Option<Checkpoint> {
     let (json, checksum) = str::from_utf8(bytes).ok()?.split_once('\n')?;
     if u32::from_str_radix(checksum.trim(), 16) != Ok(crc32c::crc32c(json.as_bytes())) {
         return None;
@@ -135,13 +166,14 @@ mod tests {
     fn a_flipped_bit_never_gives_another_position() {
         let position =
             Position { generation: None, earlier: Vec::new(), term: Some(Uuid([7; 16])), offset: Offset(41) };
-        let bytes = encode(&position).into_bytes();
-        assert_eq!(decode(&bytes).as_ref(), Some(&position));
+        let checkpoint = Checkpoint { position, leader_epoch_max: Some(LeaderEpoch(3)) };
+        let bytes = encode(&checkpoint).into_bytes();
+        assert_eq!(decode(&bytes).as_ref(), Some(&checkpoint));
 
         for bit in 0..bytes.len() * 8 {
             let mut flipped = bytes.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
-            assert!(decode(&flipped).is_none_or(|decoded| decoded == position), "bit {bit}");
+            assert!(decode(&flipped).is_none_or(|decoded| decoded == checkpoint), "bit {bit}");
         }
     }
 }

@@ -17,8 +17,7 @@ pub fn recover_quorum(environment: &Environment, loaded: &Configuration) -> anyh
     let directories = LogDirectories::open(&environment.disk, &loaded.broker, &*environment.entropy)?;
     let directory = directories.metadata();
     let options = config::options(&loaded.broker, &loaded.layers, directory)?;
-    let stored = checkpoint::read(&directories)?;
-    let seen = stored.into_iter().flat_map(|it| it.earlier.into_iter().chain(it.generation)).collect();
+    let seen = checkpoint::read_seen(&directories)?;
     let recovered = ottla_controller::recover(&options, &config::seams(&scope, environment, directory), seen);
 
     // The logs of partitions are untouched, so their clean shutdown markers are restored.

@@ -99,7 +99,7 @@ fn a_controller_that_missed_a_recovery_gets_the_metadata_anew() {
         }
         let survivor = directories.remove(0);
         let scope = TaskScope::new("recovery", runtime::Handle::current(), Arc::new(SeededEntropy::new(3)));
-        recover(&options(1, survivor.directory_id), &seams(&scope, survivor.disk.clone()), Vec::new())
+        recover(&options(1, survivor.directory_id), &seams(&scope, survivor.disk.clone()), Default::default())
             .expect("it has the metadata");
         cluster.boot(1, survivor).await;
         assert_eq!(cluster.active().await, 1);

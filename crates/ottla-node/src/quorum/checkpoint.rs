@@ -1,4 +1,4 @@
-//! The file `metadata-checkpoint`: the [`Position`] that this node has reached. **This shapes bytes on disk.**
+//! The file `.cluster_position`: the [`Position`] that this node has reached. **This shapes bytes on disk.**
 //!
 //! Every log directory has one, beside the partitions and outside the metadata log, so that it outlives a restore of
 //! the metadata. It has a line of JSON, and a line with the CRC-32C of that in hexadecimal. It is written after each
@@ -18,7 +18,8 @@ use super::Quorum;
 use crate::lifecycle::{DRAIN_MAX, NodeContext};
 use crate::logs::LogDirectories;
 
-const FILE_NAME: &str = "metadata-checkpoint";
+/// No pattern for the metadata or for checkpoints matches this name, so the file is not restored along with them.
+const FILE_NAME: &str = ".cluster_position";
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The least time between two writes, so that a burst of changes shares one.

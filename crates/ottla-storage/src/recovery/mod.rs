@@ -332,7 +332,7 @@ impl Recovery<'_> {
         }
         let log_start_offset = self.drop_below_log_start(&mut segments, options.log_start_offset, end_offset)?;
         dirty_files.forget_before(segments[0].base_offset());
-        let durable_offset = recovery_point.min(end_offset).max(first);
+        let durable_offset = recovery_point.min(end_offset).max(segments[0].base_offset());
         Ok((self.finish(segments, replay, log_start_offset, end_offset, durable_offset, dirty_files), recovered))
     }
 

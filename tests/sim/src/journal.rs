@@ -130,7 +130,10 @@ pub struct RunLog {
     pub(crate) partition_states: BTreeSet<PartitionState>,
     /// The offset and value of each record that was acknowledged with acks=all, and that compaction must keep.
     pub(crate) acknowledged: BTreeMap<PartitionId, BTreeSet<(i64, Value)>>,
-    is_released_from_promises: bool,
+    /// The partitions of which faults may have destroyed acknowledged records.
+    lossy: BTreeSet<PartitionId>,
+    /// True if they may have destroyed the state of transactions.
+    may_lack_transactions: bool,
     keys: BTreeMap<(PartitionId, usize), Key>,
     next_value: u64,
     next_process: u32,
@@ -183,28 +186,41 @@ impl Journal {
         self.log.lock().trace.push(line);
     }
 
-    /// Records a violation, also in the trace, unless the cluster was released from its promises.
+    /// Records a violation, also in the trace.
     pub fn violation(&self, what: fmt::Arguments<'_>) {
-        match self.with_log(|log| log.is_released_from_promises) {
-            true => self.trace(format_args!("excused: {what}")),
-            false => self.firm_violation(what),
-        }
+        self.trace(format_args!("VIOLATION: {what}"));
+        self.log.lock().violations.push(format!("at {:?}: {what}", self.elapsed()));
     }
 
-    /// Notes that faults may have destroyed all copies of records. Clients may then see offsets and sequences go back.
-    pub(crate) fn release_from_promises(&self) {
-        self.log.lock().is_released_from_promises = true;
+    /// Records that offsets or sequences of `partition` have gone back or have a gap. Only a loss there excuses that.
+    pub(crate) fn sign_of_loss(&self, partition: PartitionId, what: fmt::Arguments<'_>) {
+        if self.with_log(|log| log.lossy.contains(&partition)) {
+            return self.trace(format_args!("excused: {what}"));
+        }
+        self.violation(what);
+    }
+
+    /// Notes that faults may have destroyed acknowledged records of `partition`.
+    pub(crate) fn allow_loss(&self, partition: PartitionId) {
+        self.log.lock().lossy.insert(partition);
+    }
+
+    /// Records that a coordinator has forgotten a producer. Only a loss in its topic excuses that.
+    pub(crate) fn sign_of_lost_transactions(&self, what: fmt::Arguments<'_>) {
+        if self.with_log(|log| log.may_lack_transactions) {
+            return self.trace(format_args!("excused: {what}"));
+        }
+        self.violation(what);
+    }
+
+    /// Notes that faults may have destroyed acknowledged records of `__transaction_state`.
+    pub(crate) fn allow_lost_transactions(&self) {
+        self.log.lock().may_lack_transactions = true;
     }
 
     /// Records that a record was acknowledged with acks=all.
     pub(crate) fn acknowledge(&self, partition: PartitionId, offset: i64, value: Value) {
         self.log.lock().acknowledged.entry(partition).or_default().insert((offset, value));
-    }
-
-    /// Records a violation that no fault excuses.
-    pub(crate) fn firm_violation(&self, what: fmt::Arguments<'_>) {
-        self.trace(format_args!("VIOLATION: {what}"));
-        self.log.lock().violations.push(format!("at {:?}: {what}", self.elapsed()));
     }
 
     /// Records an event, also in the trace.

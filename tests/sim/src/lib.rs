@@ -9,6 +9,7 @@
 //!   `stream_options.rs`, `stream_run.rs`: for Redis streams. `registry_options.rs`, `registry_run.rs`: for schemas.
 //! - `power_cut.rs`: the options and the fault of worlds in which all nodes lose their power at once.
 //! - `storage/`: the faults and the verdict of worlds whose files are corrupted, lost and replaced by older copies.
+//! - `accidents/`: worlds in which an operator restores older metadata, removes files and forgets settings.
 //! - `mirror/`: worlds of two clusters, one of which mirrors the other.
 //! - `journal.rs`: the recorded events. `invariants/`: the properties that must hold. `verdict.rs`: the history for the checker of
 //!   `tests/history`. `stored.rs`: reads the replicas from the disks after the end.
@@ -16,6 +17,7 @@
 //!
 //! To see the events of a seed: `cargo run -p sim -- --seed N --trace`, with `--kind groups` for a world of groups.
 
+mod accidents;
 mod client;
 mod climate;
 mod clock;

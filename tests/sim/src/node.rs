@@ -7,10 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use ottla_base::{Entropy, SeededEntropy};
+use ottla_base::{Entropy, PartitionIndex, SeededEntropy, TopicName, TopicPartition};
 use ottla_net::timer;
 use ottla_net::transport::{SimNetwork, SimTransport};
-use ottla_node::{Environment, Node, RuntimeStarter, recover_quorum};
+use ottla_node::{
+    Environment, Node, RebuildOptions, RuntimeStarter, rebuild_metadata, recover_quorum, salvage_partition,
+};
 use ottla_settings::{Configuration, load};
 use ottla_storage::disk::Disk;
 use ottla_storage::disk::sim::SimDisk;
@@ -171,10 +173,29 @@ impl SimNode {
 
     /// Runs `ottla quorum recover` on a machine that is off.
     pub fn recover_quorum(&mut self) -> anyhow::Result<()> {
+        self.run_tool(recover_quorum)
+    }
+
+    /// Runs `ottla quorum rebuild` on a single node that is off.
+    pub(crate) fn rebuild_metadata(&mut self) -> anyhow::Result<()> {
+        let options = RebuildOptions { is_single_node: true, ..RebuildOptions::default() };
+        self.run_tool(|environment, configuration| rebuild_metadata(environment, configuration, options))
+    }
+
+    /// Runs `ottla log salvage` for the first partition of `topic`, on a machine that is off.
+    pub(crate) fn salvage(&mut self, topic: &str) -> anyhow::Result<()> {
+        let partition = TopicPartition::new(TopicName::new(topic)?, PartitionIndex(0));
+        self.run_tool(|environment, configuration| salvage_partition(environment, configuration, &partition, false))
+    }
+
+    fn run_tool<T>(
+        &mut self,
+        tool: impl FnOnce(&Environment, &Configuration) -> anyhow::Result<T>,
+    ) -> anyhow::Result<()> {
         let workers = SimWorkers::new(self.entropy.fork(), self.options.worker_delay_max);
-        let recovered = recover_quorum(&self.environment(workers), &self.configuration()?);
+        let outcome = tool(&self.environment(workers), &self.configuration()?);
         self.disk = self.disk.kill();
-        recovered.map(drop)
+        outcome.map(drop)
     }
 
     fn environment(&self, workers: SimWorkers) -> Environment {

@@ -7,7 +7,7 @@
 //!
 //! In a world of transactions, `transaction_run.rs` has the steps between the clients and the stop. In one of queues,
 //! `queue_run.rs` has them, in one of streams `stream_run.rs`, and in one of schemas `registry_run.rs`.
-//! `mirror/` has all steps of a world with two clusters.
+//! `mirror/` has all steps of a world with two clusters, and `accidents/` those of its worlds.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ use crate::storage::StorageRun;
 use crate::stream_run::StreamRun;
 use crate::transaction_run::TransactionRun;
 use crate::world::{World, simulate};
-use crate::{mirror, power_cut, stored, verdict};
+use crate::{accidents, mirror, power_cut, stored, verdict};
 
 /// Time after the last fault within which every client must have been served.
 const SERVED_WITHIN: Duration = Duration::from_secs(60);
@@ -119,6 +119,8 @@ pub enum Kind {
     StorageMoves,
     /// Transactions and compaction under the same faults.
     StorageTransactions,
+    /// Older metadata, removed files, damaged internal topics and forgotten settings. It needs one node or three.
+    Accidents,
 }
 
 /// The kind and size of a world.
@@ -143,6 +145,7 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
             Kind::Queues => Options::draw_with_queues(&entropy, workload.nodes),
             Kind::Streams => Options::draw_with_stream(&entropy, workload.nodes),
             Kind::Registry => Options::draw_with_registry(&entropy, workload.nodes),
+            Kind::Accidents => return Box::pin(accidents::run(seed, workload.nodes, prints)).await,
             Kind::Mirror => return Box::pin(mirror::run(seed, workload.nodes, prints)).await,
             Kind::PowerCut | Kind::PowerCutWithLoss => power_cut::draw_options(&entropy, workload),
         };
@@ -211,7 +214,7 @@ impl Run {
             | Kind::Queues
             | Kind::Streams
             | Kind::Registry => Box::pin(nemesis.inject_faults(world, until)).await,
-            Kind::Mirror => unreachable!("two clusters have a run of their own"),
+            Kind::Mirror | Kind::Accidents => unreachable!("these worlds have a run of their own"),
             Kind::PowerCut | Kind::PowerCutWithLoss => {
                 Box::pin(power_cut::inject(world, &mut nemesis, self.kind)).await
             }
@@ -445,7 +448,7 @@ pub(crate) fn judge_disks(world: &World, stopped: &[usize], ends: impl Iterator<
 
 pub(crate) fn outcome(seed: u64, world: &World, report: Option<Report>, committed: usize) -> Outcome {
     for panic in PANICS.take() {
-        world.journal.firm_violation(format_args!("{panic}"));
+        world.journal.violation(format_args!("{panic}"));
     }
     let (measures, excused) = report.map(|report| (report.measures, report.excused.len())).unwrap_or_default();
     let Measures { acknowledged, polled, transactions, faults, exercised, .. } = measures;

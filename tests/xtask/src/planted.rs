@@ -28,6 +28,7 @@ const QUEUES: Judge = Judge::World { name: "node_queues" };
 const STREAMS: Judge = Judge::World { name: "node_streams" };
 const REGISTRY: Judge = Judge::World { name: "cluster_registry" };
 const MIRROR: Judge = Judge::World { name: "clusters_mirror" };
+const ACCIDENTS: Judge = Judge::World { name: "node_accidents" };
 const JOURNAL: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::crashes" };
 const JOURNAL_FAULTS: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::faults" };
 const REPLICATION: Judge = Judge::Unit { package: "ottla-replica", module: "tests" };
@@ -59,6 +60,11 @@ const PLANTED: &[(&str, Judge)] = &[
     ("mirror-trusts-new-leader", MIRROR),
     ("mirror-group-ahead", MIRROR),
     ("mirror-group-misled", MIRROR),
+    ("older-metadata-trusted", ACCIDENTS),
+    ("first-file-is-log-start", ACCIDENTS),
+    ("state-loaded-unverified", ACCIDENTS),
+    ("sync-of-removed-segment", ACCIDENTS),
+    ("unclean-loss-unreported", Judge::World { name: "cluster_accidents" }),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
     ("created-before-served", Judge::Script { test: "a_broker_that_lags", verdict: "that node 4 knows" }),
     ("isr-from-the-answer", Judge::Script { test: "min_isr_is_raised", verdict: "lacks an acknowledged record" }),

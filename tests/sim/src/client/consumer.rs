@@ -163,7 +163,7 @@ impl Consumer {
             }
             error => {
                 let position = self.positions.get(&partition);
-                journal.violation(format_args!("{} is told {error} of {partition} at {position:?}", self.process));
+                self.context.monitor.on_fetch_error(partition, position.copied(), error);
                 self.choose_partitions();
             }
         }

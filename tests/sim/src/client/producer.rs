@@ -334,6 +334,9 @@ impl Producer {
         let is_replicated = self.context.topics[partition.topic].is_replicated;
         if is_sequence && (was_dark || is_replicated) && !is_promised {
             journal.trace(format_args!("{} has lost its sequence in {partition}", self.process));
+        } else if is_sequence {
+            journal
+                .sign_of_loss(partition, format_args!("{} has lost its sequence in {partition}: {code}", self.process));
         } else {
             journal.violation(format_args!("{}: a batch for {partition} is refused: {code}", self.process));
         }

@@ -52,7 +52,7 @@ async fn read(mut context: ClientContext, partition: PartitionId) -> Survey {
         match fetched {
             Ok(view) => {
                 if let Some(damage) = &view.damage {
-                    context.journal.firm_violation(format_args!("{partition} serves {damage} after {position}"));
+                    context.journal.violation(format_args!("{partition} serves {damage} after {position}"));
                 }
                 survey.high_watermark = view.high_watermark;
                 survey.records.extend(view.records_from(position));

@@ -29,6 +29,7 @@ use std::sync::Arc;
 
 use history::Value;
 use ottla_base::ProducerId;
+use ottla_protocol::ErrorCode;
 use parking_lot::Mutex;
 
 use crate::client::messages::Position;
@@ -92,6 +93,9 @@ impl Monitor {
         let found = offsets::check_view(from.offset, view).and_then(|()| epochs::check(&view.batches));
         let known = before.ends_of_epoch.get(&partition).filter(|(epoch, _)| *epoch == from.leader_epoch);
         let found = found.and_then(|()| known.map_or(Ok(()), |(_, known)| watermarks::check(*known, ends)));
+        if let Err(what) = offsets::check_no_gap(from.offset, view) {
+            self.journal.sign_of_loss(partition, format_args!("{partition}, read at {from:?}: {what}"));
+        }
         if let Err(what) = found {
             self.journal.violation(format_args!("{partition}, read at {from:?}: {what}"));
         }
@@ -106,13 +110,23 @@ impl Monitor {
         }
     }
 
+    /// Judges an error of a Fetch that no retry repairs, and that no deletion explains.
+    pub(crate) fn on_fetch_error(&self, partition: PartitionId, offset: Option<i64>, error: ErrorCode) {
+        let what = format!("{partition}, read at {offset:?}: {error}");
+        if error == ErrorCode::OffsetOutOfRange {
+            return self.journal.sign_of_loss(partition, format_args!("{what}"));
+        }
+        self.journal.violation(format_args!("{what}"));
+    }
+
     /// Checks the end of `partition` that ListOffsets returned for `read_uncommitted`. Unlike that of a Fetch, this end never decreases
     /// (KIP-207), unless a power cut may have shortened the log.
     pub(crate) fn check_end_offset(&self, partition: PartitionId, offset: i64, before: &KnownOffsets) {
         let is_comparable = self.journal.promise(partition) != Promise::Cached || self.journal.power_cut_count() == 0;
         let known = before.ends.get(&partition).map(|ends| ends.high_watermark).filter(|_| is_comparable);
         if let Some(known) = known.filter(|known| offset < *known) {
-            self.journal.violation(format_args!("{partition} ends at {offset}, though it did at {known}"));
+            self.journal
+                .sign_of_loss(partition, format_args!("{partition} ends at {offset}, though it did at {known}"));
         }
     }
 
@@ -148,8 +162,6 @@ impl Monitor {
 
 #[cfg(test)]
 mod tests {
-    use ottla_protocol::ErrorCode;
-
     use super::*;
 
     /// The number of violations after reads of an empty partition, each in a leader epoch and with a high watermark.
@@ -170,6 +182,21 @@ mod tests {
             monitor.check_fetch(PartitionId { topic: 0, partition: 0 }, from, &view, &monitor.known_offsets());
         }
         journal.with_log(|log| log.violations.len())
+    }
+
+    #[test]
+    fn a_loss_excuses_only_its_own_signs_in_its_own_partition() {
+        let journal = Journal::new(&[], false);
+        let monitor = Monitor::new(journal.clone());
+        let [lossy, intact] = [0, 1].map(|partition| PartitionId { topic: 0, partition });
+        journal.allow_loss(lossy);
+
+        monitor.on_fetch_error(lossy, Some(5), ErrorCode::OffsetOutOfRange);
+        assert_eq!(journal.with_log(|log| log.violations.len()), 0);
+
+        monitor.on_fetch_error(intact, Some(5), ErrorCode::OffsetOutOfRange);
+        monitor.on_fetch_error(lossy, Some(5), ErrorCode::UnknownServerError);
+        assert_eq!(journal.with_log(|log| log.violations.len()), 2);
     }
 
     #[test]

@@ -15,21 +15,32 @@ pub(crate) fn check_view(position: i64, view: &View) -> Result<(), String> {
     if !(0 <= start && start <= stable && stable <= high) {
         return Err(format!("log start {start}, last stable {stable}, high watermark {high}"));
     }
-    let mut expected = None;
+    let mut next = None;
     for batch in &view.batches {
         let (base, last) = (batch.base_offset, batch.last_offset);
-        match expected {
-            None if base > position || last < position => return Err(format!("it begins with batch {base}..={last}")),
-            Some(expected) if base != expected => return Err(format!("batch {base} stands where {expected} should")),
-            _ => expected = Some(last + 1),
+        if last < position || Some(base) < next {
+            return Err(format!("batch {base}..={last} stands where {} should", next.unwrap_or(position)));
         }
+        next = Some(last + 1);
         if last >= high {
             return Err(format!("batch {base}..={last} reaches past the high watermark {high}"));
         }
         let offsets = batch.records.iter().map(|(offset, _)| *offset);
-        if batch.marker.is_none() && !offsets.eq(base..=last) {
+        if !batch.records.is_empty() && !offsets.eq(base..=last) {
             return Err(format!("batch {base}..={last} holds other offsets"));
         }
+    }
+    Ok(())
+}
+
+/// Checks that the same response skips no offset.
+pub(crate) fn check_no_gap(position: i64, view: &View) -> Result<(), String> {
+    let mut expected = position;
+    for batch in &view.batches {
+        if batch.base_offset > expected || batch.marker.is_none() && batch.records.is_empty() {
+            return Err(format!("offset {expected} is missing"));
+        }
+        expected = batch.last_offset + 1;
     }
     Ok(())
 }

@@ -22,8 +22,12 @@ pub(super) struct Census {
     pub(super) in_journal: BTreeSet<Record>,
     /// Those in stray directories.
     pub(super) set_aside: BTreeSet<Record>,
-    /// Those in `.cut` files, and in journals that were kept under another name.
-    pub(super) in_remains: BTreeSet<Record>,
+    /// Those in `.cut` files.
+    pub(super) in_cut_files: BTreeSet<Record>,
+    /// Those in journals that were kept under another name.
+    pub(super) in_kept_journals: BTreeSet<Record>,
+    /// The checkpointed high watermark of each replica, by the name of its directory.
+    pub(super) high_watermarks: BTreeMap<String, i64>,
     /// The base offset of each replica's first segment, by the name of its directory.
     pub(super) first_offsets: BTreeMap<String, i64>,
     /// The offset in the journal marker of each directory.
@@ -49,7 +53,9 @@ impl Census {
     }
 
     pub(super) fn has_outside_journal(&self, record: &Record) -> bool {
-        [&self.in_segments, &self.set_aside, &self.in_remains].iter().any(|it| it.contains(record))
+        [&self.in_segments, &self.set_aside, &self.in_cut_files, &self.in_kept_journals]
+            .iter()
+            .any(|it| it.contains(record))
     }
 
     fn add_file(&mut self, disk: &SimDisk, path: &Path) {
@@ -67,10 +73,20 @@ impl Census {
             self.journaled_from.insert(directory.to_owned(), from.parse().expect("a marker begins with its offset"));
         } else if directory.ends_with("-stray") {
             self.set_aside.extend(records(&files::read(disk, path)));
-        } else if name.ends_with(".cut") || name.starts_with("journal-") && !files::JOURNALS.contains(&name) {
-            self.in_remains.extend(records(&files::read(disk, path)));
+        } else if name == "replication-offset-checkpoint" {
+            self.high_watermarks
+                .extend(String::from_utf8_lossy(&files::read(disk, path)).lines().filter_map(checkpoint_entry));
+        } else if name.ends_with(".cut") {
+            self.in_cut_files.extend(records(&files::read(disk, path)));
+        } else if name.starts_with("journal-") && !files::JOURNALS.contains(&name) {
+            self.in_kept_journals.extend(records(&files::read(disk, path)));
         }
     }
+}
+
+fn checkpoint_entry(line: &str) -> Option<(String, i64)> {
+    let (partition, offset) = line.rsplit_once(' ')?;
+    Some((partition.replace(' ', "-"), offset.parse().ok()?))
 }
 
 fn records(bytes: &Bytes) -> Vec<Record> {

@@ -43,6 +43,8 @@ pub(super) enum MetadataLoss {
 /// One piece of damage.
 pub(super) struct Harm {
     pub(super) description: String,
+    /// The file or directory that has suffered.
+    path: PathBuf,
     /// True if the manual lets the node reject its disk afterwards.
     pub(super) may_prevent_start: bool,
 }
@@ -187,7 +189,23 @@ impl Damage<'_> {
 
 impl Harm {
     fn to(path: &Path, what: &str) -> Harm {
-        Harm { description: format!("{} {what}", path.display()), may_prevent_start: is_identity(path) }
+        Harm {
+            description: format!("{} {what}", path.display()),
+            path: path.to_owned(),
+            may_prevent_start: is_identity(path),
+        }
+    }
+
+    /// False if it cannot have cost a record of the replicas whose directories begin with `name`.
+    pub(super) fn reaches(&self, name: &str) -> bool {
+        let is_partition = |path: &&Path| {
+            let is_numbered = files::name(path).ends_with(|last: char| last.is_ascii_digit());
+            is_numbered && files::is_replica(path) && !files::JOURNALS.contains(&files::name(path))
+        };
+        match self.path.ancestors().filter(is_partition).last() {
+            Some(directory) => files::name(directory).starts_with(name),
+            None => self.may_prevent_start || !self.path.ancestors().any(|it| it.ends_with(files::METADATA_DIRECTORY)),
+        }
     }
 }
 

@@ -9,8 +9,8 @@ use ottla_records::{Batch, HEADER_LEN, Header};
 use ottla_storage::disk::sim::{Fate, PAGE_SIZE, SimDisk};
 use ottla_storage::disk::{Disk, read_file};
 
-pub(super) const METADATA_DIRECTORY: &str = "__cluster_metadata-0";
-pub(super) const JOURNALS: [&str; 2] = ["journal-0", "journal-1"];
+pub(crate) const METADATA_DIRECTORY: &str = "__cluster_metadata-0";
+pub(crate) const JOURNALS: [&str; 2] = ["journal-0", "journal-1"];
 
 /// The position of the magic byte in a batch.
 const MAGIC_AT: usize = 16;
@@ -18,27 +18,27 @@ const GROUP_HEADER_LEN: usize = 32;
 
 /// An intact group of a journal.
 #[derive(Clone)]
-pub(super) struct Group {
-    pub(super) path: PathBuf,
-    pub(super) position: usize,
-    pub(super) bytes: Bytes,
+pub(crate) struct Group {
+    pub(crate) path: PathBuf,
+    pub(crate) position: usize,
+    pub(crate) bytes: Bytes,
     sequence: u64,
     first_needed: u64,
 }
 
 /// A copy of `disk` with all that was written, and without its faults.
-pub(super) fn snapshot(disk: &SimDisk) -> Arc<SimDisk> {
+pub(crate) fn snapshot(disk: &SimDisk) -> Arc<SimDisk> {
     SimDisk::from_image(disk.crash_point().image_of(Fate::Kept), disk.options())
 }
 
 /// The directories in `parent`.
-pub(super) fn directories(disk: &SimDisk, parent: &Path) -> Vec<PathBuf> {
+pub(crate) fn directories(disk: &SimDisk, parent: &Path) -> Vec<PathBuf> {
     let entries = disk.list(parent).unwrap_or_default();
     entries.iter().filter(|entry| entry.is_dir).map(|entry| parent.join(&entry.name)).collect()
 }
 
 /// All files below `parent`, except the ballast.
-pub(super) fn below(disk: &SimDisk, parent: &Path) -> Vec<PathBuf> {
+pub(crate) fn below(disk: &SimDisk, parent: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for entry in disk.list(parent).unwrap_or_default() {
         if entry.is_dir {
@@ -50,31 +50,31 @@ pub(super) fn below(disk: &SimDisk, parent: &Path) -> Vec<PathBuf> {
     files
 }
 
-pub(super) fn name(path: &Path) -> &str {
+pub(crate) fn name(path: &Path) -> &str {
     path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
 }
 
-pub(super) fn parent(path: &Path) -> &Path {
+pub(crate) fn parent(path: &Path) -> &Path {
     path.parent().expect("it is below the root")
 }
 
 /// True for the directory of a replica that is in use. No simulated topic has a dot in its name.
-pub(super) fn is_replica(directory: &Path) -> bool {
+pub(crate) fn is_replica(directory: &Path) -> bool {
     let name = name(directory);
     name.contains('-') && !name.contains('.') && name != METADATA_DIRECTORY
 }
 
-pub(super) fn is_segment(path: &Path) -> bool {
+pub(crate) fn is_segment(path: &Path) -> bool {
     name(path).ends_with(".log") && is_replica(parent(path))
 }
 
 /// The bytes of a file; none if it is missing.
-pub(super) fn read(disk: &SimDisk, path: &Path) -> Bytes {
+pub(crate) fn read(disk: &SimDisk, path: &Path) -> Bytes {
     read_file(disk, path, 1 << 30).expect("the disk has no fault").unwrap_or_default().into()
 }
 
 /// The batches with a valid checksum, wherever they begin.
-pub(super) fn intact_batches(bytes: &Bytes) -> Vec<(Range<usize>, Batch)> {
+pub(crate) fn intact_batches(bytes: &Bytes) -> Vec<(Range<usize>, Batch)> {
     let batch_at = |start: usize| {
         let end = start + Header::read(&bytes[start..]).ok()?.size_in_bytes();
         let batch = Batch::parse(bytes.slice(start..end.min(bytes.len()))).ok()?;
@@ -97,7 +97,7 @@ pub(super) fn intact_batches(bytes: &Bytes) -> Vec<(Range<usize>, Batch)> {
 }
 
 /// The intact groups in the journal of a log directory that are not recycled yet, oldest first.
-pub(super) fn needed_groups(disk: &SimDisk, directory: &Path) -> Vec<Group> {
+pub(crate) fn needed_groups(disk: &SimDisk, directory: &Path) -> Vec<Group> {
     let mut groups = Vec::new();
     for path in JOURNALS.map(|name| directory.join(name)) {
         let file = read(disk, &path);
@@ -124,7 +124,7 @@ fn group_at(path: &Path, file: &Bytes, position: usize) -> Option<Group> {
 }
 
 /// The checkpointed recovery point of the replica in `directory`; 0 if a truncation has put it in doubt.
-pub(super) fn recovery_point(disk: &SimDisk, directory: &Path) -> i64 {
+pub(crate) fn recovery_point(disk: &SimDisk, directory: &Path) -> i64 {
     if !read(disk, &directory.join("truncation-checkpoint")).is_empty() {
         return 0;
     }

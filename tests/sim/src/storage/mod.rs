@@ -9,7 +9,7 @@
 
 mod census;
 mod damage;
-mod files;
+pub(crate) mod files;
 mod health;
 mod node_log;
 mod plan;
@@ -27,13 +27,17 @@ use tokio::sync::watch;
 
 pub use plan::{Reach, StoragePlan};
 
+pub(crate) use node_log::NodeLog;
+pub(crate) use supervisor::Ending;
+
 use crate::client::survey::survey;
 use crate::client::{ClientContext, Phase};
 use crate::invariants::Monitor;
+use crate::journal::PartitionId;
 use crate::world::World;
 use census::Census;
-use damage::{Damage, MetadataLoss};
-use supervisor::{Ending, Supervisor};
+use damage::{Damage, Harm, MetadataLoss};
+use supervisor::Supervisor;
 use survival::{Aftermath, Judge};
 
 /// Time limit for a cluster to become whole, from the last planned start.
@@ -111,7 +115,7 @@ impl StorageRun {
         report.measures.acknowledged = survival::acknowledged(world).values().map(|records| records.len()).sum();
         report.measures.faults = crate::nemesis::fault_count(&world.journal);
         if report.measures.acknowledged == 0 {
-            world.journal.firm_violation(format_args!("the run proves nothing: no record was acknowledged"));
+            world.journal.violation(format_args!("the run proves nothing: no record was acknowledged"));
         }
         report
     }
@@ -138,13 +142,14 @@ impl StorageRun {
         }
         let undamaged = world.nodes.iter().map(|node| Census::of(node.disk())).collect();
         let is_detectable = self.plan.reach != Reach::Several;
+        let mut harms = Vec::new();
         for index in &damaged {
             let metadata_loss = match self.plan.has_own_controller {
                 true => MetadataLoss::Any,
                 false if *index == damaged[0] => MetadataLoss::NoRecentCopy,
                 false => MetadataLoss::None,
             };
-            self.damage(world, *index, is_detectable, metadata_loss);
+            harms.extend(self.damage(world, *index, is_detectable, metadata_loss));
         }
         for index in 0..world.nodes.len() {
             let is_early = index == brokers || index == damaged[0] && !self.entropy.one_in(3);
@@ -155,11 +160,12 @@ impl StorageRun {
             }
         }
         if damaged.len() > 1 {
-            world.journal.release_from_promises();
+            allow_losses(world, &harms);
             self.aftermath = Some(Aftermath {
                 disks: world.nodes.iter().map(|node| Census::of(node.disk())).collect(),
                 undamaged,
                 damaged,
+                harms,
                 is_detectable,
                 acknowledged: survival::acknowledged(world),
                 last_value: world.journal.new_number(),
@@ -188,7 +194,7 @@ impl StorageRun {
     }
 
     /// Does up to three pieces of damage to a node that is off.
-    fn damage(&mut self, world: &World, index: usize, is_detectable: bool, metadata_loss: MetadataLoss) {
+    fn damage(&mut self, world: &World, index: usize, is_detectable: bool, metadata_loss: MetadataLoss) -> Vec<Harm> {
         let disk = world.nodes[index].disk();
         let undamaged = files::snapshot(disk);
         let damage = Damage {
@@ -199,11 +205,13 @@ impl StorageRun {
             is_detectable,
             metadata_loss,
         };
-        for harm in (0..20).filter_map(|_| damage.inflict()).take(1 + self.entropy.below(3) as usize) {
+        let harms = Vec::from_iter((0..20).filter_map(|_| damage.inflict()).take(1 + self.entropy.below(3) as usize));
+        for harm in &harms {
             world.journal.fault(format_args!("node {}: {}", index + 1, harm.description));
             self.supervisor.machines[index].may_reject_disk |= harm.may_prevent_start;
         }
         self.old_copies[index].push(undamaged);
+        harms
     }
 
     /// Plans a start in which a read may fail, and which may be followed by another at once.
@@ -251,11 +259,25 @@ impl StorageRun {
     }
 }
 
+/// Excuses the signs of a loss in the partitions that `harms` have reached.
+fn allow_losses(world: &World, harms: &[Harm]) {
+    if harms.iter().any(|harm| harm.reaches("__transaction_state-")) {
+        world.journal.allow_lost_transactions();
+    }
+    for (topic, plan) in world.options.topics.iter().enumerate() {
+        for partition in (0..plan.partitions).map(|partition| PartitionId { topic, partition }) {
+            if harms.iter().any(|harm| harm.reaches(&survival::directory_name(world, partition))) {
+                world.journal.allow_loss(partition);
+            }
+        }
+    }
+}
+
 /// The world's time in `delay_ms` from now.
 fn after(world: &World, delay_ms: u64) -> Duration {
     world.elapsed() + Duration::from_millis(delay_ms)
 }
 
-fn pick<T: Clone>(entropy: &dyn Entropy, choices: &[T]) -> T {
+pub(crate) fn pick<T: Clone>(entropy: &dyn Entropy, choices: &[T]) -> T {
     choices[entropy.below(choices.len() as u64) as usize].clone()
 }

@@ -1,4 +1,4 @@
-//! [`NodeLog`]: the warnings, errors and truncations that the nodes of a world log.
+//! [`NodeLog`]: the warnings and errors that the nodes of a world log.
 
 use std::io;
 use std::sync::Arc;
@@ -7,11 +7,8 @@ use parking_lot::Mutex;
 use tracing::Dispatch;
 use tracing::subscriber::{DefaultGuard, NoSubscriber};
 
-/// The message of a follower that keeps the end of its log in a `.cut` file.
-pub(super) const TRUNCATED: &str = "truncated the log to follow the leader";
-
 /// The lines that are logged on this thread while it lives.
-pub(super) struct NodeLog {
+pub(crate) struct NodeLog {
     writer: Writer,
     _default: DefaultGuard,
     /// While a process has a single subscriber, `tracing` lets any thread without one disable a message for all.
@@ -26,10 +23,10 @@ struct Writer {
 
 impl NodeLog {
     /// With `prints`, lines of all levels are printed too.
-    pub(super) fn capture(prints: bool) -> NodeLog {
+    pub(crate) fn capture(prints: bool) -> NodeLog {
         let second = Dispatch::new(NoSubscriber::new());
         let writer = Writer { lines: Arc::default(), prints };
-        let filter = if prints { "debug,openraft=off" } else { "warn,ottla_replica::follower=info,openraft=off" };
+        let filter = if prints { "debug,openraft=off" } else { "warn,openraft=off" };
         let shared = writer.clone();
         let format = tracing_subscriber::fmt().without_time().with_ansi(false).with_env_filter(filter);
         let default = tracing::subscriber::set_default(format.with_writer(move || shared.clone()).finish());
@@ -37,12 +34,12 @@ impl NodeLog {
     }
 
     /// The number of lines so far.
-    pub(super) fn line_count(&self) -> usize {
+    pub(crate) fn line_count(&self) -> usize {
         self.writer.lines.lock().len()
     }
 
     /// True if a line from the one with the number `first` on contains all of `words`.
-    pub(super) fn has(&self, first: usize, words: &[&str]) -> bool {
+    pub(crate) fn has(&self, first: usize, words: &[&str]) -> bool {
         self.writer.lines.lock()[first..].iter().any(|line| words.iter().all(|word| line.contains(word)))
     }
 }
@@ -53,7 +50,7 @@ impl io::Write for Writer {
         if self.prints {
             print!("{line}");
         }
-        if line.starts_with("ERROR") || line.starts_with(" WARN") || line.contains(TRUNCATED) {
+        if line.starts_with("ERROR") || line.starts_with(" WARN") {
             self.lines.lock().push(line.into_owned());
         }
         Ok(bytes.len())

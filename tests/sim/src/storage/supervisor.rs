@@ -109,7 +109,7 @@ impl Supervisor {
             return self.empty(world, index).await;
         }
         if machine.failures > FAILURES_MAX || !(machine.may_reject_disk || machine.has_io_error) {
-            world.journal.firm_violation(format_args!("{what}"));
+            world.journal.violation(format_args!("{what}"));
             return Box::pin(world.nodes[index].kill()).await;
         }
         Box::pin(world.nodes[index].kill()).await;
@@ -133,10 +133,28 @@ impl Supervisor {
 
     /// Ends a node, which then stays off.
     pub(super) async fn end(&mut self, world: &mut World, index: usize, ending: Ending) {
-        world.journal.fault(format_args!("node {}: {ending:?}", index + 1));
         self.machines[index].start_at = None;
+        ending.apply(world, index).await;
+    }
+}
+
+/// The ways to end a node.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Ending {
+    Stop,
+    Kill,
+    PowerCut,
+}
+
+impl Ending {
+    pub(crate) fn draw(entropy: &dyn Entropy) -> Ending {
+        super::pick(entropy, &[Ending::Stop, Ending::Kill, Ending::PowerCut, Ending::PowerCut])
+    }
+
+    pub(crate) async fn apply(self, world: &mut World, index: usize) {
+        world.journal.fault(format_args!("node {}: {self:?}", index + 1));
         let node = &mut world.nodes[index];
-        match ending {
+        match self {
             Ending::Stop => Box::pin(node.stop()).await,
             Ending::Kill => Box::pin(node.kill()).await,
             Ending::PowerCut => {
@@ -144,19 +162,5 @@ impl Supervisor {
                 Box::pin(node.crash()).await;
             }
         }
-    }
-}
-
-/// The ways to end a node.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Ending {
-    Stop,
-    Kill,
-    PowerCut,
-}
-
-impl Ending {
-    pub(super) fn draw(entropy: &dyn Entropy) -> Ending {
-        super::pick(entropy, &[Ending::Stop, Ending::Kill, Ending::PowerCut, Ending::PowerCut])
     }
 }

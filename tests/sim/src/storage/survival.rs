@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::census::{Census, Record};
-use super::node_log::TRUNCATED;
+use super::damage::Harm;
 use super::supervisor::Supervisor;
 use crate::client::survey::Survey;
 use crate::invariants::Monitor;
@@ -19,6 +19,7 @@ pub(super) struct Aftermath {
     /// The same just before the damage.
     pub(super) undamaged: Vec<Census>,
     pub(super) damaged: Vec<usize>,
+    pub(super) harms: Vec<Harm>,
     pub(super) is_detectable: bool,
     /// The records that had been acknowledged.
     pub(super) acknowledged: BTreeMap<PartitionId, BTreeSet<Record>>,
@@ -33,6 +34,8 @@ pub(super) struct Aftermath {
 enum Fate {
     Destroyed,
     WithheldSilently,
+    /// It is only in a `.cut` file, like a record that was never acknowledged.
+    Truncated,
     /// The partition goes on without it, but it is set aside, or kept elsewhere with an error in the log.
     SetAside,
     /// It is on a disk, and its partition has no leader, returns a storage error, or is stuck and has logged one.
@@ -72,7 +75,7 @@ impl Judge<'_> {
             served += tally.get(&Fate::Served).unwrap_or(&0);
             world.journal.trace(format_args!("{name} ends with {tally:?}, error {:?}", survey.error));
             if let Some((fate, due, record)) = wrong.iter().min() {
-                world.journal.firm_violation(format_args!(
+                world.journal.violation(format_args!(
                     "{name}: {} acknowledged records fare too badly: offset {} is {fate:?}, not {due:?}{}",
                     wrong.len(),
                     record.0,
@@ -106,7 +109,10 @@ impl Judge<'_> {
             let in_journal =
                 |it: &Record| journaled_from.is_some_and(|from| it.0 >= *from) && disk.in_journal.contains(it);
             let has = |it: &&Record| in_journal(it) || disk.has_outside_journal(it);
-            earlier.clone().filter(has).for_each(|record| demand(record, Fate::SetAside));
+            for record in earlier.clone().filter(has) {
+                let is_unaware = aftermath.is_unaware(index, absent[1], record);
+                demand(record, if is_unaware { Fate::Truncated } else { Fate::SetAside });
+            }
             if aftermath.is_detectable {
                 // No election may prefer a log that has less than this one has without a gap.
                 let is_sound = !aftermath.damaged.contains(&index);
@@ -123,14 +129,8 @@ impl Judge<'_> {
         let is_logged = |word: &str| self.supervisor.log.has(first_line, &["ERROR", word]);
         // Followers cannot get past a leader's corrupt batch, and the high watermark waits for them.
         let is_stuck = || record.0 >= survey.high_watermark && disks.iter().any(|it| it.in_segments.contains(record));
-        // If the leader's loss has left no trace, a replica cannot know that the end it truncates was acknowledged.
-        let is_cut_in_good_faith = || {
-            self.aftermath.is_some_and(|aftermath| !aftermath.is_detectable)
-                && disks.iter().any(|disk| disk.in_remains.contains(record))
-                && [TRUNCATED, "log-truncated-mid-segment"]
-                    .iter()
-                    .any(|it| self.supervisor.log.has(first_line, &[it, name]))
-        };
+        // An error about a journal names no partition, so it reports only the records that the journal still has.
+        let is_in_journal = |disk: &Census| disk.in_journal.contains(record) || disk.in_kept_journals.contains(record);
         if survey.records.contains(record) {
             Fate::Served
         } else if !disks.iter().any(|disk| disk.has(record)) {
@@ -139,10 +139,11 @@ impl Judge<'_> {
             Fate::Unavailable
         } else if disks.iter().any(|it| it.set_aside.contains(record))
             || is_logged(name)
-            || is_logged("\"journal-")
-            || is_cut_in_good_faith()
+            || disks.iter().any(is_in_journal) && is_logged("\"journal-")
         {
             Fate::SetAside
+        } else if disks.iter().any(|disk| disk.in_cut_files.contains(record)) {
+            Fate::Truncated
         } else {
             Fate::WithheldSilently
         }
@@ -150,6 +151,14 @@ impl Judge<'_> {
 }
 
 impl Aftermath {
+    /// True if a node cannot know that a record of the partition `name` was acknowledged: the loss may have left no
+    /// trace, and the record is above the node's own high watermark.
+    fn is_unaware(&self, index: usize, name: &str, record: &Record) -> bool {
+        let checkpointed = self.disks[index].high_watermarks.get(name).copied().unwrap_or(0);
+        let has_evidence = self.is_detectable || !self.damaged.contains(&index) && record.0 < checkpointed;
+        !has_evidence && self.harms.iter().any(|harm| harm.reaches(name))
+    }
+
     fn places(&self, record: &Record) -> String {
         let nodes = |part: fn(&Census) -> &BTreeSet<Record>| -> Vec<_> {
             (1..).zip(&self.disks).filter(|(_, disk)| part(disk).contains(record)).map(|(id, _)| id).collect()

@@ -47,6 +47,8 @@ worlds! {
     storage_records: StorageRecords on 3, found_bugs [23, 27, 33], first 8;
     storage_moves: StorageMoves on 4, found_bugs [6, 103], first 4;
     storage_transactions: StorageTransactions on 3, found_bugs [138], first 4;
+    node_accidents: Accidents on 1, found_bugs [], first 40;
+    cluster_accidents: Accidents on 3, found_bugs [], first 30;
 }
 
 #[test]
@@ -59,6 +61,12 @@ fn one_seed_of_each_workload() {
 #[test]
 fn one_seed_of_a_cluster_with_storage_faults() {
     assert_no_violations(Workload { kind: Kind::StorageTransactions, nodes: 3 }, vec![1]);
+}
+
+#[test]
+fn a_few_seeds_with_accidents() {
+    assert_no_violations(Workload { kind: Kind::Accidents, nodes: 1 }, (0..6).collect());
+    assert_no_violations(Workload { kind: Kind::Accidents, nodes: 3 }, vec![1, 2]);
 }
 
 fn seeds(found_bugs: &[u64], first: u64) -> Vec<u64> {

@@ -229,6 +229,11 @@ impl Producer {
                     code if is_retriable(code) => {}
                     // The coordinator may have aborted a transaction that timed out (KIP-588).
                     ErrorCode::InvalidProducerEpoch | ErrorCode::InvalidTxnState => return Err(Failure::Abortable),
+                    code @ (ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId) => {
+                        let partition = PartitionId { topic: 0, partition: answer.index };
+                        self.context.journal.sign_of_loss(partition, format_args!("{partition} returns {code}"));
+                        return Err(Failure::Fatal);
+                    }
                     code => return Err(self.failure::<ProduceRequest>(code)),
                 }
             }
@@ -274,7 +279,9 @@ impl Producer {
         match self.end(true).await {
             Ok(()) => {
                 if is_zombie {
-                    self.context.journal.violation(format_args!("{} commits after it was fenced", self.context.name));
+                    self.context
+                        .journal
+                        .sign_of_lost_transactions(format_args!("{} commits after it was fenced", self.context.name));
                 }
                 (Outcome::Ok, Ok(()))
             }
@@ -353,6 +360,9 @@ impl Producer {
         match code {
             ErrorCode::TransactionAbortable => return Failure::Abortable,
             ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch | ErrorCode::InvalidTxnState => {}
+            ErrorCode::InvalidProducerIdMapping => {
+                self.context.journal.sign_of_lost_transactions(format_args!("{} receives {code}", self.context.name));
+            }
             _ => self.context.journal.violation(format_args!("{}: {:?} is answered {code}", self.context.name, R::KEY)),
         }
         Failure::Fatal

@@ -105,7 +105,7 @@ impl Reader {
                 }
                 Some((_, view)) if view.error.is_retriable() => self.context.doubt_leader(partition),
                 Some((from, View { error, .. })) => {
-                    self.context.journal.violation(format_args!("{partition}, read at {from:?}: {error}"));
+                    self.context.monitor.on_fetch_error(partition, Some(from.offset), error);
                 }
             }
         }

@@ -120,7 +120,8 @@ pub(super) const PROOFS: &[Proof] = &[
         name: "world-storage-records",
         shows: "On three simulated brokers whose files are corrupted, shortened, removed and replaced by older copies, \
                 damage to one broker heals. After damage to several, no automatic step destroys the last copy of an \
-                acknowledged record: it is served, or its partition reports why not. A case is one seed.",
+                acknowledged record: it is served, or its partition reports why not. After a loss without a trace, \
+                the newest records may only be in a `.cut` file. A case is one seed.",
         method: Method::World { name: "storage_records" },
         counted: "cases",
         goal: 300,
@@ -140,6 +141,26 @@ pub(super) const PROOFS: &[Proof] = &[
         shows: "The promises of `world-storage-records` hold for transactional records, and transactions stay atomic \
                 after damage to one broker. A case is one seed.",
         method: Method::World { name: "storage_transactions" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
+        name: "world-accidents",
+        shows: "On three simulated brokers whose operator restores older metadata or a backup, recovers the quorum, \
+                removes files, forgets a setting and elects uncleanly, a record leaves its last disk only at a client's \
+                request or under the policy that a client last set. No id is issued twice, no corrupt state is served, \
+                and a loss is a health problem whose remedy works. Restarts, power cuts and replaced nodes need no \
+                operator. A case is one seed.",
+        method: Method::World { name: "cluster_accidents" },
+        counted: "cases",
+        goal: 300,
+        round: 50,
+    },
+    Proof {
+        name: "world-accidents-node",
+        shows: "The promises of `world-accidents` hold on a single node. A case is one seed.",
+        method: Method::World { name: "node_accidents" },
         counted: "cases",
         goal: 300,
         round: 50,
@@ -190,7 +211,8 @@ pub(super) const PROOFS: &[Proof] = &[
         name: "power-cut",
         shows: "After a simultaneous power failure, three simulated nodes have lost no acknowledged record and elect a leader for every \
                 partition, even if one node never returns. That takes an operator's election only if the in-sync survivors' logs are \
-                torn in the middle. With `write.caching=true`, they have leaders and identical replicas once all are back. \
+                torn in the middle, or if the partition is so new that no survivor has its log yet. \
+                With `write.caching=true`, they have leaders and identical replicas once all are back. \
                 A case is one seed.",
         method: Method::World { name: "power_cut" },
         counted: "cases",

@@ -1,0 +1,153 @@
+//! The accidents that remove or change the files of one replica.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use ottla_base::Entropy;
+use ottla_storage::disk::sim::SimDisk;
+use ottla_storage::disk::{self, Disk, remove_tree};
+
+use super::client::schema_name;
+use super::ledger::{Due, OFFSETS, SCHEMAS};
+use super::record::{self, LOG_DIRECTORY, Records};
+use super::workload::{KEPT, TEMPORARY, TRIMMED};
+use super::{PATIENCE, Story, verdict};
+use crate::storage::{Ending, files, pick};
+
+/// Until its first checkpoint, nothing outside of a partition's directory shows that it has existed.
+const FIRST_CHECKPOINT: Duration = Duration::from_millis(1100);
+
+pub(super) async fn remove_oldest_segments(story: &mut Story) -> Result<(), String> {
+    story.work(PATIENCE, async |clients| clients.write_records().await.and(clients.delete_records().await)).await??;
+    story.let_deletion_run().await?;
+
+    let topic = pick(&story.entropy, &[KEPT, KEPT, TRIMMED, &draw_topic(story)]).to_owned();
+    let index = story.draw_replica(&topic);
+    story.end([index]).await;
+
+    let disk = story.cluster.disk(index);
+    let mut oldest = segments(&disk, &topic);
+    oldest.pop();
+    oldest.truncate(1 + story.entropy.below(3) as usize);
+    let mut paths = files::below(&disk, &directory_of(&topic));
+    paths.retain(|path| oldest.contains(&path.with_extension("log")));
+
+    story.journal.fault(format_args!("node {}: {oldest:?} are removed", index + 1));
+    let before = verdict::stored(&story.cluster);
+    durably(&disk, |disk| paths.iter().try_for_each(|path| disk.remove_file(path)));
+    excuse_removed(story, &before);
+    Ok(())
+}
+
+pub(super) async fn remove_directory(story: &mut Story) -> Result<(), String> {
+    let topic = draw_topic(story);
+    let index = story.draw_replica(&topic);
+    let is_only_replica = story.cluster.replicas(&topic).len() == 1;
+    story.cluster.rest(FIRST_CHECKPOINT).await?;
+    story.end([index]).await;
+
+    story.journal.fault(format_args!("node {}: the directory of {topic} vanishes", index + 1));
+    durably(&story.cluster.disk(index), |disk| remove_tree(disk, &directory_of(&topic)));
+    if is_only_replica {
+        story.ledger.lower(&topic, Due::Reported, |_| true);
+    }
+    Ok(())
+}
+
+/// Removes the active segment. Records that are acknowledged afterwards must be served or set aside.
+pub(super) async fn unlink_segment(story: &mut Story) -> Result<(), String> {
+    let mut topic = draw_topic(story);
+    // Most topics would roll at the next write, and so never write to the removed file.
+    if !story.entropy.one_in(3) {
+        topic = format!("{TEMPORARY}{}", story.journal.new_number());
+        story
+            .work(PATIENCE, async |clients| {
+                clients.create_with(&topic, "1000000").await.and(clients.write_records().await)
+            })
+            .await??;
+    }
+    let index = story.draw_replica(&topic);
+    let disk = story.cluster.disk(index);
+    let Some(path) = segments(&disk, &topic).pop() else { return Ok(()) };
+
+    story.journal.fault(format_args!("node {}: {} is removed while it runs", index + 1, path.display()));
+    let is_only_replica = story.cluster.replicas(&topic).len() == 1;
+    if is_only_replica {
+        let removed = record::decode(&files::read(&disk, &path));
+        story.ledger.lower(&topic, Due::Reported, |number| removed.contains_key(&number));
+        story.ledger.topic(&topic).next_offset_min = 0;
+    }
+    durably(&disk, |disk| disk.remove_file(&path));
+
+    let removed_at = story.journal.new_number();
+    story.try_write().await?;
+    if is_only_replica {
+        story.ledger.lower(&topic, Due::Kept, |number| number > removed_at);
+    }
+    story.let_deletion_run().await?;
+    story.end([index]).await;
+    Ok(())
+}
+
+pub(super) async fn damage_state(story: &mut Story) -> Result<(), String> {
+    let topic = pick(&story.entropy, &[OFFSETS, SCHEMAS]);
+    let index = story.draw_replica(topic);
+    let due = if story.cluster.replicas(topic).len() == 1 { Due::Reported } else { Due::Served };
+    // After a crash, a corrupt last batch could not be told from a torn write.
+    story.cluster.end([index], Ending::Stop).await;
+    let disk = story.cluster.disk(index);
+
+    if story.entropy.one_in(3) {
+        story.journal.fault(format_args!("node {}: the directory of {topic} vanishes", index + 1));
+        durably(&disk, |disk| remove_tree(disk, &directory_of(topic)));
+        story.ledger.lower(topic, due, |_| true);
+        return Ok(());
+    }
+
+    // The flip leaves a record that still decodes, to another offset or another name.
+    let (number, bytes) = if topic == OFFSETS {
+        let number = *story.ledger.commits.keys().last().expect("the group has committed");
+        (number, [&number.to_be_bytes()[..], &[0xff; 4]].concat())
+    } else {
+        let number = pick(&story.entropy, &Vec::from_iter(story.ledger.schemas.values().map(|it| it.number)));
+        (number, schema_name(number).into_bytes())
+    };
+    for path in segments(&disk, topic) {
+        if let Some(position) = files::read(&disk, &path).windows(bytes.len()).rposition(|it| it == bytes) {
+            story.journal.fault(format_args!("node {}: a bit of {number} flips in {}", index + 1, path.display()));
+            durably(&disk, |disk| disk.rot(&path, position as u64 + 6, 4));
+            // Compaction may have removed the commits before the last.
+            story.ledger.lower(topic, due, |it| it == number || topic == OFFSETS);
+        }
+    }
+    Ok(())
+}
+
+/// Excuses the records that were stored `before` an accident, and are no longer. Returns their topics.
+pub(super) fn excuse_removed(story: &mut Story, before: &Records) -> Vec<String> {
+    let after = verdict::stored(&story.cluster);
+    let is_removed = |number: u64| before.contains_key(&number) && !after.contains_key(&number);
+    story.ledger.lower_all(Due::Reported, is_removed);
+
+    let mut topics = story.ledger.live_topics();
+    topics.retain(|name| story.ledger.topics[name].records.keys().copied().any(is_removed));
+    topics
+}
+
+/// Changes a disk so that no power cut undoes it.
+pub(super) fn durably(disk: &SimDisk, change: impl FnOnce(&SimDisk) -> disk::Result<()>) {
+    change(disk).and_then(|()| disk.file_system(Path::new("/"))?.sync()).expect("the disk has no fault");
+}
+
+fn draw_topic(story: &Story) -> String {
+    pick(&story.entropy, &story.ledger.live_topics())
+}
+
+pub(super) fn directory_of(topic: &str) -> PathBuf {
+    Path::new(LOG_DIRECTORY).join(format!("{topic}-0"))
+}
+
+/// The segments of a replica, oldest first.
+fn segments(disk: &SimDisk, topic: &str) -> Vec<PathBuf> {
+    files::below(disk, &directory_of(topic)).into_iter().filter(|path| files::is_segment(path)).collect()
+}

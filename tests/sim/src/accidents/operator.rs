@@ -1,0 +1,205 @@
+//! The operator, who runs `ottla cluster describe` and does what its problems say, until there are none.
+
+use std::time::Duration;
+
+use ottla_admin::TopicPartition;
+use ottla_admin::cluster::{DiskUsage, Health, Problem};
+use ottla_admin::elections::ElectionType;
+use ottla_admin::strays::Adoption;
+use ottla_net::timer;
+use ottla_storage::disk::remove_tree;
+
+use super::ledger::Due;
+use super::workload::TRIMMED;
+use super::{PATIENCE, Story, damage, record, verdict};
+use crate::storage::Ending;
+
+const PAUSED: &str = "deletion is paused";
+
+const INTERVAL: Duration = Duration::from_millis(400);
+const HEALTHY_WITHIN: Duration = Duration::from_secs(30);
+
+/// The time that the operator lets the cluster heal by itself before a remedy that may lose records.
+const LAST_RESORT_AFTER: Duration = Duration::from_secs(4);
+
+/// Returns once the cluster is healthy. After an ordinary incident, the operator only watches.
+pub(super) async fn restore_health(story: &mut Story) -> Result<(), String> {
+    let begin = timer::now();
+    let mut last_remedy = begin;
+    loop {
+        story.cluster.start_all().await?;
+        let client = story.cluster.client(PATIENCE);
+        let state = match story.cluster.during(client.admin.health()).await? {
+            Ok(mut health) => {
+                // The skew is measured against the real clock.
+                health.problems.retain(|problem| !matches!(problem, Problem::ClockSkew(_)));
+                let is_quorum_whole = complete_quorum(story, &health).await?;
+                if health.problems.is_empty() && is_quorum_whole {
+                    return Ok(());
+                }
+                if story.cluster.may_fail && remedy(story, &health.problems, last_remedy.elapsed()).await? {
+                    last_remedy = timer::now();
+                }
+                let problems = health.problems.into_iter().map(ottla_admin::text::problems::describe);
+                format!("{:?}, whole quorum: {is_quorum_whole}", Vec::from_iter(problems))
+            }
+            Err(error) => error.to_string(),
+        };
+
+        story.journal.trace(format_args!("the operator sees {state}"));
+        if begin.elapsed() > HEALTHY_WITHIN {
+            return Err(format!("the cluster does not become healthy: {state}"));
+        }
+        story.cluster.rest(INTERVAL).await?;
+    }
+}
+
+/// Restarts the broker that has other defaults, with a file that states those of the others.
+async fn correct_settings(story: &mut Story) -> Result<(), String> {
+    let Some((index, mut settings)) = story.correct_settings.take() else { return Ok(()) };
+    settings.push("log.cleanup.policy=delete".to_owned());
+    story.cluster.end([index], Ending::Stop).await;
+    *story.cluster.world.nodes[index].settings_mut() = settings;
+    story.cluster.start_all().await
+}
+
+/// Returns true if all controllers vote. After a recovery, the manual has the operator add them.
+async fn complete_quorum(story: &mut Story, health: &Health) -> Result<bool, String> {
+    let Some(quorum) = &health.quorum else { return Ok(false) };
+    let mut ids = story.cluster.plan.controllers.clone().map(|index| index as i32 + 1);
+    let Some(missing) = ids.find(|id| quorum.voters().all(|voter| voter.id != *id)) else {
+        return Ok(quorum.controllers.iter().all(|it| it.voter || quorum.voters().all(|voter| voter.id != it.id)));
+    };
+
+    if story.cluster.is_recovered {
+        let client = story.cluster.client(PATIENCE);
+        let added = story.cluster.during(client.admin.add_voter(missing)).await?;
+        story.journal.trace(format_args!("the operator adds voter {missing}: {added:?}"));
+    }
+    Ok(false)
+}
+
+/// Returns true if the operator has done something.
+async fn remedy(story: &mut Story, problems: &[Problem], waited: Duration) -> Result<bool, String> {
+    if delete_again(story).await? || adopt(story, problems).await? {
+        return Ok(true);
+    }
+
+    let mut has_acted = false;
+    for problem in problems {
+        match problem {
+            Problem::OfflineLogDir(disk) => story.cluster.end([disk.broker as usize - 1], Ending::Stop).await,
+            Problem::SetAsideRecords(disk) if waited > INTERVAL => export_and_delete(story, disk)?,
+            Problem::CorruptReplicas { broker, replicas, .. } if waited > LAST_RESORT_AFTER => {
+                salvage(story, *broker as usize - 1, topic_of(&replicas[0].partition)).await?;
+            }
+            Problem::LostRecords { losses, .. } if waited > INTERVAL => {
+                acknowledge(story, topic_of(&losses[0].partition)).await?;
+            }
+            Problem::OfflinePartitions { partitions, down, .. } if down.is_empty() && waited > LAST_RESORT_AFTER => {
+                elect_uncleanly(story, partitions).await?;
+            }
+            Problem::Misconfiguration { warning, .. } if warning.contains(PAUSED) => {
+                // The pause is there so that everything else can be put right first.
+                if problems.len() > 1 {
+                    continue;
+                }
+                resume_deletion(story).await?;
+            }
+            Problem::Misconfiguration { warning, .. } if warning.contains("default") => correct_settings(story).await?,
+            _ => continue,
+        }
+        has_acted = true;
+    }
+    Ok(has_acted)
+}
+
+/// Deletes a topic that older metadata has brought back. Returns false if there is none.
+async fn delete_again(story: &mut Story) -> Result<bool, String> {
+    let mut deleted = story.ledger.topics.iter().filter(|(_, topic)| topic.is_deleted).map(|(name, _)| name.clone());
+    let Some(name) = deleted.find(|name| story.cluster.partition(name).is_some()) else { return Ok(false) };
+    if !story.may_pause {
+        return Ok(false);
+    }
+    Ok(story.work(PATIENCE, async |clients| clients.delete(&name).await).await?.is_ok())
+}
+
+/// Adopts a topic of which brokers have replicas that the metadata has forgotten. Returns false if there is none.
+async fn adopt(story: &mut Story, problems: &[Problem]) -> Result<bool, String> {
+    let mut strays = problems.iter().flat_map(|problem| match problem {
+        Problem::SetAsideRecords(disk) => &disk.findings.strays[..],
+        _ => &[],
+    });
+    let Some(stray) = strays.find(|stray| stray.is_forgotten) else { return Ok(false) };
+    let topic = topic_of(&stray.name);
+
+    let client = story.cluster.client(PATIENCE);
+    let adopted = story.cluster.during(client.admin.adopt_strays(&Adoption::of(topic))).await?;
+    story.journal.trace(format_args!("the operator adopts {topic}: {adopted:?}"));
+    Ok(true)
+}
+
+/// Repeats the changes that the metadata may have lost, and resumes. The group has returned by then.
+async fn resume_deletion(story: &mut Story) -> Result<(), String> {
+    if !story.may_pause {
+        return Err("deletion is paused, although the quorum has not gone back".to_owned());
+    }
+    story.check_state(verdict::Stage::Impaired).await?;
+    let retention_bytes = story.ledger.topic(TRIMMED).retention_bytes;
+    story
+        .work(PATIENCE, async |clients| clients.set_retention(retention_bytes).await.and(clients.commit().await))
+        .await??;
+
+    story.journal.trace(format_args!("the operator resumes deletion"));
+    let client = story.cluster.client(PATIENCE);
+    let resumed = story.cluster.during(client.admin.resume_deletion()).await?;
+    resumed.map_err(|error| format!("deletion is not resumed: {error}"))
+}
+
+/// The export saves the records that an accident took out of their partition. It excuses no others.
+fn export_and_delete(story: &mut Story, usage: &DiskUsage) -> Result<(), String> {
+    verdict::check_disks(&story.cluster, &mut story.ledger)?;
+    let disk = story.cluster.disk(usage.broker as usize - 1);
+    for stray in usage.findings.strays.iter().filter(|stray| stray.reason.is_some() && !stray.is_forgotten) {
+        let path = usage.path.join(&stray.name);
+        let exported = record::in_directory(&disk, &path);
+        for (number, sent) in story.ledger.topics.values_mut().flat_map(|topic| &mut topic.records) {
+            if sent.due == Due::Kept && exported.contains_key(number) {
+                sent.due = Due::Reported;
+            }
+        }
+        story.ledger.reported.insert(topic_of(&stray.name).to_owned());
+        damage::durably(&disk, |disk| remove_tree(disk, &path));
+    }
+    Ok(())
+}
+
+async fn salvage(story: &mut Story, index: usize, topic: &str) -> Result<(), String> {
+    story.journal.trace(format_args!("the operator salvages {topic} on node {}", index + 1));
+    story.ledger.reported.insert(topic.to_owned());
+    story.cluster.end([index], Ending::Stop).await;
+    story.cluster.world.nodes[index].salvage(topic).map_err(|error| format!("{topic} is not salvaged: {error:#}"))
+}
+
+async fn acknowledge(story: &mut Story, topic: &str) -> Result<(), String> {
+    story.ledger.reported.insert(topic.to_owned());
+    let client = story.cluster.client(PATIENCE);
+    let outcome = story.cluster.during(client.admin.acknowledge_losses(&[TopicPartition::new(topic, 0)])).await?;
+    story.journal.trace(format_args!("the operator acknowledges the losses of {topic}: {:?}", outcome.err()));
+    Ok(())
+}
+
+async fn elect_uncleanly(story: &mut Story, partitions: &[TopicPartition]) -> Result<(), String> {
+    for TopicPartition { topic, .. } in partitions {
+        if story.cluster.shelved.is_empty() && !story.ledger.has_excuse(topic) {
+            return Err(format!("{topic} has lost nothing, but needs an unclean election"));
+        }
+    }
+    story.ledger.reported.extend(partitions.iter().map(|partition| partition.topic.clone()));
+    story.elect(ElectionType::Unclean, Some(partitions)).await
+}
+
+/// The topic in the name of a partition or of its directory. No topic of this world has a hyphen.
+fn topic_of(name: &str) -> &str {
+    name.split_once('-').map_or(name, |(topic, _)| topic)
+}

@@ -261,7 +261,8 @@ impl PeerService {
             && caller.position.as_ref().is_none_or(|old| old.generation != generation || old.offset < offset)
         {
             let earlier = caller.position.map(|old| old.earlier).unwrap_or_default();
-            caller.position = Some(Position { generation, earlier, term: request.term_id, offset });
+            caller.position =
+                Some(Position { generation, earlier, term: request.term_id, offset, next_producer_id: None });
         }
 
         ServiceOutcome::later(async move {

@@ -180,7 +180,7 @@ impl Reports {
         sorted.sort_unstable_by_key(|report| (report.topic_id, report.partition));
         sorted.dedup_by_key(|report| (report.topic_id, report.partition));
 
-        if image.is_deletion_paused() && image.metadata_level() >= 2 {
+        if image.was_recovered() {
             for report in &mut sorted {
                 if report.condition == ReplicaCondition::Lacking && report.position == LogPosition::NONE {
                     report.position = LogPosition::MISSING;
@@ -192,7 +192,7 @@ impl Reports {
 
     /// Adds records that raise the leader epochs which a recovery has left below those in the reported logs.
     fn skip_logged_epochs(&self, image: &Image, records: &mut Vec<Record>) {
-        if image.generation.as_ref().is_none_or(|generation| generation.earlier.is_empty()) {
+        if !image.was_recovered() {
             return;
         }
 

@@ -186,6 +186,8 @@ mod tests {
             let mut cluster = Cluster::of(2);
             cluster.create_on("t", &[0, 1], &[]);
             cluster.submit(&RecoverQuorum::at(NOW));
+            // Resuming deletion is no consent to an empty partition.
+            cluster.image.apply_record(&cluster_setting(DELETION_PAUSED, false));
 
             cluster.unfence_with(0, vec![cluster.report("t", -1, 0, ReplicaCondition::Lacking)]);
             cluster.unfence_with(1, vec![cluster.report("t", -1, 0, second)]);

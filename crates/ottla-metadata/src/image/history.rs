@@ -10,11 +10,11 @@
 //!                          term c
 //! ```
 //!
-//! Below level 4 there are no terms, and only the offsets are compared.
+//! Below level 4 there are no terms, and only the offsets and the producer ids are compared.
 
 use std::sync::Arc;
 
-use ottla_base::{Generation, Offset, Uuid};
+use ottla_base::{Generation, Offset, ProducerId, Uuid};
 use serde::{Deserialize, Serialize};
 
 use crate::{Image, TermRecord};
@@ -33,6 +33,8 @@ pub struct Position {
     pub term: Option<Uuid>,
     /// The metadata offset.
     pub offset: Offset,
+    /// The first producer id that was not allocated, if it is known.
+    pub next_producer_id: Option<ProducerId>,
 }
 
 /// The relation of a [`Position`] to the history of an image.
@@ -83,7 +85,13 @@ impl Image {
             earlier: self.generation.as_ref().map(|record| record.earlier.clone()).unwrap_or_default(),
             term: self.term_id(),
             offset: self.metadata_offset,
+            next_producer_id: Some(self.next_producer_id),
         }
+    }
+
+    /// Returns true if an operator has ever recovered the quorum of this cluster.
+    pub fn was_recovered(&self) -> bool {
+        self.generation.as_ref().is_some_and(|generation| !generation.earlier.is_empty())
     }
 
     /// The id of the newest term; `None` below level 4.
@@ -108,7 +116,7 @@ impl Image {
         if position.earlier.contains(&own.generation) {
             return Relation::Forked;
         }
-        if !own.earlier.is_empty() {
+        if self.was_recovered() {
             return Relation::Superseded;
         }
 
@@ -122,6 +130,10 @@ impl Image {
             let is_known = position.term.is_none_or(|id| self.terms.iter().any(|term| term.term_id == id));
             let has_ended = is_known && position.term != self.term_id();
             return if has_ended { Relation::Forked } else { Relation::Ahead };
+        }
+
+        if position.next_producer_id > Some(self.next_producer_id) {
+            return Relation::Forked;
         }
 
         let begun = &self.terms[..self.terms.partition_point(|term| term.after < position.offset)];
@@ -169,6 +181,13 @@ mod tests {
             let expected = if entries < 5 { Relation::Ahead } else { Relation::Forked };
             assert_eq!(restored.relation_of(&in_next_term.position()), expected);
         }
+    }
+
+    #[test]
+    fn without_terms_lost_producer_ids_show_a_rollback() {
+        let backup = Cluster::of(1).image;
+        let position = Position { next_producer_id: Some(ProducerId(1000)), ..backup.position() };
+        assert_eq!(backup.apply(&[], backup.metadata_offset + 9).relation_of(&position), Relation::Forked);
     }
 
     #[test]

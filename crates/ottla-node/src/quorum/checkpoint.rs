@@ -165,8 +165,13 @@ mod tests {
 
     #[test]
     fn a_flipped_bit_never_gives_another_position() {
-        let position =
-            Position { generation: None, earlier: Vec::new(), term: Some(Uuid([7; 16])), offset: Offset(41) };
+        let position = Position {
+            generation: None,
+            earlier: Vec::new(),
+            term: Some(Uuid([7; 16])),
+            offset: Offset(41),
+            next_producer_id: None,
+        };
         let checkpoint = Checkpoint { position, leader_epoch_max: Some(LeaderEpoch(3)) };
         let bytes = encode(&checkpoint).into_bytes();
         assert_eq!(decode(&bytes).as_ref(), Some(&checkpoint));

@@ -339,7 +339,7 @@ impl MetadataPublisher {
                 is_old: is_startup || self.unreported.lock().contains(&key),
                 has_durable_acks: partition.durable_acks,
                 is_mirrored: topic.is_mirrored(),
-                may_be_elsewhere: image.is_deletion_paused() && awaits_election(image, partition),
+                may_be_elsewhere: image.was_recovered() && awaits_election(image, partition),
             };
             let open = || self.store.open(name, topic.topic_id, &config, expected);
             let outcome = match self.store.adopted(self.broker_id(), name, topic.topic_id, partition) {

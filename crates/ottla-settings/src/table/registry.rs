@@ -28,8 +28,8 @@ settings! {
     }
 
     names {
-        /// Lowest id that the registry assigns to a new schema. A quorum recovery or a restore raises it, so that no
-        /// id is issued twice.
+        /// Lowest id that the registry assigns to a new schema. Each new schema, a quorum recovery and a restore raise it,
+        /// so that no id is issued twice.
         _ = Setting::int("schema.registry.id.min").default("1").at_least(1).dynamic_only().ours();
     }
 }

@@ -35,6 +35,7 @@ mod set_aside;
 
 pub use clean::{Compaction, CompactionOptions, CompactionReport, CompactionStep, Deletion, Reason, SwapError};
 pub use config::{CompactionConfig, LogConfig};
+pub use directory::anonymous::AnonymousDirectory;
 pub use directory::ballast::{BALLAST_FILE, Ballast};
 pub use directory::disk_space::{DiskSpace, FullDisk};
 pub use directory::handover::settle_moves;

@@ -20,7 +20,7 @@ use crate::disk::{self, Disk, Lock, ensure_dir, read_file};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MetaProperties};
 use crate::journal;
 
-const LOCK_FILE: &str = ".lock";
+pub(super) const LOCK_FILE: &str = ".lock";
 
 /// A log directory that is locked and whose owner is known. Dropping it releases the lock.
 #[derive(Debug)]
@@ -98,7 +98,7 @@ fn read_identity(disk: &dyn Disk, path: &Path, node_id: BrokerId) -> Result<Opti
     Ok(Some(properties))
 }
 
-fn read_meta_properties(disk: &dyn Disk, directory: &Path) -> Result<Option<MetaProperties>, OpenError> {
+pub(super) fn read_meta_properties(disk: &dyn Disk, directory: &Path) -> Result<Option<MetaProperties>, OpenError> {
     let path = directory.join(META_PROPERTIES_FILE);
     let bytes = read_file(disk, &path, SMALL_FILE_LEN_MAX)?;
     let decoded = bytes.map(|bytes| MetaProperties::decode(&bytes)).transpose();

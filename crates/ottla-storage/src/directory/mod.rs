@@ -9,6 +9,7 @@
 //!     -> replay the journal -> open the logs
 //! ```
 
+pub(crate) mod anonymous;
 pub(crate) mod ballast;
 pub(crate) mod disk_space;
 pub(crate) mod handover;
@@ -47,6 +48,9 @@ pub(crate) const START_COUNTER_FILE: &str = ".start_counter";
 const DIRECTORY_ID_FILE: &str = "directory.id";
 /// The largest length, in bytes, at which one of the directory's small files is still read.
 pub(crate) const SMALL_FILE_LEN_MAX: u64 = 64 << 10;
+
+const IDENTITY_REMEDY: &str = "put it back; without a copy, run `ottla quorum rebuild` on a single node, or move the \
+    directory's content away on a node of a larger cluster";
 
 /// The options of [`LogDirectory::open`].
 #[derive(Clone, Debug)]
@@ -121,13 +125,13 @@ pub enum OpenError {
         journal: String,
     },
     /// The directory has partitions but no `meta.properties`, so their owner is unknown.
-    #[error("log directory {} holds partitions but no {META_PROPERTIES_FILE}: put it back, or move the partitions away", path.display())]
+    #[error("log directory {} holds partitions but no {META_PROPERTIES_FILE}: {IDENTITY_REMEDY}", path.display())]
     Anonymous {
         /// The directory.
         path: PathBuf,
     },
     /// `meta.properties` is damaged.
-    #[error("read {}: {problem}", path.display())]
+    #[error("read {}: {problem}; {IDENTITY_REMEDY}", path.display())]
     MetaProperties {
         /// The file.
         path: PathBuf,

@@ -126,7 +126,7 @@ fn damaged_files_are_named_in_the_error() {
     };
     assert_eq!(
         message(META_PROPERTIES_FILE, "version=1\n"),
-        "read /var/ottla/data/meta.properties: cluster.id is missing"
+        format!("read /var/ottla/data/meta.properties: cluster.id is missing; {IDENTITY_REMEDY}")
     );
     assert_eq!(message(START_COUNTER_FILE, "x\n"), "read /var/ottla/data/.start_counter: \"x\\n\" is not a number");
 

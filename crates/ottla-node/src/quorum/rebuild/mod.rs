@@ -1,7 +1,9 @@
 //! [`rebuild_metadata`]: gives a single node new metadata after the old one was corrupted or lost.
 //!
 //! - `survey.rs`: the topics that the log directories have. `logged_ids.rs`: the epochs and producer ids in their logs.
+//! - `identities.rs`: the log directories that are empty, or have lost their `meta.properties`.
 
+mod identities;
 mod logged_ids;
 mod survey;
 
@@ -15,8 +17,9 @@ use ottla_net::TaskScope;
 use ottla_security::initial_users;
 use ottla_security::tls::Usage;
 use ottla_settings::{BrokerSettings, Configuration};
-use ottla_storage::{META_PROPERTIES_FILE, QUORUM_FOLDER};
+use ottla_storage::{META_PROPERTIES_FILE, MetaProperties, QUORUM_FOLDER};
 
+use self::identities::Identities;
 use self::logged_ids::LoggedIds;
 use self::survey::Survey;
 use super::{checkpoint, config};
@@ -28,6 +31,9 @@ const REMEDY: &str = "if the metadata of a single node is corrupt or lost, run `
 const NOT_SINGLE: &str = "only a single node can be rebuilt, and this one belongs to a cluster of several: replace the \
     node, or run `ottla quorum recover` on a controller that has the metadata or a backup of it";
 
+const MAY_HAVE_PEERS: &str =
+    "other nodes may have joined this one, and a rebuild would forget their replicas: if none has, pass --single-node";
+
 /// The operator's word for what the files cannot tell.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RebuildOptions {
@@ -35,6 +41,8 @@ pub struct RebuildOptions {
     pub is_single_node: bool,
     /// The TLS settings and the initial users of the static configuration are current.
     pub trusts_static_security: bool,
+    /// The log directories without data are lost for good or were unused, and no disks that are not mounted.
+    pub allows_empty_log_dirs: bool,
 }
 
 /// The outcome of a rebuild.
@@ -48,10 +56,12 @@ pub struct Rebuilt {
     pub has_remains: bool,
     /// True if ACLs were added that deny everything.
     pub denies_all: bool,
-    /// The partitions that have no directory, although their topic has others.
+    /// The partitions that have no directory, although they have left a trace.
     pub missing_partitions: Vec<TopicPartition>,
-    /// The topics of the old metadata that have no directory, and count as deleted.
+    /// The topics that have no directory, and count as deleted.
     pub dropped_topics: Vec<TopicName>,
+    /// The log directories whose `meta.properties` was written again, with its content.
+    pub identified: Vec<(PathBuf, MetaProperties)>,
     /// The quorum's directory, in which the old files end with `.damaged`.
     pub directory: PathBuf,
 }
@@ -67,11 +77,7 @@ pub fn rebuild_metadata(
 ) -> anyhow::Result<Rebuilt> {
     let settings = &loaded.broker;
     ensure!(may_be_single(settings), NOT_SINGLE);
-    let is_used = |path: &PathBuf| environment.disk.entry(&path.join(META_PROPERTIES_FILE)) != Ok(None);
-    ensure!(
-        settings.storage.log_dirs.iter().any(is_used),
-        "no directory of log.dirs has a {META_PROPERTIES_FILE}: run this with the node's configuration"
-    );
+    let identified = Identities::read(environment, settings, options)?.restore(environment, settings, options)?;
 
     let directories = LogDirectories::open_for_rebuild(&environment.disk, settings, &*environment.entropy)?;
     let rebuilt = rebuild(environment, loaded, &directories, options);
@@ -81,7 +87,7 @@ pub fn rebuild_metadata(
             directory.mark_clean_shutdown(mark)?;
         }
     }
-    rebuilt
+    Ok(Rebuilt { identified, ..rebuilt? })
 }
 
 fn rebuild(
@@ -94,7 +100,7 @@ fn rebuild(
     let options = config::options(settings, &loaded.layers, directories.metadata())?;
     let stored = checkpoint::read(directories)?;
     let remains = Remains::read(&environment.disk, &options.directory).context("read the old metadata")?;
-    let cluster_id = check_owner(&remains, directories, options.node_id)?;
+    let cluster_id = check_owner(&remains, directories.metadata().cluster_id().as_deref(), options.node_id)?;
 
     let context = Context { image: &remains.image, entropy: &*environment.entropy, defaults: &options.defaults };
     let metadata_offset = remains.next_offset(stored.as_ref());
@@ -111,6 +117,9 @@ fn rebuild(
         check_confirmed(settings, stored.as_ref(), confirmed)?;
         let survey = Survey::run(directories, settings, &context)?;
         let LoggedIds { leader_epoch_max, producer_id_max } = LoggedIds::read(directories)?;
+        // Clients also remember the epochs in which nothing was written.
+        let seen = checkpoint::read_seen(directories)?.leader_epoch_max;
+        let leader_epoch_max = seen.map_or(leader_epoch_max, |seen| seen.max(leader_epoch_max));
         survey.record_losses(directories)?;
         let Survey { topics, missing_partitions, dropped_topics } = survey;
 
@@ -137,13 +146,15 @@ fn may_be_single(settings: &BrokerSettings) -> bool {
 }
 
 /// Returns the cluster's id. Errors: `remains` are of another cluster, or name another node.
-fn check_owner(remains: &Remains, directories: &LogDirectories, node_id: BrokerId) -> anyhow::Result<Uuid> {
+fn check_owner(remains: &Remains, cluster_id: Option<&str>, node_id: BrokerId) -> anyhow::Result<Uuid> {
     let image = &remains.image;
-    let cluster_id = directories.metadata().cluster_id().and_then(|id| id.parse::<Uuid>().ok());
-    let cluster_id = cluster_id.with_context(|| format!("{META_PROPERTIES_FILE} has no valid cluster id"))?;
+    let cluster_id = cluster_id.and_then(|id| id.parse::<Uuid>().ok());
+    let cluster_id =
+        cluster_id.with_context(|| format!("{META_PROPERTIES_FILE} has no valid cluster id: remove the file"))?;
     ensure!(
         image.cluster_id.is_none_or(|id| id == cluster_id),
-        "{QUORUM_FOLDER} belongs to another cluster than {cluster_id}: move it out of the log directory"
+        "{QUORUM_FOLDER} belongs to another cluster than {cluster_id}: move it out of the log directory, or remove \
+         {META_PROPERTIES_FILE} if the id in that file is wrong"
     );
     let mut nodes = image.brokers.iter().map(|broker| broker.broker_id).chain(image.controllers.keys().copied());
     ensure!(remains.members <= 1 && nodes.all(|id| id == node_id), NOT_SINGLE);
@@ -160,10 +171,7 @@ fn check_confirmed(
         Some(stored) => stored.generation.is_some(),
         None => settings.controller_listeners().next().is_some(),
     };
-    ensure!(
-        !may_have_peers || confirmed.is_single_node,
-        "other nodes may have joined this one, and a rebuild would forget their replicas: if none has, pass --single-node"
-    );
+    ensure!(!may_have_peers || confirmed.is_single_node, MAY_HAVE_PEERS);
 
     let has_initial_users = !settings.credentials.initial_users.expose().trim().is_empty();
     ensure!(

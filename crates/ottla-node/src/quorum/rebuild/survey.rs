@@ -1,6 +1,6 @@
 //! [`Survey`]: the topics of a single node, as its log directories show them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, ensure};
@@ -32,6 +32,8 @@ pub(super) struct Survey {
 struct Traces {
     /// The id, with a directory that has it.
     topic_id: Option<(TopicId, PathBuf)>,
+    /// The id that the old metadata has for the name.
+    old_id: Option<TopicId>,
     /// The partition directories.
     paths: BTreeMap<i32, PathBuf>,
     /// The log directory of each partition, also of those that only a checkpoint or the old metadata names.
@@ -51,18 +53,30 @@ impl Survey {
                 found.entry(partition.topic.clone()).or_default().add(directory, &partition)?;
             }
         }
-        check_ids_differ(&found)?;
+        let taken_ids = distinct_ids(&found)?;
+
+        let mut named: BTreeSet<_> = context.image.topics.iter().map(|topic| topic.name.clone()).collect();
         for directory in directories.data() {
-            for partition in directory.read_checkpoint(Checkpoint::RecoveryPoint).unwrap_or_default().into_keys() {
-                if let Some(traces) = found.get_mut(&partition.topic) {
-                    traces.directories.entry(partition.partition.0).or_insert(directory.id());
+            let deleted = deleted_partitions(directory)?;
+            for partition in checkpointed(directory).into_keys() {
+                // An entry outlives the deletion of its partition until the next checkpoint.
+                if deleted.contains(&partition.to_string()) {
+                    named.insert(partition.topic);
+                    continue;
                 }
+                let traces = found.entry(partition.topic).or_default();
+                traces.directories.entry(partition.partition.0).or_insert(directory.id());
+            }
+        }
+        // A directory that was renamed has taken the id of its former topic along.
+        for old in context.image.topics.iter().filter(|old| !taken_ids.contains(&old.topic_id)) {
+            if let Some(traces) = found.get_mut(&old.name) {
+                traces.old_id = Some(old.topic_id);
             }
         }
 
         let mut survey = Survey::default();
-        let old_names = context.image.topics.iter().map(|topic| topic.name.clone());
-        survey.dropped_topics.extend(old_names.filter(|name| !found.contains_key(name)));
+        survey.dropped_topics.extend(named.into_iter().filter(|name| !found.contains_key(name)));
         for (name, traces) in found {
             survey.add_topic(name, traces, directories, settings, context)?;
         }
@@ -75,9 +89,11 @@ impl Survey {
         for directory in directories.data() {
             let mut points = directory.read_checkpoint(Checkpoint::RecoveryPoint).unwrap_or_default();
             let known = points.len();
+            let reached = checkpointed(directory);
             for missing in &self.missing_partitions {
                 if assigned[&missing.topic][missing.partition.0 as usize] == directory.id() {
-                    points.entry(missing.clone()).or_insert(UNKNOWN_END);
+                    let end = reached.get(missing).map_or(UNKNOWN_END, |offset| UNKNOWN_END.max(*offset));
+                    points.entry(missing.clone()).or_insert(end);
                 }
             }
             if points.len() > known {
@@ -96,7 +112,7 @@ impl Survey {
         context: &Context<'_>,
     ) -> anyhow::Result<()> {
         let old_topics = &context.image.topics;
-        let known_id = traces.topic_id.map(|(id, _)| id).or_else(|| Some(old_topics.by_name(name.as_str())?.topic_id));
+        let known_id = traces.topic_id.map(|(id, _)| id).or(traces.old_id);
         let topic_id = known_id.unwrap_or_else(|| TopicId(Uuid::random(context.entropy)));
         let old = old_topics.by_id(topic_id);
         for (index, partition) in old.iter().flat_map(|old| old.indexed_partitions()) {
@@ -112,7 +128,7 @@ impl Survey {
         let internal =
             is_internal_in(context.image, name.as_str()).then(|| new_topic(settings, context.image, name.as_str()));
         // Keys are hashed by the count. The setting may have changed, so it counts only if directories are lost.
-        let may_lack_last = traces.directories.len() < count || directories.data().iter().any(|it| it.is_new());
+        let may_lack_last = traces.directories.len() < count || directories.data().iter().any(|it| is_blank(it));
         if let Some(internal) = internal.as_ref().filter(|_| old.is_none() && may_lack_last) {
             count = count.max(internal.partitions as usize);
         }
@@ -149,14 +165,34 @@ impl Traces {
     }
 }
 
-fn check_ids_differ(found: &BTreeMap<TopicName, Traces>) -> anyhow::Result<()> {
+/// The first checkpoint that has entries. The later ones are written less often, and name deleted partitions longer.
+fn checkpointed(directory: &LogDirectory) -> BTreeMap<TopicPartition, Offset> {
+    let checkpoints = [Checkpoint::RecoveryPoint, Checkpoint::HighWatermark, Checkpoint::LogStartOffset];
+    let mut readable = checkpoints.into_iter().filter_map(|checkpoint| directory.read_checkpoint(checkpoint).ok());
+    readable.find(|offsets| !offsets.is_empty()).unwrap_or_default()
+}
+
+/// The names of the partitions whose directories wait for their removal.
+fn deleted_partitions(directory: &LogDirectory) -> anyhow::Result<BTreeSet<String>> {
+    let name = |path: &PathBuf| Some(path.file_stem()?.to_str()?.to_owned());
+    Ok(directory.folders()?.to_delete.iter().filter_map(name).collect())
+}
+
+/// True if no node has run on the directory, although a failed start may have given it an identity.
+fn is_blank(directory: &LogDirectory) -> bool {
+    let checkpoint = directory.path().join(Checkpoint::RecoveryPoint.file_name());
+    directory.disk().entry(&checkpoint) == Ok(None) && directory.folders().is_ok_and(|it| it.live.is_empty())
+}
+
+/// The topic ids in the partition directories. Errors: two topics have the same.
+fn distinct_ids(found: &BTreeMap<TopicName, Traces>) -> anyhow::Result<BTreeSet<TopicId>> {
     let mut seen = BTreeMap::new();
     for (topic_id, path) in found.values().filter_map(|traces| traces.topic_id.as_ref()) {
         if let Some(other) = seen.insert(topic_id, path) {
             return Err(conflict(other, path, "have the same topic id"));
         }
     }
-    Ok(())
+    Ok(seen.into_keys().copied().collect())
 }
 
 fn conflict(first: &Path, second: &Path, problem: &str) -> anyhow::Error {

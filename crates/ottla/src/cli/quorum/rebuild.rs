@@ -10,8 +10,8 @@ use crate::cli::terminal::output::write_to_stdout;
 /// The arguments of `ottla quorum rebuild`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "For a single node whose metadata is corrupt or lost. Stop it, and run this with its usual configuration and
-environment variables, and with all its disks mounted.
+    after_help = "For a single node whose metadata or meta.properties is corrupt or lost. Stop it, and run this with its usual
+configuration and environment variables, and with all its disks mounted.
 
 Topics, records, committed offsets and schemas are kept. Dynamic configs, quotas and mirrors are kept as far as they
 can be read. Unless all metadata can be read, users and ALLOW ACLs are gone, and topics keep all records until you set
@@ -32,6 +32,10 @@ pub(super) struct Rebuild {
     #[arg(long)]
     trust_static_security: bool,
 
+    /// Confirm that the log directories without data are lost for good or were unused
+    #[arg(long)]
+    allow_empty_log_dirs: bool,
+
     /// Do not prompt for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -43,11 +47,17 @@ pub(super) fn run(rebuild: &Rebuild) -> anyhow::Result<()> {
     if !rebuild.yes {
         confirm(&format!("this replaces the metadata of node {node}. Configs, ACLs, users and quotas may be lost"))?;
     }
-    let options =
-        RebuildOptions { is_single_node: rebuild.single_node, trusts_static_security: rebuild.trust_static_security };
+    let options = RebuildOptions {
+        is_single_node: rebuild.single_node,
+        trusts_static_security: rebuild.trust_static_security,
+        allows_empty_log_dirs: rebuild.allow_empty_log_dirs,
+    };
     let rebuilt = in_environment(&loaded, |environment, _| rebuild_metadata(&environment, &loaded, options))?;
 
     let mut lines = vec![format!("rebuilt the metadata of node {node} (topics: {}): start it now", rebuilt.topics)];
+    for (directory, properties) in &rebuilt.identified {
+        lines.push(format!("wrote meta.properties in {} (cluster {})", directory.display(), properties.cluster_id));
+    }
     lines.extend(losses(&rebuilt));
     lines.push(format!("the old files, if any, are kept as {}/*.damaged", rebuilt.directory.display()));
     lines.push("deletion is paused: run `ottla cluster resume-deletion` once the configs are right\n".to_owned());
@@ -56,7 +66,7 @@ pub(super) fn run(rebuild: &Rebuild) -> anyhow::Result<()> {
 
 fn losses(rebuilt: &Rebuilt) -> Vec<String> {
     if rebuilt.is_complete {
-        return vec!["all of the old metadata was readable, and nothing is gone".to_owned()];
+        return vec!["all of the old metadata was readable, and none of it is gone".to_owned()];
     }
     let fate = if rebuilt.has_remains { "possibly outdated or gone" } else { "gone" };
     let mut lines = vec![

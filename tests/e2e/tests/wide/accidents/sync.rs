@@ -131,6 +131,106 @@ fn a_partition_that_is_lost_with_the_metadata_is_a_reported_loss() -> Result<()>
     Ok(())
 }
 
+#[test]
+fn a_topic_that_only_a_checkpoint_names_is_a_loss_and_a_deleted_one_is_not() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    for topic in ["deleted", "t"] {
+        run(&broker, &format!("topic create {topic} --partitions 1"), "")?;
+        run(&broker, &format!("produce {topic}"), "gone\n")?;
+    }
+    broker.stop()?;
+    let data = broker.data_dir().to_owned();
+    fs::rename(data.join("deleted-0"), data.join(format!("deleted-0.{}-delete", "a".repeat(32))))?;
+    for lost in [QUORUM, "t-0"] {
+        fs::remove_dir_all(data.join(lost))?;
+    }
+    let report = rebuild(&broker, &[])?;
+    assert!(report.contains("are gone: t-0\n") && report.contains("count as deleted: deleted\n"), "{report}");
+    broker.start()?;
+    let describe = || OttlaCli::new(broker.bootstrap()).run_to_end(&["cluster", "describe"], b"").ok();
+    wait::until("the loss is a problem", || describe().filter(|output| output.stdout.contains("acknowledge-loss")));
+    Ok(())
+}
+
+#[test]
+fn a_rebuild_asks_about_a_disk_that_may_not_be_mounted() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let mut broker = stopped_on_two_disks(root.path())?;
+    fs::remove_dir_all(root.path().join("b"))?;
+    fs::write(root.path().join("a").join(QUORUM).join("log").join(SEGMENT), "corrupt")?;
+    // The failed start writes its files into the mount point.
+    for _ in 0..2 {
+        let error = rebuild(&broker, &[]).expect_err("b is empty");
+        assert!(format!("{error:#}").contains("--allow-empty-log-dirs"), "{error:#}");
+        assert!(on_two_disks(root.path()).start().is_err());
+    }
+    rebuild(&broker, &["--allow-empty-log-dirs"])?;
+    broker.start()?;
+    assert_eq!(run(&broker, "consume t --from beginning --exit", "")?, "kept\n");
+    Ok(())
+}
+
+#[test]
+fn a_rebuild_writes_meta_properties_again() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let mut broker = stopped_on_two_disks(root.path())?;
+    let files = ["a", "b"].map(|disk| root.path().join(disk).join("meta.properties"));
+    let read = || files.each_ref().map(|file| fs::read_to_string(file).ok());
+    let before = read();
+
+    for has_metadata in [true, false] {
+        fs::remove_file(&files[0])?;
+        fs::write(&files[1], "corrupt")?;
+        let error = on_two_disks(root.path()).start().err().expect("it has no identity");
+        assert!(format!("{error:#}").contains("`ottla quorum rebuild`"), "{error:#}");
+        if has_metadata {
+            rebuild(&broker, &[])?;
+            assert_eq!(read(), before);
+        } else {
+            fs::remove_dir_all(root.path().join("a").join(QUORUM))?;
+            rebuild(&broker, &[]).expect_err("nothing tells whose directories these are");
+            rebuild(&broker, &["--single-node"])?;
+        }
+        broker.start()?;
+        assert_eq!(run(&broker, "consume t --from beginning --exit", "")?, "kept\nkept\n");
+        broker.stop()?;
+    }
+    Ok(())
+}
+
+#[test]
+fn a_rebuild_skips_leader_epochs_that_no_log_has() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let mut broker = stopped_on_two_disks(root.path())?;
+    let mut epochs = Vec::new();
+    for _ in 0..2 {
+        fs::remove_dir_all(root.path().join("a").join(QUORUM))?;
+        rebuild(&broker, &[])?;
+        broker.start()?;
+        broker.stop()?;
+        let text = fs::read_to_string(root.path().join("a/.cluster_position"))?;
+        let stored: serde_json::Value = serde_json::from_str(text.lines().next().expect("it has JSON"))?;
+        epochs.push(stored["leader_epoch_max"].as_i64().expect("there are partitions"));
+    }
+    assert!(epochs[1] > epochs[0] + 1_000, "only the clock has moved them: {epochs:?}");
+    Ok(())
+}
+
+fn on_two_disks(root: &Path) -> Launcher {
+    Launcher::default().setting("log.dirs", format!("{0}/a,{0}/b", root.display()))
+}
+
+/// Each disk has a partition of `t` with one record.
+fn stopped_on_two_disks(root: &Path) -> Result<Broker> {
+    let mut broker = on_two_disks(root).start()?;
+    run(&broker, "topic create t --partitions 2", "")?;
+    for partition in 0..2 {
+        run(&broker, &format!("produce t --partition {partition}"), "kept\n")?;
+    }
+    broker.stop()?;
+    Ok(broker)
+}
+
 fn run(broker: &Broker, command: &str, input: &str) -> Result<String> {
     OttlaCli::new(broker.bootstrap()).run(&Vec::from_iter(command.split(' ')), input.as_bytes())
 }

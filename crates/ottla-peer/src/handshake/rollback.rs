@@ -85,8 +85,8 @@ impl LocalNode {
         if witnesses.add(caller, position) {
             tracing::error!(
                 code = "metadata-rolled-back",
-                "{}",
-                rolled_back(self.identity().node_id, caller.node_id).to_called
+                node = %caller.node_id,
+                "the metadata lacks changes that another node has seen: {ROLLBACK_REMEDY}"
             );
         }
         if controller.is_active() && !witnesses.has_paused_deletion.swap(true, Ordering::Relaxed) {

@@ -121,8 +121,10 @@ pub struct LiveReplica {
     pub partition: PartitionIndex,
     /// True if its files are not empty.
     pub has_records: bool,
-    /// The log end offset; zero if the log is not open.
-    pub end_offset: Offset,
+    /// The log start offset and the log end offset; zero if the log is not open.
+    pub offsets: Range<Offset>,
+    /// The leader epoch of its last record, if that can be read.
+    pub last_epoch: Option<LeaderEpoch>,
 }
 
 /// The intact batches of a stray.
@@ -134,6 +136,8 @@ pub struct Content {
     pub offsets: Range<Offset>,
     /// Their highest leader epoch.
     pub leader_epoch: LeaderEpoch,
+    /// The offsets of each leader epoch, in order.
+    pub epochs: Vec<(LeaderEpoch, Range<Offset>)>,
     /// The other bytes, which are corrupt or repeat offsets.
     pub skipped_bytes: u64,
 }
@@ -143,7 +147,7 @@ pub struct Content {
 pub struct StagedPartition {
     /// The partition.
     pub partition: PartitionIndex,
-    /// The brokers that have strays of it. The first has the staged log.
+    /// The brokers that have strays or outdated replicas of it. The first has the staged log.
     pub holders: Vec<BrokerId>,
     /// The log directory of the staged log.
     pub directory: DirectoryId,

@@ -36,6 +36,17 @@ pub enum Problem {
         /// True if no replica is known to be complete, so that the election has to compare all of them.
         needs_all: bool,
     },
+    /// Partitions have no leader, because their only replica is unavailable. No election can help.
+    OfflineSoleReplicas {
+        /// The partitions, sorted.
+        partitions: Vec<TopicPartition>,
+        /// The broker of the replicas.
+        broker: i32,
+        /// True if it is reachable, so that it lacks their log directory.
+        is_running: bool,
+        /// Another broker, a reachable one if possible.
+        other_broker: Option<i32>,
+    },
     /// Partitions have a leader, and replicas outside the ISR. Replicas that a reassignment is adding do not count.
     UnderReplicatedPartitions {
         /// The partitions, sorted.
@@ -94,6 +105,7 @@ pub(super) fn of_brokers(brokers: &[BrokerHealth]) -> Vec<Problem> {
 /// One problem for each set of brokers that offline partitions wait for. `eligible` has their ELRs.
 pub(super) fn of_offline(topics: &[Topic], eligible: &ByPartition<Vec<i32>>, brokers: &[BrokerHealth]) -> Vec<Problem> {
     let registered = |id: &i32| brokers.iter().find(|it| it.broker.id == *id);
+    let is_running = |id: &i32| registered(id).is_some_and(|it| it.is_reachable);
     let mut waits = BTreeMap::<_, Vec<TopicPartition>>::new();
     for topic in topics {
         for state in topic.partitions.iter().filter(|state| state.leader.is_none()) {
@@ -106,11 +118,17 @@ pub(super) fn of_offline(topics: &[Topic], eligible: &ByPartition<Vec<i32>>, bro
                 let has_registered = state.replicas.iter().any(|id| registered(id).is_some());
                 candidates.extend(state.replicas.iter().filter(|id| !has_registered || registered(id).is_some()));
             }
-            waits.entry((candidates, needs_all)).or_default().push(partition);
+            let is_sole = state.replicas.len() == 1 && !(needs_all && is_running(&state.replicas[0]));
+            let sole_replica = is_sole.then(|| state.replicas[0]);
+            waits.entry((candidates, needs_all, sole_replica)).or_default().push(partition);
         }
     }
-    let problems = waits.into_iter().map(|((candidates, needs_all), partitions)| {
-        let (running, down) = candidates.into_iter().partition(|id| registered(id).is_some_and(|it| it.is_reachable));
+    let problems = waits.into_iter().map(|((candidates, needs_all, sole_replica), partitions)| {
+        if let Some(broker) = sole_replica {
+            let other_broker = brokers.iter().map(|it| it.broker.id).filter(|id| *id != broker).max_by_key(is_running);
+            return Problem::OfflineSoleReplicas { partitions, broker, is_running: is_running(&broker), other_broker };
+        }
+        let (running, down) = candidates.into_iter().partition(is_running);
         Problem::OfflinePartitions { partitions, running, down, needs_all }
     });
     problems.collect()

@@ -3,10 +3,10 @@
 
 use std::ops::RangeInclusive;
 
-use ottla_base::{BrokerId, LeaderEpoch, TopicName};
+use ottla_base::{BrokerId, LeaderEpoch, PartitionIndex, TopicName};
 use ottla_client::Retry;
 use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
-use ottla_protocol::strays::{Call, Location, Reply, StagedPartition, Target, Task};
+use ottla_protocol::strays::{Call, Location, Reply, StagedPartition, Task};
 use ottla_protocol::{ApiKey, ErrorCode, tags};
 
 use super::plan::{Candidate, Plan, rank};
@@ -20,7 +20,7 @@ const MISMATCH: crate::Error = crate::Error::InvalidResponse(ApiKey::ShareAcknow
 
 impl Admin {
     /// Serves set-aside records again, at their offsets, and deletes the strays that the new replicas match. A
-    /// partition that has records stays as it is. Needs ALTER on the cluster. The timeout applies to each step.
+    /// partition with other records stays as it is. Needs ALTER on the cluster. The timeout applies to each step.
     ///
     /// Errors: [`Error`].
     pub async fn adopt_strays(&self, adoption: &Adoption) -> Result<AdoptedTopic> {
@@ -31,20 +31,21 @@ impl Admin {
         for (partition, strays) in &plan.strays {
             let candidates = self.measure_strays(strays).await?;
             let Candidate { broker, content, .. } = &candidates[0];
-            if plan.is_occupied(*partition, content) {
+            if plan.is_occupied(*partition, *broker, content) {
                 outcome.occupied_partitions.push(partition.0);
                 continue;
             }
             let mut adopted = AdoptedPartition {
                 partition: partition.0,
                 leader: *broker,
+                outdated_replicas: plan.brokers_with_records(*partition),
                 start_offset: content.offsets.start.0,
                 end_offset: content.offsets.end.0,
                 skipped_bytes: content.skipped_bytes,
                 open_transactions: 0,
             };
             if !adoption.dry_run {
-                let (log, open_transactions) = self.stage_stray(plan.target(*partition), &candidates).await?;
+                let (log, open_transactions) = self.stage_stray(&plan, *partition, &candidates).await?;
                 adopted.open_transactions = open_transactions;
                 staged.push((log, content.clone()));
             }
@@ -54,14 +55,20 @@ impl Admin {
             return Ok(outcome);
         }
 
-        // Clients may have written to an empty partition while the copies were made.
+        // Clients may have written to a partition while the copies were made.
         let current = self.plan_adoption(adoption).await?;
-        for (log, _) in staged.extract_if(.., |(log, content)| current.is_occupied(log.partition, content)) {
+        for (log, _) in
+            staged.extract_if(.., |(log, content)| current.is_occupied(log.partition, log.holders[0].0, content))
+        {
             outcome.partitions.retain(|adopted| adopted.partition != log.partition.0);
             outcome.occupied_partitions.push(log.partition.0);
         }
         outcome.empty_partitions =
             self.commit_adoption(&plan, staged.into_iter().map(|(log, _)| log).collect()).await?;
+
+        // A leader has set its outdated replica aside, which is one more stray to release.
+        let has_replaced = outcome.partitions.iter().any(|it| it.outdated_replicas.contains(&it.leader));
+        let plan = if has_replaced { self.plan_adoption(adoption).await.unwrap_or(plan) } else { plan };
         outcome.kept = self.release_strays(&plan).await;
         Ok(outcome)
     }
@@ -93,16 +100,23 @@ impl Admin {
     }
 
     /// Stages the first of `candidates`. Also returns the number of its open transactions.
-    async fn stage_stray(&self, target: Target, candidates: &[Candidate]) -> Result<(StagedPartition, usize)> {
-        let partition = target.partition;
+    async fn stage_stray(
+        &self,
+        plan: &Plan,
+        partition: PartitionIndex,
+        candidates: &[Candidate],
+    ) -> Result<(StagedPartition, usize)> {
+        let target = plan.target(partition);
         let Candidate { broker, location, .. } = &candidates[0];
         let highest = candidates.iter().map(|it| it.content.leader_epoch).fold(LeaderEpoch(0), Ord::max);
         let reply = self.call_about_strays(*broker, Call::Work(location.clone(), Task::Stage(target, highest))).await?;
         let Reply::Staged { leader_epoch, open_transactions } = reply else { return Err(MISMATCH) };
+
+        // Outdated replicas follow the adopted log, and so set aside whatever they acknowledge until the commit.
         let mut holders = Vec::new();
-        for candidate in candidates {
-            if !holders.contains(&BrokerId(candidate.broker)) {
-                holders.push(BrokerId(candidate.broker));
+        for holder in candidates.iter().map(|it| it.broker).chain(plan.brokers_with_records(partition)).map(BrokerId) {
+            if !holders.contains(&holder) {
+                holders.push(holder);
             }
         }
         Ok((StagedPartition { partition, holders, directory: location.directory, leader_epoch }, open_transactions))

@@ -44,7 +44,7 @@ pub struct AdoptedTopic {
     pub partitions: Vec<AdoptedPartition>,
     /// The partitions that were created empty, because no broker has a copy.
     pub empty_partitions: Vec<i32>,
-    /// The partitions that were left as they are, because they have records or later offsets.
+    /// The partitions that were left as they are, because they have other records or later offsets.
     pub occupied_partitions: Vec<i32>,
     /// The strays that remain. The others were verified and deleted.
     pub kept: Vec<KeptStray>,
@@ -57,6 +57,8 @@ pub struct AdoptedPartition {
     pub partition: i32,
     /// The broker with the longest copy.
     pub leader: i32,
+    /// The brokers that had an older state of the log. They remain replicas.
+    pub outdated_replicas: Vec<i32>,
     /// The log start offset.
     pub start_offset: i64,
     /// The log end offset.

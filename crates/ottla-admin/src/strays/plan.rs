@@ -1,6 +1,6 @@
 //! [`Plan`]: the strays that an adoption takes, and the partitions that may get them.
 
-use std::cmp::Reverse;
+use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_base::{LeaderEpoch, PartitionIndex, TopicId, TopicName};
@@ -16,7 +16,7 @@ pub(super) struct Plan {
     pub(super) creates_topic: bool,
     /// The strays of each partition, with their brokers.
     pub(super) strays: BTreeMap<PartitionIndex, Vec<(i32, Location)>>,
-    replicas: Vec<LiveReplica>,
+    replicas: Vec<(i32, LiveReplica)>,
 }
 
 /// A stray that has been read.
@@ -70,7 +70,8 @@ impl Plan {
             let first = partition.0 as usize % copies.len();
             copies.rotate_left(first);
         }
-        let replicas = listings.iter().flat_map(|(_, listing)| listing.replicas.clone()).collect();
+        let replicas =
+            listings.iter().flat_map(|(id, it)| it.replicas.iter().map(|live| (*id, live.clone()))).collect();
         Ok(Plan { name, topic_id, creates_topic: target_id.is_none(), strays, replicas })
     }
 
@@ -78,11 +79,39 @@ impl Plan {
         Target { name: self.name.clone(), topic_id: self.topic_id, partition }
     }
 
-    /// True if `content` would replace records of the partition, or make it issue offsets again.
-    pub(super) fn is_occupied(&self, partition: PartitionIndex, content: &Content) -> bool {
-        let mut replicas = self.replicas.iter().filter(|replica| replica.partition == partition);
-        replicas.any(|replica| replica.has_records || replica.end_offset > content.offsets.end)
+    /// True if `content`, a stray on `broker`, would replace other records of the partition, make it issue offsets
+    /// again, or add nothing to that broker's replica.
+    pub(super) fn is_occupied(&self, partition: PartitionIndex, broker: i32, content: &Content) -> bool {
+        self.replicas.iter().filter(|(_, replica)| replica.partition == partition).any(|(id, replica)| {
+            if !replica.has_records {
+                return replica.offsets.end > content.offsets.end;
+            }
+            !is_older_state(replica, content) || (*id == broker && replica.offsets.end == content.offsets.end)
+        })
     }
+
+    /// The brokers whose replicas of `partition` have records.
+    pub(super) fn brokers_with_records(&self, partition: PartitionIndex) -> Vec<i32> {
+        let replicas = self.replicas.iter().filter(|(_, it)| it.partition == partition && it.has_records);
+        replicas.map(|(broker, _)| *broker).collect()
+    }
+}
+
+/// True if `stray` continues the log of `replica`. As in replication, logs that agree on the epoch of an offset agree
+/// up to it. Retention or compaction may have taken that very record from the stray, so the epochs around it decide.
+fn is_older_state(replica: &LiveReplica, stray: &Content) -> bool {
+    let Some(last_epoch) = replica.last_epoch else { return false };
+    if !stray.is_replica || stray.skipped_bytes > 0 || last_epoch > stray.leader_epoch {
+        return false;
+    }
+    if replica.offsets.start > stray.offsets.start || replica.offsets.end > stray.offsets.end {
+        return false;
+    }
+    stray.epochs.iter().all(|(epoch, offsets)| match epoch.cmp(&last_epoch) {
+        Ordering::Less => offsets.end < replica.offsets.end,
+        Ordering::Equal => true,
+        Ordering::Greater => offsets.start >= replica.offsets.end,
+    })
 }
 
 /// The id of the topic that is meant. Leftovers of deleted topics count only if there is nothing else.
@@ -132,7 +161,8 @@ mod tests {
     }
 
     fn content(is_replica: bool, epoch: i32, end: i64, skipped_bytes: u64) -> Content {
-        Content { is_replica, offsets: Offset::ZERO..Offset(end), leader_epoch: LeaderEpoch(epoch), skipped_bytes }
+        let (leader_epoch, offsets) = (LeaderEpoch(epoch), Offset::ZERO..Offset(end));
+        Content { is_replica, epochs: vec![(leader_epoch, offsets.clone())], offsets, leader_epoch, skipped_bytes }
     }
 
     fn plan(strays: &[(u8, bool)], target: Option<u8>, down: &[i32]) -> Result<Plan, Error> {
@@ -142,7 +172,12 @@ mod tests {
             partition: PARTITION,
             has_reason,
         };
-        let replicas = vec![LiveReplica { partition: PARTITION, has_records: false, end_offset: Offset(5) }];
+        let replicas = vec![LiveReplica {
+            partition: PARTITION,
+            has_records: false,
+            offsets: Offset(5)..Offset(5),
+            last_epoch: None,
+        }];
         let strays = strays.iter().map(stray).collect();
         let listing = Listing { strays, target_id: target.map(id), replicas, unused_id: id(9) };
         Plan::new(&Adoption::of("t"), TopicName::new("t").unwrap(), &[(1, listing)], down.to_vec())
@@ -159,8 +194,29 @@ mod tests {
     #[test]
     fn an_empty_partition_does_not_go_back() {
         let plan = plan(&[(1, true)], Some(1), &[]).unwrap();
-        assert!(plan.is_occupied(PARTITION, &content(true, 0, 4, 0)));
-        assert!(!plan.is_occupied(PARTITION, &content(true, 0, 5, 0)));
+        assert!(plan.is_occupied(PARTITION, 1, &content(true, 0, 4, 0)));
+        assert!(!plan.is_occupied(PARTITION, 1, &content(true, 0, 5, 0)));
+    }
+
+    #[test]
+    fn only_an_older_state_of_the_stray_is_replaced() {
+        let epochs = vec![(LeaderEpoch(1), Offset(5)..Offset(10)), (LeaderEpoch(3), Offset(10)..Offset(30))];
+        let stray = Content { epochs, offsets: Offset(5)..Offset(30), ..content(true, 3, 30, 0) };
+        let live = |start, end, epoch| LiveReplica {
+            partition: PARTITION,
+            has_records: true,
+            offsets: Offset(start)..Offset(end),
+            last_epoch: Some(LeaderEpoch(epoch)),
+        };
+        for older in [live(0, 4, 0), live(0, 10, 1), live(5, 11, 3), live(5, 30, 3)] {
+            assert!(is_older_state(&older, &stray), "{older:?}");
+            assert!(!is_older_state(&older, &Content { skipped_bytes: 1, ..stray.clone() }));
+            assert!(!is_older_state(&older, &Content { is_replica: false, ..stray.clone() }));
+            assert!(!is_older_state(&LiveReplica { last_epoch: None, ..older }, &stray));
+        }
+        for changed in [live(0, 11, 1000), live(0, 11, 1), live(0, 10, 2), live(0, 31, 3), live(6, 10, 1)] {
+            assert!(!is_older_state(&changed, &stray), "{changed:?}");
+        }
     }
 
     #[test]

@@ -33,6 +33,10 @@ pub fn describe(problem: Problem) -> String {
             let remedy = offline_remedy(&partitions, &running, &down, needs_all);
             format!("{} offline, without a leader: {remedy}", subject(&partitions))
         }
+        Problem::OfflineSoleReplicas { partitions, broker, is_running, other_broker } => {
+            let remedy = sole_replica_remedy(&partitions, broker, is_running, other_broker);
+            format!("{} offline, without a leader: {remedy}", subject(&partitions))
+        }
         Problem::UnderReplicatedPartitions { partitions, brokers } => format!(
             "{} under-replicated: check that these brokers are running and have free disk space: {}; replicas rejoin the ISR once they \
              have caught up",
@@ -60,10 +64,10 @@ pub fn describe(problem: Problem) -> String {
         Problem::SetAsideRecords(disk) if disk.findings.strays.iter().any(|stray| stray.is_forgotten) => format!(
             "broker {} has set aside replicas that the metadata has forgotten, and that may be the only copies: keep \
              the stray directories in {}, and run `ottla log stray adopt TOPIC` for {}; add `--as NAME` if the \
-             topic has records again",
+             topic has new records",
             disk.broker,
             disk.path.display(),
-            forgotten_topics(&disk)
+            first_few(&forgotten_topics(std::slice::from_ref(&disk)))
         ),
         Problem::SetAsideRecords(disk) => format!(
             "broker {} has set aside records that may have no other copy, {}; save them with `ottla log stray adopt \
@@ -100,7 +104,7 @@ fn offline_remedy(partitions: &[TopicPartition], running: &[i32], down: &[i32], 
         _ => "TOPIC".to_owned(),
     };
     let wait = match down {
-        [] => format!("all brokers that can lead are running ({}), so check their logs", list(running)),
+        [] => format!("all brokers that can lead are running ({}), so check their logs and mounts", list(running)),
         [only] => format!("waiting for broker {only}, so start it"),
         _ if needs_all => format!("waiting for all of the brokers {}, so start them", list(down)),
         _ => format!("waiting for one of the brokers {}, so start them", list(down)),
@@ -112,7 +116,31 @@ fn offline_remedy(partitions: &[TopicPartition], running: &[i32], down: &[i32], 
         if down.is_empty() { "" } else { "run `ottla broker unregister` for one that is permanently lost; " };
     format!(
         "{cause}{wait}; {unregister}{adopt}as a last resort, `ottla partition elect-leader {target} --unclean` ends \
-         the wait, and may lose acknowledged records"
+         the wait if any replica is online, and may lose acknowledged records"
+    )
+}
+
+fn sole_replica_remedy(partitions: &[TopicPartition], broker: i32, is_running: bool, other: Option<i32>) -> String {
+    let wait = if is_running {
+        format!(
+            "the only replica is in a log directory that is missing or offline on broker {broker}, so mount its disk, \
+             check log.dirs and restart the broker"
+        )
+    } else {
+        format!("waiting for broker {broker}, so start it")
+    };
+    let Some(other) = other else {
+        return format!(
+            "{wait}; if the disk is permanently lost, save the other partitions and run `ottla topic delete TOPIC`"
+        );
+    };
+    let target = match partitions {
+        [TopicPartition { topic, partition }] => format!("{topic} --partition {partition}"),
+        _ => "TOPIC --partition N".to_owned(),
+    };
+    format!(
+        "{wait}; if the disk is permanently lost, `ottla partition reassign {target} --to {other}` and then \
+         `ottla partition elect-leader {target} --unclean` give up all records, and start again at offset 0"
     )
 }
 
@@ -137,12 +165,13 @@ fn corrupt_replicas(broker: i32, replicas: &[CorruptReplica], rejects_writes: bo
     )
 }
 
-fn forgotten_topics(disk: &DiskUsage) -> String {
-    let forgotten = disk.findings.strays.iter().filter(|stray| stray.is_forgotten);
+/// The topics of which `disks` have set-aside replicas that wait for an adoption, sorted.
+pub fn forgotten_topics(disks: &[DiskUsage]) -> Vec<&str> {
+    let forgotten = disks.iter().flat_map(|disk| &disk.findings.strays).filter(|stray| stray.is_forgotten);
     let mut topics = Vec::from_iter(forgotten.filter_map(|it| Some(it.name.rsplit_once('.')?.0.rsplit_once('-')?.0)));
     topics.sort_unstable();
     topics.dedup();
-    first_few(&topics)
+    topics
 }
 
 /// The stray directories of `disk` with or without a reason, and the command that lists them.

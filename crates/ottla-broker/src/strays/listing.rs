@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
-use ottla_base::{Offset, PartitionIndex, TopicId, TopicName, TopicPartition, Uuid};
+use ottla_base::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName, TopicPartition, Uuid};
 use ottla_metadata::Topic;
 use ottla_protocol::strays::{Listing, LiveReplica, Location, Stray};
+use ottla_records::batches;
 use ottla_storage::directory::stray_listing;
-use ottla_storage::{LogDirectory, PartitionFolder, read_topic_id};
+use ottla_storage::{Access, LogDirectory, LogReader, PartitionFolder, ReadRequest, read_topic_id};
 
 use super::{Rejection, Strays};
 use crate::is_internal;
@@ -46,11 +47,21 @@ impl Strays {
                 has_records |= stray_listing::log_has_records(&**directory.disk(), &directory.partition_path(&name))?;
             }
             let replica = self.partitions.replicas().get(topic.name.as_str(), partition);
-            let end_offset = replica.map_or(Offset::ZERO, |replica| replica.log().log_end_offset());
-            replicas.push(LiveReplica { partition, has_records, end_offset });
+            let log = replica.as_ref().map(|replica| replica.log());
+            let offsets = log.map_or(Offset::ZERO..Offset::ZERO, |log| log.log_start_offset()..log.log_end_offset());
+            let last_epoch = log.filter(|_| !offsets.is_empty()).and_then(|log| epoch_before(log, offsets.end));
+            replicas.push(LiveReplica { partition, has_records, offsets, last_epoch });
         }
         Ok(replicas)
     }
+}
+
+/// The leader epoch of the record before `end`. The log's own latest epoch may have no records.
+fn epoch_before(log: &LogReader, end: Offset) -> Option<LeaderEpoch> {
+    let from = Offset(end.0 - 1);
+    let request = ReadRequest { from, up_to: end, bytes_max: 1, at_least_one_batch: true, access: Access::Copy };
+    let batch = batches(log.read(request).ok()?.bytes).flatten().next()?;
+    Some(batch.header().leader_epoch)
 }
 
 /// The stray that is called `source`, or those of the topic of that name.

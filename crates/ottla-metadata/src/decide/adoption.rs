@@ -17,7 +17,7 @@ use crate::{ConfigRecord, ConfigResource, Error, Image, Partition, PartitionReco
 const LEADER_EPOCH_MAX: LeaderEpoch = LeaderEpoch(i32::MAX - (1 << 20));
 
 /// Adopts partitions of one topic, all or none, and creates the topic if it does not exist. The caller has checked that
-/// existing partitions among them have no records.
+/// existing partitions among them have no records beyond an older state of their staged log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdoptPartitions {
     /// The topic.

@@ -23,6 +23,7 @@ use ottla_storage::Condition;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::adoption::Adopted;
 use super::removal::{Disposal, RemovedReplica};
 use super::replica_store::{Expected, ReplicaStore, no_space};
 use super::roles::{Roles, may_change_roles, only_reserves_schema_id};
@@ -242,6 +243,12 @@ impl MetadataPublisher {
         self.store.replicas.get(assigned.name.topic.as_str(), assigned.name.partition)
     }
 
+    fn adopted(&self, Assigned { topic, partition, name }: &Assigned<'_>) -> Option<Adopted<'_>> {
+        let before = self.published.borrow().clone();
+        let older = before.topics.by_id(topic.topic_id).and_then(|topic| topic.partition(name.partition));
+        self.store.adopted(self.broker_id(), name, topic.topic_id, older.map(Arc::as_ref), partition)
+    }
+
     /// Removes replicas that are no longer assigned to this node, including those that could not be opened.
     fn remove<'a>(&self, image: &Image, assigned: impl Iterator<Item = Assigned<'a>>, recorded: Option<Recorded>) {
         let end = |Assigned { topic, partition, name }: Assigned<'_>| {
@@ -274,10 +281,10 @@ impl MetadataPublisher {
             if is_unchanged && !is_reconfigured {
                 continue;
             }
-            if self.store.adopted(self.broker_id(), &assigned.name, topic.topic_id, assigned.partition).is_some()
+            if self.adopted(&assigned).is_some()
                 && let Some(replica) = self.stop_replica(&assigned.name)
             {
-                // If it has taken a record at the last moment, it is opened again instead of the adopted log.
+                // It may have taken records until now, which have to be in its segments when it is set aside.
                 for logs in self.store.logs.all().iter().filter(|logs| logs.holds(&assigned.name, topic.topic_id)) {
                     logs.sync_stopped(&replica);
                     logs.leave_unopened(&assigned.name);
@@ -342,7 +349,7 @@ impl MetadataPublisher {
                 may_be_elsewhere: image.was_recovered() && awaits_election(image, partition),
             };
             let open = || self.store.open(name, topic.topic_id, &config, expected);
-            let outcome = match self.store.adopted(self.broker_id(), name, topic.topic_id, partition) {
+            let outcome = match self.adopted(&assigned) {
                 Some(adopted) => self.store.install(adopted, name, open),
                 None => open(),
             };

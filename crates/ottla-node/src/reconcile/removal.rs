@@ -8,6 +8,7 @@ use ottla_metadata::{Image, Partition as PartitionImage};
 use ottla_replica::Partition;
 use ottla_storage::StrayReason;
 
+use super::adoption::is_adoption;
 use super::replica_store::ReplicaStore;
 use crate::logs::{DeletionReason, DirectoryLogs, Recorded, Removal};
 
@@ -38,10 +39,8 @@ impl Disposal {
     ) -> Disposal {
         let Some(recorded) = recorded else { return Disposal::SetAside(StrayReason::Forgotten) };
         let Some(newer) = newer else { return Disposal::Delete(DeletionReason::TopicDeleted(recorded)) };
-        // An election takes one epoch of each kind. An adoption skips leader epochs, and copies nothing from here.
-        let is_adopted =
-            newer.leader_epoch.0 - older.leader_epoch.0 > newer.partition_epoch.0 - older.partition_epoch.0;
-        if is_adopted || image.is_deletion_paused() {
+        // An adoption copies nothing from here.
+        if is_adoption(older, newer) || image.is_deletion_paused() {
             return Disposal::SetAside(StrayReason::Reassigned);
         }
         Disposal::Delete(DeletionReason::Reassigned(recorded))

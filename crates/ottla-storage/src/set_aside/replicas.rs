@@ -18,7 +18,7 @@ pub enum StrayReason {
     Forgotten,
     /// It was reassigned while the ISR could not be trusted.
     Reassigned,
-    /// It took records while an adoption was replacing it.
+    /// An adoption has replaced it, and it may have taken records until then.
     Replaced,
 }
 
@@ -28,7 +28,7 @@ impl StrayReason {
         match self {
             StrayReason::Forgotten => "a replica that the recovered or restored metadata does not have",
             StrayReason::Reassigned => "a replica that was reassigned after a recovery, a restore or an adoption",
-            StrayReason::Replaced => "records that were written while an adoption replaced the replica",
+            StrayReason::Replaced => "a replica that an adoption has replaced",
         }
     }
 }

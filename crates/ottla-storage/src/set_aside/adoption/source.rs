@@ -26,6 +26,8 @@ pub struct StrayContent {
     pub offsets: Range<Offset>,
     /// The highest leader epoch.
     pub leader_epoch: LeaderEpoch,
+    /// The offsets of each leader epoch, in order.
+    pub epochs: Vec<(LeaderEpoch, Range<Offset>)>,
     /// The size of the batches.
     pub bytes: u64,
     /// The bytes that are corrupt, or repeat the offsets of earlier batches.
@@ -61,8 +63,14 @@ impl StraySource {
             unread.retain(|(_, file)| !is_cut_file(file));
         }
         let start = unread.front().map_or(Offset::ZERO, |(offset, _)| *offset).max(log_start_offset);
-        let leader_epoch = LeaderEpoch::NONE;
-        let content = StrayContent { is_replica, offsets: start..start, leader_epoch, bytes: 0, skipped_bytes: 0 };
+        let content = StrayContent {
+            is_replica,
+            offsets: start..start,
+            leader_epoch: LeaderEpoch::NONE,
+            epochs: Vec::new(),
+            bytes: 0,
+            skipped_bytes: 0,
+        };
         Ok(StraySource { disk, path: path.to_owned(), log_start_offset, unread, current: None, peeked: None, content })
     }
 
@@ -117,6 +125,10 @@ impl StraySource {
         } else if header.last_offset() >= self.log_start_offset {
             content.offsets.end = header.next_offset();
             content.leader_epoch = content.leader_epoch.max(header.leader_epoch);
+            match content.epochs.last_mut() {
+                Some((epoch, offsets)) if *epoch == content.leader_epoch => offsets.end = header.next_offset(),
+                _ => content.epochs.push((content.leader_epoch, header.base_offset..header.next_offset())),
+            }
             content.bytes += header.size_in_bytes() as u64;
             self.peeked = Some((header, Bytes::copy_from_slice(batches.walk.read(&batch)?)));
         }

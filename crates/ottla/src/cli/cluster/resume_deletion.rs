@@ -4,6 +4,7 @@ use std::fmt;
 
 use anyhow::Context as _;
 use ottla_admin::cluster::{DeletionPreview, TopicDeletion};
+use ottla_admin::text::problems::forgotten_topics;
 use ottla_admin::text::{size, span};
 use ottla_base::{Clock as _, SystemClock};
 use serde::Serialize;
@@ -47,6 +48,7 @@ pub(super) struct ResumeDeletion {
 struct Report {
     was_paused: bool,
     resumed: bool,
+    unadopted_topics: Vec<String>,
     #[serde(flatten)]
     preview: DeletionPreview,
 }
@@ -57,7 +59,9 @@ pub(super) fn run(ResumeDeletion { dry_run, yes, connect, output }: &ResumeDelet
             return output.show(&Report::default(), &"deletion is not paused\n");
         }
         let preview = admin.preview_deletion(SystemClock::new().wall()).await.context(PREVIEW_FAILED)?;
-        let report = Report { was_paused: true, resumed: !dry_run, preview };
+        let log_dirs = admin.health().await.context(PREVIEW_FAILED)?.log_dirs;
+        let unadopted_topics = forgotten_topics(&log_dirs).into_iter().map(str::to_owned).collect();
+        let report = Report { was_paused: true, resumed: !dry_run, unadopted_topics, preview };
         if *dry_run {
             return output.show(&report, &format_args!("{report}deletion is still paused\n"));
         }
@@ -87,6 +91,14 @@ impl fmt::Display for Report {
         }
         if !empty_groups.is_empty() {
             writeln!(f, "the committed offsets of these empty groups may expire: {}", empty_groups.join(", "))?;
+        }
+        if !self.unadopted_topics.is_empty() {
+            writeln!(
+                f,
+                "warning: set-aside replicas are not adopted yet, and deletion can prevent that: run `ottla log stray \
+                 adopt TOPIC` for {}",
+                self.unadopted_topics.join(", ")
+            )?;
         }
         Ok(())
     }

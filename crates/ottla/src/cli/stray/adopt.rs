@@ -15,7 +15,7 @@ use crate::cli::terminal::output::{Output, note};
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "It works on the running cluster, from any machine. The longest copy of each partition leads. A partition that has
-records stays as it is. Each broker needs disk space for a second copy, until its stray directory is verified and deleted.
+other records stays as it is. Each broker needs disk space for a second copy, until its stray directory is verified and deleted.
 
 Examples:
     ottla log stray adopt orders --dry-run
@@ -99,6 +99,9 @@ fn show_notes(outcome: &AdoptedTopic) {
     }
     if !outcome.occupied_partitions.is_empty() {
         note(format!("these partitions are in use, and stay as they are: {}", list(&outcome.occupied_partitions)));
+    }
+    if outcome.partitions.iter().any(|it| !it.outdated_replicas.is_empty()) {
+        note(format!("outdated replicas stay and catch up, so {topic} may have more replicas than before"));
     }
     for AdoptedPartition { partition, skipped_bytes, open_transactions, .. } in &outcome.partitions {
         if *skipped_bytes > 0 {

@@ -1,10 +1,10 @@
-//! Set-aside data is adopted.
+//! Set-aside data is adopted, and the remedies for a lost sole replica work.
 #![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
 
 use std::fs;
 
 use anyhow::Result;
-use testkit::{Broker, ClusterPlan, OttlaCli, wait};
+use testkit::{Broker, ClusterPlan, Launcher, OttlaCli, wait};
 
 use super::rollback::{Backup, recover, resume_deletion, supervise};
 use crate::queues::support::ottla;
@@ -25,6 +25,8 @@ fn forgotten_topics_return_with_their_offsets_and_their_groups() -> Result<()> {
     node.start()?;
     wait_for_advice(&bootstrap);
     ottla(&bootstrap, "group describe g --timeout 1", "").expect_err("its offsets are set aside");
+    let preview = ottla(&bootstrap, "cluster resume-deletion --dry-run", "")?;
+    assert!(preview.contains("`ottla log stray adopt TOPIC` for __consumer_offsets, t\n"), "{preview}");
     ottla(&bootstrap, "log stray adopt t --dry-run", "")?;
     ottla(&bootstrap, "topic describe t", "").expect_err("a dry run changes nothing");
     ottla(&bootstrap, "log stray adopt t", "")?;
@@ -70,6 +72,69 @@ fn a_recovery_undoes_a_reassignment_and_forgets_a_replicated_topic() -> Result<(
 }
 
 #[test]
+fn a_stray_replaces_an_older_state_of_itself_but_no_new_records() -> Result<()> {
+    const CONTROLLER: u8 = 3;
+    const TOPICS: [&str; 3] = ["idle", "moved-again", "written"];
+    let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
+    let bootstrap = cluster.node(1).bootstrap();
+    for topic in TOPICS {
+        ottla(&bootstrap, &format!("topic create {topic} --partitions 1 --replication-factor 2"), "")?;
+        ottla(&bootstrap, &format!("produce {topic}"), "a")?;
+        reassign(&bootstrap, topic, "2")?;
+    }
+    let backup = Backup::of(cluster.node(CONTROLLER), "")?;
+    TOPICS.iter().try_for_each(|topic| reassign(&bootstrap, topic, "1,2"))?;
+    cluster.node(2).stop()?;
+    for topic in TOPICS {
+        reassign(&bootstrap, topic, "1")?;
+        ottla(&bootstrap, &format!("produce {topic}"), "b\nc")?;
+    }
+
+    cluster.node(CONTROLLER).kill()?;
+    backup.restore()?;
+    recover(cluster.node(CONTROLLER))?;
+    supervise(&mut cluster, "log stray adopt idle --dry-run");
+    ottla(&bootstrap, "produce written", "new")?;
+    reassign(&bootstrap, "moved-again", "2,1")?;
+    for topic in ["idle", "moved-again"] {
+        ottla(&bootstrap, &format!("log stray adopt {topic}"), "")?;
+        ottla(&bootstrap, &format!("produce {topic}"), "d")?;
+        assert_eq!(ottla(&bootstrap, &format!("consume {topic} --exit"), "")?, "a\nb\nc\nd\n");
+    }
+    ottla(&bootstrap, "log stray adopt written", "").expect_err("it has a new record");
+    assert_eq!(ottla(&bootstrap, "consume written --exit", "")?, "a\nnew\n");
+    ottla(&bootstrap, "log stray adopt written --as earlier", "")?;
+    resume_deletion(&bootstrap);
+    Ok(())
+}
+
+#[test]
+fn a_sole_replica_on_a_lost_disk_is_given_up_as_advised() -> Result<()> {
+    let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
+    let bootstrap = cluster.bootstrap();
+    ottla(&bootstrap, "topic create t --partitions 1 --replication-factor 1", "")?;
+    ottla(&bootstrap, "produce t", "a")?;
+    let leader = cluster.leader("t", 0);
+    cluster.node(leader).stop()?;
+    fs::remove_dir_all(cluster.node(leader).data_dir())?;
+    cluster.node(leader).start()?;
+
+    give_up_as_advised(&bootstrap, "")
+}
+
+#[test]
+fn a_single_node_gives_up_a_topic_on_a_lost_disk_as_advised() -> Result<()> {
+    let disks = tempfile::tempdir()?;
+    let mut node = Launcher::default().setting("log.dirs", format!("{0}/a,{0}/b", disks.path().display())).start()?;
+    ottla(&node.bootstrap(), "topic create t --partitions 2", "")?;
+    node.stop()?;
+    fs::remove_dir_all(disks.path().join("b"))?;
+    node.start()?;
+
+    give_up_as_advised(&node.bootstrap(), " --yes")
+}
+
+#[test]
 fn a_tail_overwrites_nothing_and_becomes_a_new_topic_at_its_offsets() -> Result<()> {
     let node = Broker::start_default()?;
     let bootstrap = node.bootstrap();
@@ -95,6 +160,28 @@ fn a_tail_overwrites_nothing_and_becomes_a_new_topic_at_its_offsets() -> Result<
         assert!(records.lines().count() == 1 && records.contains(r#""offset":2,"#), "{records}");
         assert!(path.exists(), "corrupt bytes are left to the operator");
     }
+    Ok(())
+}
+
+fn reassign(bootstrap: &str, topic: &str, brokers: &str) -> Result<()> {
+    ottla(bootstrap, &format!("partition reassign {topic} --to {brokers}"), "")?;
+    let ongoing = || ottla(bootstrap, "partition reassignments", "").ok();
+    wait::until("the reassignment is complete", || ongoing().filter(|list| !list.contains(topic)));
+    Ok(())
+}
+
+/// Runs the commands that `cluster describe` names for the topic `t`, which is then empty and takes records.
+fn give_up_as_advised(bootstrap: &str, flags: &str) -> Result<()> {
+    let advice = wait::until("the disk is missed", || {
+        let output = OttlaCli::new(bootstrap).run_to_end(&["cluster", "describe"], b"").ok()?;
+        output.stdout.lines().find(|line| line.contains("mount its disk")).map(str::to_owned)
+    });
+    for command in advice.split('`').filter_map(|part| part.strip_prefix("ottla ")) {
+        ottla(bootstrap, &(command.replace("TOPIC", "t") + flags), "")?;
+    }
+    ottla(bootstrap, "produce t", "b")?;
+    assert_eq!(ottla(bootstrap, "consume t --exit", "")?, "b\n");
+    wait::until("the cluster is healthy", || ottla(bootstrap, "cluster describe", "").ok());
     Ok(())
 }
 

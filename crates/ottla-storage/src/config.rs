@@ -30,6 +30,8 @@ pub struct LogConfig {
     /// True if a segment that is mostly below the log start offset is rewritten without that part. Streams need it:
     /// they have no retention that would delete the rest.
     pub rewrites_trimmed: bool,
+    /// True if a follower saves the records that a new leader has deleted already.
+    pub saves_deleted_head: bool,
 }
 
 /// The settings of a compacted log.
@@ -74,6 +76,7 @@ impl Default for LogConfig {
             producer_id_expiration_ms: DAY_MS,
             compaction: None,
             rewrites_trimmed: false,
+            saves_deleted_head: false,
         }
     }
 }

@@ -12,6 +12,7 @@ use std::task::Wake;
 
 use ottla_base::{Offset, TopicPartition};
 use ottla_replica::Partition;
+use ottla_storage::directory::log_start_limits::LogStartLimits;
 use ottla_storage::{Checkpoint, CheckpointError, DirectoryFailure, LogDirectory, ReplaceError};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -39,8 +40,10 @@ pub(crate) struct Checkpoints {
 #[derive(Debug, Default)]
 struct CheckpointFile {
     offsets: Offsets,
-    /// True after a failed write: the file may hold the offsets of that write instead.
+    /// True if the file may hold other offsets, as after a failed write.
     is_in_doubt: bool,
+    /// Only the log start offsets have them.
+    limits: Option<LogStartLimits>,
 }
 
 /// The signal of partitions, which know no runtime, that a log start should be checkpointed.
@@ -58,7 +61,7 @@ impl Checkpoints {
     /// is not overwritten; no log may be opened then.
     pub(crate) fn read(directory: Arc<LogDirectory>) -> Checkpoints {
         let read = |checkpoint| {
-            let offsets = directory.read_checkpoint(checkpoint).unwrap_or_else(|error| {
+            let mut offsets = directory.read_checkpoint(checkpoint).unwrap_or_else(|error| {
                 if let CheckpointError::Disk(error) = error {
                     directory.health().fail(DirectoryFailure::Disk(error));
                 } else {
@@ -66,7 +69,9 @@ impl Checkpoints {
                 }
                 Offsets::new()
             });
-            (checkpoint, CheckpointFile { offsets, is_in_doubt: false })
+            let limits = (checkpoint == Checkpoint::LogStartOffset).then(|| LogStartLimits::read(&directory));
+            let is_in_doubt = limits.as_ref().is_some_and(|limits| limits.apply(&directory, &mut offsets));
+            (checkpoint, CheckpointFile { offsets, is_in_doubt, limits })
         };
         let mut files = BTreeMap::from(ALL.map(read));
         let recovery_points = files.entry(Checkpoint::RecoveryPoint).or_default();
@@ -155,6 +160,9 @@ impl Checkpoints {
         for (checkpoint, file) in &mut *files {
             let mut offsets = file.offsets.clone();
             offsets.insert(name.clone(), offset(*checkpoint));
+            if let Some(limits) = &mut file.limits {
+                limits.on_replaced(name);
+            }
             file.write(&self.directory, *checkpoint, offsets)?;
         }
         Ok(())
@@ -205,8 +213,12 @@ impl CheckpointFile {
         offsets: Offsets,
     ) -> Result<(), ReplaceError> {
         self.is_in_doubt = true;
+        if let Some(limits) = &mut self.limits {
+            limits.permit(directory, &offsets)?;
+        }
         directory.write_checkpoint(checkpoint, &offsets)?;
-        *self = CheckpointFile { offsets, is_in_doubt: false };
+        self.offsets = offsets;
+        self.is_in_doubt = false;
         Ok(())
     }
 }

@@ -1,7 +1,7 @@
 //! Gathers what a log directory knows of a replica's log beyond the log's own files, to find those that are missing.
 
 use ottla_base::{Offset, TopicId, TopicPartition};
-use ottla_storage::{Checkpoint, LogHistory, Redundancy, read_topic_id};
+use ottla_storage::{Checkpoint, Log, LogHistory, Redundancy, read_topic_id};
 
 use super::replica_store::Expected;
 use crate::logs::DirectoryLogs;
@@ -65,6 +65,19 @@ pub(super) fn prepare_claim(
     checkpoints.set_unopened(name, true);
     // After a crash, even a log that was empty at its last checkpoint may have had records.
     Ok(LogHistory { durable_offset: known_end + i64::from(!is_end_exact), was_clean: is_end_exact, ..history })
+}
+
+/// Extends the `history` of a sole replica in an old copy of a log directory. Its checkpoints are as old as its
+/// records, so nothing tells how many offsets it has issued since.
+pub(super) fn allow_for_old_copy(
+    logs: &DirectoryLogs,
+    log: &Log,
+    history: LogHistory,
+) -> ottla_storage::Result<LogHistory> {
+    if history.redundancy != Redundancy::None || !logs.directory().is_old_copy()? {
+        return Ok(history);
+    }
+    Ok(LogHistory { durable_offset: history.durable_offset.max(log.log_end_offset() + 1), was_clean: false, ..history })
 }
 
 /// True if the checkpoints may still have the entries of a deleted topic of the same name.

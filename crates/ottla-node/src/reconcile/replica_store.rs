@@ -8,7 +8,7 @@ use ottla_settings::LiveSettings;
 use ottla_storage::{Checkpoint, Condition, RecoveryReport, ReplaceError, disk};
 use parking_lot::Mutex;
 
-use super::log_history::prepare_claim;
+use super::log_history::{allow_for_old_copy, prepare_claim};
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, NodeLogs, PlacementError, RecoveredLog, Storage};
 
@@ -109,18 +109,29 @@ impl ReplicaStore {
         config: &PartitionConfig,
         expected: Expected,
     ) -> anyhow::Result<RecoveredLog> {
-        let history = prepare_claim(logs, name, topic_id, expected)?;
-        let mut found = logs.claim(name, topic_id, &config.log)?;
-        let marked = if expected.is_replicated { self.mark_doubts(logs, name, &mut found, expected) } else { Ok(()) };
-        let checked = marked.and_then(|()| found.log.find_losses(&mut found.recovered, history, self.clock.wall()));
-        if let Err(error) = checked {
+        let give_up = |error: &ottla_storage::Error| {
             logs.leave_unopened(name);
             if error.is_no_space() {
                 // This makes space for the retry: retention frees nothing in a log that is not open.
                 logs.release_ballast();
             }
-            return Err(error.into());
+        };
+        let now = self.clock.wall();
+        let mut history = prepare_claim(logs, name, topic_id, expected)?;
+        let mut found = logs.claim(name, topic_id, &config.log)?;
+        while found.log.correct_gaps(&found.recovered, history.redundancy, now).inspect_err(give_up)? {
+            drop(found);
+            logs.leave_unopened(name);
+            found = logs.claim(name, topic_id, &config.log)?;
         }
+
+        if expected.is_replicated {
+            self.mark_doubts(logs, name, &mut found, expected).inspect_err(give_up)?;
+        }
+        if expected.is_old {
+            history = allow_for_old_copy(logs, &found.log, history).inspect_err(give_up)?;
+        }
+        found.log.find_losses(&mut found.recovered, history, now).inspect_err(give_up)?;
         Ok(found)
     }
 

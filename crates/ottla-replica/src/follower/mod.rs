@@ -222,6 +222,13 @@ impl Partition {
         }
         let records = if room.is_ok() { fetched.records } else { Bytes::new() };
         let Some((log, following)) = state.following_from(position) else { return Ok(()) };
+        if !following.is_aligned
+            && log.config().saves_deleted_head
+            && let Err(error) = self.save_deleted_head(log, fetched.log_start_offset, now)
+        {
+            drop(state);
+            return Err(self.on_append_error(error, now));
+        }
         following.is_aligned = true;
         following.report_from(position.offset);
         if position.offset < log.log_end_offset() {

@@ -1,7 +1,7 @@
 //! A follower's truncations. All go through [`Partition::truncate`], which keeps the records that it removes.
 
 use ottla_base::{Offset, OffsetWatch, Timestamp};
-use ottla_storage::{Log, SetAsideReason};
+use ottla_storage::{Condition, Log, SetAsideReason};
 
 use super::{diverging_offset, durable_and_whole};
 use crate::partition::{ReplicaRole, State};
@@ -63,6 +63,25 @@ impl Partition {
         result.map_err(|error| self.on_log_error(error))
     }
 
+    /// Saves the records below a leader's log start. That leader may never have had them, or may have been restored
+    /// with an outdated retention, which would leave this replica with the last copy.
+    pub(super) fn save_deleted_head(
+        &self,
+        log: &mut Log,
+        leader_log_start: Offset,
+        now: Timestamp,
+    ) -> ottla_storage::Result<()> {
+        if let Some(aside) = log.set_head_aside(leader_log_start, now)? {
+            tracing::error!(
+                code = "records-set-aside",
+                partition = %self.topic_partition(),
+                path = %aside.path().display(),
+                "set aside records that the leader has deleted"
+            );
+        }
+        Ok(())
+    }
+
     pub(super) fn truncate(
         &self,
         state: &mut State,
@@ -70,6 +89,12 @@ impl Partition {
         reason: SetAsideReason,
         now: Timestamp,
     ) -> ottla_storage::Result<()> {
+        let was_passed_over = state.has_missed_unclean_election();
+        if let Truncation::Restart(leader_log_start) = truncation
+            && (state.log.config().saves_deleted_head || was_passed_over)
+        {
+            self.save_deleted_head(&mut state.log, leader_log_start, now)?;
+        }
         let from = match truncation {
             Truncation::To(offset) => state.log.independent_end(offset),
             Truncation::Restart(offset) => offset,
@@ -91,6 +116,10 @@ impl Partition {
         };
         let path = aside.path().display();
         if has_diverged && from < high_watermark {
+            if was_passed_over {
+                // A comparison would excuse the records once the leader has deleted its own at their offsets.
+                aside.keep()?;
+            }
             tracing::error!(
                 code = "records-set-aside",
                 %partition,
@@ -104,5 +133,15 @@ impl Partition {
         }
         self.add_set_aside(aside);
         Ok(())
+    }
+}
+
+impl State {
+    /// True if a leader was elected without this sound log, and no record has been replicated since.
+    fn has_missed_unclean_election(&self) -> bool {
+        let is_later = |epoch| self.log.end_offset_before(epoch) == self.log.log_end_offset();
+        !self.allows_unclean_election
+            && self.log.condition() == Condition::Sound
+            && self.unclean_epoch.is_some_and(is_later)
     }
 }

@@ -15,6 +15,8 @@ pub(crate) mod disk_space;
 pub(crate) mod handover;
 pub(crate) mod health;
 pub(crate) mod lock;
+pub mod log_start_limits;
+mod old_copy;
 pub(crate) mod partition_folder;
 mod scrub_checkpoint;
 pub(crate) mod space_guard;
@@ -500,7 +502,8 @@ fn take_clean_shutdown(disk: &dyn Disk, directory: &Path) -> disk::Result<Option
 
 /// Removes the temporary files that a crash left while a file was being replaced.
 fn remove_temporary_files(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
-    let entries = disk.list(directory)?;
+    let mut entries = disk.list(directory)?;
+    entries.retain(|entry| entry.name != log_start_limits::FILE_NAME);
     for entry in entries.iter().filter(|entry| !entry.is_dir && entry.name.ends_with(TEMPORARY_SUFFIX)) {
         disk.remove_file(&directory.join(&entry.name))?;
     }

@@ -1,8 +1,9 @@
-//! The empty files `loss-<first offset>-<end offset>.<state>`: offsets whose records a log has lost.
+//! The files `loss-<first offset>-<end offset>.<state>`: offsets whose records a log has lost.
 //!
 //! The name holds everything, so that a full disk can take it and no write can tear it. Each change is durable after
 //! the next sync of the directory.
 
+use std::io::IoSlice;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
@@ -67,7 +68,12 @@ impl Loss {
     }
 
     pub(crate) fn create(&self, disk: &dyn Disk, directory: &Path) -> Result<()> {
-        disk.open(&self.path(directory), Open::CreateIfMissing).map(drop)
+        let file = disk.open(&self.path(directory), Open::CreateIfMissing)?;
+        // The content only protects the file from a cleanup of empty ones.
+        match file.write_all_at(&[IoSlice::new(b"\n")], 0) {
+            Err(error) if error.is_no_space() => Ok(()),
+            written => written,
+        }
     }
 
     /// Replaces the file by that of `successor`, or removes it.

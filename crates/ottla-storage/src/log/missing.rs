@@ -67,6 +67,7 @@ impl Log {
     /// Records the log's losses durably, and leaves those that no operator has acknowledged in `recovered`. The owner
     /// calls this once, before it uses the log. Errors: `Disk`, `Sync`, `HalfRemoved`; the log must be opened again.
     pub fn find_losses(&mut self, recovered: &mut RecoveryReport, history: LogHistory, now: Timestamp) -> Result<()> {
+        self.remove_orphaned_txn_indexes()?;
         self.forget_filled_gaps()?;
         // Unlike ours, Kafka's compaction removes the last batches of segments.
         let is_from_kafka = matches!(self.head, Head::Unmarked { .. }) && !self.journaling.has_marker();

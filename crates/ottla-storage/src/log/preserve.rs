@@ -3,8 +3,9 @@
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use ottla_base::Offset;
+use ottla_base::{Offset, Timestamp};
 
 use super::{Condition, Log, Preserved, TruncationReason};
 use crate::disk::file_copy::append_to_file;
@@ -13,7 +14,7 @@ use crate::error::{Error, Result};
 use crate::formats::file_names::{self, CUT, LOG};
 use crate::formats::partition_metadata::{self, PartitionMetadata};
 use crate::recovery::salvage::find_whole_batch;
-use crate::segment::segments_from;
+use crate::segment::{Segment, segments_from};
 use crate::set_aside::{REASON, UNVERIFIED};
 use crate::{PartitionFolder, SetAside, SetAsideReason};
 
@@ -82,6 +83,39 @@ impl Log {
         Ok(files.iter().try_for_each(|file| self.disk().remove_file(&file.path))?)
     }
 
+    /// Saves the segments with records below the leader's log start offset `end`, durably. They also stay in the log.
+    /// Errors: `Disk`, `Sync`.
+    pub fn set_head_aside(&mut self, end: Offset, now: Timestamp) -> Result<Option<SetAside>> {
+        if end.min(self.log_end_offset()) <= self.log_start_offset() {
+            return Ok(None);
+        }
+        // The files are linked, so none may be appended to.
+        if self.active.base_offset() < end && self.corrupt_at().is_none() {
+            self.roll(now)?;
+        }
+        let segments = self.segments();
+        let head = &segments[..segments.partition_point(|segment| segment.base_offset() < end)];
+        self.set_segments_aside(segments_from(head, self.log_start_offset()), SetAsideReason::DeletedByLeader)
+    }
+
+    /// Saves whole `segments` in a stray directory, durably, unless all are empty.
+    pub(super) fn set_segments_aside(
+        &self,
+        segments: &[Arc<Segment>],
+        reason: SetAsideReason,
+    ) -> Result<Option<SetAside>> {
+        let whole = |it: &Arc<Segment>| Removed {
+            path: it.path(LOG),
+            base_offset: it.base_offset(),
+            bytes: 0..it.published().size,
+        };
+        let files: Vec<_> = segments.iter().map(whole).filter(|file| !file.bytes.is_empty()).collect();
+        if files.is_empty() {
+            return Ok(None);
+        }
+        self.set_aside(&files, Offset::MAX, reason).map(Some)
+    }
+
     /// The bytes from the batch with `from` on. They include those behind corruption, which are no part of the log.
     fn files_from(&self, from: Offset) -> Result<Vec<Removed>> {
         let mut removed = Vec::new();
@@ -128,7 +162,7 @@ impl Log {
                 // In a compacted log, a record that the leader never had looks like one that it has removed.
                 SetAsideReason::Diverged => self.config.compaction.is_none(),
                 SetAsideReason::Refetched => true,
-                SetAsideReason::BehindLoss => false,
+                SetAsideReason::BehindLoss | SetAsideReason::Overlapping | SetAsideReason::DeletedByLeader => false,
             };
             if may_come_back {
                 atomic_write(disk, &unfinished.join(UNVERIFIED), format!("{high_watermark}\n").as_bytes())?;

@@ -51,7 +51,10 @@ impl Folder {
                 .iter()
                 .filter_map(|suffix| offset_of(&entry.name, suffix))
                 .any(|base_offset| folder.segments.binary_search(&base_offset).is_err());
-            if !entry.is_dir && (is_rubbish || is_orphan) {
+            // `Log::correct_gaps` needs the aborted transactions of a partition's lost segment.
+            let is_needed = marker.is_some()
+                && folder.segments.first().is_some_and(|first| offset_of(&entry.name, TXN_INDEX) > Some(*first));
+            if !entry.is_dir && (is_rubbish || is_orphan) && !is_needed {
                 disk.remove_file(&directory.join(&entry.name))?;
             }
         }

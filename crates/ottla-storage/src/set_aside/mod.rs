@@ -45,6 +45,10 @@ pub enum SetAsideReason {
     Refetched,
     /// Recovery has truncated them together with missing ones, and there is no other replica.
     BehindLoss,
+    /// Their segments lie within the offsets of another one.
+    Overlapping,
+    /// They are below the log start of a leader that may have had outdated settings, or other records.
+    DeletedByLeader,
 }
 
 impl fmt::Display for SetAsideReason {
@@ -53,6 +57,8 @@ impl fmt::Display for SetAsideReason {
             SetAsideReason::Diverged => "acknowledged records that the leader does not have",
             SetAsideReason::Refetched => "records of a corrupt or incomplete replica that are not re-replicated yet",
             SetAsideReason::BehindLoss => "records that log recovery found behind missing or corrupt ones",
+            SetAsideReason::Overlapping => "segments that overlap another one, such as copies from before a compaction",
+            SetAsideReason::DeletedByLeader => "records below the log start of a restored or unclean leader",
         })
     }
 }

@@ -78,12 +78,14 @@ impl SetAside {
                 self.verify_file(replacement)
             }
             None if files.is_empty() => self.delete().map(|()| Verification::Deleted),
-            None => {
-                remove_if_there(&*self.disk, &self.path.join(UNVERIFIED))?;
-                self.disk.sync_dir(&self.path)?;
-                Ok(Verification::Kept)
-            }
+            None => self.keep().map(|()| Verification::Kept),
         }
+    }
+
+    /// Leaves the directory to the operator, durably. Errors: `Disk`.
+    pub fn keep(&self) -> Result<()> {
+        remove_if_there(&*self.disk, &self.path.join(UNVERIFIED))?;
+        Ok(self.disk.sync_dir(&self.path)?)
     }
 
     fn verify_file(&mut self, replacement: Replacement<'_>) -> Result<Verification> {

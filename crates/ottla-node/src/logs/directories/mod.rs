@@ -98,6 +98,7 @@ impl LogDirectories {
         let has_votes = settings.node.process_roles.controller && !settings.is_sole_voter();
         let opened = open_all(locked, cluster_id.as_deref(), has_votes.then_some(metadata_path), entropy)?;
         let mut data: Vec<_> = opened.into_iter().map(Arc::new).collect();
+        note_start_counters(&data);
         let metadata = data[metadata_at].clone();
         data.truncate(data_paths.len());
         settle_moves(&data, entropy)?;
@@ -146,7 +147,7 @@ impl LogDirectories {
             let Ok(()) = accepted.await else { return };
             loop {
                 let (next, directories) = (*counted.borrow() + COUNT_STEP, directories.clone());
-                let raise = move || directories.iter().try_for_each(|directory| directory.raise_start_counter(next));
+                let raise = move || raise_start_counters(&directories, next);
                 match offload(&*workers, Lane::Background, raise).await {
                     Ok(()) => drop(counted.send_replace(next)),
                     Err(error) => tracing::warn!(
@@ -194,8 +195,13 @@ fn open_all(
         }
         let start_counter = opened.iter().map(LogDirectory::start_counter).max().unwrap_or_default();
         for directory in &opened {
+            let is_old_copy = opened.iter().any(|other| other.has_seen_newer(directory));
+            if is_old_copy {
+                directory.mark_old_copy()?;
+            }
             // A crash while the counters are raised leaves a difference of one step.
-            let is_outdated = !directory.is_new() && start_counter - directory.start_counter() > COUNT_STEP;
+            let has_missed_run = !directory.is_new() && start_counter - directory.start_counter() > COUNT_STEP;
+            let is_outdated = is_old_copy || has_missed_run;
             if is_outdated {
                 mark_outdated(directory)?;
             }
@@ -220,6 +226,23 @@ fn open_all(
         }
     }
     begun.map(|()| opened)
+}
+
+/// Raises the start counters to `next`, and has each directory note those that the others have reached.
+fn raise_start_counters(directories: &[Arc<LogDirectory>], next: u64) -> ottla_storage::disk::Result<()> {
+    let raised = directories.iter().try_for_each(|directory| directory.raise_start_counter(next));
+    note_start_counters(directories);
+    raised
+}
+
+/// Leaves out old copies, so that an operator can still put the right disk back without an alarm.
+fn note_start_counters(directories: &[Arc<LogDirectory>]) {
+    let current = || directories.iter().map(Arc::as_ref).filter(|it| it.is_old_copy() == Ok(false));
+    for directory in directories {
+        if let Err(error) = directory.note_counters(current()) {
+            tracing::debug!(%error, "failed to note the start counters of the other log directories");
+        }
+    }
 }
 
 /// Puts all logs in doubt of a directory that has missed a run of the node: it was absent, or is an old copy.

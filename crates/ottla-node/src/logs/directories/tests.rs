@@ -164,3 +164,22 @@ fn an_unreadable_directory_stops_the_start_and_is_named() {
     assert!(message.contains("/file"), "{message}");
     assert!(open(&disk, "/a").was_clean(), "the other is as it was");
 }
+
+#[test]
+fn an_old_copy_is_told_from_a_directory_that_was_absent() {
+    let disk = disk();
+    run(&disk, "/a,/b");
+    let old_copies = |log_dirs| {
+        let directories = open(&disk, log_dirs);
+        directories.data().iter().map(|directory| directory.is_old_copy().unwrap()).collect::<Vec<_>>()
+    };
+    assert_eq!(old_copies("/a,/b"), [false, false]);
+    let counter = Path::new("/b/.start_counter");
+    let copy = read_file(&*disk, counter, 100).unwrap().unwrap();
+    assert_eq!(old_copies("/a"), [false]);
+    assert_eq!(old_copies("/a,/b"), [false, false]);
+
+    atomic_write(&*disk, counter, &copy).unwrap();
+    assert_eq!(old_copies("/a,/b"), [false, true]);
+    assert_eq!(old_copies("/a,/b"), [false, true], "no log has recorded its loss yet");
+}

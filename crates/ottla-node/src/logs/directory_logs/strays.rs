@@ -20,6 +20,13 @@ impl DirectoryLogs {
     /// Moves aside the logs that the start found and no partition has claimed: data is never deleted because metadata is missing.
     pub(crate) fn set_strays_aside(&self) {
         self.has_started.store(true, Ordering::Relaxed);
+        // A log that is not open has yet to record its loss.
+        if self.checkpoints.unopened_count() == 0
+            && self.directory.health().failure().is_none()
+            && let Err(error) = self.directory.unmark_old_copy()
+        {
+            self.directory.health().fail(DirectoryFailure::Disk(error));
+        }
         let unclaimed = std::mem::take(&mut *self.unclaimed.lock());
         for (topic_partition, found) in unclaimed {
             drop(found);

@@ -96,6 +96,24 @@ fn a_recreated_topic_is_not_affected_by_the_old_ones_checkpoints() {
 }
 
 #[test]
+fn an_older_checkpoint_does_not_move_the_log_start_of_a_recreated_topic() {
+    let names = ["/data/log-start-offset-checkpoint", "/data/.log_start_limits.tmp"].map(Path::new);
+    for (restored, log_start) in [(1, 10), (2, 0)] {
+        let disk = SimDisk::new(SimOptions::default());
+        let before = old_topic(&disk);
+        let copies = names.map(|path| (path, disk::read_file(&*disk, path, 4096).unwrap().unwrap()));
+        before.move_to_delete(&partition(), OLD, DeletionReason::Moved).unwrap();
+        append(&mut claim(&before, NEW).log, 60);
+        write_checkpoint(&before, Checkpoint::LogStartOffset, 10);
+        copies[..restored].iter().for_each(|(path, bytes)| disk::atomic_write(&*disk, path, bytes).unwrap());
+
+        let after = logs(&disk.crash(1));
+        after.recover(&partition()).unwrap();
+        assert_eq!(claim(&after, NEW).log.log_start_offset(), Offset(log_start));
+    }
+}
+
+#[test]
 fn a_topic_recreated_after_a_restart_begins_at_zero() {
     let disk = SimDisk::new(SimOptions::default());
     drop(old_topic(&disk));

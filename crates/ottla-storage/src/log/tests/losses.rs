@@ -1,6 +1,7 @@
 //! Missing files: the log start stays, no offset is issued twice, and the loss stays known.
 
 use ottla_base::{LeaderEpoch, Offset};
+use ottla_records::TransactionResult;
 
 use super::fixture::*;
 use crate::disk::{Disk, atomic_write};
@@ -22,6 +23,9 @@ fn open(fixture: &Fixture, recovery_point: i64, history: LogHistory) -> Log {
     let (was_clean, log_start_offset) = (history.was_clean, history.log_start_offset.unwrap_or_default());
     let options = LogOpenOptions { was_clean, log_start_offset, ..fixture.open_options(recovery_point) };
     let (mut log, mut recovered) = fixture.open_with(options);
+    if log.correct_gaps(&recovered, history.redundancy, NOW).unwrap() {
+        return open(fixture, recovery_point, history);
+    }
     log.find_losses(&mut recovered, history, NOW).unwrap();
     log
 }
@@ -159,4 +163,56 @@ fn a_replica_reports_only_what_replication_has_not_repaired() {
         assert!(log.settle_losses(unclean_epoch).unwrap());
         assert_eq!(log.losses(), lost);
     }
+}
+
+#[test]
+fn a_transaction_stays_aborted_without_the_segment_of_its_marker() {
+    for (is_last, was_clean, others) in (0..8).map(|case| (case & 1 > 0, case & 2 > 0, case / 4)) {
+        let fixture = Fixture::new();
+        let mut log = open(&fixture, 0, history(Redundancy::None));
+        log.append(&transactional(7, 0, &["aborted"]), LeaderEpoch(0), NOW).unwrap();
+        log.roll(NOW).unwrap();
+        log.append(&marker(7, TransactionResult::Abort), LeaderEpoch(0), NOW).unwrap();
+        append_numbers(&mut log, others);
+        if !is_last {
+            log.roll(NOW).unwrap();
+            append_numbers(&mut log, 1);
+        }
+        let aborted = |log: &Log| log.reader().aborted_transactions(Offset(0)..Offset(1)).unwrap();
+        let before = aborted(&log);
+        log.close().unwrap();
+        fixture.disk.remove_file(&fixture.path("00000000000000000001.log")).unwrap();
+
+        let log = open(&fixture, log.log_end_offset().0, LogHistory { was_clean, ..history(Redundancy::None) });
+        assert_eq!(aborted(&log), before);
+        assert!(!log.losses().is_empty() && log.active.base_offset() > Offset(1));
+        assert_eq!(aborted(&open_after_crash(&fixture.after_power_cut(1), log.log_end_offset().0)), before);
+    }
+}
+
+#[test]
+fn a_segment_within_another_one_is_set_aside() {
+    let fixture = Fixture::new();
+    let mut log = open(&fixture, 0, history(Redundancy::None));
+    append_numbers(&mut log, 4);
+    log.roll(NOW).unwrap();
+    append_numbers(&mut log, 1);
+    let second = read(&log.reader(), 1, 2).unwrap();
+    log.close().unwrap();
+    atomic_write(&*fixture.disk, &fixture.path("00000000000000000001.log"), &second).unwrap();
+
+    let log = open(&fixture, 5, history(Redundancy::None));
+    assert_eq!((read_all(&log.reader()), log.losses()), (numbers(0..5), vec![]));
+    assert!(fixture.disk.list("/data".as_ref()).unwrap().iter().any(|it| it.name.ends_with("-stray")));
+}
+
+#[test]
+fn a_head_that_is_set_aside_outlives_the_log() {
+    let (fixture, _) = filled();
+    let mut log = open(&fixture, 12, history(Redundancy::Replicas));
+    assert!(log.set_head_aside(Offset(0), NOW).unwrap().is_none());
+    let last = read(&log.reader(), 8, 12).unwrap();
+    let aside = log.set_head_aside(Offset(20), NOW).unwrap().unwrap();
+    log.truncate_fully_and_start_at(Offset(20), DIVERGED, NOW).unwrap();
+    assert_eq!(aside.read(Offset(8), 1 << 20).unwrap(), last);
 }

@@ -1,0 +1,88 @@
+//! The file `.log_start_limits.tmp`: the highest log start offset that each log was given, by topic id.
+//!
+//! `log-start-offset-checkpoint` knows only names. An older copy of it, or a partition that is moved here by hand,
+//! could pair a log with the offset of an earlier topic, and erase it. So this file is written first, and limits it.
+//!
+//! It has the [format of the checkpoints](checkpoint_file), without entries of zero. Its suffix makes an older version,
+//! which would not keep it current, remove it at startup. Without it, the checkpoint counts as it is.
+
+use std::collections::BTreeMap;
+
+use ottla_base::{Offset, TopicName, TopicPartition};
+
+use super::{LogDirectory, ReplaceError};
+use crate::disk::read_file;
+use crate::formats::checkpoint_file::{self, CHECKPOINT_LEN_MAX};
+use crate::formats::partition_metadata::read_topic_id;
+
+pub(super) const FILE_NAME: &str = ".log_start_limits.tmp";
+
+type Offsets = BTreeMap<TopicPartition, Offset>;
+
+/// The limits of the log start offsets of one log directory. Its methods block.
+#[derive(Debug)]
+pub struct LogStartLimits {
+    /// `None` without a valid file, and after a failed write.
+    on_file: Option<Offsets>,
+    /// The key in the file for each partition name, as far as it has been read.
+    keys: BTreeMap<TopicPartition, TopicPartition>,
+}
+
+impl LogStartLimits {
+    /// Reads the file of `directory`.
+    pub fn read(directory: &LogDirectory) -> LogStartLimits {
+        let bytes = read_file(&*directory.disk, &directory.path.join(FILE_NAME), CHECKPOINT_LEN_MAX).ok().flatten();
+        let on_file = bytes.and_then(|bytes| checkpoint_file::decode_offsets(&bytes).ok());
+        LogStartLimits { on_file, keys: BTreeMap::new() }
+    }
+
+    /// Lowers the checkpointed `offsets` that their logs were never given. Returns true if there are any.
+    pub fn apply(&self, directory: &LogDirectory, offsets: &mut Offsets) -> bool {
+        let Some(limits) = &self.on_file else { return false };
+        let mut has_lowered = false;
+        for (partition, offset) in offsets.iter_mut().filter(|(_, offset)| **offset > Offset::ZERO) {
+            let Some(key) = read_key(directory, partition) else { continue };
+            let limit = limits.get(&key).or(limits.get(partition)).copied().unwrap_or_default();
+            if *offset > limit {
+                tracing::warn!(
+                    code = "checkpoint-invalid",
+                    %partition,
+                    offset = offset.0,
+                    "ignored a log start offset that does not belong to this log"
+                );
+                *offset = limit;
+                has_lowered = true;
+            }
+        }
+        has_lowered
+    }
+
+    /// Permits the `offsets` that are about to be checkpointed, durably. A log without a known topic id, such as one
+    /// that has yet to arrive, is listed by its name.
+    pub fn permit(&mut self, directory: &LogDirectory, offsets: &Offsets) -> Result<(), ReplaceError> {
+        self.keys.retain(|partition, _| offsets.contains_key(partition));
+        let mut limits = Offsets::new();
+        for (partition, offset) in offsets.iter().filter(|(_, offset)| **offset > Offset::ZERO) {
+            if !self.keys.contains_key(partition) {
+                self.keys.extend(read_key(directory, partition).map(|key| (partition.clone(), key)));
+            }
+            limits.insert(self.keys.get(partition).unwrap_or(partition).clone(), *offset);
+        }
+        if self.on_file.take().as_ref() != Some(&limits) {
+            directory.replace_file(FILE_NAME, &checkpoint_file::encode_offsets(&limits))?;
+        }
+        self.on_file = Some(limits);
+        Ok(())
+    }
+
+    /// Notes that the name of `partition` passes to another log.
+    pub fn on_replaced(&mut self, partition: &TopicPartition) {
+        self.keys.remove(partition);
+    }
+}
+
+/// `partition` with the topic id of its log in place of the topic's name.
+fn read_key(directory: &LogDirectory, partition: &TopicPartition) -> Option<TopicPartition> {
+    let topic_id = read_topic_id(&*directory.disk, &directory.partition_path(partition)).ok()??;
+    Some(TopicPartition::new(TopicName::new(topic_id.0.to_string().as_str()).ok()?, partition.partition))
+}

@@ -1,0 +1,64 @@
+//! Tells an old copy of a log directory from one that was only absent or offline: both have a low start counter.
+//!
+//! The directories of a node note each other's counters in `.directory_counters`, which has the [format of the
+//! checkpoints](checkpoint_file) with directory ids as topics. A directory that is behind its entry has gone back. It
+//! gets the file `.old_copy`, until its logs have recorded their losses.
+
+use std::collections::BTreeMap;
+
+use ottla_base::{Offset, PartitionIndex, TopicName, TopicPartition};
+
+use super::{LogDirectory, ReplaceError, SMALL_FILE_LEN_MAX};
+use crate::disk::{self, read_file, remove_if_there};
+use crate::formats::checkpoint_file;
+
+const COUNTERS_FILE: &str = ".directory_counters";
+const OLD_COPY_FILE: &str = ".old_copy";
+
+impl LogDirectory {
+    /// Notes the start counters of the others among `all`, durably. The entries of absent directories stay.
+    pub fn note_counters<'a>(&self, all: impl Iterator<Item = &'a LogDirectory>) -> Result<(), ReplaceError> {
+        let entries: Vec<_> = all.filter(|it| it.id() != self.id()).filter_map(LogDirectory::counter_entry).collect();
+        if entries.is_empty() {
+            return Ok(());
+        }
+        let mut counters = self.read_counters();
+        counters.extend(entries);
+        self.replace_file(COUNTERS_FILE, &checkpoint_file::encode_offsets(&counters))
+    }
+
+    /// True if this directory has seen `other`, which has just counted this start, with that counter or a higher one.
+    pub fn has_seen_newer(&self, other: &LogDirectory) -> bool {
+        other.counter_entry().is_some_and(|(key, counter)| self.read_counters().get(&key) >= Some(&counter))
+    }
+
+    /// Notes durably that the logs may have issued offsets beyond their ends.
+    pub fn mark_old_copy(&self) -> Result<(), ReplaceError> {
+        self.replace_file(OLD_COPY_FILE, b"the logs may lack their newest records\n")
+    }
+
+    /// True from [`LogDirectory::mark_old_copy`] to [`LogDirectory::unmark_old_copy`].
+    pub fn is_old_copy(&self) -> disk::Result<bool> {
+        Ok(self.disk.entry(&self.path.join(OLD_COPY_FILE))?.is_some())
+    }
+
+    /// Removes the mark, durably, because all logs have recorded their losses.
+    pub fn unmark_old_copy(&self) -> disk::Result<()> {
+        if !self.is_old_copy()? {
+            return Ok(());
+        }
+        remove_if_there(&*self.disk, &self.path.join(OLD_COPY_FILE))?;
+        self.sync_names()
+    }
+
+    fn counter_entry(&self) -> Option<(TopicPartition, Offset)> {
+        let key = TopicPartition::new(TopicName::new(self.id().to_string().as_str()).ok()?, PartitionIndex(0));
+        Some((key, Offset(i64::try_from(self.start_counter()).ok()?)))
+    }
+
+    /// Empty without a valid file.
+    fn read_counters(&self) -> BTreeMap<TopicPartition, Offset> {
+        let bytes = read_file(&*self.disk, &self.path.join(COUNTERS_FILE), SMALL_FILE_LEN_MAX).ok().flatten();
+        bytes.and_then(|bytes| checkpoint_file::decode_offsets(&bytes).ok()).unwrap_or_default()
+    }
+}

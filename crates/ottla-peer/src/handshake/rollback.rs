@@ -58,7 +58,11 @@ pub(crate) async fn check_with_history(
     let has_ended =
         |position: &Position| own.generation.as_ref().is_some_and(|it| position.earlier.contains(&it.generation));
     if caller.position.as_ref().is_some_and(has_ended) && !node.controller().is_some_and(Handle::is_active) {
-        let sentence = format!("the quorum was recovered without controller {}, which has older metadata", own.node_id);
+        let sentence = format!(
+            "the quorum was recovered without controller {}, which has older metadata; if no controller has the recovered \
+             metadata, {ROLLBACK_REMEDY}",
+            own.node_id
+        );
         return Err(HandshakeRejection { to_caller: sentence.clone(), to_called: sentence });
     }
 

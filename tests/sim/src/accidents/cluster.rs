@@ -18,10 +18,13 @@ use crate::storage::{Ending, NodeLog, pick};
 use crate::world::World;
 
 const TICK: Duration = Duration::from_millis(100);
+const STALLED_AFTER: Duration = Duration::from_secs(5);
 const STARTED_WITHIN: Duration = Duration::from_secs(40);
 
 /// Words of the messages that advise `ottla quorum recover`.
 const ROLLED_BACK: &str = "lacks changes that";
+/// Words of the one that advises it in case no controller has the metadata of an earlier recovery.
+const RECOVERY_MISSED: &str = "if no controller has the recovered metadata";
 /// Words of those that advise an empty disk.
 const OLD_COPY: &str = "its disk is an old copy";
 
@@ -128,6 +131,9 @@ impl Cluster {
         while let Some(index) = self.world.nodes.iter().position(|node| node.is_starting()) {
             if begin.elapsed() > STARTED_WITHIN {
                 return Err(format!("node {} neither starts nor fails", index + 1));
+            }
+            if begin.elapsed() > STALLED_AFTER && self.log.has(self.incident_line, &[RECOVERY_MISSED]) {
+                self.on_rollback().await?;
             }
             self.rest(TICK).await?;
         }

@@ -140,7 +140,7 @@ fn sole_replica_remedy(partitions: &[TopicPartition], broker: i32, is_running: b
     };
     format!(
         "{wait}; if the disk is permanently lost, `ottla partition reassign {target} --to {other}` and then \
-         `ottla partition elect-leader {target} --unclean` give up all records, and start again at offset 0"
+         `ottla partition elect-leader {target} --unclean` lose all records, and start again at offset 0"
     )
 }
 

@@ -122,6 +122,17 @@ impl Checkpoints {
         file.write(&self.directory, checkpoint, offsets).map(|()| true)
     }
 
+    /// Gives each of `names` a recovery point of zero, durably, unless it has one.
+    pub(crate) fn add_new(&self, names: &[&TopicPartition]) -> Result<(), ReplaceError> {
+        let mut files = self.files.lock();
+        let file = files.entry(Checkpoint::RecoveryPoint).or_default();
+        let mut offsets = file.offsets.clone();
+        for name in names {
+            offsets.entry((*name).clone()).or_default();
+        }
+        file.write(&self.directory, Checkpoint::RecoveryPoint, offsets)
+    }
+
     /// Removes the partition's entry from every file, durably: a log that is created under this name has nothing to do with the old one.
     pub(crate) fn forget(&self, topic_partition: &TopicPartition) -> Result<(), ReplaceError> {
         let mut files = self.files.lock();

@@ -385,6 +385,8 @@ impl MetadataPublisher {
             }
         }
         self.store.logs.flush_new(opened.iter().filter(|(_, _, is_new)| *is_new).map(|(_, replica, _)| replica));
+        let sole = opened.iter().filter(|(assigned, _, is_new)| *is_new && assigned.partition.replicas.len() == 1);
+        self.store.logs.checkpoint_new(&Vec::from_iter(sole.map(|(_, replica, _)| replica)));
         for (assigned, replica, _) in &opened {
             self.take_role(replica, image, assigned);
         }

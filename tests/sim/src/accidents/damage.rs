@@ -1,7 +1,6 @@
 //! The accidents that remove or change the files of one replica.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use ottla_base::Entropy;
 use ottla_storage::disk::sim::SimDisk;
@@ -13,9 +12,6 @@ use super::record::{self, LOG_DIRECTORY, Records};
 use super::workload::{KEPT, TEMPORARY, TRIMMED};
 use super::{PATIENCE, Story, verdict};
 use crate::storage::{Ending, files, pick};
-
-/// Until its first checkpoint, nothing outside of a partition's directory shows that it has existed.
-const FIRST_CHECKPOINT: Duration = Duration::from_millis(1100);
 
 pub(super) async fn remove_oldest_segments(story: &mut Story) -> Result<(), String> {
     story.work(PATIENCE, async |clients| clients.write_records().await.and(clients.delete_records().await)).await??;
@@ -43,7 +39,6 @@ pub(super) async fn remove_directory(story: &mut Story) -> Result<(), String> {
     let topic = draw_topic(story);
     let index = story.draw_replica(&topic);
     let is_only_replica = story.cluster.replicas(&topic).len() == 1;
-    story.cluster.rest(FIRST_CHECKPOINT).await?;
     story.end([index]).await;
 
     story.journal.fault(format_args!("node {}: the directory of {topic} vanishes", index + 1));

@@ -152,6 +152,21 @@ impl NodeLogs {
         }
     }
 
+    /// Enters new logs in a checkpoint before they take records, so that a start can tell a directory that has vanished
+    /// from one that was never created.
+    pub(crate) fn checkpoint_new(&self, partitions: &[&Arc<Partition>]) {
+        for logs in &self.directories {
+            let here = partitions.iter().filter(|it| logs.holds(it.topic_partition(), it.topic_id()));
+            let names = Vec::from_iter(here.map(|partition| partition.topic_partition()));
+            if names.is_empty() || logs.directory().health().failure().is_some() {
+                continue;
+            }
+            if let Err(error) = logs.checkpoints().add_new(&names) {
+                tracing::debug!(%error, "failed to checkpoint new partitions; the next checkpoint includes them");
+            }
+        }
+    }
+
     /// The directory that holds the partition's log, if there is one.
     pub(crate) fn directory_of(&self, topic_partition: &TopicPartition, topic_id: TopicId) -> Option<DirectoryId> {
         let logs = self.directories.iter().find(|logs| logs.holds(topic_partition, topic_id))?;

@@ -10,8 +10,8 @@ use std::time::Duration;
 use ottla_base::{Lane, LeaderEpoch};
 use ottla_metadata::{Image, Position, SeenMetadata};
 use ottla_net::{TaskScope, offload, timer};
-use ottla_storage::LogDirectory;
 use ottla_storage::disk::{self, atomic_write, read_file};
+use ottla_storage::{DirectoryFailure, LogDirectory};
 use serde::{Deserialize, Serialize};
 
 use super::Quorum;
@@ -81,7 +81,7 @@ async fn keep_current(
 
         let mut pause = WRITE_PAUSE;
         if let Err(error) = written {
-            // The other writers of the directory report a full or failed disk.
+            // The other writers of the directory report a full disk.
             tracing::debug!(%error, "failed to write the metadata checkpoint");
             images.mark_changed();
             pause = RETRY_INTERVAL;
@@ -101,7 +101,12 @@ fn write(directory: &LogDirectory, position: Position, image: &Image) -> disk::R
     let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
     let leader_epoch_max = partitions.map(|partition| partition.leader_epoch).max();
     let text = encode(&Checkpoint { position, leader_epoch_max });
-    atomic_write(&**directory.disk(), &directory.path().join(FILE_NAME), text.as_bytes())
+    atomic_write(&**directory.disk(), &directory.path().join(FILE_NAME), text.as_bytes()).inspect_err(|error| {
+        // It may have been a sync of the directory, whose error no other writer would see again.
+        if !error.is_no_space() && !error.is_out_of_descriptors() {
+            directory.health().fail(DirectoryFailure::Disk(error.clone()));
+        }
+    })
 }
 
 /// The newest position in any directory. Blocks.

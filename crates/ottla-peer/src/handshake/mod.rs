@@ -237,9 +237,7 @@ impl Pair<'_> {
         }
 
         let for_quorum = match node.controller {
-            Some(_) => {
-                "; but if most controllers have only old copies, stop them all and run `ottla quorum recover` on one"
-            }
+            Some(_) => "; if most controllers are old copies, run `ottla quorum recover`",
             None => "",
         };
         Err(self.refuse(node, other, |node_name, _| {

@@ -178,14 +178,14 @@ fn another_node_than_the_expected_one_is_refused() {
 fn an_old_copy_of_a_disk_is_refused_whichever_side_calls() {
     check_refusal(
         "node 1 has the start counter 5, but the cluster has seen 9: its disk is an old copy that may lack acknowledged writes; start \
-         it on its newest disk or, if that is lost, with empty log.dirs, and keep this copy; but if most \
-         controllers have only old copies, stop them all and run `ottla quorum recover` on one",
+         it on its newest disk or, if that is lost, with empty log.dirs, and keep this copy; if most \
+         controllers are old copies, run `ottla quorum recover`",
         |_, called| called.known = known_start(9, 99, 1),
     );
     check_refusal(
         "node 2 has the start counter 5, but the cluster has seen 5: its disk is an old copy that may lack acknowledged writes; start \
-         it on its newest disk or, if that is lost, with empty log.dirs, and keep this copy; but if most \
-         controllers have only old copies, stop them all and run `ottla quorum recover` on one",
+         it on its newest disk or, if that is lost, with empty log.dirs, and keep this copy; if most \
+         controllers are old copies, run `ottla quorum recover`",
         |handshake_request, _| handshake_request.caller.known = known_start(5, 99, 2),
     );
 }

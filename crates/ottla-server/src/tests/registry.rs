@@ -37,14 +37,20 @@ impl Story {
     async fn begin(overrides: &[&str]) -> Story {
         let broker = TestBroker::start(overrides).await;
         broker.upgrade().await;
-        Story { led: broker.lead_registry().await, broker }
+        Story::of(broker.lead_registry().await, broker)
     }
 
     /// The metadata has a second replica, which could have become the leader.
     async fn replicated() -> Story {
         let broker = TestBroker::start(&[]).await;
         broker.register(BrokerId(2)).await;
-        Story { led: broker.lead_registry_on(&[BrokerId(1), BrokerId(2)]).await, broker }
+        Story::of(broker.lead_registry_on(&[BrokerId(1), BrokerId(2)]).await, broker)
+    }
+
+    fn of(led: LedPartition, broker: TestBroker) -> Story {
+        // A new schema waits until the reservation of its id is applied.
+        broker.follow_metadata();
+        Story { broker, led }
     }
 
     async fn call(&self, call: Call) -> Result<Reply, Error> {

@@ -11,11 +11,11 @@ use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use ottla_records::{Attributes, Batch, Header, NO_SEQUENCE};
 
 use super::{Condition, Log, TruncationReason};
-use crate::RecoveryReport;
 use crate::error::Result;
 use crate::formats::log_start_marker;
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::segment::{Published, Segment};
+use crate::{RecoveryReport, SetAsideReason};
 
 /// The offsets that are skipped behind a missing end after a crash. No partition takes as many between two checkpoints.
 const OFFSETS_SKIPPED: i64 = 100_000_000;
@@ -177,6 +177,10 @@ impl Log {
             let skipped = end..known_end.max(history.high_watermark).min(end + GAP_MAX) + margin;
             self.add_loss(skipped.clone(), LossState::Pending)?;
             self.set_cut_end_aside()?;
+            // Such a log start may be another log's, as after directories were mixed up. It would erase all records.
+            if history.log_start_offset > Some(end) {
+                self.set_segments_aside(&self.segments(), SetAsideReason::BelowLogStart)?;
+            }
             self.skip_to(skipped.end, now)?;
         }
         self.append_empty_batch(now)

@@ -162,7 +162,10 @@ impl Log {
                 // In a compacted log, a record that the leader never had looks like one that it has removed.
                 SetAsideReason::Diverged => self.config.compaction.is_none(),
                 SetAsideReason::Refetched => true,
-                SetAsideReason::BehindLoss | SetAsideReason::Overlapping | SetAsideReason::DeletedByLeader => false,
+                SetAsideReason::BehindLoss
+                | SetAsideReason::Overlapping
+                | SetAsideReason::DeletedByLeader
+                | SetAsideReason::BelowLogStart => false,
             };
             if may_come_back {
                 atomic_write(disk, &unfinished.join(UNVERIFIED), format!("{high_watermark}\n").as_bytes())?;

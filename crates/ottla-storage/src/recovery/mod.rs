@@ -432,7 +432,10 @@ impl Recovery<'_> {
         log_start_offset: Offset,
         end_offset: Offset,
     ) -> Result<Offset> {
-        let log_start_offset = log_start_offset.min(end_offset);
+        if log_start_offset > end_offset {
+            // The checkpoint may be another log's. The owner decides about the files.
+            return Ok(end_offset);
+        }
         let dropped = segments.partition_point(|segment| segment.published().end_offset <= log_start_offset);
         // The active segment is never removed.
         let dropped = dropped.min(segments.len() - 1);

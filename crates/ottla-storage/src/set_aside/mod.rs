@@ -49,6 +49,8 @@ pub enum SetAsideReason {
     Overlapping,
     /// They are below the log start of a leader that may have had outdated settings, or other records.
     DeletedByLeader,
+    /// The whole log lies below a checkpointed log start offset, which may not be its own.
+    BelowLogStart,
 }
 
 impl fmt::Display for SetAsideReason {
@@ -59,6 +61,7 @@ impl fmt::Display for SetAsideReason {
             SetAsideReason::BehindLoss => "records that log recovery found behind missing or corrupt ones",
             SetAsideReason::Overlapping => "segments that overlap another one, such as copies from before a compaction",
             SetAsideReason::DeletedByLeader => "records below the log start of a restored or unclean leader",
+            SetAsideReason::BelowLogStart => "a log that ends below its checkpointed log start offset",
         })
     }
 }

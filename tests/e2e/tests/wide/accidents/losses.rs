@@ -38,6 +38,24 @@ fn a_vanished_directory_is_a_problem_until_it_is_acknowledged_and_a_group_skips_
 }
 
 #[test]
+fn the_log_start_of_another_partition_erases_no_whole_log() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    cli.run(&["topic", "create", "t", "--partitions", "2"], b"")?;
+    cli.run(&PRODUCE, b"kept\n")?;
+    cli.run(&["produce", "t", "--partition", "1"], b"a\nb\nc\n")?;
+    cli.run(&["topic", "delete-records", "t", "--partition", "1", "--before", "2", "--yes"], b"")?;
+    broker.stop()?;
+
+    for (from, to) in [("t-0", "swap"), ("t-1", "t-0"), ("swap", "t-1")] {
+        fs::rename(broker.data_dir().join(from), broker.data_dir().join(to))?;
+    }
+    broker.start()?;
+    wait_for_description(&cli, 1, "a log that ends below its checkpointed log start offset");
+    Ok(())
+}
+
+#[test]
 fn a_segment_that_is_put_back_is_served_again() -> Result<()> {
     let mut broker = Broker::start_default()?;
     let cli = OttlaCli::new(broker.bootstrap());

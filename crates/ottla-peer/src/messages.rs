@@ -58,6 +58,7 @@ pub(crate) const REPLICA_BATCHES: i16 = 1007;
 
 /// The reply to a handshake.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "there is one for each connection, and it is not kept")]
 pub(crate) enum HandshakeResponse {
     /// The nodes may talk, in this version of the protocol.
     Accepted { version: i16, identity: Identity },

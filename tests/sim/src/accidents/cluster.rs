@@ -88,7 +88,7 @@ impl Cluster {
 
     /// The only partition of `topic`, as the first running node knows it.
     pub(super) fn partition(&self, topic: &str) -> Option<Arc<Partition>> {
-        self.images().next()?.topics.by_name(topic)?.partitions.iter().next().cloned()
+        self.images().next()?.topics.by_name(topic)?.partitions.first().cloned()
     }
 
     /// The indexes of the brokers that `topic` is assigned to.

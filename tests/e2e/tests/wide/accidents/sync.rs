@@ -56,7 +56,7 @@ fn a_rebuild_keeps_records_and_committed_offsets() -> Result<()> {
         run(&broker, "produce t", "before\n")?;
         broker.stop()?;
         accident(&broker.data_dir().join(QUORUM))?;
-        let error = Launcher::default().data_dir(broker.data_dir()).start().err().expect("it has no metadata");
+        let error = Launcher::default().data_dir(broker.data_dir()).start().expect_err("it has no metadata");
         assert!(format!("{error:#}").contains("`ottla quorum rebuild`"), "{error:#}");
 
         rebuild(&broker, &[])?;
@@ -181,7 +181,7 @@ fn a_rebuild_writes_meta_properties_again() -> Result<()> {
     for has_metadata in [true, false] {
         fs::remove_file(&files[0])?;
         fs::write(&files[1], "corrupt")?;
-        let error = on_two_disks(root.path()).start().err().expect("it has no identity");
+        let error = on_two_disks(root.path()).start().expect_err("it has no identity");
         assert!(format!("{error:#}").contains("`ottla quorum rebuild`"), "{error:#}");
         if has_metadata {
             rebuild(&broker, &[])?;

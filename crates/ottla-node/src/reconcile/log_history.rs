@@ -1,10 +1,10 @@
 //! Gathers what a log directory knows of a replica's log beyond the log's own files, to find those that are missing.
 
-use ottla_base::{Offset, TopicId, TopicPartition};
+use ottla_base::{DirectoryId, Offset, TopicId, TopicPartition};
 use ottla_storage::{Checkpoint, Log, LogHistory, Redundancy, read_topic_id};
 
 use super::replica_store::Expected;
-use crate::logs::DirectoryLogs;
+use crate::logs::{DirectoryLogs, NodeLogs};
 
 /// The history of a log that is about to be claimed.
 ///
@@ -50,6 +50,9 @@ pub(super) fn prepare_claim(
         return Ok(history);
     }
 
+    if redundancy == Redundancy::None {
+        logs.set_misplaced_log_aside(name, topic_id)?;
+    }
     let (disk, folder) = (&**directory.disk(), directory.partition_path(name));
     if disk.entry(&folder)?.is_some() {
         let is_of_other_topic = read_topic_id(disk, &folder)?.is_some_and(|found| found != topic_id);
@@ -65,6 +68,26 @@ pub(super) fn prepare_claim(
     checkpoints.set_unopened(name, true);
     // After a crash, even a log that was empty at its last checkpoint may have had records.
     Ok(LogHistory { durable_offset: known_end + i64::from(!is_end_exact), was_clean: is_end_exact, ..history })
+}
+
+/// Extends the `history` of a sole replica that an operator has moved into `logs`, perhaps from an outdated copy. Only
+/// the log directory that it came from knows where it ended.
+pub(super) fn allow_for_manual_move(
+    node_logs: &NodeLogs,
+    logs: &DirectoryLogs,
+    name: &TopicPartition,
+    assigned: DirectoryId,
+    history: LogHistory,
+) -> LogHistory {
+    // A relocation and an adoption write their entries before the log arrives.
+    if history.redundancy != Redundancy::None || logs.checkpoints().contains(Checkpoint::RecoveryPoint, name) {
+        return history;
+    }
+    let source = node_logs.all().iter().find(|it| it.directory().id() == assigned);
+    // After a crash, the entry may be that of a deleted topic of the same name.
+    let Some(source) = source.filter(|it| it.directory().clean_shutdown().is_some()) else { return history };
+    let known_end = source.checkpoints().get(Checkpoint::RecoveryPoint, name);
+    LogHistory { durable_offset: history.durable_offset.max(known_end), ..history }
 }
 
 /// Extends the `history` of a sole replica in an old copy of a log directory. Its checkpoints are as old as its

@@ -8,7 +8,7 @@ use ottla_settings::LiveSettings;
 use ottla_storage::{Checkpoint, Condition, RecoveryReport, ReplaceError, disk};
 use parking_lot::Mutex;
 
-use super::log_history::{allow_for_old_copy, prepare_claim};
+use super::log_history::{allow_for_manual_move, allow_for_old_copy, prepare_claim};
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, NodeLogs, PlacementError, RecoveredLog, Storage};
 
@@ -127,6 +127,9 @@ impl ReplicaStore {
 
         if expected.is_replicated {
             self.mark_doubts(logs, name, &mut found, expected).inspect_err(give_up)?;
+        }
+        if expected.is_old && !found.recovered.created {
+            history = allow_for_manual_move(&self.logs, logs, name, expected.directory, history);
         }
         if expected.is_old {
             history = allow_for_old_copy(logs, &found.log, history).inspect_err(give_up)?;

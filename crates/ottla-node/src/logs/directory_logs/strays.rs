@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use ottla_base::{TopicId, TopicPartition};
+use ottla_base::{Offset, TopicId, TopicPartition};
 use ottla_replica::Partition;
 use ottla_storage::directory::stray_listing;
 use ottla_storage::{Checkpoint, DirectoryFailure, StagedLog, StrayReason, disk, read_topic_id};
@@ -39,6 +39,23 @@ impl DirectoryLogs {
                 );
             }
         }
+    }
+
+    /// Sets the unclaimed log called `name` aside if it is of another topic and has taken the place of the checkpointed
+    /// one. The log of a topic that was deleted after the clean shutdown is not such a log: it ends at its checkpoint.
+    pub(crate) fn set_misplaced_log_aside(&self, name: &TopicPartition, topic_id: TopicId) -> disk::Result<()> {
+        let known_end = self.checkpoints.get(Checkpoint::RecoveryPoint, name);
+        if self.directory.clean_shutdown().is_none() || known_end == Offset::ZERO {
+            return Ok(());
+        }
+        let is_misplaced = self.unclaimed.lock().get(name).is_some_and(|found| {
+            found.log.topic_id().is_some_and(|id| id != topic_id) && found.log.log_end_offset() != known_end
+        });
+        if !is_misplaced {
+            return Ok(());
+        }
+        self.leave_unopened(name);
+        self.move_to_stray(name, self.reason_of_unknown())
     }
 
     /// Sets the directory of a stopped replica aside, if it is here. After an error it stays for the next start.

@@ -76,6 +76,47 @@ fn a_segment_that_is_put_back_is_served_again() -> Result<()> {
 }
 
 #[test]
+fn the_directory_of_a_deleted_namesake_does_not_hide_a_loss() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    cli.run(&PRODUCE, b"old\n")?;
+    broker.stop()?;
+    let paths = [SEGMENT, "t-0/partition.metadata"].map(|name| broker.data_dir().join(name));
+    let backup = paths.iter().map(fs::read).collect::<Result<Vec<_>, _>>()?;
+    broker.start()?;
+    cli.run(&["topic", "delete", "t", "-y"], b"")?;
+    cli.run(&PRODUCE, b"a\nb\n")?;
+    broker.stop()?;
+    paths.iter().zip(backup).try_for_each(|(path, bytes)| fs::write(path, bytes))?;
+    broker.start()?;
+    wait_for_description(&cli, 1, "t-0 at offsets 0 to 1");
+    Ok(())
+}
+
+#[test]
+fn a_manual_move_of_an_outdated_copy_is_a_loss() -> Result<()> {
+    let disks = tempfile::tempdir()?;
+    let log_dirs = format!("{0}/a,{0}/b", disks.path().display());
+    let mut broker = Launcher::default().setting("log.dirs", log_dirs).start()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    cli.run(&PRODUCE, b"a\n")?;
+    let [a, b] = ["a", "b"].map(|name| disks.path().join(name));
+    let (from, to) = if a.join("t-0").exists() { (a, b) } else { (b, a) };
+    broker.stop()?;
+    let copy = fs::read(from.join(SEGMENT))?;
+    broker.start()?;
+    cli.run(&PRODUCE, b"b\nc\n")?;
+    broker.stop()?;
+    fs::create_dir(to.join("t-0"))?;
+    fs::write(to.join(SEGMENT), copy)?;
+    fs::copy(from.join("t-0/partition.metadata"), to.join("t-0/partition.metadata"))?;
+    fs::remove_dir_all(from.join("t-0"))?;
+    broker.start()?;
+    wait_for_description(&cli, 1, "t-0 at offsets 1 to 2");
+    Ok(())
+}
+
+#[test]
 fn replication_repairs_the_loss_of_one_replica_and_reports_that_of_all() -> Result<()> {
     let mut cluster = ClusterPlan::combined(3).start()?;
     let cli = OttlaCli::new(cluster.bootstrap());

@@ -92,7 +92,7 @@ impl NodeLogs {
                 .map(|logs| logs.directory().partition_path(topic_partition).display().to_string())
                 .collect();
             bail!(
-                "it exists in {}, and the current copy cannot be determined: stop the node, compare the .log files with \
+                "it exists in {}, and the current copy cannot be determined: stop the node, read each .log file with \
                  `ottla log dump`, and move all but the copy with the records that you need out of log.dirs",
                 paths.join(" and ")
             );

@@ -249,7 +249,7 @@ impl<'a> Change<'a> {
         }
         let candidates: Vec<_> = able.iter().copied().filter(|id| is_forced || self.position(*id).is_some()).collect();
         let leader = self.longest_log(&candidates, complete)?;
-        // The recovered metadata may lack a reassignment. The records are then set aside on other brokers.
+        // The records may be on unmounted disks, or on the brokers of a reassignment that a recovery has undone.
         if self.position(leader) == Some(LogPosition::MISSING) && !is_forced {
             return None;
         }

@@ -218,7 +218,7 @@ impl LogPosition {
     /// The position of a candidate whose report was outdated. An election waits for its next one.
     pub const UNKNOWN: LogPosition = LogPosition { leader_epoch: LeaderEpoch::NONE, end_offset: Offset(-1) };
 
-    /// The position of a candidate that had no log at all after a recovery.
+    /// The position of a candidate that had no log at all, after a recovery or because its log directory is missing.
     pub const MISSING: LogPosition = LogPosition { leader_epoch: LeaderEpoch::NONE, end_offset: Offset(-2) };
 }
 

@@ -14,8 +14,8 @@ use ottla_base::{
 use ottla_broker::{Coordinators, PublishedImage, Unserved, dynamic_configs};
 use ottla_controller::Answer;
 use ottla_metadata::{
-    AssignDirectories, Image, LeaderRecoveryState, Partition as PartitionImage, ReplicaCondition, ReplicaReport,
-    ReportReplicas, Topic,
+    AssignDirectories, Image, LeaderRecoveryState, LogPosition, Partition as PartitionImage, ReplicaCondition,
+    ReplicaReport, ReportReplicas, Topic,
 };
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, PartitionConfig};
@@ -403,8 +403,22 @@ impl MetadataPublisher {
         self.roles.take(replica, image, topic, partition);
         self.store.replicas.request_isr_check(replica);
         if is_reported(image, partition) {
-            self.pending_reports.lock().extend(needed_report(replica, partition));
+            self.pending_reports.lock().extend(self.needed_report(replica, partition));
         }
+    }
+
+    /// The report of a replica, if the controller needs it.
+    fn needed_report(&self, replica: &Partition, partition: &PartitionImage) -> Option<ReplicaReport> {
+        let mut report = replica.report();
+        if report.condition == ReplicaCondition::Sound {
+            return partition.leader.is_none().then_some(report);
+        }
+
+        let is_recreated = self.store.recreated.lock().contains(&(report.topic_id, report.partition));
+        if is_recreated && report.position == LogPosition::NONE {
+            report.position = LogPosition::MISSING;
+        }
+        Some(report)
     }
 
     /// The report of a log that was opened late and is in doubt, while the controller still counts on it. It gets no role
@@ -422,7 +436,7 @@ impl MetadataPublisher {
     /// partitions that have no leader.
     pub(crate) fn reports(&self, image: &Image) -> Vec<ReplicaReport> {
         // A log that cannot be opened now, perhaps because the disk is full, still has its records: the partition waits for it.
-        let report = |assigned: Assigned<'_>| needed_report(&*self.replica_of(&assigned)?, assigned.partition);
+        let report = |assigned: Assigned<'_>| self.needed_report(&*self.replica_of(&assigned)?, assigned.partition);
         let assigned = image.topics.iter().flat_map(|topic| self.assigned(topic));
         assigned.filter(|assigned| is_reported(image, assigned.partition)).filter_map(report).collect()
     }
@@ -468,13 +482,6 @@ fn check_opened(replica: &Partition, is_new: bool, image: &Image, partition: &Pa
         let partition = replica.topic_partition();
         tracing::error!(code = "partition-open-failed", %partition, %error, "failed to mark a new log as incomplete");
     }
-}
-
-/// The report of a replica, if the controller needs it.
-fn needed_report(replica: &Partition, partition: &PartitionImage) -> Option<ReplicaReport> {
-    let report = replica.report();
-    let is_needed = partition.leader.is_none() || report.condition != ReplicaCondition::Sound;
-    is_needed.then_some(report)
 }
 
 /// Reports the state of replicas among which the controller may have to elect a leader.

@@ -1,5 +1,6 @@
 //! [`ReplicaStore`]: opens and creates the replicas of this node, in whatever log directory they are.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_base::{Clock, DirectoryId, PartitionIndex, TopicId, TopicPartition};
@@ -21,6 +22,8 @@ pub(super) struct ReplicaStore {
     pub(super) clock: Arc<dyn Clock>,
     /// Replicas that were created in another log directory than the metadata says, and are not reported to the controller yet.
     pub(super) misplaced: Mutex<Vec<(TopicId, PartitionIndex, DirectoryId)>>,
+    /// Replicas that began empty because their log directory is missing. Its disk may only be unmounted.
+    pub(super) recreated: Mutex<BTreeSet<(TopicId, PartitionIndex)>>,
 }
 
 /// The metadata with which a replica's log is compared when it is opened.
@@ -46,6 +49,7 @@ impl ReplicaStore {
             replicas: storage.replicas.clone(),
             clock: context.environment.clock.clone(),
             misplaced: Mutex::default(),
+            recreated: Mutex::default(),
         }
     }
 
@@ -69,6 +73,7 @@ impl ReplicaStore {
                     partition = %name,
                     "log directory of replica is missing; re-replicating from another broker"
                 );
+                self.recreated.lock().insert((topic_id, name.partition));
                 self.logs.emptiest_directory().ok_or(error)?
             }
             placed => placed?,

@@ -139,6 +139,33 @@ fn replication_repairs_the_loss_of_one_replica_and_reports_that_of_all() -> Resu
     Ok(())
 }
 
+#[test]
+fn a_partition_waits_while_the_disks_of_all_its_brokers_are_unmounted() -> Result<()> {
+    let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
+    let cli = OttlaCli::new(cluster.bootstrap());
+    cli.run(&["topic", "create", "t", "--partitions", "1", "--config", "min.insync.replicas=2"], b"")?;
+    cluster.wait_until_in_sync("t");
+    cli.run(&PRODUCE, b"a\nb\n")?;
+
+    for (is_mounted, code, text) in [(false, 1, "(t-0) is offline"), (true, 0, "cluster")] {
+        for id in cluster.broker_ids() {
+            cluster.node(id).stop()?;
+            let data = cluster.node(id).data_dir();
+            if is_mounted {
+                fs::remove_dir_all(data)?;
+                fs::rename(data.with_extension("unmounted"), data)?;
+            } else {
+                fs::rename(data, data.with_extension("unmounted"))?;
+            }
+        }
+        cluster.broker_ids().try_for_each(|id| cluster.node(id).spawn())?;
+        cluster.wait_until_joined()?;
+        wait_for_description(&cli, code, text);
+    }
+    assert_eq!(cli.run(&CONSUME, b"")?, "a\nb\n");
+    Ok(())
+}
+
 #[track_caller]
 fn wait_for_description(cli: &OttlaCli, code: i32, text: &str) {
     let describe = || cli.run_to_end(&["cluster", "describe"], b"").ok();

@@ -32,7 +32,7 @@ mod tests;
 pub use brokers::active::{Contact, Dial};
 pub use brokers::heartbeat::{Heartbeat, HeartbeatAnswer, RegistrationState};
 pub use error::{Error, Failure, StartError};
-pub use feed::{FeedRequest, Position, Update, UpdatePiece};
+pub use feed::{FeedPosition, FeedRequest, Update, UpdatePiece};
 pub use handle::Handle;
 pub use options::{Options, Seams};
 pub use quorum::describe::{QuorumDescription, QuorumMember};

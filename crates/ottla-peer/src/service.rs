@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_controller::{CallError, FeedRequest, Heartbeat, QuorumRequest};
-use ottla_metadata::{AclOperation, Position, Relation, Request};
+use ottla_metadata::{AclOperation, HistoryPosition, Relation, Request};
 use ottla_net::transport::{BoxFuture, FilePosition};
 use ottla_net::{ConnectionInfo, Frame, Limits, MemoryPermit, PreAuthLimits, Reply, Service, ServiceOutcome};
 use ottla_security::acl::{Authorizer, Resource};
@@ -256,13 +256,13 @@ impl PeerService {
         };
         let (node, mut caller) = (self.node.clone(), session.caller.clone());
         // Since the handshake, the caller may have got newer metadata from another controller.
-        if let Some(ottla_controller::Position { generation, offset }) = request.position
+        if let Some(ottla_controller::FeedPosition { generation, offset }) = request.position
             && request.term_id.is_some()
             && caller.position.as_ref().is_none_or(|old| old.generation != generation || old.offset < offset)
         {
             let earlier = caller.position.map(|old| old.earlier).unwrap_or_default();
             caller.position =
-                Some(Position { generation, earlier, term: request.term_id, offset, next_producer_id: None });
+                Some(HistoryPosition { generation, earlier, term: request.term_id, offset, next_producer_id: None });
         }
 
         ServiceOutcome::later(async move {

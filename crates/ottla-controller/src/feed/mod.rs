@@ -31,7 +31,7 @@ const KEPT_FOR: Duration = Duration::from_secs(10);
 
 /// A position in the metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Position {
+pub struct FeedPosition {
     /// The generation of the metadata log; `None` at metadata level 1.
     pub generation: Option<Generation>,
     /// An offset of that log.
@@ -44,7 +44,7 @@ pub struct Update {
     /// The offset of the image that the update changes; `None` for all of the metadata.
     pub base: Option<Offset>,
     /// The position of the image afterwards.
-    pub end: Position,
+    pub end: FeedPosition,
     /// The length in bytes.
     pub length: u64,
     /// The CRC-32C of the bytes.
@@ -55,7 +55,7 @@ pub struct Update {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedRequest {
     /// The position of the node's image; `None` if it has none.
-    pub position: Option<Position>,
+    pub position: Option<FeedPosition>,
     /// The id of the newest term in the node's image.
     #[serde(default)]
     pub term_id: Option<Uuid>,
@@ -74,11 +74,11 @@ pub struct UpdatePiece {
     pub bytes: Bytes,
 }
 
-impl Position {
+impl FeedPosition {
     /// The position of `image`.
-    pub fn of(image: &Image) -> Position {
+    pub fn of(image: &Image) -> FeedPosition {
         let generation = image.generation.as_ref().map(|record| record.generation);
-        Position { generation, offset: image.metadata_offset }
+        FeedPosition { generation, offset: image.metadata_offset }
     }
 }
 
@@ -119,7 +119,7 @@ struct Encoded {
 }
 
 impl Encoded {
-    fn new(base: Option<Offset>, end: Position, bytes: Vec<u8>) -> Encoded {
+    fn new(base: Option<Offset>, end: FeedPosition, bytes: Vec<u8>) -> Encoded {
         let update = Update { base, end, length: bytes.len() as u64, crc: crc32c::crc32c(&bytes) };
         Encoded { update, bytes: bytes.into() }
     }
@@ -153,7 +153,7 @@ impl Feed {
     }
 
     /// The records after `base` up to `last`, or the first part of them. `None` if the log does not have them, or not after `base`.
-    async fn records(&self, base: Position, last: Offset) -> Option<Encoded> {
+    async fn records(&self, base: FeedPosition, last: Offset) -> Option<Encoded> {
         let mut kept = self.records.lock().await;
         let is_kept = |kept: &&Encoded| kept.update.base == Some(base.offset) && kept.update.end.offset == last;
         if let Some(kept) = kept.as_ref().filter(is_kept) {
@@ -184,7 +184,7 @@ impl Feed {
     async fn snapshot(&self, image: Arc<Image>) -> io::Result<(Encoded, bool)> {
         let mut kept = self.snapshot.lock().await;
         if let Some((encoded, used_at)) = &mut *kept {
-            let (end, newest) = (encoded.update.end, Position::of(&image));
+            let (end, newest) = (encoded.update.end, FeedPosition::of(&image));
             let goes_on = end == newest || self.read(end.offset + 1, end.offset + 1).await.is_some();
             if end.generation == newest.generation && goes_on {
                 *used_at = timer::now();
@@ -194,7 +194,7 @@ impl Feed {
         let encode = move || {
             let mut bytes = Vec::new();
             encode_records(&image.snapshot(), &mut bytes);
-            Encoded::new(None, Position::of(&image), bytes)
+            Encoded::new(None, FeedPosition::of(&image), bytes)
         };
         let encoded = job::run(&self.workers, Lane::Background, encode).await?;
         let is_first = kept.replace((encoded.clone(), timer::now())).is_none();
@@ -220,8 +220,8 @@ impl Handle {
     /// Errors: `Stopped`.
     pub async fn feed(&self, request: FeedRequest) -> Result<Option<UpdatePiece>, Error> {
         let is_news = |image: &Arc<Image>| {
-            let newest = Position::of(image);
-            let is_newer = |known: Position| known.generation != newest.generation || known.offset < newest.offset;
+            let newest = FeedPosition::of(image);
+            let is_newer = |known: FeedPosition| known.generation != newest.generation || known.offset < newest.offset;
             image.cluster_id.is_some() && request.position.is_none_or(is_newer)
         };
         let mut images = self.images();
@@ -238,7 +238,7 @@ impl Handle {
     }
 
     async fn records_since(&self, request: &FeedRequest, image: &Image) -> Option<Encoded> {
-        let newest = Position::of(image);
+        let newest = FeedPosition::of(image);
         let base = request.position.filter(|base| base.generation == newest.generation && base.offset.0 >= 0)?;
         // An update that has begun to arrive ends where it was to end.
         let begun = request.received.filter(|(update, _)| update.base == Some(base.offset));

@@ -32,7 +32,7 @@ async fn create_large_topic(handle: &Handle) {
 async fn follow(handle: &Handle, image: &mut Image) -> Vec<Option<Offset>> {
     let (mut bases, mut received, mut bytes) = (Vec::new(), None, Vec::new());
     loop {
-        let position = image.cluster_id.map(|_| Position::of(image));
+        let position = image.cluster_id.map(|_| FeedPosition::of(image));
         let request = FeedRequest { position, received, ..FeedRequest::default() };
         let Some(piece) = handle.feed(request).await.expect("it runs") else { return bases };
         assert_eq!((piece.begin, piece.bytes.len() <= PIECE_BYTES), (bytes.len() as u64, true));
@@ -91,7 +91,7 @@ fn many_nodes_do_not_multiply_memory() {
         let mut image = Image::empty();
         follow(handle, &mut image).await;
         create_large_topic(handle).await;
-        let behind = FeedRequest { position: Some(Position::of(&image)), ..FeedRequest::default() };
+        let behind = FeedRequest { position: Some(FeedPosition::of(&image)), ..FeedRequest::default() };
         for request in [FeedRequest::default(), behind] {
             let pieces = join_all((0..1000).map(|_| handle.feed(request))).await;
             let addresses =
@@ -113,11 +113,11 @@ fn many_nodes_do_not_multiply_memory() {
 fn a_node_that_has_everything_waits_and_gets_nothing_older() {
     simulate(4, async {
         let node = start().await;
-        let known = FeedRequest { position: Some(Position::of(&node.handle.image())), ..FeedRequest::default() };
+        let known = FeedRequest { position: Some(FeedPosition::of(&node.handle.image())), ..FeedRequest::default() };
         let begin = timer::now();
         assert_eq!(node.handle.feed(known).await.expect("it runs"), None);
         assert!(begin.elapsed() >= WAIT_MAX);
-        let ahead = Position { offset: Offset(1 << 40), ..Position::of(&node.handle.image()) };
+        let ahead = FeedPosition { offset: Offset(1 << 40), ..FeedPosition::of(&node.handle.image()) };
         let ahead = FeedRequest { position: Some(ahead), ..FeedRequest::default() };
         assert_eq!(node.handle.feed(ahead).await.expect("it runs"), None, "a controller that lags gives nothing older");
     });

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use openraft::EntryPayload;
 use openraft::vote::RaftLeaderId;
 use ottla_base::Offset;
-use ottla_metadata::{Image, Position, decode_records};
+use ottla_metadata::{HistoryPosition, Image, decode_records};
 use ottla_records::batches;
 use ottla_storage::disk::{self, Disk, atomic_write, ensure_dir, read_file};
 use ottla_storage::inspect::SegmentFile;
@@ -80,7 +80,7 @@ impl Remains {
     }
 
     /// True if the image is known to lack nothing. `stored` is the position that the node had reached.
-    pub fn is_complete(&self, stored: Option<&Position>) -> bool {
+    pub fn is_complete(&self, stored: Option<&HistoryPosition>) -> bool {
         let has_witness = stored.is_some() || self.durable_offset.is_some();
         has_witness
             && self.image.cluster_id.is_some()
@@ -90,7 +90,7 @@ impl Remains {
     }
 
     /// The metadata offset for the image that replaces these remains.
-    pub fn next_offset(&self, stored: Option<&Position>) -> Offset {
+    pub fn next_offset(&self, stored: Option<&HistoryPosition>) -> Offset {
         let known = stored.map(|stored| stored.offset).into_iter().chain(self.durable_offset);
         known.fold(Offset(self.next_index as i64), Offset::max) + OFFSET_MARGIN
     }

@@ -1,8 +1,8 @@
-//! Compares a controller's metadata with the [`Position`] that a node has reached, to detect a rollback of the quorum.
+//! Compares a controller's metadata with the [`HistoryPosition`] that a node has reached, to detect a rollback of the quorum.
 
 use openraft::ReadPolicy;
 use openraft::async_runtime::WatchReceiver;
-use ottla_metadata::{Position, Relation, RestoreCluster};
+use ottla_metadata::{HistoryPosition, Relation, RestoreCluster};
 use ottla_net::timer;
 
 use crate::{Error, Handle};
@@ -10,7 +10,7 @@ use crate::{Error, Handle};
 impl Handle {
     /// Returns true if this controller's metadata will never include `position`. A controller that may only lag
     /// returns false.
-    pub async fn has_lost(&self, position: &Position) -> bool {
+    pub async fn has_lost(&self, position: &HistoryPosition) -> bool {
         let relation = self.image().relation_of(position);
         if relation != Relation::Ahead {
             return relation == Relation::Forked;
@@ -25,7 +25,7 @@ impl Handle {
 
     /// Returns true if this controller's entries could overwrite committed ones of a voter at `position`. That is also
     /// true of a deposed leader, so it proves a rollback only for a position from before this controller's election.
-    pub fn conflicts_with(&self, position: &Position) -> bool {
+    pub fn conflicts_with(&self, position: &HistoryPosition) -> bool {
         if self.image().relation_of(position).is_acceptable() {
             return false;
         }

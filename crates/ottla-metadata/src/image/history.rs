@@ -24,7 +24,7 @@ const TERMS_MAX: usize = 10_000;
 
 /// The metadata that a node has reached. **The names of fields are on disk and on the wire.**
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Position {
+pub struct HistoryPosition {
     /// The generation of the metadata log; `None` at metadata level 1.
     pub generation: Option<Generation>,
     /// The generations that recoveries have ended, to which the node must not return.
@@ -37,7 +37,7 @@ pub struct Position {
     pub next_producer_id: Option<ProducerId>,
 }
 
-/// The relation of a [`Position`] to the history of an image.
+/// The relation of a [`HistoryPosition`] to the history of an image.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Relation {
     /// The history has the position.
@@ -59,9 +59,9 @@ impl Relation {
     }
 }
 
-impl Position {
+impl HistoryPosition {
     /// The position of a node that was here and now has `image`. It does not move for an image that is not acceptable.
-    pub fn advanced_to(&self, image: &Image) -> Position {
+    pub fn advanced_to(&self, image: &Image) -> HistoryPosition {
         if !image.relation_of(self).is_acceptable() {
             return self.clone();
         }
@@ -79,8 +79,8 @@ impl Position {
 
 impl Image {
     /// The position of this image.
-    pub fn position(&self) -> Position {
-        Position {
+    pub fn position(&self) -> HistoryPosition {
+        HistoryPosition {
             generation: self.generation_id(),
             earlier: self.generation.as_ref().map(|record| record.earlier.clone()).unwrap_or_default(),
             term: self.term_id(),
@@ -100,12 +100,12 @@ impl Image {
     }
 
     /// Returns true if this image has every change up to `position`. Only then was whatever it lacks deleted.
-    pub fn includes(&self, position: &Position) -> bool {
+    pub fn includes(&self, position: &HistoryPosition) -> bool {
         position.offset < Offset::ZERO || self.relation_of(position) == Relation::Included
     }
 
     /// Compares `position` with the history of this image.
-    pub fn relation_of(&self, position: &Position) -> Relation {
+    pub fn relation_of(&self, position: &HistoryPosition) -> Relation {
         if self.generation_id() == position.generation {
             return self.relation_by_terms(position);
         }
@@ -125,7 +125,7 @@ impl Image {
         if position.generation.is_none() && relation.is_acceptable() { relation } else { Relation::Unrelated }
     }
 
-    fn relation_by_terms(&self, position: &Position) -> Relation {
+    fn relation_by_terms(&self, position: &HistoryPosition) -> Relation {
         if position.offset > self.metadata_offset {
             let is_known = position.term.is_none_or(|id| self.terms.iter().any(|term| term.term_id == id));
             let has_ended = is_known && position.term != self.term_id();
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn without_terms_lost_producer_ids_show_a_rollback() {
         let backup = Cluster::of(1).image;
-        let position = Position { next_producer_id: Some(ProducerId(1000)), ..backup.position() };
+        let position = HistoryPosition { next_producer_id: Some(ProducerId(1000)), ..backup.position() };
         assert_eq!(backup.apply(&[], backup.metadata_offset + 9).relation_of(&position), Relation::Forked);
     }
 

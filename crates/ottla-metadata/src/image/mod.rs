@@ -18,7 +18,7 @@ use ottla_base::{BrokerId, DirectoryId, Generation, Offset, PartitionIndex, Prod
 pub use acls::Acls;
 pub use brokers::{Broker, Brokers, DeletionDefaults};
 pub use credentials::Credentials;
-pub use history::{Position, Relation};
+pub use history::{HistoryPosition, Relation};
 pub(crate) use topics::metric_name;
 pub use topics::{Partition, Topic, TopicChanges, Topics};
 

@@ -1,4 +1,4 @@
-//! The file `.cluster_position`: the [`Position`] that this node has reached. **This shapes bytes on disk.**
+//! The file `.cluster_position`: the [`HistoryPosition`] that this node has reached. **This shapes bytes on disk.**
 //!
 //! Every log directory has one, beside the partitions and outside the metadata log, so that it outlives a restore of
 //! the metadata. It has a line of JSON, and a line with the CRC-32C of that in hexadecimal. It is written after each
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{Lane, LeaderEpoch};
-use ottla_metadata::{Image, Position, SeenMetadata};
+use ottla_metadata::{HistoryPosition, Image, SeenMetadata};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_storage::disk::{self, atomic_write, read_file};
 use ottla_storage::{DirectoryFailure, LogDirectory};
@@ -32,7 +32,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Checkpoint {
     #[serde(flatten)]
-    position: Position,
+    position: HistoryPosition,
     /// The highest leader epoch of any partition.
     leader_epoch_max: Option<LeaderEpoch>,
 }
@@ -97,7 +97,7 @@ async fn keep_current(
     }
 }
 
-fn write(directory: &LogDirectory, position: Position, image: &Image) -> disk::Result<()> {
+fn write(directory: &LogDirectory, position: HistoryPosition, image: &Image) -> disk::Result<()> {
     let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
     let leader_epoch_max = partitions.map(|partition| partition.leader_epoch).max();
     let text = encode(&Checkpoint { position, leader_epoch_max });
@@ -110,7 +110,7 @@ fn write(directory: &LogDirectory, position: Position, image: &Image) -> disk::R
 }
 
 /// The newest position in any directory. Blocks.
-pub(super) fn read(directories: &LogDirectories) -> disk::Result<Option<Position>> {
+pub(super) fn read(directories: &LogDirectories) -> disk::Result<Option<HistoryPosition>> {
     Ok(read_newest(directories)?.map(|checkpoint| checkpoint.position))
 }
 
@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn a_flipped_bit_never_gives_another_position() {
-        let position = Position {
+        let position = HistoryPosition {
             generation: None,
             earlier: Vec::new(),
             term: Some(Uuid([7; 16])),

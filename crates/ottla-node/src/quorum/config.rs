@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ottla_base::{BrokerId, Incarnation, Uuid};
 use ottla_controller::{Options, Seams};
-use ottla_metadata::{Bootstrap, Defaults, Position};
+use ottla_metadata::{Bootstrap, Defaults, HistoryPosition};
 use ottla_net::TaskScope;
 use ottla_net::transport::Endpoint;
 use ottla_peer::{ConfiguredVoter, ControllerIdentity, Identity, VERSIONS};
@@ -59,7 +59,7 @@ pub(super) fn identity(
     settings: &BrokerSettings,
     incarnation: Incarnation,
     directories: &LogDirectories,
-    position: Option<Position>,
+    position: Option<HistoryPosition>,
 ) -> Identity {
     let (roles, metadata) = (settings.node.process_roles, directories.metadata());
     let had_cluster = metadata.cluster_id().is_some();

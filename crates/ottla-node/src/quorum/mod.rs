@@ -24,7 +24,7 @@ use std::time::Duration;
 use anyhow::Context;
 use ottla_base::{BrokerEpoch, Incarnation};
 use ottla_controller::{Answer, Error, Handle, Submit};
-use ottla_metadata::{Defaults, Image, Position, RequestType};
+use ottla_metadata::{Defaults, HistoryPosition, Image, RequestType};
 use ottla_net::timer;
 use ottla_peer::{Connections, Heartbeats, LocalNode, MetadataFeed};
 use ottla_settings::BrokerSettings;
@@ -65,7 +65,7 @@ pub(crate) struct Quorum {
     feed: Option<MetadataFeed>,
     is_sole_voter: bool,
     /// The metadata that this node had reached before its start.
-    stored_position: Option<Position>,
+    stored_position: Option<HistoryPosition>,
 }
 
 /// The connections to other nodes.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::bail;
-use ottla_metadata::{Position, Relation, RestoreCluster};
+use ottla_metadata::{HistoryPosition, Relation, RestoreCluster};
 use ottla_net::timer;
 use ottla_peer::ROLLBACK_REMEDY;
 
@@ -42,7 +42,7 @@ impl Quorum {
         }
     }
 
-    fn may_catch_up(&self, stored: &Position, relation: Relation) -> bool {
+    fn may_catch_up(&self, stored: &HistoryPosition, relation: Relation) -> bool {
         match &self.controller {
             Some(own) if own.is_active() => relation == Relation::Ahead && !own.conflicts_with(stored),
             // It has to stay up to learn of a recovery. Meanwhile the active controller rejects it, and says why.

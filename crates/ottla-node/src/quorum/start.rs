@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ottla_base::Incarnation;
 use ottla_controller::{Handle, Options, Seams};
-use ottla_metadata::{Bootstrap, Position};
+use ottla_metadata::{Bootstrap, HistoryPosition};
 use ottla_net::transport::Endpoint;
 use ottla_peer::{Connections, Identity, LocalNode, MetadataFeed, Route, Submissions, join_quorum};
 use tokio::sync::{oneshot, watch};
@@ -75,7 +75,7 @@ impl Quorum {
         options: Options,
         seams: Seams,
         incarnation: Incarnation,
-        stored_position: Option<Position>,
+        stored_position: Option<HistoryPosition>,
     ) -> anyhow::Result<Quorum> {
         let defaults = options.defaults.clone();
         let controller = Handle::start(options, seams).await?;

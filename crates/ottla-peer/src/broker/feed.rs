@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use futures_util::future::join_all;
 use ottla_base::{BrokerId, Lane, Workers};
-use ottla_controller::{FeedRequest, Position, Update, UpdatePiece};
+use ottla_controller::{FeedPosition, FeedRequest, Update, UpdatePiece};
 use ottla_metadata::{DecodeError, Image};
 use ottla_net::timer::{self, Instant};
 use ottla_net::{TaskScope, offload};
@@ -179,7 +179,7 @@ impl Puller {
     /// Asks the source for news, and applies an update that is complete. Errors: another source is needed, or another version.
     async fn pull(&mut self) -> Result<(), FeedFailure> {
         let image = self.images.borrow().clone();
-        let position = image.cluster_id.map(|_| Position::of(&image));
+        let position = image.cluster_id.map(|_| FeedPosition::of(&image));
         let active_offset = self.heartbeats.lock().as_ref().and_then(|last| Some(last.borrow().as_ref()?.answer));
         let received = self.received.as_ref().map(|(update, bytes)| (*update, bytes.len() as u64));
         let is_short = position.is_some() && received.is_none();
@@ -237,7 +237,7 @@ impl Puller {
 
 /// True if `update` leads from `image` to newer metadata.
 fn continues(image: &Image, update: &Update) -> bool {
-    let (position, end) = (Position::of(image), update.end);
+    let (position, end) = (FeedPosition::of(image), update.end);
     let is_newer = match &image.generation {
         // A controller that was not there for a recovery still has the metadata from before.
         Some(record) if end.generation != position.generation => {

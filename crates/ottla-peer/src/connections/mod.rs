@@ -21,7 +21,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::Shared;
 use ottla_base::{BrokerEpoch, BrokerId, Entropy, Incarnation};
-use ottla_metadata::{Image, Position};
+use ottla_metadata::{HistoryPosition, Image};
 use ottla_net::timer::{self, Instant};
 use ottla_net::transport::{BoxFuture, Endpoint, Stream, Transport};
 use ottla_net::{Client, TaskScope};
@@ -80,7 +80,7 @@ struct Connection {
     /// The run of the process at the other end.
     incarnation: Incarnation,
     /// The metadata that it had reached at the handshake.
-    position: Option<Arc<Position>>,
+    position: Option<Arc<HistoryPosition>>,
     /// The time since which the other node has given no sign of life though it was sent messages.
     silent_since: Arc<Mutex<Option<Instant>>>,
     /// True if the other node was found to be gone while an answer was awaited.

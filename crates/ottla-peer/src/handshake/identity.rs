@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use ottla_base::{BrokerId, DirectoryId, Generation, Incarnation, Uuid};
-use ottla_metadata::Position;
+use ottla_metadata::HistoryPosition;
 use serde::{Deserialize, Serialize};
 
 /// A node, as it introduces itself.
@@ -32,7 +32,7 @@ pub struct Identity {
     pub generation: Option<Lineage>,
     /// The newest metadata that the node has ever had, also before a restart.
     #[serde(default)]
-    pub position: Option<Position>,
+    pub position: Option<HistoryPosition>,
     /// True if the node serves partitions.
     pub is_broker: bool,
     /// The node as a member of the quorum; `None` if it is no controller.

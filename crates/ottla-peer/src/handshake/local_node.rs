@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use ottla_base::{BrokerEpoch, BrokerId, Clock, Generation, Offset, Workers};
 use ottla_controller::Handle;
-use ottla_metadata::{Acls, Image, Position};
+use ottla_metadata::{Acls, HistoryPosition, Image};
 use ottla_replica::Replicas;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
@@ -38,7 +38,7 @@ struct Shared {
     /// The partitions that the node may lead, once it has them.
     leading: OnceLock<Leading>,
     /// The position of the last handshake, and at first the stored one.
-    position: Mutex<Option<Position>>,
+    position: Mutex<Option<HistoryPosition>>,
     witnesses: Witnesses,
 }
 
@@ -137,7 +137,7 @@ impl LocalNode {
     }
 
     /// The newest metadata that the node has ever had.
-    fn position(&self, image: &Image) -> Option<Position> {
+    fn position(&self, image: &Image) -> Option<HistoryPosition> {
         let mut position = self.shared.position.lock();
         if image.cluster_id.is_some() {
             *position = Some(position.as_ref().map_or_else(|| image.position(), |last| last.advanced_to(image)));

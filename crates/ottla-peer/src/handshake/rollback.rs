@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use ottla_base::{BrokerId, Incarnation};
 use ottla_controller::Handle;
-use ottla_metadata::{Position, Relation};
+use ottla_metadata::{HistoryPosition, Relation};
 use parking_lot::Mutex;
 
 use crate::{HandshakeParty, HandshakeRejection, HandshakeRequest, Identity, LocalNode, check};
@@ -24,7 +24,7 @@ const WITNESSES_MAX: usize = 1000;
 #[derive(Debug, Default)]
 pub(crate) struct Witnesses {
     /// Below metadata level 4, a position no longer shows the rollback once the controller has passed its offset.
-    known: Mutex<BTreeMap<BrokerId, (Incarnation, Position)>>,
+    known: Mutex<BTreeMap<BrokerId, (Incarnation, HistoryPosition)>>,
     has_paused_deletion: AtomicBool,
 }
 
@@ -34,7 +34,7 @@ pub(crate) struct Caller {
     pub(crate) node_id: BrokerId,
     pub(crate) incarnation: Incarnation,
     /// `None` for a new node, and for one of an older version.
-    pub(crate) position: Option<Position>,
+    pub(crate) position: Option<HistoryPosition>,
 }
 
 impl Caller {
@@ -55,8 +55,9 @@ pub(crate) async fn check_with_history(
         return checked;
     }
     // A voter that has only missed a recovery is no sign of a rollback: it is about to discard its metadata.
-    let has_ended =
-        |position: &Position| own.generation.as_ref().is_some_and(|it| position.earlier.contains(&it.generation));
+    let has_ended = |position: &HistoryPosition| {
+        own.generation.as_ref().is_some_and(|it| position.earlier.contains(&it.generation))
+    };
     if caller.position.as_ref().is_some_and(has_ended) && !node.controller().is_some_and(Handle::is_active) {
         let sentence = format!(
             "the quorum was recovered without controller {}, which has older metadata; if no controller has the recovered \
@@ -117,7 +118,7 @@ impl Witnesses {
     }
 
     /// Returns true if the witness is new.
-    fn add(&self, caller: &Caller, position: &Position) -> bool {
+    fn add(&self, caller: &Caller, position: &HistoryPosition) -> bool {
         let mut known = self.known.lock();
         known.len() < WITNESSES_MAX && known.insert(caller.node_id, (caller.incarnation, position.clone())).is_none()
     }

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, anyhow, ensure};
 use ottla_base::{BrokerId, TopicName, TopicPartition, Uuid};
 use ottla_controller::{Remains, StartError};
-use ottla_metadata::{Bootstrap, Context, Decide, Position, Rebuild, RestoreCluster};
+use ottla_metadata::{Bootstrap, Context, Decide, HistoryPosition, Rebuild, RestoreCluster};
 use ottla_net::TaskScope;
 use ottla_security::initial_users;
 use ottla_security::tls::Usage;
@@ -164,7 +164,7 @@ fn check_owner(remains: &Remains, cluster_id: Option<&str>, node_id: BrokerId) -
 /// Checks that the operator has ruled out the lost changes that would make a rebuild unsafe.
 fn check_confirmed(
     settings: &BrokerSettings,
-    stored: Option<&Position>,
+    stored: Option<&HistoryPosition>,
     confirmed: RebuildOptions,
 ) -> anyhow::Result<()> {
     let may_have_peers = match stored {

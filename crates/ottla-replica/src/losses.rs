@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use ottla_base::{LeaderEpoch, Offset};
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
 
 use crate::partition::State;
 use crate::{Error, Partition};
@@ -29,6 +29,15 @@ impl Partition {
     pub fn on_unclean_election(&self, epoch: LeaderEpoch) {
         let mut state = self.lock();
         state.unclean_epoch = state.unclean_epoch.max(Some(epoch));
+    }
+
+    /// Skips the offsets of an end that no replica has any more. The caller does this before this replica leads in the
+    /// `epoch` of an unclean election. Blocks.
+    pub fn skip_lost_end(&self, epoch: LeaderEpoch, now: Timestamp) {
+        let Ok(_folder) = self.lock_folder() else { return };
+        if let Err(error) = self.with_log(|log| log.skip_lost_end(epoch, now)) {
+            drop(self.on_log_error(error));
+        }
     }
 
     /// Ends the doubt about a replica that is in sync, and reports the losses that remain. Returns true if there is

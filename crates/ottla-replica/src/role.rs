@@ -72,12 +72,14 @@ impl Partition {
         let state = self.lock();
         // Records behind a gap count: if a shorter log led, they would be truncated.
         let end_offset = state.log.log_end_offset();
-        let last_epoch = state.epoch_before(end_offset);
+        let leader_epoch = state.epoch_before(end_offset).unwrap_or(LeaderEpoch::NONE);
+        let position =
+            if state.log.is_placeholder() { LogPosition::MISSING } else { LogPosition { leader_epoch, end_offset } };
         ReplicaReport {
             topic_id: self.topic_id(),
             partition: self.topic_partition().partition,
             leader_epoch: state.leader_epoch(),
-            position: LogPosition { leader_epoch: last_epoch.unwrap_or(LeaderEpoch::NONE), end_offset },
+            position,
             condition: match state.log.condition() {
                 Condition::Sound if self.log().damaged_from().is_some() => ReplicaCondition::Suspect,
                 Condition::Sound => ReplicaCondition::Sound,

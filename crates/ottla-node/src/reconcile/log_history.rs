@@ -61,11 +61,10 @@ pub(super) fn prepare_claim(
     if !was_clean && has_deleted_namesake(logs, name, topic_id)? {
         return Ok(unknown);
     }
-    if redundancy != Redundancy::None {
-        return Ok(LogHistory { durable_offset: known_end, ..history });
+    if redundancy == Redundancy::None {
+        disk.create_dir(&folder)?;
+        checkpoints.set_unopened(name, true);
     }
-    disk.create_dir(&folder)?;
-    checkpoints.set_unopened(name, true);
     // After a crash, even a log that was empty at its last checkpoint may have had records.
     Ok(LogHistory { durable_offset: known_end + i64::from(!is_end_exact), was_clean: is_end_exact, ..history })
 }

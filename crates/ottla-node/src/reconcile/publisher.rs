@@ -14,8 +14,8 @@ use ottla_base::{
 use ottla_broker::{Coordinators, PublishedImage, Unserved, dynamic_configs};
 use ottla_controller::Answer;
 use ottla_metadata::{
-    AssignDirectories, Image, LeaderRecoveryState, LogPosition, Partition as PartitionImage, ReplicaCondition,
-    ReplicaReport, ReportReplicas, Topic,
+    AssignDirectories, Image, LeaderRecoveryState, Partition as PartitionImage, ReplicaCondition, ReplicaReport,
+    ReportReplicas, Topic,
 };
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, PartitionConfig};
@@ -384,9 +384,10 @@ impl MetadataPublisher {
                 }
             }
         }
-        self.store.logs.flush_new(opened.iter().filter(|(_, _, is_new)| *is_new).map(|(_, replica, _)| replica));
-        let sole = opened.iter().filter(|(assigned, _, is_new)| *is_new && assigned.partition.replicas.len() == 1);
-        self.store.logs.checkpoint_new(&Vec::from_iter(sole.map(|(_, replica, _)| replica)));
+
+        let created = Vec::from_iter(opened.iter().filter(|(_, _, is_new)| *is_new).map(|(_, replica, _)| replica));
+        self.store.logs.flush_new(created.iter().copied());
+        self.store.logs.checkpoint_new(&created);
         for (assigned, replica, _) in &opened {
             self.take_role(replica, image, assigned);
         }
@@ -403,22 +404,8 @@ impl MetadataPublisher {
         self.roles.take(replica, image, topic, partition);
         self.store.replicas.request_isr_check(replica);
         if is_reported(image, partition) {
-            self.pending_reports.lock().extend(self.needed_report(replica, partition));
+            self.pending_reports.lock().extend(needed_report(replica, partition));
         }
-    }
-
-    /// The report of a replica, if the controller needs it.
-    fn needed_report(&self, replica: &Partition, partition: &PartitionImage) -> Option<ReplicaReport> {
-        let mut report = replica.report();
-        if report.condition == ReplicaCondition::Sound {
-            return partition.leader.is_none().then_some(report);
-        }
-
-        let is_recreated = self.store.recreated.lock().contains(&(report.topic_id, report.partition));
-        if is_recreated && report.position == LogPosition::NONE {
-            report.position = LogPosition::MISSING;
-        }
-        Some(report)
     }
 
     /// The report of a log that was opened late and is in doubt, while the controller still counts on it. It gets no role
@@ -436,7 +423,7 @@ impl MetadataPublisher {
     /// partitions that have no leader.
     pub(crate) fn reports(&self, image: &Image) -> Vec<ReplicaReport> {
         // A log that cannot be opened now, perhaps because the disk is full, still has its records: the partition waits for it.
-        let report = |assigned: Assigned<'_>| self.needed_report(&*self.replica_of(&assigned)?, assigned.partition);
+        let report = |assigned: Assigned<'_>| needed_report(&*self.replica_of(&assigned)?, assigned.partition);
         let assigned = image.topics.iter().flat_map(|topic| self.assigned(topic));
         assigned.filter(|assigned| is_reported(image, assigned.partition)).filter_map(report).collect()
     }
@@ -460,6 +447,12 @@ impl MetadataPublisher {
 /// True if no replica is known to be complete, as after a quorum recovery, so that the controller compares their logs.
 fn awaits_election(image: &Image, partition: &PartitionImage) -> bool {
     image.metadata_level() >= 2 && partition.leader.is_none() && partition.isr.is_empty() && partition.elr.is_empty()
+}
+
+/// The report of a replica, if the controller needs it.
+fn needed_report(replica: &Partition, partition: &PartitionImage) -> Option<ReplicaReport> {
+    let report = replica.report();
+    (report.condition != ReplicaCondition::Sound || partition.leader.is_none()).then_some(report)
 }
 
 fn is_reported(image: &Image, partition: &PartitionImage) -> bool {

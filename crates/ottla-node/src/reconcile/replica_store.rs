@@ -1,9 +1,8 @@
 //! [`ReplicaStore`]: opens and creates the replicas of this node, in whatever log directory they are.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ottla_base::{Clock, DirectoryId, PartitionIndex, TopicId, TopicPartition};
+use ottla_base::{Clock, DirectoryId, Offset, PartitionIndex, TopicId, TopicPartition};
 use ottla_replica::{Partition, PartitionConfig, Replicas};
 use ottla_settings::LiveSettings;
 use ottla_storage::{Checkpoint, Condition, RecoveryReport, ReplaceError, disk};
@@ -22,8 +21,6 @@ pub(super) struct ReplicaStore {
     pub(super) clock: Arc<dyn Clock>,
     /// Replicas that were created in another log directory than the metadata says, and are not reported to the controller yet.
     pub(super) misplaced: Mutex<Vec<(TopicId, PartitionIndex, DirectoryId)>>,
-    /// Replicas that began empty because their log directory is missing. Its disk may only be unmounted.
-    pub(super) recreated: Mutex<BTreeSet<(TopicId, PartitionIndex)>>,
 }
 
 /// The metadata with which a replica's log is compared when it is opened.
@@ -49,7 +46,6 @@ impl ReplicaStore {
             replicas: storage.replicas.clone(),
             clock: context.environment.clock.clone(),
             misplaced: Mutex::default(),
-            recreated: Mutex::default(),
         }
     }
 
@@ -73,7 +69,6 @@ impl ReplicaStore {
                     partition = %name,
                     "log directory of replica is missing; re-replicating from another broker"
                 );
-                self.recreated.lock().insert((topic_id, name.partition));
                 self.logs.emptiest_directory().ok_or(error)?
             }
             placed => placed?,
@@ -151,6 +146,10 @@ impl ReplicaStore {
         RecoveredLog { log, recovered }: &mut RecoveredLog,
         expected: Expected,
     ) -> ottla_storage::Result<()> {
+        let has_assigned_directory = self.logs.all().iter().any(|logs| logs.directory().id() == expected.directory);
+        if expected.is_old && !has_assigned_directory && log.log_end_offset() == Offset::ZERO {
+            log.mark_as_placeholder()?;
+        }
         if recovered.created {
             return log.mark(if expected.is_old { Condition::Lacking } else { Condition::Sound });
         }
@@ -159,8 +158,7 @@ impl ReplicaStore {
         }
         if logs.directory().id() != expected.directory {
             // If the assigned directory is here without the log, the log was probably moved out of it.
-            let was_moved = self.logs.all().iter().any(|logs| logs.directory().id() == expected.directory);
-            log.mark(if was_moved { Condition::Suspect } else { Condition::Lacking })?;
+            log.mark(if has_assigned_directory { Condition::Suspect } else { Condition::Lacking })?;
         }
         Ok(())
     }

@@ -38,6 +38,11 @@ impl Roles {
         if let Some(epoch) = is_unclean.then_some(partition.leader_epoch).or(partition.unclean_epoch) {
             replica.on_unclean_election(epoch);
         }
+        // A mirror copies the lost end again, and a sole replica has skipped it at startup.
+        if is_unclean && partition.leader == Some(self.broker_id) && !topic.is_mirrored() {
+            replica.skip_lost_end(partition.leader_epoch, self.clock.wall());
+        }
+
         replica.apply_role(&assignment, self.clock.now());
         if partition.leader == Some(self.broker_id) {
             self.unfollow(replica);

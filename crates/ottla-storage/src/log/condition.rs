@@ -49,6 +49,8 @@ pub(super) struct Corruption {
     /// The recovery point from before the damage was found. It must stay in the checkpoint: if the checkpoint said
     /// `at`, the next recovery would take the damage for a torn tail and cut it off.
     pub(super) recovery_point: Offset,
+    /// True if the files end at that offset, so that a truncation removes no bytes.
+    pub(super) ends_early: bool,
 }
 
 /// The records that a log has lost, and its `partition.metadata`, which keeps the loss known.
@@ -73,7 +75,11 @@ impl Integrity {
     ) -> Integrity {
         Integrity {
             topic_id: on_file.map(|file| file.topic_id),
-            corruption: recovered.corrupt_at.map(|at| Corruption { at, recovery_point }),
+            corruption: recovered.corrupt_at.map(|at| Corruption {
+                at,
+                recovery_point,
+                ends_early: recovered.ends_early,
+            }),
             // A new log has no records behind the missing ones.
             first_gap: recovered.missing.first().filter(|_| !recovered.created).map(|gap| gap.start),
             condition,

@@ -16,7 +16,26 @@ use crate::error::Result;
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::segment::segments_from;
 
+/// The loss of a log whose checkpoints are missing with it, so that its offsets are unknown.
+const UNKNOWN_LOSS: Loss = Loss { offsets: Offset::ZERO..Offset::ZERO, state: LossState::Pending };
+
 impl Log {
+    /// Notes that this empty log stands in for one whose log directory is missing, and may only be unmounted. The next
+    /// flush makes that durable. It holds until the replica has records or is in sync. Errors: `Disk`.
+    pub fn mark_as_placeholder(&mut self) -> Result<()> {
+        if !self.losses.contains(&UNKNOWN_LOSS) {
+            UNKNOWN_LOSS.create(self.disk(), &self.directory)?;
+            self.dirty_files.mark_folder();
+            self.losses.push(UNKNOWN_LOSS);
+        }
+        Ok(())
+    }
+
+    /// See [`Log::mark_as_placeholder`].
+    pub fn is_placeholder(&self) -> bool {
+        self.log_end_offset() == Offset::ZERO && self.losses.contains(&UNKNOWN_LOSS)
+    }
+
     /// The offsets that the partition has continued without, until an operator acknowledges that.
     pub fn losses(&self) -> Vec<Range<Offset>> {
         let reported = self.losses.iter().filter(|loss| matches!(loss.state, LossState::Gap | LossState::Truncated));
@@ -62,6 +81,18 @@ impl Log {
     pub fn end_offset_before(&self, epoch: LeaderEpoch) -> Offset {
         let later = self.epochs.newest_first(self.log_end_offset()).take_while(|(it, _)| *it >= epoch);
         later.last().map_or(self.log_end_offset(), |(_, offsets)| offsets.start)
+    }
+
+    /// Makes the pending losses that reach beyond `end` final, durably. They also stay pending until they are settled.
+    pub(super) fn keep_losses_beyond(&mut self, end: Offset) -> Result<()> {
+        for Loss { offsets, state } in self.losses.clone() {
+            let kept = Loss { offsets, state: LossState::Truncated };
+            if state == LossState::Pending && kept.offsets.end > end && !self.losses.contains(&kept) {
+                kept.create(self.disk(), &self.directory)?;
+                self.losses.push(kept);
+            }
+        }
+        Ok(self.disk().sync_dir(&self.directory)?)
     }
 
     /// Forgets the gaps whose records are back, and the acknowledged ones that retention has passed.

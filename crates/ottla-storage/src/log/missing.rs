@@ -1,30 +1,25 @@
 //! Finds the records that a log lacks when a partition opens it. `losses.rs` follows them from there.
 //!
 //! Missing files never move the log start offset: other replicas would follow it, and files that an operator puts back
-//! would lie below it. Empty segments stand in for a missing head. A log without other replicas continues behind a
-//! missing end, so that no offset is issued twice.
+//! would lie below it. Empty segments stand in for a missing head. `lost_end.rs` handles a missing end.
 
 use std::ops::Range;
 use std::sync::Arc;
 
-use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
-use ottla_records::{Attributes, Batch, Header, NO_SEQUENCE};
+use ottla_base::{Offset, Timestamp};
 
 use super::{Condition, Log, TruncationReason};
+use crate::RecoveryReport;
 use crate::error::Result;
 use crate::formats::log_start_marker;
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::segment::{Published, Segment};
-use crate::{RecoveryReport, SetAsideReason};
-
-/// The offsets that are skipped behind a missing end after a crash. No partition takes as many between two checkpoints.
-const OFFSETS_SKIPPED: i64 = 100_000_000;
 
 /// The most offsets of one empty segment. Indexes hold offsets as 32-bit distances.
-const SPAN_MAX: i64 = 1 << 30;
+pub(super) const SPAN_MAX: i64 = 1 << 30;
 
 /// The widest gap that is filled with empty segments.
-const GAP_MAX: i64 = 4096 * SPAN_MAX;
+pub(super) const GAP_MAX: i64 = 4096 * SPAN_MAX;
 
 /// The owner's knowledge of a log, beyond the log's own files.
 #[derive(Clone, Copy, Debug)]
@@ -108,7 +103,11 @@ impl Log {
             recovered.corrupt_at = None;
             self.continue_alone(history, now)?;
         }
-        self.update_losses(|_, loss| Some(if loss.state == LossState::Pending { LossState::Gap } else { loss.state }))?;
+        self.update_losses(|_, loss| match loss.state {
+            LossState::Pending if loss.offsets.is_empty() => None,
+            LossState::Pending => Some(LossState::Gap),
+            state => Some(state),
+        })?;
         self.sync_now()
     }
 
@@ -162,69 +161,7 @@ impl Log {
         }
     }
 
-    /// Continues behind all offsets that the log may have issued.
-    fn continue_alone(&mut self, history: LogHistory, now: Timestamp) -> Result<()> {
-        let end = self.log_end_offset();
-        if history.redundancy == Redundancy::MirrorSource {
-            return self.update_losses(|_, loss| (loss.offsets.start < end).then_some(loss.state));
-        }
-        let gaps = self.losses.iter().filter(|loss| loss.state != LossState::Truncated);
-        let Some(known_end) = gaps.map(|loss| loss.offsets.end).max().filter(|known| *known >= end) else {
-            return Ok(());
-        };
-        if known_end > end {
-            let margin = if history.was_clean { 0 } else { OFFSETS_SKIPPED };
-            let skipped = end..known_end.max(history.high_watermark).min(end + GAP_MAX) + margin;
-            self.add_loss(skipped.clone(), LossState::Pending)?;
-            self.set_cut_end_aside()?;
-            // Such a log start may be another log's, as after directories were mixed up. It would erase all records.
-            if history.log_start_offset > Some(end) {
-                self.set_segments_aside(&self.segments(), SetAsideReason::BelowLogStart)?;
-            }
-            self.skip_to(skipped.end, now)?;
-        }
-        self.append_empty_batch(now)
-    }
-
-    /// Begins a segment at `offset`, so that the missing files fit in before it if they turn up.
-    fn skip_to(&mut self, offset: Offset, now: Timestamp) -> Result<()> {
-        self.roll(now)?;
-        self.write_indexes(true)?;
-        self.sync_now()?;
-        let active_end = offset.min(self.log_end_offset() + SPAN_MAX);
-        let mut segments = self.segments().to_vec();
-        segments.extend(self.create_empty_segments(active_end..offset)?);
-        segments.push(Arc::new(Segment::create(self.disk(), self.directory.clone(), offset)?));
-        self.disk().sync_dir(&self.directory)?;
-        self.active.publish(Published { end_offset: active_end, size: 0 });
-        self.publish_segments(segments);
-        self.shared.log_end_offset.set(offset);
-        self.shared.durable_offset.set(offset);
-        self.take_snapshot()
-    }
-
-    /// Appends a batch without records. Only a batch takes consumers and followers across a gap at the log's end.
-    fn append_empty_batch(&mut self, now: Timestamp) -> Result<()> {
-        let header = Header {
-            base_offset: self.log_end_offset(),
-            batch_length: 0,
-            leader_epoch: self.epochs.latest().unwrap_or(LeaderEpoch(0)),
-            crc: 0,
-            attributes: Attributes::default(),
-            last_offset_delta: 0,
-            base_timestamp: Timestamp::NONE,
-            max_timestamp: now,
-            producer_id: ProducerId::NONE,
-            producer_epoch: ProducerEpoch::NONE,
-            base_sequence: NO_SEQUENCE,
-            record_count: 0,
-        };
-        let batch = Batch::without_records(&header);
-        let bytes = [&batch.patched_header(header.base_offset, header.leader_epoch)[..], batch.payload()].concat();
-        self.append_replicated(bytes.into(), now).map(drop)
-    }
-
-    fn create_empty_segments(&self, offsets: Range<Offset>) -> Result<Vec<Arc<Segment>>> {
+    pub(super) fn create_empty_segments(&self, offsets: Range<Offset>) -> Result<Vec<Arc<Segment>>> {
         let mut segments = Vec::new();
         for base_offset in (offsets.start.0..offsets.end.0).step_by(SPAN_MAX as usize).map(Offset) {
             let segment = Segment::create(self.disk(), self.directory.clone(), base_offset)?;
@@ -237,7 +174,7 @@ impl Log {
     }
 
     /// Records a loss durably, unless it is known. It takes the place of those that it includes.
-    fn add_loss(&mut self, offsets: Range<Offset>, state: LossState) -> Result<()> {
+    pub(super) fn add_loss(&mut self, offsets: Range<Offset>, state: LossState) -> Result<()> {
         if self.losses.iter().any(|known| known.explains(&offsets)) {
             return Ok(());
         }

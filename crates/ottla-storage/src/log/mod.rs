@@ -11,7 +11,8 @@
 //!
 //! Its operations are in `append.rs`, `durability.rs` (flushes), `closing.rs`, `truncate.rs`, `preserve.rs` (keeping
 //! truncated records), `damage.rs`, `compact.rs`, `future.rs` (moving to another directory) and `clean/retention.rs`.
-//! `reasons.rs` lists what permits them to erase records. `gaps.rs`, `missing.rs` and `losses.rs` handle missing files.
+//! `reasons.rs` lists what permits them to erase records. `gaps.rs`, `missing.rs`, `lost_end.rs` and `losses.rs` handle
+//! missing files.
 //!
 //! [`Integrity`], [`Journaling`], [`Checkpoints`], [`SegmentAge`] and [`DirtyFiles`] each own a part of its state.
 //! [`Repair`], [`LogOutline`] and [`FileToken`](crate::FileToken) serve work that goes on without its lock.
@@ -29,6 +30,7 @@ mod future;
 mod gaps;
 mod journaling;
 mod losses;
+mod lost_end;
 mod missing;
 mod outline;
 mod preserve;

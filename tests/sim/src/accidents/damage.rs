@@ -49,6 +49,38 @@ pub(super) async fn remove_directory(story: &mut Story) -> Result<(), String> {
     Ok(())
 }
 
+pub(super) async fn remove_everywhere(story: &mut Story) -> Result<(), String> {
+    let topic = draw_topic(story);
+    let replicas = story.cluster.replicas(&topic);
+    let is_whole_directory = story.entropy.one_in(2);
+    if is_whole_directory {
+        story.end(replicas.clone()).await;
+    } else {
+        // After a crash, the newest segments may be younger than every checkpoint.
+        story.cluster.end(replicas.clone(), Ending::Stop).await;
+    }
+
+    let before = verdict::stored(&story.cluster);
+    for index in replicas {
+        let disk = story.cluster.disk(index);
+        if is_whole_directory {
+            story.journal.fault(format_args!("node {}: the directory of {topic} vanishes", index + 1));
+            durably(&disk, |disk| remove_tree(disk, &directory_of(&topic)));
+            continue;
+        }
+        let count = 1 + story.entropy.below(2) as usize;
+        let newest = Vec::from_iter(segments(&disk, &topic).into_iter().rev().take(count));
+        story.journal.fault(format_args!("node {}: {newest:?} are removed", index + 1));
+        durably(&disk, |disk| newest.iter().try_for_each(|path| disk.remove_file(path)));
+    }
+
+    excuse_removed(story, &before);
+    if is_whole_directory {
+        story.ledger.lower(&topic, Due::Reported, |_| true);
+    }
+    Ok(())
+}
+
 /// Removes the active segment. Records that are acknowledged afterwards must be served or set aside.
 pub(super) async fn unlink_segment(story: &mut Story) -> Result<(), String> {
     let mut topic = draw_topic(story);

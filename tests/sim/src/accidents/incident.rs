@@ -36,6 +36,8 @@ pub(super) enum Incident {
     /// A replica loses its oldest segments, just after others were deleted on purpose.
     LostHead,
     VanishedDirectory,
+    /// A script removes a partition's directory or newest segments on every broker.
+    LostEverywhere,
     /// A segment is removed while its node runs.
     UnlinkedSegment,
     /// A bit flips in an internal topic, or its directory vanishes.
@@ -47,7 +49,7 @@ pub(super) enum Incident {
 }
 
 impl Incident {
-    /// All incidents. One that has many variants is listed twice.
+    /// The incidents that are drawn. One that has many variants is listed twice.
     pub(super) const ALL: [Incident; 16] = [
         Incident::Restart,
         Incident::PowerCut,
@@ -100,7 +102,9 @@ impl Incident {
             Incident::OlderControllers | Incident::Restore | Incident::LaggingSurvivor | Incident::LostMetadata => {
                 "rollbacks of metadata"
             }
-            Incident::LostHead | Incident::VanishedDirectory | Incident::UnlinkedSegment => "removals of files",
+            Incident::LostHead | Incident::VanishedDirectory | Incident::LostEverywhere | Incident::UnlinkedSegment => {
+                "removals of files"
+            }
             Incident::DamagedState => "damaged internal topics",
             Incident::OtherDefaults => "brokers with other defaults",
             Incident::UncleanElection => "unclean elections",
@@ -133,6 +137,7 @@ impl Incident {
             Incident::LostMetadata => rollback::lose_metadata(story).await,
             Incident::LostHead => damage::remove_oldest_segments(story).await,
             Incident::VanishedDirectory => damage::remove_directory(story).await,
+            Incident::LostEverywhere => damage::remove_everywhere(story).await,
             Incident::UnlinkedSegment => damage::unlink_segment(story).await,
             Incident::DamagedState => damage::damage_state(story).await,
             Incident::OtherDefaults => change_defaults(story).await,

@@ -24,7 +24,7 @@ const SETTINGS: [&str; 9] = [
     "offsets.topic.num.partitions=1",
 ];
 
-/// One of so many seeds has no accident.
+/// One of so many seeds has no accident, and the next one ends with a loss on all replicas.
 const ORDINARY_ONE_IN: u64 = 6;
 
 /// The story of one seed.
@@ -50,6 +50,9 @@ impl Plan {
         plan.incidents.extend((0..count).map(|_| one_of(entropy, choices)));
         if entropy.one_in(3) {
             plan.incidents.insert(entropy.below(count + 1) as usize, one_of(entropy, &ordinary));
+        }
+        if seed % ORDINARY_ONE_IN == 1 {
+            plan.incidents.push(Incident::LostEverywhere);
         }
         plan
     }

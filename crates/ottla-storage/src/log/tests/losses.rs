@@ -166,6 +166,37 @@ fn a_replica_reports_only_what_replication_has_not_repaired() {
 }
 
 #[test]
+fn an_elected_replica_skips_its_lost_end_and_reports_it_even_after_a_crash() {
+    for (segments, lost) in [(&[8][..], 8..12), (&[4, 8], 4..12), (&[0, 4, 8], 0..12)] {
+        let (fixture, _) = filled();
+        remove(&fixture, segments);
+        open(&fixture, 12, history(Redundancy::Replicas)).skip_lost_end(LeaderEpoch(1), NOW).unwrap();
+
+        let crashed = LogHistory { was_clean: false, ..history(Redundancy::Replicas) };
+        let mut log = open(&fixture.after_power_cut(1), 12, crashed);
+        log.skip_lost_end(LeaderEpoch(2), NOW).unwrap();
+        log.settle_losses(Some(LeaderEpoch(2))).unwrap();
+
+        assert_eq!(log.losses(), [Offset(lost.start)..Offset(lost.end)]);
+        assert_eq!(log.append(&batch(&["new"]), LeaderEpoch(2), NOW).unwrap().base_offset, Offset(100_000_012));
+        assert_eq!(read_all(&log.reader()).len(), 13 - 4 * segments.len());
+    }
+}
+
+#[test]
+fn a_placeholder_stays_one_across_restarts_until_it_is_in_sync() {
+    let fixture = Fixture::new();
+    let mut log = open(&fixture, 0, history(Redundancy::Replicas));
+    log.mark_as_placeholder().unwrap();
+    log.close().unwrap();
+
+    let mut log = open(&fixture.after_power_cut(1), 0, history(Redundancy::Replicas));
+    assert!(log.is_placeholder());
+    log.settle_losses(Some(LeaderEpoch(1))).unwrap();
+    assert_eq!((log.is_placeholder(), log.losses()), (false, vec![]));
+}
+
+#[test]
 fn a_transaction_stays_aborted_without_the_segment_of_its_marker() {
     for (is_last, was_clean, others) in (0..8).map(|case| (case & 1 > 0, case & 2 > 0, case / 4)) {
         let fixture = Fixture::new();

@@ -122,6 +122,9 @@ fn replication_repairs_the_loss_of_one_replica_and_reports_that_of_all() -> Resu
     let cli = OttlaCli::new(cluster.bootstrap());
     cli.run(&["topic", "create", "t", "--partitions", "1", "--replication-factor", "3"], b"")?;
     cli.run(&PRODUCE, b"a\nb\n")?;
+    let consume_in_group = || cli.run(&[&CONSUME[..], &["--group", "g"]].concat(), b"");
+    assert_eq!(consume_in_group()?, "a\nb\n");
+
     let ids = Vec::from_iter(cluster.ids());
     for (victims, code, records) in [(&ids[..1], 0, "a\nb\n"), (&ids[..], 1, "")] {
         for id in victims {
@@ -134,6 +137,9 @@ fn replication_repairs_the_loss_of_one_replica_and_reports_that_of_all() -> Resu
         wait_for_description(&cli, code, if code == 0 { "cluster" } else { "t-0 at offsets 0 to 1" });
         assert_eq!(cli.run(&CONSUME, b"")?, records);
     }
+    cli.run(&PRODUCE, b"c\nd\ne\n")?;
+    assert_eq!(consume_in_group()?, "c\nd\ne\n");
+
     cli.run(&["partition", "acknowledge-loss", "t", "--partition", "0"], b"")?;
     wait_for_description(&cli, 0, "cluster");
     Ok(())
@@ -147,14 +153,15 @@ fn a_partition_waits_while_the_disks_of_all_its_brokers_are_unmounted() -> Resul
     cluster.wait_until_in_sync("t");
     cli.run(&PRODUCE, b"a\nb\n")?;
 
-    for (is_mounted, code, text) in [(false, 1, "(t-0) is offline"), (true, 0, "cluster")] {
+    let offline = (false, 1, "(t-0) is offline");
+    for (is_mounted, code, text) in [offline, offline, (true, 0, "cluster")] {
         for id in cluster.broker_ids() {
             cluster.node(id).stop()?;
             let data = cluster.node(id).data_dir();
             if is_mounted {
                 fs::remove_dir_all(data)?;
                 fs::rename(data.with_extension("unmounted"), data)?;
-            } else {
+            } else if !data.with_extension("unmounted").exists() {
                 fs::rename(data, data.with_extension("unmounted"))?;
             }
         }

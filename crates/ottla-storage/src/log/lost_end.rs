@@ -1,0 +1,103 @@
+//! Continues a log behind the end that it has lost. If new records took those offsets, groups would skip them.
+
+use std::sync::Arc;
+
+use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
+use ottla_records::{Attributes, Batch, Header, NO_SEQUENCE};
+
+use super::missing::{GAP_MAX, SPAN_MAX};
+use super::{Log, LogHistory, Redundancy, TruncationReason};
+use crate::SetAsideReason;
+use crate::error::Result;
+use crate::formats::loss_marker::LossState;
+use crate::segment::{Published, Segment};
+
+/// The offsets that are skipped if the known end may be outdated. No partition takes as many between two checkpoints.
+const OFFSETS_SKIPPED: i64 = 100_000_000;
+
+impl Log {
+    /// Continues behind a lost end, durably, because this replica was the best in the election of `epoch`. Empty
+    /// batches take the offsets, so followers replicate the skip like any records. Errors: those of an append.
+    pub fn skip_lost_end(&mut self, epoch: LeaderEpoch, now: Timestamp) -> Result<()> {
+        let end = self.log_end_offset();
+        let pending = self.losses.iter().filter(|loss| loss.state == LossState::Pending);
+        let known_end = pending.map(|loss| loss.offsets.end).max().unwrap_or(end);
+        let has_unreadable_records = self.integrity.corruption().is_some_and(|it| !it.ends_early);
+        if known_end <= end || has_unreadable_records {
+            return Ok(());
+        }
+
+        // With batches at its offsets, the loss would pass for repaired after a crash.
+        self.keep_losses_beyond(end)?;
+        self.truncate_to(end, TruncationReason::NoRecords, now)?;
+        self.set_cut_end_aside()?;
+
+        // Even after a clean shutdown, other replicas may have gone further.
+        self.append_empty_batches(known_end.min(end + GAP_MAX) + OFFSETS_SKIPPED, epoch, now)?;
+        self.sync_now()
+    }
+
+    /// Continues behind all offsets that the log may have issued.
+    pub(super) fn continue_alone(&mut self, history: LogHistory, now: Timestamp) -> Result<()> {
+        let end = self.log_end_offset();
+        if history.redundancy == Redundancy::MirrorSource {
+            return self.update_losses(|_, loss| (loss.offsets.start < end).then_some(loss.state));
+        }
+        let gaps = self.losses.iter().filter(|loss| loss.state != LossState::Truncated);
+        let Some(known_end) = gaps.map(|loss| loss.offsets.end).max().filter(|known| *known >= end) else {
+            return Ok(());
+        };
+        if known_end > end {
+            let margin = if history.was_clean { 0 } else { OFFSETS_SKIPPED };
+            let skipped = end..known_end.max(history.high_watermark).min(end + GAP_MAX) + margin;
+            self.add_loss(skipped.clone(), LossState::Pending)?;
+            self.set_cut_end_aside()?;
+            // Such a log start may be another log's, as after directories were mixed up. It would erase all records.
+            if history.log_start_offset > Some(end) {
+                self.set_segments_aside(&self.segments(), SetAsideReason::BelowLogStart)?;
+            }
+            self.skip_to(skipped.end, now)?;
+        }
+        self.append_empty_batches(self.log_end_offset() + 1, self.epochs.latest().unwrap_or(LeaderEpoch(0)), now)
+    }
+
+    /// Begins a segment at `offset`, so that the missing files fit in before it if they turn up.
+    fn skip_to(&mut self, offset: Offset, now: Timestamp) -> Result<()> {
+        self.roll(now)?;
+        self.write_indexes(true)?;
+        self.sync_now()?;
+        let active_end = offset.min(self.log_end_offset() + SPAN_MAX);
+        let mut segments = self.segments().to_vec();
+        segments.extend(self.create_empty_segments(active_end..offset)?);
+        segments.push(Arc::new(Segment::create(self.disk(), self.directory.clone(), offset)?));
+        self.disk().sync_dir(&self.directory)?;
+        self.active.publish(Published { end_offset: active_end, size: 0 });
+        self.publish_segments(segments);
+        self.shared.log_end_offset.set(offset);
+        self.shared.durable_offset.set(offset);
+        self.take_snapshot()
+    }
+
+    /// Appends batches without records up to `end`. Only a batch takes consumers and followers across a gap.
+    fn append_empty_batches(&mut self, end: Offset, leader_epoch: LeaderEpoch, now: Timestamp) -> Result<()> {
+        while self.log_end_offset() < end {
+            let base_offset = self.log_end_offset();
+            let batch = Batch::without_records(&Header {
+                base_offset,
+                batch_length: 0,
+                leader_epoch,
+                crc: 0,
+                attributes: Attributes::default(),
+                last_offset_delta: ((end - base_offset).min(SPAN_MAX) - 1) as i32,
+                base_timestamp: Timestamp::NONE,
+                max_timestamp: now,
+                producer_id: ProducerId::NONE,
+                producer_epoch: ProducerEpoch::NONE,
+                base_sequence: NO_SEQUENCE,
+                record_count: 0,
+            });
+            self.append_replicated(batch.with_position(base_offset, leader_epoch).bytes().clone(), now)?;
+        }
+        Ok(())
+    }
+}

@@ -52,8 +52,8 @@ pub use feature::{
     QUEUE_FEATURE, REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE, TRANSACTION_FEATURE, supported_features,
 };
 pub use image::{
-    Acls, Broker, Brokers, Configs, Credentials, DELETION_PAUSED, DeletionDefaults, HistoryPosition, Image, Partition,
-    Relation, SCHEMA_ID_MIN, Topic, TopicChanges, Topics,
+    Acls, Broker, Brokers, Configs, Credentials, DELETION_PAUSED, DeletionDefaults, EntryChecksum, EntryChecksums,
+    HistoryPosition, Image, Partition, Relation, SCHEMA_ID_MIN, Topic, TopicChanges, Topics,
 };
 pub use invariants::check_invariants;
 pub use mirror::{

@@ -261,8 +261,14 @@ impl PeerService {
             && caller.position.as_ref().is_none_or(|old| old.generation != generation || old.offset < offset)
         {
             let earlier = caller.position.map(|old| old.earlier).unwrap_or_default();
-            caller.position =
-                Some(HistoryPosition { generation, earlier, term: request.term_id, offset, next_producer_id: None });
+            caller.position = Some(HistoryPosition {
+                generation,
+                earlier,
+                term: request.term_id,
+                offset,
+                next_producer_id: None,
+                entries: Vec::new(),
+            });
         }
 
         ServiceOutcome::later(async move {

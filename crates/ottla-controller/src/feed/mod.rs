@@ -95,7 +95,7 @@ impl Update {
             let offset = Offset(bytes.try_get_i64().map_err(|_| DecodeError::Truncated)?);
             let length = bytes.try_get_u32().map_err(|_| DecodeError::Truncated)?;
             let (records, rest) = bytes.split_at_checked(length as usize).ok_or(DecodeError::Truncated)?;
-            image = image.apply(&decode_records(records)?, offset);
+            image = image.apply_entry(records, offset)?;
             bytes = rest;
         }
         Ok(image)

@@ -11,7 +11,7 @@ use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use ottla_base::Offset;
-use ottla_metadata::{Image, decode_records};
+use ottla_metadata::Image;
 use tokio::sync::watch;
 
 use super::snapshot::{self, SnapshotFile};
@@ -96,8 +96,8 @@ impl StateMachine {
         if self.state.image.metadata_offset != proposal.decided_on {
             return Ok(ApplyOutcome::Stale);
         }
-        let records = decode_records(&proposal.records).map_err(io::Error::other)?;
-        self.state.image = Arc::new(self.state.image.apply(&records, Offset(index as i64)));
+        let image = self.state.image.apply_entry(&proposal.records, Offset(index as i64)).map_err(io::Error::other)?;
+        self.state.image = Arc::new(image);
         Ok(ApplyOutcome::Accepted)
     }
 }

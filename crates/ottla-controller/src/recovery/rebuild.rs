@@ -11,7 +11,7 @@ use std::sync::Arc;
 use openraft::EntryPayload;
 use openraft::vote::RaftLeaderId;
 use ottla_base::Offset;
-use ottla_metadata::{HistoryPosition, Image, decode_records};
+use ottla_metadata::{HistoryPosition, Image};
 use ottla_records::batches;
 use ottla_storage::disk::{self, Disk, atomic_write, ensure_dir, read_file};
 use ottla_storage::inspect::SegmentFile;
@@ -143,8 +143,8 @@ impl Remains {
     fn apply(&mut self, entry: Entry) -> io::Result<()> {
         match entry.payload {
             EntryPayload::Normal(proposal) if proposal.decided_on == self.image.metadata_offset => {
-                let records = decode_records(&proposal.records).map_err(io::Error::other)?;
-                self.image = self.image.apply(&records, Offset(self.next_index as i64));
+                let offset = Offset(self.next_index as i64);
+                self.image = self.image.apply_entry(&proposal.records, offset).map_err(io::Error::other)?;
             }
             EntryPayload::Membership(membership) => self.members = membership.nodes().count(),
             EntryPayload::Normal(_) | EntryPayload::Blank => {}

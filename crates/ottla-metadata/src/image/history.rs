@@ -10,14 +10,14 @@
 //!                          term c
 //! ```
 //!
-//! Below level 4 there are no terms, and only the offsets and the producer ids are compared.
+//! Below level 4 there are no terms, so the newest entries (`checksums.rs`) and the producer ids are compared.
 
 use std::sync::Arc;
 
 use ottla_base::{Generation, Offset, ProducerId, Uuid};
 use serde::{Deserialize, Serialize};
 
-use crate::{Image, TermRecord};
+use crate::{DecodeError, EntryChecksum, Image, TermRecord, decode_records};
 
 /// The number of terms that an image keeps.
 const TERMS_MAX: usize = 10_000;
@@ -35,6 +35,9 @@ pub struct HistoryPosition {
     pub offset: Offset,
     /// The first producer id that was not allocated, if it is known.
     pub next_producer_id: Option<ProducerId>,
+    /// The last entries up to the offset, if there is no term.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub entries: Vec<EntryChecksum>,
 }
 
 /// The relation of a [`HistoryPosition`] to the history of an image.
@@ -78,6 +81,15 @@ impl HistoryPosition {
 }
 
 impl Image {
+    /// The image after the committed entry at `offset`, whose encoded records are `bytes`.
+    pub fn apply_entry(&self, bytes: &[u8], offset: Offset) -> Result<Image, DecodeError> {
+        let mut image = self.apply(&decode_records(bytes)?, offset);
+        if self.terms.is_empty() {
+            image.checksums.push(offset, bytes);
+        }
+        Ok(image)
+    }
+
     /// The position of this image.
     pub fn position(&self) -> HistoryPosition {
         HistoryPosition {
@@ -86,6 +98,7 @@ impl Image {
             term: self.term_id(),
             offset: self.metadata_offset,
             next_producer_id: Some(self.next_producer_id),
+            entries: if self.terms.is_empty() { self.checksums.newest() } else { Vec::new() },
         }
     }
 
@@ -107,7 +120,7 @@ impl Image {
     /// Compares `position` with the history of this image.
     pub fn relation_of(&self, position: &HistoryPosition) -> Relation {
         if self.generation_id() == position.generation {
-            return self.relation_by_terms(position);
+            return self.relation_in_generation(position);
         }
 
         let Some(own) = &self.generation else {
@@ -121,11 +134,15 @@ impl Image {
         }
 
         // A single node gets its first generation when it is upgraded.
-        let relation = self.relation_by_terms(position);
+        let relation = self.relation_in_generation(position);
         if position.generation.is_none() && relation.is_acceptable() { relation } else { Relation::Unrelated }
     }
 
-    fn relation_by_terms(&self, position: &HistoryPosition) -> Relation {
+    fn relation_in_generation(&self, position: &HistoryPosition) -> Relation {
+        if position.entries.iter().any(|entry| self.checksums.contradict(entry)) {
+            return Relation::Forked;
+        }
+
         if position.offset > self.metadata_offset {
             let is_known = position.term.is_none_or(|id| self.terms.iter().any(|term| term.term_id == id));
             let has_ended = is_known && position.term != self.term_id();
@@ -157,8 +174,21 @@ mod tests {
     use ottla_base::Timestamp;
 
     use super::*;
+    use crate::image::checksums::CHECKSUMS_MAX;
     use crate::testing::Cluster;
-    use crate::{Record, RecoverQuorum};
+    use crate::{ConfigRecord, ConfigResource, Record, RecoverQuorum, encode_records};
+
+    /// `image` after an entry for each letter of `log`. A space is an entry of Raft's own.
+    fn with_entries(image: &Image, log: &str) -> Image {
+        let mut next = image.clone();
+        for (letter, distance) in log.chars().zip(1_i64..).filter(|(letter, _)| *letter != ' ') {
+            let (resource, mut bytes) = (ConfigResource::ClusterDefault, Vec::new());
+            let record = ConfigRecord { resource, name: "name".to_owned(), value: Some(letter.into()) };
+            encode_records(&[Record::Config(record)], &mut bytes);
+            next = next.apply_entry(&bytes, image.metadata_offset + distance).unwrap();
+        }
+        next
+    }
 
     fn with_term(image: &Image, id: u128, entries: i64) -> Image {
         let term = TermRecord { term_id: Uuid(id.to_be_bytes()), after: image.metadata_offset };
@@ -181,6 +211,25 @@ mod tests {
             let expected = if entries < 5 { Relation::Ahead } else { Relation::Forked };
             assert_eq!(restored.relation_of(&in_next_term.position()), expected);
         }
+    }
+
+    #[test]
+    fn without_terms_other_entries_show_a_rollback() {
+        let backup = with_entries(&Cluster::of(1).image, "ab");
+        let position = with_entries(&backup, "cd").position();
+        let relation = |log| with_entries(&backup, log).relation_of(&position);
+        assert_eq!(["", "c"].map(relation), [Relation::Ahead; 2]);
+        assert_eq!(["cd", "cd e"].map(relation), [Relation::Included; 2]);
+        assert_eq!(["x", "xd", "cxyz", "  cd"].map(relation), [Relation::Forked; 4]);
+    }
+
+    #[test]
+    fn entries_that_an_image_does_not_remember_show_no_rollback() {
+        let old = with_entries(&Cluster::of(1).image, "ab");
+        let from_snapshot = Image::from_snapshot(&old.snapshot(), old.metadata_offset);
+        assert!(old.includes(&from_snapshot.position()));
+        assert!(with_entries(&from_snapshot, " c").includes(&old.position()));
+        assert!(with_entries(&old, &"c".repeat(CHECKSUMS_MAX)).includes(&old.position()));
     }
 
     #[test]

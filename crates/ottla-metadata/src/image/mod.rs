@@ -5,6 +5,7 @@
 
 mod acls;
 mod brokers;
+mod checksums;
 mod credentials;
 mod history;
 mod shards;
@@ -17,6 +18,7 @@ use ottla_base::{BrokerId, DirectoryId, Generation, Offset, PartitionIndex, Prod
 
 pub use acls::Acls;
 pub use brokers::{Broker, Brokers, DeletionDefaults};
+pub use checksums::{EntryChecksum, EntryChecksums};
 pub use credentials::Credentials;
 pub use history::{HistoryPosition, Relation};
 pub(crate) use topics::metric_name;
@@ -63,6 +65,8 @@ pub struct Image {
     pub generation: Option<Arc<GenerationRecord>>,
     /// The newest terms of active controllers, the oldest first. Empty below level 4.
     pub terms: Arc<Vec<TermRecord>>,
+    /// The newest entries before the first term, as far as this node has applied them.
+    pub checksums: EntryChecksums,
     /// The registered controllers, by id. Empty at metadata level 1.
     pub controllers: Arc<BTreeMap<BrokerId, Arc<RegisterControllerRecord>>>,
     /// The ACLs. Two images have the same pointer if no ACL has changed between them.
@@ -90,6 +94,7 @@ impl Image {
             next_producer_id: ProducerId(0),
             generation: None,
             terms: Arc::default(),
+            checksums: EntryChecksums::default(),
             controllers: Arc::default(),
             acls: Arc::default(),
             credentials: Credentials::default(),

@@ -165,6 +165,7 @@ fn decode(bytes: &[u8]) -> Option<Checkpoint> {
 #[cfg(test)]
 mod tests {
     use ottla_base::{Offset, Uuid};
+    use ottla_metadata::EntryChecksum;
 
     use super::*;
 
@@ -176,6 +177,7 @@ mod tests {
             term: Some(Uuid([7; 16])),
             offset: Offset(41),
             next_producer_id: None,
+            entries: vec![EntryChecksum { offset: Offset(41), crc: 9 }],
         };
         let checkpoint = Checkpoint { position, leader_epoch_max: Some(LeaderEpoch(3)) };
         let bytes = encode(&checkpoint).into_bytes();

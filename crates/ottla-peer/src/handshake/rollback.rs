@@ -23,7 +23,7 @@ const WITNESSES_MAX: usize = 1000;
 /// The nodes that have shown this controller a rollback.
 #[derive(Debug, Default)]
 pub(crate) struct Witnesses {
-    /// Below metadata level 4, a position no longer shows the rollback once the controller has passed its offset.
+    /// Below metadata level 4, a position may no longer show the rollback once the controller is far beyond it.
     known: Mutex<BTreeMap<BrokerId, (Incarnation, HistoryPosition)>>,
     has_paused_deletion: AtomicBool,
 }

@@ -58,6 +58,16 @@ pub enum StartError {
         /// The part that cannot be read.
         reason: String,
     },
+    /// The vote is missing or older than the log, so this voter could vote twice in one term.
+    #[error(
+        "the file quorum-state in {} is missing or outdated: if the other controllers have a majority, start this node \
+         with empty log directories, and otherwise run `ottla quorum recover`",
+        directory.display()
+    )]
+    VoteLost {
+        /// The quorum's folder.
+        directory: PathBuf,
+    },
     /// The log and the snapshot do not fit together, or Raft could not start.
     #[error("start the metadata quorum: {reason}")]
     Raft {

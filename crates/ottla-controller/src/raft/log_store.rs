@@ -174,6 +174,11 @@ impl LogStore {
         read_entries(&reader, start_of(last), reader.log_end_offset(), usize::MAX)
     }
 
+    /// The last entry in the log, or the last purged one if the log is empty.
+    pub(crate) fn last_log_id(&self) -> Option<LogId> {
+        self.shared.state.lock().last
+    }
+
     /// The newest term that this voter knows.
     pub(crate) fn term(&self) -> u64 {
         self.shared.state.lock().quorum.vote.map_or(0, |vote| vote.leader_id.term)

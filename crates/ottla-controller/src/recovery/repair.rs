@@ -48,8 +48,17 @@ pub(crate) fn open(options: &Options, seams: &Seams) -> Result<Opened, StartErro
             marked.map_err(|error| failed(options, error))?;
             open_marked(options, seams)
         }
-        opened => opened,
+        opened => check_vote(options, opened?),
     }
+}
+
+/// A voter stores a term before it takes any entry of it. Only the founding entry, in term 0, precedes the first vote.
+fn check_vote(options: &Options, opened: Opened) -> Result<Opened, StartError> {
+    let last = opened.store.last_log_id().max(opened.machine.state().0);
+    if last.is_some_and(|last| last.committed_leader_id().term > opened.store.term()) {
+        return Err(StartError::VoteLost { directory: options.directory.clone() });
+    }
+    Ok(opened)
 }
 
 /// Opens the quorum's files, after doing what their marks ask for. Blocks.

@@ -146,9 +146,11 @@ pub async fn run<R>(
     let hosted = service.coordinators.transactions.of_key(&service.cluster, transactional_id)?;
     let id = Arc::<str>::from(transactional_id);
     let held_until = timer::now() + hold_max;
+    let producer_id_min = service.cluster.image().producer_id_min();
     let mut fetched = None;
     loop {
         let (Reply { response, wait_for }, completed) = hosted.operate(|coordinator, now| {
+            coordinator.shard.retire_producer_ids(producer_id_min);
             let mut new_id = || fetched.take().or_else(|| service.producer_ids.take());
             let reply = operation(&mut coordinator.shard, &id, &mut new_id, now);
             coordinator.send_endings();

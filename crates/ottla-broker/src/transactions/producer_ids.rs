@@ -27,9 +27,10 @@ impl ProducerIds {
         ProducerIds { cluster, controller, block: Mutex::new(0..0) }
     }
 
-    /// Takes the next id of the current block; `None` if the block is used up.
+    /// Takes the next id of the current block; `None` if the block is used up, or from before a rollback.
     pub fn take(&self) -> Option<ProducerId> {
-        self.block.lock().next().map(ProducerId)
+        let id_min = self.cluster.image().producer_id_min();
+        self.block.lock().next().map(ProducerId).filter(|id| *id >= id_min)
     }
 
     /// Takes a producer id, from a new block if necessary. Errors: COORDINATOR_LOAD_IN_PROGRESS, as in Kafka, if the

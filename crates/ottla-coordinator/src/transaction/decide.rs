@@ -7,12 +7,19 @@ use ottla_records::TransactionResult::{self, Abort};
 
 use super::TransactionError::{self, Concurrent, Fenced, InvalidState, NoProducerId, UnknownProducer};
 use super::TransactionState::{Complete, Empty, Ongoing, Prepare};
-use super::state::{LAST_EPOCH, first_incarnation};
+use super::state::{LAST_EPOCH, with_new_id};
 use super::{Transaction, TransactionVersion};
 use crate::Producer;
 
 /// Returns a producer id that was never used, if there is one at hand. It is called only if the operation needs one.
 pub type NewProducerId<'a> = &'a mut dyn FnMut() -> Option<ProducerId>;
+
+/// The producer ids that a request may issue epochs of.
+pub(super) struct IdSource<'a> {
+    pub(super) new_id: NewProducerId<'a>,
+    /// The ids below it are from before a rollback, which may have lost their newest epochs.
+    pub(super) id_min: ProducerId,
+}
 
 /// InitProducerId.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,11 +57,12 @@ impl InitProducer {
     pub(super) fn decide(
         self,
         last: Option<&Transaction>,
-        new_id: NewProducerId<'_>,
+        ids: IdSource<'_>,
         now: Timestamp,
     ) -> Result<Transaction, TransactionError> {
         let Some(last) = last else {
-            return Ok(Transaction::empty(new_producer(new_id)?, None, self.timeout_ms, now));
+            let producer = Producer { id: ids.take()?, epoch: ProducerEpoch(0) };
+            return Ok(Transaction::empty(producer, None, self.timeout_ms, now));
         };
         let is_repeated = self.current.is_some_and(|current| last.was_held_by(current));
         if !is_repeated && self.current.is_some_and(|current| !last.is_held_by(current)) {
@@ -67,11 +75,10 @@ impl InitProducer {
             Ongoing => {
                 return Ok(Transaction { previous_producer_id, ..last.prepared(Abort, TransactionVersion::V2, now) });
             }
-            Empty | Complete(_) if is_repeated && !last.needs_new_id() => last.producer,
-            Empty | Complete(_) if epoch >= LAST_EPOCH => new_producer(new_id)?,
-            Empty | Complete(_) => Producer { id, epoch: ProducerEpoch(epoch.0 + 1) },
+            Empty | Complete(_) if is_repeated => last.producer,
+            Empty | Complete(_) => Producer { id, epoch: ProducerEpoch(epoch.0.saturating_add(1)) },
         };
-        Ok(Transaction::empty(producer, previous_producer_id, self.timeout_ms, now))
+        Ok(Transaction::empty(ids.issue(producer)?, previous_producer_id, self.timeout_ms, now))
     }
 }
 
@@ -97,13 +104,13 @@ impl EndTransaction {
     pub(super) fn decide(
         self,
         last: &Transaction,
-        new_id: NewProducerId<'_>,
+        ids: IdSource<'_>,
         now: Timestamp,
     ) -> Result<Option<Transaction>, TransactionError> {
         match self.version {
             TransactionVersion::V1 => self.decide_in_shared_epoch(last, now),
-            TransactionVersion::V2 if last.was_held_by(self.producer) => self.decide_repeated(last, new_id, now),
-            TransactionVersion::V2 => self.decide_in_own_epoch(last, new_id, now).map(Some),
+            TransactionVersion::V2 if last.was_held_by(self.producer) => self.decide_repeated(last, ids, now),
+            TransactionVersion::V2 => self.decide_in_own_epoch(last, ids, now).map(Some),
         }
     }
 
@@ -124,7 +131,7 @@ impl EndTransaction {
     fn decide_in_own_epoch(
         self,
         last: &Transaction,
-        new_id: NewProducerId<'_>,
+        ids: IdSource<'_>,
         now: Timestamp,
     ) -> Result<Transaction, TransactionError> {
         check_holder(last, self.producer)?;
@@ -136,8 +143,8 @@ impl EndTransaction {
             Prepare(_) => return Err(Concurrent),
         }
         let mut next = last.prepared(self.result, self.version, now);
-        if next.needs_new_id() {
-            next.next_producer_id = Some(new_id().ok_or(NoProducerId)?);
+        if !ids.may_issue(next.holder()) {
+            next.next_producer_id = Some(ids.take()?);
         }
         Ok(next)
     }
@@ -146,7 +153,7 @@ impl EndTransaction {
     fn decide_repeated(
         self,
         last: &Transaction,
-        new_id: NewProducerId<'_>,
+        ids: IdSource<'_>,
         now: Timestamp,
     ) -> Result<Option<Transaction>, TransactionError> {
         match last.state {
@@ -154,11 +161,31 @@ impl EndTransaction {
             // The timeout was faster than the commit. Applications recover from being fenced, and from no other error (KAFKA-20785).
             Prepare(Abort) | Complete(Abort) if self.result != Abort => Err(Fenced),
             Prepare(result) | Complete(result) if result != self.result => Err(InvalidState),
-            _ if !last.needs_new_id() => Ok(None),
-            // A timeout has used up the epochs.
+            _ if ids.may_issue(last.holder()) => Ok(None),
+            // A timeout has used up the epochs, or the id is from before a rollback.
             Prepare(_) => Err(Concurrent),
-            Complete(_) => Ok(Some(Transaction { producer: new_producer(new_id)?, updated_at: now, ..last.clone() })),
+            Complete(_) => {
+                Ok(Some(Transaction { producer: ids.issue(last.producer)?, updated_at: now, ..last.clone() }))
+            }
         }
+    }
+}
+
+impl IdSource<'_> {
+    /// `producer`, under a new id if its epoch cannot be issued.
+    fn issue(self, producer: Producer) -> Result<Producer, TransactionError> {
+        if self.may_issue(producer) {
+            return Ok(producer);
+        }
+        Ok(with_new_id(producer, self.take()?))
+    }
+
+    fn may_issue(&self, producer: Producer) -> bool {
+        producer.epoch <= LAST_EPOCH && producer.id >= self.id_min
+    }
+
+    fn take(self) -> Result<ProducerId, TransactionError> {
+        (self.new_id)().ok_or(NoProducerId)
     }
 }
 
@@ -168,8 +195,4 @@ fn check_holder(last: &Transaction, producer: Producer) -> Result<(), Transactio
         false if producer.id == last.producer.id || producer.id == last.holder().id => Err(Fenced),
         false => Err(UnknownProducer),
     }
-}
-
-fn new_producer(new_id: NewProducerId<'_>) -> Result<Producer, TransactionError> {
-    new_id().map(first_incarnation).ok_or(NoProducerId)
 }

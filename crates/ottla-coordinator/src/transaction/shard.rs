@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Instant, LeaderEpoch, Offset, TopicPartition};
+use ottla_base::{Instant, LeaderEpoch, Offset, ProducerId, TopicPartition};
 use ottla_records::TransactionResult;
 
 use super::TransactionState::{Complete, Empty, Ongoing, Prepare};
+use super::decide::IdSource;
 use super::transactions::{Entry, Transactions, size_in_bytes};
 use super::{
     AddPartitions, EndTransaction, InitProducer, NewProducerId, Tally, Transaction, TransactionError,
@@ -79,6 +80,7 @@ pub struct TransactionShard<W> {
     endings: Vec<Ending>,
     /// The ids that expire as soon as their transaction is complete: see [`TransactionShard::on_records_lost`].
     outdated: BTreeSet<Arc<str>>,
+    producer_id_min: ProducerId,
 }
 
 impl<W: PartitionWriter> TransactionShard<W> {
@@ -104,9 +106,23 @@ impl<W: PartitionWriter> TransactionShard<W> {
             }
         }
         let next_expiry = now.monotonic + config.expiration_check_interval;
-        let endings = Vec::new();
-        let outdated = BTreeSet::new();
-        Ok((TransactionShard { journal, config, transactions, deadlines, next_expiry, endings, outdated }, report))
+        let shard = TransactionShard {
+            journal,
+            config,
+            transactions,
+            deadlines,
+            next_expiry,
+            endings: Vec::new(),
+            outdated: BTreeSet::new(),
+            producer_id_min: ProducerId(0),
+        };
+        Ok((shard, report))
+    }
+
+    /// Issues no more epochs of the producer ids below `id_min`, because a restore may have lost their newest ones.
+    /// Their producers continue, and get a new id with their next epoch.
+    pub fn retire_producer_ids(&mut self, id_min: ProducerId) {
+        self.producer_id_min = id_min;
     }
 
     /// Expires the ids whose last record may be among those that the log has lost below `lost_end`, so that their next
@@ -137,7 +153,8 @@ impl<W: PartitionWriter> TransactionShard<W> {
             if shard.outdated.contains(id) && shard.get(id)?.state.is_idle() {
                 return Err(TransactionError::Concurrent);
             }
-            let next = request.decide(shard.get(id).ok(), new_id, now.wall)?;
+            let ids = IdSource { new_id, id_min: shard.producer_id_min };
+            let next = request.decide(shard.get(id).ok(), ids, now.wall)?;
             let response = if next.state == Empty { Ok(next.producer) } else { Err(TransactionError::Concurrent) };
             shard.change(id, next, now).and(response)
         })
@@ -169,7 +186,8 @@ impl<W: PartitionWriter> TransactionShard<W> {
         now: Now,
     ) -> Reply<Producer> {
         self.reply(id, |shard| {
-            if let Some(next) = request.decide(shard.get(id)?, new_id, now.wall)? {
+            let ids = IdSource { new_id, id_min: shard.producer_id_min };
+            if let Some(next) = request.decide(shard.get(id)?, ids, now.wall)? {
                 shard.change(id, next, now)?;
             }
             Ok(shard.get(id)?.holder())

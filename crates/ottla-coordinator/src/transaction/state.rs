@@ -69,7 +69,7 @@ pub struct Transaction {
     /// The id that the producer had before its epoch was last raised, as long as it may not have heard of that. `None` if the epoch was
     /// raised for another producer.
     pub previous_producer_id: Option<ProducerId>,
-    /// The id with which the producer goes on once the transaction is complete, because its epochs are used up.
+    /// The id with which the producer goes on once the transaction is complete, if it needs a new one.
     pub next_producer_id: Option<ProducerId>,
     /// The time after its start at which a transaction is aborted.
     pub timeout_ms: i32,
@@ -108,22 +108,17 @@ impl Transaction {
 
     /// The id and epoch with which the producer goes on.
     pub(super) fn holder(&self) -> Producer {
-        self.next_producer_id.map_or(self.producer, first_incarnation)
-    }
-
-    /// Returns true if the epochs are used up, and the producer has no new id yet.
-    pub(super) fn needs_new_id(&self) -> bool {
-        self.holder().epoch > LAST_EPOCH
+        self.next_producer_id.map_or(self.producer, |id| with_new_id(self.producer, id))
     }
 
     pub(super) fn is_held_by(&self, producer: Producer) -> bool {
-        producer == self.holder() && !self.needs_new_id()
+        producer == self.holder() && producer.epoch <= LAST_EPOCH
     }
 
     /// Returns true if `producer` is the holder before its epoch was last raised: it repeats a request, or its transaction has timed out.
     pub(super) fn was_held_by(&self, producer: Producer) -> bool {
-        let is_same_id = producer.id == self.producer.id;
-        let epoch = if is_same_id { ProducerEpoch(self.producer.epoch.0.saturating_sub(1)) } else { LAST_EPOCH };
+        let has_wrapped = producer.id != self.producer.id && self.producer.epoch == ProducerEpoch(0);
+        let epoch = if has_wrapped { LAST_EPOCH } else { ProducerEpoch(self.producer.epoch.0.saturating_sub(1)) };
         self.previous_producer_id == Some(producer.id) && producer.epoch == epoch
     }
 
@@ -173,7 +168,8 @@ impl Transaction {
     }
 }
 
-/// The producer `id` in its first epoch.
-pub(super) fn first_incarnation(id: ProducerId) -> Producer {
-    Producer { id, epoch: ProducerEpoch(0) }
+/// `producer` under a new `id`. Epochs that are not used up continue, which tells its last epoch from those of zombies.
+pub(super) fn with_new_id(producer: Producer, id: ProducerId) -> Producer {
+    let epoch = if producer.epoch > LAST_EPOCH { ProducerEpoch(0) } else { producer.epoch };
+    Producer { id, epoch }
 }

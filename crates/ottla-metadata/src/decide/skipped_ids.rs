@@ -6,7 +6,7 @@
 
 use ottla_base::{Entropy, LeaderEpoch, PartitionEpoch, ProducerId, Timestamp};
 
-use crate::Partition;
+use crate::{Image, Partition};
 
 /// The time at which the floors are zero: the beginning of 2025.
 const ORIGIN: Timestamp = Timestamp(1_735_689_600_000);
@@ -29,6 +29,14 @@ const PRODUCER_IDS_PER_SECOND: i64 = 1 << 21;
 
 /// The least number of producer ids that are skipped, and the bound of their random gap.
 const PRODUCER_ID_MARGIN: i64 = 1 << 40;
+
+impl Image {
+    /// A bound between the producer ids from before the last rollback and those since. It needs no record, because a skip
+    /// is wider than all the ids that a cluster ever allocates.
+    pub fn producer_id_min(&self) -> ProducerId {
+        ProducerId(self.next_producer_id.0.saturating_sub(PRODUCER_ID_MARGIN))
+    }
+}
 
 /// An epoch beyond all that may have followed `epoch` until `now`.
 pub fn skip_epoch(epoch: i32, now: Timestamp) -> i32 {

@@ -64,3 +64,43 @@ fn no_epoch_is_issued_twice_after_records_were_lost() {
     coordinator.shard.on_records_lost(lost_end, coordinator.now);
     assert_eq!(coordinator.init(None), Ok(producer(2, 1)), "its record is newer than the loss");
 }
+
+/// A coordinator that is restored to the first transaction of a producer, with that producer and the one that fenced it.
+fn restored() -> (Coordinator, Producer, Producer) {
+    let mut coordinator = Coordinator::new();
+    let first = coordinator.begin();
+    let backup = coordinator.log().clone();
+    coordinator.init(None).unwrap_err();
+    coordinator.write_markers();
+    let second = coordinator.init(None).unwrap();
+
+    *coordinator.log() = backup;
+    coordinator.fail_over();
+    coordinator.shard.retire_producer_ids(ProducerId(2));
+    (coordinator, first, second)
+}
+
+#[test]
+fn a_new_producer_fences_those_that_a_restore_has_forgotten() {
+    let (mut coordinator, first, second) = restored();
+    coordinator.init(None).unwrap_err();
+    coordinator.write_markers();
+    assert_eq!(coordinator.init(None), Ok(producer(2, 2)));
+    for zombie in [first, second] {
+        coordinator.add(zombie, 0).unwrap_err();
+        assert_eq!(coordinator.init(Some(zombie)), Err(TransactionError::Fenced));
+    }
+    assert_eq!(coordinator.init(None), Ok(producer(2, 3)));
+}
+
+#[test]
+fn a_producer_that_survives_a_restore_commits_and_continues_under_a_new_id() {
+    let (mut coordinator, first, second) = restored();
+    let commit = |it: &mut Coordinator, producer| it.end(producer, TransactionResult::Commit, TransactionVersion::V2);
+    assert_eq!(commit(&mut coordinator, first), Ok(producer(2, 1)));
+    assert_eq!(coordinator.write_markers().0, producer(1, 1));
+    assert_eq!(commit(&mut coordinator, first), Ok(producer(2, 1)), "a repetition");
+    commit(&mut coordinator, second).unwrap_err();
+    assert_eq!(coordinator.init(Some(second)), Err(TransactionError::Fenced));
+    assert_eq!(coordinator.add(producer(2, 1), 0), Ok(()));
+}

@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Offset, PartitionIndex, TopicId};
+use ottla_base::{Offset, PartitionIndex, Timestamp, TopicId};
 use ottla_protocol::consumer::NamedPartitions;
 
 use crate::partitions::{PartitionId, Partitions, by_topic};
@@ -25,6 +25,9 @@ pub trait Cluster: Debug + Send + Sync {
     /// Time for which an offset is kept after its group has lost its last member, or after its commit:
     /// `offsets.retention.minutes`.
     fn offsets_retention(&self) -> Duration;
+
+    /// The end of the last pause of deletion. It is known by the time that [`Topics::is_deletion_paused`] turns false.
+    fn deletion_resumed_at(&self) -> Option<Timestamp>;
 }
 
 /// The topics at one offset of the metadata.

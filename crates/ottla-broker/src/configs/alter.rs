@@ -19,7 +19,7 @@ use ottla_settings::{Alteration, Operation, Owner};
 
 use super::loggers::alter_loggers;
 use super::request::{Mode, Operations, ResourceRequest, Target};
-use super::{ConfigManager, authorize, dead_letters, invalid, queue_settings, tls};
+use super::{ConfigManager, authorize, dead_letters, deletion, invalid, queue_settings, tls};
 use crate::audit::settle;
 use crate::error::Failure;
 use crate::validation;
@@ -29,9 +29,10 @@ const TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The settings of all brokers that [`Mode::Replace`] leaves alone unless they are named. Kafka has them in each node's
 /// file, does not delete them, or does not know them, so no client means to.
-const KEPT: [&str; 7] = [
+const KEPT: [&str; 8] = [
     "default.replication.factor",
     "deletion.paused",
+    "deletion.resumed.at",
     "log.write.caching",
     "min.insync.replicas",
     "num.partitions",
@@ -152,7 +153,7 @@ impl Plan {
                 operations.entry(name.clone()).or_insert(Operation::Delete);
             }
         }
-        let alteration = ottla_settings::alter(&manager.config.layers(), owner, &based_on, &operations)?;
+        let mut alteration = ottla_settings::alter(&manager.config.layers(), owner, &based_on, &operations)?;
         if let (Owner::Group | Owner::Subscription, level @ ..3) = (owner, image.record_level()) {
             // The active controller may be of a version that cannot even read the request.
             return Err(Error::UpgradeRequired { level, required: 3 }.into());
@@ -160,6 +161,9 @@ impl Plan {
         check_way_back(&image, &alteration)?;
         dead_letters::check(&image, &alteration)?;
         queue_settings::check(&image, &alteration)?;
+        if owner == Owner::Cluster {
+            deletion::record_resumption(&image, &mut alteration, manager.clock.wall());
+        }
         if owner == Owner::Topic {
             validation::check_configs(&image, |name| alteration.changes.get(name)?.as_ref())?;
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ottla_base::{Offset, TopicId};
+use ottla_base::{Offset, Timestamp, TopicId};
 use ottla_coordinator::{Assignor, Cluster, ConsumerConfig, PartitionId, ShareConfig, Topics};
 use ottla_metadata::Image;
 use ottla_settings::{LiveSettings, Pattern};
@@ -46,6 +46,10 @@ impl Cluster for NodeCluster {
 
     fn offsets_retention(&self) -> Duration {
         Duration::from_secs(60 * u64::from(self.sources().1.get().groups.offsets_retention_minutes))
+    }
+
+    fn deletion_resumed_at(&self) -> Option<Timestamp> {
+        Some(Timestamp(self.sources().1.get().storage.deletion_resumed_at)).filter(|at| *at != Timestamp::NONE)
     }
 
     fn consumer_config(&self, group_id: &str) -> ConsumerConfig {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ottla_base::{Offset, TopicId, Uuid};
+use ottla_base::{Offset, Timestamp, TopicId, Uuid};
 
 use super::{RETENTION, SESSION};
 use crate::{Assignor, Cluster, ConsumerConfig, PartitionId, ShareConfig, Topics};
@@ -23,6 +23,7 @@ pub(crate) struct TestCluster {
 struct TestTopics {
     changes: i64,
     is_deletion_paused: bool,
+    deletion_resumed_at: Option<Timestamp>,
     by_name: BTreeMap<Arc<str>, (TopicId, i32)>,
 }
 
@@ -66,8 +67,14 @@ impl TestCluster {
         topics.by_name.remove(name);
     }
 
-    pub(crate) fn pause_deletion(&self, is_paused: bool) {
-        self.topics.lock().unwrap().is_deletion_paused = is_paused;
+    pub(crate) fn pause_deletion(&self) {
+        self.topics.lock().unwrap().is_deletion_paused = true;
+    }
+
+    pub(crate) fn resume_deletion(&self, now: Timestamp) {
+        let mut topics = self.topics.lock().unwrap();
+        topics.is_deletion_paused = false;
+        topics.deletion_resumed_at = Some(now);
     }
 
     pub(crate) fn configure(&self, change: impl FnOnce(&mut ConsumerConfig)) {
@@ -88,6 +95,10 @@ impl Cluster for TestCluster {
 
     fn offsets_retention(&self) -> Duration {
         RETENTION
+    }
+
+    fn deletion_resumed_at(&self) -> Option<Timestamp> {
+        self.topics.lock().unwrap().deletion_resumed_at
     }
 
     fn consumer_config(&self, _: &str) -> ConsumerConfig {

@@ -111,9 +111,10 @@ fn nothing_expires_while_deletion_is_paused_nor_for_one_period_after_it() {
     let mut coordinator = Coordinator::new();
     coordinator.shard.reconfigure(crate::Config { cluster: cluster.clone(), ..crate::testing::config() });
     coordinator.commit(&committing(partition("orders", 0), 5)).unwrap();
-    cluster.pause_deletion(true);
+    cluster.pause_deletion();
     coordinator.advance(2 * RETENTION);
-    cluster.pause_deletion(false);
+    cluster.resume_deletion(coordinator.now.wall);
+    let mut coordinator = coordinator.fail_over_with(crate::Config { cluster, ..crate::testing::config() });
     coordinator.advance(RETENTION - CHECK_INTERVAL);
     assert_eq!(coordinator.committed(&partition("orders", 0)), Some(5));
     coordinator.advance(3 * CHECK_INTERVAL);

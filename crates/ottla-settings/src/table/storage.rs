@@ -32,6 +32,11 @@ settings! {
         /// replicas. A quorum recovery or a restore sets it, and `ottla cluster resume-deletion` removes it.
         deletion_paused: bool = Setting::boolean("deletion.paused").default("false").dynamic_only().ours();
 
+        /// The time at which deletion was last resumed, in milliseconds since 1970. The cluster sets it. No committed
+        /// offset expires until `offsets.retention.minutes` later.
+        deletion_resumed_at: i64 = Setting::long("deletion.resumed.at").default("-1").at_least(-1)
+            .dynamic_only().ours();
+
         /// Interval between retention checks.
         log_retention_check_interval: Duration = Setting::long("log.retention.check.interval.ms").default("300000")
             .at_least(1);

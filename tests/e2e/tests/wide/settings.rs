@@ -83,6 +83,7 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "console.path.prefix",
         "console.read.only",
         "deletion.paused",
+        "deletion.resumed.at",
         "errors.deadletterqueue.topic.name.prefix",
         "java.security.auth.login.config",
         "log.dir.min.free.bytes",

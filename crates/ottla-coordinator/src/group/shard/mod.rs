@@ -47,8 +47,6 @@ pub struct GroupShard<W> {
     deadlines: Deadlines,
     queue_work: GroupsWithWork,
     next_expiry: Instant,
-    /// The last time at which the shard has found deletion paused.
-    paused_at: Option<Instant>,
     next_ticket: u64,
 }
 
@@ -74,18 +72,8 @@ impl<W: PartitionWriter> GroupShard<W> {
             deadlines.set(group_id, group.next_deadline());
         }
         let next_expiry = now.monotonic + config.offsets_retention_check_interval;
-        let paused_at = config.cluster.topics().is_deletion_paused().then_some(now.monotonic);
-        let mut shard = GroupShard {
-            journal,
-            config,
-            entropy,
-            groups,
-            deadlines,
-            queue_work,
-            next_expiry,
-            paused_at,
-            next_ticket: 0,
-        };
+        let mut shard =
+            GroupShard { journal, config, entropy, groups, deadlines, queue_work, next_expiry, next_ticket: 0 };
         let _ = shard.find_queue_work();
         Ok((shard, report))
     }
@@ -155,11 +143,12 @@ impl<W: PartitionWriter> GroupShard<W> {
     /// Deletes the offsets and the groups whose retention is over. Those whose tombstones cannot be appended are left for the next check.
     fn expire_offsets(&mut self, now: Now) {
         if self.config.cluster.topics().is_deletion_paused() {
-            self.paused_at = Some(now.monotonic);
+            return;
         }
         // The offsets of an old backup are all overdue, so their groups get a whole period to come back.
         let retention = self.config.cluster.offsets_retention();
-        if self.paused_at.is_some_and(|paused_at| now.monotonic.since(paused_at) <= retention) {
+        let resumed_at = self.config.cluster.deletion_resumed_at();
+        if resumed_at.is_some_and(|at| now.wall.0.saturating_sub(at.0) < retention.as_millis() as i64) {
             return;
         }
         let groups = self.groups.iter();

@@ -42,7 +42,7 @@ impl Partition {
             high_watermark,
             LogStartReason::DeleteRecords,
         )?;
-        let wait = low_watermark.wait(state.log.log_start_offset());
+        let wait = low_watermark.wait(self.log().confirmed_log_start());
         self.publish_and_flush(state);
         if has_moved {
             self.faults.on_corruption_removed();

@@ -114,7 +114,7 @@ impl Partition {
             }
             state.log.assign_epoch(assignment.leader_epoch);
             let mut leader =
-                Leader::new(assignment.clone(), state.log.log_start_offset()..state.log.log_end_offset(), now);
+                Leader::new(assignment.clone(), self.log().confirmed_log_start()..state.log.log_end_offset(), now);
             if state.may_be_outdated {
                 leader.allow_handover(first_epoch, now);
             }

@@ -123,8 +123,9 @@ fn offline_remedy(partitions: &[TopicPartition], running: &[i32], down: &[i32], 
 fn sole_replica_remedy(partitions: &[TopicPartition], broker: i32, is_running: bool, other: Option<i32>) -> String {
     let wait = if is_running {
         format!(
-            "the only replica is in a log directory that is missing or offline on broker {broker}, so mount its disk, \
-             check log.dirs and restart the broker"
+            "broker {broker} cannot open the only replica, and its log says why: if the \
+             partition's directory is duplicated or misnamed, follow that message; if its log directory is missing or \
+             offline, mount its disk, check log.dirs and restart the broker"
         )
     } else {
         format!("waiting for broker {broker}, so start it")

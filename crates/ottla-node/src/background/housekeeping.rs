@@ -12,7 +12,7 @@ use ottla_broker::PublishedImage;
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, Replicas};
 use ottla_settings::{BrokerSettings, LiveSettings};
-use ottla_storage::{Checkpoint, Deletion, LogDirectory, ReplaceError};
+use ottla_storage::{Checkpoint, Deletion, DirectoryFailure, LogDirectory, ReplaceError};
 
 use super::ClusterClock;
 use super::journal_eraser::erase_after_deletions;
@@ -51,6 +51,12 @@ const RETENTION_ON_FULL_DISK: Duration = Duration::from_secs(5);
 /// The least time between two checkpoints of log starts. One then serves all that have moved meanwhile.
 const LOG_START_PAUSE: Duration = Duration::from_millis(50);
 
+/// The time between two checks that active segments are still in their place.
+const PRESENCE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The most partitions of one such check. More take turns.
+const PRESENCE_CHECKS_MAX: usize = 1000;
+
 /// The intervals of the different kinds of work.
 #[derive(Clone, Copy, Debug)]
 struct Intervals {
@@ -86,6 +92,9 @@ struct Schedule {
     high_watermarks_at: Instant,
     retained_at: Instant,
     flush_at: Instant,
+    presence_at: Instant,
+    /// The number of partitions that have had their turn in the present round of presence checks.
+    presence_checked: usize,
     /// Progress of the partitions at the last tick after which every checkpoint was up to date; `None` if a checkpoint has yet to be
     /// written.
     checkpointed: Option<Vec<Progress>>,
@@ -134,6 +143,8 @@ impl Housekeeping {
                 high_watermarks_at: now + high_watermark_checkpoint,
                 retained_at: now,
                 flush_at: now + FLUSH_INTERVAL,
+                presence_at: now + PRESENCE_INTERVAL,
+                presence_checked: 0,
                 checkpointed: None,
                 housekeeping,
             };
@@ -343,7 +354,7 @@ impl Schedule {
     /// Returns true if a tick would change nothing, so that a node at rest need not wake a worker.
     fn has_nothing_to_do(&self) -> bool {
         let now = self.housekeeping.clock.now();
-        now < self.retention_at().min(self.flush_at)
+        now < self.retention_at().min(self.flush_at).min(self.presence_at)
             && self.housekeeping.logs.removals().is_empty()
             && self.checkpointed.as_ref().is_some_and(|checkpointed| *checkpointed == self.housekeeping.progress())
     }
@@ -351,6 +362,19 @@ impl Schedule {
     fn remove_deleted(&self, now: Instant) {
         self.housekeeping.logs.removals().run_due(self.housekeeping.logs.directory(), now);
         self.housekeeping.logs.restore_ballast();
+    }
+
+    /// Saves active segments that another program has removed, before a crash closes their descriptors.
+    fn check_presence(&mut self) {
+        let partitions = self.housekeeping.partitions();
+        if self.presence_checked >= partitions.len() {
+            self.presence_checked = 0;
+        }
+        let mut due = partitions.iter().skip(self.presence_checked).take(PRESENCE_CHECKS_MAX);
+        self.presence_checked += PRESENCE_CHECKS_MAX;
+        if let Err(error) = due.try_for_each(|partition| partition.log().check_active_segment()) {
+            self.housekeeping.directory().health().fail(DirectoryFailure::Disk(error));
+        }
     }
 
     /// Runs one tick. Blocks.
@@ -383,6 +407,10 @@ impl Schedule {
         // After the checkpoints: to a start, files that they still name would look lost.
         self.remove_deleted(now);
         self.checkpointed = is_all_written.then_some(progress);
+        if now >= self.presence_at {
+            self.presence_at = now + PRESENCE_INTERVAL;
+            self.check_presence();
+        }
         self
     }
 

@@ -56,6 +56,7 @@ pub(super) async fn stop(node: &Node) {
     }
     node.replication.stop();
     let closed = join_all(node.housekeeping.iter().map(|housekeeping| close_logs(workers, housekeeping.clone()))).await;
+    node.storage.directories.save_last_revisions(workers).await;
     node.metadata_checkpoints.stop().await;
     let mut is_clean = stop_quorum(&node.quorum).await;
     let marker = CleanShutdown { broker_epoch: node.broker.as_ref().map(BrokerRole::epoch) };

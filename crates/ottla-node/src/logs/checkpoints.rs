@@ -13,6 +13,7 @@ use std::task::Wake;
 use ottla_base::{Offset, TopicPartition};
 use ottla_replica::Partition;
 use ottla_storage::directory::log_start_limits::LogStartLimits;
+use ottla_storage::disk::Open;
 use ottla_storage::{Checkpoint, CheckpointError, DirectoryFailure, LogDirectory, ReplaceError};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -21,6 +22,9 @@ use tokio::sync::Notify;
 pub(crate) type Offsets = BTreeMap<TopicPartition, Offset>;
 
 const ALL: [Checkpoint; 3] = [Checkpoint::RecoveryPoint, Checkpoint::LogStartOffset, Checkpoint::HighWatermark];
+
+/// An empty file that outlasts the loss of all partitions with their checkpoints. It follows the first recovery point.
+const USED_FILE: &str = ".has_had_logs";
 
 /// The checkpoint files of one log directory. Reading and writing them blocks.
 #[derive(Debug)]
@@ -44,6 +48,10 @@ struct CheckpointFile {
     is_in_doubt: bool,
     /// Only the log start offsets have them.
     limits: Option<LogStartLimits>,
+    /// The log start offsets above zero that the start has found without limits, and that have not changed since.
+    unconfirmed: Offsets,
+    /// True once this run has created [`USED_FILE`].
+    is_use_marked: bool,
 }
 
 /// The signal of partitions, which know no runtime, that a log start should be checkpointed.
@@ -70,19 +78,23 @@ impl Checkpoints {
                 Offsets::new()
             });
             let limits = (checkpoint == Checkpoint::LogStartOffset).then(|| LogStartLimits::read(&directory));
-            let is_in_doubt = limits.as_ref().is_some_and(|limits| limits.apply(&directory, &mut offsets));
-            (checkpoint, CheckpointFile { offsets, is_in_doubt, limits })
+            let has_lowered = limits.as_ref().is_some_and(|limits| limits.apply(&directory, &mut offsets));
+            let lacks_limits = limits.as_ref().is_some_and(|limits| !limits.are_known());
+            let mut unconfirmed = if lacks_limits { offsets.clone() } else { Offsets::new() };
+            unconfirmed.retain(|_, offset| *offset > Offset::ZERO);
+            let is_in_doubt = has_lowered || !unconfirmed.is_empty();
+            (checkpoint, CheckpointFile { offsets, is_in_doubt, limits, unconfirmed, is_use_marked: false })
         };
         let mut files = BTreeMap::from(ALL.map(read));
         let recovery_points = files.entry(Checkpoint::RecoveryPoint).or_default();
         // Being in doubt, the file is written before the first log is created. So no crash leaves logs without it.
         recovery_points.is_in_doubt = recovery_points.offsets.is_empty() && lacks_recovery_points(&directory);
-        let were_lost = recovery_points.is_in_doubt && directory.folders().is_ok_and(|it| !it.live.is_empty());
+        let were_lost = recovery_points.is_in_doubt && has_had_logs(&directory);
         let files = Mutex::new(files);
         Checkpoints { directory, files, unopened: Mutex::default(), arriving: Mutex::default(), were_lost }
     }
 
-    /// True if the start has found logs, and the file of their recovery points was missing or corrupt.
+    /// True if the directory has had logs, and the file of their recovery points was missing or corrupt.
     pub(crate) fn were_lost(&self) -> bool {
         self.were_lost
     }
@@ -92,6 +104,19 @@ impl Checkpoints {
         let files = self.files.lock();
         let offsets = files.get(&checkpoint).map(|file| &file.offsets);
         offsets.and_then(|offsets| offsets.get(topic_partition)).copied().unwrap_or(Offset::ZERO)
+    }
+
+    /// The checkpointed log start offset of a partition, if it may be another log's.
+    pub(crate) fn unconfirmed_log_start(&self, name: &TopicPartition) -> Option<Offset> {
+        self.files.lock().get(&Checkpoint::LogStartOffset)?.unconfirmed.get(name).copied()
+    }
+
+    /// Drops a log start offset that has turned out to be another log's. The next write drops it from the file.
+    pub(crate) fn forget_log_start(&self, name: &TopicPartition) {
+        let mut files = self.files.lock();
+        let file = files.entry(Checkpoint::LogStartOffset).or_default();
+        file.offsets.remove(name);
+        file.unconfirmed.remove(name);
     }
 
     /// Returns true if the checkpoint has an entry for the partition.
@@ -210,6 +235,13 @@ impl Checkpoints {
     }
 }
 
+fn has_had_logs(directory: &LogDirectory) -> bool {
+    // Hidden files survive `rm -r data/*`, which makes a new directory.
+    let is_marked =
+        !directory.is_new() && matches!(directory.disk().entry(&directory.path().join(USED_FILE)), Ok(Some(_)));
+    is_marked || directory.folders().is_ok_and(|it| !it.live.is_empty())
+}
+
 fn lacks_recovery_points(directory: &LogDirectory) -> bool {
     let path = directory.path().join(Checkpoint::RecoveryPoint.file_name());
     matches!(directory.disk().entry(&path), Ok(None))
@@ -228,6 +260,12 @@ impl CheckpointFile {
             limits.permit(directory, &offsets)?;
         }
         directory.write_checkpoint(checkpoint, &offsets)?;
+        if checkpoint == Checkpoint::RecoveryPoint && !offsets.is_empty() && !self.is_use_marked {
+            // The next checkpoint makes it durable.
+            self.is_use_marked =
+                directory.disk().open(&directory.path().join(USED_FILE), Open::CreateIfMissing).is_ok();
+        }
+        self.unconfirmed.retain(|name, offset| offsets.get(name) == Some(offset));
         self.offsets = offsets;
         self.is_in_doubt = false;
         Ok(())

@@ -6,6 +6,7 @@
 //!   deleted files. `deletion_reason.rs`: what permits the deletion of a directory.
 //! - `recover.rs`: opens the existing logs at startup. `moves/`: hands a log over from one directory to another.
 //! - `failures.rs`: handles a failed log directory. `disk_space.rs`: handles a full disk.
+//! - `revisions.rs`: lets a start notice that one log directory is an old copy.
 //! - `salvage.rs`: salvages a corrupt log while the node is stopped.
 
 mod checkpoints;
@@ -18,6 +19,7 @@ mod moves;
 mod node_logs;
 mod recover;
 mod removals;
+mod revisions;
 mod salvage;
 
 use std::sync::Arc;
@@ -66,6 +68,7 @@ impl Storage {
             (Arc::new(NodeLogs::new(&directories, environment, settings)), Arc::new(Replicas::new()));
         logs.watch_health(&replicas);
         recover::recover(&logs, &*environment.workers, settings.storage.num_recovery_threads_per_data_dir).await?;
+        directories.keep_saving_revisions(&environment.workers, scope).await;
         let disk_space = DiskSpaceMonitor::start(logs.clone(), replicas.clone(), environment, scope);
         let (unserved, moves) = (Arc::default(), Arc::default());
         Ok(Arc::new(Storage { directories, logs, replicas, unserved, moves, disk_space, failures }))

@@ -64,8 +64,11 @@ impl Partition {
         let is_known = is_aligned || leader.assignment().may_lead(broker_id);
         let log = &state.log;
         let (log_start_offset, end, generation) = (log.log_start_offset(), log.log_end_offset(), log.generation());
+        let confirmed_start = self.log().confirmed_log_start();
         let is_at_start = position.offset == log_start_offset;
         let is_of_other_history = match position.last_epoch {
+            // An unconfirmed log start is no reason for an in-sync follower to give up its records.
+            Some(_) if is_known && confirmed_start < log_start_offset => false,
             // All records of the follower are deleted here, so that only an earlier Fetch can tell if they were the same.
             Some(_) => is_at_start && !is_aligned,
             // It has deleted its records, and they may have been others than those here, which an unclean election has given up. It would
@@ -93,8 +96,10 @@ impl Partition {
         // goes on without them.
         let skips_gap = self.log().damaged_from().is_some() && leader.all_followers_end_by(position.offset, now);
         let high_watermark = self.publish_progress(state);
+        let fetched =
+            |records| ReplicaRead::Fetched(Fetched { records, high_watermark, log_start_offset: confirmed_start });
         if position.offset == end || (bytes_max == 0 && !at_least_one_batch) {
-            return Ok(ReplicaRead::Fetched(Fetched { records: Bytes::new(), high_watermark, log_start_offset }));
+            return Ok(fetched(Bytes::new()));
         }
         let read = self.log().read_across_segments(ReadRequest {
             from: if skips_gap { self.log().skip_gap(position.offset) } else { position.offset },
@@ -108,13 +113,13 @@ impl Partition {
             return Err(Error::NotLeader);
         }
         let records = read.map_err(|error| self.on_read_error(position.offset, error))?.bytes;
-        Ok(ReplicaRead::Fetched(Fetched { records, high_watermark, log_start_offset }))
+        Ok(fetched(records))
     }
 
     /// The answer to a follower's Fetch in `leader_epoch` that has found no records, and has waited since. Errors: those of
     /// [`Partition::check_leader_epoch`].
     pub fn offsets_for_follower(&self, leader_epoch: LeaderEpoch) -> Result<Fetched, Error> {
-        let (high_watermark, log_start_offset) = (self.high_watermark(), self.log().log_start_offset());
+        let (high_watermark, log_start_offset) = (self.high_watermark(), self.log().confirmed_log_start());
         // This comes last: the offsets of a later epoch may be those of other records.
         self.check_leader_epoch(Some(leader_epoch))?;
         Ok(Fetched { records: Bytes::new(), high_watermark, log_start_offset })

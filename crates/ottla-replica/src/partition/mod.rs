@@ -493,7 +493,7 @@ impl Partition {
                 if let Some(replicated) = leader.replicated(LogProgress { end, durable }) {
                     *high_watermark = replicated.max(*high_watermark);
                 }
-                leader.advance_low_watermark(self.durable_log_start());
+                leader.advance_low_watermark(self.durable_log_start().min(self.log().confirmed_log_start()));
                 self.unsynced.set_follows_own_disk(leader.follows_own_disk());
                 (leader.log_end().cloned(), end)
             }

@@ -143,10 +143,10 @@ fn deleted(file: &Path) -> PathBuf {
 
 impl Log {
     /// Moves the log start offset forward to `offset`, for DeleteRecords or to follow the leader; records below it can no longer be read.
-    /// Returns true if it moved. The new value is durable once the owner has checkpointed it, and the next retention run deletes the
-    /// segments below it.
+    /// Returns true if it moved, or was confirmed. The new value is durable once the owner has checkpointed it, and the
+    /// next retention run deletes the segments below it.
     ///
-    /// Errors: `OffsetOutOfRange` if `offset` is above the high watermark or the log end offset.
+    /// Errors: `OffsetOutOfRange` if `offset` is above the high watermark or the log end offset, `Disk`.
     pub fn advance_log_start_offset(
         &mut self,
         offset: Offset,
@@ -157,8 +157,9 @@ impl Log {
         if offset > available.end {
             return Err(Error::OffsetOutOfRange { offset, available });
         }
+        let has_confirmed = self.confirm_log_start(offset)?;
         if offset <= available.start {
-            return Ok(false);
+            return Ok(has_confirmed);
         }
         // A capped stream does this with each append. The deletion of segments is logged at a higher level.
         tracing::debug!(directory = %self.directory().display(), offset = offset.0, ?reason, "moved the log start");
@@ -182,7 +183,7 @@ impl Log {
         unexpired_from: Offset,
         now: Timestamp,
     ) -> Result<Deletion> {
-        let mut deletable = (self.segments_below(self.log_start_offset(), high_watermark), Reason::BelowLogStart);
+        let mut deletable = (self.segments_below_log_start(high_watermark), Reason::BelowLogStart);
         if let Some(retention_ms) = self.config().retention_ms.filter(|_| self.config().delete_old_segments) {
             let by_age = self.segments_too_old(high_watermark.min(unexpired_from), now, retention_ms)?;
             if by_age == self.segment_count() {
@@ -195,7 +196,7 @@ impl Log {
 
     /// Like [`Log::delete_old_segments`], but deletes nothing by age.
     pub fn delete_beyond_retention_bytes(&mut self, high_watermark: Offset) -> Deletion {
-        let below = self.segments_below(self.log_start_offset(), high_watermark);
+        let below = self.segments_below_log_start(high_watermark);
         self.take_with_surplus((below, Reason::BelowLogStart), high_watermark)
     }
 
@@ -211,12 +212,12 @@ impl Log {
 
     /// Takes the segments below the log start offset out of the log, as [`Log::delete_old_segments`] does.
     pub fn delete_below_log_start(&mut self, high_watermark: Offset) -> Deletion {
-        let count = self.segments_below(self.log_start_offset(), high_watermark);
+        let count = self.segments_below_log_start(high_watermark);
         self.take_segments(count.min(self.segment_count() - 1), Reason::BelowLogStart)
     }
 
-    fn segments_below(&self, offset: Offset, high_watermark: Offset) -> usize {
-        let end = offset.min(high_watermark);
+    fn segments_below_log_start(&self, high_watermark: Offset) -> usize {
+        let end = self.reader().confirmed_log_start().min(high_watermark);
         self.segments().iter().take_while(|segment| segment.published().end_offset <= end).count()
     }
 

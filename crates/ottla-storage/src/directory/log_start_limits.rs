@@ -4,16 +4,18 @@
 //! could pair a log with the offset of an earlier topic, and erase it. So this file is written first, and limits it.
 //!
 //! It has the [format of the checkpoints](checkpoint_file), without entries of zero. Its suffix makes an older version,
-//! which would not keep it current, remove it at startup. Without it, the checkpoint counts as it is.
+//! which would not keep it current, remove it at startup. Without it, the checkpoint's offsets are *unconfirmed*:
+//! they hide records, but delete no segment (`log/confirmed_start.rs`).
 
 use std::collections::BTreeMap;
 
 use ottla_base::{Offset, TopicName, TopicPartition};
 
 use super::{LogDirectory, ReplaceError};
-use crate::disk::read_file;
+use crate::disk::{self, read_file};
 use crate::formats::checkpoint_file::{self, CHECKPOINT_LEN_MAX};
 use crate::formats::partition_metadata::read_topic_id;
+use crate::formats::unconfirmed_start;
 
 pub(super) const FILE_NAME: &str = ".log_start_limits.tmp";
 
@@ -34,6 +36,11 @@ impl LogStartLimits {
         let bytes = read_file(&*directory.disk, &directory.path.join(FILE_NAME), CHECKPOINT_LEN_MAX).ok().flatten();
         let on_file = bytes.and_then(|bytes| checkpoint_file::decode_offsets(&bytes).ok());
         LogStartLimits { on_file, keys: BTreeMap::new() }
+    }
+
+    /// True if there is a valid file.
+    pub fn are_known(&self) -> bool {
+        self.on_file.is_some()
     }
 
     /// Lowers the checkpointed `offsets` that their logs were never given. Returns true if there are any.
@@ -78,6 +85,18 @@ impl LogStartLimits {
     /// Notes that the name of `partition` passes to another log.
     pub fn on_replaced(&mut self, partition: &TopicPartition) {
         self.keys.remove(partition);
+    }
+}
+
+impl LogDirectory {
+    /// Notes durably that the log start `offset` of `partition`, whose log is not open, may be another log's.
+    pub fn mark_start_unconfirmed(&self, partition: &TopicPartition, offset: Offset) -> disk::Result<()> {
+        let folder = self.partition_path(partition);
+        if self.ballast.with_room(|| unconfirmed_start::create(&*self.disk, &folder, offset))? {
+            self.disk.sync_dir(&folder)?;
+            tracing::info!(%partition, offset = offset.0, "keeping the segments below an unconfirmed log start offset");
+        }
+        Ok(())
     }
 }
 

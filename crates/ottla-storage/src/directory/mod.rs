@@ -18,6 +18,8 @@ pub(crate) mod lock;
 pub mod log_start_limits;
 mod old_copy;
 pub(crate) mod partition_folder;
+mod partition_number;
+mod revisions;
 mod scrub_checkpoint;
 pub(crate) mod space_guard;
 mod start_counter;
@@ -35,6 +37,7 @@ use crate::directory::ballast::Ballast;
 use crate::directory::health::{DirectoryFailure, DirectoryHealth};
 use crate::directory::lock::LockedDirectory;
 use crate::directory::partition_folder::PartitionFolder;
+use crate::directory::revisions::Revisions;
 use crate::directory::space_guard::SpaceGuard;
 use crate::directory::start_counter::StartCounter;
 use crate::disk::{self, Disk, FileSystem, Lock, LockError, TEMPORARY_SUFFIX, atomic_write, read_file};
@@ -233,6 +236,7 @@ pub struct LogDirectory {
     /// `None` in a new directory until the node's cluster is known.
     cluster_id: Mutex<Option<String>>,
     start_counter: StartCounter,
+    revisions: Revisions,
     is_new: bool,
     clean_shutdown: Option<CleanShutdown>,
     /// The logs that wait for their adoption.
@@ -296,6 +300,7 @@ impl LogDirectory {
             directory_id,
             cluster_id: Mutex::new(cluster_id),
             start_counter,
+            revisions: Revisions::default(),
             is_new,
             clean_shutdown,
             staged: Mutex::default(),
@@ -411,7 +416,11 @@ impl LogDirectory {
         checkpoint: Checkpoint,
         offsets: &BTreeMap<TopicPartition, Offset>,
     ) -> Result<(), ReplaceError> {
-        self.replace_file(checkpoint.file_name(), &checkpoint_file::encode_offsets(offsets))
+        self.replace_file(checkpoint.file_name(), &checkpoint_file::encode_offsets(offsets))?;
+        if checkpoint == Checkpoint::RecoveryPoint {
+            self.revisions.on_change();
+        }
+        Ok(())
     }
 
     /// Lists the partitions' folders.

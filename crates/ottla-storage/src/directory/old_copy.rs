@@ -2,14 +2,15 @@
 //!
 //! The directories of a node note each other's counters in `.directory_counters`, which has the [format of the
 //! checkpoints](checkpoint_file) with directory ids as topics. A directory that is behind its entry has gone back. It
-//! gets the file `.old_copy`, until its logs have recorded their losses.
+//! gets the file `.old_copy`, until its logs have recorded their losses. So does one that is behind its revision
+//! (`revisions.rs`), or that has lost a part of its journal: each may lack its newest records, and nothing tells which.
 
 use std::collections::BTreeMap;
 
 use ottla_base::{Offset, PartitionIndex, TopicName, TopicPartition};
 
 use super::{LogDirectory, ReplaceError, SMALL_FILE_LEN_MAX};
-use crate::disk::{self, read_file, remove_if_there};
+use crate::disk::{self, atomic_write, read_file, remove_if_there};
 use crate::formats::checkpoint_file;
 
 const COUNTERS_FILE: &str = ".directory_counters";
@@ -22,19 +23,22 @@ impl LogDirectory {
         if entries.is_empty() {
             return Ok(());
         }
-        let mut counters = self.read_counters();
+        let mut counters = self.read_entries(COUNTERS_FILE);
         counters.extend(entries);
         self.replace_file(COUNTERS_FILE, &checkpoint_file::encode_offsets(&counters))
     }
 
-    /// True if this directory has seen `other`, which has just counted this start, with that counter or a higher one.
+    /// True if this directory has seen `other`, which has just counted this start, in a later state.
     pub fn has_seen_newer(&self, other: &LogDirectory) -> bool {
-        other.counter_entry().is_some_and(|(key, counter)| self.read_counters().get(&key) >= Some(&counter))
+        let counters = self.read_entries(COUNTERS_FILE);
+        other.counter_entry().is_some_and(|(key, counter)| counters.get(&key) >= Some(&counter))
+            || self.has_seen_later_revision(other)
     }
 
     /// Notes durably that the logs may have issued offsets beyond their ends.
-    pub fn mark_old_copy(&self) -> Result<(), ReplaceError> {
-        self.replace_file(OLD_COPY_FILE, b"the logs may lack their newest records\n")
+    pub fn mark_old_copy(&self) -> disk::Result<()> {
+        let path = self.path.join(OLD_COPY_FILE);
+        self.ballast.with_room(|| atomic_write(&*self.disk, &path, b"the logs may lack their newest records\n"))
     }
 
     /// True from [`LogDirectory::mark_old_copy`] to [`LogDirectory::unmark_old_copy`].
@@ -52,13 +56,16 @@ impl LogDirectory {
     }
 
     fn counter_entry(&self) -> Option<(TopicPartition, Offset)> {
-        let key = TopicPartition::new(TopicName::new(self.id().to_string().as_str()).ok()?, PartitionIndex(0));
-        Some((key, Offset(i64::try_from(self.start_counter()).ok()?)))
+        Some((self.entry_key(0)?, Offset(i64::try_from(self.start_counter()).ok()?)))
+    }
+
+    pub(super) fn entry_key(&self, number: i32) -> Option<TopicPartition> {
+        Some(TopicPartition::new(TopicName::new(self.id().to_string().as_str()).ok()?, PartitionIndex(number)))
     }
 
     /// Empty without a valid file.
-    fn read_counters(&self) -> BTreeMap<TopicPartition, Offset> {
-        let bytes = read_file(&*self.disk, &self.path.join(COUNTERS_FILE), SMALL_FILE_LEN_MAX).ok().flatten();
+    pub(super) fn read_entries(&self, file_name: &str) -> BTreeMap<TopicPartition, Offset> {
+        let bytes = read_file(&*self.disk, &self.path.join(file_name), SMALL_FILE_LEN_MAX).ok().flatten();
         bytes.and_then(|bytes| checkpoint_file::decode_offsets(&bytes).ok()).unwrap_or_default()
     }
 }

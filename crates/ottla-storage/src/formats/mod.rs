@@ -7,3 +7,4 @@ pub(crate) mod log_start_marker;
 pub(crate) mod loss_marker;
 pub(crate) mod meta_properties;
 pub(crate) mod partition_metadata;
+pub(crate) mod unconfirmed_start;

@@ -31,7 +31,8 @@ const COLLECTED_MAX: usize = 32 << 20;
 pub struct Replayed {
     /// The bytes that were written to segments.
     pub bytes: u64,
-    /// True if a group that had been synced is damaged or missing. Any log of the directory may then lack acknowledged records.
+    /// True if a group that had been synced is damaged or missing. Any log of the directory may then lack
+    /// acknowledged records, so the directory is [marked](LogDirectory::is_old_copy).
     pub is_damaged: bool,
     /// The stray directories with entries whose marker, segment or directory is missing.
     pub set_aside: BTreeSet<PathBuf>,
@@ -78,6 +79,9 @@ fn replay(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Resu
     replay.place_groups(scan.groups)?;
     replay.sync()?;
     replay.mark_lackings(partitions);
+    if replay.outcome.is_damaged {
+        directory.mark_old_copy()?;
+    }
     if replay.has_unexplained_entries {
         tracing::warn!(
             code = "journal-corrupt",

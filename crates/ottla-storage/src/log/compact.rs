@@ -104,6 +104,9 @@ impl Log {
     /// A rewrite then frees more than it copies.
     fn is_mostly_trimmed(&self) -> Result<bool> {
         let start = self.log_start_offset();
+        if self.reader().confirmed_log_start() < start {
+            return Ok(false);
+        }
         let segments = self.segments();
         let kept = segments_from(&segments, start);
         let total: u64 = kept.iter().map(|segment| segment.published().size).sum();

@@ -13,6 +13,7 @@
 //! truncated records), `damage.rs`, `compact.rs`, `future.rs` (moving to another directory) and `clean/retention.rs`.
 //! `reasons.rs` lists what permits them to erase records. `gaps.rs`, `missing.rs`, `lost_end.rs` and `losses.rs` handle
 //! missing files.
+//! `confirmed_start.rs` keeps a log start offset that may be another log's from erasing any.
 //!
 //! [`Integrity`], [`Journaling`], [`Checkpoints`], [`SegmentAge`] and [`DirtyFiles`] each own a part of its state.
 //! [`Repair`], [`LogOutline`] and [`FileToken`](crate::FileToken) serve work that goes on without its lock.
@@ -22,6 +23,7 @@ mod checkpoints;
 mod closing;
 mod compact;
 mod condition;
+mod confirmed_start;
 mod copy_epoch;
 mod damage;
 mod durability;
@@ -208,6 +210,7 @@ impl Log {
             environment: environment.clone(),
             segments: ArcSwap::from_pointee(segments),
             log_start_offset: AtomicOffset::new(log_start_offset),
+            confirmed_start_max: AtomicOffset::new(restored.confirmed_start_max),
             log_end_offset: AtomicOffset::new(end_offset),
             durable_offset: AtomicOffset::new(durable_offset),
             mapped_end: AtomicOffset::new(log_start_offset),

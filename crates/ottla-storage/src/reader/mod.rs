@@ -50,6 +50,8 @@ pub(crate) struct Shared {
     /// The segments, oldest first, never empty. The list is replaced as a whole.
     pub(crate) segments: ArcSwap<Vec<Arc<Segment>>>,
     pub(crate) log_start_offset: AtomicOffset,
+    /// [`Offset::MAX`], unless the log start offset is [unconfirmed](LogReader::confirmed_log_start).
+    pub(crate) confirmed_start_max: AtomicOffset,
     pub(crate) log_end_offset: AtomicOffset,
     pub(crate) durable_offset: AtomicOffset,
     /// Readers may hold mapped bytes of offsets below this, and hold none at or above it.

@@ -12,6 +12,7 @@ use crate::formats::file_names::{
 };
 use crate::formats::log_start_marker;
 use crate::formats::loss_marker::Loss;
+use crate::formats::unconfirmed_start;
 use crate::log::Head;
 
 /// The files in a partition's folder, each list in ascending order.
@@ -22,6 +23,7 @@ pub(super) struct Folder {
     pub(super) snapshots: Vec<Offset>,
     pub(super) head: Head,
     pub(super) losses: Vec<Loss>,
+    unconfirmed_starts: Vec<Offset>,
 }
 
 impl Folder {
@@ -40,6 +42,7 @@ impl Folder {
             snapshots: of(SNAPSHOT).collect(),
             head: marker.map_or(Head::Unmarked { was_deleting, has_early_index }, Head::Marked),
             losses: entries.iter().filter_map(|entry| Loss::parse(&entry.name)).collect(),
+            unconfirmed_starts: entries.iter().filter_map(|it| unconfirmed_start::offset_of(&it.name)).collect(),
         };
         if let Some(pair) = folder.segments.windows(2).find(|pair| u32::try_from(pair[1] - pair[0]).is_err()) {
             let problem = format!("it cannot follow the segment at {}", pair[0]);
@@ -76,6 +79,22 @@ impl Folder {
             }
         }
         Ok(())
+    }
+
+    /// True if the checkpointed `log_start` may be another log's. Otherwise removes the marks of earlier ones.
+    pub(super) fn settle_unconfirmed_start(
+        &self,
+        disk: &dyn Disk,
+        directory: &Path,
+        log_start: Offset,
+    ) -> Result<bool> {
+        // A log start offset beyond the log's end was lowered to that end.
+        let is_unconfirmed = self.unconfirmed_starts.last().is_some_and(|marked| *marked >= log_start)
+            && self.segments.first().is_some_and(|first| *first < log_start);
+        if !is_unconfirmed && !self.unconfirmed_starts.is_empty() {
+            unconfirmed_start::remove(disk, directory)?;
+        }
+        Ok(is_unconfirmed)
     }
 
     /// True if a segment that ends at `end` may be followed by one at `next`. The records below `log_start` do not count.

@@ -88,6 +88,8 @@ pub struct Cut {
 pub(crate) struct Restored {
     pub(crate) segments: Vec<Arc<Segment>>,
     pub(crate) log_start_offset: Offset,
+    /// Zero if the log start offset is unconfirmed, otherwise [`Offset::MAX`].
+    pub(crate) confirmed_start_max: Offset,
     pub(crate) end_offset: Offset,
     pub(crate) durable_offset: Offset,
     pub(crate) producers: Producers,
@@ -114,10 +116,12 @@ pub(crate) fn restore(
     directory: &Arc<Path>,
     options: &LogOpenOptions,
 ) -> Result<(Restored, RecoveryReport, Head)> {
-    let recovery = Recovery { environment, directory, config: &options.config };
+    let mut recovery = Recovery { environment, directory, config: &options.config, is_start_unconfirmed: false };
     compaction::recover(recovery.disk(), directory)?;
     let mut folder = Folder::read(recovery.disk(), directory)?;
     folder.remove_stand_ins(recovery.disk(), directory)?;
+    recovery.is_start_unconfirmed =
+        folder.settle_unconfirmed_start(recovery.disk(), directory, options.log_start_offset)?;
     let truncated_to = read_truncation(recovery.disk(), directory)?;
     let recovery_point = truncated_to.map_or(options.recovery_point, |offset| offset.min(options.recovery_point));
     let named_end = folder.snapshots.last().max(folder.segments.last()).copied().unwrap_or_default();
@@ -165,7 +169,7 @@ pub(crate) fn replay_published(
     config: &LogConfig,
     segments: &[Arc<Segment>],
 ) -> Result<Replayed> {
-    let recovery = Recovery { environment, directory, config };
+    let recovery = Recovery { environment, directory, config, is_start_unconfirmed: false };
     let folder = Folder::read(recovery.disk(), directory)?;
     let end_offset = segments.last().expect("a log has a segment").published().end_offset;
     let mut replay =
@@ -199,6 +203,8 @@ struct Recovery<'a> {
     environment: &'a Arc<LogEnvironment>,
     directory: &'a Arc<Path>,
     config: &'a LogConfig,
+    /// True if the checkpointed log start offset may be another log's.
+    is_start_unconfirmed: bool,
 }
 
 impl Recovery<'_> {
@@ -225,6 +231,7 @@ impl Recovery<'_> {
         let restored = Restored {
             segments: vec![Arc::new(segment)],
             log_start_offset: start,
+            confirmed_start_max: Offset::MAX,
             end_offset: start,
             durable_offset: start,
             producers: Producers::default(),
@@ -432,9 +439,9 @@ impl Recovery<'_> {
         log_start_offset: Offset,
         end_offset: Offset,
     ) -> Result<Offset> {
-        if log_start_offset > end_offset {
+        if self.is_start_unconfirmed || log_start_offset > end_offset {
             // The checkpoint may be another log's. The owner decides about the files.
-            return Ok(end_offset);
+            return Ok(log_start_offset.min(end_offset));
         }
         let dropped = segments.partition_point(|segment| segment.published().end_offset <= log_start_offset);
         // The active segment is never removed.
@@ -556,6 +563,7 @@ impl Recovery<'_> {
         Restored {
             segments,
             log_start_offset,
+            confirmed_start_max: if self.is_start_unconfirmed { Offset::ZERO } else { Offset::MAX },
             end_offset,
             durable_offset,
             producers: replayed.producers,

@@ -14,9 +14,9 @@ use ottla_base::{Instant, TopicId};
 use parking_lot::Mutex;
 
 use super::{Segment, rescue};
-use crate::LogEnvironment;
 use crate::disk::{self, Cause, Disk, File, FileId};
 use crate::formats::file_names::LOG;
+use crate::{LogEnvironment, LogReader};
 
 /// The time between the checks of a segment whose appends are journaled. They are safe meanwhile; the check is for
 /// the older records, which are lost once the file is closed.
@@ -31,6 +31,20 @@ pub(super) struct Presence {
     /// True once the file was found gone, and a rescue has dealt with it.
     pub(super) is_rescued: AtomicBool,
     next_check_at: Mutex<Instant>,
+}
+
+impl LogReader {
+    /// Checks an active segment that is open, as each sync does: an idle log has no syncs. Blocks. Errors: it was removed
+    /// or replaced, and the caller takes the log directory offline.
+    pub fn check_active_segment(&self) -> disk::Result<()> {
+        let active = self.shared.segments.load().last().cloned();
+        let Some(active) = active.filter(|active| active.open_file().is_some()) else { return Ok(()) };
+        match active.check_presence(self.environment(), None) {
+            Err(error) if is_displaced(&error) => Err(error),
+            // Another error says nothing about the file.
+            _ => Ok(()),
+        }
+    }
 }
 
 impl Segment {

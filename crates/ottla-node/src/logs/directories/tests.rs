@@ -4,7 +4,7 @@ use ottla_base::{BrokerEpoch, SeededEntropy};
 use ottla_settings::load;
 use ottla_storage::disk::sim::{SimDisk, SimOptions};
 use ottla_storage::disk::{Open, atomic_write, ensure_dir, read_file};
-use ottla_storage::{CLEAN_SHUTDOWN_FILE, CleanShutdown, META_PROPERTIES_FILE};
+use ottla_storage::{CLEAN_SHUTDOWN_FILE, Checkpoint, CleanShutdown, META_PROPERTIES_FILE};
 
 use super::*;
 
@@ -182,4 +182,30 @@ fn an_old_copy_is_told_from_a_directory_that_was_absent() {
     atomic_write(&*disk, counter, &copy).unwrap();
     assert_eq!(old_copies("/a,/b"), [false, true]);
     assert_eq!(old_copies("/a,/b"), [false, true], "no log has recorded its loss yet");
+}
+
+#[test]
+fn a_copy_from_the_latest_run_is_old_if_its_logs_have_changed_since() {
+    for (has_changed, is_restored) in [(true, true), (true, false), (false, true)] {
+        let disk = disk();
+        run(&disk, "/a,/b");
+        let directories = open(&disk, "/a,/b");
+        let all = directories.data();
+        let save = || all.iter().rev().for_each(|directory| directory.save_revisions(all).unwrap());
+        save();
+        let path = Path::new("/b/.directory_revisions");
+        let copy = read_file(&*disk, path, 4096).unwrap().unwrap();
+        if has_changed {
+            all[1].write_checkpoint(Checkpoint::RecoveryPoint, &BTreeMap::new()).unwrap();
+        }
+        save();
+        assert!(!all.iter().any(|directory| directory.has_unsaved_revisions(all)));
+
+        let disk = disk.crash(1);
+        if is_restored {
+            atomic_write(&*disk, path, &copy).unwrap();
+        }
+        let old_copies = Vec::from_iter(open(&disk, "/a,/b").data().iter().map(|it| it.is_old_copy().unwrap()));
+        assert_eq!(old_copies, [false, has_changed && is_restored]);
+    }
 }

@@ -18,7 +18,7 @@ use ottla_replica::{Durability, Partition, Replicas};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::{self, remove_tree, sync_each, sync_together};
 use ottla_storage::{
-    Checkpoint, DirectoryFailure, FlushPlan, Flusher, FlusherSeams, Journal, Log, LogConfig, LogDirectory,
+    Checkpoint, Condition, DirectoryFailure, FlushPlan, Flusher, FlusherSeams, Journal, Log, LogConfig, LogDirectory,
     LogEnvironment, LogOpenOptions, RecoveryReport, read_topic_id,
 };
 use parking_lot::Mutex;
@@ -208,6 +208,40 @@ impl DirectoryLogs {
 
     /// Opens a log that the start found, and keeps it until it is claimed.
     pub(crate) fn recover(&self, topic_partition: &TopicPartition) -> ottla_storage::Result<()> {
+        let opened = self.open_found(topic_partition);
+        self.checkpoints.set_unopened(topic_partition, opened.is_err());
+        self.unclaimed.lock().insert(topic_partition.clone(), opened?);
+        Ok(())
+    }
+
+    /// Opens a log, and keeps checkpoints that may be another log's from erasing it.
+    fn open_found(&self, name: &TopicPartition) -> ottla_storage::Result<RecoveredLog> {
+        let unconfirmed_start = self.checkpoints.unconfirmed_log_start(name);
+        if let Some(offset) = unconfirmed_start {
+            self.directory.mark_start_unconfirmed(name, offset)?;
+        }
+        self.directory.check_partition_number(name)?;
+        self.finish_replay(name)?;
+        let found = self.open_at_checkpoints(name)?;
+
+        // A log that ends where it was closed cannot have started beyond that.
+        let end = found.log.log_end_offset();
+        let is_as_closed = self.directory.clean_shutdown().is_some()
+            && found.recovered == RecoveryReport::default()
+            && end == self.checkpoints.get(Checkpoint::RecoveryPoint, name);
+        let Some(offset) = unconfirmed_start.filter(|offset| is_as_closed && *offset > end) else { return Ok(found) };
+        tracing::warn!(
+            code = "checkpoint-invalid",
+            partition = %name,
+            offset = offset.0,
+            "ignored a log start offset that does not belong to this log"
+        );
+        drop(found);
+        self.checkpoints.forget_log_start(name);
+        self.open_at_checkpoints(name)
+    }
+
+    fn open_at_checkpoints(&self, topic_partition: &TopicPartition) -> ottla_storage::Result<RecoveredLog> {
         let options = LogOpenOptions {
             config: self.config_until_claimed.clone(),
             topic_id: None,
@@ -218,15 +252,12 @@ impl DirectoryLogs {
         };
         let folder = self.directory.partition_path(topic_partition);
         let open = || Log::open(&self.environment, &folder, options.clone());
-        let opened = self.finish_replay(topic_partition).and_then(|()| match open() {
+        let opened = match open() {
             // Recovery saves what it truncates, and retention frees nothing in a log that is not open.
             Err(error) if error.is_no_space() && self.release_ballast() => open(),
             opened => opened,
-        });
-        self.checkpoints.set_unopened(topic_partition, opened.is_err());
-        let (log, recovered) = opened?;
-        self.unclaimed.lock().insert(topic_partition.clone(), RecoveredLog { log, recovered });
-        Ok(())
+        };
+        opened.map(|(log, recovered)| RecoveredLog { log, recovered })
     }
 
     /// Returns the log of an assigned partition: the one that the start found, or a new one. A log of another topic that had the same name
@@ -268,6 +299,10 @@ impl DirectoryLogs {
                 self.create(topic_partition, topic_id, config)?
             }
         };
+        // A log that does not fit its checkpoints may be another partition's, from before directories had a number.
+        if claimed.recovered.created || claimed.log.condition() == Condition::Sound {
+            self.directory.write_partition_number(topic_partition);
+        }
         self.claimed.lock().insert(topic_partition.clone(), topic_id);
         Ok(claimed)
     }
@@ -306,6 +341,7 @@ impl DirectoryLogs {
     pub(super) fn adopt(&self, partition: &Partition) -> disk::Result<()> {
         self.claimed.lock().insert(partition.topic_partition().clone(), partition.topic_id());
         self.checkpoints.end_arrival(partition.topic_partition());
+        self.directory.write_partition_number(partition.topic_partition());
         self.directory.confirm_copy(partition.topic_partition())
     }
 
@@ -459,6 +495,11 @@ impl DirectoryLogs {
         }
         let folder = self.directory.partition_path(topic_partition);
         if !is_here && read_topic_id(&**self.directory.disk(), &folder)? != Some(topic_id) {
+            return Ok(None);
+        }
+        if !is_here && self.directory.check_partition_number(topic_partition).is_err() {
+            // The reason does not cover another partition's records.
+            self.move_to_stray(topic_partition, None)?;
             return Ok(None);
         }
         Ok(Some(self.mark_deleted(topic_partition, reason)?))

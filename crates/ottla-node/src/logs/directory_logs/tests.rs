@@ -8,7 +8,7 @@ use ottla_replica::PartitionConfig;
 use ottla_storage::directory::stray_listing;
 use ottla_storage::disk::sim::{SimDisk, SimOptions, SyncFault};
 use ottla_storage::disk::{Disk, Open};
-use ottla_storage::{LogDirectoryOptions, Staging, StrayReason, StraySource, Verification};
+use ottla_storage::{LogDirectoryOptions, LogStartReason, Staging, StrayReason, StraySource, Verification};
 
 use super::*;
 
@@ -111,6 +111,54 @@ fn an_older_checkpoint_does_not_move_the_log_start_of_a_recreated_topic() {
         after.recover(&partition()).unwrap();
         assert_eq!(claim(&after, NEW).log.log_start_offset(), Offset(log_start));
     }
+}
+
+#[test]
+fn an_unconfirmed_log_start_deletes_no_segment_until_a_decision_passes_it() {
+    let mut disk = SimDisk::new(SimOptions::default());
+    let before = logs(&disk);
+    let mut log = claim(&before, OLD).log;
+    for _ in 0..3 {
+        log.roll(NOW).unwrap();
+        append(&mut log, 10);
+    }
+    write_checkpoint(&before, Checkpoint::RecoveryPoint, 30);
+    before.directory().write_checkpoint(Checkpoint::LogStartOffset, &[(partition(), Offset(25))].into()).unwrap();
+
+    // The second start has limits, which the first has written.
+    for (decided, segments) in [(0, 3), (0, 3), (15, 2), (25, 1)] {
+        disk = disk.crash(1);
+        let logs = logs(&disk);
+        logs.recover(&partition()).unwrap();
+        let mut log = claim(&logs, OLD).log;
+        write_checkpoint(&logs, Checkpoint::LogStartOffset, 25);
+        log.advance_log_start_offset(Offset(decided), Offset(30), LogStartReason::DeleteRecords).unwrap();
+        log.delete_below_log_start(Offset(30)).rename().unwrap();
+        assert_eq!((log.log_start_offset(), log.reader().confirmed_log_start()), (Offset(25), Offset(decided)));
+        assert_eq!(log.segment_count(), segments);
+    }
+}
+
+#[test]
+fn a_misnamed_directory_is_neither_opened_nor_deleted() {
+    let disk = SimDisk::new(SimOptions::default());
+    drop(old_topic(&disk));
+    let disk = disk.kill();
+    disk.rename(Path::new("/data/t-0"), Path::new("/data/t-1")).unwrap();
+    let (logs, name) = (logs(&disk), TopicPartition::new(partition().topic, PartitionIndex(1)));
+    assert!(logs.recover(&name).unwrap_err().to_string().contains("the files of partition 0"));
+    assert_eq!(logs.move_to_delete(&name, OLD, DeletionReason::Moved).unwrap(), None);
+    assert_eq!(logs.directory().folders().unwrap().stray.len(), 1);
+}
+
+#[test]
+fn checkpoints_that_vanish_with_the_only_partition_count_as_lost() {
+    let disk = SimDisk::new(SimOptions::default());
+    drop(old_topic(&disk));
+    let disk = disk.crash(1);
+    remove_tree(&*disk, Path::new("/data/t-0")).unwrap();
+    disk.remove_file(Path::new("/data/recovery-point-offset-checkpoint")).unwrap();
+    assert!(logs(&disk).checkpoints().were_lost());
 }
 
 #[test]

@@ -47,6 +47,10 @@ fn the_log_start_of_another_partition_erases_no_whole_log() -> Result<()> {
     cli.run(&["topic", "delete-records", "t", "--partition", "1", "--before", "2", "--yes"], b"")?;
     broker.stop()?;
 
+    // An older release has not numbered the directories.
+    for number in ["t-0/partition-0", "t-1/partition-1"] {
+        fs::remove_file(broker.data_dir().join(number))?;
+    }
     for (from, to) in [("t-0", "swap"), ("t-1", "t-0"), ("swap", "t-1")] {
         fs::rename(broker.data_dir().join(from), broker.data_dir().join(to))?;
     }
@@ -174,7 +178,7 @@ fn a_partition_waits_while_the_disks_of_all_its_brokers_are_unmounted() -> Resul
 }
 
 #[track_caller]
-fn wait_for_description(cli: &OttlaCli, code: i32, text: &str) {
+pub(super) fn wait_for_description(cli: &OttlaCli, code: i32, text: &str) {
     let describe = || cli.run_to_end(&["cluster", "describe"], b"").ok();
     wait::until(text, || describe().filter(|output| output.code == Some(code) && output.stdout.contains(text)));
 }

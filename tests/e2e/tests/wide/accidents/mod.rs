@@ -1,8 +1,11 @@
 //! Accidents of an operator, each followed by the remedy that the manual or the error message names.
 
+mod foreign_files;
 mod losses;
 mod policy;
 mod rollback;
 mod state;
 mod strays;
 mod sync;
+
+pub(crate) use rollback::assert_no_alarm;

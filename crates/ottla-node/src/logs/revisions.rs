@@ -1,0 +1,70 @@
+//! Has a node's log directories note each other's revisions, so that a start can tell if one of them is an old copy.
+//!
+//! Each directory has a task of its own, so a disk that hangs delays no other. A node with one directory has none.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use ottla_base::{Lane, Workers};
+use ottla_net::{TaskScope, offload, timer};
+use ottla_storage::LogDirectory;
+
+use super::LogDirectories;
+
+/// The time between two revisions. A copy that lacks only the two intervals before a crash may go unnoticed.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// The time that a start or a shutdown waits for the directories' writes.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+
+impl LogDirectories {
+    /// Saves the first revisions of this run, and later ones until the node stops.
+    pub(super) async fn keep_saving_revisions(&self, workers: &Arc<dyn Workers>, scope: &TaskScope) {
+        let all = self.witnesses();
+        save_all(&all, &**workers).await;
+        for directory in all.iter().cloned() {
+            let (all, workers, stopping) = (all.clone(), workers.clone(), scope.stopping());
+            scope.spawn(async move {
+                tokio::select! {
+                    biased;
+                    () = stopping => (),
+                    () = keep_saving(&directory, &all, &*workers) => (),
+                }
+            });
+        }
+    }
+
+    /// Counts the last revisions after the logs were closed, and then has the other directories note them.
+    pub(crate) async fn save_last_revisions(&self, workers: &dyn Workers) {
+        let all = self.witnesses();
+        save_all(&all, workers).await;
+        save_all(&all, workers).await;
+    }
+
+    /// All directories, if there are several.
+    fn witnesses(&self) -> Vec<Arc<LogDirectory>> {
+        if self.all().count() > 1 { self.all().cloned().collect() } else { Vec::new() }
+    }
+}
+
+async fn keep_saving(directory: &Arc<LogDirectory>, all: &[Arc<LogDirectory>], workers: &dyn Workers) {
+    while directory.health().failure().is_none() {
+        timer::sleep(INTERVAL).await;
+        if directory.has_unsaved_revisions(all) {
+            save(directory, all, workers).await;
+        }
+    }
+}
+
+async fn save_all(all: &[Arc<LogDirectory>], workers: &dyn Workers) {
+    let online = all.iter().filter(|directory| directory.health().failure().is_none());
+    _ = timer::timeout(WAIT_MAX, join_all(online.map(|directory| save(directory, all, workers)))).await;
+}
+
+async fn save(directory: &Arc<LogDirectory>, all: &[Arc<LogDirectory>], workers: &dyn Workers) {
+    let (directory, all) = (directory.clone(), all.to_vec());
+    if let Err(error) = offload(workers, Lane::Background, move || directory.save_revisions(&all)).await {
+        tracing::debug!(%error, "failed to save the revisions of the log directories");
+    }
+}

@@ -1,0 +1,89 @@
+//! The file `.directory_revisions`: tells a copy of a log directory from its state later in the same run of the node.
+//!
+//! A directory counts a *revision* when its recovery points have changed, and the node's other directories note it
+//! once it is durable. So no crash leaves a directory behind its entry elsewhere. `old_copy.rs` compares whole runs.
+//!
+//! The file has the [format of the checkpoints](checkpoint_file). Topics are directory ids; partition 0 has the start
+//! counter with which the run began, and partition 1 the revision.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use ottla_base::{Offset, TopicPartition};
+use parking_lot::Mutex;
+
+use super::{LogDirectory, ReplaceError};
+use crate::formats::checkpoint_file;
+
+const FILE_NAME: &str = ".directory_revisions";
+
+type Entries = BTreeMap<TopicPartition, Offset>;
+
+/// The revisions of one log directory in this run.
+#[derive(Debug, Default)]
+pub(super) struct Revisions {
+    has_changed: AtomicBool,
+    /// The entries that this run has made durable. Other directories read them, so no write holds this lock.
+    saved: Mutex<Entries>,
+    /// Makes the writers of the file follow one another.
+    turn: Mutex<()>,
+}
+
+impl Revisions {
+    pub(super) fn on_change(&self) {
+        self.has_changed.store(true, Ordering::SeqCst);
+    }
+}
+
+impl LogDirectory {
+    /// True if [`LogDirectory::save_revisions`] has something to write. Does not block.
+    pub fn has_unsaved_revisions(&self, all: &[Arc<LogDirectory>]) -> bool {
+        let current = current_entries(all);
+        self.revisions.has_changed.load(Ordering::SeqCst) || current != *self.revisions.saved.lock()
+    }
+
+    /// Counts a revision if there was a change, and notes those of `all` the node's directories, durably. Uses no other
+    /// disk than this directory's.
+    pub fn save_revisions(&self, all: &[Arc<LogDirectory>]) -> Result<(), ReplaceError> {
+        let Some([run, revision]) = self.revision_keys() else { return Ok(()) };
+        let _turn = self.revisions.turn.lock();
+        let mut current = current_entries(all);
+        current.entry(run).or_insert(Offset(self.start_counter().cast_signed()));
+        current.entry(revision).or_default().0 += i64::from(self.revisions.has_changed.swap(false, Ordering::SeqCst));
+        if current == *self.revisions.saved.lock() {
+            return Ok(());
+        }
+
+        // The entries of absent directories stay.
+        let mut entries = self.read_entries(FILE_NAME);
+        entries.extend(current.clone());
+        let written = self.replace_file(FILE_NAME, &checkpoint_file::encode_offsets(&entries));
+        written.inspect_err(|_| self.revisions.on_change())?;
+        *self.revisions.saved.lock() = current;
+        Ok(())
+    }
+
+    /// True if this directory has noted a higher revision of the run that `other` is from.
+    pub(super) fn has_seen_later_revision(&self, other: &LogDirectory) -> bool {
+        let Some([run, revision]) = other.revision_keys() else { return false };
+        let (noted, own) = (self.read_entries(FILE_NAME), other.read_entries(FILE_NAME));
+        noted.get(&run) == own.get(&run) && noted.get(&revision) > own.get(&revision)
+    }
+
+    fn revision_keys(&self) -> Option<[TopicPartition; 2]> {
+        Some([self.entry_key(0)?, self.entry_key(1)?])
+    }
+}
+
+/// The entries that each of `all` has saved about itself.
+fn current_entries(all: &[Arc<LogDirectory>]) -> Entries {
+    let mut entries = Entries::new();
+    for directory in all {
+        let saved = directory.revisions.saved.lock();
+        for key in directory.revision_keys().into_iter().flatten() {
+            entries.extend(saved.get(&key).map(|value| (key, *value)));
+        }
+    }
+    entries
+}

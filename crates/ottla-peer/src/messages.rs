@@ -113,6 +113,9 @@ pub(crate) struct BatchesRequest {
     pub(crate) topic_id: TopicId,
     pub(crate) partition: PartitionIndex,
     pub(crate) from: Offset,
+    /// Asks for an [`ottla_replica::Inventory`] instead. An older node ignores this.
+    #[serde(default)]
+    pub(crate) wants_inventory: bool,
 }
 
 /// The cause for which a message cannot be read.

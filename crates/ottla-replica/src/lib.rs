@@ -15,6 +15,7 @@
 //! - `leader/`: the decisions on high watermark and ISR, without I/O, and serving the fetches of followers.
 //! - `follower/`: appending and truncating as a follower. `set_aside.rs`: the records that it has truncated.
 //! - `fault.rs`: a replica with a full disk or a damaged log. `throttle.rs`: the rate at which replicas catch up.
+//! - `retirement.rs`: what a reassignment needs before it deletes a replica.
 //! - `replicas.rs`: [`Replicas`], the partitions that this node has. `traffic.rs`: counts of the bytes and records appended and read.
 //!
 //! **Architecture invariant:** this crate does not know sockets, wire messages or groups, and never calls the crates above it. A
@@ -37,6 +38,7 @@ mod partition;
 mod queue;
 mod read;
 mod replicas;
+mod retirement;
 mod role;
 mod set_aside;
 mod stream;
@@ -58,7 +60,7 @@ pub use leader::{IsrChange, NotEnoughReplicas};
 pub use log_dir_binding::Durability;
 pub use lookup::{FoundOffset, OffsetLookup};
 pub use mirror::{MirrorEnd, MirrorPosition, Writer};
-pub use ottla_storage::Comparison;
+pub use ottla_storage::{Comparison, Inventory};
 pub use partition::{AppendResult, Partition, ProduceOptions, RequiredAcks};
 pub use read::{Isolation, ReadRequest, ReadResult};
 pub use replicas::Replicas;

@@ -1,5 +1,7 @@
 //! The records that this replica has set aside, until they are in its log again or left to the operator.
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -15,6 +17,8 @@ use crate::{Error, Partition};
 #[derive(Default)]
 pub(crate) struct UnverifiedRecords {
     all: Mutex<Vec<SetAside>>,
+    /// Earlier replicas on this broker, which are only read here.
+    pub(crate) retired: Mutex<BTreeMap<PathBuf, SetAside>>,
 }
 
 impl UnverifiedRecords {
@@ -62,7 +66,8 @@ impl UnverifiedRecords {
 
     /// Set-aside batches from `from` on, if there are any. Blocks.
     pub(crate) fn read(&self, from: Offset, bytes_max: usize) -> Option<Bytes> {
-        let all = self.all.lock().clone();
+        let mut all = self.all.lock().clone();
+        all.extend(self.retired.lock().values().cloned());
         all.iter().find_map(|aside| aside.read(from, bytes_max).ok().filter(|bytes| !bytes.is_empty()))
     }
 }

@@ -66,6 +66,6 @@ pub use reader::{Access, LogReader, Read, ReadPacer, ReadRequest, RecordLocation
 pub use recovery::{Cut, RecoveryReport};
 pub use salvage::{Salvage, SalvageReport};
 pub use set_aside::{
-    Replacement, SetAside, SetAsideReason, StagedLog, Staging, StrayContent, StrayDeletion, StrayReason, StraySource,
-    Verification, delete_stray,
+    Coverage, Inventory, Replacement, RetiredCursor, RetiredReplica, Retirement, SetAside, SetAsideReason, StagedLog,
+    Staging, StrayContent, StrayDeletion, StrayReason, StraySource, Verification, delete_stray,
 };

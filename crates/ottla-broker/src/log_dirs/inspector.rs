@@ -2,15 +2,16 @@
 //!
 //! It reads the disk each time, because an operator may delete a stray directory while the node runs.
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use ottla_base::{Lane, Workers};
+use ottla_base::{Lane, Offset, TopicPartition, Workers};
 use ottla_net::offload;
 use ottla_protocol::findings::{CorruptReplica, Findings, StrayDirectory};
 use ottla_protocol::losses::LostRecords;
 use ottla_replica::Partition;
 use ottla_storage::directory::stray_listing::{self, Stray};
-use ottla_storage::{LogDirectory, StrayReason};
+use ottla_storage::{LogDirectory, RetiredReplica, StrayReason};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -46,7 +47,11 @@ impl Inspector {
             }
             if let Some(replicas) = replicas {
                 let here = replicas.iter().filter(|replica| replica.is_in(&self.directory));
-                let losses = here.clone().flat_map(|replica| losses(replica)).collect();
+                let mut losses =
+                    Vec::from_iter(here.clone().flat_map(|it| lost_records(it.topic_partition(), it.losses())));
+                for retired in RetiredReplica::list(&self.directory).unwrap_or_default() {
+                    losses.extend(lost_records(&retired.retirement().name, retired.losses().unwrap_or_default()));
+                }
                 self.latest.lock().losses = losses;
                 let corrupt = here.filter_map(|replica| corruption(replica)).collect();
                 self.latest.lock().corrupt_replicas = corrupt;
@@ -62,9 +67,8 @@ fn stray_directory(Stray { path, bytes, reason }: Stray) -> StrayDirectory {
     StrayDirectory { name, bytes, reason, is_forgotten }
 }
 
-fn losses(replica: &Partition) -> impl Iterator<Item = LostRecords> {
-    let name = replica.topic_partition();
-    replica.losses().into_iter().map(|it| LostRecords { partition: name.to_string(), from: it.start.0, to: it.end.0 })
+fn lost_records(name: &TopicPartition, losses: Vec<Range<Offset>>) -> impl Iterator<Item = LostRecords> {
+    losses.into_iter().map(|it| LostRecords { partition: name.to_string(), from: it.start.0, to: it.end.0 })
 }
 
 fn corruption(replica: &Partition) -> Option<CorruptReplica> {

@@ -8,7 +8,7 @@ use ottla_metadata::Image;
 pub(crate) enum DeletionReason {
     /// A client has deleted the topic.
     TopicDeleted(Recorded),
-    /// Other brokers have taken the replica's place.
+    /// A new replica has just copied and verified its records.
     Reassigned(Recorded),
     /// A verified copy in another log directory has taken its place.
     Moved,

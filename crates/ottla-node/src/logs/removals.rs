@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use ottla_base::Instant;
 use ottla_storage::disk::remove_tree;
-use ottla_storage::{Deletion, LogDirectory};
+use ottla_storage::{Deletion, LogDirectory, RetiredReplica};
 use parking_lot::Mutex;
 
 use super::DeletionReason;
@@ -23,6 +23,8 @@ pub(crate) enum Removal {
 #[derive(Debug, Default)]
 pub(crate) struct Removals {
     waiting: Mutex<Vec<(Instant, Removal)>>,
+    /// Replicas that have to be verified first, until the verifier takes them.
+    pub(super) retired: Mutex<Vec<(RetiredReplica, bool)>>,
 }
 
 impl Removals {

@@ -118,8 +118,7 @@ fn log_config(topic: &TopicSettings, broker: &BrokerSettings) -> LogConfig {
         index_interval_bytes: topic.index_interval_bytes,
         delete_old_segments: topic.cleanup_policy.delete,
         rewrites_trimmed: topic.redis_stream,
-        // The log start of a capped stream moves with each append, so its followers are often behind.
-        saves_deleted_head: broker.storage.deletion_paused && !topic.redis_stream,
+        saves_deleted_head: broker.storage.deletion_paused,
         retention_ms: topic.retention.map(|span| millis(span).unsigned_abs()),
         retention_bytes: topic.retention_bytes,
         file_delete_delay: topic.file_delete_delay,

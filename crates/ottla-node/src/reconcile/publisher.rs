@@ -258,7 +258,7 @@ impl MetadataPublisher {
                 name,
                 topic_id: topic.topic_id,
                 delay: self.store.config_of(topic).log.file_delete_delay,
-                disposal: Disposal::of(image, recorded, partition, newer.map(Arc::as_ref)),
+                disposal: Disposal::of(self.broker_id(), image, recorded, partition, newer.map(Arc::as_ref)),
             }
         };
         self.store.remove(&Vec::from_iter(assigned.map(end)));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{TopicId, TopicPartition};
+use ottla_base::{BrokerId, LeaderEpoch, TopicId, TopicPartition};
 use ottla_metadata::{Image, Partition as PartitionImage};
 use ottla_replica::Partition;
 use ottla_storage::StrayReason;
@@ -27,11 +27,17 @@ pub(super) struct RemovedReplica {
 pub(super) enum Disposal {
     Delete(DeletionReason),
     SetAside(StrayReason),
+    /// It stays until a remaining replica is verified (`replication/retired.rs`).
+    Retire {
+        /// The last leader epoch, if the replica was in the ISR.
+        in_sync_epoch: Option<LeaderEpoch>,
+    },
 }
 
 impl Disposal {
     /// Decides on a replica of `older`. `newer` is the same partition in `image`, if it still exists.
     pub(super) fn of(
+        broker_id: BrokerId,
         image: &Image,
         recorded: Option<Recorded>,
         older: &PartitionImage,
@@ -43,8 +49,18 @@ impl Disposal {
         if is_adoption(older, newer) || image.is_deletion_paused() {
             return Disposal::SetAside(StrayReason::Reassigned);
         }
-        Disposal::Delete(DeletionReason::Reassigned(recorded))
+        let was_in_sync = older.isr.contains(&broker_id);
+        if was_in_sync && has_fresh_copy(older, newer) {
+            return Disposal::Delete(DeletionReason::Reassigned(recorded));
+        }
+        Disposal::Retire { in_sync_epoch: was_in_sync.then_some(older.leader_epoch) }
     }
+}
+
+/// True if a new replica has just caught up. It has verified each batch as it copied.
+fn has_fresh_copy(older: &PartitionImage, newer: &PartitionImage) -> bool {
+    let is_new = |id| !older.replicas.contains(id) || older.adding.contains(id);
+    older.unclean_epoch == newer.unclean_epoch && newer.isr.iter().any(|id| is_new(id) && !older.isr.contains(id))
 }
 
 impl ReplicaStore {
@@ -53,15 +69,7 @@ impl ReplicaStore {
     pub(super) fn remove(&self, removed: &[RemovedReplica]) {
         let mut moved_folders: Vec<(&Arc<DirectoryLogs>, Removal, Duration)> = Vec::new();
         for replica @ RemovedReplica { name, topic_id, delay, .. } in removed {
-            let is_empty = || !self.logs.all().iter().any(|logs| logs.may_have_records(name));
-            let reason = match replica.disposal {
-                Disposal::Delete(reason) => reason,
-                Disposal::SetAside(StrayReason::Reassigned) if is_empty() => DeletionReason::Empty,
-                Disposal::SetAside(reason) => {
-                    self.set_aside(replica, reason);
-                    continue;
-                }
-            };
+            let Some(reason) = self.keep_if_needed(replica) else { continue };
             let is_reassigned = !matches!(reason, DeletionReason::TopicDeleted(_));
             let holders = self.logs.all().iter().filter(|logs| is_reassigned && logs.holds(name, *topic_id));
             holders.for_each(|logs| logs.keep_cut_files(name));
@@ -94,14 +102,67 @@ impl ReplicaStore {
         }
     }
 
-    fn set_aside(&self, RemovedReplica { name, topic_id, replica, .. }: &RemovedReplica, reason: StrayReason) {
+    /// Sets the replica aside, or returns the reason that permits its deletion.
+    fn keep_if_needed(&self, removed: &RemovedReplica) -> Option<DeletionReason> {
+        let RemovedReplica { name, topic_id, replica, .. } = removed;
+        // The report of a loss is in the replica's directory.
+        let has_losses = replica.as_ref().is_some_and(|replica| !replica.losses().is_empty());
+        let is_empty = || !has_losses && !self.logs.all().iter().any(|logs| logs.may_have_records(name));
+        match removed.disposal {
+            Disposal::Delete(DeletionReason::Reassigned(_)) if has_losses => self.retire(removed, None),
+            Disposal::Delete(reason) => return Some(reason),
+            Disposal::SetAside(StrayReason::Reassigned) | Disposal::Retire { .. } if is_empty() => {
+                return Some(DeletionReason::Empty);
+            }
+            Disposal::SetAside(reason) => self.keep(removed, |logs| logs.set_aside(name, *topic_id, reason)),
+            Disposal::Retire { in_sync_epoch } => self.retire(removed, in_sync_epoch),
+        }
+        None
+    }
+
+    fn retire(&self, removed: &RemovedReplica, in_sync_epoch: Option<LeaderEpoch>) {
+        self.keep(removed, |logs| {
+            logs.retire_replica(match &removed.replica {
+                Some(replica) => replica.retirement(in_sync_epoch),
+                None => logs.checkpointed_retirement(&removed.name, removed.topic_id, in_sync_epoch),
+            })
+        });
+    }
+
+    fn keep(
+        &self,
+        RemovedReplica { name, replica, .. }: &RemovedReplica,
+        rename: impl Fn(&DirectoryLogs) -> anyhow::Result<()>,
+    ) {
         for logs in self.logs.all() {
             if let Some(replica) = replica {
                 logs.sync_stopped(replica);
             }
-            if let Err(error) = logs.set_aside(name, *topic_id, reason) {
+            if let Err(error) = rename(logs) {
                 tracing::error!(code = "stray-partition", partition = %name, %error, "failed to set a replica aside");
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn partition(replicas: &[i32], isr: &[i32], adding: &[i32]) -> PartitionImage {
+        let [replicas, isr, adding] =
+            [replicas, isr, adding].map(|ids| Vec::from_iter(ids.iter().copied().map(BrokerId)));
+        PartitionImage { adding, ..PartitionImage::new(replicas, Vec::new(), isr) }
+    }
+
+    #[test]
+    fn only_a_new_replica_that_has_just_caught_up_is_a_fresh_copy() {
+        let moved = partition(&[2], &[2], &[]);
+        assert!(has_fresh_copy(&partition(&[2, 1], &[1], &[2]), &moved));
+        assert!(has_fresh_copy(&partition(&[1], &[1], &[]), &moved), "images were skipped");
+        assert!(!has_fresh_copy(&partition(&[1, 2], &[1, 2], &[]), &moved), "it shrank");
+        assert!(!has_fresh_copy(&partition(&[1, 2], &[1], &[]), &moved), "an old follower caught up");
+        assert!(!has_fresh_copy(&partition(&[1, 3, 2], &[1, 2], &[1, 3]), &moved), "it was cancelled");
+        assert!(!has_fresh_copy(&partition(&[2, 3, 1], &[1, 2], &[2, 3]), &moved), "the copy may be old");
     }
 }

@@ -4,10 +4,14 @@
 //! - `replica_monitor.rs`: [`ReplicaMonitor`], which repairs corrupt replicas, and takes failed ones out of the ISR.
 //! - `repair_queue.rs`: the order and the deadlines of those repairs.
 //! - `scrub.rs`: the slow read of all replicas that finds corruption.
+//! - `set_aside.rs`: deletes set-aside records that the log has again.
+//! - `retired.rs`: deletes reassigned replicas once another one is verified. `remaining_replicas.rs`: its requests.
 
 mod isr;
+mod remaining_replicas;
 mod repair_queue;
 mod replica_monitor;
+mod retired;
 mod scrub;
 mod set_aside;
 

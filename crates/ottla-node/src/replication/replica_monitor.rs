@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use ottla_base::{BrokerEpoch, BrokerId, PartitionEpoch, PartitionIndex, TopicId};
 use ottla_controller::Answer;
 use ottla_metadata::{Image, ReplicaFault, ResignReplicas, Resignation};
@@ -17,7 +18,9 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::ReplicationService;
+use super::remaining_replicas::RemainingReplicas;
 use super::repair_queue::RepairQueue;
+use super::retired::RetiredVerifier;
 use super::scrub::Scrub;
 use super::set_aside::SetAsideVerifier;
 use crate::lifecycle::NodeContext;
@@ -59,6 +62,20 @@ impl ReplicaMonitor {
         publisher: Arc<MetadataPublisher>,
         broker_epoch: BrokerEpoch,
     ) {
+        let retired = replication.repairs(context, quorum, broker_epoch).map(|repairs| RetiredVerifier {
+            logs: storage.logs.clone(),
+            remaining: RemainingReplicas {
+                broker_id: context.node_id,
+                replicas: storage.replicas.clone(),
+                repairs,
+                transport: replication.transport.clone(),
+                scope: replication.scope.clone(),
+            },
+            published: publisher.published(),
+            defaults: quorum.defaults.clone(),
+            settings: context.live_settings.clone(),
+            workers: context.environment.workers.clone(),
+        });
         let monitor = ReplicaMonitor {
             broker_id: context.node_id,
             broker_epoch,
@@ -80,10 +97,10 @@ impl ReplicaMonitor {
                 workers: context.environment.workers.clone(),
             },
         };
-        context.scope.spawn(monitor.run());
+        context.scope.spawn(monitor.run(retired));
     }
 
-    async fn run(self) {
+    async fn run(self, retired: Option<RetiredVerifier>) {
         let has_others = self.quorum.images().wait_for(|image| image.brokers.iter().count() > 1).await.is_ok();
         if has_others {
             tokio::join!(
@@ -91,6 +108,7 @@ impl ReplicaMonitor {
                 self.repair_corrupt_replicas(),
                 self.age_records(),
                 self.set_aside.run(),
+                OptionFuture::from(retired.map(RetiredVerifier::run)),
                 self.scrub.run()
             );
         }

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_base::{BrokerEpoch, BrokerId, Lane, Workers};
+use ottla_base::{BrokerEpoch, BrokerId, Lane, Offset, PartitionIndex, TopicId, Workers};
 use ottla_metadata::Image;
 use ottla_net::transport::Endpoint;
 use ottla_net::{offload, timer};
-use ottla_replica::{Comparison, Partition};
+use ottla_replica::{Comparison, Inventory, Partition};
 
 use super::progress::Leading;
 use crate::messages::{BatchesRequest, REPLICA_BATCHES, decode_batches, to_json};
@@ -39,14 +39,32 @@ impl Repairs {
     /// Tries `sources` one after the other. Returns true once the corruption that `replica` has found is repaired.
     pub async fn repair(&self, replica: &Arc<Partition>, image: &Image, sources: &[BrokerId]) -> bool {
         for source in sources {
-            let broker = image.brokers.get(*source).filter(|broker| !broker.fenced);
-            let Some(listener) = broker.and_then(|broker| broker.listener(&self.listener)) else { continue };
-            self.connections.set_broker_address(*source, Endpoint::new(&listener.host, listener.port));
-            if self.repair_from(replica, *source).await.is_some() {
+            if self.locate(image, *source).is_some() && self.repair_from(replica, *source).await.is_some() {
                 return true;
             }
         }
         false
+    }
+
+    /// Has `source` verify some of its batches from `from` on. `None` if it does not respond.
+    pub async fn inventory(
+        &self,
+        image: &Image,
+        source: BrokerId,
+        (topic_id, partition): (TopicId, PartitionIndex),
+        from: Offset,
+    ) -> Option<Inventory> {
+        self.locate(image, source)?;
+        let (broker_epoch, proof) = (self.broker_epoch, self.connections.follower_proof(self.broker_epoch)?);
+        let request = BatchesRequest { broker_epoch, proof, topic_id, partition, from, wants_inventory: true };
+        self.fetch(source, &request, timer::now() + SOURCE_TIME_MAX).await.map(Inventory::decode)
+    }
+
+    /// Gives the connections the address of `source`. `None` if it is offline.
+    fn locate(&self, image: &Image, source: BrokerId) -> Option<()> {
+        let listener = image.brokers.get(source).filter(|broker| !broker.fenced)?.listener(&self.listener)?;
+        self.connections.set_broker_address(source, Endpoint::new(&listener.host, listener.port));
+        Some(())
     }
 
     async fn repair_from(&self, replica: &Arc<Partition>, source: BrokerId) -> Option<()> {
@@ -60,6 +78,7 @@ impl Repairs {
                 topic_id: replica.topic_id(),
                 partition: replica.topic_partition().partition,
                 from: repair.next_offset(),
+                wants_inventory: false,
             };
             let records = self.fetch(source, &request, deadline).await?;
             let compare = move || repair.compare(records).map(|comparison| (repair, comparison));
@@ -97,8 +116,12 @@ impl Repairs {
 impl Leading {
     /// The batches that `request` asks for. Empty if this node has none that are sound.
     pub(crate) async fn read_batches(&self, image: &Image, request: &BatchesRequest) -> Bytes {
-        let Some(replica) = self.replica(image, request.topic_id, request.partition) else { return Bytes::new() };
-        let from = request.from;
+        let (replica, from) = (self.replica(image, request.topic_id, request.partition), request.from);
+        if request.wants_inventory {
+            let verify = move || replica.map_or(Inventory::Unreadable, |replica| replica.inventory(from)).encode();
+            return offload(&*self.workers, Lane::ColdRead, verify).await;
+        }
+        let Some(replica) = replica else { return Bytes::new() };
         offload(&*self.workers, Lane::ColdRead, move || replica.read_for_repair(from, RESPONSE_BYTES)).await
     }
 }

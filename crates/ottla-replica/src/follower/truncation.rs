@@ -90,8 +90,10 @@ impl Partition {
         now: Timestamp,
     ) -> ottla_storage::Result<()> {
         let was_passed_over = state.has_missed_unclean_election();
+        // While deletion is paused, only clients move the log start of a leader that this replica already follows.
+        let is_aligned = matches!(&state.replica_role, ReplicaRole::Follow(following) if following.is_aligned);
         if let Truncation::Restart(leader_log_start) = truncation
-            && (state.log.config().saves_deleted_head || was_passed_over)
+            && ((state.log.config().saves_deleted_head && !is_aligned) || was_passed_over)
         {
             self.save_deleted_head(&mut state.log, leader_log_start, now)?;
         }

@@ -47,17 +47,25 @@ impl LogDirectory {
     pub fn keep_cut_files(&self, partition: &TopicPartition, entropy: &dyn Entropy) -> crate::Result<()> {
         let disk = &**self.disk();
         let directory = self.partition_path(partition);
-        for path in stray_listing::files(disk, &directory)?.iter().filter(|path| stray_listing::is_cut_file(path)) {
-            let file = disk.open(path, Open::Read)?;
-            let at = stray_listing::base_offset(path).unwrap_or_default();
-            if find_whole_batch(&*file, 0..file.len()?, at)?.is_some() {
-                let stray = self.path().join(PartitionFolder::stray_name(partition, entropy));
-                ensure_dir(disk, &stray)?;
-                return Ok(copy_all(disk, &directory, &stray)?);
-            }
+        if have_intact_batch(disk, &directory)? {
+            let stray = self.path().join(PartitionFolder::stray_name(partition, entropy));
+            ensure_dir(disk, &stray)?;
+            copy_all(disk, &directory, &stray)?;
         }
         Ok(())
     }
+}
+
+/// True if one of the files in `directory` has an intact batch.
+pub(super) fn have_intact_batch(disk: &dyn Disk, directory: &Path) -> crate::Result<bool> {
+    for path in stray_listing::files(disk, directory)?.iter().filter(|path| stray_listing::is_cut_file(path)) {
+        let file = disk.open(path, Open::Read)?;
+        let at = stray_listing::base_offset(path).unwrap_or_default();
+        if find_whole_batch(&*file, 0..file.len()?, at)?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Removes the files that began below `offset`.

@@ -10,10 +10,12 @@
 //! `log/preserve.rs` writes the directory, and `verify.rs` deletes the files whose records are in the log again.
 //! `cut_files.rs` keeps the records that were not known to be acknowledged.
 //! `replicas.rs` sets whole replicas aside, and `adoption/` makes a log of any of these again.
+//! `retired/` holds a reassigned replica until a remaining one is verified.
 
 mod adoption;
 pub(crate) mod cut_files;
 mod replicas;
+mod retired;
 mod verify;
 
 use std::fmt;
@@ -31,6 +33,7 @@ use crate::segment::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
 
 pub use adoption::{StagedLog, Staging, StrayContent, StraySource};
 pub use replicas::{StrayDeletion, StrayReason, delete_stray};
+pub use retired::{Coverage, Inventory, RetiredCursor, RetiredReplica, Retirement};
 pub use verify::{Replacement, Verification};
 
 pub(crate) const REASON: &str = "reason";

@@ -20,6 +20,8 @@ pub enum StrayReason {
     Reassigned,
     /// An adoption has replaced it, and it may have taken records until then.
     Replaced,
+    /// It was reassigned, and no remaining replica has its records intact.
+    LastIntact,
 }
 
 impl StrayReason {
@@ -29,6 +31,10 @@ impl StrayReason {
             StrayReason::Forgotten => "a replica that the recovered or restored metadata does not have",
             StrayReason::Reassigned => "a replica that was reassigned after a recovery, a restore or an adoption",
             StrayReason::Replaced => "a replica that an adoption has replaced",
+            StrayReason::LastIntact => {
+                "a reassigned replica whose records no remaining one has intact; to repair corruption, add \
+                 this broker again with `ottla partition reassign`"
+            }
         }
     }
 }
@@ -40,6 +46,8 @@ pub enum StrayDeletion {
     VerifiedCopy,
     /// It was staged for an adoption, and its source has been staged again.
     Restaged,
+    /// It is a retired replica, and a client has deleted its topic.
+    TopicDeleted,
     /// An operator has asked for it.
     Operator,
 }

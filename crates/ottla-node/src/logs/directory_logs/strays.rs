@@ -1,12 +1,15 @@
 //! Sets replicas aside, and installs the logs that an adoption has staged.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use ottla_base::{Offset, TopicId, TopicPartition};
+use ottla_base::{LeaderEpoch, Offset, TopicId, TopicPartition};
 use ottla_replica::Partition;
 use ottla_storage::directory::stray_listing;
-use ottla_storage::{Checkpoint, DirectoryFailure, StagedLog, StrayReason, disk, read_topic_id};
+use ottla_storage::{
+    Checkpoint, DirectoryFailure, Log, RetiredReplica, Retirement, StagedLog, StrayReason, disk, read_topic_id,
+};
 
 use super::DirectoryLogs;
 use crate::logs::{DeletionReason, Removal};
@@ -29,8 +32,7 @@ impl DirectoryLogs {
         }
         let unclaimed = std::mem::take(&mut *self.unclaimed.lock());
         for (topic_partition, found) in unclaimed {
-            drop(found);
-            if let Err(error) = self.move_to_stray(&topic_partition, self.reason_of_unknown()) {
+            if let Err(error) = self.set_unclaimed_aside(&topic_partition, found.log) {
                 tracing::error!(
                     code = "stray-partition",
                     partition = %topic_partition,
@@ -39,6 +41,65 @@ impl DirectoryLogs {
                 );
             }
         }
+    }
+
+    fn set_unclaimed_aside(&self, name: &TopicPartition, log: Log) -> disk::Result<()> {
+        let (topic_id, last_epoch) = (log.topic_id(), log.epoch_at(log.log_end_offset() + -1));
+        drop(log);
+        let reason = self.reason_of_unknown();
+        let Some(topic_id) = topic_id.filter(|_| reason.is_none()) else { return self.move_to_stray(name, reason) };
+        // It may have been reassigned while the broker was down.
+        let retirement = self.checkpointed_retirement(name, topic_id, last_epoch);
+        let path = self.move_retired(retirement, false)?;
+        warn_of_stray(name, &path, None);
+        Ok(())
+    }
+
+    /// The state of a replica that is not open.
+    pub(crate) fn checkpointed_retirement(
+        &self,
+        name: &TopicPartition,
+        topic_id: TopicId,
+        last_epoch: Option<LeaderEpoch>,
+    ) -> Retirement {
+        let [start, end] =
+            [Checkpoint::LogStartOffset, Checkpoint::HighWatermark].map(|it| self.checkpoints.get(it, name));
+        let leader_epoch = last_epoch.unwrap_or(LeaderEpoch::NONE);
+        Retirement { name: name.clone(), topic_id, acknowledged: start..end, leader_epoch, was_in_sync: false }
+    }
+
+    /// Holds the directory of a stopped replica, if it is here, until a remaining replica is verified. After an error it
+    /// stays for the next start.
+    pub(crate) fn retire_replica(&self, retirement: Retirement) -> anyhow::Result<()> {
+        let name = retirement.name.clone();
+        if self.has_directory(&name, retirement.topic_id)? {
+            let moved = self.move_retired(retirement, true);
+            self.claimed.lock().remove(&name);
+            let path = moved?;
+            tracing::info!(partition = %name, path = %path.display(), "holding reassigned replica until another one is verified");
+        }
+        Ok(())
+    }
+
+    /// The replicas that were retired since the last call, each with true if the metadata had its partition then.
+    pub(crate) fn take_retired(&self) -> Vec<(RetiredReplica, bool)> {
+        std::mem::take(&mut *self.removals.retired.lock())
+    }
+
+    fn move_retired(&self, retirement: Retirement, is_known: bool) -> disk::Result<PathBuf> {
+        let path = self.rename_to_stray(&retirement.name, retirement.acknowledged.start, None)?;
+        let retired = RetiredReplica::create(self.directory.clone(), path.clone(), retirement);
+        self.removals.retired.lock().push((retired, is_known));
+        Ok(path)
+    }
+
+    /// True if this log directory is online and has the partition, open or not.
+    fn has_directory(&self, name: &TopicPartition, topic_id: TopicId) -> anyhow::Result<bool> {
+        if self.directory.health().failure().is_some() {
+            return Ok(false);
+        }
+        let folder = self.directory.partition_path(name);
+        Ok(self.holds(name, topic_id) || read_topic_id(&**self.directory.disk(), &folder)? == Some(topic_id))
     }
 
     /// Sets the unclaimed log called `name` aside if it is of another topic and has taken the place of the checkpointed
@@ -65,11 +126,7 @@ impl DirectoryLogs {
         topic_id: TopicId,
         reason: StrayReason,
     ) -> anyhow::Result<()> {
-        let folder = self.directory.partition_path(name);
-        if self.directory.health().failure().is_some() {
-            return Ok(());
-        }
-        if self.holds(name, topic_id) || read_topic_id(&**self.directory.disk(), &folder)? == Some(topic_id) {
+        if self.has_directory(name, topic_id)? {
             let moved = self.move_to_stray(name, Some(reason));
             self.claimed.lock().remove(name);
             moved?;
@@ -139,16 +196,29 @@ impl DirectoryLogs {
 
     pub(super) fn move_to_stray(&self, name: &TopicPartition, reason: Option<StrayReason>) -> disk::Result<()> {
         let log_start_offset = self.checkpoints.get(Checkpoint::LogStartOffset, name);
-        let moved = self.directory.set_replica_aside(name, log_start_offset, reason, &*self.entropy);
-        self.checkpoints.set_unopened(name, moved.is_err());
-        let aside = moved?;
-        tracing::warn!(
-            code = "stray-partition",
-            partition = %name,
-            path = %aside.display(),
-            reason = reason.map(StrayReason::text),
-            "renamed partition directory to stray: the metadata has no such replica on this broker"
-        );
+        let path = self.rename_to_stray(name, log_start_offset, reason)?;
+        warn_of_stray(name, &path, reason);
         Ok(())
     }
+
+    fn rename_to_stray(
+        &self,
+        name: &TopicPartition,
+        log_start_offset: Offset,
+        reason: Option<StrayReason>,
+    ) -> disk::Result<PathBuf> {
+        let moved = self.directory.set_replica_aside(name, log_start_offset, reason, &*self.entropy);
+        self.checkpoints.set_unopened(name, moved.is_err());
+        moved
+    }
+}
+
+fn warn_of_stray(name: &TopicPartition, path: &Path, reason: Option<StrayReason>) {
+    tracing::warn!(
+        code = "stray-partition",
+        partition = %name,
+        path = %path.display(),
+        reason = reason.map(StrayReason::text),
+        "renamed partition directory to stray: the metadata has no such replica on this broker"
+    );
 }

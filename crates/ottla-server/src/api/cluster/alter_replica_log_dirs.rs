@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use ottla_base::{Lane, PartitionIndex};
+use ottla_base::{Lane, PartitionIndex, TopicPartition};
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
@@ -21,6 +21,7 @@ use ottla_protocol::messages::alter_replica_log_dirs_response::{
 };
 use ottla_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
 use ottla_storage::LogDirectory;
+use ottla_storage::RetiredReplica;
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
@@ -53,15 +54,23 @@ fn handle(
 
 fn acknowledge(broker: &Broker, request: &AcknowledgeLosses, principal: &str) -> AcknowledgedLosses {
     let mut response = AcknowledgedLosses::default();
-    for replica in broker.partitions.replicas().all().iter().filter(|replica| !replica.losses().is_empty()) {
-        let partition = replica.topic_partition().to_string();
-        if !request.partitions.contains(&partition) {
-            continue;
+    let is_named = |name: &TopicPartition| request.partitions.contains(&name.to_string());
+    let mut results = Vec::new();
+    for replica in broker.partitions.replicas().all() {
+        if !replica.losses().is_empty() && is_named(replica.topic_partition()) {
+            results.push((replica.topic_partition().to_string(), replica.acknowledge_losses().map_err(Failure::from)));
         }
-        let losses = match replica.acknowledge_losses() {
-            Ok(losses) => losses,
-            Err(error) => return AcknowledgedLosses { error_code: Failure::from(error).code.code(), ..response },
-        };
+    }
+    let online = broker.log_dirs.all().iter().filter(|directory| directory.health().failure().is_none());
+    for retired in online.flat_map(|directory| RetiredReplica::list(directory).unwrap_or_default()) {
+        let name = &retired.retirement().name;
+        if is_named(name) {
+            results.push((name.to_string(), retired.acknowledge_losses().map_err(Failure::from)));
+        }
+    }
+
+    for (partition, result) in results {
+        let losses = result.inspect_err(|failure| response.error_code = failure.code.code()).unwrap_or_default();
         for (from, to) in losses.into_iter().map(|lost| (lost.start.0, lost.end.0)) {
             tracing::info!(%partition, from, to, principal, "acknowledged the loss of records");
             response.losses.push(LostRecords { partition: partition.clone(), from, to });

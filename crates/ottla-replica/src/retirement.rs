@@ -1,0 +1,49 @@
+//! The part of a partition in the verification of a [retired replica](ottla_storage::RetiredReplica).
+
+use std::path::Path;
+
+use ottla_base::{LeaderEpoch, Offset};
+use ottla_storage::{Inventory, Retirement, SetAside};
+
+use crate::Partition;
+
+/// The bytes that are verified for one inventory.
+const INVENTORY_BYTES: usize = 1 << 20;
+
+impl Partition {
+    /// The state of this stopped replica. `in_sync_epoch` is the last leader epoch, if it was in the ISR.
+    pub fn retirement(&self, in_sync_epoch: Option<LeaderEpoch>) -> Retirement {
+        let state = self.lock();
+        Retirement {
+            name: self.topic_partition().clone(),
+            topic_id: self.topic_id(),
+            acknowledged: state.log.log_start_offset()..state.acknowledged_end(),
+            leader_epoch: in_sync_epoch.or(state.epoch_before(state.log.log_end_offset())).unwrap_or(LeaderEpoch::NONE),
+            was_in_sync: in_sync_epoch.is_some(),
+        }
+    }
+
+    /// Verifies some batches from `from` on. Corruption that this finds is repaired like any other. Blocks.
+    pub fn inventory(&self, from: Offset) -> Inventory {
+        let read = self.log().inventory(from, INVENTORY_BYTES).map_err(|error| self.on_read_error(from, error));
+        let mut inventory = read.unwrap_or(Inventory::Unreadable);
+        // The gap of a loss must not pass for compaction.
+        if self.config().rules.is_compacted
+            && let Inventory::Intact(headers) = &mut inventory
+            && let Some(lost_from) = self.losses().iter().filter(|lost| lost.end > from).map(|lost| lost.start).min()
+        {
+            headers.retain(|header| header.base_offset < lost_from);
+        }
+        inventory
+    }
+
+    /// Offers the records of this broker's retired replica for the repair of other replicas.
+    pub fn add_repair_source(&self, records: SetAside) {
+        self.set_aside.retired.lock().insert(records.path().to_owned(), records);
+    }
+
+    /// Undoes [`Partition::add_repair_source`].
+    pub fn remove_repair_source(&self, path: &Path) {
+        self.set_aside.retired.lock().remove(path);
+    }
+}

@@ -111,7 +111,7 @@ pub trait Disk: Send + Sync + fmt::Debug {
     fn sync_dir(&self, directory: &Path) -> Result<()>;
 
     /// Locks the file at `path` against all other processes and callers, until the lock is dropped or the process ends. Creates the file if
-    /// it is missing, and writes the process id to it.
+    /// it is missing, and writes the process id to it. A folder has at most one such file.
     fn lock(&self, path: &Path) -> std::result::Result<Box<dyn Lock>, LockError>;
 
     /// Returns a handle of the file system that contains `directory`. Open it before writing: a sync reports only the errors of writes

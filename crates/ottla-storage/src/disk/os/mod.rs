@@ -140,13 +140,14 @@ impl Disk for OsDisk {
         if !call("lock", path, try_lock)? {
             return Err(LockError::Held { process_id: holder(&file) });
         }
+        let folder = lock_folder_of(path)?;
         let id = std::process::id().to_string();
         let written = call("write lock", path, || file.set_len(0).and_then(|()| file.write_all_at(id.as_bytes(), 0)));
         match written {
             // A full disk must not keep the broker from starting. The process id only helps the user of a process that finds the lock
             // taken.
             Err(error) if !error.is_no_space() => Err(error.into()),
-            _ => Ok(Box::new(OsLock { _file: file })),
+            _ => Ok(Box::new(OsLock { _folder: folder, _file: file })),
         }
     }
 
@@ -158,6 +159,16 @@ impl Disk for OsDisk {
         let device = call("stat", directory, || folder.metadata())?.dev();
         let is_in_memory = kind as u64 == TMPFS;
         Ok(Arc::new(OsFileSystem { folder, device, path: directory.into(), can_sync: can_sync.into(), is_in_memory }))
+    }
+}
+
+/// Locks the folder too, because an operator may take the lock file for stale and remove it. `None` where folders cannot
+/// be locked.
+fn lock_folder_of(path: &Path) -> std::result::Result<Option<fs::File>, LockError> {
+    let Some(Ok(folder)) = path.parent().map(fs::File::open) else { return Ok(None) };
+    match rustix::fs::flock(&folder, FlockOperation::NonBlockingLockExclusive) {
+        Err(Errno::WOULDBLOCK) => Err(LockError::Held { process_id: None }),
+        locked => Ok(locked.ok().map(|()| folder)),
     }
 }
 
@@ -201,6 +212,7 @@ fn holder(file: &fs::File) -> Option<u32> {
 
 #[derive(Debug)]
 struct OsLock {
+    _folder: Option<fs::File>,
     /// Closing the file releases the lock.
     _file: fs::File,
 }

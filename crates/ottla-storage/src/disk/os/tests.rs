@@ -242,3 +242,12 @@ fn only_a_tmpfs_counts_as_memory() {
     let is_in_memory = |path| OsDisk.file_system(Path::new(path)).expect("Linux has it").is_in_memory();
     assert_eq!(["/dev/shm", "/proc"].map(is_in_memory), [true, false]);
 }
+
+#[test]
+fn a_lock_outlasts_the_removal_of_its_file() {
+    let folder = folder();
+    let path = folder.path().join(".lock");
+    let _lock = OsDisk.lock(&path).expect("it is free");
+    OsDisk.remove_file(&path).expect("it exists");
+    assert!(matches!(OsDisk.lock(&path), Err(LockError::Held { .. })));
+}

@@ -119,7 +119,7 @@ impl ReplicaStore {
         let now = self.clock.wall();
         let mut history = prepare_claim(logs, name, topic_id, expected)?;
         let mut found = logs.claim(name, topic_id, &config.log)?;
-        while found.log.correct_gaps(&found.recovered, history.redundancy, now).inspect_err(give_up)? {
+        while found.log.correct_gaps(&found.recovered, history.redundancy).inspect_err(give_up)? {
             drop(found);
             logs.leave_unopened(name);
             found = logs.claim(name, topic_id, &config.log)?;

@@ -130,6 +130,15 @@ impl Log {
         Ok(appended)
     }
 
+    /// Appends a marker that begins at the log end offset, without checks and without a roll.
+    pub(super) fn append_to_active(&mut self, batch: &Batch) -> Result<()> {
+        let bytes = batch.bytes();
+        let (marker, slices) = (EndTxnMarker::of(batch).ok(), [IoSlice::new(&bytes)]);
+        self.write_batch(batch.header(), marker, &slices)?;
+        self.publish_batch(batch.header(), marker, &slices);
+        Ok(())
+    }
+
     /// Appends `batch`, with which `bytes` begin. Returns the number of bytes that it has written; the caller publishes
     /// the further batches among them.
     fn append_in_place(&mut self, batch: &Batch, bytes: &Bytes, now: Timestamp) -> Result<usize> {

@@ -68,6 +68,10 @@ impl Log {
         high_watermark: Offset,
         options: CompactionOptions,
     ) -> Result<Option<Compaction>> {
+        // Compaction would erase the records of a transaction that was aborted on a guess.
+        if self.config.compaction.is_some() && self.losses().iter().any(|it| self.has_restored_marker_at(it.start)) {
+            return Ok(None);
+        }
         let Some(token) = FileToken::try_acquire(self) else { return Ok(None) };
         let Some(config) = self.config.compaction else { return self.plan_rewrite(token, high_watermark, &options) };
         let mut segments = self.cleanable_segments(high_watermark, config.lag_ms_min, options.now)?;

@@ -8,12 +8,15 @@
 //! ```
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset};
 
 use super::{Condition, Log};
+use crate::disk::File;
 use crate::error::Result;
 use crate::formats::loss_marker::{Loss, LossState};
+use crate::segment::batch_walk::LocatedBatch;
 use crate::segment::segments_from;
 
 /// The loss of a log whose checkpoints are missing with it, so that its offsets are unknown.
@@ -61,6 +64,7 @@ impl Log {
             return Ok(false);
         }
         let before = self.losses.clone();
+        self.end_transactions_in_gaps()?;
         let elected_end = unclean_epoch.map(|epoch| self.end_offset_before(epoch));
         self.update_losses(|log, loss| match (loss.state, elected_end) {
             (LossState::Pending, Some(end)) if end < loss.offsets.end => Some(LossState::Truncated),
@@ -103,20 +107,28 @@ impl Log {
                 LossState::Pending | LossState::Salvaged | LossState::Truncated => false,
                 LossState::Gap | LossState::Acknowledged if rest.is_empty() => *state == LossState::Acknowledged,
                 LossState::Gap | LossState::Acknowledged => {
-                    log.has_batch_at(rest.start) && log.has_batch_at(rest.end + -1)
+                    log.has_original_batch_at(rest.start) && log.has_original_batch_at(rest.end + -1)
                 }
             };
             (!is_over).then_some(*state)
         })
     }
 
-    /// False after an error too.
-    fn has_batch_at(&self, offset: Offset) -> bool {
+    /// True if `offset` has a batch that is no restored marker. False after an error too.
+    pub(super) fn has_original_batch_at(&self, offset: Offset) -> bool {
+        self.batch_at(offset).is_some() && !self.has_restored_marker_at(offset)
+    }
+
+    /// The batch that contains `offset`, and its file. `None` after an error too.
+    pub(super) fn batch_at(&self, offset: Offset) -> Option<(Arc<dyn File>, LocatedBatch)> {
+        if offset >= self.log_end_offset() {
+            return None;
+        }
         let segments = self.segments();
         let segment = &segments_from(&segments, offset)[0];
-        let Ok(file) = segment.file(self.disk(), &self.environment.segment_cache) else { return false };
-        offset < self.log_end_offset()
-            && matches!(segment.find(self.disk(), &file, offset), Ok(Some(found)) if found.header.base_offset <= offset)
+        let file = segment.file(self.disk(), &self.environment.segment_cache).ok()?;
+        let found = segment.find(self.disk(), &file, offset).ok()??;
+        (found.header.base_offset <= offset).then_some((file, found))
     }
 
     /// Gives each loss the state that `decide` returns, or forgets it. The next flush makes that durable.

@@ -33,7 +33,10 @@ impl Log {
         self.set_cut_end_aside()?;
 
         // Even after a clean shutdown, other replicas may have gone further.
-        self.append_empty_batches(known_end.min(end + GAP_MAX) + OFFSETS_SKIPPED, epoch, now)?;
+        let skipped_end = known_end.min(end + GAP_MAX) + OFFSETS_SKIPPED;
+        self.end_transactions_in_gaps()?;
+        self.end_transactions_before(skipped_end, epoch)?;
+        self.append_empty_batches(skipped_end, epoch, now)?;
         self.sync_now()
     }
 
@@ -64,6 +67,8 @@ impl Log {
     /// Begins a segment at `offset`, so that the missing files fit in before it if they turn up.
     fn skip_to(&mut self, offset: Offset, now: Timestamp) -> Result<()> {
         self.roll(now)?;
+        self.end_transactions_before(offset, self.epochs.latest().unwrap_or(LeaderEpoch(0)))?;
+        self.seal_active()?;
         self.write_indexes(true)?;
         self.sync_now()?;
         let active_end = offset.min(self.log_end_offset() + SPAN_MAX);
@@ -71,7 +76,7 @@ impl Log {
         segments.extend(self.create_empty_segments(active_end..offset)?);
         segments.push(Arc::new(Segment::create(self.disk(), self.directory.clone(), offset)?));
         self.disk().sync_dir(&self.directory)?;
-        self.active.publish(Published { end_offset: active_end, size: 0 });
+        self.active.publish(Published { end_offset: active_end, ..self.active.published() });
         self.publish_segments(segments);
         self.shared.log_end_offset.set(offset);
         self.shared.durable_offset.set(offset);

@@ -64,13 +64,7 @@ impl Log {
     pub fn find_losses(&mut self, recovered: &mut RecoveryReport, history: LogHistory, now: Timestamp) -> Result<()> {
         self.remove_orphaned_txn_indexes()?;
         self.forget_filled_gaps()?;
-        // Unlike ours, Kafka's compaction removes the last batches of segments.
-        let is_from_kafka = matches!(self.head, Head::Unmarked { .. }) && !self.journaling.has_marker();
-        if is_from_kafka
-            && self.config.compaction.is_some()
-            && self.compacted.first_dirty <= Offset::ZERO
-            && !recovered.created
-        {
+        if self.is_compacted_by_kafka() && !recovered.created {
             recovered.missing.iter().try_for_each(|gap| self.add_loss(gap.clone(), LossState::Acknowledged))?;
         }
         let start = history.log_start_offset.unwrap_or_default();
@@ -109,6 +103,12 @@ impl Log {
             state => Some(state),
         })?;
         self.sync_now()
+    }
+
+    /// True at the first start on a compacted log of Kafka. Unlike ours, its compaction leaves gaps between segments.
+    pub(super) fn is_compacted_by_kafka(&self) -> bool {
+        let is_from_kafka = matches!(self.head, Head::Unmarked { .. }) && !self.journaling.has_marker();
+        is_from_kafka && self.config.compaction.is_some() && self.compacted.first_dirty <= Offset::ZERO
     }
 
     /// Makes the log begin with a gap, durably, if its first segment is above the log start offset that was decided.

@@ -12,7 +12,7 @@
 //! Its operations are in `append.rs`, `durability.rs` (flushes), `closing.rs`, `truncate.rs`, `preserve.rs` (keeping
 //! truncated records), `damage.rs`, `compact.rs`, `future.rs` (moving to another directory) and `clean/retention.rs`.
 //! `reasons.rs` lists what permits them to erase records. `gaps.rs`, `missing.rs`, `lost_end.rs` and `losses.rs` handle
-//! missing files.
+//! missing files, `lost_markers.rs` and `returned_files.rs` their transactions.
 //! `confirmed_start.rs` keeps a log start offset that may be another log's from erasing any.
 //!
 //! [`Integrity`], [`Journaling`], [`Checkpoints`], [`SegmentAge`] and [`DirtyFiles`] each own a part of its state.
@@ -33,11 +33,13 @@ mod gaps;
 mod journaling;
 mod losses;
 mod lost_end;
+mod lost_markers;
 mod missing;
 mod outline;
 mod preserve;
 mod reasons;
 mod repair;
+mod returned_files;
 mod segment_age;
 #[cfg(test)]
 mod tests;
@@ -67,6 +69,7 @@ use crate::log::checkpoints::Checkpoints;
 use crate::log::condition::Integrity;
 use crate::log::epochs::LeaderEpochs;
 use crate::log::journaling::Journaling;
+use crate::log::lost_markers::LostMarkers;
 use crate::log::segment_age::SegmentAge;
 use crate::producers::snapshot_file;
 use crate::producers::{ActiveProducer, Producers};
@@ -141,6 +144,7 @@ pub struct Log {
     /// See [`Restored::named_end`].
     named_end: Offset,
     losses: Vec<Loss>,
+    lost_markers: LostMarkers,
 }
 
 impl Log {
@@ -252,6 +256,7 @@ impl Log {
             head,
             named_end: restored.named_end,
             losses,
+            lost_markers: LostMarkers::default(),
         };
         if recovered.cut.is_some() || is_new || !log.journaling.admits(log.active.base_offset()) {
             log.leave_journal()?;

@@ -7,6 +7,8 @@
 //! Source: Kafka `ProducerStateManager`, `ProducerAppendInfo`, `ProducerStateEntry`.
 
 mod active;
+pub(crate) mod interrupted;
+pub(crate) mod replay;
 mod snapshot;
 pub(crate) mod snapshot_file;
 

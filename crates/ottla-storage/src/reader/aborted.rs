@@ -7,19 +7,14 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use ottla_base::Offset;
-use ottla_records::{Batch, EndTxnMarker};
 
 use super::{Access, LogReader, Read, ReadRequest};
 use crate::LogEnvironment;
-use crate::disk::Disk;
 use crate::error::{Error, Result};
-use crate::formats::file_names::{SNAPSHOT, offset_of};
 use crate::index::txn::AbortedTxn;
-use crate::producers::Producers;
-use crate::producers::snapshot_file;
-use crate::segment::batch_walk::{LOOKUP_CHUNK, LocatedBatch, SCAN_CHUNK};
+use crate::producers::replay::Replay;
+use crate::segment::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
 use crate::segment::{Segment, segments_from};
 
 impl LogReader {
@@ -115,11 +110,9 @@ fn check_index(
     markers: Range<Offset>,
 ) -> Result<()> {
     let disk = &*environment.disk;
-    let mut replay = Replay::from_snapshot(disk, segment, segments[0].base_offset(), markers.start)?;
+    let mut replay = Replay::from_snapshot(disk, segment.directory(), segments[0].base_offset(), markers.start)?;
     let start = replay.end_offset.max(segment.base_offset());
-    let mut replayed =
-        segments_from(segments, replay.end_offset).iter().take_while(|it| it.base_offset() < markers.end);
-    let end = match replayed.try_for_each(|segment| replay.replay_segment(environment, segment, markers.end)) {
+    let end = match replay.advance(environment, segments, markers.end) {
         Ok(()) => markers.end,
         // The file may only be gone because a compaction or a deletion has overtaken the reader.
         Err(Error::Disk(error)) if error.is_not_found() => return Err(error.into()),
@@ -128,59 +121,4 @@ fn check_index(
     };
     replay.aborted.retain(|aborted| aborted.last_offset >= start);
     segment.correct_aborted(disk, start..end, &replay.aborted)
-}
-
-/// Finds the aborted transactions in the batches behind a producer snapshot.
-struct Replay {
-    producers: Producers,
-    /// The offset after the last batch that was replayed.
-    end_offset: Offset,
-    aborted: Vec<AbortedTxn>,
-}
-
-impl Replay {
-    /// Starts at the newest snapshot in `first..=last` in the folder of `segment`, or without one at `first`.
-    fn from_snapshot(disk: &dyn Disk, segment: &Segment, first: Offset, last: Offset) -> Result<Replay> {
-        let entries = disk.list(segment.directory())?;
-        let snapshots = entries.iter().rev().filter_map(|entry| offset_of(&entry.name, SNAPSHOT));
-        for end_offset in snapshots.filter(|offset| (first..=last).contains(offset)) {
-            if let Some(producers) = snapshot_file::read_unless_lost(disk, segment.directory(), end_offset)? {
-                return Ok(Replay { producers, end_offset, aborted: Vec::new() });
-            }
-        }
-        Ok(Replay { producers: Producers::default(), end_offset: first, aborted: Vec::new() })
-    }
-
-    /// Replays the batches of `segment` that begin before `end`. Errors: `CorruptBatch`, `Malformed`, `Disk`.
-    fn replay_segment(&mut self, environment: &LogEnvironment, segment: &Arc<Segment>, end: Offset) -> Result<()> {
-        let (disk, from) = (&*environment.disk, self.end_offset);
-        let file = segment.file(disk, &environment.segment_cache)?;
-        let mut walk = segment.walk_before(disk, &file, from, SCAN_CHUNK)?;
-        while self.end_offset < end
-            && let Some(found) = walk.next()?
-        {
-            let found = found?;
-            let header = &found.header;
-            if self.end_offset == from && header.next_offset() <= from {
-                continue;
-            }
-            let corrupt = Error::CorruptBatch { offset: self.end_offset };
-            if header.base_offset < self.end_offset || header.next_offset() > end {
-                return Err(corrupt);
-            }
-            let mut marker = None;
-            if header.attributes.is_control() {
-                if !walk.has_valid_crc(&found)? {
-                    return Err(corrupt);
-                }
-                marker = EndTxnMarker::of(&Batch::parse(Bytes::copy_from_slice(walk.read(&found)?))?).ok();
-            }
-            self.aborted.extend(marker.and_then(|marker| self.producers.would_abort(header, &marker)));
-            self.producers.on_appended(header, marker);
-            // This forgets the transactions that have ended, of which a segment may have millions.
-            self.producers.last_stable_offset(Offset::MAX);
-            self.end_offset = header.next_offset();
-        }
-        Ok(())
-    }
 }

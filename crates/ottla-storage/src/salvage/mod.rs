@@ -10,6 +10,7 @@
 //! The producer snapshots stay, because they know the sequences and markers of the lost batches.
 
 mod plan;
+mod remains;
 
 use std::io::IoSlice;
 use std::ops::Range;
@@ -22,12 +23,9 @@ use crate::clean::compaction;
 use crate::disk::file_copy::{append_to_file, copy_to_new_file};
 use crate::disk::{self, Disk, Open, atomic_write, ensure_dir, remove_if_there};
 use crate::error::{Error, Result};
-use crate::formats::file_names::{
-    self, CLEANED, EPOCHS, LOG, OFFSET_INDEX, REBUILDING, SNAPSHOT, TIME_INDEX, TXN_INDEX,
-};
+use crate::formats::file_names::{self, CLEANED, EPOCHS, LOG, OFFSET_INDEX, REBUILDING, SNAPSHOT, TIME_INDEX};
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::partition_metadata;
-use crate::index::txn;
 use crate::log::epochs::LeaderEpochs;
 use crate::recovery::read_truncation;
 use crate::set_aside::REASON;
@@ -54,8 +52,10 @@ pub struct SalvageReport {
     pub is_corrupt: bool,
     /// The offsets of the lost batches, ascending.
     pub lost: Vec<Range<Offset>>,
-    /// True if a transaction was open at one of them, so that it may lack records or its commit marker.
+    /// True if a transaction was open at one of them, so that it may lack records.
     pub interrupts_transactions: bool,
+    /// The offsets with intact records of transactions whose outcome is unknown. They are reported like lost ones.
+    pub in_doubt: Vec<Range<Offset>>,
     /// The stray directory with the original segments, if any were replaced.
     pub kept_in: Option<PathBuf>,
 }
@@ -86,7 +86,7 @@ impl Salvage<'_> {
         }
 
         partition_metadata::mark_lacking(self.disk, self.directory)?;
-        for offsets in &report.lost {
+        for offsets in report.lost.iter().chain(&report.in_doubt) {
             Loss { offsets: offsets.clone(), state: LossState::Salvaged }.create(self.disk, self.directory)?;
         }
         self.disk.sync_dir(self.directory)?;
@@ -111,10 +111,14 @@ impl Salvage<'_> {
             let original = self.open(base_offset..next.unwrap_or(durable_end.max(base_offset)), next.is_none())?;
             segments.extend(planner.plan(&original)?.map(|pieces| (base_offset, pieces)));
         }
-        let lost = planner.lost.iter().map(|lost| lost.start.max(self.log_start_offset)..lost.end);
+        let above_start = |ranges: &[Range<Offset>]| {
+            let clipped = ranges.iter().map(|offsets| offsets.start.max(self.log_start_offset)..offsets.end);
+            clipped.filter(|offsets| !offsets.is_empty()).collect()
+        };
         let report = SalvageReport {
             is_corrupt: !segments.is_empty() || planner.has_other_epochs,
-            lost: lost.filter(|lost| !lost.is_empty()).collect(),
+            lost: above_start(&planner.lost),
+            in_doubt: above_start(&planner.in_doubt),
             interrupts_transactions: planner.interrupts_transactions,
             kept_in: None,
         };
@@ -128,13 +132,13 @@ impl Salvage<'_> {
         Ok(self.recovery_point.min(truncated_to).max(closed_at))
     }
 
-    fn open(&self, offsets: Range<Offset>, is_active: bool) -> Result<Original> {
+    fn open(&self, offsets: Range<Offset>, is_active: bool) -> Result<Original<'_>> {
         let path = self.path(offsets.start, LOG);
         if u32::try_from(offsets.end - offsets.start).is_err() {
             return Err(Error::invalid_file(&path, format!("it cannot reach offset {}", offsets.end)));
         }
-        let aborted = txn::entries(&self.read(&self.path(offsets.start, TXN_INDEX))?);
-        Ok(Original { file: self.disk.open(&path, Open::Read)?, offsets, is_active, aborted })
+        let file = self.disk.open(&path, Open::Read)?;
+        Ok(Original { disk: self.disk, directory: self.directory, file, offsets, is_active })
     }
 
     fn keep_originals(&self, base_offsets: impl Iterator<Item = Offset>, stray: &Path) -> Result<()> {

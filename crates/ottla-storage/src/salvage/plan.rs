@@ -4,16 +4,18 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::path::Path;
 use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
-use ottla_records::{Attributes, Batch, EndTxnMarker, HEADER_LEN, Header, NO_SEQUENCE, TransactionResult};
+use ottla_records::{Attributes, Batch, HEADER_LEN, Header, NO_SEQUENCE};
 
-use crate::AbortedTxn;
-use crate::disk::File;
+use super::remains::Remains;
+use crate::disk::{Disk, File};
 use crate::error::Result;
 use crate::formats::loss_marker::Loss;
 use crate::log::epochs::LeaderEpochs;
+use crate::producers::interrupted::{Endings, Evidence, OpenTransaction};
 use crate::recovery::salvage::find_whole_batch;
 use crate::segment::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
 
@@ -26,13 +28,13 @@ pub(super) enum Piece {
 }
 
 /// A segment as it is on disk.
-pub(super) struct Original {
+pub(super) struct Original<'a> {
+    pub(super) disk: &'a dyn Disk,
+    pub(super) directory: &'a Path,
     pub(super) file: Arc<dyn File>,
     /// The offsets that it had. The active segment may have further ones, which were not known to be durable.
     pub(super) offsets: Range<Offset>,
     pub(super) is_active: bool,
-    /// The entries of its transaction index.
-    pub(super) aborted: Vec<AbortedTxn>,
 }
 
 /// The findings in the segments so far.
@@ -45,11 +47,13 @@ pub(super) struct Planner {
     pub(super) has_other_epochs: bool,
     /// True if a transaction was open where records are lost.
     pub(super) interrupts_transactions: bool,
+    /// The offsets from a transaction with an unknown outcome to the loss behind it.
+    pub(super) in_doubt: Vec<Range<Offset>>,
     epochs_on_file: LeaderEpochs,
     /// `epochs_on_file` is complete below this offset.
     epochs_end: Offset,
     known_losses: Vec<Loss>,
-    open_transactions: BTreeMap<ProducerId, ProducerEpoch>,
+    open_transactions: BTreeMap<ProducerId, OpenTransaction>,
     last_kept: Option<Header>,
     /// The new content of the current segment, and the offset after it.
     pieces: Vec<Piece>,
@@ -62,7 +66,7 @@ impl Planner {
     }
 
     /// The new content of the next segment; `None` if it is intact.
-    pub(super) fn plan(&mut self, segment: &Original) -> Result<Option<Vec<Piece>>> {
+    pub(super) fn plan(&mut self, segment: &Original<'_>) -> Result<Option<Vec<Piece>>> {
         let len = segment.file.len()?;
         let mut walk = BatchWalk::new(segment.file.clone(), 0, len, SCAN_CHUNK);
         let mut kept_to = 0;
@@ -77,7 +81,8 @@ impl Planner {
             let leader_epoch = self.epoch_of(&batch.header, following);
             // Offsets that are skipped between adjacent batches were compacted.
             if batch.position > kept_to {
-                self.fill(segment, batch.header.base_offset, Some(Header { leader_epoch, ..batch.header }));
+                let following = Header { leader_epoch, ..batch.header };
+                self.fill(segment, kept_to..batch.position, Some(following))?;
             }
             self.keep(&batch, leader_epoch);
             kept_to = batch.end_position();
@@ -86,7 +91,7 @@ impl Planner {
         let tail = self.end_offset..segment.offsets.end;
         let is_gap = kept_to == len && self.known_losses.iter().any(|loss| loss.explains(&tail));
         if !tail.is_empty() && !is_gap {
-            self.fill(segment, segment.offsets.end, None);
+            self.fill(segment, kept_to..len, None)?;
         } else if segment.is_active && kept_to < len {
             // This may be an interrupted write, which is left to recovery.
             self.keep_bytes(kept_to..len);
@@ -97,7 +102,7 @@ impl Planner {
     }
 
     /// The next batch with a valid CRC.
-    fn next_intact(&self, segment: &Original, walk: &mut BatchWalk, len: u64) -> Result<Option<LocatedBatch>> {
+    fn next_intact(&self, segment: &Original<'_>, walk: &mut BatchWalk, len: u64) -> Result<Option<LocatedBatch>> {
         loop {
             let position = walk.position();
             let Some(found) = walk.next()? else { return Ok(None) };
@@ -119,7 +124,13 @@ impl Planner {
     }
 
     /// False if the base offset of `batch` is corrupt. The last kept batch ends at the position `kept_to`.
-    fn is_in_place(&self, segment: &Original, batch: &LocatedBatch, following: Option<Header>, kept_to: u64) -> bool {
+    fn is_in_place(
+        &self,
+        segment: &Original<'_>,
+        batch: &LocatedBatch,
+        following: Option<Header>,
+        kept_to: u64,
+    ) -> bool {
         let Range { start, end } = segment.offsets;
         let offsets = batch.header.base_offset..batch.header.next_offset();
         let limit = if segment.is_active { Offset(start.0.saturating_add(u32::MAX.into())) } else { end };
@@ -167,27 +178,41 @@ impl Planner {
         }
     }
 
-    /// Replaces the lost batches up to `end`. Abort markers are restored from the transaction index: without one, the
-    /// producer's next commit would cover the aborted records.
-    fn fill(&mut self, segment: &Original, end: Offset, following: Option<Header>) {
-        let lost = self.end_offset..end;
+    /// Replaces the corrupt `bytes` by restored markers and empty batches, up to `following` or the segment's end.
+    fn fill(&mut self, segment: &Original<'_>, bytes: Range<u64>, following: Option<Header>) -> Result<()> {
+        let lost = self.end_offset..following.map_or(segment.offsets.end, |it| it.base_offset);
         if lost.is_empty() {
-            return;
+            return Ok(());
         }
         let template = self.empty_header(self.last_kept.or(following));
-        for aborted in segment.aborted.iter().filter(|it| lost.contains(&it.last_offset)) {
-            let Some(&producer_epoch) = self.open_transactions.get(&aborted.producer_id) else { continue };
-            self.add_empty_batches(&template, aborted.last_offset);
-            let marker = EndTxnMarker { result: TransactionResult::Abort, coordinator_epoch: 0 };
-            let marker = marker.to_batch(aborted.producer_id, producer_epoch, template.max_timestamp);
-            self.add(&marker.with_position(aborted.last_offset, template.leader_epoch));
+        if !self.open_transactions.is_empty() {
+            self.interrupts_transactions = true;
+            let endings = self.decide_endings(segment, bytes, &lost)?;
+            self.in_doubt.extend(endings.in_doubt_from.map(|from| from..lost.start));
+            endings.markers(lost.start, |_| template.leader_epoch).iter().for_each(|marker| self.add(marker));
         }
-        self.add_empty_batches(&template, end);
-        self.interrupts_transactions |= !self.open_transactions.is_empty();
+
+        self.add_empty_batches(&template, lost.end);
         match self.lost.last_mut() {
-            Some(last) if last.end == lost.start => last.end = end,
+            Some(last) if last.end == lost.start => last.end = lost.end,
             _ => self.lost.push(lost),
         }
+        Ok(())
+    }
+
+    fn decide_endings(&self, segment: &Original<'_>, bytes: Range<u64>, lost: &Range<Offset>) -> Result<Endings> {
+        let open = Vec::from_iter(self.open_transactions.values().copied());
+        Ok(match Remains::examine(&segment.file, bytes.clone(), lost.end - lost.start, &open)? {
+            Remains::Records => Endings::default(),
+            Remains::Marker(transaction, result) => {
+                Endings { results: vec![(transaction, result)], in_doubt_from: None }
+            }
+            Remains::Unreadable => {
+                let mut evidence = Evidence::read(segment.disk, segment.directory, lost)?;
+                evidence.read_markers(&segment.file, bytes.end)?;
+                evidence.decide(open, lost)
+            }
+        })
     }
 
     /// The header of an empty batch. It has the time of its `neighbour`, because streams derive their IDs from that.
@@ -229,7 +254,11 @@ impl Planner {
         if header.attributes.is_control() {
             self.open_transactions.remove(&header.producer_id);
         } else if header.attributes.is_transactional() {
-            self.open_transactions.insert(header.producer_id, header.producer_epoch);
+            let Header { producer_id, producer_epoch, max_timestamp: last_timestamp, .. } = *header;
+            let first_offset =
+                self.open_transactions.get(&producer_id).map_or(header.base_offset, |it| it.first_offset);
+            let transaction = OpenTransaction { producer_id, producer_epoch, first_offset, last_timestamp };
+            self.open_transactions.insert(producer_id, transaction);
         }
     }
 }

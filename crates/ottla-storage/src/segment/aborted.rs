@@ -48,6 +48,11 @@ impl Segment {
         check.checked_from = check.checked_from.min(offset);
     }
 
+    /// Has the entries so far checked again, because the batches before the segment have changed.
+    pub(crate) fn distrust_aborted(&self) {
+        self.indexes.lock().txn_check.checked_from = self.published().end_offset;
+    }
+
     /// The offset before which the entries of markers are unchecked; `None` if those from `from` on are all checked.
     pub(crate) fn unchecked_markers_end(&self, from: Offset) -> Option<Offset> {
         let checked_from = self.indexes.lock().txn_check.checked_from;

@@ -75,8 +75,15 @@ fn findings(partition: &TopicPartition, report: &SalvageReport) -> String {
     let lost = report.lost.iter().map(|it| format!("{partition} has lost offsets {} to {}\n", it.start, it.end.0 - 1));
     let mut text = lost.collect::<String>() + consequences(partition.topic.as_str()) + "\n";
     if report.interrupts_transactions {
-        text += "A transaction was open there, and may lack records. If it lacks its commit marker, it may end like \
-                 its producer's next one.\n";
+        text += "A transaction was open there, and may lack records.\n";
+    }
+    for offsets in &report.in_doubt {
+        text += &format!(
+            "The outcome of transactions at offsets {} to {} is unknown: review their records with \
+             isolation.level=read_uncommitted before you acknowledge the loss.\n",
+            offsets.start,
+            offsets.end.0 - 1
+        );
     }
     text
 }

@@ -13,6 +13,7 @@ mod flushing;
 mod indexes;
 mod journal;
 mod losses;
+mod lost_markers;
 mod model;
 mod preserving;
 mod producer_reset;

@@ -31,7 +31,7 @@ fn written() -> Fixture {
     fixture
 }
 
-fn flip(fixture: &Fixture, name: &str, position: usize, mask: u8) {
+pub(super) fn flip(fixture: &Fixture, name: &str, position: usize, mask: u8) {
     let mut bytes = fixture.read_file(name);
     bytes[position] ^= mask;
     atomic_write(&*fixture.disk, &fixture.path(name), &bytes).unwrap();

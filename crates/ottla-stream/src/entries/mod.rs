@@ -17,6 +17,7 @@ mod edit;
 mod find;
 mod open_batch;
 mod read;
+mod skipped;
 mod summary;
 mod trim;
 
@@ -28,6 +29,7 @@ use ottla_base::{Offset, Timestamp};
 pub(crate) use self::add::Addition;
 use self::cache::Cache;
 pub(crate) use self::create_time::{check_group_id, check_ids_rise};
+use self::skipped::Skipped;
 pub(crate) use self::summary::Summary;
 use self::trim::Gaps;
 use crate::ranges::Ranges;
@@ -64,6 +66,7 @@ pub(crate) struct Entries {
     deleted: Ranges,
     changed_pages: BTreeSet<i64>,
     gaps: Gaps,
+    skipped: Skipped,
     /// The visible offsets from the trim point on.
     offsets: Range<Offset>,
     /// See [`Log::promotion_markers`].

@@ -16,13 +16,15 @@ pub(crate) struct Summary {
 
 impl Entries {
     pub(crate) fn summary(&mut self, log: &mut dyn Log) -> Result<Summary, Error> {
-        let (first, head) = (self.first(log)?, &self.head);
+        let first = self.first(log)?;
+        let skipped = first.map_or(Ok(0), |first| self.count_skipped(log, first.offset))?;
+        let head = &self.head;
         let length = first.map_or(0, |first| {
             let deleted = self.deleted.offset_count() - self.deleted.count_in(self.offsets.start..first.offset);
             head.records_end - first.offset - deleted - self.count_promotion_markers(first.offset..head.records_end)
         });
         Ok(Summary {
-            length,
+            length: length - skipped,
             entries_added: self.count_added().saturating_add(head.entries_added_shift).max(0),
             first_id: first.map_or(EntryId::MIN, |first| first.id),
             last_id: head.last_id,

@@ -247,3 +247,14 @@ fn a_read_of_new_entries_is_not_repeated() {
     assert!(!command("XREADGROUP GROUP g c STREAMS s >").may_repeat());
     assert!(!command("XREADGROUP GROUP g c NOACK STREAMS s >").may_repeat());
 }
+
+#[test]
+fn the_length_leaves_out_the_offsets_that_a_partition_has_skipped() {
+    let mut leader = Leader::new();
+    for _ in 0..3 {
+        leader.check("XADD s * a 1 => 1...\nXADD s * a 2 => 1...");
+        leader.log.end = leader.log.end + 100_000_000;
+        leader.reload();
+    }
+    leader.check("XLEN s => :6\nXADD s * a 3 => 1...\nXLEN s => :7\nXTRIM s MAXLEN 4 => :3\nXLEN s => :4");
+}

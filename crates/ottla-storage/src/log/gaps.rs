@@ -1,6 +1,5 @@
 //! Corrects the files around a gap that a start has found, where consumers would otherwise get the wrong records.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use ottla_base::Offset;
@@ -17,7 +16,7 @@ impl Log {
     /// Returns true if files have changed, so that the log must be opened again. The owner calls this before
     /// [`Log::find_losses`]. Errors: `Disk`, `Sync`.
     pub fn correct_gaps(&mut self, recovered: &RecoveryReport, redundancy: Redundancy) -> Result<bool> {
-        if self.remove_overlapped_markers()? || self.set_covered_segments_aside(&recovered.missing)? {
+        if self.remove_overlapped_markers()? || self.set_covered_segments_aside(&recovered.covered)? {
             return Ok(true);
         }
         self.lost_markers = self.find_lost_markers(&recovered.missing)?;
@@ -42,25 +41,20 @@ impl Log {
         Ok(())
     }
 
-    /// Takes out the segments that an operator has copied back beside the one that compaction has made of them. They
-    /// hide the rest of that one, which looks like a gap.
-    fn set_covered_segments_aside(&self, gaps: &[Range<Offset>]) -> Result<bool> {
-        let Some(last_gap) = gaps.last() else { return Ok(false) };
-        let segments = self.segments();
-        let mut covered = Vec::new();
-        for (at, segment) in segments.iter().enumerate().take_while(|(_, it)| it.base_offset() < last_gap.start) {
-            let (Some(end), later) = (self.end_of_batches(segment), &segments[at + 1..]) else { continue };
-            let Ok(count) = later.binary_search_by_key(&end, |it| it.base_offset()) else { continue };
-            if gaps.iter().any(|gap| segment.base_offset() < gap.start && gap.end <= end) {
-                covered.extend_from_slice(&later[..count]);
-            }
-        }
-        covered.sort_by_key(|segment| segment.base_offset());
-        covered.dedup_by_key(|segment| segment.base_offset());
+    /// Takes out the segments that an operator has copied in, and that hide the rest of an earlier one.
+    fn set_covered_segments_aside(&self, base_offsets: &[Offset]) -> Result<bool> {
+        let (covered, kept): (Vec<_>, Vec<_>) =
+            self.segments().iter().cloned().partition(|segment| base_offsets.contains(&segment.base_offset()));
         let Some(aside) = self.set_segments_aside(&covered, SetAsideReason::Overlapping)? else { return Ok(false) };
         let path = aside.path().display();
         tracing::error!(code = "records-set-aside", %path, "set aside segments that overlap another one");
-        // With the newest first, a crash leaves a gap, so that the next start continues.
+
+        if let Some(last) = kept.last().filter(|last| last.base_offset() < self.active.base_offset()) {
+            // These may be the other log's, and would pass for evidence of a lost end.
+            self.remove_snapshots_above(last.base_offset())?;
+        }
+
+        // With the newest first, a crash leaves the overlap, so that the next start continues.
         for segment in covered.iter().rev() {
             self.disk().remove_file(&segment.path(LOG))?;
             self.disk().sync_dir(&self.directory)?;

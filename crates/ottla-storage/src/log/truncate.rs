@@ -269,7 +269,7 @@ impl Log {
         Ok(())
     }
 
-    fn remove_snapshots_above(&self, offset: Offset) -> Result<()> {
+    pub(super) fn remove_snapshots_above(&self, offset: Offset) -> Result<()> {
         for entry in self.disk().list(&self.directory)? {
             if file_names::offset_of(&entry.name, SNAPSHOT).is_some_and(|snapshot| snapshot > offset) {
                 self.disk().remove_file(&self.directory.join(&entry.name))?;

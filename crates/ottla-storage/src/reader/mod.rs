@@ -302,12 +302,12 @@ impl LogReader {
         self.log_start_offset()..self.log_end_offset()
     }
 
-    /// Runs `read` [consistently](LogReader::consistently). If a checked or verifying read meets damage, the log
-    /// counts as damaged from `from` on.
+    /// Runs `read` [consistently](LogReader::consistently). If it meets damage, the log counts as damaged from
+    /// `from` on. That starts a repair, or is a health problem.
     fn noting_damage<T>(&self, from: Offset, read: impl Fn(&[Arc<Segment>]) -> Result<T>) -> Result<T> {
         match self.consistently(&read) {
             // A replica gives up much for damage, so a disk that has failed once is asked again.
-            Err(error) if error.needs_new_copy() && (self.is_checked() || self.scrutiny == Scrutiny::Verifying) => {
+            Err(error) if error.needs_new_copy() && (self.is_checked() || self.scrutiny != Scrutiny::Strict) => {
                 let swaps = self.shared.swaps.load(Ordering::SeqCst);
                 self.consistently(&read).inspect_err(|error| {
                     let _noting = self.shared.checks.noting.lock();

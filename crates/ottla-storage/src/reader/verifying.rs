@@ -13,8 +13,7 @@ use crate::error::Result;
 use crate::segment::Segment;
 
 impl LogReader {
-    /// Returns a handle that reads only intact batches, as copies. Corruption that it finds counts as
-    /// [damage](LogReader::damaged_from), whatever the number of replicas.
+    /// Returns a handle that reads only intact batches, as copies.
     pub fn verifying(&self) -> LogReader {
         LogReader { shared: self.shared.clone(), scrutiny: Scrutiny::Verifying }
     }

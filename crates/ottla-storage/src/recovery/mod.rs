@@ -20,8 +20,9 @@
 //!   are trusted only below that snapshot, because they are synced before the recovery point passes it; the others are rebuilt.
 //!
 //! This module knows the files of a folder and the order of the steps. `indexes.rs` opens the segments and rebuilds damaged indexes,
-//! `replay.rs` walks the batches, `salvage.rs` examines the bytes that are cut off.
+//! `replay.rs` walks the batches, `salvage.rs` examines the bytes that are cut off, `boundaries.rs` finds gaps and overlaps.
 
+mod boundaries;
 mod folder;
 mod indexes;
 mod replay;
@@ -61,6 +62,8 @@ pub struct RecoveryReport {
     /// [`Log::truncate_fully_and_start_at`](crate::Log::truncate_fully_and_start_at) also leaves such ranges; those records were removed on
     /// purpose.
     pub missing: Vec<Range<Offset>>,
+    /// The base offsets of segments that belong to another state of the log, and hide records of an earlier segment.
+    pub(crate) covered: Vec<Offset>,
     /// The bytes above the recovery point that were cut off, because they do not form whole batches.
     pub cut: Option<Cut>,
     /// The first unreadable offset below the recovery point. Nothing was cut off; the log ends there and refuses appends.
@@ -144,8 +147,9 @@ pub(crate) fn restore(
         && let Some(mut restored) = recovery.after_clean_stop(&folder, options, recovery_point)?
     {
         restored.truncated_to = truncated_to;
-        let missing = recovery.find_missing(&restored.segments);
-        return Ok((restored, RecoveryReport { missing, ..RecoveryReport::default() }, folder.head));
+        let mut recovered = RecoveryReport::default();
+        recovery.check_boundaries(&restored.segments, recovery_point, &mut recovered);
+        return Ok((restored, recovered, folder.head));
     }
     // No crash explains files that differ from those of a clean shutdown, and the recovery point may be lost too.
     let marked = if options.was_clean { Condition::Lacking } else { Condition::Sound };
@@ -157,7 +161,7 @@ pub(crate) fn restore(
     recovered.marked = marked.max(if is_suspect { Condition::Suspect } else { Condition::Sound });
     restored.truncated_to = truncated_to;
     restored.named_end = named_end;
-    recovered.missing = recovery.find_missing(&restored.segments);
+    recovery.check_boundaries(&restored.segments, recovery_point, &mut recovered);
     Ok((restored, recovered, folder.head))
 }
 
@@ -363,35 +367,6 @@ impl Recovery<'_> {
         Ok(Some(end_offset))
     }
 
-    /// Returns the offsets that are missing between one segment and the next, because a file is missing or was shortened. Nothing else
-    /// examines closed segments before a consumer reads them, and the consumer would silently skip the gap. A segment that cannot be read
-    /// is logged and does not stop the others.
-    fn find_missing(&self, segments: &[Arc<Segment>]) -> Vec<Range<Offset>> {
-        let mut missing = Vec::new();
-        for pair in segments.windows(2) {
-            let (segment, next) = (&pair[0], pair[1].base_offset());
-            match self.find_end_offset(segment).or_else(|_| self.find_end_offset(segment)) {
-                Ok(end) if end < next => missing.push(end..next),
-                Ok(_) => {}
-                Err(error) => tracing::error!(code = "disk-read-failed", %error, "failed to read the end of a segment"),
-            }
-        }
-        missing
-    }
-
-    fn find_end_offset(&self, segment: &Arc<Segment>) -> Result<Offset> {
-        let file = segment.file(self.disk(), &self.environment.segment_cache)?;
-        let mut walk =
-            segment.walk_before(self.disk(), &file, Offset::MAX, crate::segment::batch_walk::LOOKUP_CHUNK)?;
-        let mut end = segment.base_offset();
-        while let Some(Ok(found)) = walk.next()?
-            && replay::is_in_order(segment, &found.header, end)
-        {
-            end = found.header.next_offset();
-        }
-        Ok(end)
-    }
-
     /// Reads the leader epochs from their file; `None` if the file is missing or damaged and they must be rebuilt from the batches.
     fn read_epochs(&self) -> Result<Option<LeaderEpochs>> {
         let path = self.directory.join(EPOCHS);
@@ -444,8 +419,9 @@ impl Recovery<'_> {
             return Ok(log_start_offset.min(end_offset));
         }
         let dropped = segments.partition_point(|segment| segment.published().end_offset <= log_start_offset);
-        // The active segment is never removed.
-        let dropped = dropped.min(segments.len() - 1);
+        // The active segment is never removed, nor one whose end a foreign segment hides.
+        let reaches_further = |segment| self.find_end_offset(segment).is_ok_and(|end| end > log_start_offset);
+        let dropped = segments[..dropped].iter().position(reaches_further).unwrap_or(dropped).min(segments.len() - 1);
         if dropped > 0 {
             let (directory, reason) = (self.directory.display(), Reason::BelowLogStart);
             tracing::info!(%directory, segments = dropped, log_start_offset = log_start_offset.0, %reason, "deleted log segments");

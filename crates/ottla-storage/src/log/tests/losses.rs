@@ -238,6 +238,33 @@ fn a_segment_within_another_one_is_set_aside() {
 }
 
 #[test]
+fn segments_of_a_deleted_namesake_are_set_aside() {
+    for (count, start, was_clean) in [(6, 0, true), (6, 4, true), (10, 4, false), (14, 0, true)] {
+        let fixture = Fixture::new();
+        let mut log = open(&fixture, 0, history(Redundancy::None));
+        append_numbers(&mut log, count);
+        log.close().unwrap();
+        for (name, bytes) in remove(&filled().0, &[4, 8, 12]) {
+            atomic_write(&*fixture.disk, &fixture.path(&name), &bytes).unwrap();
+        }
+
+        let history = LogHistory { was_clean, log_start_offset: Some(Offset(start)), ..history(Redundancy::None) };
+        let log = open(&fixture, count as i64, history);
+        assert_eq!((read_all(&log.reader()), log.losses()), (numbers(start..count as i64), vec![]));
+    }
+}
+
+#[test]
+fn damage_that_a_consumer_meets_is_noted_without_other_replicas() {
+    let (fixture, _) = filled();
+    atomic_write(&*fixture.disk, &fixture.path("00000000000000000004.log"), &[0; 100]).unwrap();
+
+    let log = open(&fixture, 12, history(Redundancy::None));
+    assert!(read(&log.reader(), 4, 12).is_err());
+    assert_eq!(log.reader().damaged_from(), Some(Offset(4)));
+}
+
+#[test]
 fn a_head_that_is_set_aside_outlives_the_log() {
     let (fixture, _) = filled();
     let mut log = open(&fixture, 12, history(Redundancy::Replicas));

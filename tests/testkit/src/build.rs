@@ -13,7 +13,7 @@ use crate::home::run_text;
 pub(crate) const OTTLA_BIN: &str = "OTTLA_BIN";
 
 /// The commit of the last release.
-const RELEASED_COMMIT: &str = "e47031a";
+const RELEASED_COMMIT: &str = "1997eb2c";
 
 /// The commit of the last release that had no journal.
 const BEFORE_JOURNAL_COMMIT: &str = "e4668d7";

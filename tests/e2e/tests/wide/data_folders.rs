@@ -6,6 +6,8 @@
 //!   records with a header
 //! - `words`, a compacted topic with keys, and `gone`, a topic that was deleted a moment before
 //! - `readers`, a group that has committed offset 100 of partition 0
+//! - from format 7 on, two topics that had the numbers 0 to 39 in four segments: `expired` has lost all to retention,
+//!   and `trimmed` one segment to retention and then those below 25 to DeleteRecords
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -13,6 +15,8 @@ use std::process::Command;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::{Broker, Launcher, OttlaCli, ShareSession, wait};
+
+use crate::accidents::assert_no_alarm;
 
 /// Unpacks the folder of format `version`. It is deleted with the returned value.
 fn unpack(version: u32) -> TempDir {
@@ -32,14 +36,14 @@ fn json_of(broker: &Broker, arguments: &[&str]) -> Value {
     serde_json::from_str(&lines(broker, arguments).concat()).expect("JSON")
 }
 
-fn check_topics(broker: &Broker) {
+fn check_topics(broker: &Broker, expected: &[&str]) {
     let topics = json_of(broker, &["topic", "describe", "orders", "words", "--json"]);
     let settings: Vec<_> = topics.as_array().expect("a list").iter().map(|topic| &topic["settings"]).collect();
     let orders = json!({"retention.ms": "-1", "segment.bytes": "1048576"});
     assert_eq!(settings, [&orders, &json!({"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.1"})]);
     let all = json_of(broker, &["topic", "list", "--json"]);
     let names: Vec<_> = all.as_array().expect("a list").iter().map(|topic| &topic["topic"]).collect();
-    assert_eq!(names, ["orders", "words"]);
+    assert_eq!(names, expected);
 }
 
 fn check_records(broker: &Broker) {
@@ -66,7 +70,7 @@ fn committed_offset(broker: &Broker) -> Value {
 fn a_folder_of_format_1_opens_whole() {
     let folder = unpack(1);
     let mut broker = Launcher::default().data_dir(&folder.path().join("data")).start().expect("the node starts");
-    check_topics(&broker);
+    check_topics(&broker, &["orders", "words"]);
     check_records(&broker);
     assert_eq!(committed_offset(&broker), 100);
 
@@ -75,9 +79,37 @@ fn a_folder_of_format_1_opens_whole() {
     assert_eq!(rest.len(), 100 + 1320);
     broker.stop().expect("it stops");
     broker.start().expect("it starts again");
-    check_topics(&broker);
+    check_topics(&broker, &["orders", "words"]);
     check_records(&broker);
     assert_eq!(committed_offset(&broker), 200);
+}
+
+#[test]
+fn records_that_were_deleted_in_format_7_are_no_loss() -> anyhow::Result<()> {
+    let folder = unpack(7);
+    let mut broker = Launcher::default().data_dir(&folder.path().join("data")).start()?;
+    let check = |broker: &Broker| {
+        check_topics(broker, &["expired", "orders", "trimmed", "words"]);
+        check_records(broker);
+        assert_eq!(committed_offset(broker), 100);
+        assert_eq!(lines(broker, &["consume", "trimmed", "--exit"]), Vec::from_iter((25..40).map(|n| n.to_string())));
+        assert!(lines(broker, &["consume", "expired", "--exit"]).is_empty());
+        assert_no_alarm(broker);
+    };
+    check(&broker);
+
+    broker.kill()?;
+    broker.start()?;
+    check(&broker);
+
+    lines(&broker, &["cluster", "upgrade", "--yes"]);
+    broker.stop()?;
+    broker.start()?;
+    check(&broker);
+
+    OttlaCli::new(broker.bootstrap()).run(&["produce", "trimmed"], b"40")?;
+    assert_eq!(json_of(&broker, &["consume", "trimmed", "--from", "40", "--exit", "--json"])["offset"], 40);
+    Ok(())
 }
 
 #[test]

@@ -4,8 +4,9 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
+use ottla_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest, StrBytes};
 use tempfile::TempDir;
-use testkit::{Broker, Cluster, ClusterPlan, OttlaCli, wait};
+use testkit::{Broker, Cluster, ClusterPlan, Launcher, OttlaCli, wait};
 
 use crate::queues::support::ottla;
 
@@ -109,6 +110,87 @@ fn one_voter_with_older_metadata_catches_up_without_a_pause() -> Result<()> {
     wait_until_healthy(&cluster.node(3).bootstrap());
     assert_eq!(cluster.partitions(3, "t")?.len(), 1);
     Ok(())
+}
+
+#[test]
+fn a_restore_repeats_no_producer_epoch_and_its_end_is_stored() -> Result<()> {
+    let mut node = Launcher::default().setting("transaction.state.log.num.partitions", 1).start()?;
+    let mut producers = vec![init_producer(&node)?];
+    let backup = Backup::of(&node, "")?;
+    producers.push(init_producer(&node)?);
+    node.stop()?;
+
+    for _ in 0..2 {
+        backup.restore()?;
+        let mut restored =
+            Launcher::default().data_dir(node.data_dir()).setting("restored.from.backup", true).start()?;
+        let producer = init_producer(&restored)?;
+        assert!(!producers.contains(&producer), "{producer:?} was issued before");
+        assert_eq!(init_producer(&restored)?, (producer.0, producer.1 + 1));
+        producers.push(producer);
+        resume_deletion(&restored.bootstrap());
+        restored.stop()?;
+    }
+
+    node.start()?;
+    assert!(ottla(&node.bootstrap(), "config describe --cluster", "")?.contains("deletion.resumed.at"));
+    Ok(())
+}
+
+#[test]
+fn a_sole_voter_that_has_lost_its_vote_is_recovered() -> Result<()> {
+    let mut node = Broker::start_default()?;
+    ottla(&node.bootstrap(), "topic create t --partitions 1", "")?;
+    ottla(&node.bootstrap(), "produce t", "kept")?;
+    lose_vote(&mut node)?;
+
+    recover(&node)?;
+    node.start()?;
+    resume_deletion(&node.bootstrap());
+    assert_eq!(consume(&node.bootstrap())?, "kept\n");
+    Ok(())
+}
+
+#[test]
+fn one_of_three_voters_that_has_lost_its_vote_is_replaced() -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3).start()?;
+    lose_vote(cluster.node(3))?;
+
+    std::fs::remove_dir_all(cluster.node(3).data_dir())?;
+    cluster.node(3).start()?;
+    assert_no_alarm(cluster.node(3));
+    Ok(())
+}
+
+fn lose_vote(node: &mut Broker) -> Result<()> {
+    node.stop()?;
+    std::fs::remove_file(node.data_dir().join(METADATA).join("quorum-state"))?;
+    node.start().expect_err("it could vote twice");
+    assert!(node.wait_for_log("is missing or outdated").contains(REMEDY));
+    Ok(())
+}
+
+/// The id and epoch of a new producer with the same transactional id as all others.
+fn init_producer(node: &Broker) -> Result<(i64, i16)> {
+    let id = StrBytes::from_static_str("payments");
+    let find = FindCoordinatorRequest::default().with_key_type(1).with_key(id.clone());
+    let init =
+        InitProducerIdRequest::default().with_transactional_id(Some(id.into())).with_transaction_timeout_ms(1000);
+
+    let mut client = node.client()?;
+    wait::until("a coordinator", || client.call(3, &find).ok().filter(|it| it.error_code == 0));
+    let response = wait::until("a producer id", || client.call(4, &init).ok().filter(|it| it.error_code == 0));
+    Ok((response.producer_id.0, response.producer_epoch))
+}
+
+/// Waits until the cluster is healthy, and checks that `node` has never logged a pause, a rollback or a loss.
+#[track_caller]
+pub(crate) fn assert_no_alarm(node: &Broker) {
+    wait_until_healthy(&node.bootstrap());
+    let log = node.stderr();
+    for code in ["deletion-paused", "metadata-rolled-back", "segments-missing", "records-set-aside"] {
+        assert_eq!(log.lines().find(|line| line.contains(code)), None);
+    }
 }
 
 /// A snapshot of a directory of a running node.

@@ -115,7 +115,7 @@ pub(super) const PROOFS: &[Proof] = &[
         name: "upgrade",
         shows: "During a rolling upgrade from the previous release, under idempotent producers, groups, \
                 transactions, queues and Redis streams, no delivery fails, and no job, dead letter, entry or pending \
-                entry is lost.",
+                entry is lost. Deletion is never paused, and no loss is reported.",
         method: Method::RealBinary { module: "cluster::upgrade" },
         counted: "cases",
         goal: 3,

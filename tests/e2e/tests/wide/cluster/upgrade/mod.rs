@@ -11,6 +11,7 @@ use testkit::{Cluster, ClusterPlan, build, proof, wait};
 
 use self::queues::Queues;
 use super::transactions;
+use crate::accidents::assert_no_alarm;
 use crate::queues::support::ottla;
 use crate::redis::faults::under_stream_load;
 
@@ -38,7 +39,6 @@ fn under_queues_and_streams(released: &Path, order: [u8; 3]) -> Result<()> {
             queues.add_jobs()?;
             upgrade_node(cluster, id);
             queues.add_jobs()?;
-            queues.check_new_commands_are_rejected()?;
             queues.check_idle_queue()?;
             check_pending_entry(cluster)?;
             streams.list_pending(id.into())?;
@@ -46,11 +46,14 @@ fn under_queues_and_streams(released: &Path, order: [u8; 3]) -> Result<()> {
         ottla(&cluster.bootstrap(), "cluster upgrade --yes", "")?;
         streams.wait_for_progress(20)
     });
-    queues.finish()
+    queues.finish()?;
+    cluster.ids().for_each(|id| assert_no_alarm(cluster.node(id)));
+    Ok(())
 }
 
 fn under_groups_and_transactions(released: &Path, order: [u8; 3], case: u64) -> Result<()> {
     let mut cluster = ClusterPlan::combined(3).binary(released).start()?;
+    delete_some_records(&cluster.bootstrap())?;
     under_load(&mut cluster, "upgrade", |cluster, load| {
         transactions::run(cluster, case, |cluster, transactions| {
             for id in order {
@@ -66,15 +69,25 @@ fn under_groups_and_transactions(released: &Path, order: [u8; 3], case: u64) -> 
         ottla(&cluster.bootstrap(), "cluster upgrade --yes", "").expect("all nodes have the new version");
         load.wait_for_work(200, 5);
         assert_eq!(load.failed(), 0, "records whose delivery failed");
+        cluster.ids().for_each(|id| assert_no_alarm(cluster.node(id)));
     });
     Ok(())
+}
+
+/// Moves a log start in a release that keeps no marker of it, which must not look like a loss afterwards.
+fn delete_some_records(bootstrap: &str) -> Result<()> {
+    ottla(bootstrap, "topic create trimmed --partitions 1 --replication-factor 3 --config segment.ms=1", "")?;
+    for record in ["a", "b", "c"] {
+        ottla(bootstrap, "produce trimmed", record)?;
+    }
+    ottla(bootstrap, "topic delete-records trimmed --before 2 --yes", "").map(drop)
 }
 
 fn upgrade_node(cluster: &mut Cluster, id: u8) {
     cluster.node(id).stop().expect("it stops as it should");
     cluster.node(id).upgrade();
     cluster.node(id).start().expect("it starts with the new version");
-    wait::until("the cluster is healthy", || ottla(&cluster.bootstrap(), "cluster describe", "").ok());
+    assert_no_alarm(cluster.node(id));
 }
 
 /// Creates a stream that stays unused, with an acknowledged, a pending and an undelivered entry.

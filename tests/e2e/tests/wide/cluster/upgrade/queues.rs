@@ -59,7 +59,6 @@ impl Queues {
             queues.workers.push(cli.command("queue work busy --concurrency 2 --results results").spawn()?);
         }
         queues.workers.push(queues.old.command("queue work idle --max-jobs 1 --results late").spawn()?);
-        queues.check_new_commands_are_rejected()?;
         queues.check_idle_queue()?;
         Ok(queues)
     }
@@ -80,15 +79,6 @@ impl Queues {
 
     pub(super) fn check_idle_queue(&self) -> Result<()> {
         [&self.old, &self.new].iter().try_for_each(|cli| cli.wait_for_counts("idle", &[1, 1, 1, 3, 0, 1]))
-    }
-
-    /// This holds until `ottla cluster upgrade`, whichever version the nodes have.
-    pub(super) fn check_new_commands_are_rejected(&self) -> Result<()> {
-        for line in [&format!("queue cancel {CANCELLED}"), "queue schedule idle tick --every 1h", "queue pause idle"] {
-            let error = self.new.run(line).err().with_context(|| format!("`{line}` has succeeded"))?;
-            ensure!(error.to_string().contains("ottla cluster upgrade"), "{error}");
-        }
-        Ok(())
     }
 
     /// Checks that each job of `busy` has a result or a dead letter, and that the open jobs of `idle` can still run.

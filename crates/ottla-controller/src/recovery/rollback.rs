@@ -1,4 +1,4 @@
-//! Compares a controller's metadata with the [`HistoryPosition`] that a node has reached, to detect a rollback of the quorum.
+//! Compares a controller's metadata with the [`HistoryPosition`] that a node has reached, to detect a rollback.
 
 use openraft::ReadPolicy;
 use openraft::async_runtime::WatchReceiver;

@@ -31,7 +31,7 @@ const PRODUCER_IDS_PER_SECOND: i64 = 1 << 21;
 const PRODUCER_ID_MARGIN: i64 = 1 << 40;
 
 impl Image {
-    /// A bound between the producer ids from before the last rollback and those since. It needs no record, because a skip
+    /// A bound between the producer ids from before the last rollback and those since. It needs no record: a skip
     /// is wider than all the ids that a cluster ever allocates.
     pub fn producer_id_min(&self) -> ProducerId {
         ProducerId(self.next_producer_id.0.saturating_sub(PRODUCER_ID_MARGIN))

@@ -65,7 +65,7 @@ fn no_epoch_is_issued_twice_after_records_were_lost() {
     assert_eq!(coordinator.init(None), Ok(producer(2, 1)), "its record is newer than the loss");
 }
 
-/// A coordinator that is restored to the first transaction of a producer, with that producer and the one that fenced it.
+/// A coordinator that is restored to a producer's first transaction, with that producer and the one that fenced it.
 fn restored() -> (Coordinator, Producer, Producer) {
     let mut coordinator = Coordinator::new();
     let first = coordinator.begin();

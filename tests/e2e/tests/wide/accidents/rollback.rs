@@ -1,4 +1,5 @@
 //! Controllers are restored from older copies.
+#![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -92,6 +92,7 @@ pub struct Broker {
     pub reports: Arc<Reports>,
     appender: InternalAppender,
     clock: Arc<dyn Clock>,
+    own_clock: Arc<dyn Clock>,
     workers: Arc<dyn Workers>,
 }
 
@@ -113,8 +114,10 @@ pub struct BrokerParts {
     pub coordinators: Arc<Coordinators>,
     /// The leaders that have probably just died.
     pub lost_leaders: LostLeaders,
-    /// The node's clock.
+    /// The node's clock, or that of most brokers if they agree on another time.
     pub clock: Arc<dyn Clock>,
+    /// The node's clock, right or wrong.
+    pub own_clock: Arc<dyn Clock>,
     /// The source of new ids and names.
     pub entropy: Arc<dyn Entropy>,
     /// Runs blocking work, such as reading data that is not in memory.
@@ -182,6 +185,7 @@ impl Broker {
             log_dirs: parts.log_dirs,
             coordinators: parts.coordinators,
             clock: parts.clock,
+            own_clock: parts.own_clock,
             workers: parts.workers,
         }
     }
@@ -226,7 +230,12 @@ impl Broker {
         self.config.at_startup()
     }
 
-    /// The node's clock.
+    /// The node's clock, right or wrong, for comparisons with those of other brokers.
+    pub fn own_clock(&self) -> &dyn Clock {
+        &*self.own_clock
+    }
+
+    /// The node's clock, or that of most brokers if they agree on another time.
     #[inline]
     pub fn clock(&self) -> &dyn Clock {
         &*self.clock

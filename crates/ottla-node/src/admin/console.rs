@@ -57,7 +57,8 @@ impl NodePages {
 
     fn start(&self, node: &NodeView) -> anyhow::Result<Option<Arc<Console>>> {
         let (settings, listeners) = (&node.context.settings, &node.listeners);
-        let Environment { clock, workers, on_demand, open_files_max, .. } = node.context.environment.clone();
+        let clock = node.context.cluster_clock.clone();
+        let Environment { workers, on_demand, open_files_max, .. } = node.context.environment.clone();
         let login = match settings.console_access() {
             ConsoleAccess::Off(_) => return Ok(None),
             ConsoleAccess::Open => None,

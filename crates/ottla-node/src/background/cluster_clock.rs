@@ -1,9 +1,11 @@
-//! [`ClusterClock`]: this node's wall clock, compared with those of other brokers. A clock that is days ahead would delete every record.
+//! [`ClusterClock`]: this node's wall clock, compared with those of other brokers. A clock that is days ahead would delete every record,
+//! and one that is days behind would stamp new records as expired.
 //!
 //! Brokers report their time in the response to DescribeCluster. Each reading is carried forward by the monotonic clock, so that a jump of
 //! the local wall clock shows at once.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -22,10 +24,13 @@ use crate::replication::ReplicationService;
 /// The largest difference between two clocks that agree, in milliseconds.
 const DIFFERENCE_MAX_MS: u64 = 60_000;
 
+/// The largest step of the own clock that needs no new comparison, in milliseconds.
+const STEP_MAX_MS: u64 = 1000;
+
 /// The most brokers whose clocks are read.
 const BROKERS_MAX: usize = 6;
 
-/// The interval between two comparisons, and the same while the clocks differ or no broker responds.
+/// The interval between two comparisons, and the same while the clocks differ or a broker does not respond.
 const INTERVAL: Duration = Duration::from_secs(60);
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -38,12 +43,14 @@ const READING_AGE_MAX: Duration = Duration::from_secs(60 * 60);
 /// The time between two warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 
-/// The clock for expiry decisions. Its wall time is the node's own, unless a majority of the clocks agree on another one.
+/// The clock for timestamps and expiry. Its wall time is the node's own, unless a majority of the clocks agree on another one.
 #[derive(Debug)]
 pub(crate) struct ClusterClock {
     own: Arc<dyn Clock>,
     /// `None` until the first comparison.
     readings: Mutex<Option<Vec<Reading>>>,
+    /// The own wall time minus the monotonic time, when the readings last let it count. It spares Produce the lock.
+    accepted_origin: AtomicI64,
 }
 
 /// The wall time of another broker at an instant of this node.
@@ -66,7 +73,7 @@ pub(crate) struct ClockMonitor {
 
 impl ClusterClock {
     pub(crate) fn new(own: Arc<dyn Clock>) -> Arc<ClusterClock> {
-        Arc::new(ClusterClock { own, readings: Mutex::default() })
+        Arc::new(ClusterClock { own, readings: Mutex::default(), accepted_origin: AtomicI64::new(i64::MIN) })
     }
 
     /// True if the node may delete by its own clock: most of the known clocks agree with it.
@@ -90,6 +97,7 @@ impl ClusterClock {
         if readings.is_none() || !new.is_empty() {
             *readings = Some(new);
         }
+        self.accepted_origin.store(i64::MIN, Ordering::Relaxed);
     }
 }
 
@@ -99,8 +107,18 @@ impl Clock for ClusterClock {
     }
 
     fn wall(&self) -> Timestamp {
+        let own = self.own.wall();
+        let origin = own.0.saturating_sub(self.own.now().0.as_millis() as i64);
+        if origin.abs_diff(self.accepted_origin.load(Ordering::Relaxed)) <= STEP_MAX_MS {
+            return own;
+        }
+
         let times = self.times().unwrap_or_default();
-        times.iter().copied().find(|time| has_majority(*time, &times)).unwrap_or_else(|| self.own.wall())
+        if let Some(other @ 1..) = times.iter().position(|time| has_majority(*time, &times)) {
+            return times[other];
+        }
+        self.accepted_origin.store(origin, Ordering::Relaxed);
+        own
     }
 }
 
@@ -137,7 +155,7 @@ impl ClockMonitor {
             let others = self.others(&self.published.get());
             let readings: Vec<_> =
                 join_all(others.iter().map(|other| self.read_clock(other))).await.into_iter().flatten().collect();
-            let has_responses = !readings.is_empty();
+            let has_responses = readings.len() == others.len();
             self.clock.update(readings);
             let is_trusted = self.clock.is_own_trusted();
             if is_trusted && warned_at.take().is_some() {
@@ -146,12 +164,26 @@ impl ClockMonitor {
                 warned_at = Some(timer::now());
                 self.warn();
             }
-            if !others.is_empty() {
-                timer::sleep(if is_trusted && has_responses { INTERVAL } else { RETRY_INTERVAL }).await;
-            } else if !self.published.changed().await {
-                return;
+
+            let interval = if is_trusted && has_responses { INTERVAL } else { RETRY_INTERVAL };
+            tokio::select! {
+                biased;
+                is_running = self.wait_for_other_brokers(&others) => if !is_running {
+                    return;
+                },
+                () = timer::sleep(interval), if !others.is_empty() => (),
             }
         }
+    }
+
+    /// Waits for a broker that is not among the `known` ones, and may make a majority. Returns false if the node stops.
+    async fn wait_for_other_brokers(&mut self, known: &[Endpoint]) -> bool {
+        while self.others(&self.published.get()).iter().all(|other| known.contains(other)) {
+            if !self.published.changed().await {
+                return false;
+            }
+        }
+        true
     }
 
     fn warn(&self) {
@@ -211,6 +243,14 @@ mod tests {
         check(&[-DAY_MS, DAY_MS], false, 0);
         check(&[-DAY_MS, 500 - DAY_MS], false, -DAY_MS);
         check(&[0, DAY_MS, DAY_MS], false, 0);
+    }
+
+    #[test]
+    fn new_readings_overrule_a_clock_that_was_accepted() {
+        let (own, clock) = compared_with(&[0, 0]);
+        assert_eq!(clock.wall(), Timestamp(0));
+        clock.update(vec![Reading { wall: Timestamp(DAY_MS), at: own.now() }; 2]);
+        assert_eq!(clock.wall(), Timestamp(DAY_MS));
     }
 
     #[test]

@@ -136,6 +136,7 @@ impl TestBroker {
             cluster,
             coordinators: coordinators.clone(),
             lost_leaders: ottla_broker::LostLeaders::new(lost_leaders.subscribe()),
+            own_clock: clock.clone(),
             clock,
             workers,
             entropy: Arc::new(SeededEntropy::new(4)),

@@ -74,7 +74,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest)
     if image.is_deletion_paused() && call.rights.allows(AclOperation::Describe, Resource::CLUSTER) {
         problems.0.push(DELETION_IS_PAUSED.to_owned());
     }
-    let response = problems.add_to(BrokerClock(broker.clock().wall()).add_to(response));
+    let response = problems.add_to(BrokerClock(broker.own_clock().wall()).add_to(response));
     let Some(wanted) = ReportRequest::of(&request) else { return Outcome::Done(response) };
     match reports::authorize(&broker.cluster, &call.rights, &call.connection.session, &wanted) {
         Ok(()) => Outcome::LaterAlone(Box::pin(reports::add_to(response, broker.reports.clone(), call.rights, wanted))),

@@ -9,6 +9,7 @@
 //! ```
 //!
 //! Records are appended only in [`Step::Copy`], and every change of either leader leads through [`Step::Verify`].
+//! Between the two comes [`Step::Compare`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,6 +49,8 @@ pub(super) enum Step {
     Align,
     /// Ask if the source's leader has all that was fetched so far.
     Verify(MirrorPosition),
+    /// Fetch the last batch of the copy again, to see if it is still the same.
+    Compare(MirrorPosition),
     /// Fetch and append.
     Copy(MirrorPosition),
     /// Ask for the source's offsets, because the position is not among them.
@@ -243,7 +246,7 @@ impl Cursor {
 
     pub(super) fn on_verified(&mut self, position: MirrorPosition) {
         self.suspicion = None;
-        self.advance(Step::Copy(position));
+        self.advance(Step::Compare(position));
     }
 
     /// The replica has appended what there was, and knows `source_log_start`.
@@ -269,7 +272,7 @@ impl Cursor {
     }
 
     fn doubt(&mut self) {
-        if let Step::Copy(position) | Step::Diagnose(position) = self.step {
+        if let Step::Compare(position) | Step::Copy(position) | Step::Diagnose(position) = self.step {
             self.step = Step::Verify(position);
         }
     }

@@ -12,6 +12,7 @@
 //! - `fetcher/`: one round of all steps. `session.rs`, `peek.rs` and `scan.rs`: its requests, and their records.
 //! - `tombstones.rs`: the check that the source's compaction has not overtaken the copy. `first_copy.rs`: the same
 //!   for a first copy from several of its replicas.
+//! - `last_batch.rs`: the check that the source has not written other records at the offsets of the copy.
 //! - `link.rs`: the parts that all fetchers share. `board.rs`: the progress, for operators.
 //! - `ending.rs`: a leader's part in a promotion.
 
@@ -20,6 +21,7 @@ mod cursor;
 mod ending;
 mod fetcher;
 mod first_copy;
+mod last_batch;
 mod link;
 mod peek;
 mod routes;

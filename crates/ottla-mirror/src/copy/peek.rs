@@ -1,20 +1,23 @@
 //! A Fetch beside the regular one, which looks at the source's batches and copies none.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use bytes::Bytes;
 use ottla_admin::mirrors::Problem;
 use ottla_base::Offset;
 use ottla_client::BrokerClient;
 use ottla_net::timer;
+use ottla_protocol::messages::fetch_response::PartitionData;
 use ottla_records::Header;
 
 use super::cursor::Cursor;
 use super::link::Link;
 use super::scan::headers;
-use super::session::{self, Naming, Wanted};
+use super::session::{self, Key, Naming, Wanted};
 use crate::problem;
 
-/// The time for which [`batches`] lets the source read cold records, and the most responses that it lets be throttled.
+/// The time for which [`fetch`] lets the source read cold records, and the most responses that it lets be throttled.
 const FETCH_WAIT_MS: i32 = 5000;
 const THROTTLED_MAX: usize = 10;
 
@@ -28,19 +31,30 @@ pub(super) async fn batches(
 ) -> Result<Vec<Header>, Problem> {
     let naming = Naming::choose(broker, std::slice::from_ref(cursor));
     let wanted = (naming.key(cursor), Wanted { offset, leader_epoch: cursor.source_leader_epoch, bytes_max });
-    let request = session::request_for([&wanted].into_iter()).with_max_wait_ms(FETCH_WAIT_MS);
+    let data = fetch(link, broker, naming, std::slice::from_ref(&wanted)).await?.remove(&wanted.0).unwrap_or_default();
+    if data.error_code != 0 {
+        return Err(problem::of_code(data.error_code));
+    }
+    Ok(headers(&data.records.unwrap_or_default()).collect())
+}
+
+/// The source's response for the `wanted` partitions, which lacks them if it stays throttled. It obeys rate limits.
+pub(super) async fn fetch(
+    link: &Link,
+    broker: &BrokerClient,
+    naming: Naming,
+    wanted: &[(Key, Wanted)],
+) -> Result<BTreeMap<Key, PartitionData>, Problem> {
+    let request = session::request_for(wanted.iter()).with_max_wait_ms(FETCH_WAIT_MS);
     for _ in 0..THROTTLED_MAX {
         let response = broker.call(naming.versions(), &request).await.map_err(|error| problem::of_broker(&error))?;
         let throttled = Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
-        let data = session::partitions_of(response).remove(&wanted.0).unwrap_or_default();
-        if data.error_code != 0 {
-            return Err(problem::of_code(data.error_code));
-        }
-        let records = data.records.unwrap_or_default();
-        timer::sleep_until(link.throttle(records.len()).max(timer::now() + throttled)).await;
-        if !records.is_empty() || throttled.is_zero() {
-            return Ok(headers(&records).collect());
+        let partitions = session::partitions_of(response);
+        let bytes = partitions.values().filter_map(|data| data.records.as_ref()).map(Bytes::len).sum();
+        timer::sleep_until(link.throttle(bytes).max(timer::now() + throttled)).await;
+        if bytes > 0 || throttled.is_zero() || partitions.values().any(|data| data.error_code != 0) {
+            return Ok(partitions);
         }
     }
-    Ok(Vec::new())
+    Ok(BTreeMap::new())
 }

@@ -19,8 +19,8 @@ use ottla_replica::MirrorPosition;
 use super::PartitionId;
 use super::cursor::{Cursor, Step};
 use super::link::Link;
-use super::peek;
-use super::session::Session;
+use super::session::{Naming, Session};
+use super::{last_batch, peek};
 use crate::problem;
 use crate::queries::{self, LogEnd, Target};
 
@@ -93,6 +93,7 @@ impl Fetcher {
         self.report_steps().await;
         self.align().await;
         self.verify(&broker).await?;
+        self.compare(&broker).await?;
         self.copy(&broker, bytes_max).await
     }
 
@@ -214,9 +215,18 @@ impl Fetcher {
                 Ok(found) => cursor.on_epoch_end(position, seen, found),
                 Err(error_code) => cursor.retry(Some(problem::of_code(error_code))),
             }
-            self.has_stale_routes |= !matches!(cursor.step, Step::Copy(_));
+            self.has_stale_routes |= !matches!(cursor.step, Step::Compare(_));
         }
         Ok(())
+    }
+
+    async fn compare(&mut self, broker: &BrokerClient) -> Result<(), Problem> {
+        let naming = Naming::choose(broker, &self.cursors);
+        let cursors = due(&mut self.cursors, |step| matches!(step, Step::Compare(_)));
+        if cursors.is_empty() {
+            return Ok(());
+        }
+        last_batch::compare(&self.link, broker, naming, cursors).await
     }
 }
 

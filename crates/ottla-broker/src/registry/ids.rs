@@ -1,11 +1,13 @@
 //! [`SchemaIds`]: keeps `schema.registry.id.min` in the metadata above every schema id that was issued.
 //!
 //! `__schemas` can lose records without a trace, as when an older copy takes its place. So each id is reserved here
-//! before it is appended there. If the metadata goes back too, its recovery raises the setting.
+//! before it is appended there. If the metadata goes back too, its recovery raises the setting. Nobody may notice
+//! that it has, so a known loss in `__schemas` skips ids as well.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
-use ottla_base::{Entropy, Timestamp};
+use ottla_base::{Entropy, Offset, Timestamp};
 use ottla_coordinator::registry::NewId;
 use ottla_metadata::{AlterConfigs, ConfigChange, ConfigResource, ResourceChange, SCHEMA_ID_MIN, skip_schema_id};
 use ottla_protocol::registry::{Error, ErrorKind};
@@ -21,17 +23,33 @@ const ATTEMPTS_MAX: usize = 10;
 pub struct SchemaIds {
     cluster: ClusterView,
     controller: ControllerChannel,
+    /// The losses of `__schemas` for which this process has skipped ids.
+    skipped_losses: Vec<Range<Offset>>,
 }
 
 impl SchemaIds {
     /// The ids of `cluster`.
     pub fn new(cluster: &ClusterView, controller: &ControllerChannel) -> SchemaIds {
-        SchemaIds { cluster: cluster.clone(), controller: controller.clone() }
+        SchemaIds { cluster: cluster.clone(), controller: controller.clone(), skipped_losses: Vec::new() }
     }
 
     /// Skips the ids that may have been issued until `now` without a reservation here.
     pub async fn skip(&self, now: Timestamp, entropy: &dyn Entropy) -> Result<(), Error> {
         self.raise(|id_min| skip_schema_id(id_min, now, entropy)).await.map(drop)
+    }
+
+    /// Skips the ids that the `losses` of `__schemas` may have had, unless that is done.
+    pub(super) async fn skip_lost(
+        &mut self,
+        losses: Vec<Range<Offset>>,
+        now: Timestamp,
+        entropy: &dyn Entropy,
+    ) -> Result<(), Error> {
+        if losses.iter().any(|loss| !self.skipped_losses.contains(loss)) {
+            self.skip(now, entropy).await?;
+            self.skipped_losses = losses;
+        }
+        Ok(())
     }
 
     /// Reserves `wanted`. An assigned id is replaced by a higher one if it was reserved before.

@@ -93,20 +93,16 @@ impl Leader {
     /// Raises `schema.registry.id.min` above the ids of the shard, if this broker hosts it.
     pub(super) async fn protect_ids(&self) -> Result<(), Error> {
         let Ok(hosted) = self.coordinators.schemas.of_partition(PartitionIndex(0)) else { return Ok(()) };
+        // This does not wait for the shard, because an acknowledgement ends the evidence.
+        self.skip_lost_ids(&hosted, &mut *self.ids.lock().await).await?;
         hosted.loaded().await;
         let max_id = hosted.inspect(INSPECTION_WAIT_MAX, |it| it.0.max_id());
         let max_id = max_id.ok_or_else(|| not_leader(ErrorCode::CoordinatorLoadInProgress))?;
-        let ids = self.ids.lock().await;
-        self.skip_unknown_ids(&hosted, &ids).await?;
-        ids.exclude_up_to(max_id).await
+        self.ids.lock().await.exclude_up_to(max_id).await
     }
 
-    /// Skips ids if the log has lost records before any id was reserved, as during an upgrade.
-    async fn skip_unknown_ids(&self, hosted: &Hosted<SchemaStore>, ids: &SchemaIds) -> Result<(), Error> {
-        if self.cluster.image().schema_id_min() > 1 || hosted.leadership().partition.losses().is_empty() {
-            return Ok(());
-        }
-        ids.skip(self.clock.wall(), &**self.coordinators.entropy()).await
+    async fn skip_lost_ids(&self, hosted: &Hosted<SchemaStore>, ids: &mut SchemaIds) -> Result<(), Error> {
+        ids.skip_lost(hosted.leadership().partition.losses(), self.clock.wall(), &**self.coordinators.entropy()).await
     }
 
     /// Has no deadline: the caller sets one.
@@ -173,8 +169,8 @@ impl Leader {
         submission: &Arc<Submission>,
         mut findings: Findings,
     ) -> Result<Outcome<Reply>, Error> {
-        let ids = self.ids.lock().await;
-        self.skip_unknown_ids(hosted, &ids).await?;
+        let mut ids = self.ids.lock().await;
+        self.skip_lost_ids(hosted, &mut ids).await?;
         for _ in 0..STEPS_MAX {
             match step(hosted, submission, &findings)? {
                 Ok(outcome) => return Ok(outcome),

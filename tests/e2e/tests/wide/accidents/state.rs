@@ -28,7 +28,7 @@ fn a_corrupt_schema_is_not_served_and_an_import_restores_it() -> Result<()> {
     corrupt(&mut broker, "__schemas-0", b"debit")?;
     run(&broker, "schema get credit --timeout 1", "").expect_err("the registry is not loaded");
     salvage(&mut broker, "__schemas-0")?;
-    assert_eq!(register(&broker, "other")?, 3);
+    assert!(register(&broker, "other")? > 2);
     run(&broker, "schema import -", &export)?;
     assert_eq!([register(&broker, "credit")?, register(&broker, "debit")?], [1, 2]);
     Ok(())
@@ -37,13 +37,15 @@ fn a_corrupt_schema_is_not_served_and_an_import_restores_it() -> Result<()> {
 #[test]
 fn no_schema_id_is_issued_twice_however_often_the_registry_is_lost() -> Result<()> {
     let mut broker = Broker::start_default()?;
-    assert_eq!(register(&broker, "first")?, 1);
-    for (name, id) in [("second", 2), ("third", 3)] {
+    let mut last_id = register(&broker, "first")?;
+    for name in ["second", "third"] {
         broker.stop()?;
         fs::remove_dir_all(broker.data_dir().join("__schemas-0"))?;
         broker.start()?;
         run(&broker, "partition acknowledge-loss __schemas", "")?;
-        assert_eq!(register(&broker, name)?, id);
+        let id = register(&broker, name)?;
+        assert!(id > last_id, "{id}");
+        last_id = id;
     }
     Ok(())
 }
@@ -64,12 +66,12 @@ fn a_queue_stops_at_a_corrupt_job_until_its_partition_is_salvaged() -> Result<()
     Ok(())
 }
 
-fn run(broker: &Broker, command: &str, input: &str) -> Result<String> {
+pub(super) fn run(broker: &Broker, command: &str, input: &str) -> Result<String> {
     OttlaCli::new(broker.bootstrap()).run(&Vec::from_iter(command.split(' ')), input.as_bytes())
 }
 
 /// Registers a schema under the subject `name`, and returns its id.
-fn register(broker: &Broker, name: &str) -> Result<i64> {
+pub(super) fn register(broker: &Broker, name: &str) -> Result<i64> {
     let schema = format!(r#"{{"type":"record","name":"R","fields":[{{"name":"{name}","type":"int"}}]}}"#);
     let output = run(broker, &format!("schema register {name} - --format avro --json"), &schema)?;
     serde_json::from_str::<serde_json::Value>(&output)?["id"].as_i64().context(output)
@@ -109,7 +111,7 @@ fn salvage(broker: &mut Broker, partition: &str) -> Result<()> {
 }
 
 #[track_caller]
-fn wait_for_description(broker: &Broker, code: i32, text: &str) {
+pub(super) fn wait_for_description(broker: &Broker, code: i32, text: &str) {
     let describe = || OttlaCli::new(broker.bootstrap()).run_to_end(&["cluster", "describe"], b"").ok();
     wait::until(text, || describe().filter(|output| output.code == Some(code) && output.stdout.contains(text)));
 }

@@ -173,7 +173,7 @@ impl SimNode {
 
     /// Runs `ottla quorum recover` on a machine that is off.
     pub fn recover_quorum(&mut self) -> anyhow::Result<()> {
-        self.run_tool(recover_quorum)
+        self.run_tool(|environment, loaded| recover_quorum(environment, loaded, &[]))
     }
 
     /// Runs `ottla quorum rebuild` on a single node that is off.

@@ -1,5 +1,6 @@
 //! [`recover_quorum`]: rebuilds the quorum from the metadata of this node alone.
 
+use ottla_base::Generation;
 use ottla_controller::Recovered;
 use ottla_net::TaskScope;
 use ottla_settings::Configuration;
@@ -11,13 +12,20 @@ use crate::logs::LogDirectories;
 /// Makes this node, which is stopped, the only voter of its metadata quorum. Blocks. The cluster continues with the node's next start. The
 /// operator must have confirmed that a majority of the other voters will not return: that would split the cluster in two.
 ///
+/// The controllers that have one of the `superseded` logs, from separate recoveries, then give it up for this one.
+///
 /// Errors: the node is running, or has no metadata.
-pub fn recover_quorum(environment: &Environment, loaded: &Configuration) -> anyhow::Result<Recovered> {
+pub fn recover_quorum(
+    environment: &Environment,
+    loaded: &Configuration,
+    superseded: &[Generation],
+) -> anyhow::Result<Recovered> {
     let scope = TaskScope::new("recovery", environment.control.clone(), environment.entropy.clone());
     let directories = LogDirectories::open(&environment.disk, &loaded.broker, &*environment.entropy)?;
     let directory = directories.metadata();
     let options = config::options(&loaded.broker, &loaded.layers, directory)?;
-    let seen = checkpoint::read_seen(&directories)?;
+    let mut seen = checkpoint::read_seen(&directories)?;
+    seen.generations.extend(superseded);
     let recovered = ottla_controller::recover(&options, &config::seams(&scope, environment, directory), seen);
 
     // The logs of partitions are untouched, so their clean shutdown markers are restored.

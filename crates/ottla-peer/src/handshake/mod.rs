@@ -188,6 +188,16 @@ impl Pair<'_> {
                 format!("the quorum of {other} was recovered without {node}, which must first replicate the recovered metadata")
             }));
         }
+        if of_called.is_sibling_of(of_caller) {
+            return Err(self.refuse(caller, called, |caller, called| {
+                format!(
+                    "the quorum was recovered separately for {caller} (metadata log {}) and {called} (metadata log {}): \
+                     stop all controllers, run `ottla quorum recover --supersede LOG` on only one of them with the logs \
+                     of all others, and start that one first",
+                    of_caller.generation, of_called.generation
+                )
+            }));
+        }
         Err(self.refuse(caller, called, |caller, called| {
             format!(
                 "{caller} has the metadata log {}, {called} has {}, although their cluster id is the same: \

@@ -1,5 +1,6 @@
 //! `ottla quorum recover`: works on the data of a stopped node, without a cluster.
 
+use ottla_base::{Generation, Uuid};
 use ottla_node::recover_quorum;
 
 use crate::cli::config::sources::Sources;
@@ -20,12 +21,19 @@ Deletion stays paused until `ottla cluster resume-deletion`.
 The latest metadata changes may be lost. If a majority can still be started, start it instead: if it came back after a
 recovery, there would be two clusters (split brain).
 
+Run this on one controller only. If several were recovered, their errors name their metadata logs: stop them all, run
+this again on one with --supersede, and start that one first.
+
 Example:
     ottla quorum recover server.properties"
 )]
 pub(super) struct Recover {
     #[command(flatten)]
     sources: Sources,
+
+    /// The metadata logs of controllers that were recovered separately, and are to rejoin this one
+    #[arg(long, value_name = "LOG", value_delimiter = ',')]
+    supersede: Vec<Uuid>,
 
     /// Do not prompt for confirmation
     #[arg(short, long)]
@@ -41,7 +49,8 @@ pub(super) fn run(recover: &Recover) -> anyhow::Result<()> {
              permanently lost or restored from an older copy: if it came back, there would be two clusters"
         ))?;
     }
-    let recovered = in_environment(&loaded, |environment, _| recover_quorum(&environment, &loaded))?;
+    let superseded = Vec::from_iter(recover.supersede.iter().copied().map(Generation));
+    let recovered = in_environment(&loaded, |environment, _| recover_quorum(&environment, &loaded, &superseded))?;
     let offset = recovered.metadata_offset.0;
     write_to_stdout(
         format!("recovered node {node} as the only voter, at metadata offset {offset}: start it now\n").as_bytes(),

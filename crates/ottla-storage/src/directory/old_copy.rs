@@ -6,11 +6,12 @@
 //! (`revisions.rs`), or that has lost a part of its journal: each may lack its newest records, and nothing tells which.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
-use ottla_base::{Offset, PartitionIndex, TopicName, TopicPartition};
+use ottla_base::{DirectoryId, Offset, PartitionIndex, TopicName, TopicPartition};
 
 use super::{LogDirectory, ReplaceError, SMALL_FILE_LEN_MAX};
-use crate::disk::{self, atomic_write, read_file, remove_if_there};
+use crate::disk::{self, Disk, atomic_write, read_file, remove_if_there};
 use crate::formats::checkpoint_file;
 
 const COUNTERS_FILE: &str = ".directory_counters";
@@ -26,6 +27,12 @@ impl LogDirectory {
         let mut counters = self.read_entries(COUNTERS_FILE);
         counters.extend(entries);
         self.replace_file(COUNTERS_FILE, &checkpoint_file::encode_offsets(&counters))
+    }
+
+    /// The other log directories that the one at `path` has ever been used with. It need not be open.
+    pub fn noted_directories(disk: &dyn Disk, path: &Path) -> Vec<DirectoryId> {
+        let entries = read_entries(disk, &path.join(COUNTERS_FILE));
+        entries.keys().filter_map(|key| key.topic.as_str().parse().ok().map(DirectoryId)).collect()
     }
 
     /// True if this directory has seen `other`, which has just counted this start, in a later state.
@@ -65,7 +72,11 @@ impl LogDirectory {
 
     /// Empty without a valid file.
     pub(super) fn read_entries(&self, file_name: &str) -> BTreeMap<TopicPartition, Offset> {
-        let bytes = read_file(&*self.disk, &self.path.join(file_name), SMALL_FILE_LEN_MAX).ok().flatten();
-        bytes.and_then(|bytes| checkpoint_file::decode_offsets(&bytes).ok()).unwrap_or_default()
+        read_entries(&*self.disk, &self.path.join(file_name))
     }
+}
+
+fn read_entries(disk: &dyn Disk, path: &Path) -> BTreeMap<TopicPartition, Offset> {
+    let bytes = read_file(disk, path, SMALL_FILE_LEN_MAX).ok().flatten();
+    bytes.and_then(|bytes| checkpoint_file::decode_offsets(&bytes).ok()).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! [`Identities`]: which log directories are known, empty or without their `meta.properties`.
+//! [`Identities`]: which log directories are known, empty, absent or without their `meta.properties`.
 //!
 //! This comes before they are opened, which would give an empty mount point an identity of its own.
 
@@ -10,8 +10,10 @@ use ottla_base::{BrokerId, DirectoryId, Uuid};
 use ottla_controller::Remains;
 use ottla_metadata::Image;
 use ottla_settings::BrokerSettings;
+use ottla_storage::disk::Disk;
 use ottla_storage::{
-    AnonymousDirectory, LockedDirectory, LogDirectoryOptions, META_PROPERTIES_FILE, MetaProperties, QUORUM_FOLDER,
+    AnonymousDirectory, LockedDirectory, LogDirectory, LogDirectoryOptions, META_PROPERTIES_FILE, MetaProperties,
+    QUORUM_FOLDER,
 };
 
 use super::{MAY_HAVE_PEERS, RebuildOptions, check_owner};
@@ -38,7 +40,7 @@ impl Identities {
 
         let mut identities = Identities::default();
         let mut empty = Vec::new();
-        for path in paths {
+        for &path in &paths {
             if let Some(anonymous) = AnonymousDirectory::lock(&**disk, path)? {
                 identities.anonymous.push(anonymous);
                 continue;
@@ -66,7 +68,25 @@ impl Identities {
              lost for good or was unused, pass --allow-empty-log-dirs",
             empty.join(", ")
         );
+        if !confirmed.allows_empty_log_dirs {
+            paths.iter().try_for_each(|path| identities.check_none_absent(&**disk, path))?;
+        }
         Ok(identities)
+    }
+
+    /// Errors: the directory at `path` has been used with one that is not among these.
+    fn check_none_absent(&self, disk: &dyn Disk, path: &Path) -> anyhow::Result<()> {
+        let mut absent = LogDirectory::noted_directories(disk, path);
+        absent.retain(|id| self.known.iter().all(|known| known.id() != Some(*id)));
+        // A directory that has lost its id may be any one of them.
+        let anonymous = self.anonymous.iter().filter(|other| other.path != path).count();
+        ensure!(
+            absent.len() <= anonymous,
+            "log.dirs lacks a directory that this node has used (directory.id {}), and a rebuild would forget what \
+             belongs there: add it; if it is lost for good or was unused, pass --allow-empty-log-dirs",
+            Vec::from_iter(absent.iter().map(ToString::to_string)).join(", ")
+        );
+        Ok(())
     }
 
     /// Writes the `meta.properties` that are lost or corrupt, and returns them by directory. Blocks.

@@ -41,7 +41,7 @@ pub struct RebuildOptions {
     pub is_single_node: bool,
     /// The TLS settings and the initial users of the static configuration are current.
     pub trusts_static_security: bool,
-    /// The log directories without data are lost for good or were unused, and no disks that are not mounted.
+    /// The log directories without data, or no longer in `log.dirs`, are lost for good or were unused.
     pub allows_empty_log_dirs: bool,
 }
 

@@ -32,7 +32,7 @@ pub(super) struct Rebuild {
     #[arg(long)]
     trust_static_security: bool,
 
-    /// Confirm that the log directories without data are lost for good or were unused
+    /// Confirm that the log directories without data, or no longer in log.dirs, are lost for good or were unused
     #[arg(long)]
     allow_empty_log_dirs: bool,
 

@@ -54,6 +54,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         storage.directories.adopt_cluster(&cluster_id)?;
         quorum.reach_stored_position().await?;
         quorum.report_restore(&context).await?;
+        quorum.compare_logs(&context, &storage.logs).await?;
         let (broker, reconciler) = if settings.node.process_roles.broker {
             let (broker, reconciler) =
                 BrokerRole::start(&context, &quorum, &storage, &replication, &coordinators, &sockets).await?;

@@ -114,6 +114,12 @@ pub(super) fn read(directories: &LogDirectories) -> disk::Result<Option<HistoryP
     Ok(read_newest(directories)?.map(|checkpoint| checkpoint.position))
 }
 
+/// The position in one directory, if it can be read. Blocks.
+pub(super) fn read_in(directory: &LogDirectory) -> Option<HistoryPosition> {
+    let bytes = read_file(&**directory.disk(), &directory.path().join(FILE_NAME), FILE_BYTES_MAX).ok()??;
+    Some(decode(&bytes)?.position)
+}
+
 /// The facts that a recovery has to continue beyond. Blocks.
 pub(super) fn read_seen(directories: &LogDirectories) -> disk::Result<SeenMetadata> {
     let Some(Checkpoint { position, leader_epoch_max }) = read_newest(directories)? else {

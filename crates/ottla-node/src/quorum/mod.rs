@@ -5,6 +5,7 @@
 //!
 //! - `start.rs`: starts a standalone controller, a reachable controller, or a broker's metadata feed. `config.rs`: their options.
 //! - `tasks.rs`: serves other nodes, and keeps this node's registration current.
+//! - `log_evidence.rs`: the rollbacks that only the log directories show.
 //! - `auto_upgrade.rs`: upgrades a single node when the first broker joins. `recover.rs`: `ottla quorum recover`.
 //! - `rebuild/`: `ottla quorum rebuild`, and the errors of a start that name it.
 //! - `checkpoint.rs`: stores the position that this node has reached. `rollback.rs`: compares it at the next start.
@@ -12,6 +13,7 @@
 mod auto_upgrade;
 mod checkpoint;
 mod config;
+mod log_evidence;
 mod rebuild;
 mod recover;
 mod rollback;

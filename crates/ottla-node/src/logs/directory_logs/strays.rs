@@ -20,6 +20,13 @@ impl DirectoryLogs {
         self.is_metadata_in_doubt.store(true, Ordering::Relaxed);
     }
 
+    /// The logs that the start found and no partition has claimed, each with the leader epoch of its last record.
+    pub(crate) fn unclaimed_epochs(&self) -> Vec<(TopicPartition, TopicId, LeaderEpoch)> {
+        let unclaimed = self.unclaimed.lock();
+        let logs = unclaimed.iter().map(|(name, found)| (name.clone(), &found.log));
+        logs.filter_map(|(name, log)| Some((name, log.topic_id()?, log.epoch_at(log.log_end_offset() + -1)?))).collect()
+    }
+
     /// Moves aside the logs that the start found and no partition has claimed: data is never deleted because metadata is missing.
     pub(crate) fn set_strays_aside(&self) {
         self.has_started.store(true, Ordering::Relaxed);

@@ -3,9 +3,12 @@
 mod foreign_files;
 mod losses;
 mod policy;
+mod procedures;
+mod reassignments;
 mod rollback;
 mod state;
 mod strays;
 mod sync;
+mod transactions;
 
 pub(crate) use rollback::assert_no_alarm;

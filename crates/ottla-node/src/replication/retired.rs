@@ -116,7 +116,8 @@ impl RetiredVerifier {
             return Step::Waiting;
         }
         let step = self.step(image, pending).await.unwrap_or_else(|error| {
-            tracing::debug!(path = %pending.replica.path().display(), %error, "failed to verify a retired replica; retrying");
+            let path = pending.replica.path().display();
+            tracing::debug!(%path, %error, "failed to verify a retired replica; retrying");
             Step::Waiting
         });
         match step {

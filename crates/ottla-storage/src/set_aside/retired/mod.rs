@@ -153,6 +153,9 @@ impl RetiredReplica {
             let stays =
                 entry.name == RETIRED || Loss::parse(&entry.name).is_some() || stray_listing::is_cut_file(&path);
             if !stays && !entry.is_dir {
+                if stray_listing::base_offset(&path).is_some() {
+                    tracing::info!(path = %path.display(), "deleting segment that another replica has intact");
+                }
                 remove_if_there(self.disk(), &path)?;
             }
         }

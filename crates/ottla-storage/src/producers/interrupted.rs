@@ -1,7 +1,7 @@
 //! [`Evidence`]: decides the outcome of the transactions that were open where a log has lost offsets.
 //!
-//! Such a transaction may have lost its marker, and would then end like its producer's next one. So it gets a new marker
-//! at the lost offsets, unless it is known to continue behind them. Only a marker is understood by followers and clients.
+//! Such a transaction may have lost its marker, and would then end like its producer's next one. Unless it is known to
+//! continue, it gets a new marker at the lost offsets, because followers and clients understand nothing else.
 //!
 //! | evidence | outcome |
 //! |---|---|

@@ -138,7 +138,8 @@ impl Planner {
             return false;
         }
         if offsets.start == self.end_offset {
-            return true;
+            // Corrupt bytes before it had offsets too, unless the next batch shows otherwise.
+            return batch.position == kept_to || following.map_or(end, |it| it.base_offset) <= offsets.end;
         }
         // A batch ended at `end`, so none can skip that offset.
         let skips_end = batch.position == kept_to && self.end_offset < end && offsets.end > end;

@@ -74,10 +74,16 @@ fn as_marker(bytes: &[u8], open: &[OpenTransaction]) -> Option<Remains> {
             }
         }
     }
-    // The corruption is elsewhere. The key of an abort proves nothing, because zeroed bytes look the same.
-    let transaction = open.iter().find(|it| it.producer_id.0.to_be_bytes() == bytes[PRODUCER_ID])?;
-    let is_control = Header::read(bytes).is_ok_and(|header| header.attributes.is_control());
-    (is_control && bytes[KEY] == COMMIT_KEY).then_some(Remains::Marker(*transaction, TransactionResult::Commit))
+
+    // Other bytes are corrupt. The producer id counts only if the fields on both of its sides are intact.
+    let header = Header::read(bytes).ok()?;
+    let transaction = open.iter().find(|it| it.producer_id == header.producer_id)?;
+    let is_identified = header.attributes.is_control()
+        && header.max_timestamp == header.base_timestamp
+        && header.producer_epoch == transaction.producer_epoch
+        && header.base_sequence == NO_SEQUENCE;
+    // The key of an abort proves nothing, because zeroed bytes look the same.
+    (is_identified && bytes[KEY] == COMMIT_KEY).then_some(Remains::Marker(*transaction, TransactionResult::Commit))
 }
 
 /// True if the headers account for all bytes and offsets, and none can be a marker's.

@@ -254,7 +254,7 @@ fn the_side_files_of_a_lost_segment_leave_no_doubt() {
 
 #[test]
 fn a_flipped_bit_in_a_record_or_a_marker_leaves_no_doubt() {
-    for position in [30, 50, 69, 75] {
+    for position in [18, 50, 69, 75] {
         let fixture = Fixture::new();
         three_transactions(&fixture);
         flip(&fixture, "00000000000000000005.log", position, 1);

@@ -92,6 +92,15 @@ fn a_flipped_bit_costs_at_most_its_batch() {
 }
 
 #[test]
+fn a_batch_with_a_zeroed_offset_does_not_pass_for_the_first_one() {
+    let fixture = written();
+    let mut bytes = fixture.read_file(FIRST);
+    bytes[..BATCH_LEN + 8].fill(0);
+    atomic_write(&*fixture.disk, &fixture.path(FIRST), &bytes).unwrap();
+    assert_eq!(salvage(&fixture.disk).lost.pop(), Some(Offset(0)..Offset(2)));
+}
+
+#[test]
 fn an_interrupted_salvage_can_be_repeated() {
     let fixture = written();
     flip(&fixture, FIRST, BATCH_LEN + 16, 1);

@@ -1,0 +1,139 @@
+//! A restore, a rebuild or a recovery is not done as the manual says.
+#![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use testkit::{Broker, ClusterPlan, Launcher, OttlaCli};
+
+use super::rollback::{Backup, assert_no_alarm, recover, resume_deletion, supervise};
+use super::state::{register, run, wait_for_description};
+use crate::mirror::operator::Operator;
+
+const CONSUME: &str = "consume t --from beginning --exit";
+
+#[test]
+fn a_rebuild_asks_about_a_forgotten_disk_whose_replicas_are_adopted_when_it_returns() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let [a, b] = ["a", "b"].map(|disk| root.path().join(disk));
+    let mut on_both = Launcher::default().setting("log.dirs", format!("{},{}", a.display(), b.display())).start()?;
+    run(&on_both, "topic create t --partitions 1", "")?;
+    run(&on_both, "topic create u --partitions 1", "")?;
+    let topic = if b.join("t-0").exists() { "t" } else { "u" };
+    run(&on_both, &format!("produce {topic}"), "kept")?;
+    on_both.stop()?;
+
+    fs::remove_dir_all(a.join("__cluster_metadata-0"))?;
+    let only_a = format!("log.dirs={}", a.display());
+    let rebuild = ["rebuild", "--single-node", "--override", &only_a];
+    let error = run_offline(&on_both, &rebuild).expect_err("b is forgotten");
+    assert!(format!("{error:#}").contains("log.dirs lacks a directory"), "{error:#}");
+    run_offline(&on_both, &[&rebuild[..], &["--allow-empty-log-dirs"]].concat())?;
+    let mut on_one = Launcher::default().data_dir(&a).start()?;
+    resume_deletion(&on_one.bootstrap());
+    on_one.stop()?;
+
+    on_both.start()?;
+    wait_for_description(&on_both, 1, "stray adopt");
+    run(&on_both, &format!("log stray adopt {topic}"), "")?;
+    assert_eq!(run(&on_both, &format!("consume {topic} --from beginning --exit"), "")?, "kept\n");
+    Ok(())
+}
+
+#[test]
+fn an_old_copy_over_the_registry_and_the_metadata_repeats_no_schema_id() -> Result<()> {
+    let (mut node, copy) = (Broker::start_default()?, tempfile::tempdir()?);
+    register(&node, "first")?;
+    let data = node.data_dir().to_owned();
+    copy_while_stopped(&mut node, &data, copy.path())?;
+    let lost = register(&node, "second")?;
+
+    copy_while_stopped(&mut node, copy.path(), &data)?;
+    let next = register(&node, "third")?;
+    assert!(next > lost);
+    assert_eq!(register(&node, "fourth")?, next + 1, "one loss skips once");
+    Ok(())
+}
+
+#[test]
+fn segments_that_are_newer_than_the_metadata_count_as_a_restore() -> Result<()> {
+    let (mut node, copy) = (Broker::start_default()?, tempfile::tempdir()?);
+    run(&node, "topic create t --partitions 1 --config segment.ms=1", "")?;
+    run(&node, "produce t", "old")?;
+    let data = node.data_dir().to_owned();
+    copy_while_stopped(&mut node, &data, copy.path())?;
+    run(&node, "produce t", "new")?;
+    assert_no_alarm(&node);
+
+    copy_while_stopped(&mut node, copy.path(), &data)?;
+    resume_deletion(&node.bootstrap());
+    assert_eq!(run(&node, CONSUME, "")?, "old\nnew\n");
+    Ok(())
+}
+
+#[test]
+fn a_mirror_stops_at_a_restored_source_that_has_grown_past_it() -> Result<()> {
+    let mut source = Broker::start_default()?;
+    let copy = Launcher::default().setting("mirror.source.old.bootstrap.servers", source.bootstrap()).start()?;
+    let operator = Operator::new(&source.bootstrap(), &copy.bootstrap());
+    operator.run("original topic create t --partitions 1; echo common | original produce t");
+    let backup = Backup::of(&source, "")?;
+    source.kill()?;
+    source.start()?;
+    operator.run("echo lost | original produce t; copy mirror create old");
+    operator.wait_for("old", |mirror| mirror["lag"] == 0 && run(&copy, CONSUME, "").is_ok());
+    operator.run("copy mirror pause old");
+
+    source.kill()?;
+    backup.restore()?;
+    source.start()?;
+    operator.run("echo other | original produce t; echo more | original produce t; copy mirror resume old");
+    copy.wait_for_log("the source was truncated at offset 1");
+    operator.attempt("copy mirror promote old --wait 1s").expect_err("the logs differ");
+    assert_eq!(run(&copy, CONSUME, "")?, "common\nlost\n");
+    Ok(())
+}
+
+#[test]
+fn controllers_that_were_all_recovered_are_reunited() -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3).start()?;
+    run(cluster.node(1), "topic create t --partitions 1 --replication-factor 3", "")?;
+    run(cluster.node(1), "produce t", "before")?;
+    cluster.stop()?;
+    for id in cluster.ids() {
+        recover(cluster.node(id))?;
+        cluster.node(id).start()?;
+    }
+    run(cluster.node(3), "topic create apart --partitions 1 --replication-factor 1", "")?;
+    run(cluster.node(3), "produce apart", "meanwhile")?;
+
+    let errors = [2, 3].map(|id| cluster.node(id).wait_for_log("--supersede")).concat();
+    let logs = Vec::from_iter(errors.split("(metadata log ").skip(1).filter_map(|rest| rest.split(')').next()));
+    cluster.ids().try_for_each(|id| cluster.node(id).kill())?;
+    run_offline(cluster.node(1), &["recover", "--supersede", &logs.join(",")])?;
+    cluster.node(1).start()?;
+    for command in ["quorum add 2", "quorum add 3", "log stray adopt apart"] {
+        supervise(&mut cluster, command);
+    }
+    resume_deletion(&cluster.bootstrap());
+    assert_eq!(run(cluster.node(1), CONSUME, "")?, "before\n");
+    assert_eq!(run(cluster.node(1), "consume apart --from beginning --exit", "")?, "meanwhile\n");
+    Ok(())
+}
+
+/// Runs `ottla quorum` with the configuration of `node`, which the flags in `command` override.
+fn run_offline(node: &Broker, command: &[&str]) -> Result<String> {
+    let mut arguments = ["quorum", command[0], "--yes"].map(str::to_owned).to_vec();
+    arguments.extend(node.overrides());
+    arguments.extend(command[1..].iter().copied().map(str::to_owned));
+    OttlaCli::offline().run(&arguments, b"")
+}
+
+/// Overwrites the files in `to`, and removes none.
+fn copy_while_stopped(node: &mut Broker, from: &Path, to: &Path) -> Result<()> {
+    node.stop()?;
+    ensure!(Command::new("cp").args(["-aT", "--sparse=always"]).args([from, to]).status()?.success());
+    node.start()
+}

@@ -64,13 +64,7 @@ impl ReplicaMonitor {
     ) {
         let retired = replication.repairs(context, quorum, broker_epoch).map(|repairs| RetiredVerifier {
             logs: storage.logs.clone(),
-            remaining: RemainingReplicas {
-                broker_id: context.node_id,
-                replicas: storage.replicas.clone(),
-                repairs,
-                transport: replication.transport.clone(),
-                scope: replication.scope.clone(),
-            },
+            remaining: RemainingReplicas { broker_id: context.node_id, replicas: storage.replicas.clone(), repairs },
             published: publisher.published(),
             defaults: quorum.defaults.clone(),
             settings: context.live_settings.clone(),

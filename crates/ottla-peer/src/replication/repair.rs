@@ -46,7 +46,7 @@ impl Repairs {
         false
     }
 
-    /// Has `source` verify some of its batches from `from` on. `None` if it does not respond.
+    /// Has `source` verify some of its batches from `from` on. `None` if it does not respond, or is too old.
     pub async fn inventory(
         &self,
         image: &Image,
@@ -57,7 +57,7 @@ impl Repairs {
         self.locate(image, source)?;
         let (broker_epoch, proof) = (self.broker_epoch, self.connections.follower_proof(self.broker_epoch)?);
         let request = BatchesRequest { broker_epoch, proof, topic_id, partition, from, wants_inventory: true };
-        self.fetch(source, &request, timer::now() + SOURCE_TIME_MAX).await.map(Inventory::decode)
+        self.fetch(source, &request, timer::now() + SOURCE_TIME_MAX).await.and_then(Inventory::decode)
     }
 
     /// Gives the connections the address of `source`. `None` if it is offline.

@@ -107,15 +107,15 @@ mod tests {
     }
 
     #[test]
-    fn an_inventory_survives_the_wire_and_a_corrupt_batch_is_none() {
+    fn an_inventory_survives_the_wire_and_batches_are_none() {
         for inventory in [
             Inventory::Unreadable,
             Inventory::DeletedBelow(Offset(7)),
             Inventory::Intact(vec![]),
             Inventory::Intact(vec![header(1, 11, 0)]),
         ] {
-            assert_eq!(Inventory::decode(inventory.encode()), inventory);
+            assert_eq!(Inventory::decode(inventory.encode()), Some(inventory));
         }
-        assert_eq!(Inventory::decode(header(1, 11, 0).to_bytes().to_vec().into()), Inventory::Unreadable);
+        assert_eq!(Inventory::decode(header(1, 11, 0).to_bytes().to_vec().into()), None);
     }
 }

@@ -1,7 +1,7 @@
 //! [`Inventory`]: the batches that a replica has just found intact on its disk.
 //!
 //! **Between nodes** it is the word `intact` followed by batch headers, `deleted` followed by an offset, or
-//! `unreadable`. An older node sends the batches themselves, and none if it cannot.
+//! `unreadable`. An older node sends batches instead. They prove nothing, since their file may have been removed.
 
 use bytes::Bytes;
 use ottla_base::Offset;
@@ -40,17 +40,16 @@ impl Inventory {
         }
     }
 
-    /// Reads the response of another node.
-    pub fn decode(bytes: Bytes) -> Inventory {
+    /// Reads the response of another node; `None` if that is an older one.
+    pub fn decode(bytes: Bytes) -> Option<Inventory> {
         if bytes == UNREADABLE {
-            return Inventory::Unreadable;
+            return Some(Inventory::Unreadable);
         }
-        if let Some(offset) = bytes.strip_prefix(DELETED).and_then(|offset| offset.try_into().ok()) {
-            return Inventory::DeletedBelow(Offset(i64::from_be_bytes(offset)));
+        if let Some(offset) = bytes.strip_prefix(DELETED) {
+            return Some(Inventory::DeletedBelow(Offset(i64::from_be_bytes(offset.try_into().ok()?))));
         }
-        let Some(headers) = bytes.strip_prefix(INTACT) else { return Inventory::of_batches(bytes) };
-        let headers: Option<_> = headers.chunks(HEADER_LEN).map(|header| Header::read(header).ok()).collect();
-        headers.map_or(Inventory::Unreadable, Inventory::Intact)
+        let headers = bytes.strip_prefix(INTACT)?.chunks(HEADER_LEN).map(|header| Header::read(header).ok());
+        headers.collect::<Option<_>>().map(Inventory::Intact)
     }
 
     fn of_batches(bytes: Bytes) -> Inventory {

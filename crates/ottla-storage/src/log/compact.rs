@@ -66,12 +66,14 @@ impl Log {
     pub fn plan_compaction(
         &mut self,
         high_watermark: Offset,
-        options: CompactionOptions,
+        mut options: CompactionOptions,
     ) -> Result<Option<Compaction>> {
-        // Compaction would erase the records of a transaction that was aborted on a guess.
+        // The missing files may yet be put back, in the place of restored markers and with the values of deleted keys.
+        options.removes_tombstones &= self.losses().is_empty();
         if self.config.compaction.is_some() && self.losses().iter().any(|it| self.has_restored_marker_at(it.start)) {
             return Ok(None);
         }
+
         let Some(token) = FileToken::try_acquire(self) else { return Ok(None) };
         let Some(config) = self.config.compaction else { return self.plan_rewrite(token, high_watermark, &options) };
         let mut segments = self.cleanable_segments(high_watermark, config.lag_ms_min, options.now)?;

@@ -8,6 +8,7 @@ use super::{Log, Redundancy};
 use crate::disk::remove_if_there;
 use crate::error::Result;
 use crate::formats::file_names::{self, LOG, TXN_INDEX};
+use crate::formats::loss_marker::LossState;
 use crate::segment::Segment;
 use crate::segment::batch_walk::LOOKUP_CHUNK;
 use crate::{RecoveryReport, SetAsideReason};
@@ -42,7 +43,7 @@ impl Log {
     }
 
     /// Takes out the segments that an operator has copied in, and that hide the rest of an earlier one.
-    fn set_covered_segments_aside(&self, base_offsets: &[Offset]) -> Result<bool> {
+    fn set_covered_segments_aside(&mut self, base_offsets: &[Offset]) -> Result<bool> {
         let (covered, kept): (Vec<_>, Vec<_>) =
             self.segments().iter().cloned().partition(|segment| base_offsets.contains(&segment.base_offset()));
         let Some(aside) = self.set_segments_aside(&covered, SetAsideReason::Overlapping)? else { return Ok(false) };
@@ -50,8 +51,12 @@ impl Log {
         tracing::error!(code = "records-set-aside", %path, "set aside segments that overlap another one");
 
         if let Some(last) = kept.last().filter(|last| last.base_offset() < self.active.base_offset()) {
-            // These may be the other log's, and would pass for evidence of a lost end.
+            // The other log's files are no evidence of a lost end. Recovery finds a real one again.
             self.remove_snapshots_above(last.base_offset())?;
+            self.update_losses(|_, loss| match loss.state {
+                LossState::Pending if loss.offsets.start >= last.base_offset() => None,
+                state => Some(state),
+            })?;
         }
 
         // With the newest first, a crash leaves the overlap, so that the next start continues.

@@ -1,6 +1,6 @@
 //! [`Filter`]: decides what a compaction keeps of each batch. It sees the batches in the order of the log.
 //!
-//! - A record goes if its key has a newer one, if it has no key, or if its transaction was aborted.
+//! - A record goes if its key has a newer one, if it has no key, or if its transaction is known to be aborted.
 //! - A tombstone gets a *delete horizon* when the values before it go, and goes itself after that time (KIP-534). So does a marker once
 //!   no batch of its transaction is left.
 //! - A batch stays, though without records, if its header is needed: the last batches of a live producer, by which duplicates are known;

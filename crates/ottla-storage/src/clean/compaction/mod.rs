@@ -31,7 +31,7 @@ use ottla_base::{Offset, Timestamp};
 pub(crate) use self::filter::Filter;
 use self::key_map::KeyMap;
 pub(crate) use self::progress::CleanerCheckpoint;
-use self::scan::{Chunk, decode, unreadable};
+use self::scan::{Chunk, decode, has_restored_marker, unreadable};
 use self::staged::StagedSegment;
 pub use self::swap::SwapError;
 pub(crate) use self::swap::recover;
@@ -277,10 +277,16 @@ impl Compaction {
                 ends_segment = !staged.has_room_for(batch, next)?;
             }
             let aborted = chunk.aborted_transaction(batch.header());
+            let is_surely_aborted = match &aborted {
+                Some(aborted) if !batch.header().attributes.is_control() => {
+                    !has_restored_marker(&self.reader, aborted)?
+                }
+                _ => false,
+            };
             let must_stay =
                 (is_last && ends_segment) || (ends_at_gap && batch.header().next_offset() == chunk.end_offset);
             let kept = match &mut self.filter {
-                Some(filter) => filter.apply(batch, &self.keys, aborted.is_some(), must_stay)?,
+                Some(filter) => filter.apply(batch, &self.keys, is_surely_aborted, must_stay)?,
                 None => Some(batch.clone()),
             };
             if let Some(kept) = kept {

@@ -8,6 +8,7 @@ use ottla_base::{Offset, ProducerId};
 use ottla_records::{Batch, DecodedBatch, EndTxnMarker, Header, TransactionResult, batches};
 
 use crate::error::{Error, Result};
+use crate::producers::interrupted::RESTORED_EPOCH;
 use crate::{AbortedTxn, Access, LogReader, Read, ReadRequest};
 
 /// Limit in bytes for the decompressed records of one batch. Appending a batch has decompressed it before.
@@ -66,6 +67,14 @@ impl Chunk {
         let (_, next) = self.aborted.range(later).next()?;
         (next.first_offset <= header.base_offset).then_some(*next)
     }
+}
+
+/// True if the marker of `aborted` stands in for a lost one, which may have been a commit.
+pub(super) fn has_restored_marker(reader: &LogReader, aborted: &AbortedTxn) -> Result<bool> {
+    let from = aborted.last_offset;
+    let request = ReadRequest { from, up_to: from + 1, bytes_max: 0, at_least_one_batch: true, access: Access::Copy };
+    let Some(batch) = batches(reader.read(request)?.bytes).next() else { return Ok(false) };
+    Ok(EndTxnMarker::of(&batch?).is_ok_and(|marker| marker.coordinator_epoch == RESTORED_EPOCH))
 }
 
 pub(super) fn decode(batch: &Batch) -> Result<DecodedBatch> {

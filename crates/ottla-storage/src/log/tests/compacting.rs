@@ -1,14 +1,17 @@
 //! Tests of the rules of compaction. `compaction_crashes.rs` compares random logs with a model.
 
 use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
-use ottla_records::{Batch, BatchBuilder, TransactionResult, batches};
+use ottla_records::{Batch, BatchBuilder, EndTxnMarker, TransactionResult, batches};
 use parking_lot::Mutex;
 
 use super::fixture::*;
+use super::losses;
 use crate::disk::Disk;
+use crate::disk::remove_if_there;
+use crate::producers::interrupted::RESTORED_EPOCH;
 use crate::{
     Access, Compaction, CompactionConfig, CompactionOptions, CompactionStep, Error, FileToken, Log, LogConfig,
-    ReadRequest,
+    ReadRequest, Redundancy,
 };
 
 pub(super) const EAGER: CompactionConfig =
@@ -394,5 +397,39 @@ fn a_mostly_trimmed_segment_is_rewritten_with_all_its_other_records() {
         let (log, _) = table.fixture.after_power_cut(1).recover(recovery_point);
         assert_eq!(read_all(&log.reader()), numbers(90..100));
         assert_eq!(log.whole_up_to().min(Offset(100)), Offset(100));
+    }
+}
+
+#[test]
+fn tombstones_stay_while_missing_files_may_be_put_back() {
+    let table = Table::with(EAGER);
+    let open = |recovery_point| losses::open(&table.fixture, recovery_point, losses::history(Redundancy::None));
+    *table.log.lock() = open(0);
+    ["a=1", "b=1", "b c=1"].into_iter().for_each(|records| table.segment(0, records));
+    table.log.lock().close().unwrap();
+    remove_if_there(&*table.fixture.disk, &table.fixture.path("00000000000000000001.log")).unwrap();
+    *table.log.lock() = open(4);
+    table.log.lock().on_in_sync().unwrap();
+
+    assert_eq!([table.compacted(0), table.compacted(5000)], ["a=1 b c=1"; 2]);
+    table.log.lock().acknowledge_losses().unwrap()().unwrap();
+    assert_eq!(table.compacted(5000), "a=1 c=1");
+}
+
+#[test]
+fn a_replica_that_knows_no_loss_keeps_the_records_of_a_restored_abort() {
+    for (coordinator_epoch, kept) in [(0, 1), (RESTORED_EPOCH, 2)] {
+        let table = Table::with(EAGER);
+        let mut builder = BatchBuilder::default().producer(ProducerId(1), ProducerEpoch(0), 0).transactional();
+        builder.append(NOW, Some(b"a"), Some(b"1"));
+        table.log.lock().append(&validated(builder.build()), LeaderEpoch(0), NOW).unwrap();
+        let marker = EndTxnMarker { result: TransactionResult::Abort, coordinator_epoch };
+        let marker = marker.to_batch(ProducerId(1), ProducerEpoch(0), NOW).with_position(Offset(1), LeaderEpoch(0));
+        table.log.lock().append_replicated(marker.bytes().clone(), NOW).unwrap();
+        table.segment(0, "b=1");
+
+        assert!(compact(&table.log, options(NOW)).unwrap());
+        let data = all_batches(&table.log.lock()).into_iter().filter(|it| !it.header().attributes.is_control());
+        assert_eq!(data.map(|batch| batch.header().record_count).sum::<i32>(), kept);
     }
 }

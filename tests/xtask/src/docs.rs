@@ -13,11 +13,12 @@ pub(crate) fn run() -> anyhow::Result<()> {
         println!("wrote {}", path.display());
     }
     prove::write_page()?;
-    // Tests write the tables of APIs and routes: this binary does not depend on their crates, so that it is built quickly.
+    // Tests write the other tables: this binary does not depend on their crates, so that it is built quickly.
     let apis = "api::tests::docs::the_table_of_served_apis_is_fresh";
     let rights = "api::access::tests::table::the_table_of_rights_is_fresh";
     let routes = "routes::docs::the_table_of_routes_is_fresh";
-    let packages = ["--package", "ottla-server", "--package", "ottla-http"];
-    let tests = [&["test"], &packages[..], &["--lib", "--", "--exact", apis, rights, routes]].concat();
+    let commands = "cli::docs::the_table_of_commands_is_fresh";
+    let packages = ["--package", "ottla-server", "--package", "ottla-http", "--package", "ottla"];
+    let tests = [&["test"], &packages[..], &["--lib", "--", "--exact", apis, rights, routes, commands]].concat();
     execute(cargo(&tests).env("OTTLA_WRITE_DOCS", "1"))
 }

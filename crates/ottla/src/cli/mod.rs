@@ -12,6 +12,8 @@ mod completion;
 mod config;
 mod connect;
 mod consume;
+#[cfg(test)]
+mod docs;
 mod group;
 mod health;
 // These tools have their own directory because their command lines are Kafka's. They are built on the commands here.

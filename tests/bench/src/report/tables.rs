@@ -13,11 +13,13 @@ const ABSENT: &str = "–";
 const TIE: f64 = 0.1;
 
 /// The rows of the README: what is measured, its case and its metric.
-const HIGHLIGHTS: [(&str, &str, Metric); 9] = [
+const HIGHLIGHTS: [(&str, &str, Metric); 11] = [
     ("peak records/s", "flood-1x10", RecordsPerS),
     ("peak records/s", "flood-1x1000", RecordsPerS),
     ("peak MB/s", "bulk-1-defaults", MbPerS),
     ("peak MB/s", "bulk-3-defaults", MbPerS),
+    ("p99, ms", "lone-3-defaults", P99Ms),
+    ("p99 at 5,000 records/s, ms", "keyed-1x10", P99Ms),
     ("p99 at 5,000 records/s, ms", "sustained-1x100", P99Ms),
     ("p99 at 5,000 records/s, ms", "sustained-3x10", P99Ms),
     ("p99 at 5,000 records/s, ms", "sustained-3x1000", P99Ms),

@@ -120,18 +120,23 @@ impl<W: PartitionWriter> TransactionShard<W> {
     }
 
     /// Issues no more epochs of the producer ids below `id_min`, because a restore may have lost their newest ones.
-    /// Their producers continue, and get a new id with their next epoch.
+    /// Their producers cannot commit, and get a new id with their next epoch.
     pub fn retire_producer_ids(&mut self, id_min: ProducerId) {
         self.producer_id_min = id_min;
     }
 
     /// Expires the ids whose last record may be among those that the log has lost below `lost_end`, so that their next
     /// producers get new producer ids. With an epoch that was issued before, partitions would drop new batches as
-    /// duplicates.
+    /// duplicates. Their ongoing transactions time out at once.
     pub fn on_records_lost(&mut self, lost_end: Offset, now: Now) {
         let outdated = self.transactions.iter().filter(|(_, entry)| entry.end_offset < lost_end);
         self.outdated = outdated.map(|(id, _)| id.clone()).collect();
         self.expire_outdated(now);
+        for id in &self.outdated {
+            if self.get(id).is_ok_and(|last| last.state == Ongoing) {
+                self.deadlines.set(id, Some(now.monotonic));
+            }
+        }
     }
 
     /// InitProducerId. Returns the id and epoch of the producer, and fences all others of the transactional id.
@@ -186,6 +191,7 @@ impl<W: PartitionWriter> TransactionShard<W> {
         now: Now,
     ) -> Reply<Producer> {
         self.reply(id, |shard| {
+            shard.fence_outdated_commit(id, request, now)?;
             let ids = IdSource { new_id, id_min: shard.producer_id_min };
             if let Some(next) = request.decide(shard.get(id)?, ids, now.wall)? {
                 shard.change(id, next, now)?;
@@ -268,6 +274,30 @@ impl<W: PartitionWriter> TransactionShard<W> {
         let is_valid = (1..=STRING_LEN_MAX).contains(&id.len());
         let response = if is_valid { operation(self) } else { Err(TransactionError::InvalidId) };
         Reply { response, wait_for: self.transactions.get(id).map_or(self.end_offset(), |entry| entry.end_offset) }
+    }
+
+    /// Rejects a commit on a state that may have been rolled back, and aborts its transaction. The producer may mean a
+    /// later transaction than the state does, or have written records that are gone. No request tells that it has not.
+    fn fence_outdated_commit(
+        &mut self,
+        id: &Arc<str>,
+        request: EndTransaction,
+        now: Now,
+    ) -> Result<(), TransactionError> {
+        let is_outdated = request.producer.id < self.producer_id_min || self.outdated.contains(id);
+        if !is_outdated || request.result == TransactionResult::Abort {
+            return Ok(());
+        }
+        let last = self.get(id)?;
+        // Any other epoch is rejected anyway, or names exactly one transaction that is decided.
+        if !last.is_held_by(request.producer) {
+            return Ok(());
+        }
+        if last.state == Ongoing {
+            let next = last.prepared(TransactionResult::Abort, TransactionVersion::V2, now.wall);
+            self.change(id, next, now)?;
+        }
+        Err(TransactionError::Fenced)
     }
 
     /// Records the transition that a request asks for, if there is room for it.

@@ -94,13 +94,61 @@ fn a_new_producer_fences_those_that_a_restore_has_forgotten() {
 }
 
 #[test]
-fn a_producer_that_survives_a_restore_commits_and_continues_under_a_new_id() {
+fn a_producer_that_survives_a_restore_aborts_and_continues_under_a_new_id() {
     let (mut coordinator, first, second) = restored();
-    let commit = |it: &mut Coordinator, producer| it.end(producer, TransactionResult::Commit, TransactionVersion::V2);
-    assert_eq!(commit(&mut coordinator, first), Ok(producer(2, 1)));
+    let abort = |it: &mut Coordinator, producer| it.end(producer, TransactionResult::Abort, TransactionVersion::V2);
+    assert_eq!(abort(&mut coordinator, first), Ok(producer(2, 1)));
     assert_eq!(coordinator.write_markers().0, producer(1, 1));
-    assert_eq!(commit(&mut coordinator, first), Ok(producer(2, 1)), "a repetition");
-    commit(&mut coordinator, second).unwrap_err();
+    assert_eq!(abort(&mut coordinator, first), Ok(producer(2, 1)), "a repetition");
+    abort(&mut coordinator, second).unwrap_err();
     assert_eq!(coordinator.init(Some(second)), Err(TransactionError::Fenced));
     assert_eq!(coordinator.add(producer(2, 1), 0), Ok(()));
+}
+
+#[test]
+fn the_commit_of_a_transaction_that_was_open_in_a_backup_aborts_it() {
+    for version in [TransactionVersion::V1, TransactionVersion::V2] {
+        let (mut coordinator, first, _) = restored();
+        for _ in 0..2 {
+            assert_eq!(coordinator.end(first, TransactionResult::Commit, version), Err(TransactionError::Fenced));
+            assert_eq!(coordinator.state(), "PrepareAbort");
+        }
+        coordinator.write_markers();
+
+        let next = coordinator.begin();
+        coordinator.end(first, TransactionResult::Commit, version).unwrap_err();
+        coordinator.end(next, TransactionResult::Commit, version).unwrap();
+    }
+}
+
+#[test]
+fn a_transaction_that_began_after_a_backup_does_not_commit() {
+    for version in [TransactionVersion::V1, TransactionVersion::V2] {
+        let commit = |it: &mut Coordinator, producer| it.end(producer, TransactionResult::Commit, version);
+        let mut coordinator = Coordinator::new();
+        let first = coordinator.begin();
+        let survivor = commit(&mut coordinator, first).unwrap();
+        coordinator.write_markers();
+
+        coordinator.shard.retire_producer_ids(ProducerId(2));
+        assert_eq!(commit(&mut coordinator, survivor), Err(TransactionError::Fenced), "it may be no repetition");
+        coordinator.add(survivor, 1).unwrap();
+        assert_eq!(commit(&mut coordinator, survivor), Err(TransactionError::Fenced));
+        assert_eq!(coordinator.state(), "PrepareAbort");
+    }
+}
+
+#[test]
+fn a_transaction_that_was_open_before_lost_records_is_aborted() {
+    for commits in [true, false] {
+        let mut coordinator = Coordinator::new();
+        let survivor = coordinator.begin();
+        coordinator.shard.on_records_lost(coordinator.shard.end_offset() + 1, coordinator.now);
+        if commits {
+            coordinator.end(survivor, TransactionResult::Commit, TransactionVersion::V1).unwrap_err();
+        } else {
+            coordinator.advance(seconds(1));
+        }
+        assert_eq!(coordinator.state(), "PrepareAbort");
+    }
 }

@@ -149,7 +149,8 @@ fn lost_records(broker: i32, losses: &[LostRecords]) -> String {
     let place = |it: &LostRecords| format!("{} at offsets {} to {}", it.partition, it.from, it.to.saturating_sub(1));
     format!(
         "broker {broker} has lost records that no replica has supplied ({}): find out what removed their files, and \
-         accept the loss with `ottla partition acknowledge-loss TOPIC`",
+         accept the loss with `ottla partition acknowledge-loss TOPIC`; if you have put back the files of a queue, \
+         first run its skipped jobs with `ottla group reset-offsets`",
         first_few(&Vec::from_iter(losses.iter().map(place)))
     )
 }

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `retention.ms` with `queue.headers` | records until their due time is that old, and those that are not indexed yet |
 //! | `retention.ms` and `retention.bytes` with `retention.until.finished` | records from [`Partition::keep_from`] on |
+//! | the same, while a loss is reported | all records |
 //! | the same, with `queue.headers` too | the unique ids that a new or an unfinished record may repeat |
 //!
 //! DeleteRecords and compaction wait for none of these.
@@ -17,10 +18,14 @@ use crate::{Error, Partition, PartitionConfig};
 impl QueueState {
     /// The offset from which on retention deletes nothing, for any reason but the log start.
     pub(crate) fn kept_from(&self, partition: &Partition) -> Offset {
-        match partition.config().queue.retains_until_finished {
-            true => self.unfinished_from(partition).unwrap_or(Offset::ZERO),
-            false => Offset::MAX,
+        if !partition.config().queue.retains_until_finished {
+            return Offset::MAX;
         }
+        // Queues pass lost jobs as if they were finished, and their files may be put back.
+        if !partition.losses().is_empty() {
+            return Offset::ZERO;
+        }
+        self.unfinished_from(partition).unwrap_or(Offset::ZERO)
     }
 
     /// The offset from which retention leaves the log for its unique ids. The due index forgets those of deleted

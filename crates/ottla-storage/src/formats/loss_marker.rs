@@ -27,7 +27,8 @@ pub(crate) enum LossState {
     Salvaged,
     /// The partition has continued behind it. The records may still come back.
     Gap,
-    /// The partition has continued before its end, so that other batches take the offsets.
+    /// The partition has continued before its end, so that other batches take the offsets. Also any other loss that
+    /// stays reported although its offsets have batches.
     Truncated,
     /// A gap that an operator has acknowledged. Each start finds it again.
     Acknowledged,

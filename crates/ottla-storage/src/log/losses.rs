@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   pending ──► re-replicated: forgotten
-//!      ├──► gap ──► acknowledged       (either is forgotten if the records come back)
+//!      ├──► gap ──► acknowledged       (either is forgotten if the records come back, except in a queue)
 //!      └──► truncated ──► acknowledged: forgotten
 //!   salvaged ──► re-replicated: forgotten, or else truncated
 //! ```
@@ -99,19 +99,34 @@ impl Log {
         Ok(self.disk().sync_dir(&self.directory)?)
     }
 
+    /// Keeps reporting the gaps whose records are back, durably, because queues have passed them as finished. The owner
+    /// calls this before [`Log::find_losses`], which would forget them. Errors: `Disk`.
+    pub fn report_filled_gaps(&mut self) -> Result<()> {
+        if self.losses.is_empty() {
+            return Ok(());
+        }
+        self.update_losses(|log, loss| Some(if log.is_filled_gap(loss) { LossState::Truncated } else { loss.state }))?;
+        Ok(self.disk().sync_dir(&self.directory)?)
+    }
+
     /// Forgets the gaps whose records are back, and the acknowledged ones that retention has passed.
     pub(super) fn forget_filled_gaps(&mut self) -> Result<()> {
-        self.update_losses(|log, Loss { offsets, state }| {
-            let rest = offsets.start.max(log.log_start_offset())..offsets.end;
-            let is_over = match state {
-                LossState::Pending | LossState::Salvaged | LossState::Truncated => false,
-                LossState::Gap | LossState::Acknowledged if rest.is_empty() => *state == LossState::Acknowledged,
-                LossState::Gap | LossState::Acknowledged => {
-                    log.has_original_batch_at(rest.start) && log.has_original_batch_at(rest.end + -1)
-                }
-            };
-            (!is_over).then_some(*state)
+        self.update_losses(|log, loss| {
+            let has_expired = loss.state == LossState::Acknowledged && log.retained_part(loss).is_empty();
+            (!has_expired && !log.is_filled_gap(loss)).then_some(loss.state)
         })
+    }
+
+    fn is_filled_gap(&self, loss: &Loss) -> bool {
+        let rest = self.retained_part(loss);
+        matches!(loss.state, LossState::Gap | LossState::Acknowledged)
+            && !rest.is_empty()
+            && self.has_original_batch_at(rest.start)
+            && self.has_original_batch_at(rest.end + -1)
+    }
+
+    fn retained_part(&self, loss: &Loss) -> Range<Offset> {
+        loss.offsets.start.max(self.log_start_offset())..loss.offsets.end
     }
 
     /// True if `offset` has a batch that is no restored marker. False after an error too.

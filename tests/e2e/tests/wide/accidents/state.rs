@@ -66,6 +66,45 @@ fn a_queue_stops_at_a_corrupt_job_until_its_partition_is_salvaged() -> Result<()
     Ok(())
 }
 
+#[test]
+fn skipped_jobs_that_are_put_back_are_kept_and_reported_and_run_after_a_reset() -> Result<()> {
+    let mut broker = Launcher::default().setting("log.retention.check.interval.ms", 100).start()?;
+    let work = |broker: &Broker, queue| run(broker, &format!("queue work {queue} --max-jobs 1 -- cat"), "");
+    let wait_until_empty = |broker: &Broker, topic| {
+        let consume = format!("consume {topic} --from beginning --exit");
+        wait::until("retention", || run(broker, &consume, "").ok().filter(String::is_empty));
+    };
+    for queue in ["t", "intact"] {
+        run(&broker, &format!("queue create {queue} --partitions 1"), "")?;
+        run(&broker, &format!("topic alter {queue} --set retention.ms=1"), "")?;
+        run(&broker, &format!("produce {queue}"), "first\n")?;
+    }
+    broker.stop()?;
+    let segment = broker.data_dir().join("t-0/00000000000000000000.log");
+    let bytes = fs::read(&segment)?;
+    fs::remove_file(&segment)?;
+
+    broker.start()?;
+    run(&broker, "produce t", "second\n")?;
+    assert!(work(&broker, "t")?.contains("second"));
+    work(&broker, "intact")?;
+    wait_until_empty(&broker, "intact");
+    broker.stop()?;
+    fs::write(&segment, bytes)?;
+    broker.start()?;
+    broker.kill()?;
+    broker.start()?;
+    wait_for_description(&broker, 1, "ottla group reset-offsets");
+
+    run(&broker, "group reset-offsets t --topic t:0 --to 0 --execute", "")?;
+    run(&broker, "partition acknowledge-loss t", "")?;
+    assert!(work(&broker, "t")?.contains("first"));
+    assert!(work(&broker, "t")?.contains("second"));
+    wait_for_description(&broker, 0, "cluster");
+    wait_until_empty(&broker, "t");
+    Ok(())
+}
+
 pub(super) fn run(broker: &Broker, command: &str, input: &str) -> Result<String> {
     OttlaCli::new(broker.bootstrap()).run(&Vec::from_iter(command.split(' ')), input.as_bytes())
 }

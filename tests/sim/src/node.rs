@@ -179,7 +179,7 @@ impl SimNode {
     /// Runs `ottla quorum rebuild` on a single node that is off.
     pub(crate) fn rebuild_metadata(&mut self) -> anyhow::Result<()> {
         let options = RebuildOptions { is_single_node: true, allows_empty_log_dirs: true, ..RebuildOptions::default() };
-        self.run_tool(|environment, configuration| rebuild_metadata(environment, configuration, options))
+        self.run_tool(|environment, configuration| rebuild_metadata(environment, configuration, options, |_| Ok(())))
     }
 
     /// Runs `ottla log salvage` for the first partition of `topic`, on a machine that is off.

@@ -47,6 +47,9 @@ pub struct Remains {
 }
 
 impl Remains {
+    /// The file in the quorum's directory with which the caller marks a rebuild. [`Remains::replace`] leaves it.
+    pub const UNFINISHED_FILE: &str = "rebuild-unfinished";
+
     /// Reads the quorum's `directory`, which may be missing. Blocks. Errors: a file is of a newer version, or cannot be
     /// read for another reason than damage.
     pub fn read(disk: &Arc<dyn Disk>, directory: &Path) -> io::Result<Remains> {
@@ -188,7 +191,8 @@ fn keep_snapshot(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
 
 fn keep_other_files(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
     for entry in disk.list(directory)? {
-        if entry.name != snapshot::FILE && !entry.name.ends_with(KEPT_SUFFIX) {
+        let is_new = entry.name == snapshot::FILE || entry.name == Remains::UNFINISHED_FILE;
+        if !is_new && !entry.name.ends_with(KEPT_SUFFIX) {
             disk.rename(&directory.join(&entry.name), &free_name(disk, directory, &entry.name)?)?;
         }
     }

@@ -2,15 +2,18 @@
 //!
 //! - `survey.rs`: the topics that the log directories have. `logged_ids.rs`: the epochs and producer ids in their logs.
 //! - `identities.rs`: the log directories that are empty, or have lost their `meta.properties`.
+//! - `unfinished.rs`: the file that marks an interrupted rebuild.
 
 mod identities;
 mod logged_ids;
 mod survey;
+mod unfinished;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, ensure};
-use ottla_base::{BrokerId, TopicName, TopicPartition, Uuid};
+use ottla_base::{BrokerId, Uuid};
 use ottla_controller::{Remains, StartError};
 use ottla_metadata::{Bootstrap, Context, Decide, HistoryPosition, Rebuild, RestoreCluster};
 use ottla_net::TaskScope;
@@ -22,6 +25,7 @@ use ottla_storage::{META_PROPERTIES_FILE, MetaProperties, QUORUM_FOLDER};
 use self::identities::Identities;
 use self::logged_ids::LoggedIds;
 use self::survey::Survey;
+use self::unfinished::Unfinished;
 use super::{checkpoint, config};
 use crate::Environment;
 use crate::logs::LogDirectories;
@@ -57,9 +61,9 @@ pub struct Rebuilt {
     /// True if ACLs were added that deny everything.
     pub denies_all: bool,
     /// The partitions that have no directory, although they have left a trace.
-    pub missing_partitions: Vec<TopicPartition>,
+    pub missing_partitions: BTreeSet<String>,
     /// The topics that have no directory, and count as deleted.
-    pub dropped_topics: Vec<TopicName>,
+    pub dropped_topics: BTreeSet<String>,
     /// The log directories whose `meta.properties` was written again, with its content.
     pub identified: Vec<(PathBuf, MetaProperties)>,
     /// The quorum's directory, in which the old files end with `.damaged`.
@@ -67,6 +71,7 @@ pub struct Rebuilt {
 }
 
 /// Rebuilds the metadata of a stopped single node from its partition directories, and pauses deletion. Blocks.
+/// If anything is gone, the node does not start until `report` has told the operator.
 ///
 /// Errors: the node is running or not the only one, its directories contradict each other, or one of `options` is
 /// needed. The metadata is then as before.
@@ -74,7 +79,8 @@ pub fn rebuild_metadata(
     environment: &Environment,
     loaded: &Configuration,
     options: RebuildOptions,
-) -> anyhow::Result<Rebuilt> {
+    report: impl FnOnce(&Rebuilt) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
     let settings = &loaded.broker;
     ensure!(may_be_single(settings), NOT_SINGLE);
     let identified = Identities::read(environment, settings, options)?.restore(environment, settings, options)?;
@@ -87,7 +93,13 @@ pub fn rebuild_metadata(
             directory.mark_clean_shutdown(mark)?;
         }
     }
-    Ok(Rebuilt { identified, ..rebuilt? })
+
+    let rebuilt = Rebuilt { identified, ..rebuilt? };
+    report(&rebuilt)?;
+    if !rebuilt.is_complete {
+        Unfinished::remove(&*environment.disk, &rebuilt.directory)?;
+    }
+    Ok(())
 }
 
 fn rebuild(
@@ -100,13 +112,14 @@ fn rebuild(
     let options = config::options(settings, &loaded.layers, directories.metadata())?;
     let stored = checkpoint::read(directories)?;
     let remains = Remains::read(&environment.disk, &options.directory).context("read the old metadata")?;
+    let unfinished = Unfinished::read(&*environment.disk, &options.directory)?;
     let cluster_id = check_owner(&remains, directories.metadata().cluster_id().as_deref(), options.node_id)?;
 
     let context = Context { image: &remains.image, entropy: &*environment.entropy, defaults: &options.defaults };
     let metadata_offset = remains.next_offset(stored.as_ref());
     let now = environment.clock.wall();
     let mut rebuilt = Rebuilt {
-        is_complete: remains.is_complete(stored.as_ref()),
+        is_complete: unfinished.is_none() && remains.is_complete(stored.as_ref()),
         has_remains: remains.image.cluster_id.is_some(),
         directory: options.directory.clone(),
         ..Rebuilt::default()
@@ -120,8 +133,13 @@ fn rebuild(
         // Clients also remember the epochs in which nothing was written.
         let seen = checkpoint::read_seen(directories)?.leader_epoch_max;
         let leader_epoch_max = seen.map_or(leader_epoch_max, |seen| seen.max(leader_epoch_max));
+
+        let mut unfinished = unfinished.unwrap_or_default();
+        unfinished.missing_partitions.extend(survey.missing_partitions.iter().map(ToString::to_string));
+        unfinished.dropped_topics.extend(survey.dropped_topics.iter().map(ToString::to_string));
+        unfinished.write(&*environment.disk, &options.directory)?;
         survey.record_losses(directories)?;
-        let Survey { topics, missing_partitions, dropped_topics } = survey;
+        let Unfinished { missing_partitions, dropped_topics } = unfinished;
 
         // Without an authorizer too: the node may be started with settings that this command was not given.
         let denies_all =
@@ -129,7 +147,7 @@ fn rebuild(
         rebuilt = Rebuilt { denies_all, missing_partitions, dropped_topics, ..rebuilt };
         let bootstrap = Bootstrap { cluster_id: Some(cluster_id), ..Bootstrap::of_one() };
         let node_id = options.node_id;
-        Rebuild { node_id, bootstrap, topics, leader_epoch_max, producer_id_max, denies_all, now }
+        Rebuild { node_id, bootstrap, topics: survey.topics, leader_epoch_max, producer_id_max, denies_all, now }
             .image(&context, metadata_offset)
     };
 
@@ -183,11 +201,17 @@ fn check_confirmed(
     Ok(())
 }
 
-/// Keeps a sole voter that already belongs to a cluster from bootstrapping empty metadata over its partitions. Blocks.
+/// Keeps a sole voter that already belongs to a cluster from bootstrapping empty metadata over its partitions, and
+/// any node from starting on an unfinished rebuild. Blocks.
 pub(crate) fn check_has_metadata(settings: &BrokerSettings, directories: &LogDirectories) -> anyhow::Result<()> {
     let directory = directories.metadata();
-    let Some(cluster_id) = directory.cluster_id().filter(|_| settings.is_sole_voter()) else { return Ok(()) };
     let folder = directory.path().join(QUORUM_FOLDER);
+    ensure!(
+        Unfinished::read(&**directory.disk(), &folder)?.is_none(),
+        "a rebuild of the metadata was interrupted: run `ottla quorum rebuild` again, which lists what is gone"
+    );
+
+    let Some(cluster_id) = directory.cluster_id().filter(|_| settings.is_sole_voter()) else { return Ok(()) };
     ensure!(
         Remains::has_cluster(&**directory.disk(), &folder).context("read the metadata log")?,
         "the metadata log in {} is corrupt or empty, but the node already belongs to cluster {cluster_id}: restore the \

@@ -1,5 +1,8 @@
 //! `ottla quorum rebuild`: works on the data of a stopped single node.
 
+use std::collections::BTreeSet;
+use std::fmt::Display;
+
 use ottla_node::{RebuildOptions, Rebuilt, rebuild_metadata};
 
 use crate::cli::config::sources::Sources;
@@ -52,13 +55,15 @@ pub(super) fn run(rebuild: &Rebuild) -> anyhow::Result<()> {
         trusts_static_security: rebuild.trust_static_security,
         allows_empty_log_dirs: rebuild.allow_empty_log_dirs,
     };
-    let rebuilt = in_environment(&loaded, |environment, _| rebuild_metadata(&environment, &loaded, options))?;
+    in_environment(&loaded, |environment, _| rebuild_metadata(&environment, &loaded, options, |it| report(node, it)))
+}
 
+fn report(node: impl Display, rebuilt: &Rebuilt) -> anyhow::Result<()> {
     let mut lines = vec![format!("rebuilt the metadata of node {node} (topics: {}): start it now", rebuilt.topics)];
     for (directory, properties) in &rebuilt.identified {
         lines.push(format!("wrote meta.properties in {} (cluster {})", directory.display(), properties.cluster_id));
     }
-    lines.extend(losses(&rebuilt));
+    lines.extend(losses(rebuilt));
     lines.push(format!("the old files, if any, are kept as {}/*.damaged", rebuilt.directory.display()));
     lines.push("deletion is paused: run `ottla cluster resume-deletion` once the configs are right\n".to_owned());
     write_to_stdout(lines.join("\n- ").as_bytes())
@@ -93,6 +98,6 @@ fn losses(rebuilt: &Rebuilt) -> Vec<String> {
     lines
 }
 
-fn list(names: &[impl ToString]) -> String {
-    names.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+fn list(names: &BTreeSet<String>) -> String {
+    names.iter().map(String::as_str).collect::<Vec<_>>().join(", ")
 }

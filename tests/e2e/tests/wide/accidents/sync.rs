@@ -92,6 +92,24 @@ fn a_rebuild_opens_nothing_that_lost_acls_have_closed() -> Result<()> {
 }
 
 #[test]
+fn an_interrupted_rebuild_must_be_repeated_and_then_lists_what_is_gone() -> Result<()> {
+    let mut broker = Launcher::default().settings([AUTHORIZER, "allow.everyone.if.no.acl.found=true"]).start()?;
+    run(&broker, "produce t", "secret\n")?;
+    broker.stop()?;
+    // As after a crash behind the new snapshot, the metadata is readable to its end.
+    let findings = r#"{"missing_partitions":[],"dropped_topics":["orders"]}"#;
+    fs::write(broker.data_dir().join(QUORUM).join("rebuild-unfinished"), findings)?;
+    let error = Launcher::default().data_dir(broker.data_dir()).start().expect_err("the rebuild is unfinished");
+    assert!(format!("{error:#}").contains("`ottla quorum rebuild` again"), "{error:#}");
+
+    let report = rebuild(&broker, &[])?;
+    assert!(report.contains("gone: SCRAM users") && report.contains("count as deleted: orders"), "{report}");
+    broker.start()?;
+    run(&broker, "consume t --from beginning --exit", "").expect_err("everything is denied");
+    Ok(())
+}
+
+#[test]
 fn a_rebuild_asks_for_what_the_files_cannot_tell() -> Result<()> {
     let mut broker =
         Launcher::default().setting("sasl.scram.initial.users", "SCRAM-SHA-512=[name=admin,password=first]").start()?;

@@ -9,67 +9,33 @@ permissions:
   contents: read
 
 jobs:
-  registry:
+  soak:
     runs-on: ubuntu-24.04
-    timeout-minutes: 20
-    outputs:
-      worlds: ${{ steps.lists.outputs.worlds }}
-      proofs: ${{ steps.lists.outputs.proofs }}
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          persist-credentials: false
-      - uses: Swatinem/rust-cache@v2
-      - id: lists
-        run: cargo xtask prove --nightly >> "$GITHUB_OUTPUT"
-
-  fresh-seeds:
-    needs: registry
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    strategy:
-      fail-fast: false
-      matrix:
-        world: ${{ fromJSON(needs.registry.outputs.worlds) }}
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          persist-credentials: false
-      - uses: Swatinem/rust-cache@v2
-      - name: Run seeds that no other night has
-        env:
-          WORLD: ${{ matrix.world }}
-        run: |
-          cargo xtask prove "$WORLD" --outdate
-          cargo xtask prove "$WORLD" --first-case "$((GITHUB_RUN_NUMBER * 1000000))" --minutes 20
-
-  # A tenth of each proof of correctness. The others measure CPU time or latency, which a shared runner cannot.
-  proofs:
-    needs: registry
-    runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    # The builds come on top of the soak's 45 minutes.
+    timeout-minutes: 240
     container:
       image: rust:1.95.0-bookworm
       options: --privileged --init --cgroupns=host --volume /tmp
-    strategy:
-      fail-fast: false
-      matrix:
-        proof: ${{ fromJSON(needs.registry.outputs.proofs) }}
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-          # The proof of upgrades builds the last release.
+          # The soak builds earlier releases.
           fetch-depth: 0
       - run: git config --global --add safe.directory '*'
       - uses: Swatinem/rust-cache@v2
+      - uses: actions/cache@v4
+        with:
+          path: target/released
+          key: released-${{ hashFiles('tests/testkit/src/build.rs') }}
       - uses: mamba-org/setup-micromamba@v2
-      - if: startsWith(matrix.proof, 'fuzz-')
-        run: cargo install --locked cargo-fuzz
-      - name: Prove
-        env:
-          PROOF: ${{ matrix.proof }}
-        run: cargo xtask prove "$PROOF" --again --yes
+      - run: cargo xtask soak --yes
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: failed-fuzz-inputs
+          path: tests/fuzz/artifacts
+          if-no-files-found: ignore
 
   # The measurements that CI leaves out, at a small size and without their limits, so that they keep working.
   measurements:
@@ -85,7 +51,7 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: >-
           cargo test --locked --package e2e --test wide -- --ignored --test-threads=1
-          start:: cluster::times:: cost::a_million cost::a_lone
+          start:: cluster::times::
 
   planted-bugs:
     runs-on: ubuntu-24.04
@@ -116,8 +82,10 @@ jobs:
         with:
           persist-credentials: false
       - run: docker build --tag ottla . && docker save --output "$RUNNER_TEMP/ottla.tar" ottla
+      - uses: mamba-org/setup-micromamba@v2
       - name: Run the compose files with it
         run: |
           docker run --rm --privileged --init --cgroupns=host --volume /tmp --volume "$PWD:/ottla" --workdir /ottla \
             --volume "$RUNNER_TEMP/ottla.tar:/ottla.tar:ro" --env OTTLA_IMAGE=/ottla.tar \
+            --volume "$(command -v micromamba):/usr/local/bin/micromamba:ro" \
             rust:1.95.0-bookworm cargo xtask test --yes compose::

@@ -2,11 +2,31 @@
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use crate::{Clock, Completion, Instant, Job, Lane, Saturated, Timestamp, Workers};
+
+/// The variable that chooses the cases of a randomised test, as `FIRST..END`. A case is a seed, a kill or a round.
+pub const CASES: &str = "TEST_CASES";
+
+/// The cases that [`CASES`] chooses; `None` if it is not set.
+///
+/// # Panics
+/// If its value is not a range.
+pub fn chosen_cases() -> Option<Range<u64>> {
+    let text = std::env::var(CASES).ok()?;
+    Some(parse_cases(&text).unwrap_or_else(|| panic!("{CASES} is FIRST..END, not {text}")))
+}
+
+/// Parses `FIRST..END`. An empty range is `None` too, because a test without cases would pass.
+pub fn parse_cases(text: &str) -> Option<Range<u64>> {
+    let (first, end) = text.split_once("..")?;
+    let cases = first.parse().ok()?..end.parse().ok()?;
+    (!cases.is_empty()).then_some(cases)
+}
 
 /// Workers that run each job, and deliver each completion, only when the test calls for it.
 #[derive(Default)]

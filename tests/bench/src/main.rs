@@ -38,6 +38,7 @@ use crate::runner::Runner;
 /// Measures Ottla beside Apache Kafka and Redis, and writes docs/benchmarks.md.
 #[derive(Debug, Parser)]
 #[command(version, args_conflicts_with_subcommands = true)]
+#[command(after_help = "`cargo xtask bench limits --list` shows further benchmarks, which fail above a limit.")]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,

@@ -18,7 +18,6 @@ mod librdkafka;
 mod lines;
 mod load;
 mod log_files;
-mod measured;
 mod recorder;
 mod sample;
 mod stored_replicas;
@@ -34,7 +33,6 @@ pub use librdkafka::{Delivery, admin, config, consumer, produce, read, read_mess
 pub use lines::{parse_record, parse_records, record_line, record_lines};
 pub use load::{ClientProgress, Load, Recorded, SESSION_TIMEOUT_MS, Workers};
 pub use log_files::{damaged_copy, log_files};
-pub use measured::MeasuredBroker;
 pub use recorder::{Recorder, keep};
 pub use sample::{Sample, assert_same, samples};
 pub use target::Target;

@@ -333,7 +333,7 @@ impl Broker {
         }
     }
 
-    /// Stops the process with SIGTERM, as an operator does. Errors: it does not exit successfully, or not in time: ten seconds in a proof.
+    /// Stops the process with SIGTERM, as an operator does. Errors: it does not exit successfully, or not in time: see `STOP_LIMIT`.
     pub fn stop(&mut self) -> Result<()> {
         self.signal(Signal::TERM)?;
         let limit = crate::proof::limit(STOP_LIMIT);

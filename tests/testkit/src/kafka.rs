@@ -28,11 +28,6 @@ pub struct Kafka {
 }
 
 impl Kafka {
-    /// Starts a cluster of one node and waits until it answers ApiVersions.
-    pub fn start(tools: &KafkaTools) -> Result<Kafka> {
-        Ok(Kafka::start_cluster(tools, 1, "")?.remove(0))
-    }
-
     /// Starts a cluster of so many nodes, with the ids from 1 on, and waits until each answers ApiVersions. Each node also has the lines of
     /// `properties`, in which `{node}` stands for its id. One that begins with `listeners+=` adds listeners.
     pub fn start_cluster(tools: &KafkaTools, nodes: u8, properties: &str) -> Result<Vec<Kafka>> {

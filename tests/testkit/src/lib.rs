@@ -16,7 +16,7 @@
 //! - [`ClientSuite`]: the tests that client libraries ship in their packages.
 //! - [`slow_disk`], [`DelayingProxy`]: slow syncs and long round trips.
 //! - [`Tmpfs`]: a small file system that can be filled. [`ProcessUsage`], [`CpuTime`]: the kernel's figures of a process.
-//! - [`page_cache`]: brings memory into the same state before each measurement. [`proof`]: the cases to run in a proof.
+//! - [`page_cache`]: brings memory into the same state before each measurement. [`proof`]: cases, sizes and time limits.
 //! - [`wait`]: the only code that waits. It waits for conditions, never for a fixed time.
 //!
 //! **Architecture invariant:** the testkit knows the broker from outside only: its command line, its port and its folder.

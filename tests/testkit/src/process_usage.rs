@@ -70,6 +70,14 @@ impl ProcessUsage {
     pub fn reset_peak(pid: u32) -> Result<()> {
         fs::write(format!("/proc/{pid}/clear_refs"), "5").context("reset the peak")
     }
+
+    /// Runs `work`, and returns the bytes by which the process's resident memory has risen at the most.
+    pub fn growth_during(pid: u32, work: impl FnOnce()) -> Result<u64> {
+        ProcessUsage::reset_peak(pid)?;
+        let before = ProcessUsage::of(pid)?.peak_bytes;
+        work();
+        Ok(ProcessUsage::of(pid)?.peak_bytes.saturating_sub(before))
+    }
 }
 
 /// Parses user and system time, which `/proc` counts in hundredths of a second.

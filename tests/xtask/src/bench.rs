@@ -1,8 +1,10 @@
 //! `cargo xtask bench`: builds the release binary and runs the bench program, which defines the benchmarks and their
-//! options.
+//! options. `bench limits` instead runs the wide tests that hold times and memory to limits.
+
+use clap::Parser as _;
 
 use crate::command::{cargo, execute};
-use crate::workspace;
+use crate::{soak, workspace};
 
 /// Arguments with which the bench program does not run the workspace's binary.
 const WITHOUT_BINARY: [&str; 5] = ["--ottla", "--help", "list", "render", "micro"];
@@ -17,6 +19,10 @@ pub(crate) struct Options {
 }
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
+    if options.arguments.first().is_some_and(|name| name == "limits") {
+        return soak::run_limits(soak::Choice::parse_from(&options.arguments));
+    }
+
     let mut bench = cargo(&["run", "--quiet", "--release", "--package", "bench", "--"]);
     let mut names = options.arguments.iter().filter_map(|argument| argument.split('=').next());
     if std::env::var_os("OTTLA_BIN").is_none() && !names.any(|name| WITHOUT_BINARY.contains(&name)) {

@@ -3,7 +3,7 @@
 use anyhow::Context;
 
 use crate::command::{cargo, execute};
-use crate::{prove, workspace};
+use crate::workspace;
 
 pub(crate) fn run() -> anyhow::Result<()> {
     let pages = [("reference.md", ottla_settings::reference()), ("ignored.md", ottla_settings::ignored_reference())];
@@ -12,7 +12,6 @@ pub(crate) fn run() -> anyhow::Result<()> {
         workspace::write(&path, &text).with_context(|| format!("write {}", path.display()))?;
         println!("wrote {}", path.display());
     }
-    prove::write_page()?;
     // Tests write the other tables: this binary does not depend on their crates, so that it is built quickly.
     let apis = "api::tests::docs::the_table_of_served_apis_is_fresh";
     let rights = "api::access::tests::table::the_table_of_rights_is_fresh";

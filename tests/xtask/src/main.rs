@@ -1,7 +1,7 @@
-//! The project's chores, one file for each: `cargo xtask test`, `prove`, `planted`, `parity`, `bench`, `docs`, `deny`, `image`,
+//! The project's chores, one file for each: `cargo xtask test`, `soak`, `planted`, `parity`, `bench`, `docs`, `deny`, `image`,
 //! `package`.
 //!
-//! Chores that check something never write to the tree; `docs`, `prove`, `bench` and `parity record` do. They share `command` (running
+//! Chores that check something never write to the tree; `docs`, `bench` and `parity record` do. They share `command` (running
 //! programs), `harness` (selecting tests), `packages` and `clients` (what the wide tests need), `static_binary` (what is shipped) and
 //! `workspace` (paths and files).
 
@@ -20,7 +20,7 @@ mod package;
 mod packages;
 mod parity;
 mod planted;
-mod prove;
+mod soak;
 mod static_binary;
 mod test;
 mod workspace;
@@ -30,15 +30,15 @@ mod workspace;
 enum Chore {
     /// Runs the wide tests, which `cargo test` leaves out: other clients, network namespaces, compose, more seeds
     Test(test::Options),
-    /// Runs a proof at full size and adds its results to the page of proofs
-    Prove(prove::Options),
+    /// Runs the tests that are too long for `.ci/run`, then fresh seeds and the fuzzers, and prints one report
+    Soak(soak::Options),
     /// Applies known bugs to a copy of the tree, one by one, and fails unless the simulation or a test finds each
     Planted,
     /// Records Apache Kafka's answers to the conversations of tests/parity, or compares Ottla's with them
     Parity(parity::Options),
-    /// Measures the release binary beside Apache Kafka, and writes docs/benchmarks.md
+    /// Measures the release binary beside Apache Kafka, and writes docs/benchmarks.md; `bench limits` checks its limits
     Bench(bench::Options),
-    /// Regenerates the settings pages and the tables of APIs, permissions and proofs
+    /// Regenerates the settings pages and the tables of APIs, permissions, routes and commands
     Docs,
     /// Checks licences, sources and advisories of the dependencies with cargo-deny
     Deny,
@@ -51,7 +51,7 @@ enum Chore {
 fn main() -> ExitCode {
     let outcome = match Chore::parse() {
         Chore::Test(options) => test::run(&options),
-        Chore::Prove(options) => prove::run(&options),
+        Chore::Soak(options) => soak::run(&options),
         Chore::Planted => planted::run(),
         Chore::Parity(options) => parity::run(&options),
         Chore::Bench(options) => bench::run(&options),

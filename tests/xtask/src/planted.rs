@@ -56,6 +56,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("stream-deletions-forgotten-at-load", STREAMS),
     ("registry-reply-before-high-watermark", REGISTRY),
     ("registry-highest-id-forgotten", REGISTRY),
+    ("registry-not-found-unconfirmed", Judge::Unit { package: "ottla-server", module: "tests::registry" }),
     ("mirror-keeps-producers", MIRROR),
     ("mirror-trusts-new-leader", MIRROR),
     ("mirror-group-ahead", MIRROR),
@@ -208,5 +209,17 @@ mod tests {
         let mut listed: Vec<_> = names().map(|name| folder.join(name).with_extension("patch")).collect();
         listed.sort();
         assert_eq!(patches, listed);
+    }
+
+    #[test]
+    fn every_patch_applies() {
+        let mut stale = Vec::new();
+        for name in names() {
+            let patch = format!("tests/sim/planted/{name}.patch");
+            if execute(&mut command("git", &["apply", "--check", &patch])).is_err() {
+                stale.push(patch);
+            }
+        }
+        assert!(stale.is_empty(), "the code has changed under these patches, so rewrite them: {stale:#?}");
     }
 }

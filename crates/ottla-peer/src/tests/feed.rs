@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::testing::InlineWorkers;
+use ottla_base::testing::{InlineWorkers, chosen_cases};
 use ottla_base::{BrokerEpoch, BrokerId, Entropy, Offset, SeededEntropy};
 use ottla_controller::{Contact, Dial, Submit};
 use ottla_metadata::{Image, Listener};
@@ -20,7 +20,7 @@ use tokio::runtime;
 
 use crate::messages::{METADATA, reply_frame, split_frame};
 use crate::testing::{Cluster, Directory, REQUEST_MAX, address, identity, name, simulate, voters};
-use crate::tests::quorum::{proven_seeds, register, register_for_ever};
+use crate::tests::quorum::{register, register_for_ever};
 use crate::{CallError, Connections, DialError, Heartbeats, LocalNode, MetadataFeed, PeerService, Purpose};
 
 const CLIENT_PORT: u16 = 9092;
@@ -130,8 +130,8 @@ async fn follow_through_faults(seed: u64) {
 
 #[test]
 fn a_node_without_a_controller_follows_the_metadata_through_faults() {
-    for seed in proven_seeds().unwrap_or(0..6) {
-        println!("PROVE_CASES={seed}..{} repeats this", seed + 1);
+    for seed in chosen_cases().unwrap_or(0..6) {
+        println!("TEST_CASES={seed}..{} repeats this", seed + 1);
         simulate(seed, follow_through_faults(seed));
     }
 }

@@ -1,12 +1,12 @@
 //! Three controllers on a simulated network: founding, elections, cuts in one direction, resets and power cuts, all from a seed.
-//! `PROVE_CASES=FIRST..END` sets the range of seeds.
+//! `TEST_CASES=FIRST..END` sets the range of seeds.
 
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::join;
+use ottla_base::testing::chosen_cases;
 use ottla_base::{BrokerId, DirectoryId, Entropy, Incarnation, Offset, SeededEntropy, Uuid};
 use ottla_controller::{Answer, Submit};
 use ottla_metadata::{Decide, Image, Listener, RegisterBroker, Request, supported_features};
@@ -135,17 +135,10 @@ async fn survive_faults(seed: u64) -> (u64, Offset) {
     (start, offset)
 }
 
-/// The range of seeds in `PROVE_CASES`.
-pub(crate) fn proven_seeds() -> Option<Range<u64>> {
-    let text = std::env::var("PROVE_CASES").ok()?;
-    let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
-    Some(range.expect("PROVE_CASES is FIRST..END"))
-}
-
 #[test]
 fn a_quorum_survives_faults() {
-    for seed in proven_seeds().unwrap_or(0..8) {
-        println!("PROVE_CASES={seed}..{} repeats this", seed + 1);
+    for seed in chosen_cases().unwrap_or(0..8) {
+        println!("TEST_CASES={seed}..{} repeats this", seed + 1);
         simulate(seed, survive_faults(seed));
     }
 }

@@ -1,7 +1,7 @@
 //! Replication, tested as a whole: brokers with real logs on simulated disks replicate one partition, the controller's real decisions elect
 //! its leaders, and a judge looks at every step. A case is one seed.
 //!
-//! `PROVE_CASES=FIRST..END` sets the range of seeds (`cargo xtask prove replication`).
+//! `TEST_CASES=FIRST..END` sets the range of seeds (`cargo xtask soak replication`).
 
 mod cluster;
 mod controller;
@@ -9,8 +9,9 @@ mod judge;
 mod node;
 mod scripted;
 
-use std::ops::Range;
 use std::panic::{catch_unwind, resume_unwind};
+
+use ottla_base::testing::chosen_cases;
 
 use cluster::{Cluster, Counts, Event};
 
@@ -21,13 +22,13 @@ const FOUND_BUGS: [u64; 2] = [12_668, 13_794];
 
 #[test]
 fn no_sequence_of_failures_loses_or_changes_a_committed_record() {
-    let chosen = chosen_seeds();
+    let chosen = chosen_cases();
     let mut counts = Counts::new();
     for seed in chosen.clone().unwrap_or(0..300).chain(FOUND_BUGS) {
         match catch_unwind(|| run(seed)) {
             Ok(run) => run.into_iter().for_each(|(event, times)| *counts.entry(event).or_default() += times),
             Err(panic) => {
-                println!("PROVE_CASES={seed}..{} repeats this", seed + 1);
+                println!("TEST_CASES={seed}..{} repeats this", seed + 1);
                 resume_unwind(panic);
             }
         }
@@ -42,11 +43,4 @@ fn run(seed: u64) -> Counts {
     (0..STEPS).for_each(|_| cluster.step());
     cluster.heal();
     cluster.counts
-}
-
-/// The range of seeds in `PROVE_CASES`.
-fn chosen_seeds() -> Option<Range<u64>> {
-    let text = std::env::var("PROVE_CASES").ok()?;
-    let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
-    Some(range.expect("PROVE_CASES is FIRST..END"))
 }

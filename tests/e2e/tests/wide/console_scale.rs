@@ -1,6 +1,6 @@
 //! The cost of the console and the HTTP API: with many topics and groups, for a huge record, and in a long search beside a producer.
 //!
-//! `cargo xtask prove console` runs the tests at full size and asserts their limits. Otherwise they check the responses at a small size.
+//! `cargo xtask bench limits console` runs the tests at full size and with their time limits.
 //! Memory is the peak resident size, which includes the pages of mapped segments.
 #![expect(clippy::disallowed_types, reason = "a client of the process under test, outside of any simulation")]
 
@@ -86,7 +86,7 @@ const TURNS: u64 = 5;
 
 #[test]
 fn every_page_is_quick_with_many_topics_and_groups() {
-    let count = if proof::is_proving() { 10_000 } else { 20 };
+    let count = if proof::is_full_size() { 10_000 } else { 20 };
     let broker = start();
     let mut client = Client::connect_within(broker.address(), Duration::from_secs(120)).expect("the broker listens");
     let topics = Vec::from_iter((0..count).map(|number| format!("topic-{number}")));
@@ -142,7 +142,7 @@ fn a_long_search_takes_little_memory_and_spares_a_producer() {
     requests::make_topic(&mut client, "neighbour", 1, &[]);
     let orders = Vec::from_iter((0..ORDERS_PER_BATCH).map(|id| order(id, "delivered", 20)));
     let ordinary = batch(Compression::None, now(), &orders);
-    let bytes = if proof::is_proving() { 10_000 * MB } else { 10 * MB };
+    let bytes = if proof::is_full_size() { 10_000 * MB } else { 10 * MB };
     let batches = bytes.div_ceil(ordinary.len() as u64 * SEARCHED_PARTITIONS as u64);
     // With acks=all, no dirty pages are left to slow the producer down later.
     (0..batches).for_each(|_| write(&mut client, "orders", SEARCHED_PARTITIONS, &ordinary));
@@ -177,15 +177,17 @@ fn a_long_search_takes_little_memory_and_spares_a_producer() {
         proof::report(&format!("µs of a write beside a {kind} search, p99"), beside.as_micros());
         (kind, growth, alone, beside)
     });
-    for (kind, growth, alone, beside) in outcomes.into_iter().filter(|_| proof::is_proving()) {
+    for (kind, growth, alone, beside) in outcomes {
         assert!(growth <= GROWTH_BYTES_MAX, "a {kind} search took {} MB", growth / MB);
-        assert!(beside <= 2 * alone, "a {kind} search raised the p99 from {alone:?} to {beside:?}");
+        if proof::has_time_limits() {
+            assert!(beside <= 2 * alone, "a {kind} search raised the p99 from {alone:?} to {beside:?}");
+        }
     }
 }
 
-/// Outside of a proof, it is still more than a response holds of a record.
+/// At the small size, it is still more than a response holds of a record.
 fn huge_len() -> usize {
-    (if proof::is_proving() { 100 * MB } else { 10 * MB }) as usize
+    (if proof::is_full_size() { 100 * MB } else { 10 * MB }) as usize
 }
 
 /// Stores `value` between two small records, and reads it in every way.
@@ -235,7 +237,8 @@ fn look_at_huge_record(what: &str, compression: Compression, value: &[u8]) {
         assert!(downloaded == value, "the download differs, and has {} of {} bytes", downloaded.len(), value.len());
     });
     proof::report(&format!("MB of memory for {what}"), highest.div_ceil(MB).into());
-    assert!(!proof::is_proving() || highest <= GROWTH_BYTES_MAX, "{what} took {} MB", highest / MB);
+    // The small record would fit into the limit several times, and the debug binary alone comes close to it.
+    assert!(!proof::is_full_size() || highest <= GROWTH_BYTES_MAX, "{what} took {} MB", highest / MB);
 }
 
 /// A search that follows its cursor.
@@ -281,7 +284,7 @@ impl Producer {
     }
 
     fn p99_alone(&mut self) -> Duration {
-        let end = wait::now() + Duration::from_millis(if proof::is_proving() { 2_500 } else { 20 });
+        let end = wait::now() + Duration::from_millis(if proof::is_full_size() { 2_500 } else { 20 });
         self.p99_until(|| wait::now() >= end)
     }
 

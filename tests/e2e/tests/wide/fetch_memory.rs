@@ -2,10 +2,9 @@
 
 use std::ops::Range;
 
-use e2e::MeasuredBroker;
 use ottla_base::Offset;
 use ottla_records::{Compression, batches};
-use testkit::{Broker, Client, requests};
+use testkit::{Broker, Client, ProcessUsage, requests};
 
 const TOPIC: &str = "once";
 const RESIDENT_BYTES_MAX: u64 = 16 << 20;
@@ -28,14 +27,15 @@ fn read(client: &mut Client, offsets: Range<usize>, fetch_bytes: usize) {
 /// Reads `count` batches of so many `records`, `batches_per_fetch` at a time. Returns the growth of the node's resident memory.
 fn resident_bytes(count: usize, records: usize, batches_per_fetch: usize) -> u64 {
     let batch = requests::batch(Compression::None, std::iter::repeat_n([b'v'; 1024].as_slice(), records));
-    let broker = MeasuredBroker::Ottla(Box::new(Broker::start_default().expect("the broker starts")));
-    let mut client = broker.client();
+    let broker = Broker::start_default().expect("the broker starts");
+    let mut client = broker.client().expect("the broker listens");
     requests::make_topic(&mut client, TOPIC, 1, &[("retention.ms", "-1"), ("write.caching", "true")]);
     for _ in 0..count {
         let response = client.call(requests::PRODUCE_VERSION, &requests::produce(TOPIC, 0, batch.clone(), -1));
         assert_eq!(response.expect("Produce is answered").responses[0].partition_responses[0].error_code, 0);
     }
-    broker.cost_of(|| read(&mut client, 0..count * records, batches_per_fetch * batch.len())).1
+    ProcessUsage::growth_during(broker.pid(), || read(&mut client, 0..count * records, batches_per_fetch * batch.len()))
+        .expect("the broker runs")
 }
 
 #[test]

@@ -55,7 +55,7 @@ fn records_that_never_reached_their_segments_are_restored() {
 }
 
 #[test]
-#[ignore = "builds the old release: cargo xtask prove journal"]
+#[ignore = "builds the old release: cargo xtask soak downgrade"]
 fn a_release_without_the_journal_starts_only_after_a_clean_stop() {
     let released = build::binary_before_journal().expect("the old release compiles");
     // The old release creates the directory, so that its metadata is of a level that both know.
@@ -74,7 +74,7 @@ fn a_release_without_the_journal_starts_only_after_a_clean_stop() {
 }
 
 #[test]
-#[ignore = "only measures: cargo xtask prove journal"]
+#[ignore = "only measures: cargo xtask bench limits journal"]
 fn a_start_with_a_full_journal_and_10_000_partitions_is_quick() {
     const PARTITIONS: i32 = 10_000;
     /// Requests of 200 KiB that fill one file of the journal and 80 % of the other, where the first is still needed.

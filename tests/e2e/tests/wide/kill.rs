@@ -20,7 +20,7 @@ const COMMITS_BETWEEN_KILLS: u64 = 10;
 const SERVING_AGAIN: Duration = Duration::from_secs(1);
 const SESSION_TIMEOUT: Duration = Duration::from_millis(SESSION_TIMEOUT_MS as u64);
 
-/// Number of kills outside of a proof.
+/// Number of kills by default.
 const FEW_KILLS: u64 = 20;
 
 /// Measurements of all restarts.
@@ -88,7 +88,7 @@ fn judge(recorded: &Recorded, restarts_ns: &[u64]) {
     let kept = recorded.groups.survived_restarts(restarts_ns);
     println!("{kept} offsets whose last acknowledged commit was found after a kill, before another was");
     // On a busy machine the members often win that race.
-    let enough = if proof::is_proving() { restarts_ns.len() } else { 1 };
+    let enough = if proof::has_time_limits() { restarts_ns.len() } else { 1 };
     assert!(kept >= enough, "members were faster than the offset_poller: {kept} looks in time");
 }
 

@@ -1,8 +1,8 @@
 //! The wide tests: real processes with other clients, Kafka's tools, network namespaces and containers. `cargo xtask test` installs what
 //! they need and runs them.
 //!
-//! They are one program, and run side by side. So a test asserts a time only with room for a busy machine, or only in a proof, which runs
-//! its tests alone. One that does nothing but measure is ignored here, and names its proof.
+//! They are one program, and run side by side. So a test asserts a time only with room for a busy machine, or else behind
+//! `proof::has_time_limits`. One that takes minutes or only measures is ignored here, and names the command that runs it.
 
 mod accidents;
 mod admin;
@@ -17,7 +17,6 @@ mod compaction;
 mod compose;
 mod console;
 mod console_scale;
-mod cost;
 mod data_folders;
 mod disk_format;
 mod disk_full;

@@ -44,7 +44,7 @@ const STATE: &str = r#"
     original acl add --user guest --operation all --topic '*' --host 192.0.2.1 --deny"#;
 
 #[test]
-#[ignore = "takes minutes: `cargo xtask prove migration`"]
+#[ignore = "takes minutes: `cargo xtask soak migration`"]
 fn clients_move_in_and_back_and_read_each_record_once() {
     let tools = KafkaTools::with_applications().expect("Kafka's applications");
     let settings = SETTINGS.iter().chain(&EAGER_CLEANER).map(|(name, value)| format!("{name}={value}\n"));

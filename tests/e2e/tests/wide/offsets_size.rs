@@ -31,7 +31,7 @@ fn commit_in_all(client: &mut Client, offset: i64) -> bool {
 }
 
 #[test]
-#[ignore = "a proof: it takes minutes"]
+#[ignore = "takes minutes: cargo xtask soak offsets-size"]
 fn ten_million_commits_leave_no_more_than_five_million() {
     const CONNECTIONS: u64 = 20;
     let broker = Broker::start_default().expect("the broker starts");

@@ -1,5 +1,5 @@
 //! Starts and idle brokers: the time until a record is acknowledged, in an empty folder and with a thousand partitions, and the memory and
-//! wake-ups of an idle broker. The tests print the figures (see them with `--nocapture`) and assert limits in a proof.
+//! wake-ups of an idle broker. The tests print the figures (see them with `--nocapture`) and assert limits as a benchmark.
 
 use std::path::Path;
 use std::time::Duration;
@@ -7,10 +7,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_base::Offset;
 use ottla_records::Compression;
-use testkit::{Broker, Client, Launcher, ProcessUsage, proof, requests, wait};
+use rdkafka::consumer::{BaseConsumer, Consumer as _};
+use testkit::{Broker, Client, Launcher, OttlaCli, ProcessUsage, page_cache, proof, requests, wait};
 
 const FIRST_RECORD: Duration = Duration::from_millis(30);
 const STARTS: usize = 5;
+
+const FIRST_RECORD_OF_GROUP: Duration = Duration::from_millis(500);
 
 const ANONYMOUS_BYTES: u64 = 6_000_000;
 const WAKE_UPS_PER_SECOND: f64 = 5.0;
@@ -27,12 +30,12 @@ const IN_FLIGHT: usize = 16;
 
 /// The size of each partition's first record.
 fn partition_bytes() -> usize {
-    if proof::is_proving() { 1_000_000 } else { 10_000 }
+    if proof::is_full_size() { 1_000_000 } else { 10_000 }
 }
 
 fn print_or_assert(what: &str, took: Duration, limit: Duration) {
     proof::report(&format!("ms from exec to {what}"), took.as_millis());
-    assert!(!proof::is_proving() || took < limit, "{what}: {took:?}");
+    assert!(!proof::has_time_limits() || took < limit, "{what}: {took:?}");
 }
 
 /// The time from the start of the process until it has acknowledged a record in a new topic.
@@ -123,7 +126,7 @@ fn launcher(data_dir: &Path) -> Launcher {
 }
 
 #[test]
-#[ignore = "a measurement: cargo xtask prove start"]
+#[ignore = "a measurement: cargo xtask bench limits start"]
 fn a_new_node_acknowledges_its_first_record_quickly() {
     let mut times: Vec<_> = (0..STARTS)
         .map(|_| {
@@ -136,7 +139,31 @@ fn a_new_node_acknowledges_its_first_record_quickly() {
 }
 
 #[test]
-#[ignore = "a measurement: cargo xtask prove start"]
+#[ignore = "a measurement: cargo xtask bench limits start"]
+fn a_lone_consumer_reads_its_first_record_quickly() {
+    if proof::has_time_limits() {
+        // Otherwise dirty pages of a preceding build would delay the creation of the first group's partitions.
+        page_cache::reset();
+    }
+    let broker = Broker::start_default().expect("the broker starts");
+    OttlaCli::new(broker.bootstrap()).run(&["produce", "lone"], b"record\n").expect("a topic is created and written");
+
+    for group in ["first", "second"] {
+        let settings = [("group.id", group), ("auto.offset.reset", "earliest")];
+        let consumer: BaseConsumer = e2e::config(&broker.bootstrap(), &settings).create().expect("a consumer");
+
+        let began_at = wait::now();
+        consumer.subscribe(&["lone"]).expect("it subscribes");
+        wait::until("a record arrives", || consumer.poll(Duration::from_millis(20))).expect("a record");
+        let took = began_at.elapsed();
+
+        proof::report(&format!("ms to the first record of the {group} group"), took.as_millis());
+        assert!(took < proof::limit(FIRST_RECORD_OF_GROUP), "the {group} group waited {took:?}");
+    }
+}
+
+#[test]
+#[ignore = "a measurement: cargo xtask bench limits start"]
 fn an_idle_broker_uses_little_memory_and_cpu() {
     let broker = Broker::start_default().expect("the broker starts");
     time_to_first_record(&broker);
@@ -148,7 +175,7 @@ fn an_idle_broker_uses_little_memory_and_cpu() {
     let wake_ups_per_second = (after.wake_ups - before.wake_ups) as f64 / REST.as_secs_f64();
     println!("at rest: {after:?}, {wake_ups_per_second} wake-ups a second");
     proof::report("MB of anonymous memory at rest", u128::from(after.anonymous_bytes / 1_000_000));
-    if proof::is_proving() {
+    if proof::has_time_limits() {
         assert!(after.anonymous_bytes < ANONYMOUS_BYTES, "{after:?}");
         assert!(wake_ups_per_second <= WAKE_UPS_PER_SECOND, "{wake_ups_per_second}");
     }

@@ -25,22 +25,22 @@ fn kafka_python() {
     assert_all_but_the_listed_pass(ClientSuite::KafkaPython, 66);
 }
 
-// CI has no time for these, since each builds librdkafka first. A proof runs them all.
+// CI has no time for these, since each builds librdkafka first.
 
 #[test]
-#[ignore = "builds librdkafka: `cargo xtask prove suites` runs it"]
+#[ignore = "builds librdkafka: `cargo xtask soak suites` runs it"]
 fn rdkafka() {
     assert_all_but_the_listed_pass(ClientSuite::Rdkafka, 50);
 }
 
 #[test]
-#[ignore = "builds librdkafka: `cargo xtask prove suites` runs it"]
+#[ignore = "builds librdkafka: `cargo xtask soak suites` runs it"]
 fn rskafka() {
     assert_all_but_the_listed_pass(ClientSuite::Rskafka, 58);
 }
 
 #[test]
-#[ignore = "builds librdkafka: `cargo xtask prove suites` runs it"]
+#[ignore = "builds librdkafka: `cargo xtask soak suites` runs it"]
 fn node_rdkafka() {
     assert_all_but_the_listed_pass(ClientSuite::NodeRdkafka, 42);
 }

@@ -1,5 +1,5 @@
-//! Random worlds. `cargo test` runs one seed of a few, `cargo xtask test` the fixed seeds of all, and a proof
-//! (`PROVE_CASES`) as many as it asks for.
+//! Random worlds. `cargo test` runs one seed of a few, `cargo xtask test` the fixed seeds of all, and
+//! `cargo xtask soak` fresh ones.
 //!
 //! A seed that has found a bug is added to the fixed ones. A change to the nodes can make another world of it, so the bug also gets a
 //! test of its own.
@@ -9,9 +9,6 @@ use sim::{Kind, Outcome, Summary, Workload, first_difference, record_panics, run
 use testkit::proof;
 
 const THREADS: usize = 2;
-
-/// So many seeds must use every feature of their world, although each draws only some.
-const SEEDS_FOR_ALL_FEATURES: u64 = 10;
 
 /// Makes a test of each row. The fixed seeds are those that have found a bug, and the `first` ones, which must include those that
 /// [`assert_deterministic`] repeats.
@@ -23,7 +20,7 @@ macro_rules! worlds {
             fn $name() {
                 let seeds = super::seeds(&$found_bugs, $first);
                 let workload = sim::Workload { kind: sim::Kind::$kind, nodes: $nodes };
-                super::check_seeds(workload, seeds, |outcome| super::assert_deterministic(workload, outcome));
+                super::check_world(workload, seeds);
             })+
         }
     };
@@ -41,7 +38,7 @@ worlds! {
     node_streams: Streams on 1, found_bugs [], first 20;
     cluster_streams: Streams on 3, found_bugs [], first 5;
     cluster_registry: Registry on 3, found_bugs [7, 11], first 2;
-    clusters_mirror: Mirror on 3, found_bugs [243], first 4;
+    clusters_mirror: Mirror on 3, found_bugs [243], first 5;
     power_cut: PowerCut on 3, found_bugs [62], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], first 10;
     storage_records: StorageRecords on 3, found_bugs [23, 27, 33], first 8;
@@ -70,21 +67,36 @@ fn a_few_seeds_with_accidents() {
 }
 
 fn seeds(found_bugs: &[u64], first: u64) -> Vec<u64> {
-    let found_bugs = if proof::is_proving() { &[] } else { found_bugs };
-    found_bugs.iter().copied().chain(proof::cases(first).filter(|seed| !found_bugs.contains(seed))).collect()
+    if let Some(chosen) = proof::chosen_cases() {
+        return chosen.collect();
+    }
+    found_bugs.iter().copied().chain((0..first).filter(|seed| !found_bugs.contains(seed))).collect()
 }
 
 fn assert_no_violations(workload: Workload, seeds: Vec<u64>) {
     check_seeds(workload, seeds, |_| ());
 }
 
-/// A run without operations or without faults is a violation too. Only a proof goes on after the first seed with one.
-fn check_seeds(workload: Workload, seeds: Vec<u64>, check_more: impl Fn(&Outcome)) {
+fn check_world(workload: Workload, seeds: Vec<u64>) {
+    let unused = check_seeds(workload, seeds, |outcome| assert_deterministic(workload, outcome));
+
+    // Each seed draws only some features. The fixed seeds of a cluster must use them all, however few they are, which
+    // covers the same world on one node. A round of a few fresh seeds may miss one.
+    let is_fixed_cluster = workload.nodes > 1 && proof::chosen_cases().is_none();
+    if is_fixed_cluster || proof::is_full_size() {
+        assert!(unused.is_empty(), "the seeds prove nothing about {unused:?}: add one that uses them");
+    }
+}
+
+/// Returns the features that no seed has used.
+///
+/// A run without operations or without faults is a violation too. Only chosen seeds go on after the first violation.
+fn check_seeds(workload: Workload, seeds: Vec<u64>, check_more: impl Fn(&Outcome)) -> Vec<&'static str> {
     record_panics();
     let summary = run_seeds(workload, seeds, THREADS, |outcome| {
         print_violations(workload, outcome);
         check_more(outcome);
-        outcome.violations.is_empty() || proof::is_proving()
+        outcome.violations.is_empty() || proof::chosen_cases().is_some()
     });
     let Summary { seeds, failed, simulated, acknowledged, polled, committed, excused, faults, exercised } = summary;
     println!(
@@ -113,8 +125,7 @@ fn check_seeds(workload: Workload, seeds: Vec<u64>, check_more: impl Fn(&Outcome
     }
     exercised.iter().for_each(|(feature, count)| proof::report(feature, *count as u128));
     assert!(failed.is_empty(), "violations in {} of {seeds} seeds", failed.len());
-    let unused: Vec<_> = exercised.iter().filter(|(_, count)| **count == 0).map(|(feature, _)| feature).collect();
-    assert!(seeds < SEEDS_FOR_ALL_FEATURES || unused.is_empty(), "{seeds} seeds prove nothing about {unused:?}");
+    exercised.into_iter().filter(|(_, count)| *count == 0).map(|(feature, _)| feature).collect()
 }
 
 fn print_violations(Workload { kind, nodes }: Workload, Outcome { seed, violations, .. }: &Outcome) {
@@ -130,7 +141,7 @@ fn assert_deterministic(workload: Workload, first: &Outcome) {
     let seed = first.seed;
     // Worlds of one node take a fraction of the time.
     let repeated = 1..=if workload.nodes == 1 { 4 } else { 1 };
-    if !repeated.contains(&seed) || proof::is_proving() {
+    if !repeated.contains(&seed) {
         return;
     }
     let second = run_guarded(workload, seed, false);

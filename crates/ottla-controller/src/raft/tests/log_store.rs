@@ -1,9 +1,8 @@
 //! Tests of the log store alone: openraft's conformance suite, and every crash image of votes, appends, truncations, purges and restarts.
 //!
-//! `PROVE_CASES=FIRST..END` chooses the seeds to check (`cargo xtask prove crash-images-controller`).
+//! `TEST_CASES=FIRST..END` chooses the seeds to check (`cargo xtask soak crash-images-controller`).
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -25,7 +24,7 @@ use crate::raft::state_machine::StateMachine;
 use crate::raft::types::{Entry, LeaderId, LogId, Proposal, TypeConfig, Vote};
 use crate::testing::{directory, new_disk, options, seams, simulate};
 use crate::{Seams, StartError};
-use ottla_base::testing::InlineWorkers;
+use ottla_base::testing::{InlineWorkers, chosen_cases};
 
 fn scope() -> TaskScope {
     TaskScope::new("store", Runtime::current(), Arc::new(SeededEntropy::new(5)))
@@ -276,23 +275,16 @@ fn judge(seeds: impl Iterator<Item = u64>, images: usize, mistake: Mistake) -> V
     verdict
 }
 
-/// The seeds that `PROVE_CASES` chooses.
-fn seeds_to_prove() -> Option<Range<u64>> {
-    let text = std::env::var("PROVE_CASES").ok()?;
-    let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
-    Some(range.expect("PROVE_CASES is FIRST..END"))
-}
-
 /// Number of crash images of an ordinary test run. With those of a partition's log they are 20,000.
 const IMAGES_OF_A_TEST_RUN: usize = 4_000;
 
 #[test]
 fn no_crash_loses_an_acknowledged_entry_or_takes_a_vote_back() {
-    let Some(seeds) = seeds_to_prove() else {
+    let Some(seeds) = chosen_cases() else {
         return judge(0.., IMAGES_OF_A_TEST_RUN, Mistake::None).assert_kept(IMAGES_OF_A_TEST_RUN);
     };
     let verdict = judge(seeds, usize::MAX, Mistake::None);
-    println!("proved: images {}", verdict.images.len());
+    println!("figure: images {}", verdict.images.len());
     verdict.assert_kept(1);
 }
 

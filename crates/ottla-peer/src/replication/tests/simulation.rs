@@ -1,17 +1,16 @@
-//! Three brokers that follow one another over a simulated network, on simulated disks. `PROVE_CASES=FIRST..END` sets the range of seeds.
+//! Three brokers that follow one another over a simulated network, on simulated disks. `TEST_CASES=FIRST..END` sets the range of seeds.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use ottla_base::testing::HandClock;
+use ottla_base::testing::{HandClock, chosen_cases};
 use ottla_base::{
     BrokerEpoch, BrokerId, Clock, Entropy, Job, Lane, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, Saturated,
     SeededEntropy, TopicId, TopicName, TopicPartition, Uuid, Workers,
@@ -431,13 +430,6 @@ fn contents(partition: &Partition, mut from: Offset) -> ([Offset; 2], Vec<u8>) {
     ([partition.high_watermark(), end], found)
 }
 
-/// The range of seeds in `PROVE_CASES`.
-fn proven_seeds() -> Option<Range<u64>> {
-    let text = std::env::var("PROVE_CASES").ok()?;
-    let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
-    Some(range.expect("PROVE_CASES is FIRST..END"))
-}
-
 async fn survive_faults(seed: u64) -> BTreeMap<&'static str, usize> {
     let mut world = World::new(seed);
     for index in 0..PARTITIONS {
@@ -452,10 +444,10 @@ async fn survive_faults(seed: u64) -> BTreeMap<&'static str, usize> {
 
 #[test]
 fn followers_become_equal_to_their_leaders_after_faults() {
-    let chosen = proven_seeds();
+    let chosen = chosen_cases();
     let mut answers = BTreeMap::<_, usize>::new();
     for seed in chosen.clone().unwrap_or(0..30) {
-        println!("PROVE_CASES={seed}..{} repeats this", seed + 1);
+        println!("TEST_CASES={seed}..{} repeats this", seed + 1);
         simulate(seed, survive_faults(seed))
             .into_iter()
             .for_each(|(name, times)| *answers.entry(name).or_default() += times);

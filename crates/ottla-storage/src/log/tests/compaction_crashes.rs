@@ -9,12 +9,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use ottla_base::testing::chosen_cases;
 use ottla_base::{Entropy, LeaderEpoch, Offset, ProducerEpoch, ProducerId, SeededEntropy, Timestamp};
 use ottla_records::{Batch, BatchBuilder, Compression, EndTxnMarker, Record, TransactionResult};
 use parking_lot::Mutex;
 
 use super::compacting::{EAGER, advance, all_batches, compact, options};
-use super::crashes::seeds_to_prove;
 use super::fixture::*;
 use crate::disk::sim::judge::{Judge, Promises, Verdict};
 use crate::disk::sim::{CarelessDisk, SimDisk, SimOptions, SyncCall};
@@ -281,8 +281,8 @@ fn judge(seeds: std::ops::Range<u64>, skips_sync: SkipsSync) -> Verdict {
 
 #[test]
 fn every_crash_leaves_the_table_of_the_model() {
-    let verdict = judge(seeds_to_prove().unwrap_or(0..16), |_, _| false);
-    println!("proved: images {}", verdict.images.len());
+    let verdict = judge(chosen_cases().unwrap_or(0..16), |_, _| false);
+    println!("figure: images {}", verdict.images.len());
     verdict.assert_kept(100);
 }
 

@@ -4,14 +4,14 @@
 //! deletions, restarts. After each crash the log must be a prefix of the appended batches that contains all durable ones and none that were
 //! truncated or deleted. Its producers, epochs and indexes must match a replay of that prefix.
 //!
-//! `PROVE_CASES=FIRST..END` sets the range of seeds to test (`cargo xtask prove crash-images`).
+//! `TEST_CASES=FIRST..END` sets the range of seeds to test (`cargo xtask soak crash-images`).
 
 use std::collections::BTreeMap;
 use std::io::IoSlice;
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use ottla_base::testing::chosen_cases;
 use ottla_base::{Entropy, LeaderEpoch, Offset, SeededEntropy};
 use ottla_records::{EndTxnMarker, Header, TransactionResult, Validated};
 
@@ -489,25 +489,18 @@ fn judge(seeds: impl Iterator<Item = u64>, images: usize, bug: PlantedBug) -> Ju
     report
 }
 
-/// The range of seeds in `PROVE_CASES`.
-pub(super) fn seeds_to_prove() -> Option<Range<u64>> {
-    let text = std::env::var("PROVE_CASES").ok()?;
-    let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
-    Some(range.expect("PROVE_CASES is FIRST..END"))
-}
-
 #[test]
 fn every_crash_leaves_a_log_that_keeps_its_promises() {
-    let seeds_to_prove = seeds_to_prove();
-    let JudgeReport { verdict, checks } = match seeds_to_prove.clone() {
+    let chosen = chosen_cases();
+    let JudgeReport { verdict, checks } = match chosen.clone() {
         Some(seeds) => judge(seeds, usize::MAX, PlantedBug::None),
         None => judge(1.., IMAGES_FOR_EVERY_DAY, PlantedBug::None),
     };
-    println!("proved: images {}", verdict.images.len());
-    println!("proved: crash points {}", verdict.crash_points);
+    println!("figure: images {}", verdict.images.len());
+    println!("figure: crash points {}", verdict.crash_points);
     println!("checks within each kind of step: {checks:?}");
-    verdict.assert_kept(if seeds_to_prove.is_some() { 1 } else { IMAGES_FOR_EVERY_DAY });
-    assert!(seeds_to_prove.is_some() || checks.len() == STEP_KINDS, "a kind of step was never interrupted");
+    verdict.assert_kept(if chosen.is_some() { 1 } else { IMAGES_FOR_EVERY_DAY });
+    assert!(chosen.is_some() || checks.len() == STEP_KINDS, "a kind of step was never interrupted");
 }
 
 /// These seeds once found bugs: a snapshot that was rewritten at the same offset, and a segment that came back from a deletion without its

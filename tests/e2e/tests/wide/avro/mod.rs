@@ -1,4 +1,4 @@
-//! Our Avro against Apache Avro's Java library, on generated pairs of schemas. The proof `avro-compatibility` has 10,000.
+//! Our Avro against Apache Avro's Java library, on generated pairs of schemas.
 
 #[path = "../../../../../crates/ottla-schema/src/avro/generator.rs"]
 mod generator;
@@ -41,7 +41,7 @@ fn verdicts_identities_and_records_agree_with_java() -> Result<()> {
     let mut compatible = 0;
     let mut records = 0;
     for (Pair { seed, reader, writer }, line) in pairs.iter().zip(output.lines()) {
-        let case = format!("PROVE_CASES={seed}..{}\nreader {}\nwriter {}", seed + 1, reader.text(), writer.text());
+        let case = format!("TEST_CASES={seed}..{}\nreader {}\nwriter {}", seed + 1, reader.text(), writer.text());
         let [verdict, printed, hex, json] = line.split('\t').collect::<Vec<_>>()[..] else { panic!("{line}") };
         let found = reader.check_reads(writer);
         assert_eq!(found.is_empty(), verdict == "COMPATIBLE", "Java: {verdict}, we: {found:?}\n{case}");

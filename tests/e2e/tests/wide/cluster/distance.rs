@@ -35,11 +35,12 @@ fn a_quorum_forms_and_keeps_its_leader() {
     nodes.iter_mut().for_each(|node| node.wait_until_ready().expect("it joins"));
     OttlaCli::new(nodes[0].bootstrap()).run(&["produce", "far"], b"record\n").expect("a topic is created and written");
 
-    // A busy machine can stall a leader for longer than any election timeout.
-    if proof::is_proving() {
+    // A busy machine can stall a leader for longer than any election timeout. The simulation counts the elections
+    // on every machine, in `scripted/climate.rs`.
+    if proof::has_time_limits() {
         let first = wait::until("the quorum is described", || term(&nodes[0]));
         for _ in proof::cases(1) {
-            wait::observe(Duration::from_secs(60), || None::<()>);
+            wait::observe(Duration::from_secs(if proof::is_full_size() { 60 } else { 10 }), || None::<()>);
             assert_eq!(term(&nodes[0]), Some(first), "there was an election");
         }
     }

@@ -14,7 +14,7 @@ const GOING_ON: Duration = Duration::from_secs(10);
 /// The duration of faults that stop all clients: longer than every session of the cluster.
 const ALL_STOPPED: Duration = Duration::from_secs(4);
 
-/// The pause of all nodes in every tenth case of a proof, as on a laptop that sleeps.
+/// The pause of all nodes in every tenth case at full size, as on a laptop that sleeps.
 const ASLEEP: Duration = Duration::from_secs(60);
 
 /// The longest time from the end of a pause of all nodes until their leaders take records.
@@ -183,7 +183,7 @@ impl Scene<'_> {
             |_| {},
         );
 
-        let pause = if proof::is_proving() && case.is_multiple_of(10) { ASLEEP } else { ALL_STOPPED };
+        let pause = if proof::is_full_size() && case.is_multiple_of(10) { ASLEEP } else { ALL_STOPPED };
         self.fault(&format!("SIGSTOP of all nodes for {pause:?}"), 5, |scene| scene.pause_all(pause), |_| {});
 
         self.fault("a full disk on node 1", 5, Self::work_on_full_disk, Self::make_room);

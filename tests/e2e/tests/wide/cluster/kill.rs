@@ -3,7 +3,7 @@
 use e2e::{PARTITIONS, TOPIC, under_load};
 use testkit::{ClusterPlan, proof};
 
-/// Number of kills outside of a proof.
+/// Number of kills by default.
 const FEW_KILLS: u64 = 5;
 
 #[test]

@@ -19,7 +19,7 @@ const GOING_ON: Duration = Duration::from_secs(10);
 /// The time for which the quorum is away. Even the shortest is longer than a broker's session.
 fn time_without_quorum(case: u64) -> Duration {
     Duration::from_secs(match case.is_multiple_of(10) {
-        true if proof::is_proving() => 60,
+        true if proof::is_full_size() => 60,
         true => 10,
         false => 4,
     })

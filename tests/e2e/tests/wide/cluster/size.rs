@@ -1,5 +1,5 @@
 //! Three nodes with 3,000 partitions of three replicas: their CPU time at rest, the failover of one node's leaders, and a restart of all.
-//! The test prints its figures (see them with `--nocapture`), and asserts their limits at the end of a proof.
+//! The test prints its figures (see them with `--nocapture`), and asserts their limits as a benchmark.
 //!
 //! A partition has its leader back once that broker tells the partition's end offset. The time to the next record in every partition is
 //! reported too. It has no limit, since it includes the disk's time for thousands of files.
@@ -73,7 +73,7 @@ fn time_to_leaders(cluster: &mut Cluster, guide: u8, event: &str, happened_at: I
 }
 
 #[test]
-#[ignore = "needs the machine to itself: `cargo xtask prove cluster-size` runs it"]
+#[ignore = "needs the machine to itself: `cargo xtask bench limits cluster-size` runs it"]
 fn thousands_of_partitions_rest_fail_over_and_restart() {
     let mut cluster = ClusterPlan::combined(3).start().expect("the cluster starts");
     let mut client = cluster.node(1).client().expect("it listens");
@@ -87,7 +87,7 @@ fn thousands_of_partitions_rest_fail_over_and_restart() {
         ("failover", fail_over(&mut cluster), FAILOVER),
         ("restart", restart(&mut cluster), RESTART),
     ];
-    if proof::is_proving() {
+    if proof::has_time_limits() {
         let missed: Vec<_> = figures.iter().filter(|(_, figure, limit)| figure >= limit).collect();
         assert!(missed.is_empty(), "figures above their limits: {missed:?}");
     }

@@ -24,7 +24,7 @@ const SPREAD: &str = "spread";
 const ROUNDS: usize = 60;
 const WRITES: usize = 50;
 
-/// Number of kills outside of a proof.
+/// Number of kills by default.
 const FEW_KILLS: u64 = 3;
 
 /// One kind of failover.
@@ -240,7 +240,7 @@ fn report(&Kind { what, limits_ms, .. }: &Kind, failovers: &[Failover]) -> Vec<S
 }
 
 #[test]
-#[ignore = "a measurement: cargo xtask prove cluster-times"]
+#[ignore = "a measurement: cargo xtask bench limits cluster-times"]
 fn a_record_and_a_failover_are_quick() {
     let mut cluster = ClusterPlan::combined(3).start().expect("the cluster starts");
     let mut client = cluster.node(1).client().expect("it listens");
@@ -254,5 +254,5 @@ fn a_record_and_a_failover_are_quick() {
         let failovers: Vec<_> = cases.map(|case| kill_the_leader(&mut cluster, kind, case)).collect();
         misses.extend(report(kind, &failovers));
     }
-    assert!(!proof::is_proving() || misses.is_empty(), "{misses:#?}");
+    assert!(!proof::has_time_limits() || misses.is_empty(), "{misses:#?}");
 }

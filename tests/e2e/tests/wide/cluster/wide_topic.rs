@@ -30,7 +30,7 @@ fn term(cli: &OttlaCli) -> serde_json::Value {
 }
 
 #[test]
-#[ignore = "a measurement: cargo xtask prove wide-topic"]
+#[ignore = "a measurement: cargo xtask bench limits wide-topic"]
 fn is_in_sync_soon_after_a_restart_without_an_election() {
     let mut cluster = ClusterPlan::combined(3).start().expect("the nodes start");
     let cli = OttlaCli::new(cluster.bootstrap());

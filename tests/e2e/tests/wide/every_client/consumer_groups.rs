@@ -247,7 +247,7 @@ fn write(bootstrap: &str, partition_count: usize, is_done: &AtomicBool) {
 
 #[test]
 fn a_group_migrates_restarts_and_loses_members_and_no_partition_has_two_owners() {
-    let (member_count, partition_count) = if proof::is_proving() { (50, 200) } else { (10, 40) };
+    let (member_count, partition_count) = if proof::is_full_size() { (50, 200) } else { (10, 40) };
     let broker = Launcher::default().settings(QUICK_GROUPS).start().expect("it starts");
     let cli = |arguments: &[&str]| OttlaCli::new(broker.bootstrap()).run(arguments, b"").expect("it succeeds");
     let time_sessions =
@@ -281,7 +281,7 @@ fn a_group_migrates_restarts_and_loses_members_and_no_partition_has_two_owners()
         wait::until("the group is a classic one again", || (fleet.stable_type() == CLASSIC).then_some(()));
         fleet.settle();
         assert!(
-            longest_stop_ms <= STOP_MS_MAX || !proof::is_proving(),
+            longest_stop_ms <= STOP_MS_MAX || !proof::has_time_limits(),
             "a partition has stopped for {longest_stop_ms} ms"
         );
     });

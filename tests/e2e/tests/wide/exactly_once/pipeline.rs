@@ -32,8 +32,9 @@ fn java_writes_one_output_for_each_input() {
 }
 
 fn copy_under_faults(program: ClientProgram) {
-    // The slack is the time for a change of coordinators, and outside of a proof for other tests' load.
-    let (inputs, rounds, slack) = if proof::is_proving() { (1_000_000, 20, 3) } else { (10_000, 4, 12) };
+    let (inputs, rounds) = if proof::is_full_size() { (1_000_000, 20) } else { (10_000, 4) };
+    // The slack is the time for a change of coordinators, and on a busy machine for other tests' load.
+    let slack = if proof::has_time_limits() { 3 } else { 12 };
     let mut cluster = support::start(&[FROM, TO]);
     let mut offsets = StableOffsets::new(&mut cluster, TO);
     let mut pipeline = Pipeline::start(cluster, program, inputs);
@@ -169,7 +170,7 @@ struct Worker {
 impl Worker {
     fn start(program: ClientProgram, cluster: &Cluster, transactional_id: String) -> Worker {
         let (bootstrap, timeout_ms) = (cluster.bootstrap(), TIMEOUT.as_millis().to_string());
-        let records = if proof::is_proving() { "500" } else { "100" };
+        let records = if proof::is_full_size() { "500" } else { "100" };
         let arguments = ["transform", &bootstrap, GROUP, FROM, TO, &transactional_id, &timeout_ms, records];
         let child = program.spawn(&arguments, Stdio::null(), Stdio::inherit()).expect("the worker starts");
         Worker { program, transactional_id, child }

@@ -16,7 +16,7 @@ const PATIENCE: Duration = Duration::from_secs(240);
 type Counts = BTreeMap<String, u64>;
 
 #[test]
-#[ignore = "takes a minute: `cargo xtask prove streams`"]
+#[ignore = "takes a minute: `cargo xtask soak streams`"]
 fn a_word_count_through_two_kills_equals_a_recount() {
     let mut cluster = support::start(&["lines", "counts"]);
     let settings = format!(

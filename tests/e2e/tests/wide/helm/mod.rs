@@ -31,7 +31,7 @@ const DNS_DELAY_MAX: Duration = Duration::from_secs(30);
 const ADMIN_PASSWORD: &str = "a,b]c=$d e;#/+";
 
 #[test]
-#[ignore = "installs Kubernetes, and takes minutes: `cargo xtask prove helm`"]
+#[ignore = "installs Kubernetes, and takes minutes: `cargo xtask soak helm`"]
 fn the_chart_without_values_fails_no_delivery() {
     in_own_network_with_hosts(install_tools, |hosts| {
         let api = ApiServer::start();
@@ -75,7 +75,7 @@ fn the_chart_without_values_fails_no_delivery() {
 }
 
 #[test]
-#[ignore = "installs Kubernetes, and takes minutes: `cargo xtask prove helm`"]
+#[ignore = "installs Kubernetes, and takes minutes: `cargo xtask soak helm`"]
 fn the_chart_with_all_options_serves_authenticated_clients() {
     in_own_network_with_hosts(install_tools, |hosts| {
         let (api, authority) = (ApiServer::start(), Authority::new());

@@ -23,9 +23,9 @@ const PATIENCE: Duration = Duration::from_secs(240);
 type Counts = BTreeMap<String, u64>;
 
 #[test]
-#[ignore = "takes minutes: `cargo xtask prove moving-in`"]
+#[ignore = "takes minutes: `cargo xtask soak moving-in`"]
 fn mirror_maker_connect_and_streams_count_every_word_and_log_no_error() {
-    let seconds = if proof::is_proving() { 300 } else { 30 };
+    let seconds = if proof::is_full_size() { 300 } else { 30 };
     let tools = KafkaTools::with_applications().expect("Kafka's applications");
     let (old, cluster) = (
         Kafka::start_small_cluster(&tools, 1, "").expect("Kafka starts").remove(0),

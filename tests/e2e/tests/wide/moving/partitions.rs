@@ -10,7 +10,7 @@ const BROKERS: u8 = 4;
 #[test]
 fn brokers_are_drained_and_filled_while_nodes_are_killed() {
     // Each broker has three quarters of the partitions.
-    let (partitions, records) = if proof::is_proving() { (400, 200_000) } else { (16, 4_000) };
+    let (partitions, records) = if proof::is_full_size() { (400, 200_000) } else { (16, 4_000) };
     for case in proof::cases(1) {
         let node = |turn: u64| u8::try_from((case + turn) % u64::from(BROKERS)).expect("a small number") + 1;
         let mut cluster = ClusterPlan::combined(BROKERS).start().expect("the cluster starts");
@@ -85,7 +85,7 @@ fn kill_and_start(cluster: &mut Cluster, load: &Load, node: u8) {
 
 /// Times a copy with only the throttle of one `side`: a leader that sends to two brokers, or a follower that receives from two.
 fn check_rate(cluster: &Cluster, side: &str) {
-    let (rate, seconds) = if proof::is_proving() { (5_000_000, 20) } else { (2_000_000, 2) };
+    let (rate, seconds) = if proof::is_full_size() { (5_000_000, 20) } else { (2_000_000, 2) };
     let place = |brokers: [u8; 2]| {
         ottla(cluster, &format!("partition reassign {side} --partition 0,1,2,3 --to {}", brokers[0]));
         ottla(cluster, &format!("partition reassign {side} --partition 4,5,6,7 --to {}", brokers[1]));
@@ -114,7 +114,7 @@ fn check_rate(cluster: &Cluster, side: &str) {
     let share = bytes.as_f64().expect("a number") / (wait::now() - begun).as_secs_f64() / rate as f64;
     println!("the {side}'s throttle let {:.1} % of its rate pass", share * 100.0);
     // A busy machine is slower, and in a short run the last batches count for much.
-    let expected = if proof::is_proving() { 0.9..1.1 } else { 0.0..1.5 };
+    let expected = if proof::has_time_limits() && proof::is_full_size() { 0.9..1.1 } else { 0.0..1.5 };
     assert!(expected.contains(&share), "{share} of the {side}'s rate");
     ottla(cluster, &format!("topic delete {side}"));
 }

@@ -12,18 +12,18 @@ fn figures(broker: &Broker) -> ProcessUsage {
     ProcessUsage::of(broker.pid()).expect("the broker runs")
 }
 
-/// Opens `count` connections in a proof, else a fifth of them.
+/// Opens `count` connections at full size, else a fifth of them.
 fn connect(broker: &Broker, count: usize) -> Vec<Client> {
     let connect = |_| {
         let mut client = broker.client().expect("the broker listens");
         client.api_versions().expect("the broker takes the connection if `ulimit -Hn` is 16,384 or more");
         client
     };
-    (0..if proof::is_proving() { count } else { count / 5 }).map(connect).collect()
+    (0..if proof::is_full_size() { count } else { count / 5 }).map(connect).collect()
 }
 
 #[test]
-#[ignore = "needs many descriptors: cargo xtask prove hurting-load"]
+#[ignore = "needs many descriptors: cargo xtask bench limits hurting-load"]
 fn idle_connections_take_less_than_20_kib_each() {
     let broker = start(1);
     let before = figures(&broker).anonymous_bytes;
@@ -43,7 +43,7 @@ fn idle_connections_take_less_than_20_kib_each() {
 }
 
 #[test]
-#[ignore = "measures for a minute: cargo xtask prove hurting-load"]
+#[ignore = "measures for a minute: cargo xtask bench limits hurting-load"]
 fn clients_that_fetch_and_never_read_take_bounded_memory_and_leave_their_neighbour_alone() {
     let broker = start(200);
     let (p99_before, before) = (neighbours_p99(&broker), figures(&broker).anonymous_bytes);

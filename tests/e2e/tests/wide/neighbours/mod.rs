@@ -1,6 +1,6 @@
 //! Clients that share a broker: quotas, load that hurts, and what clients tell of themselves.
 //!
-//! The ignored tests are proofs. Outside of `cargo xtask prove` they run at a small size, and report their times without judging them.
+//! The ignored tests are benchmarks: only `cargo xtask bench limits` judges their times.
 
 mod load;
 mod quotas;
@@ -32,13 +32,13 @@ fn write(client: &mut Client, topic: &str, batch: &bytes::Bytes, acks: i16) {
     assert_eq!((response.responses[0].partition_responses[0].error_code, response.throttle_time_ms), (0, 0));
 }
 
-/// The p99 of a client that writes a small record every few milliseconds, for half a minute in a proof. Its connections are on all threads
+/// The p99 of a client that writes a small record every few milliseconds, for 30 s at full size. Its connections are on all threads
 /// of the broker, so that it shares one with any other client.
 fn neighbours_p99(broker: &Broker) -> Duration {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let mut clients: Vec<_> = (0..4 * threads).map(|_| broker.client().expect("the broker listens")).collect();
     let (batch, mut times) = (requests::batch(Compression::None, [&VALUE[..100]]), Vec::new());
-    wait::observe(Duration::from_secs(if proof::is_proving() { 30 } else { 5 }), || {
+    wait::observe(Duration::from_secs(if proof::is_full_size() { 30 } else { 5 }), || {
         clients.rotate_left(1);
         let began_at = wait::now();
         write(&mut clients[0], "neighbour", &batch, 1);
@@ -49,9 +49,12 @@ fn neighbours_p99(broker: &Broker) -> Duration {
     times[times.len() * 99 / 100]
 }
 
-/// Reports the neighbour's p99 without and with `load`. In a proof it may grow by `factor`.
+/// Reports the neighbour's p99 without and with `load`. On an idle machine it may grow by `factor`.
 fn judge_neighbour(load: &str, before: Duration, beside: Duration, factor: f64) {
     proof::report(&format!("µs of a neighbour's write before {load}, p99"), before.as_micros());
     proof::report(&format!("µs of a neighbour's write beside {load}, p99"), beside.as_micros());
-    assert!(!proof::is_proving() || beside <= before.mul_f64(factor), "{before:?} before {load}, and then {beside:?}");
+    assert!(
+        !proof::has_time_limits() || beside <= before.mul_f64(factor),
+        "{before:?} before {load}, and then {beside:?}"
+    );
 }

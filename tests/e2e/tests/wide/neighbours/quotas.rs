@@ -67,10 +67,10 @@ fn quotas_outlast_a_restart_and_slow_their_clients_down() {
 }
 
 #[test]
-#[ignore = "measures for two minutes: cargo xtask prove quotas"]
+#[ignore = "measures for two minutes: cargo xtask bench limits quotas"]
 fn a_greedy_client_keeps_to_its_quota_and_leaves_its_neighbour_alone() {
     const RATE: u64 = 2_000_000;
-    let broker = start(if proof::is_proving() { 1_000 } else { 250 });
+    let broker = start(if proof::is_full_size() { 1_000 } else { 250 });
     quota(&broker, &format!("set --client greedy producer_byte_rate={RATE} consumer_byte_rate={RATE}"));
     for (name, greedy) in [("a greedy producer", produce as Greedy), ("a greedy consumer", consume)] {
         let (before, moved) = (neighbours_p99(&broker), AtomicU64::new(0));
@@ -88,7 +88,10 @@ fn a_greedy_client_keeps_to_its_quota_and_leaves_its_neighbour_alone() {
             measuring.join().expect("the neighbour is served")
         });
         proof::report(&format!("bytes of values per second of {name}"), rate as u128);
-        assert!(!proof::is_proving() || (rate / RATE as f64 - 1.0).abs() <= 0.05, "{name} has {rate} bytes per second");
+        assert!(
+            !proof::has_time_limits() || (rate / RATE as f64 - 1.0).abs() <= 0.05,
+            "{name} has {rate} bytes per second"
+        );
         judge_neighbour(name, before, beside, 1.5);
     }
 }

@@ -57,7 +57,7 @@ impl Postgres {
         postgres.hand_over(postgres.directory())?;
         let options = ["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "--locale=C"];
         output(postgres.as_owner("initdb").args(options))?;
-        let (port, sockets, syncs) = (postgres.port, postgres.directory().display(), proof::is_proving());
+        let (port, sockets, syncs) = (postgres.port, postgres.directory().display(), proof::is_full_size());
         let settings = format!(
             "listen_addresses = '127.0.0.1'\nport = {port}\nunix_socket_directories = '{sockets}'\nfsync = {syncs}\n\
              max_prepared_transactions = 1\ninclude_if_exists = 'test.conf'\n"

@@ -31,9 +31,9 @@ const SMALL: Load = Load { jobs: 30, send_ms: 50, lock: "60s" };
 
 #[test]
 fn each_example_finishes_a_bulk_add_of_slow_jobs() -> Result<()> {
-    let load = if proof::is_proving() { FULL } else { SMALL };
+    let load = if proof::is_full_size() { FULL } else { SMALL };
     // After a restart, the jobs that were held may wait for the end of their locks.
-    let restarts: &[bool] = if proof::is_proving() { &[false, true] } else { &[false] };
+    let restarts: &[bool] = if proof::is_full_size() { &[false, true] } else { &[false] };
     let mut runs = Vec::new();
     for example in [Example::Python, Example::Java, Example::Node] {
         for &restarts in restarts {

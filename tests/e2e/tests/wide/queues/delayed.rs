@@ -14,7 +14,7 @@ const STRIDE: u64 = 7_368_787;
 
 #[test]
 fn delayed_jobs_take_little_memory_outlast_a_crash_and_come_on_time() -> Result<()> {
-    let (jobs, window_ms) = if proof::is_proving() { (10_000_000, 30_000) } else { (4_000, 900) };
+    let (jobs, window_ms) = if proof::is_full_size() { (10_000_000, 30_000) } else { (4_000, 900) };
     let mut broker = Broker::start_default()?;
     ottla(&broker.bootstrap(), &format!("queue create {QUEUE} --partitions 1"), "")?;
     let mut schedule = Schedule { start_ms: wall_ms(), late_ms: vec![None; jobs as usize], first_missing: 0 };
@@ -52,8 +52,8 @@ fn delayed_jobs_take_little_memory_outlast_a_crash_and_come_on_time() -> Result<
     proof::report("ms late at 1,000 jobs a second, p50", late_ms[late_ms.len() / 2].into());
     proof::report("ms late at 1,000 jobs a second, p99", p99_ms.into());
     assert!(bytes <= 100_000_000, "{bytes} bytes");
-    assert!(!proof::is_proving() || restart <= Duration::from_secs(5), "{restart:?}");
-    assert!(!proof::is_proving() || p99_ms <= 100, "p99 is {p99_ms} ms");
+    assert!(!proof::has_time_limits() || restart <= Duration::from_secs(5), "{restart:?}");
+    assert!(!proof::has_time_limits() || p99_ms <= 100, "p99 is {p99_ms} ms");
     Ok(())
 }
 

@@ -36,7 +36,7 @@ const PATIENCE: Duration = Duration::from_secs(90);
 
 #[test]
 fn every_job_is_finished_once_while_nodes_and_workers_are_killed() -> Result<()> {
-    let (jobs, rounds) = if proof::is_proving() { (1_000_000, 24) } else { (10_000, 4) };
+    let (jobs, rounds) = if proof::is_full_size() { (1_000_000, 24) } else { (10_000, 4) };
     let mut run = Run::start(jobs)?;
     for round in 0..rounds {
         // The fault comes when about a third of this round's jobs are finished: each has more than 30 bytes of events.

@@ -12,7 +12,7 @@ const WORKERS: usize = 3;
 
 #[test]
 fn other_workers_finish_all_later_jobs_while_the_first_is_held() -> Result<()> {
-    let later: u64 = if proof::is_proving() { 1_000_000 } else { 20_000 };
+    let later: u64 = if proof::is_full_size() { 1_000_000 } else { 20_000 };
     let locks = ["group.share.max.record.lock.duration.ms=3600000", "group.share.record.lock.duration.ms=3600000"];
     let broker = Launcher::default().settings(locks).start()?;
     ottla(&broker.bootstrap(), &format!("queue create {QUEUE} --partitions 1"), "")?;

@@ -10,7 +10,7 @@ const PORTION: u64 = 500;
 
 #[test]
 fn a_long_stream_is_written_and_read_in_little_memory() -> Result<()> {
-    let entries: u64 = if proof::is_proving() { 10_000_000 } else { 10_000 };
+    let entries: u64 = if proof::is_full_size() { 10_000_000 } else { 10_000 };
     let mut broker = Launcher::default().redis()?.start()?;
     let mut bytes = measure("write", broker.pid(), || add(&mut broker.redis_client()?, entries))?;
     // The node must not need more to load the stream.

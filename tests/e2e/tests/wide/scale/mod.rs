@@ -1,5 +1,5 @@
 //! Many groups: the broker's CPU and memory for a thousand groups that commit once a second, and the time until their offsets are available
-//! after a restart. The tests print the figures (see them with `--nocapture`) and assert limits in a proof.
+//! after a restart. The tests print the figures (see them with `--nocapture`) and assert limits as a benchmark.
 
 mod member;
 
@@ -18,7 +18,7 @@ const START_WITH_OFFSETS: Duration = Duration::from_secs(2);
 
 /// The number of groups, and the number of seconds for which they commit.
 fn size() -> (usize, u32) {
-    if proof::is_proving() { (1_000, 30) } else { (50, 3) }
+    if proof::is_full_size() { (1_000, 30) } else { (50, 3) }
 }
 
 fn broker_with_topic(partitions: i32) -> Broker {
@@ -81,7 +81,7 @@ fn groups_of_five_commit_once_a_second() {
     for member in groups.iter_mut().flatten() {
         assert_eq!(member.committed(TOPIC), i64::from(seconds), "what was committed last is there");
     }
-    assert!(!proof::is_proving() || slowest < SECOND, "a round of commits took {slowest:?}");
+    assert!(!proof::has_time_limits() || slowest < SECOND, "a round of commits took {slowest:?}");
 }
 
 #[test]
@@ -107,6 +107,6 @@ fn a_hundred_thousand_committed_offsets_are_served_soon_after_a_start() {
         }
         let took = wait::now() - broker.started();
         proof::report(&format!("ms from exec to {OFFSETS} committed offsets {how}"), took.as_millis());
-        assert!(!proof::is_proving() || took < START_WITH_OFFSETS, "{how}: {took:?}");
+        assert!(!proof::has_time_limits() || took < START_WITH_OFFSETS, "{how}: {took:?}");
     }
 }

@@ -99,8 +99,8 @@ fn hang(silent: u8) -> Result<()> {
 
 /// Takes values through all partitions, again and again. Returns the longest time that one such round took.
 fn longest_round(scene: &Scene, step: &mut Step<'_>, since: Instant) -> Result<Duration> {
-    // A proof outlasts the locks of the running jobs.
-    let span = Duration::from_secs(if proof::is_proving() { 20 } else { 5 });
+    // The full size outlasts the locks of the running jobs.
+    let span = Duration::from_secs(if proof::is_full_size() { 20 } else { 5 });
     let mut rounds = Vec::new();
     while rounds.is_empty() || since.elapsed() < span {
         let began_at = wait::now();

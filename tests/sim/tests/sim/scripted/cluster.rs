@@ -41,7 +41,7 @@ pub(crate) fn run(script: impl AsyncFn(&mut Cluster)) {
     run_seeds(3, script);
 }
 
-/// Like [`run`], for `few` seeds unless `PROVE_CASES` names others.
+/// Like [`run`], for `few` seeds unless `TEST_CASES` names others.
 pub(crate) fn run_seeds(few: u64, script: impl AsyncFn(&mut Cluster)) {
     run_in(Climate::default(), few, script);
 }
@@ -49,7 +49,7 @@ pub(crate) fn run_seeds(few: u64, script: impl AsyncFn(&mut Cluster)) {
 /// Like [`run_seeds`], in another climate.
 pub(crate) fn run_in(climate: Climate, few: u64, script: impl AsyncFn(&mut Cluster)) {
     for seed in proof::cases(few) {
-        println!("PROVE_CASES={seed}..{} repeats the following", seed + 1);
+        println!("TEST_CASES={seed}..{} repeats the following", seed + 1);
         let log = Log::default();
         let writer = log.clone();
         let lines = tracing_subscriber::fmt().without_time().with_ansi(false).with_env_filter("info,openraft=off");

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ottla_base::testing::chosen_cases;
 use ottla_base::{Entropy, LeaderEpoch, Offset, SeededEntropy};
 use ottla_records::BatchBuilder;
 
@@ -13,7 +14,6 @@ use super::node::Node;
 use crate::disk::sim::judge::{Judge, Promises, Verdict};
 use crate::disk::sim::{SimDisk, SimOptions};
 use crate::log::tests::compacting::{EAGER, compact, options};
-use crate::log::tests::crashes::seeds_to_prove;
 use crate::log::tests::fixture::*;
 use crate::{Condition, Log, LogConfig};
 
@@ -218,12 +218,12 @@ fn judge(seed: u64) -> Verdict {
 #[test]
 fn a_power_cut_loses_no_journaled_record_and_brings_back_none() {
     let mut all = Verdict::default();
-    for seed in seeds_to_prove().unwrap_or(0..12) {
+    for seed in chosen_cases().unwrap_or(0..12) {
         let verdict = judge(seed);
         assert!(verdict.violations.is_empty(), "seed {seed}: {}", verdict.violations[0]);
         all.absorb(verdict);
     }
-    println!("proved: images {}", all.images.len());
-    println!("proved: crash points {}", all.crash_points);
+    println!("figure: images {}", all.images.len());
+    println!("figure: crash points {}", all.crash_points);
     all.assert_kept(100);
 }

@@ -17,7 +17,7 @@ use clients::{Java, Librdkafka};
 use observers::{Prober, Reader};
 use workload::{PARTITIONS, TIMEOUT, Workload};
 
-/// Number of runs outside of a proof.
+/// Number of runs by default.
 const FEW_RUNS: u64 = 3;
 
 /// Time for which a transaction may outlast its timeout on a busy machine.

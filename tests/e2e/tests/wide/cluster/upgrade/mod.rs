@@ -16,7 +16,7 @@ use crate::queues::support::ottla;
 use crate::redis::faults::under_stream_load;
 
 #[test]
-#[ignore = "builds the last release: cargo xtask prove upgrade"]
+#[ignore = "builds the last release: cargo xtask soak upgrade"]
 fn a_rolling_upgrade_fails_no_delivery() -> Result<()> {
     let released = build::released_binary()?;
     for case in proof::cases(1) {

@@ -52,7 +52,7 @@ struct World {
 
 #[test]
 fn every_committed_row_arrives_in_its_keys_order_and_fast_enough() -> Result<()> {
-    let (rows, rounds, rows_at_once) = if proof::is_proving() { (1_000_000, 30, 40) } else { (10_000, 6, 5) };
+    let (rows, rounds, rows_at_once) = if proof::is_full_size() { (1_000_000, 30, 40) } else { (10_000, 6, 5) };
     let mut world = World::start()?;
     world.relays = vec![world.start_relay()?, world.start_relay()?];
     for fault in FAULTS.into_iter().cycle().take(rounds) {
@@ -85,7 +85,10 @@ fn every_committed_row_arrives_in_its_keys_order_and_fast_enough() -> Result<()>
     assert!(wait::for_up_to(wait::TIMEOUT * 10, is_done).is_some(), "the backlog stays");
     let rate = u128::from(rows) * 1000 / (wait::now() - began_at).as_millis();
     proof::report("rows a second", rate);
-    assert!(rate >= ROWS_A_SECOND_MIN || !proof::is_proving(), "{rate} rows a second");
+    // With a small backlog, the start of the relay would decide the rate.
+    if proof::has_time_limits() && proof::is_full_size() {
+        assert!(rate >= ROWS_A_SECOND_MIN, "{rate} rows a second");
+    }
     world.check().map(drop)
 }
 

@@ -22,7 +22,7 @@ type Threads<'s> = Vec<ScopedJoinHandle<'s, Result<()>>>;
 
 #[test]
 fn nothing_acknowledged_is_lost_or_comes_back_while_nodes_are_killed() -> Result<()> {
-    let rounds = if proof::is_proving() { 100 } else { 4 };
+    let rounds = if proof::is_full_size() { 100 } else { 4 };
     // With one shard, the test knows the node that has the state of the groups.
     let plan = ClusterPlan::combined(3).with_redis().setting("share.coordinator.state.topic.num.partitions", 1);
     let mut cluster = plan.start()?;
@@ -110,7 +110,7 @@ fn join(threads: Threads<'_>) -> Result<()> {
 }
 
 fn inflict(cluster: &mut Cluster, run: &Run, round: usize) -> Result<()> {
-    run.wait_for_progress(if proof::is_proving() { 100 } else { 20 })?;
+    run.wait_for_progress(if proof::is_full_size() { 100 } else { 20 })?;
     let (leader, state_leader) = (cluster.leader(run.streams[round / 4 % 3].key, 0), cluster.leader(STATE, 0));
     let victims: Vec<u8> = match round % 4 {
         0 => vec![leader],

@@ -95,7 +95,7 @@ impl Sequence {
             let line = |(command, reply): &(Command, Resp)| shorten(format!("{command}  => {reply:?}"));
             let mut lines: Vec<String> = self.played.iter().map(line).collect();
             lines.insert(earlier, if earlier > 0 { "(a node is killed and started)" } else { "" }.into());
-            format!("seed {seed} in RESP{version}, alone with PROVE_CASES={seed}..{}:\n{}", seed + 1, lines.join("\n"))
+            format!("seed {seed} in RESP{version}, alone with TEST_CASES={seed}..{}:\n{}", seed + 1, lines.join("\n"))
         })
     }
 

@@ -2,10 +2,9 @@
 
 use std::ops::Range;
 
-use e2e::MeasuredBroker;
 use ottla_base::Offset;
 use ottla_records::{Compression, batches};
-use testkit::{Client, TlsClient, requests};
+use testkit::{Client, ProcessUsage, TlsClient, requests};
 
 use super::Node;
 
@@ -30,8 +29,7 @@ fn read(client: &mut Client, numbers: Range<usize>, batch_len: usize) {
 #[test]
 fn records_pass_intact_and_no_mapped_page_is_touched() {
     let Node { broker, authority, addresses } = Node::start(&["SSL"], "ssl.cipher.suites=TLS_AES_256_GCM_SHA384");
-    let broker = MeasuredBroker::Ottla(Box::new(broker));
-    requests::make_topic(&mut broker.client(), "t", 1, &[("retention.ms", "-1")]);
+    requests::make_topic(&mut broker.client().unwrap(), "t", 1, &[("retention.ms", "-1")]);
     let batch = requests::batch(Compression::None, [[b'v'; 1024].as_slice(); RECORDS_PER_BATCH]);
     for first in [0, BATCHES_PER_ROUND] {
         let mut client = Client::over_tls(addresses["SSL"], &TlsClient::new(&authority, None)).unwrap();
@@ -39,7 +37,8 @@ fn records_pass_intact_and_no_mapped_page_is_touched() {
             let response = client.call(requests::PRODUCE_VERSION, &requests::produce("t", 0, batch.clone(), acks));
             assert_eq!(response.unwrap().responses[0].partition_responses[0].error_code, 0);
         }
-        let (_, resident_bytes) = broker.cost_of(|| read(&mut client, first..first + BATCHES_PER_ROUND, batch.len()));
+        let read_round = || read(&mut client, first..first + BATCHES_PER_ROUND, batch.len());
+        let resident_bytes = ProcessUsage::growth_during(broker.pid(), read_round).unwrap();
         // Each page of a map that the node touched would become resident.
         assert!(resident_bytes < 16 << 20, "{resident_bytes} bytes");
     }

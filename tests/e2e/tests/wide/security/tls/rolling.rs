@@ -60,7 +60,7 @@ fn produce(kcat: &Kcat, stop: &Receiver<()>) -> usize {
 }
 
 #[test]
-#[ignore = "restarts nodes nine times: cargo xtask prove rolling-security"]
+#[ignore = "restarts nodes nine times: cargo xtask soak rolling-security"]
 fn a_cluster_under_load_changes_to_tls_with_sasl_without_a_failed_delivery() {
     let mut nodes = Nodes::new();
     (1..=3).for_each(|id| nodes.spawn(id, &["PLAINTEXT"], &["CONTROLLER"], ""));

@@ -18,7 +18,7 @@ fn start() -> Node {
 
 /// Has many clients of `listener` send the most that it takes, and stall before the end of that.
 fn stall(listener: &str) {
-    let (node, count) = (start(), if proof::is_proving() { 1000 } else { 200 });
+    let (node, count) = (start(), if proof::is_full_size() { 1000 } else { 200 });
     let (address, tls) = (node.addresses[listener], TlsClient::new(&node.authority, None));
     let connect = || {
         let client = if listener == "SASL_SSL" { Client::over_tls(address, &tls) } else { Client::connect(address) };
@@ -39,7 +39,7 @@ fn stall(listener: &str) {
     let (lasted, each) = (connected_at.elapsed(), peak.saturating_sub(before) / count);
     proof::report(&format!("bytes for a stalled connection ({listener})"), each.into());
     proof::report(&format!("ms until it is closed ({listener})"), lasted.as_millis());
-    let slack = if proof::is_proving() { SECOND / 4 } else { 7 * SECOND };
+    let slack = if proof::has_time_limits() { SECOND / 4 } else { 7 * SECOND };
     assert!(each <= 64 * 1024 && lasted.abs_diff(10 * SECOND) <= slack, "{listener}: {each} bytes for {lasted:?}");
     assert!(clients.iter_mut().all(|(client, _)| client.read_reply_for(SECOND).ok() == Some(Reply::Closed)));
 }
@@ -91,9 +91,9 @@ fn bare_listener() -> SocketAddr {
 }
 
 #[test]
-#[ignore = "measures for a minute: cargo xtask prove strangers"]
+#[ignore = "measures for a minute: cargo xtask bench limits strangers"]
 fn a_storm_of_connections_raises_a_neighbours_p99_within_limits() {
-    let (rounds, span) = if proof::is_proving() { (7, 2 * SECOND) } else { (1, SECOND) };
+    let (rounds, span) = if proof::is_full_size() { (7, 2 * SECOND) } else { (1, SECOND) };
     let node = start();
     let tls = TlsClient::new(&node.authority, None);
     let mut neighbour = node.connect("SSL", &tls).unwrap();
@@ -122,5 +122,5 @@ fn a_storm_of_connections_raises_a_neighbours_p99_within_limits() {
             let factor_max = if listener == "SASL_SSL" { 2 } else { 3 };
             beside <= factor_max * alone && reached * 100 >= u128::from(rate) * 99
         });
-    assert!(!proof::is_proving() || (plain && encrypted));
+    assert!(!proof::has_time_limits() || (plain && encrypted));
 }

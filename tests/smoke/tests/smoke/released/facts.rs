@@ -5,7 +5,19 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 /// The ends of the JSON paths whose values programs compare.
-const COMPARED_FIELDS: [&str; 3] = [".outcome", ".error_code", ".headers[].key"];
+const COMPARED_FIELDS: &[&str] = &[
+    ".outcome",
+    ".error_code",
+    ".headers[].key",
+    ".verdict",
+    ".caveats[].kind",
+    ".schemaType",
+    ".compatibilityLevel",
+    ".mode",
+];
+
+/// The ends of the JSON paths that are null or not, depending on the moment. The OpenAPI document has their types.
+const TIMED_FIELDS: [&str; 2] = [".source_end_age_ms", ".time_left_ms"];
 
 #[derive(Default)]
 pub(super) struct Facts(BTreeSet<String>);
@@ -13,6 +25,10 @@ pub(super) struct Facts(BTreeSet<String>);
 impl Facts {
     pub(super) fn add(&mut self, fact: String) {
         self.0.insert(fact);
+    }
+
+    pub(super) fn append(&mut self, other: &mut Facts) {
+        self.0.append(&mut other.0);
     }
 
     pub(super) fn contains(&self, fact: &str) -> bool {
@@ -30,10 +46,10 @@ impl Facts {
             if line.starts_with('-') {
                 let syntax = line.split("  ").next().unwrap_or_default();
                 let (names, takes_value) = syntax.split_once(" <").map_or((syntax, ""), |(names, _)| (names, " VALUE"));
-                option = format!("option of ottla {command}: {names}{takes_value}");
+                option = format!("option of {command}: {names}{takes_value}");
                 self.add(option.clone());
             } else if line.starts_with('<') {
-                option = format!("argument of ottla {command}");
+                option = format!("argument of {command}");
             }
             let values = line.split_once("[possible values: ").and_then(|(_, rest)| rest.split(']').next());
             values
@@ -46,6 +62,7 @@ impl Facts {
     /// Adds the path and type of everything in `value`. A null has no type: the next run may have a value there.
     pub(super) fn add_json(&mut self, path: &str, value: &Value) {
         let kind = match value {
+            _ if TIMED_FIELDS.iter().any(|field| path.ends_with(field)) => None,
             Value::Null => None,
             Value::Bool(_) => Some("boolean"),
             Value::Number(_) => Some("number"),

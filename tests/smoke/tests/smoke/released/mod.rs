@@ -1,16 +1,21 @@
 //! Everything that a release offered to programs and scripts is still there: options, exit codes, JSON keys and their
-//! types, the variables of a job, settings, metrics, API versions, HTTP routes and Redis commands. Prose may change,
-//! and anything may be added.
+//! types, the variables of a job, settings, metrics, API versions, HTTP and registry routes, Redis commands, alerts,
+//! Helm values and the declarations of the package for Node.js. Prose may change, and anything may be added.
 //!
-//! `interface.txt` has one fact a line. After a release, add those of its binary:
-//! `OTTLA_BIN=PATH OTTLA_RECORD=1 cargo test -p smoke released`.
+//! `interface.txt` has one fact a line. After a release, add its new commands to the tours, and record its binary and
+//! its checkout, both by absolute paths: `OTTLA_BIN=BINARY OTTLA_RECORD=CHECKOUT cargo test -p smoke released`.
+//! Declarations are compared as text, so edit the line of one that is widened.
 
 mod facts;
+mod files;
 mod openapi;
+mod options;
+mod packages;
 mod redis;
 mod tour;
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use e2e::config;
@@ -21,34 +26,50 @@ use testkit::{ClusterPlan, OttlaCli, Page, free_port, wait};
 use self::facts::Facts;
 use self::tour::RECORDS;
 
-const RELEASED: &str = include_str!("interface.txt");
-
 #[test]
 fn the_interface_of_the_last_release_is_whole() -> Result<()> {
+    let release_tree = std::env::var("OTTLA_RECORD").ok();
     let mut facts = Facts::default();
-    add_commands(&mut facts, &[])?;
-    add_cluster(&mut facts)?;
-    add_node(&mut facts)?;
-    if std::env::var_os("OTTLA_RECORD").is_some() {
-        RELEASED.lines().for_each(|fact| facts.add(fact.to_owned()));
+    packages::add_all(&mut facts, Path::new(release_tree.as_deref().unwrap_or(files::TREE)))?;
+    options::add_all(&mut facts)?;
+    std::thread::scope(|scope| -> Result<()> {
+        // The mirror mostly waits for its timers.
+        let mirror = scope.spawn(|| {
+            let mut facts = Facts::default();
+            add_registry_and_mirror(&mut facts).map(|()| facts)
+        });
+        add_node(&mut facts)?;
+        add_cluster(&mut facts)?;
+        facts.append(&mut mirror.join().expect("the tours do not panic")?);
+        Ok(())
+    })?;
+
+    let recording = files::own("interface.txt");
+    let released = files::read(&recording)?;
+    if release_tree.is_some() {
+        released.lines().for_each(|fact| facts.add(fact.to_owned()));
         #[expect(clippy::disallowed_methods, reason = "records a file of this test")]
-        std::fs::write("tests/smoke/released/interface.txt", facts.to_text())?;
+        std::fs::write(recording, facts.to_text())?;
         return Ok(());
     }
-    let missing: Vec<&str> = RELEASED.lines().filter(|fact| !fact.starts_with('#') && !facts.contains(fact)).collect();
+
+    let missing: Vec<&str> = released.lines().filter(|fact| !fact.starts_with('#') && !facts.contains(fact)).collect();
     assert!(missing.is_empty(), "the last release had:\n{}", missing.join("\n"));
     Ok(())
 }
 
-/// Adds the options of a command, and of all commands below it.
-fn add_commands(facts: &mut Facts, command: &[&str]) -> Result<()> {
-    let help = OttlaCli::offline().run(&[command, &["-h"]].concat(), b"")?;
-    facts.add_options(&command.join(" "), &help);
-    let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
-    for name in listed.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help") {
-        add_commands(facts, &[command, &[name]].concat())?;
-    }
-    Ok(())
+fn add_registry_and_mirror(facts: &mut Facts) -> Result<()> {
+    let plan = || ClusterPlan::combined(1).with_admin_pages().with_redis().setting("offsets.topic.num.partitions", 1);
+    let mut source = plan().with_registry().start()?;
+    tour::run(facts, source.node(1), "registry_tour.txt")?;
+    tour::run(facts, source.node(1), "source_tour.txt")?;
+
+    let mut target = plan().setting("mirror.source.old.bootstrap.servers", source.bootstrap()).start()?;
+    tour::run(facts, target.node(1), "mirror_tour.txt")?;
+
+    source.node(1).kill()?;
+    tour::run(facts, target.node(1), "failover_tour.txt")?;
+    tour::run(facts, target.node(1), "offline_tour.txt")
 }
 
 fn add_cluster(facts: &mut Facts) -> Result<()> {
@@ -74,7 +95,7 @@ fn add_cluster(facts: &mut Facts) -> Result<()> {
     wait::until("the group is stable", || cli.run(&["group", "list"], b"").ok()?.contains("Stable").then_some(()));
     wait::until("the cluster is healthy", || cli.run(&["cluster", "describe"], b"").ok());
 
-    let toured = tour::run(facts, cluster.node(1), include_str!("cluster_tour.txt"));
+    let toured = tour::run(facts, cluster.node(1), "cluster_tour.txt");
     member.interrupt()?;
     member.end()?;
     toured?;
@@ -85,7 +106,9 @@ fn add_cluster(facts: &mut Facts) -> Result<()> {
         (api.min_version..=api.max_version)
             .for_each(|version| facts.add(format!("api {}: version {version}", api.api_key)));
     }
-    Ok(())
+
+    cluster.node(4).stop()?;
+    tour::run(facts, cluster.node(1), "shrink_tour.txt")
 }
 
 fn add_node(facts: &mut Facts) -> Result<()> {
@@ -106,7 +129,7 @@ fn add_node(facts: &mut Facts) -> Result<()> {
     wait::until("the worker has finished a job", || {
         cli.run(&["queue", "describe", "idle", "--json"], b"").ok()?.contains(r#""accepted":1"#).then_some(())
     });
-    let toured = tour::run(facts, node, include_str!("node_tour.txt"));
+    let toured = tour::run(facts, node, "node_tour.txt");
     worker.interrupt()?;
     worker.end()?;
     toured?;

@@ -23,8 +23,8 @@ pub(super) fn add_routes(facts: &mut Facts, document: &Value) {
     }
 }
 
-/// Follows references, because the names of schemas may change.
-fn add_schema(facts: &mut Facts, document: &Value, path: &str, schema: &Value) {
+/// Adds the fields of a JSON Schema. Follows references, because the names of schemas may change.
+pub(super) fn add_schema(facts: &mut Facts, document: &Value, path: &str, schema: &Value) {
     let referenced = schema["$ref"].as_str().and_then(|reference| document.pointer(&reference[1..]));
     for part in ["allOf", "anyOf", "oneOf"].iter().flat_map(|key| items(&schema[key])).chain(referenced) {
         add_schema(facts, document, path, part);

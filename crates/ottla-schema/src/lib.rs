@@ -1,7 +1,7 @@
 //! The three schema languages of the registry.
 //!
 //! - `schema.rs`: [`Schema`], a parsed schema of any format, with its texts, its compatibility and its records as JSON.
-//! - `avro/`, `protobuf/`, `json/`: one format each.
+//! - `avro/`, `protobuf/`, `json/`: one format each. `fault.rs`: the path to a problem in nested values.
 //! - [`wire`]: the id by which a record names its schema. [`limits`]: the bounds on schemas and records.
 //!
 //! **Architecture invariant:** schemas and records come from users. Whatever they hold, a function returns within the
@@ -12,6 +12,7 @@
 extern crate self as ottla_schema;
 
 mod avro;
+mod fault;
 #[cfg(test)]
 mod fuzz_seeds;
 mod json;

@@ -7,8 +7,9 @@ use std::fmt::{self, Write};
 
 use super::logical::Logical;
 use super::types::{Record, Type, TypeId, Types};
-use super::{Fault, Schema};
+use super::{Schema, excerpt};
 use crate::Error;
+use crate::fault::Fault;
 use crate::json_value::Quoted;
 use crate::limits::{DEPTH_MAX, JSON_BYTES_MAX};
 
@@ -60,12 +61,12 @@ impl<'a> Decoder<'a> {
             }
             Type::Record(record) => self.record(record, depth + 1),
             Type::Array(items) => self.blocks(['[', ']'], |decoder, position| {
-                decoder.value(*items, depth + 1).map_err(|fault| fault.in_item(position))
+                decoder.value(*items, depth + 1).map_err(|fault| fault.in_element(position))
             }),
             Type::Map(values) => self.blocks(['{', '}'], |decoder, _| {
                 let key = decoder.string()?;
                 decoder.print(format_args!("{}:", Quoted(key)))?;
-                decoder.value(*values, depth + 1).map_err(|fault| fault.in_field(key))
+                decoder.value(*values, depth + 1).map_err(|fault| fault.in_field(&excerpt(key)))
             }),
             Type::Union(union) => {
                 let branch = self.one_of(&union.branches, "branch")?;
@@ -98,7 +99,7 @@ impl<'a> Decoder<'a> {
         self.print('{')?;
         for (position, field) in record.fields.iter().enumerate() {
             self.print(format_args!("{}\"{}\":", comma(position), field.name))?;
-            self.value(field.type_id, depth).map_err(|fault| fault.in_field(&field.name))?;
+            self.value(field.type_id, depth).map_err(|fault| fault.in_field(&excerpt(&field.name)))?;
         }
         self.print('}')
     }

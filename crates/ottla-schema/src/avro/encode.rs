@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use super::logical::{Logical, unscaled};
 use super::types::{Field, Name, Record, Type, TypeId, Types, Union};
-use super::{Fault, Schema, excerpt, some_of};
+use super::{Schema, excerpt, some_of};
 use crate::Error;
+use crate::fault::Fault;
 use crate::json_value::Json;
 use crate::limits::{DEPTH_MAX, JSON_BYTES_MAX, STEPS_MAX};
 
@@ -50,12 +51,12 @@ impl Encoder<'_> {
             }
             (Type::Record(record), Json::Object(members)) => self.record(record, members, depth + 1),
             (Type::Array(item_type), Json::Array(items)) => self.block(items, |encoder, position, item| {
-                encoder.value(*item_type, item, depth + 1).map_err(|fault| fault.in_item(position))
+                encoder.value(*item_type, item, depth + 1).map_err(|fault| fault.in_element(position))
             }),
             (Type::Map(value_type), Json::Object(members)) => self.block(members, |encoder, _, (key, value)| {
                 encoder.spend(key.len())?;
                 encoder.put_bytes(key.as_bytes());
-                encoder.value(*value_type, value, depth + 1).map_err(|fault| fault.in_field(key))
+                encoder.value(*value_type, value, depth + 1).map_err(|fault| fault.in_field(&excerpt(key)))
             }),
             (scalar, _) => {
                 if let Type::Fixed(fixed) = scalar {
@@ -70,12 +71,13 @@ impl Encoder<'_> {
         self.spend(record.fields.len() + members.len())?;
         let mut values = vec![None; record.fields.len()];
         for (key, value) in members {
-            let unknown = || Fault::new(format!("{} has no such field", record.named.name)).in_field(key);
+            let unknown = || Fault::new(format!("{} has no such field", record.named.name)).in_field(&excerpt(key));
             values[*record.positions.get(key).ok_or_else(unknown)?] = Some(value);
         }
         let mut fields = record.fields.iter().zip(values);
-        fields
-            .try_for_each(|(field, value)| self.field(field, value, depth).map_err(|fault| fault.in_field(&field.name)))
+        fields.try_for_each(|(field, value)| {
+            self.field(field, value, depth).map_err(|fault| fault.in_field(&excerpt(&field.name)))
+        })
     }
 
     fn field(&mut self, field: &Field, value: Option<&Json>, depth: usize) -> Result<(), Fault> {

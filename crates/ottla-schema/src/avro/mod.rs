@@ -92,38 +92,6 @@ impl Schema {
     }
 }
 
-/// A problem on its way out of nested values. It collects its path on the way, so that success costs nothing.
-#[derive(Debug)]
-struct Fault {
-    /// The steps to the place, innermost first, such as `.zip` and `[3]`.
-    steps: Vec<String>,
-    problem: String,
-}
-
-impl Fault {
-    fn new(problem: impl Into<String>) -> Fault {
-        Fault { steps: Vec::new(), problem: problem.into() }
-    }
-
-    fn in_field(mut self, name: &str) -> Fault {
-        self.steps.push(format!(".{}", excerpt(name)));
-        self
-    }
-
-    fn in_item(mut self, position: usize) -> Fault {
-        self.steps.push(format!("[{position}]"));
-        self
-    }
-
-    fn into_error(self, root_name: &str) -> Error {
-        let path: String = [root_name].into_iter().chain(self.steps.iter().rev().map(String::as_str)).collect();
-        match path.trim_start_matches('.') {
-            "" => Error(self.problem),
-            path => Error(format!("{path}: {}", self.problem)),
-        }
-    }
-}
-
 /// The beginning of a user's text, for a message.
 fn excerpt(text: &str) -> String {
     match text.char_indices().nth(100) {

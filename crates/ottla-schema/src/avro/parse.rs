@@ -6,11 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::excerpt;
 use super::logical::Logical;
 use super::spelling::{self, member};
 use super::types::{Enum, Field, Fixed, Name, Named, Record, Type, TypeId, Types, Union};
-use super::{Fault, excerpt};
 use crate::Error;
+use crate::fault::Fault;
 use crate::json_value::Json;
 
 /// The longest name, namespace, alias or symbol, in bytes. It bounds the cost of comparing two.
@@ -131,7 +132,7 @@ impl Parser {
         let mut fields = Vec::new();
         for item in items {
             let name = identifier(string(item, "name")?)?.to_owned();
-            fields.push(self.field(item, &name, namespace).map_err(|fault| fault.in_field(&name))?);
+            fields.push(self.field(item, &name, namespace).map_err(|fault| fault.in_field(&excerpt(&name)))?);
         }
         if let Type::Record(record) = &mut self.types[id] {
             record.positions = positions(fields.iter().map(|field| &field.name), "field")?;

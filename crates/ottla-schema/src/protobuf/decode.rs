@@ -11,8 +11,9 @@ use prost::encoding::WireType;
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::{DescriptorPool, DynamicMessage};
 
-use super::encoding::{Fault, Raw, check_depth, take_field};
+use super::encoding::{Raw, check_depth, take_field};
 use super::types::{Field, Label, Message, Types};
+use crate::fault::Fault;
 use crate::limits::JSON_BYTES_MAX;
 
 pub(super) fn decode(types: &Types, message: &Message, bytes: &[u8]) -> Result<String, Fault> {

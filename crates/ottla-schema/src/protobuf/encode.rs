@@ -9,9 +9,10 @@ use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::{DescriptorPool, DynamicMessage};
 use serde_json::{Map, Number, Value};
 
-use super::encoding::{Fault, Raw};
+use super::encoding::Raw;
 use super::literal::keyword;
 use super::types::{Field, Label, Message, Types};
+use crate::fault::Fault;
 use crate::json_value::Json;
 
 /// Encodes `json`, whose parser has bounded its depth.

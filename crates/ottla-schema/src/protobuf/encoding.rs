@@ -1,8 +1,8 @@
-//! The fields of an encoded message, without a schema, and [`Fault`], an error in a record.
+//! The fields of an encoded message, without a schema.
 
 use prost::encoding::{WireType, decode_key, decode_varint, encode_key, encode_varint};
 
-use crate::Error;
+use crate::fault::Fault;
 use crate::limits::DEPTH_MAX;
 
 /// The value of a field.
@@ -14,13 +14,6 @@ pub(super) enum Raw<'a> {
     Bytes(&'a [u8]),
     /// The fields between the start and the end of a group.
     Group(&'a [u8]),
-}
-
-/// A problem in a record. The path is added on the way out, so that a sound record costs nothing.
-#[derive(Debug)]
-pub(super) struct Fault {
-    path: String,
-    problem: String,
 }
 
 impl Raw<'_> {
@@ -54,24 +47,6 @@ impl Raw<'_> {
             }
             Raw::Group(bytes) => out.extend(bytes),
         }
-    }
-}
-
-impl Fault {
-    pub(super) fn new(problem: impl Into<String>) -> Fault {
-        Fault { path: String::new(), problem: problem.into() }
-    }
-
-    pub(super) fn in_field(self, name: &str) -> Fault {
-        Fault { path: format!(".{name}{}", self.path), ..self }
-    }
-
-    pub(super) fn in_element(self, key: impl std::fmt::Display) -> Fault {
-        Fault { path: format!("[{key}]{}", self.path), ..self }
-    }
-
-    pub(super) fn into_error(self, root: &str) -> Error {
-        Error(format!("{root}{}: {}", self.path, self.problem))
     }
 }
 

@@ -9,8 +9,9 @@ use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::prost_types::field_descriptor_proto::{self, Type};
 use prost_reflect::{EnumDescriptor, FileDescriptor, MessageDescriptor, Syntax};
 
-use super::encoding::{Fault, Raw, take_value};
+use super::encoding::{Raw, take_value};
 use crate::Error;
+use crate::fault::Fault;
 
 #[derive(Debug)]
 pub(super) struct Types {

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 
-use super::encoding::{Fault, Raw, check_depth, take_field};
+use super::encoding::{Raw, check_depth, take_field};
 use super::types::{Label, Message, Types};
+use crate::fault::Fault;
 
 pub(super) fn validate(types: &Types, message: &Message, mut bytes: &[u8], depth: usize) -> Result<(), Fault> {
     check_depth(depth)?;

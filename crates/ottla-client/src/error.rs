@@ -123,3 +123,9 @@ impl From<CoordinatorError> for Error {
         }
     }
 }
+
+/// The message of `error` and of each of its causes, with colons between them.
+pub fn with_causes(error: &dyn std::error::Error) -> String {
+    let causes = std::iter::successors(error.source(), |cause| cause.source());
+    causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
+}

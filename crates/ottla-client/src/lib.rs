@@ -34,10 +34,10 @@ pub use broker_client::{BrokerClient, BrokerError};
 pub use cluster_client::{ClusterClient, ClusterClientOptions, ClusterError, Topics};
 pub use consumer::{
     AbortedTransactions, AcknowledgeType, Acknowledger, AcquiredRecord, ConsumerEvent, ConsumerOptions, Election,
-    Fetcher, GroupConsumer, Isolation, RecordId, ShareConsumer, StartOffset,
+    Fetcher, GroupConsumer, Isolation, RecordId, SessionlessFetch, ShareConsumer, StartOffset,
 };
 pub use coordinator::CoordinatorError;
-pub use error::{Error, Result};
+pub use error::{Error, Result, with_causes};
 pub use names::{group_id, topic_name};
 pub use producer::{
     Acks, AfterRejection, Committed, DeliveryFailure, DeliveryReport, FailedBatch, Producer, ProducerOptions,

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::io;
 
 use ottla_admin::mirrors::{Problem, ProblemKind};
-use ottla_client::{BrokerError, ClusterError, Rejection};
+use ottla_client::{BrokerError, ClusterError, Rejection, with_causes};
 use ottla_metadata::Mirror;
 use ottla_net::CallError;
 use ottla_protocol::messages::MetadataResponse;
@@ -105,9 +105,7 @@ fn kind_of(code: ErrorCode) -> ProblemKind {
 
 /// A problem whose message has `summary`, `error` and all its causes.
 fn of(kind: ProblemKind, summary: &str, error: &dyn Error) -> Problem {
-    let causes = std::iter::successors(error.source(), |cause| (*cause).source());
-    let message = causes.fold(format!("{summary}: {error}"), |message, cause| format!("{message}: {cause}"));
-    Problem { kind, message }
+    Problem { kind, message: format!("{summary}: {}", with_causes(error)) }
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use ottla_client::ClusterError;
+use ottla_client::{ClusterError, with_causes};
 use ottla_protocol::ErrorCode;
 use tokio_postgres::error::SqlState;
 
@@ -105,12 +105,6 @@ impl Error {
             Error::Cluster(error) => error.is_retriable() || error.code().is_some_and(ends_only_the_producer),
         }
     }
-}
-
-/// The texts of `error` and of its causes.
-fn with_causes(error: &dyn std::error::Error) -> String {
-    let causes = std::iter::successors(error.source(), |cause| cause.source());
-    causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
 }
 
 /// A certificate that was rejected would be rejected again.

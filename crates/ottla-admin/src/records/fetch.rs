@@ -5,11 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_client::{AbortedTransactions, Topics, topic_name};
+use ottla_client::{AbortedTransactions, SessionlessFetch, Topics};
 use ottla_net::timer::{self, Instant};
-use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use ottla_protocol::messages::FetchRequest;
 use ottla_protocol::messages::fetch_response::PartitionData;
-use ottla_protocol::messages::{BrokerId, FetchRequest};
 use ottla_protocol::{ApiKey, ErrorCode, FetchWindow};
 use ottla_records::{Batch, Excerpt, HEADER_LEN, Header, excerpts};
 
@@ -187,20 +186,14 @@ pub(super) fn request(
     wait: Duration,
 ) -> FetchRequest {
     let bytes = i32::try_from(bytes).unwrap_or(i32::MAX);
-    let partition = |&(partition, offset): &(i32, i64)| {
-        let partition = FetchPartition::default().with_partition(partition).with_current_leader_epoch(-1);
-        partition.with_fetch_offset(offset).with_partition_max_bytes(bytes)
+    let fetch = SessionlessFetch {
+        isolation,
+        wait_max: wait,
+        bytes_max: bytes,
+        partition_bytes_max: bytes,
+        leader_epoch: None,
     };
-    let topic =
-        FetchTopic::default().with_topic(topic_name(topic)).with_partitions(positions.iter().map(partition).collect());
-    FetchRequest::default()
-        .with_replica_id(BrokerId(-1))
-        .with_max_wait_ms(i32::try_from(wait.as_millis()).unwrap_or(i32::MAX))
-        .with_min_bytes(1)
-        .with_max_bytes(bytes)
-        .with_isolation_level(isolation.level())
-        .with_session_epoch(-1)
-        .with_topics(vec![topic])
+    fetch.request(topic, positions)
 }
 
 fn has_transactions(mut records: &[u8]) -> bool {

@@ -6,9 +6,9 @@ pub mod problems;
 pub mod time;
 
 use std::fmt::Display;
-use std::iter::successors;
 
 use ottla_base::Timestamp;
+pub use ottla_client::with_causes;
 
 use crate::offsets::OffsetSpec;
 
@@ -53,11 +53,6 @@ pub fn first_few(all: &[impl ToString]) -> String {
         names.push("…".to_owned());
     }
     names.join(", ")
-}
-
-/// The message of `error` and of each of its causes, with colons between them.
-pub fn with_causes(error: &(dyn std::error::Error + 'static)) -> String {
-    Vec::from_iter(successors(Some(error), |error| error.source()).map(ToString::to_string)).join(": ")
 }
 
 /// Parses `beginning`, `end`, an offset, or a [time](time::parse). The error is one line with the whole explanation.

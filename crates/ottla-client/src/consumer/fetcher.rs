@@ -9,17 +9,16 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use ottla_net::timer;
-use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use ottla_protocol::messages::fetch_response::PartitionData;
 use ottla_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
 use ottla_protocol::{ApiKey, ErrorCode};
 use ottla_records::{Batch, Malformed, Record, batches};
 
 use super::isolation::AbortedTransactions;
-use super::{ConsumerEvent, ConsumerOptions};
+use super::{ConsumerEvent, ConsumerOptions, SessionlessFetch};
 use crate::brokers::PATIENCE;
 use crate::offsets::{self, Offsets, Position};
-use crate::{ClusterClient, Error, Rejection, Result, Retry, topic_name};
+use crate::{ClusterClient, Error, Rejection, Result, Retry};
 
 /// From the first version with record batches to the last that identifies topics by name.
 const VERSIONS: RangeInclusive<i16> = 4..=12;
@@ -330,24 +329,15 @@ impl<'a> Fetcher<'a> {
     }
 
     fn request(&self, partitions: &[i32]) -> FetchRequest {
-        let partition = |index: &i32| {
-            FetchPartition::default()
-                .with_partition(*index)
-                .with_current_leader_epoch(-1)
-                .with_fetch_offset(self.partitions[index].position)
-                .with_partition_max_bytes(PARTITION_BYTES_MAX)
+        let fetch = SessionlessFetch {
+            isolation: self.options.isolation,
+            wait_max: WAIT_MAX,
+            bytes_max: FETCH_BYTES_MAX,
+            partition_bytes_max: PARTITION_BYTES_MAX,
+            leader_epoch: None,
         };
-        let topic = FetchTopic::default()
-            .with_topic(topic_name(self.topic))
-            .with_partitions(partitions.iter().map(partition).collect());
-        FetchRequest::default()
-            .with_replica_id(BrokerId(-1))
-            .with_max_wait_ms(i32::try_from(WAIT_MAX.as_millis()).expect("less than a second"))
-            .with_min_bytes(1)
-            .with_max_bytes(FETCH_BYTES_MAX)
-            .with_isolation_level(self.options.isolation.level())
-            .with_session_epoch(-1)
-            .with_topics(vec![topic])
+        let positions = Vec::from_iter(partitions.iter().map(|index| (*index, self.partitions[index].position)));
+        fetch.request(self.topic, &positions)
     }
 
     fn complete(&self, data: PartitionData) -> Result<CompletedFetch> {

@@ -4,11 +4,13 @@
 mod fetcher;
 mod group;
 mod isolation;
+mod request;
 mod share;
 
 pub use self::fetcher::Fetcher;
 pub use self::group::{Election, GroupConsumer};
 pub use self::isolation::{AbortedTransactions, Isolation};
+pub use self::request::SessionlessFetch;
 pub use self::share::{AcknowledgeType, Acknowledger, AcquiredRecord, RecordId, ShareConsumer};
 use crate::offsets::{self, Offsets, Position};
 use crate::{ClusterClient, Result};

@@ -6,12 +6,11 @@ use std::time::Duration;
 use ottla_admin::offsets::OffsetSpec;
 use ottla_admin::text::with_causes;
 use ottla_admin::{Admin, Error, Rejection};
-use ottla_client::{Retry, topic_name};
+use ottla_client::{Isolation, Retry, SessionlessFetch};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
-use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use ottla_protocol::messages::FetchRequest;
 use ottla_protocol::messages::fetch_response::PartitionData;
-use ottla_protocol::messages::{BrokerId, FetchRequest};
 
 use super::window::{Side, Window};
 use super::{Fault, Terms};
@@ -23,7 +22,7 @@ const VERSIONS: RangeInclusive<i16> = 10..=12;
 const WINDOW_BYTES: i32 = 512 << 10;
 
 /// The wait for records. In a compacted topic a response without any counts as a gap.
-const WAIT_MS: i32 = 500;
+const WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// The time for which a fetch is repeated.
 const RETRY_TIME: Duration = Duration::from_secs(10);
@@ -72,12 +71,12 @@ impl Reader<'_> {
     /// Also returns true if the data is that for `read_committed`, which alone lists the aborted transactions.
     async fn attempt(&self, offset: i64, needs_outcomes: bool) -> Result<(PartitionData, bool), Error> {
         if needs_outcomes {
-            let data = self.call(offset, true).await?;
+            let data = self.call(offset, Isolation::ReadCommitted).await?;
             if offset < data.last_stable_offset {
                 return Ok((data, true));
             }
         }
-        let data = self.call(offset, false).await?;
+        let data = self.call(offset, Isolation::ReadUncommitted).await?;
         // A new leader's high watermark is too low at first, and a slow read from tiered storage returns no records.
         let is_cut_short = !needs_outcomes && data.records.as_ref().is_none_or(|records| records.is_empty());
         if offset < data.high_watermark && !is_cut_short {
@@ -87,12 +86,12 @@ impl Reader<'_> {
         }
     }
 
-    async fn call(&self, offset: i64, is_read_committed: bool) -> Result<PartitionData, Error> {
+    async fn call(&self, offset: i64, isolation: Isolation) -> Result<PartitionData, Error> {
         let cluster = self.admin.client();
         let no_leader = || rejected(ErrorCode::LeaderNotAvailable);
         let leader = cluster.leader(self.topic, self.partition).ok_or_else(no_leader)?;
         let leader = cluster.broker(leader).await?.ok_or_else(no_leader)?;
-        let response = leader.call(VERSIONS, &self.request(offset, is_read_committed)).await?;
+        let response = leader.call(VERSIONS, &self.request(offset, isolation)).await?;
         Rejection::check(response.error_code, None)?;
         let is_throttled = response.throttle_time_ms > 0;
         let data = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
@@ -106,22 +105,15 @@ impl Reader<'_> {
         Ok(data)
     }
 
-    fn request(&self, offset: i64, is_read_committed: bool) -> FetchRequest {
-        let partition = FetchPartition::default()
-            .with_partition(self.partition)
-            .with_current_leader_epoch(self.terms.map_or(-1, |terms| terms.leader_epoch))
-            .with_fetch_offset(offset)
-            .with_partition_max_bytes(WINDOW_BYTES);
-        FetchRequest::default()
-            .with_replica_id(BrokerId(-1))
-            .with_max_wait_ms(WAIT_MS)
-            .with_min_bytes(1)
-            .with_max_bytes(WINDOW_BYTES)
-            .with_isolation_level(i8::from(is_read_committed))
-            .with_session_epoch(-1)
-            .with_topics(vec![
-                FetchTopic::default().with_topic(topic_name(self.topic)).with_partitions(vec![partition]),
-            ])
+    fn request(&self, offset: i64, isolation: Isolation) -> FetchRequest {
+        let fetch = SessionlessFetch {
+            isolation,
+            wait_max: WAIT_MAX,
+            bytes_max: WINDOW_BYTES,
+            partition_bytes_max: WINDOW_BYTES,
+            leader_epoch: self.terms.map(|terms| terms.leader_epoch),
+        };
+        fetch.request(self.topic, &[(self.partition, offset)])
     }
 
     fn fault(&self, error: &Error) -> Fault {

@@ -5,11 +5,13 @@
 //! - `cursor.rs`: [`Cursor`], the offsets that are left to read. It is all the state of a search, so the caller can stop at any page.
 //! - `filter.rs`, `json_path.rs`, `number.rs`: [`Filter`], which runs in linear time.
 //! - `single.rs`: one record, and its value in pieces. `decoded.rs`: keys and values that have a schema, as JSON.
+//! - `json.rs`: [`KeyAndValue`], the JSON that the command line and the HTTP API share.
 
 mod cursor;
 mod decoded;
 mod fetch;
 mod filter;
+mod json;
 mod json_path;
 mod limits;
 mod number;
@@ -29,6 +31,7 @@ pub use self::cursor::{Cursor, InvalidCursor};
 pub use self::decoded::Decoded;
 pub use self::fetch::TopicReader;
 pub use self::filter::{Filter, FilterKind, InvalidFilter};
+pub use self::json::{FieldJson, KeyAndValue};
 pub(crate) use self::limits::Pace;
 pub use self::limits::ReadLimits;
 pub use self::pages::Page;

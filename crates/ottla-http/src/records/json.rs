@@ -1,8 +1,7 @@
 //! [`RecordJson`]: a record as JSON, with the fields of `ottla consume --format json`.
 
-use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
-use ottla_admin::records::{Decoded, Part, Record, Visibility};
+use ottla_admin::records::{Decoded, FieldJson, KeyAndValue, Part, Record, Visibility};
 use ottla_client::AcquiredRecord;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -22,8 +21,8 @@ pub(crate) struct RecordJson {
     /// Milliseconds since 1970.
     timestamp: i64,
     #[serde(flatten)]
-    fields: KeyAndValue,
-    headers: Vec<KeyAndValue>,
+    fields: KeyAndValue<'static>,
+    headers: Vec<KeyAndValue<'static>>,
     /// Present with `decode=true` if the key has a schema.
     #[serde(skip_serializing_if = "Option::is_none")]
     decoded_key: Option<DecodedJson>,
@@ -39,19 +38,6 @@ pub(crate) struct RecordJson {
     /// Present if this is no record, but says why records from `offset` on, at most to the end of their batch, were not read or searched.
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<String>,
-}
-
-/// A key and a value. Each is in exactly one of its two fields.
-#[derive(Debug, Serialize, JsonSchema)]
-struct KeyAndValue {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    key: Option<Option<String>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    key_base64: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    value: Option<Option<String>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    value_base64: Option<String>,
 }
 
 /// A key or a value that has a schema. It has either `json` or `error`.
@@ -83,8 +69,8 @@ impl From<Record> for RecordJson {
             partition: record.partition,
             offset: record.offset,
             timestamp: record.timestamp,
-            fields: KeyAndValue::new(record.key.as_ref(), record.value.as_ref()),
-            headers: record.headers.iter().map(|(key, value)| KeyAndValue::new(Some(key), value.as_ref())).collect(),
+            fields: key_and_value(record.key.as_ref(), record.value.as_ref()),
+            headers: record.headers.iter().map(|(key, value)| key_and_value(Some(key), value.as_ref())).collect(),
             decoded_key: record.decoded_key.map(DecodedJson::from),
             decoded_value: record.decoded_value.map(DecodedJson::from),
             aborted: (record.visibility == Visibility::Aborted).then_some(true),
@@ -99,7 +85,7 @@ impl From<Record> for RecordJson {
 impl From<AcquiredRecord> for RecordJson {
     fn from(AcquiredRecord { partition, record, .. }: AcquiredRecord) -> RecordJson {
         let fields = |key: Option<Bytes>, value: Option<Bytes>| {
-            KeyAndValue::new(key.map(Part::from).as_ref(), value.map(Part::from).as_ref())
+            key_and_value(key.map(Part::from).as_ref(), value.map(Part::from).as_ref())
         };
         RecordJson {
             partition,
@@ -128,17 +114,19 @@ impl From<Decoded> for DecodedJson {
     }
 }
 
-impl KeyAndValue {
-    fn new(key: Option<&Part>, value: Option<&Part>) -> KeyAndValue {
-        let is_plain = |text: &&str| text.bytes().filter(u8::is_ascii_control).nth(CONTROLS_MAX).is_none();
-        let split = |part: Option<&Part>| match part.map(|part| as_text(part).filter(is_plain).ok_or(part)).transpose()
-        {
-            Ok(text) => (Some(text.map(str::to_owned)), None),
-            Err(part) => (None, Some(BASE64_STANDARD.encode(&part.bytes))),
-        };
-        let ((key, key_base64), (value, value_base64)) = (split(key), split(value));
-        KeyAndValue { key, key_base64, value, value_base64 }
+fn key_and_value(key: Option<&Part>, value: Option<&Part>) -> KeyAndValue<'static> {
+    KeyAndValue::new(field(key), field(value))
+}
+
+fn field(part: Option<&Part>) -> FieldJson<'static> {
+    let Some(part) = part else { return FieldJson::text(None) };
+
+    if let Some(text) = as_text(part)
+        && text.bytes().filter(u8::is_ascii_control).count() <= CONTROLS_MAX
+    {
+        return FieldJson::text(Some(text.to_owned().into()));
     }
+    FieldJson::binary(&part.bytes)
 }
 
 /// `part` as text if it is UTF-8. A truncated one may end within a character, which is left out.

@@ -47,7 +47,7 @@ impl Format {
                 write_part(out, record.value.as_ref(), value);
             }
             Format::Json => {
-                let record = RecordJson::of(record).with_decoded(key, value)?;
+                let record = RecordJson::decoded(record, key, value)?;
                 serde_json::to_writer(&mut *out, &ConsumedRecord { topic, partition, record })?;
             }
         }

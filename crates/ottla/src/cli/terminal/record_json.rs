@@ -1,13 +1,10 @@
 //! [`RecordJson`]: a record as JSON. Bytes that are no UTF-8 stand in a field of their own, in base64, and so does
 //! the JSON that was decoded with a schema.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
+use ottla_admin::records::{FieldJson, KeyAndValue};
 use ottla_admin::schemas::Decoded;
-use ottla_protocol::registry::SchemaId;
 use ottla_records::{Record, RecordHeader};
-use serde::{Serialize, Serializer};
-use serde_json::value::RawValue;
+use serde::Serialize;
 
 /// All fields of a record.
 #[derive(Debug, Serialize)]
@@ -15,86 +12,48 @@ pub(in crate::cli) struct RecordJson<'a> {
     offset: i64,
     timestamp: i64,
     #[serde(flatten)]
-    key: Key<'a>,
-    #[serde(flatten)]
-    value: Value<'a>,
-    headers: Vec<Header<'a>>,
-}
-
-#[derive(Debug, Serialize)]
-enum Key<'a> {
-    #[serde(rename = "key")]
-    Text(Option<&'a str>),
-    #[serde(rename = "key_base64", serialize_with = "base64")]
-    Binary(&'a [u8]),
-    #[serde(untagged)]
-    Decoded { key_json: &'a RawValue, key_schema_id: SchemaId },
-}
-
-#[derive(Debug, Serialize)]
-enum Value<'a> {
-    #[serde(rename = "value")]
-    Text(Option<&'a str>),
-    #[serde(rename = "value_base64", serialize_with = "base64")]
-    Binary(&'a [u8]),
-    #[serde(untagged)]
-    Decoded { value_json: &'a RawValue, value_schema_id: SchemaId },
-}
-
-#[derive(Debug, Serialize)]
-struct Header<'a> {
-    #[serde(flatten)]
-    key: Key<'a>,
-    #[serde(flatten)]
-    value: Value<'a>,
-}
-
-fn base64<S: Serializer>(bytes: &&[u8], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(&BASE64.encode(bytes))
+    fields: KeyAndValue<'a>,
+    headers: Vec<KeyAndValue<'a>>,
 }
 
 impl<'a> RecordJson<'a> {
-    /// Shows `record`, whose bytes are borrowed.
+    /// Shows `record`, whose text is borrowed.
     pub(in crate::cli) fn of(record: &'a Record) -> RecordJson<'a> {
-        RecordJson {
-            offset: record.offset.0,
-            timestamp: record.timestamp.0,
-            key: key(record.key.as_deref()),
-            value: value(record.value.as_deref()),
-            headers: record.headers.iter().map(header).collect(),
-        }
+        RecordJson::new(record, KeyAndValue::new(field(record.key.as_deref()), field(record.value.as_deref())))
     }
 
     /// Shows the JSON of those parts that were decoded, in place of their bytes.
-    pub(in crate::cli) fn with_decoded(
-        mut self,
+    pub(in crate::cli) fn decoded(
+        record: &'a Record,
         key: Option<&'a Decoded>,
         value: Option<&'a Decoded>,
     ) -> serde_json::Result<Self> {
-        if let Some(Decoded { id, json, .. }) = key {
-            self.key = Key::Decoded { key_json: serde_json::from_str(json)?, key_schema_id: *id };
-        }
-        if let Some(Decoded { id, json, .. }) = value {
-            self.value = Value::Decoded { value_json: serde_json::from_str(json)?, value_schema_id: *id };
-        }
-        Ok(self)
+        let key = decoded_field(record.key.as_deref(), key)?;
+        let value = decoded_field(record.value.as_deref(), value)?;
+        Ok(RecordJson::new(record, KeyAndValue::new(key, value)))
+    }
+
+    fn new(record: &'a Record, fields: KeyAndValue<'a>) -> RecordJson<'a> {
+        let headers = record.headers.iter().map(header).collect();
+        RecordJson { offset: record.offset.0, timestamp: record.timestamp.0, fields, headers }
     }
 }
 
-fn header(header: &RecordHeader) -> Header<'_> {
-    Header { key: key(Some(&header.key)), value: value(header.value.as_deref()) }
+fn header(header: &RecordHeader) -> KeyAndValue<'_> {
+    KeyAndValue::new(field(Some(&header.key)), field(header.value.as_deref()))
 }
 
-fn key(bytes: Option<&[u8]>) -> Key<'_> {
-    text_or_bytes(bytes).map_or_else(Key::Binary, Key::Text)
+fn decoded_field<'a>(bytes: Option<&'a [u8]>, decoded: Option<&'a Decoded>) -> serde_json::Result<FieldJson<'a>> {
+    let Some(decoded) = decoded else { return Ok(field(bytes)) };
+    Ok(FieldJson::decoded(serde_json::from_str(&decoded.json)?, decoded.id))
 }
 
-fn value(bytes: Option<&[u8]>) -> Value<'_> {
-    text_or_bytes(bytes).map_or_else(Value::Binary, Value::Text)
-}
-
-fn text_or_bytes(bytes: Option<&[u8]>) -> Result<Option<&str>, &[u8]> {
-    bytes.map(|bytes| std::str::from_utf8(bytes).map_err(|_| bytes)).transpose()
+fn field(bytes: Option<&[u8]>) -> FieldJson<'_> {
+    let Some(bytes) = bytes else { return FieldJson::text(None) };
+    match str::from_utf8(bytes) {
+        Ok(text) => FieldJson::text(Some(text.into())),
+        Err(_) => FieldJson::binary(bytes),
+    }
 }
 
 #[cfg(test)]

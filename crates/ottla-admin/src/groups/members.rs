@@ -99,7 +99,7 @@ impl Admin {
 
 impl Membership {
     /// Returns true if the group does not exist, or is a streams group.
-    pub(super) fn is_dead(&self) -> bool {
+    pub fn is_dead(&self) -> bool {
         self.state == DEAD
     }
 }

@@ -6,6 +6,8 @@ use ottla_metadata::{CopyFailure, MirrorSpec, TopicState};
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use super::status::ProblemKind;
+
 /// A mirror without its topics. Its lag and progress are those of the topics that it still copies: null if there are
 /// none, or if that of any partition is unknown.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
@@ -116,11 +118,33 @@ pub enum CopyState {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct MirrorProblem {
     /// The cause, such as `source_unreachable` or `overtaken`.
-    pub kind: &'static str,
+    #[schemars(with = "String")]
+    pub kind: MirrorProblemKind,
     /// The facts. They may quote the source.
     pub message: String,
     /// The way out.
     pub remedy: String,
+}
+
+/// The cause of a [`MirrorProblem`]. In JSON each is one string.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum MirrorProblemKind {
+    /// No broker that has responded leads the partition.
+    NoLeader,
+    /// The partition has failed with [`CopyFailure::Overtaken`].
+    Overtaken,
+    /// The partition has failed with [`CopyFailure::OldFormat`].
+    OldFormat,
+    /// The partition has failed with [`CopyFailure::Truncated`].
+    Truncated,
+    /// The partition has failed with [`CopyFailure::Recreated`].
+    Recreated,
+    /// The partition has failed with [`CopyFailure::TombstonesMissed`].
+    TombstonesMissed,
+    /// A broker has reported the problem, and retries.
+    #[serde(untagged)]
+    Reported(ProblemKind),
 }
 
 impl MirrorDescription {
@@ -131,7 +155,8 @@ impl MirrorDescription {
 
     /// The problems for which a failover may leave whole topics, groups or schemas behind.
     pub fn omissions(&self) -> Vec<String> {
-        let problems = self.summary.problems.iter().filter(|problem| problem.kind != "source_unreachable");
+        let unreachable = MirrorProblemKind::Reported(ProblemKind::SourceUnreachable);
+        let problems = self.summary.problems.iter().filter(|problem| problem.kind != unreachable);
         problems.map(|problem| problem.message.clone()).collect()
     }
 }
@@ -151,7 +176,11 @@ impl CopyState {
 
     /// A lag or a progress in words: `unknown` if there is none, and a dash if the copy has ended.
     pub fn show<T>(self, value: Option<T>, format: impl FnOnce(T) -> String) -> String {
-        value.map_or_else(|| if self.has_ended() { "-" } else { "unknown" }.to_owned(), format)
+        match value {
+            Some(value) => format(value),
+            None if self.has_ended() => "-".to_owned(),
+            None => "unknown".to_owned(),
+        }
     }
 
     pub(super) fn of_topic(state: TopicState) -> CopyState {

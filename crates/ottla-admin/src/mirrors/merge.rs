@@ -168,21 +168,42 @@ fn problem_of(
 fn problems(mirror: &Mirror, statuses: &[&MirrorStatus], topics: &[TopicCopy]) -> Vec<MirrorProblem> {
     let of_brokers = BTreeSet::from_iter(statuses.iter().flat_map(|status| &status.problems));
     let mut problems = Vec::from_iter(of_brokers.into_iter().map(|it| it.with_remedy(&mirror.spec.source)));
+
     let mut by_kind = BTreeMap::new();
     for topic in topics {
         for partition in &topic.partitions {
-            let Some(problem) = partition.problem.as_ref().filter(|it| !problems.contains(it)) else { continue };
-            by_kind.entry(problem.kind).or_insert((&topic.name, partition.partition, problem, 0_usize)).3 += 1;
+            if let Some(problem) = &partition.problem
+                && !problems.contains(problem)
+            {
+                let first = SharedProblem { topic: &topic.name, partition: partition.partition, problem, count: 0 };
+                by_kind.entry(problem.kind).or_insert(first).count += 1;
+            }
         }
     }
-    problems.extend(by_kind.into_values().map(|(topic, partition, problem, count)| {
-        let others = match count - 1 {
-            0 => String::new(),
-            others => format!(" (and {})", counted(others, "more partition", "more partitions")),
-        };
-        MirrorProblem { message: format!("{topic}-{partition}{others}: {}", problem.message), ..problem.clone() }
-    }));
+
+    // The kinds are listed in the order of the names that users see.
+    let mut of_partitions = Vec::from_iter(by_kind.values().map(SharedProblem::summary));
+    of_partitions.sort_by_cached_key(|problem| serde_json::to_string(&problem.kind).ok());
+    problems.extend(of_partitions);
     problems
+}
+
+/// The first of `count` partitions that have the same kind of problem.
+struct SharedProblem<'a> {
+    topic: &'a str,
+    partition: i32,
+    problem: &'a MirrorProblem,
+    count: usize,
+}
+
+impl SharedProblem<'_> {
+    fn summary(&self) -> MirrorProblem {
+        let mut partitions = format!("{}-{}", self.topic, self.partition);
+        if self.count > 1 {
+            partitions += &format!(" (and {})", counted(self.count - 1, "more partition", "more partitions"));
+        }
+        MirrorProblem { message: format!("{partitions}: {}", self.problem.message), ..self.problem.clone() }
+    }
 }
 
 impl Totals {

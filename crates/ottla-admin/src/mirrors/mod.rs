@@ -21,7 +21,9 @@ mod tests;
 mod verify;
 
 pub use call::{Call, CallError, Reply};
-pub use description::{CopyState, MirrorDescription, MirrorProblem, MirrorSummary, PartitionCopy, TopicCopy};
+pub use description::{
+    CopyState, MirrorDescription, MirrorProblem, MirrorProblemKind, MirrorSummary, PartitionCopy, TopicCopy,
+};
 pub use ending::{GroupObstacle, Obstacle, PartitionObstacle, TopicObstacle};
 pub use plan::{Caveat, CaveatKind, Plan, PlannedTopic};
 pub use promotion::{AbortedTransaction, EndedPartition, Outcome, Promotion};

@@ -1,86 +1,79 @@
-//! The name and the remedy of each problem of a mirror, which the command line and the console share.
+//! The remedy of each problem of a mirror, which the command line and the console share.
 
 use ottla_metadata::CopyFailure;
 
-use super::{MirrorProblem, Problem, ProblemKind};
+use super::{MirrorProblem, MirrorProblemKind, Problem, ProblemKind};
 
 impl Problem {
     /// The problem as users see it. `source` is the name of the mirror's source.
     pub fn with_remedy(&self, source: &str) -> MirrorProblem {
         let settings = format!("mirror.source.{source}");
-        let (kind, remedy) = match self.kind {
-            ProblemKind::SourceNotConfigured => (
-                "source_not_configured",
+        let remedy = match self.kind {
+            ProblemKind::SourceNotConfigured => {
                 format!(
                     "start every broker with `--mirror-source {source}=HOST:PORT`, or with the settings that begin with \
                      {settings} and the files that they name"
-                ),
-            ),
-            ProblemKind::SourceUnreachable => (
-                "source_unreachable",
+                )
+            }
+            ProblemKind::SourceUnreachable => {
                 format!(
                     "check that the source is running, and that every broker here can reach \
                      {settings}.bootstrap.servers and the addresses that the source advertises"
-                ),
-            ),
-            ProblemKind::AuthenticationFailed => (
-                "authentication_failed",
-                format!("correct the TLS and SASL settings that begin with {settings}, and restart the brokers"),
-            ),
-            ProblemKind::AccessDenied => (
-                "access_denied",
+                )
+            }
+            ProblemKind::AuthenticationFailed => {
+                format!("correct the TLS and SASL settings that begin with {settings}, and restart the brokers")
+            }
+            ProblemKind::AccessDenied => {
                 "in the source, allow the mirror's user READ on the topics, DESCRIBE on the groups and the cluster, \
                  and DESCRIBE_CONFIGS on the topics and groups"
-                    .to_owned(),
-            ),
-            ProblemKind::WrongCluster => (
-                "wrong_cluster",
+                    .to_owned()
+            }
+            ProblemKind::WrongCluster => {
                 format!(
                     "point {settings}.bootstrap.servers at the original cluster; another cluster needs a new mirror"
-                ),
-            ),
-            ProblemKind::SourceTooOld => {
-                ("source_too_old", "upgrade the source to Apache Kafka 2.4 or later".to_owned())
+                )
             }
-            ProblemKind::TopicMissing => (
-                "topic_missing",
+            ProblemKind::SourceTooOld => {
+                "upgrade the source to Apache Kafka 2.4 or later".to_owned()
+            }
+            ProblemKind::TopicMissing => {
                 "check the topic in the source; if it was deleted there, keep the copy with `ottla mirror failover` \
                  and `--topic`, or remove it with `ottla topic delete`"
-                    .to_owned(),
-            ),
-            ProblemKind::TopicExists => (
-                "topic_exists",
+                    .to_owned()
+            }
+            ProblemKind::TopicExists => {
                 "leave the topic out, with `--exclude-topic` for a new mirror or by promoting the others with `--topic`; or, \
                  if nobody needs its records here, run `ottla topic delete`"
-                    .to_owned(),
-            ),
-            ProblemKind::GroupInUse => (
-                "group_in_use",
+                    .to_owned()
+            }
+            ProblemKind::GroupInUse => {
                 "nothing, if the group has moved here; otherwise stop its members here, and set its offsets with \
                  `ottla group reset-offsets`"
-                    .to_owned(),
-            ),
-            ProblemKind::SchemaRejected => (
-                "schema_rejected",
+                    .to_owned()
+            }
+            ProblemKind::SchemaRejected => {
                 "if another schema has that id or version here, and no records need it, delete it with `ottla schema \
                  delete`, and again with `--permanent`"
-                    .to_owned(),
-            ),
-            ProblemKind::SourceWritten => (
-                "source_written",
+                    .to_owned()
+            }
+            ProblemKind::SourceWritten => {
                 "move the remaining producers to this cluster, and send their records again: the mirror does not copy \
                  them"
-                    .to_owned(),
-            ),
+                    .to_owned()
+            }
             ProblemKind::NotEnoughReplicas => {
-                ("not_enough_replicas", "start the brokers that `ottla cluster describe` reports as down".to_owned())
+                "start the brokers that `ottla cluster describe` reports as down".to_owned()
             }
             ProblemKind::DiskFull => {
-                ("disk_full", "free disk space here: `ottla cluster describe` names the largest topics".to_owned())
+                "free disk space here: `ottla cluster describe` names the largest topics".to_owned()
             }
-            ProblemKind::Other => ("other", "the mirror retries; if this lasts, see the brokers' logs".to_owned()),
+            ProblemKind::Other => {
+                "the mirror retries; if this lasts, see the brokers' logs".to_owned()
+            }
         };
-        MirrorProblem { kind, message: self.message.clone(), remedy }
+
+        MirrorProblem { kind: MirrorProblemKind::Reported(self.kind), message: self.message.clone(), remedy }
     }
 }
 
@@ -91,14 +84,14 @@ impl MirrorProblem {
              source's log start"
         );
         let (kind, first) = match failure {
-            CopyFailure::Overtaken { .. } => ("overtaken", format!("{skip}; or ")),
+            CopyFailure::Overtaken { .. } => (MirrorProblemKind::Overtaken, format!("{skip}; or ")),
             CopyFailure::OldFormat { .. } => {
-                ("old_format", format!("once the source has deleted these records, {skip}; or "))
+                (MirrorProblemKind::OldFormat, format!("once the source has deleted these records, {skip}; or "))
             }
-            CopyFailure::Truncated { .. } => ("truncated", String::new()),
-            CopyFailure::Recreated => ("recreated", String::new()),
+            CopyFailure::Truncated { .. } => (MirrorProblemKind::Truncated, String::new()),
+            CopyFailure::Recreated => (MirrorProblemKind::Recreated, String::new()),
             CopyFailure::TombstonesMissed => {
-                ("tombstones_missed", "raise delete.retention.ms in the source, and then ".to_owned())
+                (MirrorProblemKind::TombstonesMissed, "raise delete.retention.ms in the source, and then ".to_owned())
             }
         };
         let remedy = format!(
@@ -110,7 +103,7 @@ impl MirrorProblem {
 
     pub(super) fn no_leader() -> MirrorProblem {
         MirrorProblem {
-            kind: "no_leader",
+            kind: MirrorProblemKind::NoLeader,
             message: "no broker that has responded leads the partition".to_owned(),
             remedy: "if this lasts, see `ottla cluster describe`".to_owned(),
         }

@@ -150,7 +150,7 @@ fn failed_partition_fails_its_topic_and_mirror_with_a_remedy() {
     assert_eq!((mirror.summary.state, mirror.topics[0].state), (CopyState::Failed, CopyState::Failed));
     assert_eq!(mirror.summary.lag, None);
     let [problem] = &mirror.summary.problems[..] else { panic!("{mirror:?}") };
-    assert_eq!(problem.kind, "overtaken");
+    assert_eq!(problem.kind, MirrorProblemKind::Overtaken);
     assert!(problem.remedy.contains("`ottla mirror resume old --skip-gaps`"), "{problem:?}");
 }
 
@@ -208,4 +208,10 @@ fn loss_is_unknown_if_the_source_was_never_seen_or_has_diverged() {
     let outcome = outcome(vec![in_state(PROMOTED, after)], &[], None);
     assert_eq!(Vec::from_iter(outcome.partitions.iter().map(|it| it.missing)), [None, None]);
     assert_eq!(outcome.missing(), None);
+}
+
+#[test]
+fn each_kind_of_problem_is_one_string_in_json() {
+    let kinds = [MirrorProblemKind::NoLeader, MirrorProblemKind::Reported(ProblemKind::Other)];
+    assert_eq!(serde_json::to_string(&kinds).unwrap(), r#"["no_leader","other"]"#);
 }

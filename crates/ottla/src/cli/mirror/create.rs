@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use ottla_admin::Admin;
+use ottla_admin::mirrors::MirrorProblemKind;
 use ottla_admin::text::counted;
 use ottla_metadata::{MirrorSpec, Selection};
 use serde::Serialize;
@@ -125,32 +126,44 @@ async fn preview(admin: &Admin, mirror: &Target, spec: &MirrorSpec) -> anyhow::R
 
 async fn begin(admin: &Admin, Target { name, output, .. }: &Target, spec: &MirrorSpec) -> anyhow::Result<()> {
     admin.create_mirror(name, spec).await?;
+
     // The mirror exists now, so the command does not fail for the lack of a description.
     let summary = admin.describe_mirror(name).await.ok().map(|mirror| mirror.summary);
     let topic_count = summary.as_ref().map(|summary| summary.topic_count);
-    let topics = topic_count.map(|count| format!(", with {}", counted(count, "topic", "topics")));
-    let mut text = format!("created mirror {name} of source {}{}\n", spec.source, topics.unwrap_or_default());
-    // New partitions have no leader for a moment.
-    let problems = summary.iter().flat_map(|summary| &summary.problems).filter(|problem| problem.kind != "no_leader");
-    text.extend(problems.map(|problem| problem_lines("problem", problem)));
+
+    let mut text = format!("created mirror {name} of source {}", spec.source);
+    if let Some(count) = topic_count {
+        text += &format!(", with {}", counted(count, "topic", "topics"));
+    }
+    text.push('\n');
+
+    for problem in summary.iter().flat_map(|summary| &summary.problems) {
+        // New partitions have no leader for a moment.
+        if problem.kind != MirrorProblemKind::NoLeader {
+            text += &problem_lines("problem", problem);
+        }
+    }
+
     text += &format!("follow its progress with `ottla mirror describe {name}`\n");
     output.show(&Created { name, source: &spec.source, topic_count }, &text)
 }
 
 impl Create {
     fn spec(&self) -> MirrorSpec {
-        let selection = |names: &[String], patterns: &[String], excluded: &[String]| Selection {
-            names: names.to_vec(),
-            patterns: patterns.to_vec(),
-            excluded: excluded.to_vec(),
+        let topics = Selection {
+            names: self.topics.clone(),
+            patterns: self.topic_patterns.clone(),
+            excluded: self.excluded_topics.clone(),
         };
+
+        // `--no-groups` conflicts with the other options for groups, so those are empty.
+        let excluded = if self.no_groups { vec![ALL_NAMES.to_owned()] } else { self.excluded_groups.clone() };
+        let groups = Selection { names: self.groups.clone(), patterns: self.group_patterns.clone(), excluded };
+
         MirrorSpec {
             source: self.source.as_ref().unwrap_or(&self.mirror.name).clone(),
-            topics: selection(&self.topics, &self.topic_patterns, &self.excluded_topics),
-            groups: match self.no_groups {
-                true => selection(&[], &[], &[ALL_NAMES.to_owned()]),
-                false => selection(&self.groups, &self.group_patterns, &self.excluded_groups),
-            },
+            topics,
+            groups,
             copies_acls: self.acls,
             copies_schemas: self.schemas,
             keep_ms: self.keep.map(|keep| u64::try_from(keep.as_millis()).unwrap_or(u64::MAX)),

@@ -21,7 +21,7 @@ pub(crate) fn change_of(call: &Call) -> Option<Change> {
 }
 
 /// Ends `attempt` with the outcome of its call.
-pub(crate) fn settle(attempt: Attempt, result: &Result<Reply, CallError>) {
+pub(crate) fn sync_finally(attempt: Attempt, result: &Result<Reply, CallError>) {
     match result {
         Ok(Reply::Done) => attempt.done(),
         // The controller may still carry it out.

@@ -55,7 +55,7 @@ pub(crate) async fn serve(context: Arc<Context>, log: Audit, actor: Actor, call:
         Err(CallError::Unavailable(message))
     });
     if let Some(attempt) = attempt {
-        audit::settle(attempt, &result);
+        audit::sync_finally(attempt, &result);
         log.written().await;
     }
     if let (Ok(_), Some(deleted)) = (&result, doomed) {

@@ -14,8 +14,8 @@ use ottla_net::{Forwarded, TaskScope};
 use ottla_settings::TopicSettings;
 use parking_lot::Mutex;
 
-use crate::copy::Board;
-use crate::notes::Notes;
+use crate::copy::ProgressTable;
+use crate::health::Health;
 use crate::service::Parts;
 use crate::sources::{CLIENT_ID, Sources};
 
@@ -32,8 +32,8 @@ pub(crate) struct Context {
     pub(crate) entropy: Arc<dyn Entropy>,
     pub(crate) workers: Arc<dyn Workers>,
     pub(crate) sources: Sources,
-    pub(crate) board: Board,
-    pub(crate) notes: Notes,
+    pub(crate) progress: ProgressTable,
+    pub(crate) health: Health,
     /// The scope of the mirrors' tasks, on their thread.
     pub(crate) scope: TaskScope,
     forwarder: Forwarder,
@@ -52,8 +52,8 @@ impl Context {
             entropy: parts.seams.entropy.clone(),
             workers: parts.seams.workers.clone(),
             sources: Sources::new(&parts.sources, &parts.seams, scope.clone()),
-            board: Board::default(),
-            notes: Notes::new(parts.cluster.published().clone()),
+            progress: ProgressTable::default(),
+            health: Health::new(parts.cluster.published().clone()),
             scope,
             forwarder: parts.forwarder.clone(),
             locals: Mutex::default(),

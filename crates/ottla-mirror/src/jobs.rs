@@ -9,7 +9,7 @@ use ottla_net::TaskScope;
 use tokio::task::JoinHandle;
 
 use crate::context::Context;
-use crate::notes::Subject;
+use crate::health::Subject;
 use crate::{copy, ending, groups, topics};
 
 /// A task that runs until it is dropped. All but the first belong to one mirror.
@@ -33,7 +33,7 @@ pub(crate) async fn follow_metadata(context: Arc<Context>) {
         let image = images.get();
         let jobs = jobs_of(&image, context.cluster.broker_id());
         tasks.retain(|job, _| jobs.contains(job));
-        context.notes.retain(|mirror_id, subject| match subject {
+        context.health.retain(|mirror_id, subject| match subject {
             Subject::Records | Subject::FirstCopies => jobs.contains(&Job::Copy(mirror_id)),
             _ => jobs.contains(&Job::Topics(mirror_id)),
         });
@@ -75,7 +75,7 @@ fn coordinator(image: &Image) -> Option<BrokerId> {
 fn start(context: &Arc<Context>, image: &Image, job: Job) -> Task<()> {
     let scope = &context.scope;
     match job {
-        Job::EndPartitions => Task::spawn(scope, copy::end_partitions(context.clone())),
+        Job::EndPartitions => Task::spawn(scope, copy::promote_partitions(context.clone())),
         Job::Copy(mirror_id) => {
             let mirror = image.mirror_by_id(mirror_id).expect("the job is one of this image");
             Task::spawn(scope, copy::run(context.clone(), mirror.clone()))

@@ -7,7 +7,7 @@
 //! - `topics/`, `selection.rs`, `groups/`: one broker chooses and follows the source's topics and groups.
 //! - `ending/`: promotion and failover. `verify`: the comparison of both sides.
 //! - `queries.rs`: the offsets and epochs that a leader knows. `divergence.rs`: the check for a truncated source.
-//! - `problem.rs`, `notes.rs`: the causes that hold a mirror up. `status.rs`, `metrics.rs`: its state, for operators.
+//! - `problem.rs`, `health.rs`: the causes that hold a mirror up. `status.rs`, `metrics.rs`: its state, for operators.
 //!
 //! **Architecture invariant:** nothing is ever written to a source. All that must survive a restart is in the metadata
 //! or in the logs, so any broker can take over from another.
@@ -19,9 +19,9 @@ mod copy;
 mod divergence;
 mod ending;
 mod groups;
+mod health;
 mod jobs;
 mod metrics;
-mod notes;
 mod problem;
 mod queries;
 mod selection;

@@ -27,8 +27,8 @@ fn of_mirror(context: &Context, image: &Image, mirror: &Mirror) -> MirrorStatus 
         metadata_offset: image.metadata_offset,
         mirror: mirror.clone(),
         topics,
-        problems: context.notes.problems(mirror.mirror_id),
-        groups: context.notes.groups(mirror.mirror_id),
+        problems: context.health.problems(mirror.mirror_id),
+        groups: context.health.groups(mirror.mirror_id),
     }
 }
 
@@ -39,7 +39,7 @@ fn of_topic(context: &Context, mirror: &Mirror, topic: &Topic, copy: &TopicMirro
         let stored = copy.partition(partition);
         let is_copying = is_running && stored.failure.is_none();
         let replica = context.partitions.get_by_id(topic.topic_id, partition).ok();
-        let progress = replica.and_then(|replica| context.board.progress(&replica, is_copying, now));
+        let progress = replica.and_then(|replica| context.progress.of(&replica, is_copying, now));
         let is_listed = progress.is_some() || stored.failure.is_some() || stored.end.is_some();
         is_listed.then(|| PartitionStatus { partition, stored: stored.clone(), progress })
     };

@@ -24,7 +24,7 @@ use ottla_protocol::messages::TopicName;
 use ottla_replica::{Error, MirrorPosition, Partition};
 
 use super::PartitionId;
-use super::board::{Board, Observations};
+use super::progress::{Observations, ProgressTable};
 use crate::divergence::Agreement;
 use crate::queries::Target;
 
@@ -87,7 +87,12 @@ pub(super) struct Cursor {
 }
 
 impl Cursor {
-    pub(super) fn new(replica: Arc<Partition>, leader_epoch: LeaderEpoch, copy: &TopicMirror, board: &Board) -> Cursor {
+    pub(super) fn new(
+        replica: Arc<Partition>,
+        leader_epoch: LeaderEpoch,
+        copy: &TopicMirror,
+        progress: &ProgressTable,
+    ) -> Cursor {
         let partition = replica.topic_partition().partition;
         let stored = copy.partition(partition).clone();
         Cursor {
@@ -97,7 +102,7 @@ impl Cursor {
             source_leader_epoch: LeaderEpoch::NONE,
             step: first_step(&stored),
             stored,
-            observations: board.open((replica.topic_id(), partition)),
+            observations: progress.open(PartitionId::of(&replica)),
             awaited: Offset::ZERO,
             source_log_start: Offset::ZERO,
             noted_log_start: Offset::ZERO,
@@ -112,7 +117,11 @@ impl Cursor {
     }
 
     pub(super) fn id(&self) -> PartitionId {
-        (self.replica.topic_id(), self.replica.topic_partition().partition)
+        PartitionId::of(&self.replica)
+    }
+
+    pub(super) fn partition(&self) -> i32 {
+        self.replica.topic_partition().partition.0
     }
 
     pub(super) fn topic(&self) -> &str {
@@ -121,7 +130,7 @@ impl Cursor {
 
     /// The partition in the source, fenced by the epoch of the leader that the cursor knows.
     pub(super) fn target(&self) -> Target<'_> {
-        Target { topic: self.topic(), partition: self.id().1.0, leader_epoch: self.source_leader_epoch }
+        Target { topic: self.topic(), partition: self.partition(), leader_epoch: self.source_leader_epoch }
     }
 
     pub(super) fn is_gone(&self) -> bool {
@@ -140,20 +149,34 @@ impl Cursor {
 
     /// Takes the partition's state from `image`. Returns false if the cursor is gone.
     pub(super) fn follow(&mut self, image: &Image) -> bool {
-        let (topic_id, index) = self.id();
-        let is_led = image.partition(topic_id, index).is_some_and(|it| it.leader_epoch == self.leader_epoch);
-        let copy = image.topics.by_id(topic_id).and_then(|topic| topic.mirror.as_deref());
-        let stored = copy.filter(|it| is_led && it.topic.state == TopicState::Mirroring).map(|it| it.partition(index));
-        match stored.filter(|stored| stored.failure.is_none() && !self.is_gone()) {
-            None => self.step = Step::Gone,
-            Some(stored) => {
-                if stored.start != self.stored.start {
-                    self.advance(first_step(stored));
-                }
-                self.stored.clone_from(stored);
-            }
+        let Some(stored) = self.state_in(image) else {
+            self.step = Step::Gone;
+            return false;
+        };
+
+        let has_new_start = stored.start != self.stored.start;
+        self.stored.clone_from(stored);
+        if has_new_start {
+            self.advance(first_step(stored));
         }
-        !self.is_gone()
+
+        self.check_invariants();
+        true
+    }
+
+    /// The partition's state in `image`; `None` if this cursor must not copy it any more.
+    fn state_in<'a>(&self, image: &'a Image) -> Option<&'a MirroredPartition> {
+        let PartitionId { topic_id, partition } = self.id();
+        if self.is_gone() || image.partition(topic_id, partition)?.leader_epoch != self.leader_epoch {
+            return None;
+        }
+
+        let copy = image.topics.by_id(topic_id)?.mirror.as_deref()?;
+        let stored = copy.partition(partition);
+        if copy.topic.state != TopicState::Mirroring || stored.failure.is_some() {
+            return None;
+        }
+        Some(stored)
     }
 
     /// The offset to fetch for a log that ends at `position`.
@@ -162,7 +185,7 @@ impl Cursor {
     }
 
     pub(super) fn report(&self, event: CopyEvent) -> CopyReport {
-        let (topic_id, partition) = self.id();
+        let PartitionId { topic_id, partition } = self.id();
         CopyReport { topic_id, partition, leader_epoch: self.leader_epoch, event }
     }
 
@@ -186,7 +209,9 @@ impl Cursor {
 
     /// Goes on to `step` at once.
     pub(super) fn advance(&mut self, step: Step) {
-        (self.step, self.retry_at) = (step, None);
+        self.step = step;
+        self.retry_at = None;
+        self.check_invariants();
     }
 
     /// Repeats the step later. What was verified no longer is, because the source's leader may have changed.
@@ -194,6 +219,8 @@ impl Cursor {
         self.doubt();
         self.retry_at = Some(timer::now() + self.retry_delay);
         self.retry_delay = (self.retry_delay * 2).min(RETRY_DELAY_MAX);
+        self.check_invariants();
+
         if problem.is_some() {
             self.show(problem);
         }
@@ -217,9 +244,10 @@ impl Cursor {
     /// Fails if the source has given cause for that during [`CONFIRMATION_TIME`], and retries until then.
     pub(super) fn suspect(&mut self, failure: CopyFailure) {
         let (_, since) = *self.suspicion.get_or_insert((failure, timer::now()));
-        match timer::now() >= since + CONFIRMATION_TIME {
-            true => self.fail(failure),
-            false => self.retry(Some(Problem::new(ProblemKind::Other, format!("checking whether {failure}")))),
+        if timer::now() >= since + CONFIRMATION_TIME {
+            self.fail(failure);
+        } else {
+            self.retry(Some(Problem::new(ProblemKind::Other, format!("checking whether {failure}"))));
         }
     }
 
@@ -230,6 +258,7 @@ impl Cursor {
             self.doubt();
             self.retry_at = None;
         }
+        self.check_invariants();
     }
 
     /// The source's leader has said where the stored epoch ends.
@@ -274,6 +303,23 @@ impl Cursor {
     fn doubt(&mut self) {
         if let Step::Compare(position) | Step::Copy(position) | Step::Diagnose(position) = self.step {
             self.step = Step::Verify(position);
+        }
+    }
+
+    /// Asserts, in debug builds, that the step agrees with the rest of the cursor. Called after every change of it.
+    fn check_invariants(&self) {
+        debug_assert!((RETRY_DELAY_MIN..=RETRY_DELAY_MAX).contains(&self.retry_delay), "the backoff is bounded");
+
+        match &self.step {
+            Step::Verify(position) | Step::Compare(position) | Step::Copy(position) | Step::Diagnose(position) => {
+                debug_assert!(self.stored.start.is_some(), "nothing is copied before the metadata has the start");
+                debug_assert_eq!(position.leader_epoch, self.leader_epoch, "the cursor's epoch fences each append");
+                debug_assert!(self.awaited <= position.offset, "the cursor waits only for records that it has copied");
+            }
+            Step::Report(CopyEvent::Began(start, _)) => {
+                debug_assert!(start.base_offset <= start.offset, "the log begins no later than the copy");
+            }
+            Step::Locate | Step::Probe(_) | Step::Report(_) | Step::Align | Step::Gone => {}
         }
     }
 }

@@ -1,5 +1,10 @@
 //! A leader's part in a promotion: it appends the markers, and reports them once they are below the high watermark. It
 //! needs neither the source nor anything that an earlier leader knew.
+//!
+//! ```text
+//!   mirrored records │ markers │ records of clients
+//!              mirrored_end  writable_from
+//! ```
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,21 +20,27 @@ use super::PartitionId;
 use super::link::report;
 use crate::context::Context;
 
-/// The interval at which the steps are repeated while a partition has not ended.
+/// The interval at which the steps are repeated while a partition is stopping.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Ends the stopping partitions that this broker leads, of all mirrors, for as long as the future lives.
-pub(crate) async fn end_partitions(context: Arc<Context>) {
+type Replicas = BTreeMap<PartitionId, Arc<Partition>>;
+
+/// The markers that this broker has appended. They are kept between attempts, so that a leader epoch gets them once.
+type Markers = BTreeMap<PartitionId, MirrorEnd>;
+
+/// Promotes the stopping partitions that this broker leads, of all mirrors, for as long as the future lives.
+pub(crate) async fn promote_partitions(context: Arc<Context>) {
     let mut images = context.cluster.published().clone();
-    let mut appended = BTreeMap::new();
+    let mut markers = Markers::new();
+
     loop {
         let image = images.get();
-        context.board.prune(&image, context.cluster.broker_id());
-        let stopping = stopping(&context, &image);
-        let has_stopping = !stopping.is_empty();
-        let replicas = stopping.iter().filter_map(|id| Some((*id, context.partitions.get_by_id(id.0, id.1).ok()?)));
-        appended = end(&context, replicas.collect(), appended).await;
-        if has_stopping {
+        context.progress.prune(&image, context.cluster.broker_id());
+
+        let stopping = stopping_partitions(&context, &image);
+        try_promote(&context, &open_replicas(&context, &stopping), &mut markers).await;
+
+        if !stopping.is_empty() {
             timer::sleep(RETRY_INTERVAL).await;
         } else if !images.changed().await {
             return;
@@ -37,54 +48,83 @@ pub(crate) async fn end_partitions(context: Arc<Context>) {
     }
 }
 
-fn stopping(context: &Context, image: &Image) -> Vec<PartitionId> {
+/// The stopping partitions that this broker leads, and whose markers the controller does not know yet.
+fn stopping_partitions(context: &Context, image: &Image) -> Vec<PartitionId> {
     let mut stopping = Vec::new();
-    for topic in image.topics.iter().filter(|topic| matches!(topic.mirror_state(), Some(TopicState::Stopping(_)))) {
+    for topic in image.topics.iter() {
+        if !matches!(topic.mirror_state(), Some(TopicState::Stopping(_))) {
+            continue;
+        }
+
         for (index, partition) in topic.indexed_partitions() {
-            let has_ended = topic.mirror.as_ref().is_some_and(|copy| copy.partition(index).end.is_some());
-            if partition.leader == Some(context.cluster.broker_id()) && !has_ended {
-                stopping.push((topic.topic_id, index));
+            let is_reported = topic.mirror.as_ref().is_some_and(|copy| copy.partition(index).end.is_some());
+            if partition.leader == Some(context.cluster.broker_id()) && !is_reported {
+                stopping.push(PartitionId { topic_id: topic.topic_id, partition: index });
             }
         }
     }
     stopping
 }
 
-/// Makes one attempt for `replicas`. Takes and returns the markers that are appended, so that an epoch gets them once.
-async fn end(
-    context: &Context,
-    replicas: BTreeMap<PartitionId, Arc<Partition>>,
-    mut appended: BTreeMap<PartitionId, MirrorEnd>,
-) -> BTreeMap<PartitionId, MirrorEnd> {
-    appended.retain(|id, end| replicas.get(id).is_some_and(|it| it.leader_epoch().ok() == Some(end.leader_epoch)));
-    let mut unmarked = replicas.clone();
-    unmarked.retain(|id, _| !appended.contains_key(id));
-    if !unmarked.is_empty() {
-        let now = context.clock.wall();
-        // A partition that fails lacks replicas or disk space, which has its own warning.
-        let append =
-            move || Vec::from_iter(unmarked.iter().filter_map(|(id, it)| Some((*id, it.end_mirror(now).ok()?))));
-        appended.extend(offload(&*context.workers, Lane::Append, append).await);
+fn open_replicas(context: &Context, partitions: &[PartitionId]) -> Replicas {
+    let mut replicas = Replicas::new();
+    for id in partitions {
+        if let Ok(replica) = context.partitions.get_by_id(id.topic_id, id.partition) {
+            replicas.insert(*id, replica);
+        }
     }
-    let waits = appended.iter().map(|(id, end)| replicas[id].wait_for_high_watermark(end.writable_from));
+    replicas
+}
+
+/// Makes one attempt. A later image shows for which partitions it has succeeded.
+async fn try_promote(context: &Context, replicas: &Replicas, markers: &mut Markers) {
+    // The markers of an earlier leader epoch may have been truncated.
+    markers.retain(|id, marker| replicas.get(id).is_some_and(|replica| is_of_current_epoch(replica, marker)));
+    append_missing_markers(context, replicas, markers).await;
+
+    // The wait is bounded, so that a slow partition does not hold up the reports of the others.
+    let waits = markers.iter().map(|(id, marker)| replicas[id].wait_for_high_watermark(marker.writable_from));
     let _ = timer::timeout(RETRY_INTERVAL, join_all(Vec::from_iter(waits))).await;
-    let replicated = appended.iter().filter(|(id, end)| is_replicated(&replicas[id], end));
-    let reports = replicated.map(|(id, end)| report_of(context, *id, end)).collect();
+
+    let mut reports = Vec::new();
+    for (id, marker) in markers.iter() {
+        if is_replicated(&replicas[id], marker) {
+            reports.push(report_of(context, *id, marker));
+        }
+    }
     report(context, reports).await;
-    appended
 }
 
-fn is_replicated(replica: &Partition, end: &MirrorEnd) -> bool {
-    // The epoch comes last: the high watermark of a later one may be that of other records.
-    replica.high_watermark() >= end.writable_from && replica.leader_epoch().ok() == Some(end.leader_epoch)
-}
+async fn append_missing_markers(context: &Context, replicas: &Replicas, markers: &mut Markers) {
+    let mut unmarked = replicas.clone();
+    unmarked.retain(|id, _| !markers.contains_key(id));
+    if unmarked.is_empty() {
+        return;
+    }
 
-fn report_of(context: &Context, id: PartitionId, end: &MirrorEnd) -> CopyReport {
-    let event = CopyEvent::Ended(CopyEnd {
-        mirrored_end: end.mirrored_end,
-        writable_from: end.writable_from,
-        source_end: context.board.open(id).source_end(),
-        aborted: end.aborted.iter().copied().take(CopyEnd::ABORTED_MAX).collect(),
+    let now = context.clock.wall();
+    let appended = offload(&*context.workers, Lane::Append, move || {
+        // A partition that fails lacks replicas or disk space, which has its own warning.
+        Vec::from_iter(unmarked.iter().filter_map(|(id, replica)| Some((*id, replica.end_mirror(now).ok()?))))
     });
-    CopyReport { topic_id: id.0, partition: id.1, leader_epoch: end.leader_epoch, event }
+    markers.extend(appended.await);
+}
+
+fn is_replicated(replica: &Partition, marker: &MirrorEnd) -> bool {
+    // The epoch comes last: the high watermark of a later one may be that of other records.
+    replica.high_watermark() >= marker.writable_from && is_of_current_epoch(replica, marker)
+}
+
+fn is_of_current_epoch(replica: &Partition, marker: &MirrorEnd) -> bool {
+    replica.leader_epoch().ok() == Some(marker.leader_epoch)
+}
+
+fn report_of(context: &Context, id: PartitionId, marker: &MirrorEnd) -> CopyReport {
+    let event = CopyEvent::Ended(CopyEnd {
+        mirrored_end: marker.mirrored_end,
+        writable_from: marker.writable_from,
+        source_end: context.progress.open(id).source_end(),
+        aborted: marker.aborted.iter().copied().take(CopyEnd::ABORTED_MAX).collect(),
+    });
+    CopyReport { topic_id: id.topic_id, partition: id.partition, leader_epoch: marker.leader_epoch, event }
 }

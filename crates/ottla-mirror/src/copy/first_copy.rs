@@ -19,7 +19,7 @@ use ottla_replica::Partition;
 use super::PartitionId;
 use super::cursor::log_failure;
 use super::link::Link;
-use crate::notes::Subject;
+use crate::health::Subject;
 use crate::{problem, verify};
 
 /// The shortest pause between two passes over the partitions, and between two reports of one verdict.
@@ -69,11 +69,15 @@ impl Origin {
 pub(super) async fn check_all(link: Arc<Link>) {
     let mut problems = BTreeMap::new();
     let note = |problems: &BTreeMap<PartitionId, Problem>| {
-        link.context.notes.set(link.mirror.mirror_id, Subject::FirstCopies, problems.values().cloned().collect());
+        link.context.health.set_problems(
+            link.mirror.mirror_id,
+            Subject::FirstCopies,
+            problems.values().cloned().collect(),
+        );
     };
     loop {
         let mut pause = INTERVAL;
-        for copy in link.context.board.spliced().into_iter().filter_map(|id| Unconfirmed::find(&link, id)) {
+        for copy in link.context.progress.spliced().into_iter().filter_map(|id| Unconfirmed::find(&link, id)) {
             let began_at = timer::now();
             problems.remove(&copy.id);
             if let Err(Problem { kind, message }) = copy.check().await {
@@ -94,11 +98,11 @@ pub(super) async fn check_all(link: Arc<Link>) {
 impl<'a> Unconfirmed<'a> {
     /// The copy of the partition `id`, if it needs a check now.
     fn find(link: &'a Link, id: PartitionId) -> Option<Unconfirmed<'a>> {
-        let topic = link.context.cluster.image().topics.by_id(id.0)?.clone();
+        let topic = link.context.cluster.image().topics.by_id(id.topic_id)?.clone();
         let copy = topic.mirror.as_ref().filter(|copy| copy.topic.mirror_id == link.mirror.mirror_id)?;
-        let stored = copy.partition(id.1);
+        let stored = copy.partition(id.partition);
         let is_copied = copy.topic.state == TopicState::Mirroring && stored.start.is_some() && stored.failure.is_none();
-        let replica = link.context.partitions.get_by_id(id.0, id.1).ok()?;
+        let replica = link.context.partitions.get_by_id(id.topic_id, id.partition).ok()?;
         let leader_epoch = replica.leader_epoch().ok()?;
         // The replica's settings are at hand, but the comparison goes by those of the metadata.
         let is_compacted = replica.config().rules.is_compacted && link.context.is_compacted(&topic);
@@ -133,7 +137,7 @@ impl<'a> Unconfirmed<'a> {
     }
 
     async fn source_offset(&self, position: Position) -> Result<Offset, Problem> {
-        let partition = self.id.1.0;
+        let partition = self.id.partition.0;
         let found = offsets::find(&self.link.source, self.topic.name.as_str(), &[partition], position).await;
         let offset = found.map_err(|error| problem::of_client(&error))?.remove(&partition);
         offset.map(Offset).ok_or_else(|| Problem::new(ProblemKind::Other, "the source has not told its offsets"))
@@ -152,7 +156,7 @@ impl<'a> Unconfirmed<'a> {
     async fn differences(&self) -> Result<Vec<Difference>, Problem> {
         let Link { context, mirror, .. } = self.link;
         let throttle = |bytes| self.link.throttle(bytes);
-        let differences = verify::compare_partition(context, mirror, &self.topic, self.id.1, &throttle).await?;
+        let differences = verify::compare_partition(context, mirror, &self.topic, self.id.partition, &throttle).await?;
         if differences.iter().any(|it| matches!(it.kind, DifferenceKind::Changed | DifferenceKind::SourceEnds)) {
             // The fetcher finds out why.
             return Err(Problem::new(ProblemKind::Other, "the source has another log"));
@@ -162,7 +166,12 @@ impl<'a> Unconfirmed<'a> {
 
     /// Repeats the report until it has an effect, because another check would read the whole partition again.
     async fn report(&self, event: CopyEvent) {
-        let report = CopyReport { topic_id: self.id.0, partition: self.id.1, leader_epoch: self.leader_epoch, event };
+        let report = CopyReport {
+            topic_id: self.id.topic_id,
+            partition: self.id.partition,
+            leader_epoch: self.leader_epoch,
+            event,
+        };
         loop {
             self.link.report(vec![report.clone()]).await;
             if !self.is_current() {

@@ -13,10 +13,9 @@
 //! - `tombstones.rs`: the check that the source's compaction has not overtaken the copy. `first_copy.rs`: the same
 //!   for a first copy from several of its replicas.
 //! - `last_batch.rs`: the check that the source has not written other records at the offsets of the copy.
-//! - `link.rs`: the parts that all fetchers share. `board.rs`: the progress, for operators.
+//! - `link.rs`: the parts that all fetchers share. `progress.rs`: the progress, for operators.
 //! - `ending.rs`: a leader's part in a promotion.
 
-mod board;
 mod cursor;
 mod ending;
 mod fetcher;
@@ -24,6 +23,7 @@ mod first_copy;
 mod last_batch;
 mod link;
 mod peek;
+mod progress;
 mod routes;
 mod scan;
 mod session;
@@ -40,34 +40,45 @@ use ottla_admin::mirrors::Problem;
 use ottla_base::{PartitionIndex, TopicId};
 use ottla_metadata::{Image, Mirror, TopicState};
 use ottla_net::timer::{self, Instant};
+use ottla_replica::Partition;
 
-pub(crate) use self::board::Board;
 use self::cursor::Cursor;
-pub(crate) use self::ending::end_partitions;
+pub(crate) use self::ending::promote_partitions;
 use self::fetcher::{Fetcher, FetcherId};
 use self::link::Link;
+pub(crate) use self::progress::ProgressTable;
 use self::routes::Routes;
 use crate::context::Context;
+use crate::health::Subject;
 use crate::jobs::Task;
-use crate::notes::Subject;
 
 /// The interval between look-ups of the source's leaders while all is well, and its minimum.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 const REFRESH_INTERVAL_MIN: Duration = Duration::from_millis(500);
 
 /// A partition of this cluster.
-type PartitionId = (TopicId, PartitionIndex);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct PartitionId {
+    topic_id: TopicId,
+    partition: PartitionIndex,
+}
+
+impl PartitionId {
+    fn of(replica: &Partition) -> PartitionId {
+        PartitionId { topic_id: replica.topic_id(), partition: replica.topic_partition().partition }
+    }
+}
 
 /// Copies the partitions of `mirror` for as long as the future lives.
 pub(crate) async fn run(context: Arc<Context>, mirror: Arc<Mirror>) {
     let source = loop {
         match context.sources.client(&mirror.spec.source) {
             Ok(source) => break source,
-            Err(problem) => context.notes.set(mirror.mirror_id, Subject::Records, vec![problem]),
+            Err(problem) => context.health.set_problems(mirror.mirror_id, Subject::Records, vec![problem]),
         }
         timer::sleep(REFRESH_INTERVAL).await;
     };
-    context.notes.set(mirror.mirror_id, Subject::Records, Vec::new());
+    context.health.set_problems(mirror.mirror_id, Subject::Records, Vec::new());
     let link = Arc::new(Link::new(context, mirror, source));
     let _checks = Task::spawn(&link.context.scope, first_copy::check_all(link.clone()));
     Copier::new(link).run().await;
@@ -153,10 +164,10 @@ impl Copier {
                 if copy.topic.state == TopicState::Mirroring
                     && partition.leader == Some(context.cluster.broker_id())
                     && copy.partition(index).failure.is_none()
-                    && !self.adopted.contains_key(&(topic.topic_id, index))
+                    && !self.adopted.contains_key(&PartitionId { topic_id: topic.topic_id, partition: index })
                     && let Ok(replica) = context.partitions.get_by_id(topic.topic_id, index)
                 {
-                    cursors.push(Cursor::new(replica, partition.leader_epoch, copy, &context.board));
+                    cursors.push(Cursor::new(replica, partition.leader_epoch, copy, &context.progress));
                 }
             }
         }
@@ -256,6 +267,6 @@ impl Copier {
     }
 
     fn note(&self, problem: Option<Problem>) {
-        self.link.context.notes.set(self.link.mirror.mirror_id, Subject::Records, Vec::from_iter(problem));
+        self.link.context.health.set_problems(self.link.mirror.mirror_id, Subject::Records, Vec::from_iter(problem));
     }
 }

@@ -68,7 +68,7 @@ impl Routes {
             cursor.suspect(CopyFailure::Recreated);
             return None;
         }
-        match self.leader(topic, cursor.id().1.0) {
+        match self.leader(topic, cursor.partition()) {
             Ok((endpoint, epoch)) => {
                 cursor.on_routed(epoch);
                 Some(endpoint.clone())

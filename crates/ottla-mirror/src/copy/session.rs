@@ -64,7 +64,7 @@ impl Naming {
     }
 
     pub(super) fn key(self, cursor: &Cursor) -> Key {
-        let partition = cursor.id().1.0;
+        let partition = cursor.partition();
         match cursor.source_topic_id.filter(|_| self == Naming::Ids) {
             Some(topic_id) => Key { topic_id: wire::topic_id(topic_id), topic: TopicName::default(), partition },
             None => Key { topic_id: Uuid::nil(), topic: cursor.name.clone(), partition },

@@ -10,7 +10,7 @@ use ottla_admin::mirrors::{GroupObstacle, Obstacle, Problem, ProblemKind};
 use ottla_metadata::Mirror;
 use ottla_net::timer;
 
-use super::survey::Survey;
+use super::end_offsets::EndOffsets;
 use super::{Scope, rules};
 use crate::context::Context;
 use crate::{groups, topics};
@@ -30,10 +30,10 @@ impl Checks<'_> {
     /// Makes the last copy of all but the records, and returns the obstacles.
     pub(super) async fn run(&self) -> Result<Vec<Obstacle>, Problem> {
         let Checks { context, mirror, ignores_active_groups, .. } = *self;
-        let (before, mut obstacles) = self.survey().await?;
+        let (before, mut obstacles) = self.end_offsets().await?;
         let topics = BTreeSet::from_iter(before.topics.keys().cloned());
-        match groups::settle(context, mirror, &topics, ignores_active_groups).await {
-            Ok(settlement) => obstacles.extend(settlement.obstacles),
+        match groups::sync_finally(context, mirror, &topics, ignores_active_groups).await {
+            Ok(final_sync) => obstacles.extend(final_sync.obstacles),
             Err(problem) => obstacles.push(Obstacle::Problem(problem)),
         }
         if obstacles.is_empty() {
@@ -44,26 +44,27 @@ impl Checks<'_> {
         }
 
         timer::sleep(QUIET_MIN).await;
-        let settlement = groups::settle(context, mirror, &topics, ignores_active_groups).await?;
-        let (after, mut obstacles) = self.survey().await?;
+        let final_sync = groups::sync_finally(context, mirror, &topics, ignores_active_groups).await?;
+        let (after, mut obstacles) = self.end_offsets().await?;
         obstacles.extend(rules::changes(&before, &after));
-        obstacles.extend(settlement.obstacles);
+        obstacles.extend(final_sync.obstacles);
         let committing = |group| Obstacle::Group { group, cause: GroupObstacle::Committing };
-        obstacles.extend(settlement.changed.into_iter().map(committing));
+        obstacles.extend(final_sync.changed.into_iter().map(committing));
         Ok(obstacles)
     }
 
     /// Brings the topics up to date, and compares their ends.
-    async fn survey(&self) -> Result<(Survey, Vec<Obstacle>), Problem> {
+    async fn end_offsets(&self) -> Result<(EndOffsets, Vec<Obstacle>), Problem> {
         let unmirrored = topics::sync(self.context, self.mirror).await?;
-        let survey = Survey::take(self.context, self.mirror, self.scope.topics(self.context, self.mirror)).await?;
-        let mut obstacles = rules::differences(&survey);
+        let end_offsets =
+            EndOffsets::fetch(self.context, self.mirror, self.scope.topics(self.context, self.mirror)).await?;
+        let mut obstacles = rules::differences(&end_offsets);
         // Other topics do not hold up those that are named.
         if matches!(self.scope, Scope::Mirror) {
             // A named topic that neither side has leaves nothing behind.
             let left_behind = unmirrored.into_iter().filter(|problem| problem.kind != ProblemKind::TopicMissing);
             obstacles.extend(left_behind.map(Obstacle::Problem));
         }
-        Ok((survey, obstacles))
+        Ok((end_offsets, obstacles))
     }
 }

@@ -1,11 +1,11 @@
 //! Begins the end of a mirror, or of some of its topics. The leaders of the partitions complete it.
 //!
-//! - `checks.rs`: the steps before a promotion. `survey.rs`: the ends of both sides, which `rules.rs` compares.
+//! - `checks.rs`: the steps before a promotion. `end_offsets.rs`: the ends of both sides, which `rules.rs` compares.
 //! - `watch.rs`: the records that the source gets afterwards.
 
 mod checks;
+mod end_offsets;
 mod rules;
-mod survey;
 mod watch;
 
 use std::collections::BTreeSet;

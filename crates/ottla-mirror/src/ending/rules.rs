@@ -1,19 +1,19 @@
-//! The obstacles that surveys show.
+//! The obstacles that the end offsets of both sides show.
 
 use std::mem::discriminant;
 
 use ottla_admin::mirrors::{Obstacle, PartitionObstacle, TopicObstacle};
 
-use super::survey::{PartitionFacts, Survey, TopicFacts};
+use super::end_offsets::{EndOffsets, PartitionFacts, TopicFacts};
 use crate::divergence::Agreement;
 
 /// The most obstacles of one kind in a reply.
 const LISTED_MAX: usize = 10;
 
-/// The obstacles in one survey.
-pub(super) fn differences(survey: &Survey) -> Vec<Obstacle> {
+/// The obstacles at one time.
+pub(super) fn differences(end_offsets: &EndOffsets) -> Vec<Obstacle> {
     let mut obstacles = Vec::new();
-    for (topic, facts) in &survey.topics {
+    for (topic, facts) in &end_offsets.topics {
         if let Some(cause) = of_topic(facts) {
             obstacles.push(Obstacle::Topic { topic: topic.clone(), cause });
             continue;
@@ -28,8 +28,8 @@ pub(super) fn differences(survey: &Survey) -> Vec<Obstacle> {
     obstacles
 }
 
-/// The changes of the source between two surveys.
-pub(super) fn changes(before: &Survey, after: &Survey) -> Vec<Obstacle> {
+/// The changes of the source between two listings of its end offsets.
+pub(super) fn changes(before: &EndOffsets, after: &EndOffsets) -> Vec<Obstacle> {
     let mut obstacles = Vec::new();
     for (topic, facts) in &after.topics {
         let Some(earlier) = before.topics.get(topic) else {
@@ -121,7 +121,7 @@ mod tests {
     use ottla_protocol::messages::Uuid;
 
     use super::*;
-    use crate::ending::survey::SourceTopic;
+    use crate::ending::end_offsets::SourceTopic;
 
     fn level_at(end: i64) -> PartitionFacts {
         let end = Some(end);
@@ -142,8 +142,8 @@ mod tests {
         TopicFacts { source_topic_id: topic_id, source, partitions: ends.iter().copied().map(level_at).collect() }
     }
 
-    fn survey(topics: &[(&str, &[i64])]) -> Survey {
-        Survey { topics: topics.iter().map(|(name, ends)| ((*name).to_owned(), topic(ends))).collect() }
+    fn end_offsets(topics: &[(&str, &[i64])]) -> EndOffsets {
+        EndOffsets { topics: topics.iter().map(|(name, ends)| ((*name).to_owned(), topic(ends))).collect() }
     }
 
     #[test]
@@ -183,9 +183,9 @@ mod tests {
     }
 
     #[test]
-    fn a_source_that_changes_between_the_surveys_is_an_obstacle_even_without_lag() {
-        let before = survey(&[("a", &[1, 2])]);
-        let after = survey(&[("a", &[1, 3]), ("b", &[0])]);
+    fn a_source_that_changes_between_the_listings_is_an_obstacle_even_without_lag() {
+        let before = end_offsets(&[("a", &[1, 2])]);
+        let after = end_offsets(&[("a", &[1, 3]), ("b", &[0])]);
         assert_eq!(differences(&after), []);
         assert_eq!(changes(&before, &before), []);
         let texts = Vec::from_iter(changes(&before, &after).iter().map(ToString::to_string));

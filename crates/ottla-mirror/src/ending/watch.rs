@@ -14,9 +14,9 @@ use ottla_client::offsets::Position;
 use ottla_metadata::{Ending, Image, Mirror, MirrorState, TopicMirror, TopicState};
 use ottla_net::timer;
 
-use super::survey::{source_offsets, source_topics};
+use super::end_offsets::{source_offsets, source_topics};
 use crate::context::Context;
-use crate::notes::Subject;
+use crate::health::Subject;
 use crate::{problem, topics};
 
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -60,7 +60,7 @@ async fn report(context: &Context, mirror_id: Uuid, Known { source_ends, unmirro
     }
     let problems = excesses.into_iter().filter(|(_, count)| *count > 0);
     let problems = problems.map(|((topic, is_failover), count)| written(topic, is_failover, count));
-    context.notes.set(mirror_id, Subject::Writes, problems.chain(left_behind(unmirrored)).collect());
+    context.health.set_problems(mirror_id, Subject::Writes, problems.chain(left_behind(unmirrored)).collect());
 }
 
 fn promoted(image: &Image, mirror_id: Uuid) -> Promoted<'_> {

@@ -11,7 +11,7 @@ use ottla_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use ottla_protocol::messages::{DescribeShareGroupOffsetsRequest, OffsetFetchRequest, StrBytes};
 use ottla_protocol::{ApiKey, ErrorCode};
 
-use super::census::Query;
+use super::listing::Query;
 
 /// The versions of OffsetFetch that return all offsets of one group, and of many (KIP-709).
 const SINGLE_VERSIONS: RangeInclusive<i16> = 2..=7;

@@ -21,8 +21,8 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_protocol::messages::{BrokerId, MetadataResponse, OffsetCommitRequest, StrBytes};
 
-use super::census::{Census, Query};
 use super::fetch::Position;
+use super::listing::{ListedGroups, Query};
 use crate::context::Context;
 use crate::queries::{self, LogEnd, Target};
 
@@ -64,8 +64,10 @@ impl<'a> Local<'a> {
     pub(crate) fn topic(&self, name: &str) -> Option<(&Topic, &TopicMirror)> {
         let topic = self.image.topics.by_name(name)?;
         let copy = topic.mirror.as_deref()?;
-        (copy.topic.mirror_id == self.mirror_id && copy.topic.state == TopicState::Mirroring)
-            .then_some((&**topic, copy))
+        if copy.topic.mirror_id != self.mirror_id || copy.topic.state != TopicState::Mirroring {
+            return None;
+        }
+        Some((&**topic, copy))
     }
 
     /// The high watermarks of those of `partitions` whose leaders respond.
@@ -79,14 +81,15 @@ impl<'a> Local<'a> {
     }
 
     /// The groups here.
-    pub(super) async fn census(&self, query: Query<'_>) -> Census {
-        Census::take(self.admin.client(), &self.metadata, Query { requires_stable: false, ..query }).await
+    pub(super) async fn list_groups(&self, query: Query<'_>) -> ListedGroups {
+        ListedGroups::fetch(self.admin.client(), &self.metadata, Query { requires_stable: false, ..query }).await
     }
 
     /// Carries out `writes`, and returns a problem for each that has failed.
     pub(super) async fn write_all(&self, writes: Vec<Write>) -> Vec<Problem> {
         let writes = Vec::from_iter(writes.into_iter().map(|write| self.write_in_time(write)));
         let results: Vec<_> = stream::iter(writes).buffer_unordered(WRITES_MAX).collect().await;
+
         let mut problems = Vec::from_iter(results.into_iter().filter_map(Result::err));
         problems.sort();
         problems
@@ -94,21 +97,27 @@ impl<'a> Local<'a> {
 
     async fn write_in_time(&self, write: Write) -> Result<(), Problem> {
         let action = format!("store the offsets of group {}", write.group);
-        let written = timer::timeout(WRITE_TIMEOUT, self.write(write)).await;
-        let timed_out = |_| Err(Rejection::from(ErrorCode::RequestTimedOut).into());
-        written.unwrap_or_else(timed_out).map_err(|error| failure(&action, error))
+        let written = match timer::timeout(WRITE_TIMEOUT, self.write(write)).await {
+            Ok(written) => written,
+            Err(_) => Err(Rejection::from(ErrorCode::RequestTimedOut).into()),
+        };
+        written.map_err(|error| failure(&action, error))
     }
 
     async fn write(&self, write: Write) -> Result<(), Error> {
         let Write { group, is_share_group, is_new, mut positions } = write;
+
         // A group that was in use is not listed either while its coordinator is down or moves.
-        if is_new && self.admin.group_membership(&group).await?.state != "Dead" {
+        if is_new && !self.admin.group_membership(&group).await?.is_dead() {
             return Err(Rejection::from(ErrorCode::CoordinatorLoadInProgress).into());
         }
+
         positions.retain(|partition, _| self.is_still_mirroring(&partition.topic));
         if positions.is_empty() {
-            Ok(())
-        } else if is_share_group {
+            return Ok(());
+        }
+
+        if is_share_group {
             let offsets: ByPartition<i64> = positions.into_iter().map(|(name, it)| (name, it.offset)).collect();
             self.admin.alter_share_offsets(&group, &offsets).await
         } else {
@@ -133,30 +142,36 @@ impl<'a> Local<'a> {
                 .with_committed_metadata(Some(StrBytes::from_string(position.metadata)));
             topics.entry(name.topic).or_default().push(partition);
         }
-        let topic = |(name, partitions): (String, _)| {
+
+        let topics = topics.into_iter().map(|(name, partitions)| {
             OffsetCommitRequestTopic::default().with_name(topic_name(&name)).with_partitions(partitions)
-        };
+        });
         let request = OffsetCommitRequest::default()
             .with_group_id(group_id(group))
             .with_generation_id_or_member_epoch(-1)
-            .with_topics(topics.into_iter().map(topic).collect());
+            .with_topics(topics.collect());
+
         let client = self.admin.client();
         let coordinator = client.connection(&client.coordinator(group, WRITE_TIMEOUT).await?).await?;
         let response = coordinator.call(COMMIT_VERSIONS, &request).await?;
-        let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-        Ok(partitions.try_for_each(|partition| Rejection::check(partition.error_code, None))?)
+
+        for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
+            Rejection::check(partition.error_code, None)?;
+        }
+        Ok(())
     }
 
     async fn list_offsets(&self, partitions: &[TopicPartition], end: LogEnd) -> ByPartition<i64> {
         let mut by_leader: BTreeMap<BrokerId, Vec<Target<'_>>> = BTreeMap::new();
         for name in partitions {
-            let partition = self.topic(&name.topic).and_then(|(it, _)| it.partition(PartitionIndex(name.partition)));
-            let Some((leader, leader_epoch)) = partition.and_then(|it| Some((it.leader?, it.leader_epoch))) else {
-                continue;
-            };
-            let target = Target { topic: &name.topic, partition: name.partition, leader_epoch };
+            let Some((topic, _)) = self.topic(&name.topic) else { continue };
+            let Some(partition) = topic.partition(PartitionIndex(name.partition)) else { continue };
+            let Some(leader) = partition.leader else { continue };
+
+            let target = Target { topic: &name.topic, partition: name.partition, leader_epoch: partition.leader_epoch };
             by_leader.entry(BrokerId(leader.0)).or_default().push(target);
         }
+
         let calls = Vec::from_iter(by_leader.into_iter().map(|(leader, targets)| self.list_at(leader, targets, end)));
         join_all(calls).await.into_iter().flatten().flatten().collect()
     }
@@ -164,6 +179,7 @@ impl<'a> Local<'a> {
     async fn list_at(&self, leader: BrokerId, targets: Vec<Target<'_>>, end: LogEnd) -> Option<ByPartition<i64>> {
         let broker = self.admin.client().broker(leader).await.ok()??;
         let offsets = queries::offsets(&broker, &targets, end).await.ok()?;
+
         let names = targets.iter().map(|target| TopicPartition::new(target.topic, target.partition));
         Some(names.zip(offsets).filter_map(|(name, offset)| Some((name, offset.ok()?.0))).collect())
     }

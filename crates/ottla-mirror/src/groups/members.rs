@@ -11,7 +11,7 @@ use ottla_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, GroupId, ShareGroupDescribeRequest,
 };
 
-use super::census::{BATCH_MAX, Census, Kind};
+use super::listing::{BATCH_MAX, Kind, ListedGroups};
 
 /// In these versions a group that does not exist is no error.
 const CLASSIC_VERSIONS: RangeInclusive<i16> = 0..=5;
@@ -23,10 +23,13 @@ const SHARE_VERSIONS: RangeInclusive<i16> = 1..=1;
 /// The topics of each member of a group. A member has none if they are unknown, as they are during a rebalance.
 type Members = Vec<Vec<String>>;
 
-/// The groups of `census` that have members in any of `topics`, each with one such topic.
-pub(super) async fn active(census: &Census, topics: &BTreeSet<String>) -> Result<BTreeMap<String, String>, Error> {
+/// The groups of `listed` that have members in any of `topics`, each with one such topic.
+pub(super) async fn active(
+    listed: &ListedGroups,
+    topics: &BTreeSet<String>,
+) -> Result<BTreeMap<String, String>, Error> {
     let mut candidates = BTreeMap::new();
-    for (id, group) in census.groups.iter().filter(|(_, group)| !group.listing.is_empty) {
+    for (id, group) in listed.groups.iter().filter(|(_, group)| !group.listing.is_empty) {
         let key = (group.coordinator.endpoint(), group.listing.kind);
         candidates.entry(key).or_insert_with(|| (&group.coordinator, Vec::new())).1.push(group_id(id));
     }
@@ -36,7 +39,7 @@ pub(super) async fn active(census: &Census, topics: &BTreeSet<String>) -> Result
     }
     let described = try_join_all(calls).await?.into_iter().flatten();
     let active = described.filter_map(|(id, members)| {
-        let offsets = census.groups.get(&id)?.offsets.as_ref().ok();
+        let offsets = listed.groups.get(&id)?.offsets.as_ref().ok();
         let with_offset = offsets.and_then(|it| it.positions.keys().next()).map(|partition| partition.topic.as_str());
         Some((id, topic_read(&members, topics, with_offset)?.to_owned()))
     });

@@ -1,12 +1,13 @@
 //! Copies the offsets of consumer groups and share groups. A group may read records again, but skips none.
 //!
 //! - `round.rs`: one copy of all offsets, with the decisions of `rules.rs`. `settings.rs`: those of share groups.
-//! - `census.rs`: the groups of either cluster. `fetch.rs`: their offsets. `members.rs`: the topics that they read.
+//! - `listing.rs`: the groups of either cluster. `fetch.rs`: their offsets. `members.rs`: the topics that they read.
 //! - `local.rs`: the requests to this cluster. `renewal.rs`: keeps copied offsets usable without the source.
-//! - `plan.rs`: the dry run. `settlement.rs`: the groups' part in a promotion.
+//! - `plan.rs`: the dry run. `final_sync.rs`: the groups' part in a promotion.
 
-mod census;
 mod fetch;
+mod final_sync;
+mod listing;
 mod local;
 mod members;
 mod plan;
@@ -14,7 +15,6 @@ mod renewal;
 mod round;
 mod rules;
 mod settings;
-mod settlement;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,12 +25,12 @@ use ottla_base::Uuid;
 use ottla_metadata::{Mirror, MirrorState, Selection, TopicState};
 use ottla_net::timer::{self, Instant};
 
+pub(crate) use self::final_sync::{salvage, sync_finally};
 pub(crate) use self::local::Local;
 pub(crate) use self::plan::plan;
 use self::round::Round;
-pub(crate) use self::settlement::{salvage, settle};
 use crate::context::Context;
-use crate::notes::Subject;
+use crate::health::Subject;
 use crate::selection::Matcher;
 
 /// The pause between two rounds.
@@ -73,13 +73,13 @@ impl Copier {
             problems.extend(self.copy(mirror, &topics).await.unwrap_or_else(|problem| vec![problem]));
         } else {
             self.configured = None;
-            self.context.notes.set(mirror.mirror_id, Subject::ShareGroups, Vec::new());
+            self.context.health.set_problems(mirror.mirror_id, Subject::ShareGroups, Vec::new());
         }
         // The round may have waited for a source that a failover has left behind.
         if !problems.is_empty() && mirroring_topics(&self.context, mirror).is_empty() {
             problems.clear();
         }
-        self.context.notes.set(mirror.mirror_id, Subject::Groups, problems);
+        self.context.health.set_problems(mirror.mirror_id, Subject::Groups, problems);
     }
 
     async fn renew(&mut self, mirror: &Mirror, topics: &BTreeSet<String>) -> Result<(), Problem> {
@@ -91,12 +91,12 @@ impl Copier {
     async fn copy(&mut self, mirror: &Mirror, topics: &BTreeSet<String>) -> Result<Vec<Problem>, Problem> {
         let outcome = in_time(Round::new(&self.context, mirror, topics)?.run()).await?;
         if outcome.problems.is_empty() {
-            self.context.notes.on_groups_copied(mirror.mirror_id, outcome.followed);
+            self.context.health.on_groups_copied(mirror.mirror_id, outcome.followed);
         }
         let groups = outcome.share_groups;
         if self.configured.as_ref().is_none_or(|(known, due)| !groups.is_subset(known) || timer::now() >= *due) {
             let problems = in_time(settings::copy(&self.context, mirror, &groups)).await?;
-            self.context.notes.set(mirror.mirror_id, Subject::ShareGroups, problems);
+            self.context.health.set_problems(mirror.mirror_id, Subject::ShareGroups, problems);
             self.configured = Some((groups, timer::now() + SETTINGS_INTERVAL));
         }
         Ok(outcome.problems.into_iter().chain(outcome.in_use.keys().map(|group| in_use(group))).collect())

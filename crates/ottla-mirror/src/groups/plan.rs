@@ -7,7 +7,7 @@ use ottla_admin::mirrors::Problem;
 use ottla_client::Topics;
 use ottla_metadata::MirrorSpec;
 
-use super::census::{Census, Kind, Query};
+use super::listing::{Kind, ListedGroups, Query};
 use super::matcher;
 use crate::problem;
 
@@ -27,14 +27,14 @@ pub(crate) struct GroupPlan {
 pub(crate) async fn plan(source: &Admin, spec: &MirrorSpec, topics: &BTreeSet<String>) -> Result<GroupPlan, Problem> {
     let groups = matcher(&spec.groups)?;
     let brokers = source.client().metadata(Topics::None).await.map_err(|error| problem::of_cluster(&error))?;
-    let census =
-        Census::take(source.client(), &brokers, Query { groups: &groups, topics, requires_stable: false }).await;
+    let listed =
+        ListedGroups::fetch(source.client(), &brokers, Query { groups: &groups, topics, requires_stable: false }).await;
     let unlisted =
-        census.failures.first().map(|it| format!("groups may be missing: {}", problem::of_client(it).message));
+        listed.failures.first().map(|it| format!("groups may be missing: {}", problem::of_client(it).message));
     let mut plan = GroupPlan::default();
     let mut unreadable = Vec::new();
     let mut streams = Vec::new();
-    for (id, group) in census.groups {
+    for (id, group) in listed.groups {
         match (group.offsets, group.listing.kind) {
             (Err(rejection), _) => unreadable.push(format!("{id} ({rejection})")),
             (Ok(offsets), _) if offsets.positions.is_empty() => {}

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ottla_admin::mirrors::Problem;
 use ottla_metadata::Mirror;
 
-use super::census::{Kind, Query};
+use super::listing::{Kind, Query};
 use super::local::{Local, Write, failure};
 use super::round::partitions_of;
 use super::{matcher, rules};
@@ -39,11 +39,11 @@ async fn rewrite(
 ) -> Result<(), Problem> {
     let groups = matcher(&mirror.spec.groups)?;
     let local = Local::now(context, mirror).await?;
-    let census = local.census(Query { groups: &groups, topics, requires_stable: false }).await;
-    let log_starts = local.log_starts(&Vec::from_iter(partitions_of(&census))).await;
-    let mut problems = Vec::from_iter(census.failures.iter().map(|error| failure("list the groups", error)));
+    let listed = local.list_groups(Query { groups: &groups, topics, requires_stable: false }).await;
+    let log_starts = local.log_starts(&Vec::from_iter(partitions_of(&listed))).await;
+    let mut problems = Vec::from_iter(listed.failures.iter().map(|error| failure("list the groups", error)));
     let mut writes = Vec::new();
-    for (id, group) in census.groups {
+    for (id, group) in listed.groups {
         match group.offsets {
             Ok(offsets) if !rules::is_in_use(Kind::Simple, group.listing.kind, &offsets) => {
                 let renewed = offsets.positions.into_iter().filter_map(|(name, position)| {

@@ -15,8 +15,8 @@ use ottla_client::Topics;
 use ottla_metadata::{CopyFailure, Mirror};
 use ottla_protocol::messages::MetadataResponse;
 
-use super::census::{Census, Group, Kind, Query};
 use super::fetch::{Offsets, Position};
+use super::listing::{Group, Kind, ListedGroups, Query};
 use super::local::{Local, Write, failure};
 use super::rules::{self, Bounds, Changes, Logs};
 use super::{about, matcher};
@@ -40,7 +40,7 @@ pub(super) struct Round<'a> {
 #[derive(Debug, Default)]
 pub(super) struct Outcome {
     /// The groups of the source.
-    pub(super) source: Census,
+    pub(super) source: ListedGroups,
     /// The number of groups that follow the source.
     pub(super) followed: usize,
     /// Those of them whose offsets had to change.
@@ -90,12 +90,12 @@ impl<'a> Round<'a> {
     async fn pass(&self, may_rewind: bool) -> Result<Outcome, Problem> {
         let query = Query { groups: &self.groups, topics: self.topics, requires_stable: self.requires_stable };
         let brokers = self.source_metadata(Topics::None).await?;
-        let source = Census::take(self.source.client(), &brokers, query).await;
+        let source = ListedGroups::fetch(self.source.client(), &brokers, query).await;
         let partitions = partitions_of(&source);
         let topic_ids = self.source_topic_ids(&partitions).await?;
         let local = Local::now(self.context, self.mirror).await?;
         let is_needless = partitions.is_empty() && !self.requires_stable;
-        let present = if is_needless { Census::default() } else { local.census(query).await };
+        let present = if is_needless { ListedGroups::default() } else { local.list_groups(query).await };
         let logs = self.logs(&local, partitions, &topic_ids).await;
 
         let mut pass =
@@ -213,8 +213,8 @@ impl Pass<'_> {
 }
 
 /// The partitions in which any group has an offset.
-pub(super) fn partitions_of(census: &Census) -> BTreeSet<TopicPartition> {
-    let offsets = census.groups.values().filter_map(|group| group.offsets.as_ref().ok());
+pub(super) fn partitions_of(listed: &ListedGroups) -> BTreeSet<TopicPartition> {
+    let offsets = listed.groups.values().filter_map(|group| group.offsets.as_ref().ok());
     BTreeSet::from_iter(offsets.flat_map(|offsets| offsets.positions.keys())).into_iter().cloned().collect()
 }
 
@@ -257,7 +257,7 @@ fn ahead(source: &Offsets, present: &Offsets, is_wanted: impl Fn(&TopicPartition
 }
 
 /// The groups that only the mirror has written, and that have an offset which the source lacks.
-fn orphaned(source: &Census, present: &Census) -> Vec<(String, GroupObstacle)> {
+fn orphaned(source: &ListedGroups, present: &ListedGroups) -> Vec<(String, GroupObstacle)> {
     let none = Offsets::default();
     let of_group = |(id, group): (&String, &Group)| {
         let copied =

@@ -2,8 +2,8 @@
 
 use ottla_admin::{ByPartition, TopicPartition};
 
-use super::census::Kind;
 use super::fetch::{Offsets, Position};
+use super::listing::Kind;
 
 /// The ends of a mirrored log here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use ottla_protocol::messages::{DescribeConfigsRequest, StrBytes};
 use ottla_protocol::{ApiKey, ErrorCode};
 
 use super::about;
-use super::census::BATCH_MAX;
+use super::listing::BATCH_MAX;
 use super::local::failure;
 use crate::context::Context;
 use crate::problem;

@@ -13,7 +13,7 @@ use ottla_protocol::ErrorCode;
 
 use super::checked_source;
 use super::problems::about;
-use super::survey::Scope;
+use super::source_topics::Scope;
 use crate::context::Context;
 use crate::problem;
 

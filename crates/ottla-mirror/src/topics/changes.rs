@@ -1,4 +1,4 @@
-//! Has the controller create, grow and configure the topics of a [`Survey`].
+//! Has the controller create, grow and configure the topics of [`SourceTopics`].
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use ottla_metadata::{
 use super::configs::{self, Described};
 use super::problems::TopicProblems;
 use super::settings::Configs;
-use super::survey::{SourceTopic, Survey};
+use super::source_topics::{SourceTopic, SourceTopics};
 use crate::context::Context;
 
 /// The most records of a new topic besides those of its partitions and configs.
@@ -27,12 +27,16 @@ struct Change<T> {
     request: T,
 }
 
-/// Creates the new topics, and the new partitions of the others. Returns the problems of the survey too.
-pub(super) async fn extend(context: &Context, mirror: &Mirror, survey: &Survey) -> Result<Vec<Problem>, Problem> {
+/// Creates the new topics, and the new partitions of the others. Returns the problems in `source_topics` too.
+pub(super) async fn extend(
+    context: &Context,
+    mirror: &Mirror,
+    source_topics: &SourceTopics,
+) -> Result<Vec<Problem>, Problem> {
     let mut problems = TopicProblems::default();
-    let growths = Vec::from_iter(survey.followed.iter().filter_map(|(source, local)| growth(source, local)));
+    let growths = Vec::from_iter(source_topics.followed.iter().filter_map(|(source, local)| growth(source, local)));
     submit(context, mirror, growths, TopicsChange::Grow, &mut problems).await?;
-    let new = Vec::from_iter(survey.new.iter().map(|topic| (topic, Arc::default())));
+    let new = Vec::from_iter(source_topics.new.iter().map(|topic| (topic, Arc::default())));
     let described = configs::describe(context, &mirror.spec, &new, &mut problems).await?;
     let creations = Vec::from_iter(described.iter().map(|topic| creation(&mirror.spec, topic)));
     let created = submit(context, mirror, creations, TopicsChange::Create, &mut problems).await?;
@@ -41,13 +45,17 @@ pub(super) async fn extend(context: &Context, mirror: &Mirror, survey: &Survey) 
             tracing::info!(mirror = mirror.name, topic = %topic.name, deviation, "a setting differs from the source's");
         }
     }
-    Ok([survey.problems.summary(), problems.summary()].concat())
+    Ok([source_topics.problems.summary(), problems.summary()].concat())
 }
 
 /// Gives the followed topics the settings of the source.
-pub(super) async fn configure(context: &Context, mirror: &Mirror, survey: &Survey) -> Result<Vec<Problem>, Problem> {
+pub(super) async fn configure(
+    context: &Context,
+    mirror: &Mirror,
+    source_topics: &SourceTopics,
+) -> Result<Vec<Problem>, Problem> {
     let mut problems = TopicProblems::default();
-    let followed = Vec::from_iter(survey.followed.iter().map(|(source, local)| (source, local.configs.clone())));
+    let followed = Vec::from_iter(source_topics.followed.iter().map(|(source, local)| (source, local.configs.clone())));
     let described = configs::describe(context, &mirror.spec, &followed, &mut problems).await?;
     let changes =
         Vec::from_iter(described.iter().filter_map(|it| alteration(&it.topic.name, &it.current, it.configs())));

@@ -14,7 +14,7 @@ use ottla_protocol::{ErrorCode, ResourceType, tags};
 
 use super::problems::{TopicProblems, about};
 use super::settings::{Configs, SourceSettings, SourceValue, Translation, Translator};
-use super::survey::SourceTopic;
+use super::source_topics::SourceTopic;
 use crate::context::Context;
 use crate::problem;
 

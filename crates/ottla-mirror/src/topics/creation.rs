@@ -9,7 +9,7 @@ use ottla_metadata::{CreateMirror, METADATA_FEATURE, MirrorError, MirrorSpec};
 use ottla_net::timer;
 
 use super::changes;
-use super::survey::Survey;
+use super::source_topics::SourceTopics;
 use crate::context::Context;
 use crate::problem;
 use crate::selection::Matcher;
@@ -21,7 +21,7 @@ const CREATION_TIME_MAX: Duration = Duration::from_secs(20);
 pub(super) struct Proposal {
     pub(super) request: CreateMirror,
     pub(super) source: Arc<Admin>,
-    pub(super) survey: Survey,
+    pub(super) source_topics: SourceTopics,
     /// The problems for which the mirror is not created.
     pub(super) blockers: Vec<Problem>,
 }
@@ -29,14 +29,16 @@ pub(super) struct Proposal {
 /// Creates a mirror, and its first topics as far as the time allows. A repetition succeeds.
 pub(crate) async fn create(context: &Arc<Context>, name: String, spec: MirrorSpec) -> Result<Reply, CallError> {
     let deadline = timer::now() + CREATION_TIME_MAX;
-    let Proposal { request, survey, blockers, .. } = Proposal::check(context, name.clone(), spec).await?;
+    let Proposal { request, source_topics, blockers, .. } = Proposal::check(context, name.clone(), spec).await?;
     if !blockers.is_empty() {
         return Err(rejection(&blockers));
     }
     context.decide(request).await?;
     if let Ok(mirror) = context.mirror(&name) {
         // The mirror's own passes continue from here, and report the problems.
-        let _ = timer::timeout(deadline.duration_since(timer::now()), changes::extend(context, &mirror, &survey)).await;
+        let _ =
+            timer::timeout(deadline.duration_since(timer::now()), changes::extend(context, &mirror, &source_topics))
+                .await;
     }
     Ok(Reply::Done)
 }
@@ -65,10 +67,11 @@ impl Proposal {
         // Most mistakes show without waiting for the source.
         request.check(&context.cluster.image())?;
         let source = context.sources.admin(&request.spec.source).map_err(CallError::Source)?;
-        let survey = Survey::take(context, &request.spec, existing.as_deref()).await.map_err(CallError::Source)?;
-        request.source_cluster_id.clone_from(&survey.cluster_id);
+        let source_topics =
+            SourceTopics::fetch(context, &request.spec, existing.as_deref()).await.map_err(CallError::Source)?;
+        request.source_cluster_id.clone_from(&source_topics.cluster_id);
         let exists = request.check(&context.cluster.image())?;
-        let mut proposal = Proposal { request, source, survey, blockers: Vec::new() };
+        let mut proposal = Proposal { request, source, source_topics, blockers: Vec::new() };
         // A repetition must succeed, whatever has happened to the topics since.
         if !exists {
             proposal.blockers = proposal.find_blockers(context).await.map_err(CallError::Source)?;
@@ -78,7 +81,7 @@ impl Proposal {
 
     async fn find_blockers(&self, context: &Context) -> Result<Vec<Problem>, Problem> {
         let spec = &self.request.spec;
-        let mut blockers = self.survey.problems.blockers();
+        let mut blockers = self.source_topics.problems.blockers();
         if spec.copies_acls && !context.config.at_startup().authorization.has_authorizer() {
             let message = "ACLs cannot be copied, because this cluster enforces none: set authorizer.class.name";
             blockers.push(Problem::new(ProblemKind::Other, message));

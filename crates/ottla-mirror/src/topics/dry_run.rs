@@ -17,7 +17,7 @@ use super::configs::{self, Described};
 use super::creation::{Proposal, is_ottla};
 use super::problems::TopicProblems;
 use super::settings::Configs;
-use super::survey::{SourceTopic, Survey};
+use super::source_topics::{SourceTopic, SourceTopics};
 use super::{acls, changes, schemas};
 use crate::context::Context;
 use crate::{groups, selection};
@@ -34,7 +34,7 @@ struct Extents {
 
 /// Says what [`create`](super::create) would copy, and what would not carry over.
 pub(crate) async fn plan(context: &Arc<Context>, name: String, spec: MirrorSpec) -> Result<Reply, CallError> {
-    let Proposal { request, source, survey, blockers } = Proposal::check(context, name, spec).await?;
+    let Proposal { request, source, source_topics, blockers } = Proposal::check(context, name, spec).await?;
     let mut plan = Plan {
         name: request.name,
         source: request.spec.source.clone(),
@@ -49,10 +49,10 @@ pub(crate) async fn plan(context: &Arc<Context>, name: String, spec: MirrorSpec)
         problems: Vec::new(),
     };
     let spec = &request.spec;
-    let names = BTreeSet::from_iter(survey.topics().map(|topic| topic.name.to_string()));
+    let names = BTreeSet::from_iter(source_topics.topics().map(|topic| topic.name.to_string()));
     let (topics, groups, acls, subjects) = tokio::join!(
         biased;
-        plan_topics(context, &source, spec, &survey, &mut plan),
+        plan_topics(context, &source, spec, &source_topics, &mut plan),
         groups::plan(&source, spec, &names),
         OptionFuture::from(spec.copies_acls.then(|| acls::read(context, &source, spec))),
         OptionFuture::from(spec.copies_schemas.then(|| schemas::subjects(&source))),
@@ -70,8 +70,8 @@ pub(crate) async fn plan(context: &Arc<Context>, name: String, spec: MirrorSpec)
         let caveat = tolerate(&mut plan, caveat.transpose());
         plan.caveats.extend(caveat);
     }
-    plan.caveats.extend(unmatched(spec, &survey, &plan));
-    if let Some(topic) = survey.audit_topic {
+    plan.caveats.extend(unmatched(spec, &source_topics, &plan));
+    if let Some(topic) = source_topics.audit_topic {
         let message = "a topic with the name of this cluster's audit topic is not copied";
         plan.caveats.push(Caveat { topics: vec![topic], ..Caveat::new(CaveatKind::Other, message) });
     }
@@ -80,9 +80,9 @@ pub(crate) async fn plan(context: &Arc<Context>, name: String, spec: MirrorSpec)
 }
 
 /// A caveat for each option that selects nothing.
-fn unmatched(spec: &MirrorSpec, survey: &Survey, plan: &Plan) -> Vec<Caveat> {
-    let blocked = survey.problems.iter().map(|(name, _)| name);
-    let topics = Vec::from_iter(survey.topics().map(|topic| topic.name.as_str()).chain(blocked));
+fn unmatched(spec: &MirrorSpec, source_topics: &SourceTopics, plan: &Plan) -> Vec<Caveat> {
+    let blocked = source_topics.problems.iter().map(|(name, _)| name);
+    let topics = Vec::from_iter(source_topics.topics().map(|topic| topic.name.as_str()).chain(blocked));
     let groups = Vec::from_iter(plan.consumer_groups.iter().chain(&plan.share_groups).map(String::as_str));
     let of_topics = selection::unmatched(&spec.topics, &topics)
         .into_iter()
@@ -98,17 +98,17 @@ async fn plan_topics(
     context: &Context,
     source: &Admin,
     spec: &MirrorSpec,
-    survey: &Survey,
+    source_topics: &SourceTopics,
     plan: &mut Plan,
 ) -> Result<(), Problem> {
     let mut problems = TopicProblems::default();
-    let asked = Vec::from_iter(survey.topics().map(|topic| (topic, Arc::default())));
+    let asked = Vec::from_iter(source_topics.topics().map(|topic| (topic, Arc::default())));
     let (described, extents, is_ottla, replicas) = tokio::join!(
         biased;
         configs::describe(context, spec, &asked, &mut problems),
-        Extents::read(source, survey),
+        Extents::read(source, source_topics),
         is_ottla(source),
-        replication_factor(context, spec, survey),
+        replication_factor(context, spec, source_topics),
     );
     let layers = context.config.layers();
     let facts = |described: Described<'_>| TopicFacts {
@@ -129,8 +129,12 @@ async fn plan_topics(
 }
 
 /// The number of replicas that the controller would give a new topic; `None` if there is none, or no response.
-async fn replication_factor(context: &Context, spec: &MirrorSpec, survey: &Survey) -> Option<Result<usize, Problem>> {
-    let topic = NewTopic { partitions: 1, ..changes::new_topic(spec, survey.new.first()?, Configs::new()) };
+async fn replication_factor(
+    context: &Context,
+    spec: &MirrorSpec,
+    source_topics: &SourceTopics,
+) -> Option<Result<usize, Problem>> {
+    let topic = NewTopic { partitions: 1, ..changes::new_topic(spec, source_topics.new.first()?, Configs::new()) };
     let request = CreateTopics { topics: vec![topic], validate_only: true };
     Some(match context.controller.decide(request, WAIT_MAX).await.ok()?.pop()? {
         Ok(topic) => Ok(usize::try_from(topic.replication_factor + topic.missing_replicas).ok()?),
@@ -144,10 +148,10 @@ fn tolerate<T>(plan: &mut Plan, outcome: Option<Result<T, Problem>>) -> Option<T
 }
 
 impl Extents {
-    async fn read(source: &Admin, survey: &Survey) -> Extents {
+    async fn read(source: &Admin, source_topics: &SourceTopics) -> Extents {
         let numbers = |topic: &SourceTopic| (topic.name.to_string(), Vec::from_iter(topic.leaders.keys().copied()));
-        let partitions = Partitions::from_iter(survey.topics().map(numbers));
-        let leaders = BTreeSet::from_iter(survey.topics().flat_map(|topic| topic.leaders.values().copied()));
+        let partitions = Partitions::from_iter(source_topics.topics().map(numbers));
+        let leaders = BTreeSet::from_iter(source_topics.topics().flat_map(|topic| topic.leaders.values().copied()));
         let sizes = Vec::from_iter(leaders.range(0..).map(|leader| sizes(source, *leader)));
         let (starts, ends, bytes) = tokio::join!(
             biased;

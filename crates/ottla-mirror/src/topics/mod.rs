@@ -1,7 +1,7 @@
 //! Makes a mirror's topics, their settings, and its ACLs and schemas follow the source. Each pass compares both
 //! clusters and remembers nothing, so any broker can make the next one, and two passes may overlap.
 //!
-//! - `survey.rs`: the selected topics of the source, and their counterparts here.
+//! - `source_topics.rs`: the selected topics of the source, and their counterparts here.
 //! - `configs.rs`: reads their settings. `settings.rs`: translates them.
 //! - `changes.rs`: creates, grows and configures topics. `problems.rs`: the topics for which that fails.
 //! - `acls.rs`, `schemas.rs`: the things that are copied on request.
@@ -16,7 +16,7 @@ mod dry_run;
 mod problems;
 mod schemas;
 mod settings;
-mod survey;
+mod source_topics;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,9 +32,9 @@ use ottla_net::timer;
 pub(crate) use self::creation::create;
 pub(crate) use self::dry_run::plan;
 pub(crate) use self::schemas::release_registry;
-use self::survey::Survey;
+use self::source_topics::SourceTopics;
 use crate::context::Context;
-use crate::notes::Subject;
+use crate::health::Subject;
 use crate::problem;
 
 /// The interval at which new topics and partitions are looked for.
@@ -60,7 +60,7 @@ pub(crate) async fn run(context: Arc<Context>, mirror_id: Uuid) {
             () = work(&context, mirror) => {}
         }
         for subject in [Subject::Topics, Subject::Settings, Subject::Acls, Subject::Schemas] {
-            context.notes.set(mirror_id, subject, Vec::new());
+            context.health.set_problems(mirror_id, subject, Vec::new());
         }
     }
 }
@@ -68,18 +68,19 @@ pub(crate) async fn run(context: Arc<Context>, mirror_id: Uuid) {
 /// Creates, grows and configures the topics of `mirror` now, and returns the problems of single topics. Errors: the
 /// source cannot be used.
 pub(crate) async fn sync(context: &Context, mirror: &Mirror) -> Result<Vec<Problem>, Problem> {
-    let survey = Survey::take(context, &mirror.spec, Some(mirror)).await?;
-    let mut problems = changes::extend(context, mirror, &survey).await?;
-    problems.extend(changes::configure(context, mirror, &survey).await?);
+    let source_topics = SourceTopics::fetch(context, &mirror.spec, Some(mirror)).await?;
+    let mut problems = changes::extend(context, mirror, &source_topics).await?;
+    problems.extend(changes::configure(context, mirror, &source_topics).await?);
     Ok(problems)
 }
 
 /// The topics of the source that `mirror` selects and has not created, each with the reason.
 pub(crate) async fn unmirrored(context: &Context, mirror: &Mirror) -> Result<BTreeMap<String, String>, Problem> {
-    let survey = Survey::take(context, &mirror.spec, Some(mirror)).await?;
-    let new = survey.new.iter().map(|topic| (topic.name.to_string(), "this cluster does not have it".to_owned()));
+    let source_topics = SourceTopics::fetch(context, &mirror.spec, Some(mirror)).await?;
+    let new =
+        source_topics.new.iter().map(|topic| (topic.name.to_string(), "this cluster does not have it".to_owned()));
     // A named topic that neither side has leaves nothing behind.
-    let blocked = survey.problems.iter().filter(|(_, cause)| cause.kind != ProblemKind::TopicMissing);
+    let blocked = source_topics.problems.iter().filter(|(_, cause)| cause.kind != ProblemKind::TopicMissing);
     Ok(new.chain(blocked.map(|(name, cause)| (name.to_owned(), cause.message.clone()))).collect())
 }
 
@@ -107,13 +108,15 @@ async fn work(context: &Context, mirror: Option<Arc<Mirror>>) {
 /// Each subject has its own loop, so that one that hangs or fails holds up no other.
 async fn follow(context: &Context, mirror_id: Uuid) {
     let topics = |mirror: Arc<Mirror>| async move {
-        let survey = Survey::take(context, &mirror.spec, Some(&mirror)).await?;
-        changes::extend(context, &mirror, &survey).await
+        let source_topics = SourceTopics::fetch(context, &mirror.spec, Some(&mirror)).await?;
+        changes::extend(context, &mirror, &source_topics).await
     };
     let settings = |mirror: Arc<Mirror>| async move {
         // The loop above reports a source that cannot be used.
-        let Ok(survey) = Survey::take(context, &mirror.spec, Some(&mirror)).await else { return Ok(Vec::new()) };
-        changes::configure(context, &mirror, &survey).await
+        let Ok(source_topics) = SourceTopics::fetch(context, &mirror.spec, Some(&mirror)).await else {
+            return Ok(Vec::new());
+        };
+        changes::configure(context, &mirror, &source_topics).await
     };
     let acls = |mirror: Arc<Mirror>| async move { acls::copy(context, &mirror).await };
     let schemas = |mirror: Arc<Mirror>| async move { schemas::copy(context, &mirror).await };
@@ -140,7 +143,7 @@ async fn repeat<F>(
         let Some(mirror) = context.cluster.image().mirror_by_id(mirror_id).cloned() else { return };
         let outcome = pass(mirror).await;
         let pause = if outcome.is_ok() { interval } else { DISCOVERY_INTERVAL };
-        context.notes.set(mirror_id, subject, flatten(outcome));
+        context.health.set_problems(mirror_id, subject, flatten(outcome));
         timer::sleep(pause).await;
     }
 }
@@ -152,7 +155,7 @@ async fn finish(context: &Context, mirror: &Mirror) {
     while wait_until(context, is_promoted).await {
         let problem = release_registry(context, mirror).await.err();
         let is_released = problem.is_none();
-        context.notes.set(mirror_id, Subject::Schemas, Vec::from_iter(problem));
+        context.health.set_problems(mirror_id, Subject::Schemas, Vec::from_iter(problem));
         if is_released && context.decide(AlterMirror { mirror_id, change: MirrorChange::Finish }).await.is_ok() {
             return;
         }
@@ -174,7 +177,7 @@ async fn wait_until(context: &Context, condition: impl Fn(&Image) -> bool) -> bo
 /// The source of `mirror`, once it has shown the cluster id that the mirror was created with.
 async fn checked_source(context: &Context, mirror: &Mirror) -> Result<Arc<Admin>, Problem> {
     let source = context.sources.admin(&mirror.spec.source)?;
-    problem::check_cluster_id(mirror, &survey::metadata(&source, Topics::None).await?)?;
+    problem::check_cluster_id(mirror, &source_topics::metadata(&source, Topics::None).await?)?;
     Ok(source)
 }
 

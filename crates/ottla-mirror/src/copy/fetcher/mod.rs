@@ -47,9 +47,9 @@ pub(super) struct Fetcher {
 
 impl FetcherId {
     /// The fetcher for a partition whose leader is `broker`. The partitions of a topic take turns.
-    pub(super) fn of(broker: Endpoint, (topic_id, index): PartitionId, connections: u16) -> FetcherId {
-        let first = u32::from(topic_id.0.0[15]);
-        FetcherId { broker, number: first.wrapping_add(index.0.cast_unsigned()) % u32::from(connections) }
+    pub(super) fn of(broker: Endpoint, id: PartitionId, connections: u16) -> FetcherId {
+        let first = u32::from(id.topic_id.0.0[15]);
+        FetcherId { broker, number: first.wrapping_add(id.partition.0.cast_unsigned()) % u32::from(connections) }
     }
 }
 

@@ -1,4 +1,4 @@
-//! [`Notes`]: the problems that this broker has with each mirror, other than those of single partitions.
+//! [`Health`]: the problems that this broker has with each mirror, other than those of single partitions.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -34,30 +34,30 @@ pub(crate) enum Subject {
 
 /// The problems by mirror and subject.
 #[derive(Debug)]
-pub(crate) struct Notes {
+pub(crate) struct Health {
     published: PublishedImage,
-    notes: Mutex<BTreeMap<(Uuid, Subject), Note>>,
+    subjects: Mutex<BTreeMap<(Uuid, Subject), SubjectHealth>>,
 }
 
 #[derive(Debug, Default)]
-struct Note {
+struct SubjectHealth {
     problems: Vec<Problem>,
     warned_at: BTreeMap<ProblemKind, Instant>,
     /// The number of groups in the last complete copy, and its time. Only [`Subject::Groups`] has it.
     groups: Option<(usize, Instant)>,
 }
 
-impl Notes {
-    pub(crate) fn new(published: PublishedImage) -> Notes {
-        Notes { published, notes: Mutex::default() }
+impl Health {
+    pub(crate) fn new(published: PublishedImage) -> Health {
+        Health { published, subjects: Mutex::default() }
     }
 
     /// Replaces the problems of a `subject`, and warns of new ones.
-    pub(crate) fn set(&self, mirror_id: Uuid, subject: Subject, problems: Vec<Problem>) {
+    pub(crate) fn set_problems(&self, mirror_id: Uuid, subject: Subject, problems: Vec<Problem>) {
         let problems = bounded(problems);
         // A source that is down holds up all subjects, and needs one warning.
         let known = if problems.is_empty() { Vec::new() } else { self.problems(mirror_id) };
-        let news = self.notes.lock().entry((mirror_id, subject)).or_default().replace(problems, timer::now());
+        let news = self.subjects.lock().entry((mirror_id, subject)).or_default().replace(problems, timer::now());
         let image = self.published.get();
         let Some(mirror) = image.mirror_by_id(mirror_id) else { return };
         for problem in news.iter().filter(|problem| !known.contains(problem)) {
@@ -70,17 +70,17 @@ impl Notes {
         }
     }
 
-    /// Notes that the offsets of `count` groups have just been copied.
+    /// Records that the offsets of `count` groups have just been copied.
     pub(crate) fn on_groups_copied(&self, mirror_id: Uuid, count: usize) {
-        self.notes.lock().entry((mirror_id, Subject::Groups)).or_default().groups = Some((count, timer::now()));
+        self.subjects.lock().entry((mirror_id, Subject::Groups)).or_default().groups = Some((count, timer::now()));
     }
 
     /// The problems of a mirror, sorted and each once.
     pub(crate) fn problems(&self, mirror_id: Uuid) -> Vec<Problem> {
-        let notes = self.notes.lock();
-        let of_mirror = notes.iter().filter(|((id, _), _)| *id == mirror_id);
-        let mut problems = Vec::from_iter(of_mirror.flat_map(|(_, note)| note.problems.iter().cloned()));
-        drop(notes);
+        let subjects = self.subjects.lock();
+        let of_mirror = subjects.iter().filter(|((id, _), _)| *id == mirror_id);
+        let mut problems = Vec::from_iter(of_mirror.flat_map(|(_, health)| health.problems.iter().cloned()));
+        drop(subjects);
         problems.sort();
         problems.dedup();
         problems
@@ -88,17 +88,17 @@ impl Notes {
 
     /// The last complete copy of a mirror's groups, if this broker has made it.
     pub(crate) fn groups(&self, mirror_id: Uuid) -> Option<GroupsStatus> {
-        let (count, at) = self.notes.lock().get(&(mirror_id, Subject::Groups))?.groups?;
+        let (count, at) = self.subjects.lock().get(&(mirror_id, Subject::Groups))?.groups?;
         Some(GroupsStatus { count, age_ms: timer::now().duration_since(at).as_millis() as u64 })
     }
 
     /// Forgets the subjects at which this broker no longer works.
     pub(crate) fn retain(&self, is_at_work: impl Fn(Uuid, Subject) -> bool) {
-        self.notes.lock().retain(|(mirror_id, subject), _| is_at_work(*mirror_id, *subject));
+        self.subjects.lock().retain(|(mirror_id, subject), _| is_at_work(*mirror_id, *subject));
     }
 }
 
-impl Note {
+impl SubjectHealth {
     /// Returns the problems to warn of: the first new one of each kind.
     fn replace(&mut self, problems: Vec<Problem>, now: Instant) -> Vec<Problem> {
         let mut news = Vec::new();
@@ -133,11 +133,11 @@ mod tests {
     fn a_problem_is_warned_of_when_it_is_new_and_at_most_once_a_minute() {
         let denied = |topic: &str| Problem::new(ProblemKind::AccessDenied, topic);
         let missing = Problem::new(ProblemKind::TopicMissing, "c");
-        let (mut note, start) = (Note::default(), timer::now());
-        assert_eq!(note.replace(vec![denied("a"), denied("b")], start), [denied("a")]);
-        assert_eq!(note.replace(vec![missing.clone()], start), std::slice::from_ref(&missing));
-        assert_eq!(note.replace(vec![denied("a"), missing.clone()], start), []);
-        assert_eq!(note.replace(vec![denied("b"), missing], start + WARNING_INTERVAL), [denied("b")]);
+        let (mut health, start) = (SubjectHealth::default(), timer::now());
+        assert_eq!(health.replace(vec![denied("a"), denied("b")], start), [denied("a")]);
+        assert_eq!(health.replace(vec![missing.clone()], start), std::slice::from_ref(&missing));
+        assert_eq!(health.replace(vec![denied("a"), missing.clone()], start), []);
+        assert_eq!(health.replace(vec![denied("b"), missing], start + WARNING_INTERVAL), [denied("b")]);
     }
 
     #[test]

@@ -15,20 +15,20 @@ use crate::problem;
 /// The time for each of the two steps of [`salvage`].
 const SALVAGE_MAX: Duration = Duration::from_secs(2);
 
-/// The result of [`settle`].
-pub(crate) struct Settlement {
+/// The result of [`sync_finally`].
+pub(crate) struct FinalSync {
     pub(crate) obstacles: Vec<Obstacle>,
     /// The groups whose offsets were not yet those of the source.
     pub(crate) changed: BTreeSet<String>,
 }
 
 /// Copies the groups in `topics`. Without obstacles and lag, each of them now has the offsets of the source.
-pub(crate) async fn settle(
+pub(crate) async fn sync_finally(
     context: &Context,
     mirror: &Mirror,
     topics: &BTreeSet<String>,
     ignores_active_groups: bool,
-) -> Result<Settlement, Problem> {
+) -> Result<FinalSync, Problem> {
     let mut round = Round::new(context, mirror, topics)?;
     round.requires_stable = !ignores_active_groups;
     let outcome = round.run().await?;
@@ -36,21 +36,21 @@ pub(crate) async fn settle(
     settings::copy(context, mirror, &outcome.share_groups).await?;
     let mut obstacles = Vec::from_iter(outcome.problems.into_iter().map(Obstacle::Problem));
     if ignores_active_groups {
-        return Ok(Settlement { obstacles, changed: BTreeSet::new() });
+        return Ok(FinalSync { obstacles, changed: BTreeSet::new() });
     }
     let active = members::active(&outcome.source, topics).await.map_err(|error| problem::of_client(&error))?;
     let active = active.into_iter().map(|(group, topic)| (group, GroupObstacle::Active { topic }));
     let behind = outcome.in_use.into_iter().filter_map(|(group, behind)| Some((group, behind?)));
     obstacles
         .extend(active.chain(behind).chain(outcome.orphaned).map(|(group, cause)| Obstacle::Group { group, cause }));
-    Ok(Settlement { obstacles, changed: outcome.changed })
+    Ok(FinalSync { obstacles, changed: outcome.changed })
 }
 
 /// Copies the groups in `topics` if the source responds at once, and then raises the offsets that are out of range.
 pub(crate) async fn salvage(context: &Context, mirror: &Mirror, topics: &BTreeSet<String>) {
     // A paused mirror leaves its source alone.
     if mirror.state == MirrorState::Mirroring {
-        let _ = timer::timeout(SALVAGE_MAX, settle(context, mirror, topics, true)).await;
+        let _ = timer::timeout(SALVAGE_MAX, sync_finally(context, mirror, topics, true)).await;
     }
     let _ = timer::timeout(SALVAGE_MAX, renewal::raise(context, mirror, topics)).await;
 }

@@ -1,4 +1,4 @@
-//! [`Board`]: what the fetchers have last heard of each partition. It outlasts a pause, so that a failover can say what
+//! [`ProgressTable`]: the last known progress of each partition. It outlasts a pause, so that a failover can say what
 //! may be missing.
 
 use std::collections::BTreeMap;
@@ -24,7 +24,7 @@ const TREND_PERIOD: Duration = Duration::from_secs(10);
 
 /// The observations of the mirrored partitions that this broker leads.
 #[derive(Debug, Default)]
-pub(crate) struct Board(Mutex<BTreeMap<PartitionId, Observations>>);
+pub(crate) struct ProgressTable(Mutex<BTreeMap<PartitionId, Observations>>);
 
 /// Those of one partition. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -48,16 +48,16 @@ struct Observed {
     problem: Option<Problem>,
 }
 
-impl Board {
+impl ProgressTable {
     pub(super) fn open(&self, id: PartitionId) -> Observations {
         self.0.lock().entry(id).or_default().clone()
     }
 
     /// Forgets the partitions that `broker_id` does not lead in `image`, or that are not mirrored any more.
     pub(super) fn prune(&self, image: &Image, broker_id: BrokerId) {
-        self.0.lock().retain(|(topic_id, index), _| {
-            let topic = image.topics.by_id(*topic_id).filter(|topic| topic.is_mirrored());
-            topic.and_then(|topic| topic.partition(*index)).is_some_and(|it| it.leader == Some(broker_id))
+        self.0.lock().retain(|id, _| {
+            let topic = image.topics.by_id(id.topic_id).filter(|topic| topic.is_mirrored());
+            topic.and_then(|topic| topic.partition(id.partition)).is_some_and(|it| it.leader == Some(broker_id))
         });
     }
 
@@ -67,9 +67,9 @@ impl Board {
     }
 
     /// The progress of `replica`; `None` unless this broker leads it. Unless it `is_copying`, its lag is unknown.
-    pub(crate) fn progress(&self, replica: &Partition, is_copying: bool, now: Timestamp) -> Option<Progress> {
+    pub(crate) fn of(&self, replica: &Partition, is_copying: bool, now: Timestamp) -> Option<Progress> {
         let leader_epoch = replica.leader_epoch().ok()?;
-        let id = (replica.topic_id(), replica.topic_partition().partition);
+        let id = PartitionId::of(replica);
         let observations = self.0.lock().get(&id).cloned().unwrap_or_default();
         let observed = observations.0.lock();
         let high_watermark = replica.high_watermark();

@@ -1,4 +1,4 @@
-//! [`Survey`]: the topics that a mirror selects in its source, sorted by what this cluster has of them.
+//! [`SourceTopics`]: the topics that a mirror selects in its source, sorted by what this cluster has of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,7 +27,7 @@ const CLUSTER_ID_BYTES_MAX: usize = 255;
 
 /// The selected topics at one moment.
 #[derive(Debug, Default)]
-pub(super) struct Survey {
+pub(super) struct SourceTopics {
     /// The id of the source.
     pub(super) cluster_id: String,
     /// The topics that this cluster lacks, by name.
@@ -56,9 +56,13 @@ pub(super) struct Scope {
     audit_topic: Option<String>,
 }
 
-impl Survey {
+impl SourceTopics {
     /// Asks the source of `spec`. `mirror` is `None` before it is created.
-    pub(super) async fn take(context: &Context, spec: &MirrorSpec, mirror: Option<&Mirror>) -> Result<Survey, Problem> {
+    pub(super) async fn fetch(
+        context: &Context,
+        spec: &MirrorSpec,
+        mirror: Option<&Mirror>,
+    ) -> Result<SourceTopics, Problem> {
         let source = context.sources.admin(&spec.source)?;
         let scope = Scope::new(context, spec)?;
         let named = Vec::from_iter(spec.topics.names.iter().map(String::as_str).filter(|it| scope.matcher.matches(it)));
@@ -72,8 +76,8 @@ impl Survey {
         if !unlisted.is_empty() {
             response.topics.extend(metadata(&source, Topics::Named(&unlisted)).await?.topics);
         }
-        let survey = Survey::of(&context.cluster.image(), mirror, &scope, &spec.topics, &response.topics);
-        Ok(Survey { cluster_id: cluster_id(&response)?, ..survey })
+        let source_topics = SourceTopics::of(&context.cluster.image(), mirror, &scope, &spec.topics, &response.topics);
+        Ok(SourceTopics { cluster_id: cluster_id(&response)?, ..source_topics })
     }
 
     fn of(
@@ -82,8 +86,8 @@ impl Survey {
         scope: &Scope,
         selection: &Selection,
         listed: &[MetadataResponseTopic],
-    ) -> Survey {
-        let mut survey = Survey::default();
+    ) -> SourceTopics {
+        let mut source_topics = SourceTopics::default();
         let named = BTreeSet::from_iter(selection.names.iter().map(String::as_str));
         let listed = BTreeMap::from_iter(listed.iter().filter_map(|it| Some((it.name.as_ref()?.as_str(), it))));
         for (name, topic) in listed {
@@ -91,20 +95,20 @@ impl Survey {
                 continue;
             }
             let added = match topic.is_internal || scope.is_reserved(name) {
-                false => survey.add(image, mirror, name, topic),
+                false => source_topics.add(image, mirror, name, topic),
                 true if named.contains(name) => Err(other("internal topics and the audit topic cannot be mirrored")),
                 true => {
                     if scope.audit_topic.as_deref() == Some(name) {
-                        survey.audit_topic = Some(name.to_owned());
+                        source_topics.audit_topic = Some(name.to_owned());
                     }
                     Ok(())
                 }
             };
             if let Err(cause) = added {
-                survey.problems.add(name, cause);
+                source_topics.problems.add(name, cause);
             }
         }
-        survey
+        source_topics
     }
 
     fn add(
@@ -235,8 +239,12 @@ mod tests {
         Some(MirroredTopic { mirror_id, source_topic_id: Some(SOURCE_TOPIC_ID), origin_id: None, keep_ms: None, state })
     }
 
-    /// The survey of a mirror that has promoted the topic `promoted`, in a cluster whose audit topic is `audit`.
-    fn survey(names: &[&str], local: &[(&str, Option<MirroredTopic>)], source: &[MetadataResponseTopic]) -> Survey {
+    /// The topics of a mirror that has promoted the topic `promoted`, in a cluster whose audit topic is `audit`.
+    fn source_topics(
+        names: &[&str],
+        local: &[(&str, Option<MirroredTopic>)],
+        source: &[MetadataResponseTopic],
+    ) -> SourceTopics {
         let level = FeatureLevelRecord { name: METADATA_FEATURE.to_owned(), level: METADATA_LEVELS.max };
         let mut records = vec![Record::FeatureLevel(level)];
         for (number, (name, copy)) in (2..).zip(local) {
@@ -254,25 +262,25 @@ mod tests {
             promoted: BTreeSet::from([TopicName::new("promoted").unwrap()]),
         };
         let scope = Scope { matcher: Matcher::new(&selection).unwrap(), audit_topic: Some("audit".to_owned()) };
-        Survey::of(&Image::empty().apply(&records, Offset(1)), Some(&mirror), &scope, &selection, source)
+        SourceTopics::of(&Image::empty().apply(&records, Offset(1)), Some(&mirror), &scope, &selection, source)
     }
 
-    fn names(survey: &Survey) -> Vec<&str> {
-        survey.topics().map(|topic| topic.name.as_str()).collect()
+    fn names(source_topics: &SourceTopics) -> Vec<&str> {
+        source_topics.topics().map(|topic| topic.name.as_str()).collect()
     }
 
-    fn kinds(survey: &Survey) -> Vec<ProblemKind> {
-        survey.problems.summary().iter().map(|problem| problem.kind).collect()
+    fn kinds(source_topics: &SourceTopics) -> Vec<ProblemKind> {
+        source_topics.problems.summary().iter().map(|problem| problem.kind).collect()
     }
 
     #[test]
     fn internal_and_promoted_topics_are_never_created() {
         let all = ["__schemas", "__queue_state", "__remote_log_metadata", "audit", "promoted", "__mine", "_schemas"];
         let source = [&all.map(listed)[..], &[listed("marked").with_is_internal(true)]].concat();
-        let of_all = survey(&[], &[], &source);
+        let of_all = source_topics(&[], &[], &source);
         assert_eq!((names(&of_all), kinds(&of_all)), (vec!["__mine", "_schemas"], vec![]));
         assert_eq!(of_all.audit_topic.as_deref(), Some("audit"));
-        let by_name = survey(&["audit", "promoted"], &[], &source);
+        let by_name = source_topics(&["audit", "promoted"], &[], &source);
         assert_eq!((names(&by_name), kinds(&by_name)), (vec![], vec![ProblemKind::Other]));
     }
 
@@ -282,24 +290,24 @@ mod tests {
         let stopping = copy(OURS, TopicState::Stopping(Ending::Promote));
         let local = [("same", mirroring), ("recreated", mirroring), ("stopping", stopping)];
         let recreated = listed("recreated").with_topic_id(wire::topic_id(TopicId(Uuid([8; 16]))));
-        let survey = survey(&[], &local, &[listed("same"), recreated, listed("stopping")]);
-        assert_eq!((names(&survey), survey.new.len(), kinds(&survey)), (vec!["same"], 0, vec![]));
+        let source_topics = source_topics(&[], &local, &[listed("same"), recreated, listed("stopping")]);
+        assert_eq!((names(&source_topics), source_topics.new.len(), kinds(&source_topics)), (vec!["same"], 0, vec![]));
     }
 
     #[test]
     fn a_name_that_is_taken_here_is_a_problem() {
         let local = [("plain", None), ("other", copy(Uuid([7; 16]), TopicState::Mirroring)), ("a_b", None)];
-        let survey = survey(&[], &local, &["plain", "other", "a.b", "free"].map(listed));
-        assert_eq!((names(&survey), kinds(&survey)), (vec!["free"], vec![ProblemKind::TopicExists; 2]));
-        assert!(survey.problems.summary()[1].message.starts_with("topics other, plain: "));
+        let source_topics = source_topics(&[], &local, &["plain", "other", "a.b", "free"].map(listed));
+        assert_eq!((names(&source_topics), kinds(&source_topics)), (vec!["free"], vec![ProblemKind::TopicExists; 2]));
+        assert!(source_topics.problems.summary()[1].message.starts_with("topics other, plain: "));
     }
 
     #[test]
     fn a_named_topic_that_is_missing_or_denied_is_a_problem() {
         let missing = listed("missing").with_error_code(ErrorCode::UnknownTopicOrPartition.code());
         let denied = listed("denied").with_error_code(ErrorCode::TopicAuthorizationFailed.code());
-        let survey = survey(&["missing", "denied"], &[], &[missing, denied, listed("unnamed")]);
-        assert_eq!(kinds(&survey), [ProblemKind::AccessDenied, ProblemKind::TopicMissing]);
-        assert!(names(&survey).is_empty());
+        let source_topics = source_topics(&["missing", "denied"], &[], &[missing, denied, listed("unnamed")]);
+        assert_eq!(kinds(&source_topics), [ProblemKind::AccessDenied, ProblemKind::TopicMissing]);
+        assert!(names(&source_topics).is_empty());
     }
 }

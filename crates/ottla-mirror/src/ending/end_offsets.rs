@@ -1,4 +1,4 @@
-//! [`Survey`]: the ends of mirrored topics on both sides, as their leaders tell them now.
+//! [`EndOffsets`]: the ends of mirrored topics on both sides, as their leaders tell them now.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,11 +19,11 @@ use crate::problem;
 
 /// The facts about some topics, by name.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Survey {
+pub(super) struct EndOffsets {
     pub(super) topics: BTreeMap<String, TopicFacts>,
 }
 
-/// A topic of a [`Survey`].
+/// A topic of [`EndOffsets`].
 #[derive(Clone, Debug)]
 pub(super) struct TopicFacts {
     /// [`MirroredTopic::source_topic_id`](ottla_metadata::MirroredTopic::source_topic_id).
@@ -40,7 +40,7 @@ pub(super) struct SourceTopic {
     pub(super) partition_count: usize,
 }
 
-/// A partition of a [`Survey`]. An offset is `None` if the leader has not told it.
+/// A partition of [`EndOffsets`]. An offset is `None` if the leader has not told it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PartitionFacts {
     pub(super) has_begun: bool,
@@ -61,10 +61,14 @@ struct Ends {
     agreements: ByPartition<Agreement>,
 }
 
-impl Survey {
-    /// Surveys those of `names` that are mirroring. This side is asked first, so it is ahead only if the source has lost
+impl EndOffsets {
+    /// Lists those of `names` that are mirroring. This side is asked first, so it is ahead only if the source has lost
     /// records.
-    pub(super) async fn take(context: &Context, mirror: &Mirror, names: BTreeSet<String>) -> Result<Survey, Problem> {
+    pub(super) async fn fetch(
+        context: &Context,
+        mirror: &Mirror,
+        names: BTreeSet<String>,
+    ) -> Result<EndOffsets, Problem> {
         let source = context.sources.admin(&mirror.spec.source)?;
         let client = source.client();
         let metadata = client.metadata(Topics::All).await.map_err(|error| problem::of_cluster(&error))?;
@@ -94,7 +98,7 @@ impl Survey {
             let source_topic_id = copy.topic.source_topic_id;
             (name.to_owned(), TopicFacts { source_topic_id, source: found.get(name).copied(), partitions })
         });
-        Ok(Survey { topics: facts.collect() })
+        Ok(EndOffsets { topics: facts.collect() })
     }
 }
 

@@ -1,4 +1,4 @@
-//! [`Census`]: the groups of a cluster, with their offsets in some topics.
+//! [`ListedGroups`]: the groups of a cluster, with their offsets in some topics.
 //!
 //! The broker that lists a group is its coordinator. That saves a FindCoordinator for each group, which would also
 //! create `__consumer_offsets` in a source that lacks it.
@@ -23,7 +23,7 @@ pub(super) const BATCH_MAX: usize = 250;
 
 /// The groups that a [`Query`] has found.
 #[derive(Debug, Default)]
-pub(super) struct Census {
+pub(super) struct ListedGroups {
     pub(super) groups: BTreeMap<String, Group>,
     /// The errors of the brokers whose groups are missing.
     pub(super) failures: Vec<Error>,
@@ -62,7 +62,7 @@ pub(super) enum Kind {
     Other,
 }
 
-/// The subject of a [`Census`].
+/// The subject of [`ListedGroups`].
 #[derive(Clone, Copy)]
 pub(super) struct Query<'a> {
     pub(super) groups: &'a Matcher,
@@ -71,18 +71,18 @@ pub(super) struct Query<'a> {
     pub(super) requires_stable: bool,
 }
 
-impl Census {
+impl ListedGroups {
     /// Asks all brokers in `metadata`, which `client` has just fetched.
-    pub(super) async fn take(client: &ClusterClient, metadata: &MetadataResponse, query: Query<'_>) -> Census {
+    pub(super) async fn fetch(client: &ClusterClient, metadata: &MetadataResponse, query: Query<'_>) -> ListedGroups {
         let brokers = Vec::from_iter(metadata.brokers.iter().map(|broker| groups_of(client, broker.node_id, query)));
-        let mut census = Census::default();
+        let mut listed = ListedGroups::default();
         for groups in join_all(brokers).await {
             match groups {
-                Ok(groups) => census.groups.extend(groups),
-                Err(error) => census.failures.push(error),
+                Ok(groups) => listed.groups.extend(groups),
+                Err(error) => listed.failures.push(error),
             }
         }
-        census
+        listed
     }
 }
 

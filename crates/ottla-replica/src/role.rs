@@ -178,6 +178,7 @@ impl Partition {
         if !self.is_deleted() {
             self.role.store(Arc::new(role));
         }
+        self.check_invariants(&state);
         drop(state);
         self.interrupt_waits();
     }

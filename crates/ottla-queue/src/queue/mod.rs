@@ -169,6 +169,27 @@ impl Queue {
         &self.totals
     }
 
+    /// Asserts, in debug builds and without a scan, that the parts of the queue agree. Its owner calls this after
+    /// every change.
+    ///
+    /// The head and the open records are not compared: they are stored apart, and a corrupt log may lose either.
+    pub fn check_invariants(&self) {
+        let Head { floor, cursors, obeys_headers, history_from } = self.head;
+        debug_assert!(floor <= cursors.offset, "the floor {floor} is at most the offset cursor {}", cursors.offset);
+        debug_assert!(obeys_headers || cursors.time == DueKey::MIN, "only delays move the time cursor");
+
+        debug_assert!(obeys_headers || !self.policy.obeys_headers, "delays apply if the policy has them");
+        debug_assert_eq!(history_from.is_some(), self.policy.keeps_history(), "the history follows the policy");
+        debug_assert_eq!(self.order.is_some(), self.policy.orders_by_key, "the order follows the policy");
+
+        let counts = self.counts();
+        debug_assert!(self.order.is_some() || counts.blocked == 0, "only an order blocks records");
+        debug_assert_eq!(counts.total() > 0, self.open.first().is_some(), "open records are counted");
+        debug_assert_eq!(counts.ready > 0, self.first_ready().is_some(), "a fetch finds the ready records");
+        debug_assert_eq!(counts.dlq_pending > 0, self.dlq_pending().next().is_some(), "dead letters are found");
+        debug_assert!(counts.paused == 0 || self.open.next_deadline().is_some(), "each backoff ends");
+    }
+
     /// The open records among `offsets`, ascending.
     pub fn open_records(&self, offsets: Range<Offset>, now: Now) -> impl Iterator<Item = OpenRecord> {
         self.open.within(offsets).flat_map(move |(offsets, condition)| {

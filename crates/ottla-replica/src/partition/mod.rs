@@ -10,6 +10,7 @@
 //! The log and the role change only under the lock, which is never held across an await. Changes are published in an order that readers can
 //! rely on: the log end before the high watermark, and the high watermark before the tasks that wait for it wake up.
 
+mod invariants;
 mod state;
 
 use std::fmt;
@@ -509,6 +510,7 @@ impl Partition {
         self.last_stable_offset.store(last_stable_offset.0, Ordering::Release);
         self.oldest_transaction_ms
             .store(log.oldest_transaction_timestamp().map_or(i64::MAX, |it| it.0), Ordering::Relaxed);
+        self.check_invariants(&state);
         let watch = self.high_watermark.load();
         drop(state);
         if self.is_log_start_unsaved() {

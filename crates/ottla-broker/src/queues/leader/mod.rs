@@ -325,6 +325,7 @@ impl LeaderQueues {
 
     /// Must follow every change of a queue or of its wait list.
     fn on_changed(&self, queue: &Queue, waiters: Option<&WaitList>, alarm: &mut Alarm, now: Now) {
+        queue.check_invariants();
         self.wake_waiters(queue, waiters, now);
         let before = *alarm;
         alarm.include(queue, waiters, now);

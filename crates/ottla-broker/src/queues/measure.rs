@@ -1,6 +1,24 @@
 //! Measures the status of one queue, from its open records, the log and the due index.
+//!
+//! A queue has only its open records in memory. Its offset cursor skips delayed records, and its time cursor comes back
+//! to them when they are due. Until then they are *pending*, and only the due index can count them:
+//!
+//! ```text
+//!   due time
+//!      ▲
+//!      │          │     skipped     │     unread     │  not due  ┐
+//!      ├ now ─────┼─────────────────┼────────────────┤           ├ pending
+//!      │          │     skipped     │     unread     │  due      ┘
+//!      ├ time ────┼─────────────────┼────────────────┤
+//!      │ cursor   │ open, finished  │ as if no delay │
+//!      └──────────┴─────────────────┴────────────────┴──► offset
+//!            delayed_from     offset cursor    high watermark
+//!
+//!   delayed = not due
+//!   waiting = open records that wait + offsets from the offset cursor on + skipped - not due
+//! ```
 
-use ottla_base::{Delayed, DueKey, Offset, Timestamp};
+use ottla_base::{DueKey, Lookahead, Offset, Timestamp};
 use ottla_protocol::queue::QueueStatus;
 use ottla_queue::{Corrections, Cursors, Queue};
 use ottla_replica::Partition;
@@ -36,18 +54,26 @@ struct Snapshot {
 /// those that the log loses, so a loss shows as a difference between two counts.
 #[derive(Clone, Copy)]
 pub(super) struct SkippedCount {
-    /// Their number, less [`ottla_queue::Queue::skipped_balance`].
-    beyond_balance: i64,
-    floor: Offset,
+    /// Their number, less the queue's own changes to it since its load ([`Queue::skipped_balance`]). This stays the
+    /// same while the cursors move, and falls if the log loses some.
+    baseline: i64,
+    delayed_from: Offset,
     pub(super) rewinds: Rewinds,
     pub(super) log_start_offset: Offset,
 }
 
 impl SkippedCount {
+    /// The skipped records that were deleted between the two counts.
     pub(super) fn lost_since(self, earlier: SkippedCount) -> u64 {
-        let is_comparable = (self.floor, self.rewinds) == (earlier.floor, earlier.rewinds);
-        let missing = u64::try_from(earlier.beyond_balance - self.beyond_balance).unwrap_or(0);
-        if is_comparable && self.log_start_offset > earlier.log_start_offset { missing } else { 0 }
+        // After a purge or a reset the counts are of different records.
+        if self.delayed_from != earlier.delayed_from || self.rewinds != earlier.rewinds {
+            return 0;
+        }
+        if self.log_start_offset <= earlier.log_start_offset {
+            return 0;
+        }
+
+        u64::try_from(earlier.baseline - self.baseline).unwrap_or(0)
     }
 }
 
@@ -57,16 +83,19 @@ pub(super) fn follow_log_start(leader: &LeaderQueues, group_id: &str) {
     if leader.partition.is_mirrored() {
         return skip_deleted(leader, group_id, log_start_offset);
     }
-    if let Some(records @ 1..) = leader.with_queue(group_id, |queue, _| queue.on_log_start(log_start_offset)) {
-        report_loss(leader, group_id, records, log_start_offset);
+
+    let lost = leader.with_queue(group_id, |queue, _| queue.on_log_start(log_start_offset)).unwrap_or(0);
+    if lost > 0 {
+        report_loss(leader, group_id, lost, log_start_offset);
     }
 }
 
 /// Moves a mirrored queue up to the log start. That is no loss: its copied position lags behind the source's.
 fn skip_deleted(leader: &LeaderQueues, group_id: &str, log_start_offset: Offset) {
     leader.with_queues(|queues, now| {
-        let behind = queues.get_mut(group_id).filter(|queue| queue.start_offset() < log_start_offset);
-        if let Some(policy) = behind.map(|queue| *queue.policy()) {
+        let Some(queue) = queues.get_mut(group_id) else { return };
+        if queue.start_offset() < log_start_offset {
+            let policy = *queue.policy();
             queues.reset(group_id, log_start_offset, policy, now);
         }
     });
@@ -89,19 +118,28 @@ pub(super) fn measure(leader: &LeaderQueues, group_id: &str) -> Result<Option<Me
     let rewinds = leader.rewinds();
     let log_start_offset = partition.log().log_start_offset();
     follow_log_start(leader, group_id);
+
     let now = leader.now().wall;
     let Some(mut queue) = leader.with_queue(group_id, |queue, _| snapshot(leader, queue, now)) else { return Ok(None) };
+
     let mut skipped = None;
-    if let Some(floor) = queue.delayed_from
-        && let Some(count) = count_delayed(partition, &mut queue.status, queue.cursors, floor, now)?
-        && leader.rewinds() == rewinds
-        && partition.log().log_start_offset() == log_start_offset
-    {
-        let beyond_balance = count.cast_signed() - queue.skipped_balance;
-        skipped = Some(SkippedCount { beyond_balance, floor, rewinds, log_start_offset });
+    if let Some(delayed_from) = queue.delayed_from {
+        let count = count_delayed(partition, &mut queue.status, queue.cursors, delayed_from, now)?;
+
+        // The count fits the snapshot only if no reset and no deletion has come between them.
+        if let Some(count) = count
+            && leader.rewinds() == rewinds
+            && partition.log().log_start_offset() == log_start_offset
+        {
+            let baseline = count.cast_signed() - queue.skipped_balance;
+            skipped = Some(SkippedCount { baseline, delayed_from, rewinds, log_start_offset });
+        }
     }
+
+    // Neither the log nor the due index knows which jobs were cancelled or promoted.
     queue.status.waiting = queue.status.waiting.saturating_add_signed(queue.corrections.waiting);
     queue.status.delayed = queue.status.delayed.saturating_add_signed(queue.corrections.delayed);
+
     queue.status.oldest_waiting = oldest_waiting(partition, &queue, now)?;
     Ok(Some(Measurement { status: queue.status, skipped, tracked_jobs: queue.tracked_jobs }))
 }
@@ -109,6 +147,7 @@ pub(super) fn measure(leader: &LeaderQueues, group_id: &str) -> Result<Option<Me
 fn snapshot(leader: &LeaderQueues, queue: &Queue, now: Timestamp) -> Snapshot {
     let counts = queue.counts();
     let unread = leader.partition.visible_end(isolation_of(queue.policy())) - queue.cursors().offset;
+
     Snapshot {
         status: QueueStatus {
             start_offset: queue.start_offset(),
@@ -131,20 +170,21 @@ fn snapshot(leader: &LeaderQueues, queue: &Queue, now: Timestamp) -> Snapshot {
     }
 }
 
-/// The earliest time among the first open record that waits, the first unread record without a delay, and the first due record.
+/// The earliest time among the first open record that waits, the first unread record without a delay, and the first
+/// due record.
 fn oldest_waiting(partition: &Partition, queue: &Snapshot, now: Timestamp) -> Result<Option<Timestamp>, Failure> {
     let mut first_unread = queue.cursors.offset;
     let mut first_due = None;
-    if let Some(floor) = queue.delayed_from {
+    if let Some(delayed_from) = queue.delayed_from {
         let ahead = partition.look_ahead(first_unread, SEARCHED_MARKS_MAX, queue.cursors.time, 1)?;
-        let marked = (0..).zip(&ahead.marks).take_while(|(n, (offset, _))| *offset == first_unread + *n).count();
-        let unmarked = first_unread + marked as i64;
-        first_unread = if unmarked < ahead.marks_end { unmarked } else { Offset::MAX };
-        first_due = ahead.due.first().filter(|key| key.at <= now && key.offset >= floor).map(|key| key.at);
+        first_unread = first_unmarked(&ahead, first_unread);
+        first_due = ahead.due.first().filter(|key| key.at <= now && key.offset >= delayed_from).map(|key| key.at);
     }
+
     if queue.status.waiting == 0 {
         return Ok(None);
     }
+
     let log = partition.log();
     let mut times = Vec::from_iter(first_due);
     for offset in queue.first_waiting.into_iter().chain([first_unread]) {
@@ -152,7 +192,20 @@ fn oldest_waiting(partition: &Partition, queue: &Snapshot, now: Timestamp) -> Re
         let record = if queue.is_read_committed { log.locate_committed(offsets)? } else { log.locate(offsets)? };
         times.extend(record.map(|record| record.timestamp));
     }
+
     Ok(times.into_iter().filter(|time| *time != Timestamp::NONE).min())
+}
+
+/// The first record from `offset` on that has no mark; [`Offset::MAX`] if `ahead` shows none.
+fn first_unmarked(ahead: &Lookahead, mut offset: Offset) -> Offset {
+    for (marked, _) in &ahead.marks {
+        if *marked != offset {
+            break;
+        }
+        offset = *marked + 1;
+    }
+
+    if offset < ahead.marks_end { offset } else { Offset::MAX }
 }
 
 /// Corrects `status`, which so far counts neither the records that the offset cursor has skipped nor those that it will
@@ -161,21 +214,30 @@ fn count_delayed(
     partition: &Partition,
     status: &mut QueueStatus,
     cursors: Cursors,
-    floor: Offset,
+    delayed_from: Offset,
     now: Timestamp,
 ) -> Result<Option<u64>, Failure> {
+    // A new leader's high watermark, and so its index, may end before records that the queue has skipped.
     let has_all_skipped = partition.high_watermark() >= cursors.offset;
-    let unpassed = partition.delayed_after(cursors.time, floor)?.filter(|_| has_all_skipped);
+    let pending = partition.delayed_after(cursors.time, delayed_from)?;
     let unread = partition.delayed_after(cursors.time, cursors.offset)?;
-    let not_due = partition.delayed_after(cursors.time.max(DueKey::last_due_at(now)), floor)?;
-    let (Some(Delayed { count, first_offset }), Some(unread), Some(not_due)) = (unpassed, unread, not_due) else {
-        // The index is being rebuilt, or this leader is new. So any record from the floor on may be unfinished.
-        status.start_offset = status.start_offset.min(floor.max(partition.log().log_start_offset()));
+    let not_due = partition.delayed_after(cursors.time.max(DueKey::last_due_at(now)), delayed_from)?;
+
+    let (true, Some(pending), Some(unread), Some(not_due)) = (has_all_skipped, pending, unread, not_due) else {
+        // The index is incomplete or being rebuilt, so any record from `delayed_from` on may be unfinished.
+        status.start_offset = status.start_offset.min(delayed_from.max(partition.log().log_start_offset()));
         return Ok(None);
     };
-    status.start_offset = status.start_offset.min(first_offset.unwrap_or(Offset::MAX));
-    status.waiting = (status.waiting + count).saturating_sub(unread.count + not_due.count);
+
+    if let Some(first_pending) = pending.first_offset {
+        status.start_offset = status.start_offset.min(first_pending);
+    }
+    status.waiting = (status.waiting + pending.count).saturating_sub(unread.count + not_due.count);
     status.delayed = not_due.count;
-    // Records that were appended between the two queries are only in the second.
-    Ok(count.checked_sub(unread.count).filter(|_| partition.high_watermark() == status.end_offset))
+
+    // Records that were appended between the queries may be in `unread` and not in `pending`.
+    if partition.high_watermark() != status.end_offset {
+        return Ok(None);
+    }
+    Ok(pending.count.checked_sub(unread.count))
 }

@@ -54,16 +54,18 @@ type SkippedCounts = BTreeMap<Arc<str>, SkippedCount>;
 
 type Statuses = Vec<(Arc<str>, QueueStatus)>;
 
-/// The records for which the queues of a partition take memory.
+/// The measurements of all queues of a partition.
 #[derive(Default)]
-struct Tracked {
-    unordered: u64,
-    ordered: u64,
+struct Measurements {
+    statuses: Statuses,
+    /// The records for which queues take memory, without and with an order by key.
+    unordered_records: u64,
+    ordered_records: u64,
 }
 
 /// The result of measuring all queues once.
 struct Refresh {
-    measured: Result<(Statuses, Tracked), Failure>,
+    measured: Result<Measurements, Failure>,
     skipped: SkippedCounts,
     elapsed: Duration,
 }
@@ -76,9 +78,11 @@ pub(super) async fn publish_statuses(host: &Arc<Queues>, leader: &Arc<LeaderQueu
     let mut skipped = SkippedCounts::new();
     // The inputs for which the published statuses stay correct.
     let mut valid_for = None;
+
     loop {
         let rewinds = leader.rewinds();
         leader.write().request();
+
         let inputs = Inputs {
             log_start_offset: leader.partition.log().log_start_offset(),
             high_watermark: leader.partition.high_watermark(),
@@ -89,18 +93,21 @@ pub(super) async fn publish_statuses(host: &Arc<Queues>, leader: &Arc<LeaderQueu
             timer::sleep(PAUSE_MIN).await;
             continue;
         }
+
         let refresh = host.offload(Lane::ColdRead, leader, move |host, leader| refresh(host, leader, skipped)).await;
         skipped = refresh.skipped;
+
         // Retention must not delete a record that a failover would bring back.
-        if let Ok((statuses, tracked)) = refresh.measured
+        if let Ok(measured) = refresh.measured
             && leader.write().confirmed(timer::now() + wait_max(host)).await.is_ok()
         {
-            valid_for = (!changes_with_time(leader, &statuses)).then_some(inputs);
-            open_records.set(tracked.unordered);
-            ordered_records.set(tracked.ordered);
-            queue_count.set(statuses.len() as u64);
-            leader.publish(statuses, rewinds);
+            valid_for = if changes_with_time(leader, &measured.statuses) { None } else { Some(inputs) };
+            open_records.set(measured.unordered_records);
+            ordered_records.set(measured.ordered_records);
+            queue_count.set(measured.statuses.len() as u64);
+            leader.publish(measured.statuses, rewinds);
         }
+
         timer::sleep((refresh.elapsed * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX)).await;
     }
 }
@@ -118,29 +125,34 @@ fn refresh(host: &Queues, leader: &LeaderQueues, mut skipped: SkippedCounts) -> 
 }
 
 /// Gives all queues their current settings, measures them, and reports delayed records that the log has lost.
-fn measure_all(
-    host: &Queues,
-    leader: &LeaderQueues,
-    counts: &mut SkippedCounts,
-) -> Result<(Statuses, Tracked), Failure> {
+fn measure_all(host: &Queues, leader: &LeaderQueues, counts: &mut SkippedCounts) -> Result<Measurements, Failure> {
     let groups = leader.with_queues(|queues, _| queues.iter_mut().map(|(id, _)| id.clone()).collect::<Vec<_>>());
-    let mut statuses = Vec::new();
-    let mut tracked = Tracked::default();
+
+    let mut measured = Measurements::default();
     for group_id in groups.unwrap_or_default() {
         let policy = policy_of(host, &settings_of(host, &group_id), &leader.partition);
         leader.with_queue(&group_id, |queue, _| queue.set_policy(policy));
         let Some(Measurement { mut status, skipped, tracked_jobs }) = measure(leader, &group_id)? else { continue };
+
         if let Some(count) = skipped
             && let Some(earlier) = counts.insert(group_id.clone(), count)
-            && let lost @ 1.. = count.lost_since(earlier)
         {
-            leader.with_queue(&group_id, |queue, _| queue.on_skipped_lost(lost));
-            status.totals.lost += lost;
-            report_loss(leader, &group_id, lost, count.log_start_offset);
+            let lost = count.lost_since(earlier);
+            if lost > 0 {
+                leader.with_queue(&group_id, |queue, _| queue.on_skipped_lost(lost));
+                status.totals.lost += lost;
+                report_loss(leader, &group_id, lost, count.log_start_offset);
+            }
         }
-        statuses.push((group_id, status));
-        *if policy.orders_by_key { &mut tracked.ordered } else { &mut tracked.unordered } += tracked_jobs;
+
+        measured.statuses.push((group_id, status));
+        if policy.orders_by_key {
+            measured.ordered_records += tracked_jobs;
+        } else {
+            measured.unordered_records += tracked_jobs;
+        }
     }
+
     counts.retain(|_, count| count.rewinds == leader.rewinds());
-    Ok((statuses, tracked))
+    Ok(measured)
 }

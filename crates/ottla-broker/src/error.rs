@@ -290,13 +290,6 @@ impl From<ottla_metadata::Error> for Failure {
     }
 }
 
-/// For a producer. All retry after this code, without asking for metadata, and know that nothing was appended.
-impl From<crate::registry::Unavailable> for Failure {
-    fn from(cause: crate::registry::Unavailable) -> Failure {
-        Failure::new(ErrorCode::NotEnoughReplicas, cause)
-    }
-}
-
 impl From<ValidationError> for Failure {
     fn from(error: ValidationError) -> Failure {
         let code = match &error {

@@ -7,9 +7,9 @@
 //! - `authorization.rs`: [`Authorization`], the rights of a request. `audit/`: the audit log and its topic.
 //! - `controller_channel.rs`: [`ControllerChannel`], for requests to the active controller. `topics/`: creates topics.
 //! - `configs/`: [`BrokerConfig`], and the altering of configs and of the levels of [`Loggers`].
-//! - `coordinators/`: [`Coordinators`], which hosts the shards of groups, transactions and queue state.
+//! - `coordinators/`: hosts shards of any kind. `node_coordinators.rs`: [`Coordinators`], all those of this node.
 //! - `state_store/`: the leased state of queues and streams. `internal_append.rs`: appends the broker's own records.
-//! - `error.rs`: maps every cause to one of Kafka's error codes. `wire.rs`: converts the names and ids in messages.
+//! - `error.rs`: maps lower crates' errors to Kafka's codes. `wire.rs`: converts the names and ids in messages.
 //!
 //! The services:
 //!
@@ -43,6 +43,7 @@ mod internal_append;
 mod log_dirs;
 mod metrics;
 mod mirror_hook;
+mod node_coordinators;
 pub mod partitions;
 pub mod queues;
 pub mod quotas;
@@ -64,7 +65,7 @@ pub use cluster::lost_leaders::LostLeaders;
 pub use cluster::{ClusterView, PublishedImage};
 pub use configs::{BrokerConfig, Loggers, dynamic_configs};
 pub use controller_channel::ControllerChannel;
-pub use coordinators::{CoordinatorSeams, Coordinators};
+pub use coordinators::CoordinatorSeams;
 pub use forwarding::Forwarder;
 pub use groups::tend_queues;
 pub use log_dirs::LogDirs;
@@ -74,6 +75,7 @@ pub use metrics::RequestMetrics;
 pub use metrics::request_errors::RequestErrors;
 pub use metrics::request_times::RequestTimes;
 pub use mirror_hook::{MirrorHook, MirrorService};
+pub use node_coordinators::Coordinators;
 pub use partitions::Partitions;
 pub use queues::{Queues, load_job_queues};
 pub use quotas::{QuotaMetrics, Quotas, admit_login};

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use ottla_base::{PartitionIndex, TopicId, TopicPartition};
 use ottla_protocol::ErrorCode;
+use ottla_records::Header;
 use ottla_replica::{AppendResult, Partition, Replicas};
+use ottla_storage::AbortedTxn;
 
 use crate::error::Failure;
 use crate::{ClusterView, Unserved};
@@ -81,4 +83,13 @@ pub async fn acknowledged(partition: &Partition, appended: &AppendResult) -> Res
         }
         wait.await;
     }
+}
+
+/// Returns true if the batch is empty or aborted. `aborted` is empty for `read_uncommitted`.
+pub(crate) fn is_void(header: &Header, aborted: &[AbortedTxn]) -> bool {
+    let has_batch = |txn: &AbortedTxn| {
+        txn.producer_id == header.producer_id && (txn.first_offset..=txn.last_offset).contains(&header.base_offset)
+    };
+    let is_transactional_data = header.attributes.is_transactional() && !header.attributes.is_control();
+    header.record_count == 0 || (is_transactional_data && aborted.iter().any(has_batch))
 }

@@ -41,7 +41,7 @@ pub struct Leadership {
     /// The epoch in which this node leads it.
     pub leader_epoch: LeaderEpoch,
     /// The longest time that a reply waits for the high watermark (`offsets.commit.timeout.ms`).
-    pub(super) acknowledgement_timeout: Duration,
+    pub(crate) acknowledgement_timeout: Duration,
 }
 
 impl Leadership {

@@ -20,7 +20,7 @@ pub struct Shards<C: Coordinator> {
 }
 
 impl<C: Coordinator> Shards<C> {
-    pub(super) fn new(shared: C::Shared) -> Shards<C> {
+    pub(crate) fn new(shared: C::Shared) -> Shards<C> {
         Shards { shared: Arc::new(shared), by_partition: RwLock::default() }
     }
 
@@ -56,13 +56,13 @@ impl<C: Coordinator> Shards<C> {
     }
 
     /// Ends all shards.
-    pub(super) fn resign(&self) {
+    pub(crate) fn resign(&self) {
         let shards = std::mem::take(&mut *self.by_partition.write());
         shards.values().for_each(|shard| shard.resign());
     }
 
     /// Tells all shards that `partitions` are deleted.
-    pub(super) fn forget(&self, partitions: &[DeletedPartition]) {
+    pub(crate) fn forget(&self, partitions: &[DeletedPartition]) {
         self.all().iter().for_each(|shard| shard.forget_partitions(partitions));
     }
 

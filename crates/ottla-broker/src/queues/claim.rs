@@ -14,7 +14,7 @@ use ottla_base::{Instant, Now, Offset, RetryOverride, Timestamp};
 use ottla_coordinator::PartitionId;
 use ottla_protocol::ErrorCode;
 use ottla_queue::{Acquired, Cursors, Policy, Queue, Suspicion, Ticket, Want};
-use ottla_records::{Batch, DecodedBatch, Header, batches, retry_overrides};
+use ottla_records::{Batch, DecodedBatch, batches, retry_overrides};
 use ottla_replica::OffsetLookup;
 use ottla_settings::OffsetReset;
 use ottla_storage::AbortedTxn;
@@ -26,6 +26,7 @@ use super::leader::{LeaderQueues, isolation_of};
 use super::measure::follow_log_start;
 use super::read_ahead::{ReadAhead, is_light};
 use crate::error::Failure;
+use crate::partitions::is_void;
 
 /// The age of a grant from which the stored lock is corrected at the delivery.
 const GRANT_AGE_MAX: Duration = Duration::from_secs(1);
@@ -374,15 +375,6 @@ impl Drop for Claim {
             self.leader.write().request();
         }
     }
-}
-
-/// Returns true if the batch is empty or aborted. `aborted` is empty for `read_uncommitted`.
-pub(crate) fn is_void(header: &Header, aborted: &[AbortedTxn]) -> bool {
-    let has_batch = |txn: &AbortedTxn| {
-        txn.producer_id == header.producer_id && (txn.first_offset..=txn.last_offset).contains(&header.base_offset)
-    };
-    let is_transactional_data = header.attributes.is_transactional() && !header.attributes.is_control();
-    header.record_count == 0 || (is_transactional_data && aborted.iter().any(has_batch))
 }
 
 /// Joins adjacent ranges with the same delivery count.

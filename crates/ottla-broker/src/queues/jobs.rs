@@ -11,11 +11,11 @@ use ottla_queue::{NoRoom, Queue};
 use ottla_records::batches;
 use ottla_replica::{Isolation, Partition};
 
-use super::claim::is_void;
 use super::commands::{end_offset, has_record, mark_of};
 use super::leader::{LeaderQueues, isolation_of};
 use super::measure::follow_log_start;
 use crate::error::Failure;
+use crate::partitions::is_void;
 
 /// The entries of the due index that a list looks at besides those that it returns.
 const PASSED_ENTRIES_MAX: usize = 4096;

@@ -8,9 +8,9 @@ use ottla_queue::KeyHash;
 use ottla_records::batches;
 use ottla_replica::{Isolation, Partition};
 
-use super::claim::is_void;
 use super::leader::{LeaderQueues, isolation_of};
 use crate::error::Failure;
+use crate::partitions::is_void;
 
 /// The size of one read, and the most reads of one claim. A new leader may have the keys of all open records to read.
 const READ_BYTES_MAX: usize = 1 << 20;

@@ -34,7 +34,7 @@ use std::time::Duration;
 
 use ottla_base::{Clock, Lane, TopicPartition, Workers};
 use ottla_coordinator::PartitionId;
-use ottla_metadata::{AclOperation, Image, QUEUE_FEATURE, SHARE_FEATURE};
+use ottla_metadata::{AclOperation, Image, QUEUE_FEATURE};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::{QueueCommand, QueueStatus};
@@ -46,7 +46,6 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
 pub use acknowledge::{Acknowledged, PartitionAcks, acknowledge};
-pub(crate) use claim::is_void;
 pub(crate) use commands::run_commands;
 pub use commands::serve_commands;
 pub use dead_letters::serve_dead_letters;
@@ -61,7 +60,7 @@ use crate::cluster::inter_broker::InterBroker;
 use crate::cluster::links::Links;
 use crate::error::Failure;
 use crate::internal_append::InternalAppender;
-use crate::state_store::StateStore;
+use crate::state_store::{StateStore, check_enabled};
 use crate::{Authorization, BrokerConfig, BrokerParts, ClusterView, Partitions};
 
 /// The longest id of a group with queues, in bytes. Each key in `__queue_state` repeats it.
@@ -196,14 +195,6 @@ pub fn settings_of(host: &Queues, group_id: &str) -> ShareGroupSettings {
 /// gets half of that.
 pub fn wait_max(host: &Queues) -> Duration {
     host.config.at_startup().share_groups.share_coordinator_write_timeout * 2
-}
-
-/// Checks that all nodes of the cluster know `__queue_state`.
-pub(crate) fn check_enabled(image: &Image) -> Result<(), Failure> {
-    if image.feature_level(SHARE_FEATURE) > 0 {
-        return Ok(());
-    }
-    Err(Failure::new(ErrorCode::UnsupportedVersion, "share groups are disabled until `ottla cluster upgrade` is run"))
 }
 
 /// Checks that `rights` allow `operation` on the topic of a partition. Errors: also UNKNOWN_TOPIC_ID.

@@ -41,6 +41,7 @@ use self::cache::{Cache, Wanted};
 use self::messages::{Request, Response, encode};
 use self::route::Route;
 use crate::cluster::inter_broker::InterBroker;
+use crate::error::Failure;
 use crate::topics::creation::TopicCreator;
 use crate::{Authorization, BrokerParts, ClusterView};
 
@@ -161,6 +162,13 @@ impl Known {
     /// Returns true if [`Known::schema`] returns at once.
     pub fn is_parsed(&self) -> bool {
         self.parsed.get().is_some()
+    }
+}
+
+/// For a producer. All retry after this code, without asking for metadata, and know that nothing was appended.
+impl From<Unavailable> for Failure {
+    fn from(cause: Unavailable) -> Failure {
+        Failure::new(ErrorCode::NotEnoughReplicas, cause)
     }
 }
 

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_base::{Clock, Instant, LeaderEpoch, Now, Offset};
 use ottla_coordinator::{DeletedPartition, LoadError, LoadReport, QueueStateShard};
-use ottla_metadata::Image;
+use ottla_metadata::{Image, SHARE_FEATURE};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use prost::Message;
@@ -41,6 +41,14 @@ pub struct StateStore {
 
 /// A loaded shard of `__queue_state`.
 pub(crate) struct QueueStore(pub(crate) QueueStateShard<ReplicaWriter>);
+
+/// Checks that all nodes of the cluster know `__queue_state`.
+pub(crate) fn check_enabled(image: &Image) -> Result<(), Failure> {
+    if image.feature_level(SHARE_FEATURE) > 0 {
+        return Ok(());
+    }
+    Err(Failure::new(ErrorCode::UnsupportedVersion, "share groups are disabled until `ottla cluster upgrade` is run"))
+}
 
 impl StateStore {
     pub(crate) fn new(parts: &BrokerParts, brokers: &InterBroker, topic_creator: Arc<TopicCreator>) -> StateStore {

@@ -15,7 +15,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::watchers::Watcher;
 use super::{Streams, driver, errors, rights, schemas};
-use crate::{ClusterView, queues};
+use crate::{ClusterView, state_store};
 
 /// Commands of one client for one stream.
 #[derive(Clone)]
@@ -239,5 +239,5 @@ pub async fn await_load(streams: &Arc<Streams>, partition: &Partition) {
 
 /// Checks that all nodes of the cluster know `__queue_state`, and so streams.
 pub(super) fn check_enabled(streams: &Streams) -> Result<(), Error> {
-    queues::check_enabled(&streams.cluster.image()).map_err(|_| errors::not_upgraded())
+    state_store::check_enabled(&streams.cluster.image()).map_err(|_| errors::not_upgraded())
 }

@@ -12,7 +12,7 @@ use ottla_stream::{AppendError, Appended, Error, Explicit, IdKind, Log, Tail, Wi
 use super::errors::error_of;
 use super::leader::LeaderStream;
 use crate::error::Failure;
-use crate::queues::is_void;
+use crate::partitions::is_void;
 
 /// The committed records of a partition, and those that the round has appended.
 pub(super) struct PartitionLog<'a> {

@@ -33,10 +33,21 @@ impl ReplicaStore {
             config.rules.is_compacted |= own.is_ok_and(|own| own.cleanup_policy.compact);
         }
         if let Some(mirror) = topic.mirror.as_ref().filter(|_| topic.is_mirrored()) {
-            // The source decides what is deleted: it may keep unfinished jobs for longer than its settings say.
-            (config.log.retention_ms, config.log.retention_bytes) = (mirror.topic.keep_ms, None);
+            apply_keep(&mut config.log, mirror.topic.keep_ms);
         }
         config
+    }
+}
+
+/// Has a mirrored log keep its records for `keep_ms`, whatever settings it has copied. Without that, the source decides
+/// what is deleted: it may keep unfinished jobs for longer than its settings say.
+fn apply_keep(log: &mut LogConfig, keep_ms: Option<u64>) {
+    log.retention_ms = keep_ms;
+    log.retention_bytes = None;
+
+    if let Some((compaction, keep_ms)) = log.compaction.as_mut().zip(keep_ms) {
+        compaction.lag_ms_min = compaction.lag_ms_min.max(keep_ms);
+        compaction.lag_ms_max = compaction.lag_ms_max.max(keep_ms);
     }
 }
 
@@ -135,4 +146,19 @@ fn log_config(topic: &TopicSettings, broker: &BrokerSettings) -> LogConfig {
 /// `span` in whole milliseconds, at most `i64::MAX`, the largest value of Kafka's 64-bit settings.
 fn millis(span: std::time::Duration) -> i64 {
     i64::try_from(span.as_millis()).unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mirror_compacts_nothing_that_it_is_to_keep() {
+        for (keep_ms, lags) in [(None, (5, 10)), (Some(3), (5, 10)), (Some(700), (700, 700))] {
+            let copied = CompactionConfig { dirty_ppm_min: 0, lag_ms_min: 5, lag_ms_max: 10, delete_retention_ms: 0 };
+            let mut log = LogConfig { compaction: Some(copied), ..LogConfig::default() };
+            apply_keep(&mut log, keep_ms);
+            assert_eq!(log.compaction.map(|it| (it.lag_ms_min, it.lag_ms_max)), Some(lags));
+        }
+    }
 }

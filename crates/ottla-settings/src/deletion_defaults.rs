@@ -20,8 +20,14 @@ type Configs = BTreeMap<String, String>;
 pub(crate) const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
 
 /// The topic settings whose defaults decide what is deleted.
-const TOPIC_SETTINGS: [&str; 5] =
-    ["cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", "retention.bytes", "retention.ms"];
+const TOPIC_SETTINGS: [&str; 6] = [
+    "cleanup.policy",
+    "delete.retention.ms",
+    "message.timestamp.type",
+    "min.compaction.lag.ms",
+    "retention.bytes",
+    "retention.ms",
+];
 
 /// The sources of one broker's defaults, from the metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -144,6 +150,8 @@ fn most_lenient(one: Value, other: Value) -> Value {
         (Value::List(one), Value::List(other)) => {
             Value::List(one.into_iter().filter(|policy| other.contains(policy)).collect())
         }
+        // By the timestamps of its producer, a record may have expired when it arrives.
+        (_, other) if other.to_string() == "LogAppendTime" => other,
         (one, _) => one,
     }
 }
@@ -225,6 +233,7 @@ mod tests {
             ("log.cleanup.policy=compact,delete", "", "cleanup.policy", "delete"),
             ("log.cleaner.delete.retention.ms=5", "", "delete.retention.ms", "86400000"),
             ("log.cleaner.min.compaction.lag.ms=5", "", "min.compaction.lag.ms", "5"),
+            ("log.message.timestamp.type=LogAppendTime", "", "message.timestamp.type", "LogAppendTime"),
         ] {
             for files in [[one, other], [other, one]] {
                 assert_eq!(outcome(&first_of(&files, |_| ()), name), (expected.to_owned(), 1), "{files:?}");

@@ -130,7 +130,11 @@ pub enum OpenError {
         journal: String,
     },
     /// The directory has partitions but no `meta.properties`, so their owner is unknown.
-    #[error("log directory {} holds partitions but no {META_PROPERTIES_FILE}: {IDENTITY_REMEDY}", path.display())]
+    #[error(
+        "log directory {} holds partitions but no {META_PROPERTIES_FILE}: if it is new, move them back and start the \
+         node once with it empty; if it has lost the file, {IDENTITY_REMEDY}",
+        path.display()
+    )]
     Anonymous {
         /// The directory.
         path: PathBuf,

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use testkit::{Broker, ClusterPlan, Launcher, OttlaCli};
+use testkit::{Broker, ClusterPlan, Launcher, OttlaCli, wait};
 
 use super::rollback::{Backup, assert_no_alarm, recover, resume_deletion, supervise};
 use super::state::{register, run, wait_for_description};
@@ -136,4 +136,50 @@ fn copy_while_stopped(node: &mut Broker, from: &Path, to: &Path) -> Result<()> {
     node.stop()?;
     ensure!(Command::new("cp").args(["-aT", "--sparse=always"]).args([from, to]).status()?.success());
     node.start()
+}
+
+#[test]
+fn the_copy_of_a_node_does_not_start_on_its_linked_partition() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let [target, copy] = ["target", "copy"].map(|name| root.path().join(name));
+    let mut broker = Launcher::default().data_dir(&root.path().join("data")).start()?;
+    run(&broker, "produce t", "kept")?;
+    broker.stop()?;
+
+    let link = broker.data_dir().join("t-0");
+    fs::rename(&link, &target)?;
+    std::os::unix::fs::symlink(&target, &link)?;
+    ensure!(Command::new("cp").arg("-a").args([broker.data_dir(), &copy]).status()?.success());
+    broker.start()?;
+
+    let mut clone = Launcher::default().data_dir(&copy).spawn()?;
+    wait::until("the copy has exited", || (!clone.is_running()).then_some(()));
+    clone.wait_for_log("copy/t-0");
+    assert_eq!(run(&broker, CONSUME, "")?, "kept\n");
+    Ok(())
+}
+
+#[test]
+fn a_partition_moves_by_hand_to_a_new_disk_once_the_node_has_started_with_it() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let [a, b] = ["a", "b"].map(|disk| root.path().join(disk));
+    let mut on_one = Launcher::default().data_dir(&a).start()?;
+    run(&on_one, "topic create t --partitions 1", "")?;
+    run(&on_one, "produce t", "kept")?;
+    on_one.stop()?;
+
+    fs::create_dir(&b)?;
+    fs::rename(a.join("t-0"), b.join("t-0"))?;
+    let mut on_both = Launcher::default().setting("log.dirs", format!("{},{}", a.display(), b.display())).spawn()?;
+    wait::until("the node has exited", || (!on_both.is_running()).then_some(()));
+    on_both.wait_for_log("move them back");
+
+    for (from, to) in [(&b, &a), (&a, &b)] {
+        fs::rename(from.join("t-0"), to.join("t-0"))?;
+        on_both.start()?;
+        assert_eq!(run(&on_both, CONSUME, "")?, "kept\n");
+        wait_for_description(&on_both, 0, "cluster");
+        on_both.stop()?;
+    }
+    Ok(())
 }

@@ -23,8 +23,9 @@ impl LogDirectories {
     pub(super) async fn keep_saving_revisions(&self, workers: &Arc<dyn Workers>, scope: &TaskScope) {
         let all = self.witnesses();
         save_all(&all, &**workers).await;
-        for directory in all.iter().cloned() {
-            let (all, workers, stopping) = (all.clone(), workers.clone(), scope.stopping());
+        for directory in all.iter() {
+            let (directory, all) = (directory.clone(), all.clone());
+            let (workers, stopping) = (workers.clone(), scope.stopping());
             scope.spawn(async move {
                 tokio::select! {
                     biased;

@@ -253,7 +253,7 @@ fn the_length_leaves_out_the_offsets_that_a_partition_has_skipped() {
     let mut leader = Leader::new();
     for _ in 0..3 {
         leader.check("XADD s * a 1 => 1...\nXADD s * a 2 => 1...");
-        leader.log.end = leader.log.end + 100_000_000;
+        leader.log.end += 100_000_000;
         leader.reload();
     }
     leader.check("XLEN s => :6\nXADD s * a 3 => 1...\nXLEN s => :7\nXTRIM s MAXLEN 4 => :3\nXLEN s => :4");

@@ -5,7 +5,15 @@
 //! broker would delete. Brokers without a replica count too, or a reassignment would change a topic's retention.
 //!
 //! A missing line is no decision to delete. A value that has vanished from a broker's configuration still counts for
-//! that broker, if the built-in default would delete more.
+//! that broker, if the built-in default or a weaker line that it had overridden would delete more.
+//!
+//! **The metadata stores** these entries for `log.retention.ms=-1` in a file that also has `log.retention.hours=168`:
+//!
+//! ```text
+//!   log.retention.ms                -1                     by the name and the unit of the strongest synonym
+//!   line of log.retention.ms        log.retention.ms=-1    the line that takes effect
+//!   over log.retention.hours=168    -1                     one for each line that it overrides
+//! ```
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -51,14 +59,33 @@ pub(crate) struct LenientDefaults {
 }
 
 impl Layers {
-    /// The defaults that decide what is deleted, as far as the node's static configuration has them. Each has the name
-    /// and the unit of its strongest synonym.
+    /// The defaults that decide what is deleted, as far as the node's static configuration has them.
     pub fn deletion_defaults(&self) -> Configs {
         let statics = self.with_dynamic(&Configs::new(), &Configs::new());
         let view = View::of_broker(&statics);
-        let configured = settings(self).filter(|setting| view.configured(setting).is_some());
-        let entry = |setting| Some((broker_name(setting).to_owned(), view.value(setting).ok()?.text()?));
-        configured.filter_map(entry).collect()
+
+        let mut defaults = Configs::new();
+        for setting in settings(self) {
+            let mut lines = self.static_lines(setting).into_iter();
+            let Some(strongest) = lines.next() else { continue };
+            let Some(value) = view.value(setting).ok().and_then(|value| value.text()) else { continue };
+
+            defaults.insert(line_key(setting), strongest);
+            defaults.extend(lines.map(|line| (override_key(&line), value.clone())));
+            defaults.insert(broker_name(setting).to_owned(), value);
+        }
+        defaults
+    }
+
+    /// Each `name=value` of the static configuration that gives `setting` a value, the one that takes effect first.
+    fn static_lines(&self, setting: &'static Setting) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (source, _) in View::of_broker(self).value_sources(setting) {
+            let current = self.statics.get(source.name).map(|value| &value.text);
+            let replaced = self.replaced.iter().filter(|(name, _)| name == source.name).map(|(_, text)| text);
+            lines.extend(current.into_iter().chain(replaced).map(|text| format!("{}={}", source.name, text.trim())));
+        }
+        lines
     }
 
     /// A sentence with a remedy for each default that differs between brokers, or has vanished from a configuration.
@@ -108,16 +135,32 @@ struct BrokerValue {
 impl BrokerValue {
     fn of(broker: &BrokerDefaults, setting: &'static Setting, cluster: &Configs, built_in: &Value) -> BrokerValue {
         let broker_id = broker.broker_id;
-        let read = |configs: &Configs| setting.parse(configs.get(broker_name(setting))?).ok().map(normalized);
-        if let Some(value) = [&*broker.dynamic, cluster, &*broker.configured].into_iter().find_map(read) {
+        let name = broker_name(setting);
+        let read = |configs: &Configs, key: &str| setting.parse(configs.get(key)?).ok().map(normalized);
+        if let Some(value) = read(&broker.dynamic, name).or_else(|| read(cluster, name)) {
             return BrokerValue { broker_id, value, is_dropped: false };
         }
-        let keeps_more = |earlier: &Value| most_lenient(earlier.clone(), built_in.clone()) != *built_in;
-        match read(&broker.dropped).filter(keeps_more) {
-            Some(value) => BrokerValue { broker_id, value, is_dropped: true },
-            None => BrokerValue { broker_id, value: built_in.clone(), is_dropped: false },
+
+        let current = read(&broker.configured, name).unwrap_or_else(|| built_in.clone());
+        let earlier = match broker.configured.get(&line_key(setting)) {
+            Some(line) => read(&broker.dropped, &override_key(line)),
+            None => read(&broker.dropped, name),
+        };
+        match earlier {
+            Some(value) if most_lenient(value.clone(), current.clone()) != current => {
+                BrokerValue { broker_id, value, is_dropped: true }
+            }
+            _ => BrokerValue { broker_id, value: current, is_dropped: false },
         }
     }
+}
+
+fn line_key(setting: &'static Setting) -> String {
+    format!("line of {}", broker_name(setting))
+}
+
+fn override_key(line: &str) -> String {
+    format!("over {line}")
 }
 
 fn settings(layers: &Layers) -> impl Iterator<Item = &'static Setting> {
@@ -267,6 +310,24 @@ mod tests {
             dynamic.defaults[0].dynamic = short.clone();
         });
         assert_eq!(outcome(&for_one, "retention.ms"), ("-1".to_owned(), 1));
+    }
+
+    #[test]
+    fn a_line_that_was_overridden_is_no_decision_when_the_stronger_one_vanishes() {
+        for (before, after, expected, problems) in [
+            ("log.retention.hours=1 log.retention.ms=-1", "log.retention.hours=1", "-1", 1),
+            ("log.retention.hours=1 log.retention.hours=-1", "log.retention.hours=1", "-1", 1),
+            ("log.retention.hours=1 log.retention.ms=5", "log.retention.hours=1", "3600000", 0),
+            ("log.retention.hours=1 log.retention.ms=-1", "log.retention.hours=2", "7200000", 0),
+            ("log.retention.hours=1 log.retention.ms=-1", "log.retention.hours=1 log.retention.ms=5", "5", 0),
+            ("log.retention.ms=5 log.retention.ms=-1", "log.retention.ms=5 log.retention.ms=5", "5", 0),
+            ("log.retention.ms=-1", "log.retention.hours=1", "3600000", 0),
+        ] {
+            let mut dropped = Arc::unwrap_or_clone(configs(before));
+            dropped.retain(|key, _| !configs(after).contains_key(key));
+            let live = first_of(&[after], |dynamic| dynamic.defaults[0].dropped = Arc::new(dropped));
+            assert_eq!(outcome(&live, "retention.ms"), (expected.to_owned(), problems), "{before}, then {after}");
+        }
     }
 
     #[test]

@@ -92,7 +92,7 @@ impl Examination {
             sources.add_listener(listener);
         }
         bitnami::translate(&mut sources, files);
-        let Sources { layer: mut statics, unresolved, overridden, warnings, errors, .. } = sources;
+        let Sources { layer: mut statics, unresolved, overridden, replaced, warnings, errors, .. } = sources;
         let mut examination = Examination {
             warnings,
             mistakes: Vec::new(),
@@ -111,7 +111,7 @@ impl Examination {
         statics.retain(|name, _| !refused.contains(name));
         examination.overridden.extend(shadowed(&table, &statics));
         examination.copied_id = copy_node_id(&mut statics);
-        examination.layers = Layers::of_static(statics);
+        examination.layers = Layers { replaced, ..Layers::of_static(statics) };
         examination.resolve(&Layers::of_static(configured));
         examination.warnings.sort_by_key(|warning| warning.origin.order());
         examination.mistakes.sort_by_key(|warning| warning.origin.order());

@@ -52,6 +52,8 @@ pub struct Layers {
     pub(crate) dynamic_broker: Layer,
     pub(crate) dynamic_cluster: Layer,
     pub(crate) statics: Layer,
+    /// The name and the text of each static value that a stronger one of that name has replaced.
+    pub(crate) replaced: Vec<(String, String)>,
     /// Overrides all three layers for existing topics. Checks of new configs ignore it.
     pub(crate) lenient: LenientDefaults,
 }
@@ -71,6 +73,7 @@ impl Layers {
             dynamic_broker: Layer::new(),
             dynamic_cluster: Layer::new(),
             statics,
+            replaced: Vec::new(),
             lenient: LenientDefaults::default(),
         }
     }
@@ -178,7 +181,7 @@ impl<'a> View<'a> {
 
     /// The broker settings that can give `setting` its value, strongest first, each with the factor that converts its unit:
     /// the setting itself if it is a broker's, then its synonyms.
-    fn value_sources(&self, setting: &'static Setting) -> impl Iterator<Item = (&'static Setting, i64)> {
+    pub(crate) fn value_sources(&self, setting: &'static Setting) -> impl Iterator<Item = (&'static Setting, i64)> {
         let itself = (setting.scope == Scope::Broker).then_some((setting, 1));
         let synonyms = setting.synonyms.iter().map(|Synonym { name, factor }| {
             (self.layers.table.broker(name).expect("a test finds every synonym in the table"), *factor)

@@ -33,14 +33,16 @@ pub(crate) struct Sources<'a> {
     pub(crate) unresolved: BTreeMap<String, String>,
     /// The values that have no effect because a stronger source, or a later line, has another.
     pub(crate) overridden: Vec<Warning>,
+    /// The name and the text of each value that another one of that name has replaced.
+    pub(crate) replaced: Vec<(String, String)>,
     pub(crate) warnings: Vec<Warning>,
     pub(crate) errors: Vec<Error>,
 }
 
 impl Sources<'_> {
     pub(crate) fn new(table: &Table) -> Sources<'_> {
-        let (written, layer, unresolved, overridden, warnings, errors) = Default::default();
-        Sources { table, written, layer, unresolved, overridden, warnings, errors }
+        let (written, layer, unresolved, overridden, replaced, warnings, errors) = Default::default();
+        Sources { table, written, layer, unresolved, overridden, replaced, warnings, errors }
     }
 
     pub(crate) fn add_file(&mut self, file: PropertiesFile<'_>) {
@@ -160,6 +162,7 @@ impl Sources<'_> {
             let is_forgotten = matches!((&weaker.origin, &winner), (Origin::File { .. }, Origin::File { .. }));
             let list = if is_forgotten && weaker.text != text { &mut self.warnings } else { &mut self.overridden };
             list.push(Warning::without_effect(&name, &format!("{} takes precedence", winner.place()), weaker.origin));
+            self.replaced.push((name, weaker.text));
         }
     }
 

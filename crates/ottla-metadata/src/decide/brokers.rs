@@ -198,6 +198,7 @@ impl Decide for UnregisterBroker {
         }
         // A later node with this id is there to be filled.
         let mut records = Vec::from_iter(cordons::lift(context.image, broker_id));
+        records.extend(deletion_defaults::hand_over(context.image, broker_id));
         records.push(Record::UnregisterBroker(UnregisterBrokerRecord { broker_id }));
         let after = context.image.apply(&records, context.image.metadata_offset);
         records.extend(change_partitions_of(context, &after, broker_id, |_, _, _, change| change.leave_isr(broker_id)));

@@ -55,10 +55,53 @@ pub(super) fn to_register(
     Some(DeletionDefaults { configured: Arc::new(configured.clone()), dropped: Arc::new(dropped) })
 }
 
+/// The records by which the other brokers remember the defaults of one that leaves, where they state none. They hold
+/// its records now, and a line that they lack is no decision to delete.
+pub(super) fn hand_over(image: &Image, leaving: BrokerId) -> Vec<Record> {
+    let Some(left) = image.brokers.get(leaving).and_then(|broker| broker.deletion_defaults.as_ref()) else {
+        return Vec::new();
+    };
+
+    let mut records = Vec::new();
+    for broker in image.brokers.iter().filter(|broker| broker.broker_id != leaving) {
+        let Some(own) = &broker.deletion_defaults else { continue };
+        let mut dropped = BTreeMap::new();
+        for values in [&left.dropped, &left.configured, &own.dropped] {
+            dropped.extend(BTreeMap::clone(values));
+        }
+        dropped.retain(|name, _| !own.configured.contains_key(name));
+
+        if dropped != *own.dropped {
+            let deletion_defaults = Some(DeletionDefaults { dropped: Arc::new(dropped), ..own.clone() });
+            records.push(Record::RegisterBroker(Broker { deletion_defaults, ..Broker::clone(broker) }));
+        }
+    }
+    records
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::UnregisterBroker;
     use crate::testing::Cluster;
+
+    #[test]
+    fn a_value_outlasts_its_broker_where_no_other_is_stated() {
+        let mut cluster = Cluster::of(3);
+        for (id, name, value) in [(0, "other", "7"), (1, "n", "-1"), (2, "n", "5")] {
+            let Broker { broker_id, broker_epoch, .. } = **cluster.image.brokers.get(BrokerId(id)).unwrap();
+            let configured = [(name.to_owned(), value.to_owned())].into();
+            cluster.submit(&RegisterDeletionDefaults { broker_id, broker_epoch, configured }).unwrap();
+        }
+
+        cluster.fence(1);
+        cluster.submit(&UnregisterBroker { broker_id: BrokerId(1) }).unwrap();
+
+        for broker in cluster.image.brokers.iter() {
+            let dropped = &broker.deletion_defaults.as_ref().unwrap().dropped;
+            assert_eq!(dropped.get("n").map(String::as_str), (broker.broker_id != BrokerId(2)).then_some("-1"));
+        }
+    }
 
     #[test]
     fn a_value_is_remembered_until_the_broker_configures_another() {

@@ -49,7 +49,7 @@ pub struct Broker {
 pub struct DeletionDefaults {
     /// The values that the broker's static configuration states.
     pub configured: Configs,
-    /// The last values of the settings that only earlier registrations of this broker id had.
+    /// The last values of the settings that only earlier registrations of this broker id had, or brokers that have left.
     pub dropped: Configs,
 }
 

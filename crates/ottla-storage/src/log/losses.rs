@@ -109,6 +109,14 @@ impl Log {
         Ok(self.disk().sync_dir(&self.directory)?)
     }
 
+    /// Has the log compacted from its start if files may have been put back. A tombstone would otherwise expire without
+    /// having removed their values.
+    pub(super) fn forget_compaction_of_gaps(&mut self) -> Result<()> {
+        let gaps = self.losses.iter().filter(|loss| loss.state == LossState::Gap || self.is_filled_gap(loss));
+        let Some(first) = gaps.map(|loss| loss.offsets.start).min() else { return Ok(()) };
+        self.forget_compaction_above(first)
+    }
+
     /// Forgets the gaps whose records are back, and the acknowledged ones that retention has passed.
     pub(super) fn forget_filled_gaps(&mut self) -> Result<()> {
         self.update_losses(|log, loss| {

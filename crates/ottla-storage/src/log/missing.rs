@@ -63,6 +63,7 @@ impl Log {
     /// calls this once, before it uses the log. Errors: `Disk`, `Sync`, `HalfRemoved`; the log must be opened again.
     pub fn find_losses(&mut self, recovered: &mut RecoveryReport, history: LogHistory, now: Timestamp) -> Result<()> {
         self.remove_orphaned_txn_indexes()?;
+        self.forget_compaction_of_gaps()?;
         self.forget_filled_gaps()?;
         if self.is_compacted_by_kafka() && !recovered.created {
             recovered.missing.iter().try_for_each(|gap| self.add_loss(gap.clone(), LossState::Acknowledged))?;

@@ -6,8 +6,7 @@ use parking_lot::Mutex;
 
 use super::fixture::*;
 use super::losses;
-use crate::disk::Disk;
-use crate::disk::remove_if_there;
+use crate::disk::{Disk, atomic_write, remove_if_there};
 use crate::producers::interrupted::RESTORED_EPOCH;
 use crate::{
     Access, Compaction, CompactionConfig, CompactionOptions, CompactionStep, Error, FileToken, Log, LogConfig,
@@ -401,19 +400,26 @@ fn a_mostly_trimmed_segment_is_rewritten_with_all_its_other_records() {
 }
 
 #[test]
-fn tombstones_stay_while_missing_files_may_be_put_back() {
+fn a_file_that_is_put_back_revives_no_deleted_key() {
+    const SEGMENT: &str = "00000000000000000001.log";
     let table = Table::with(EAGER);
     let open = |recovery_point| losses::open(&table.fixture, recovery_point, losses::history(Redundancy::None));
     *table.log.lock() = open(0);
     ["a=1", "b=1", "b c=1"].into_iter().for_each(|records| table.segment(0, records));
     table.log.lock().close().unwrap();
-    remove_if_there(&*table.fixture.disk, &table.fixture.path("00000000000000000001.log")).unwrap();
+
+    let bytes = table.fixture.read_file(SEGMENT);
+    remove_if_there(&*table.fixture.disk, &table.fixture.path(SEGMENT)).unwrap();
     *table.log.lock() = open(4);
     table.log.lock().on_in_sync().unwrap();
-
     assert_eq!([table.compacted(0), table.compacted(5000)], ["a=1 b c=1"; 2]);
-    table.log.lock().acknowledge_losses().unwrap()().unwrap();
-    assert_eq!(table.compacted(5000), "a=1 c=1");
+    table.log.lock().close().unwrap();
+
+    atomic_write(&*table.fixture.disk, &table.fixture.path(SEGMENT), &bytes).unwrap();
+    *table.log.lock() = open(4);
+    table.log.lock().on_in_sync().unwrap();
+    assert_eq!(table.records(), "a=1 b=1 b c=1");
+    assert_eq!([table.compacted(5000), table.compacted(9000)], ["a=1 b c=1", "a=1 c=1"]);
 }
 
 #[test]

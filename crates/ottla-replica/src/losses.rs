@@ -31,6 +31,12 @@ impl Partition {
         state.unclean_epoch = state.unclean_epoch.max(Some(epoch));
     }
 
+    /// The offset from which on the log may have other records than in `epoch`, if there was an unclean election since.
+    pub fn diverged_since(&self, epoch: LeaderEpoch) -> Option<Offset> {
+        let state = self.lock();
+        (state.unclean_epoch? > epoch).then(|| state.log.end_offset_before(LeaderEpoch(epoch.0 + 1)))
+    }
+
     /// Skips the offsets of an end that no replica has any more. The caller does this before this replica leads in the
     /// `epoch` of an unclean election. Blocks.
     pub fn skip_lost_end(&self, epoch: LeaderEpoch, now: Timestamp) {

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use ottla_base::{Offset, Timestamp, TopicId};
+use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId};
 use ottla_records::Batch;
 
 use crate::Error;
@@ -22,6 +22,12 @@ pub trait Log {
 
     /// The offsets of the markers that have ended a mirror's copy. No counter of the stream includes them.
     fn promotion_markers(&self) -> Range<Offset>;
+
+    /// The epoch in which this broker leads.
+    fn leader_epoch(&self) -> LeaderEpoch;
+
+    /// The offset from which on the log may have other records than in `epoch`, because of an unclean election since.
+    fn diverged_since(&self, epoch: LeaderEpoch) -> Option<Offset>;
 
     /// The IDs that the topic allows.
     fn ids(&self) -> IdKind;

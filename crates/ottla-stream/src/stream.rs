@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use ottla_base::{Offset, Timestamp};
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
 
 use crate::command::op::{Deferred, GroupOp, GroupRead, GroupStart, Op};
 use crate::entries::{Addition, Entries, Position, check_group_id, last_usable_id};
@@ -46,6 +46,7 @@ pub struct Stream {
     changed_groups: BTreeSet<Name>,
     /// The deletions of destroyed groups.
     writes: Writes,
+    leader_epoch: LeaderEpoch,
 }
 
 /// The outcomes of one [`Stream::run`] so far.
@@ -59,20 +60,23 @@ struct Run<'a> {
 
 impl Stream {
     /// Loads a stream from the keys and values that [`Stream::take_changes`] has left, in any order; a new stream has none. Finds the last
-    /// ID, and holds the log's append time above it. State that refers to records beyond the log's end is dropped.
+    /// ID, and holds the log's append time above it. State that refers to lost records is dropped.
     pub fn load<'a>(
         entries: impl Iterator<Item = (&'a [u8], &'a [u8])>,
         log: &mut dyn Log,
         now: Timestamp,
     ) -> Result<Stream, LoadError> {
         let Loaded { mut entries, mut groups, writes } = stored::load(entries, now)?;
-        let (log_end, last_usable_id) = (log.tail().end_offset, last_usable_id(log));
+        let log_end = entries.valid_end(log);
+        let last_usable_id = last_usable_id(log, log_end);
         groups.values_mut().for_each(|group| group.truncate(log_end, last_usable_id));
-        entries.finish_loading(log, groups.values().flat_map(Group::last_delivered), now).map_err(LoadError::Log)?;
+        let delivered = groups.values().flat_map(Group::last_delivered);
+        entries.finish_loading(log, log_end, delivered, now).map_err(LoadError::Log)?;
+
         let groups_bytes = groups.values().map(Group::stored_bytes).sum();
         let changed_groups =
             groups.iter().filter(|(_, group)| group.has_changes()).map(|(name, _)| name.clone()).collect();
-        Ok(Stream { entries, groups, groups_bytes, changed_groups, writes })
+        Ok(Stream { entries, groups, groups_bytes, changed_groups, writes, leader_epoch: log.leader_epoch() })
     }
 
     /// Runs `jobs` in order, and returns the outcomes of each. Consecutive XADDs become one batch, even those of different jobs.
@@ -136,6 +140,9 @@ impl Stream {
     ///
     /// If they must be split into several writes, their order makes sure that a crash in between skips no entry of a group.
     pub fn take_changes(&mut self) -> Vec<Change> {
+        let mut changed_groups = self.changed_groups.iter().filter_map(|name| self.groups.get(name));
+        self.entries.on_storing(self.leader_epoch, changed_groups.any(Group::has_changes));
+
         let mut writes = std::mem::take(&mut self.writes);
         writes.add_entries(&mut self.entries);
         for name in std::mem::take(&mut self.changed_groups) {

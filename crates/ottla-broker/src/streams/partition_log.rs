@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use ottla_base::{Offset, Timestamp, TopicId};
+use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId};
 use ottla_protocol::ErrorCode;
 use ottla_records::{Batch, TimestampType, batches};
 use ottla_replica::{AppendResult, ExplicitIds};
@@ -42,6 +42,14 @@ impl Log for PartitionLog<'_> {
 
     fn promotion_markers(&self) -> Range<Offset> {
         self.leader.promotion_markers().unwrap_or_default()
+    }
+
+    fn leader_epoch(&self) -> LeaderEpoch {
+        self.leader.leader_epoch
+    }
+
+    fn diverged_since(&self, epoch: LeaderEpoch) -> Option<Offset> {
+        self.leader.partition.diverged_since(epoch)
     }
 
     fn ids(&self) -> IdKind {

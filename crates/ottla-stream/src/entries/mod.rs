@@ -24,7 +24,7 @@ mod trim;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use ottla_base::{Offset, Timestamp};
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
 
 pub(crate) use self::add::Addition;
 use self::cache::Cache;
@@ -56,6 +56,8 @@ pub(crate) struct Head {
     pub(crate) entries_added_shift: i64,
     pub(crate) max_deleted_id: EntryId,
     pub(crate) trim_point: Offset,
+    /// The leader epoch in which any state of the stream was last stored. Older versions have left none.
+    pub(crate) stored_in: Option<LeaderEpoch>,
 }
 
 #[derive(Debug, Default)]
@@ -98,20 +100,34 @@ impl Entries {
         }
     }
 
-    /// Ends the loading: drops what refers to lost records, finds the last ID, and keeps the IDs of later records above it.
+    /// The end of the records that the stored state can mean. Producers may have reused later offsets by now.
+    pub(crate) fn valid_end(&self, log: &dyn Log) -> Offset {
+        let diverged = self.head.stored_in.and_then(|epoch| log.diverged_since(epoch));
+        diverged.unwrap_or_else(|| log.tail().end_offset)
+    }
+
+    /// Notes that state of the stream is about to be stored, if `has_other_changes` or the entries have changes.
+    pub(crate) fn on_storing(&mut self, epoch: LeaderEpoch, has_other_changes: bool) {
+        if has_other_changes || self.is_head_changed || !self.changed_pages.is_empty() {
+            self.is_head_changed |= self.head.stored_in.replace(epoch) != Some(epoch);
+        }
+    }
+
+    /// Ends the loading: drops what refers to offsets from `log_end` on, finds the last ID, and keeps the IDs of later records above it.
     /// `delivered` are the last entries that groups have got.
     pub(crate) fn finish_loading(
         &mut self,
         log: &mut dyn Log,
+        log_end: Offset,
         delivered: impl Iterator<Item = Position>,
         now: Timestamp,
     ) -> Result<(), Error> {
-        let log_end = log.tail().end_offset;
         self.deleted.retain(Offset::ZERO..log_end, mark(&mut self.changed_pages));
         self.is_head_changed = self.gaps.truncate(log_end);
         if self.head.records_end > log_end {
             (self.head.records_end, self.head.trim_point) = (log_end, self.head.trim_point.min(log_end));
-            self.head.last_id = self.head.last_id.min(last_usable_id(log));
+            self.head.last_id = self.head.last_id.min(last_usable_id(log, log_end));
+            self.seen_end = log_end;
             self.is_head_changed = true;
         }
         // The head accounts for earlier entries, and XSETID may have taken their IDs back.
@@ -240,9 +256,9 @@ impl Entries {
 }
 
 /// The greatest ID that stored state may keep after the log has lost records. IDs that are only offsets are then used again.
-pub(crate) fn last_usable_id(log: &dyn Log) -> EntryId {
+pub(crate) fn last_usable_id(log: &dyn Log, log_end: Offset) -> EntryId {
     match log.ids() {
-        IdKind::Offsets => EntryId { ms: 0, seq: log.tail().end_offset.0.unsigned_abs() },
+        IdKind::Offsets => EntryId { ms: 0, seq: log_end.0.unsigned_abs() },
         IdKind::AppendTimes | IdKind::Any => EntryId::MAX,
     }
 }

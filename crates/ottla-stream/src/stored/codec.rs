@@ -12,7 +12,7 @@
 
 use std::ops::Range;
 
-use ottla_base::{Offset, Timestamp};
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
 use prost::Message;
 
 use super::LoadError::{self, Malformed};
@@ -57,6 +57,8 @@ struct StoredHead {
     without_gaps_start: i64,
     #[prost(int64, tag = "9")]
     without_gaps_end: i64,
+    #[prost(int32, optional, tag = "10")]
+    leader_epoch: Option<i32>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -159,6 +161,7 @@ pub(super) fn encode_head(head: &Head, without_gaps: Range<Offset>) -> Vec<u8> {
         trim_point: head.trim_point.0,
         without_gaps_start: without_gaps.start.0,
         without_gaps_end: without_gaps.end.0,
+        leader_epoch: head.stored_in.map(|epoch| epoch.0),
     };
     stored.encode_to_vec()
 }
@@ -170,6 +173,7 @@ pub(super) fn decode_head(bytes: &[u8]) -> Result<(Head, Range<Offset>), LoadErr
     }
     let head = Head {
         last_id: EntryId { ms: stored.last_ms, seq: stored.last_seq },
+        stored_in: stored.leader_epoch.map(LeaderEpoch),
         records_end: offset(stored.records_end)?,
         entries_added_shift: stored.entries_added_shift,
         max_deleted_id: EntryId { ms: stored.max_deleted_ms, seq: stored.max_deleted_seq },
@@ -290,6 +294,7 @@ mod tests {
         assert_eq!(Key::Consumer { group: b"g", consumer: b"c" }.encode(), b"\x03\0\x01gc");
         assert_eq!(Key::Pending { group: b"g", page: 1 }.encode(), b"\x04\0\0\0\0\0\0\0\x01g");
         let head = Head {
+            stored_in: None,
             last_id: id,
             records_end: Offset(9),
             entries_added_shift: -1,
@@ -324,7 +329,8 @@ mod tests {
 
         #[test]
         fn heads_round_trip(last_id in ids(), max_deleted_id in ids(), kept in offsets(), without_gaps in offsets(), entries_added_shift: i64) {
-            let head = Head { last_id, records_end: kept.end, entries_added_shift, max_deleted_id, trim_point: kept.start };
+            let stored_in = Some(LeaderEpoch(7));
+            let head = Head { last_id, records_end: kept.end, entries_added_shift, max_deleted_id, trim_point: kept.start, stored_in };
             prop_assert_eq!(decode_head(&encode_head(&head, without_gaps.clone())), Ok((head, without_gaps)));
         }
 

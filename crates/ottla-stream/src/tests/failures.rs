@@ -204,6 +204,31 @@ fn state_about_lost_records_does_not_hide_the_records_that_take_their_offsets() 
 }
 
 #[test]
+fn state_about_lost_records_does_not_apply_to_those_that_were_produced_before_the_load() {
+    for command in ["XTRIM s MAXLEN 1", "XDEL s 0-3", "XREADGROUP GROUP g c STREAMS s >"] {
+        let mut leader = Leader::of(IdKind::Offsets);
+        (1..=3).for_each(|n| drop(leader.run(&format!("XADD s * n {n}"))));
+        leader.run("XGROUP CREATE s g 0");
+        leader.run(command);
+
+        let batches = leader.log.batches.clone();
+        leader.log.truncate(Offset::ZERO);
+        for batch in batches {
+            leader.log.produce(batch);
+        }
+        leader.reload();
+        assert_eq!(leader.stream.trim_point(), Offset::ZERO);
+        leader.check(
+            "XLEN s => :3
+             XREADGROUP GROUP g c COUNT 1 STREAMS s > => [[0-1 [n 1]]]",
+        );
+
+        leader.reload();
+        leader.check("XPENDING s g => [:1 ...");
+    }
+}
+
+#[test]
 fn unknown_stored_state_is_malformed() {
     for (key, value) in [(&[9][..], &[][..]), (&[0], &[255]), (&[1, 0], &[])] {
         let loaded = Stream::load([(key, value)].into_iter(), &mut Leader::new().log, Timestamp(0));

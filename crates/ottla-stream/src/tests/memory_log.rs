@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use ottla_base::{Offset, Timestamp, TopicId, Uuid};
+use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId, Uuid};
 use ottla_records::{Batch, Header, TimestampType, check_queue_headers};
 
 use crate::{AppendError, Appended, Error, Explicit, IdKind, Log, Tail, Window};
@@ -26,6 +26,8 @@ pub(super) struct MemoryLog {
     pub(super) rivals: Vec<Batch>,
     /// The number of reads that succeed.
     pub(super) reads_left: usize,
+    /// The log end offset after each unclean election, by the epoch that it has ended.
+    truncations: Vec<Offset>,
 }
 
 impl MemoryLog {
@@ -43,6 +45,7 @@ impl MemoryLog {
             batch_bytes_max: 2 << 20,
             rivals: Vec::new(),
             reads_left: usize::MAX,
+            truncations: Vec::new(),
         }
     }
 
@@ -69,6 +72,7 @@ impl MemoryLog {
     pub(super) fn truncate(&mut self, end: Offset) {
         self.batches.retain(|batch| batch.header().base_offset < end);
         self.end = end;
+        self.truncations.push(end);
     }
 }
 
@@ -79,6 +83,14 @@ impl Log for MemoryLog {
 
     fn promotion_markers(&self) -> Range<Offset> {
         self.promotion_markers.clone()
+    }
+
+    fn leader_epoch(&self) -> LeaderEpoch {
+        LeaderEpoch(self.truncations.len() as i32)
+    }
+
+    fn diverged_since(&self, epoch: LeaderEpoch) -> Option<Offset> {
+        self.truncations.iter().skip(epoch.0 as usize).min().copied()
     }
 
     fn ids(&self) -> IdKind {

@@ -236,7 +236,7 @@ impl Log {
         Ok(segments.len())
     }
 
-    /// The largest timestamp in the first of `segments`. If its records have none, or some are corrupt or cannot be
+    /// The largest timestamp in the first of `segments`. If its records have none, or some are missing or cannot be
     /// read, the next segment counts too, since records that were appended earlier are not newer. `None` if no segment
     /// settles it.
     fn newest_timestamp(&self, segments: &[Arc<Segment>]) -> Result<Option<Timestamp>> {
@@ -244,7 +244,8 @@ impl Log {
         for segment in segments {
             let largest = segment.largest_timestamp(self.environment())?.map(|(timestamp, _)| timestamp);
             newest = newest.max(largest);
-            if largest >= Some(Timestamp(0)) && !segment.has_unknown_times() {
+            let lacks_records = self.is_in_reported_gap(segment.published().end_offset + -1);
+            if largest >= Some(Timestamp(0)) && !segment.has_unknown_times() && !lacks_records {
                 return Ok(newest);
             }
         }

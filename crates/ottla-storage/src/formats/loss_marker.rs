@@ -68,6 +68,10 @@ impl Loss {
             && gap.end <= self.offsets.end
     }
 
+    pub(crate) fn is_reported_gap_at(&self, offset: Offset) -> bool {
+        self.state == LossState::Gap && self.offsets.contains(&offset)
+    }
+
     pub(crate) fn create(&self, disk: &dyn Disk, directory: &Path) -> Result<()> {
         let file = disk.open(&self.path(directory), Open::CreateIfMissing)?;
         // The content only protects the file from a cleanup of empty ones.

@@ -17,7 +17,10 @@ impl Log {
     /// Returns true if files have changed, so that the log must be opened again. The owner calls this before
     /// [`Log::find_losses`]. Errors: `Disk`, `Sync`.
     pub fn correct_gaps(&mut self, recovered: &RecoveryReport, redundancy: Redundancy) -> Result<bool> {
-        if self.remove_overlapped_markers()? || self.set_covered_segments_aside(&recovered.covered)? {
+        if self.remove_overlapped_markers()?
+            || self.set_late_segments_aside()?
+            || self.set_covered_segments_aside(&recovered.covered)?
+        {
             return Ok(true);
         }
         self.lost_markers = self.find_lost_markers(&recovered.missing)?;

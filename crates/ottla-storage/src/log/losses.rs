@@ -45,6 +45,11 @@ impl Log {
         reported.map(|loss| loss.offsets.clone()).collect()
     }
 
+    /// True if `offset` lies in a loss whose files an operator may still put back.
+    pub(crate) fn is_in_reported_gap(&self, offset: Offset) -> bool {
+        self.losses.iter().any(|loss| loss.is_reported_gap_at(offset))
+    }
+
     /// Acknowledges [`Log::losses`]. The returned function makes that durable, and needs no lock. Errors: `Disk`.
     pub fn acknowledge_losses(&mut self) -> Result<impl FnOnce() -> Result<()> + use<>> {
         self.update_losses(|_, loss| match loss.state {

@@ -164,6 +164,7 @@ impl Log {
                 SetAsideReason::Refetched => true,
                 SetAsideReason::BehindLoss
                 | SetAsideReason::Overlapping
+                | SetAsideReason::ReturnedLate
                 | SetAsideReason::DeletedByLeader
                 | SetAsideReason::BelowLogStart => false,
             };

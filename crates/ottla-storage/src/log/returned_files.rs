@@ -8,6 +8,7 @@ use std::ops::Range;
 use ottla_base::Offset;
 
 use super::Log;
+use crate::SetAsideReason;
 use crate::disk::{Open, remove_if_there};
 use crate::error::Result;
 use crate::formats::file_names::{self, LOG, REBUILDING, SNAPSHOT, TXN_INDEX};
@@ -34,6 +35,27 @@ impl Log {
             }
         }
         Ok(false)
+    }
+
+    /// Sets aside the segments that were put back below the log start. A deletion by time could not see their age.
+    /// Returns true if there were any.
+    pub(super) fn set_late_segments_aside(&self) -> Result<bool> {
+        let mut late = self.segments().to_vec();
+        late.pop();
+        late.retain(|segment| {
+            segment.published().end_offset <= self.log_start_offset()
+                && self.is_in_reported_gap(segment.base_offset())
+                && self.has_original_batch_at(segment.base_offset())
+        });
+        let Some(aside) = self.set_segments_aside(&late, SetAsideReason::ReturnedLate)? else { return Ok(false) };
+        let path = aside.path().display();
+        tracing::error!(code = "records-set-aside", %path, "set aside segments that were put back below the log start");
+
+        for segment in &late {
+            self.disk().remove_file(&segment.path(LOG))?;
+        }
+        self.disk().sync_dir(&self.directory)?;
+        Ok(true)
     }
 
     /// Withdraws the doubt about the transactions before a gap whose first batches are back.

@@ -419,9 +419,13 @@ impl Recovery<'_> {
             return Ok(log_start_offset.min(end_offset));
         }
         let dropped = segments.partition_point(|segment| segment.published().end_offset <= log_start_offset);
-        // The active segment is never removed, nor one whose end a foreign segment hides.
-        let reaches_further = |segment| self.find_end_offset(segment).is_ok_and(|end| end > log_start_offset);
-        let dropped = segments[..dropped].iter().position(reaches_further).unwrap_or(dropped).min(segments.len() - 1);
+        // The active segment is never removed, nor one that was put back, or whose end a foreign segment hides.
+        let losses = if dropped > 0 { Loss::list(self.disk(), self.directory)? } else { Vec::new() };
+        let stays = |segment: &Arc<Segment>| {
+            losses.iter().any(|loss| loss.is_reported_gap_at(segment.base_offset()))
+                || self.find_end_offset(segment).is_ok_and(|end| end > log_start_offset)
+        };
+        let dropped = segments[..dropped].iter().position(stays).unwrap_or(dropped).min(segments.len() - 1);
         if dropped > 0 {
             let (directory, reason) = (self.directory.display(), Reason::BelowLogStart);
             tracing::info!(%directory, segments = dropped, log_start_offset = log_start_offset.0, %reason, "deleted log segments");

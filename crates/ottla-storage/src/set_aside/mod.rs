@@ -50,6 +50,8 @@ pub enum SetAsideReason {
     BehindLoss,
     /// Their segments lie within the offsets of another one.
     Overlapping,
+    /// Their files were put back after the log start had passed them.
+    ReturnedLate,
     /// They are below the log start of a leader that may have had outdated settings, or other records.
     DeletedByLeader,
     /// The whole log lies below a checkpointed log start offset, which may not be its own.
@@ -63,6 +65,7 @@ impl fmt::Display for SetAsideReason {
             SetAsideReason::Refetched => "records of a corrupt or incomplete replica that are not re-replicated yet",
             SetAsideReason::BehindLoss => "records that log recovery found behind missing or corrupt ones",
             SetAsideReason::Overlapping => "segments that overlap another one, such as copies from before a compaction",
+            SetAsideReason::ReturnedLate => "missing segments that were put back below the log start offset",
             SetAsideReason::DeletedByLeader => "records below the log start of a restored or unclean leader",
             SetAsideReason::BelowLogStart => "a log that ends below its checkpointed log start offset",
         })

@@ -1,11 +1,11 @@
 //! Missing files: the log start stays, no offset is issued twice, and the loss stays known.
 
-use ottla_base::{LeaderEpoch, Offset};
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
 use ottla_records::TransactionResult;
 
 use super::fixture::*;
 use crate::disk::{Disk, atomic_write};
-use crate::{Log, LogHistory, LogOpenOptions, Redundancy};
+use crate::{Log, LogConfig, LogHistory, LogOpenOptions, Redundancy};
 
 /// The history of a log whose checkpoints are lost.
 pub(super) fn history(redundancy: Redundancy) -> LogHistory {
@@ -273,4 +273,39 @@ fn a_head_that_is_set_aside_outlives_the_log() {
     let aside = log.set_head_aside(Offset(20), NOW).unwrap().unwrap();
     log.truncate_fully_and_start_at(Offset(20), DIVERGED, NOW).unwrap();
     assert_eq!(aside.read(Offset(8), 1 << 20).unwrap(), last);
+}
+
+#[test]
+fn a_gap_expires_with_the_records_behind_it_and_not_with_those_before() {
+    let fixture = Fixture::with(LogConfig { retention_ms: Some(1000), ..LogConfig::default() });
+    let mut log = open(&fixture, 0, history(Redundancy::None));
+    for age_ms in [5000, 0, 0] {
+        log.append(&batch_at(NOW.0 - age_ms, "a"), LeaderEpoch(0), NOW).unwrap();
+        log.roll(NOW).unwrap();
+    }
+    log.close().unwrap();
+    remove(&fixture, &[1]);
+
+    let mut log = open(&fixture, 3, history(Redundancy::None));
+    for (later_ms, start) in [(0, 0), (2000, 3)] {
+        log.delete_old_segments(Offset(3), Timestamp(NOW.0 + later_ms)).unwrap().rename().unwrap();
+        assert_eq!(log.log_start_offset(), Offset(start));
+    }
+}
+
+#[test]
+fn files_that_are_put_back_below_the_log_start_are_set_aside() {
+    let (fixture, _) = filled();
+    let removed = remove(&fixture, &[4]);
+    let mut log = open(&fixture, 12, history(Redundancy::None));
+    log.advance_log_start_offset(Offset(8), Offset(12), REQUESTED).unwrap();
+    log.delete_below_log_start(Offset(12)).rename().unwrap();
+    log.close().unwrap();
+    for (name, bytes) in removed {
+        atomic_write(&*fixture.disk, &fixture.path(&name), &bytes).unwrap();
+    }
+
+    let log = open(&fixture, 12, LogHistory { log_start_offset: Some(Offset(8)), ..history(Redundancy::None) });
+    assert_eq!(read_all(&log.reader()).len(), 4);
+    assert!(fixture.disk.list("/data".as_ref()).unwrap().iter().any(|it| it.name.ends_with("-stray")));
 }

@@ -134,7 +134,7 @@ impl ReplicaStore {
         if expected.is_old {
             history = allow_for_old_copy(logs, &found.log, history).inspect_err(give_up)?;
         }
-        if config.queue.obeys_headers || config.queue.retains_until_finished {
+        if config.queue.obeys_headers || config.queue.retains_until_finished || config.queue.takes_dead_letters {
             found.log.report_filled_gaps().inspect_err(give_up)?;
         }
         found.log.find_losses(&mut found.recovered, history, now).inspect_err(give_up)?;

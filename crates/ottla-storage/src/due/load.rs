@@ -1,5 +1,6 @@
 //! Loading a due index from the files that a restart, a truncation or a crash has left.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset};
@@ -10,7 +11,7 @@ use super::section::Unreadable;
 use super::tail::Tail;
 use super::unique::UniqueIds;
 use super::{DueIndex, report_damage};
-use crate::disk::remove_if_there;
+use crate::disk::{Disk, remove_if_there};
 use crate::error::Result;
 use crate::log::LogOutline;
 
@@ -27,6 +28,15 @@ impl DueIndex {
             ids: UniqueIds::default(),
             damaged: None,
         }
+    }
+
+    /// Removes the index in `directory`, durably, so that it is rebuilt from the records. It must not be loaded.
+    pub(crate) fn remove_files(disk: &dyn Disk, directory: &Path) -> Result<()> {
+        for entry in disk.list(directory)?.iter().filter(|entry| !entry.is_dir && entry.name.ends_with(SUFFIX)) {
+            remove_if_there(disk, &directory.join(&entry.name))?;
+            disk.sync_dir(directory)?;
+        }
+        Ok(())
     }
 
     /// Loads the runs that follow one another from the log start on, and removes the files of all others.

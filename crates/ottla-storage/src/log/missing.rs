@@ -10,6 +10,7 @@ use ottla_base::{Offset, Timestamp};
 
 use super::{Condition, Log, TruncationReason};
 use crate::RecoveryReport;
+use crate::due::DueIndex;
 use crate::error::Result;
 use crate::formats::log_start_marker;
 use crate::formats::loss_marker::{Loss, LossState};
@@ -93,6 +94,10 @@ impl Log {
             return Ok(());
         }
 
+        if self.losses.iter().any(|loss| loss.state != LossState::Acknowledged) {
+            // It has the unique ids of lost jobs, or lacks the due times of those that were put back.
+            DueIndex::remove_files(self.disk(), &self.directory)?;
+        }
         if !is_corrupt {
             self.truncate_to(self.log_end_offset(), TruncationReason::NoRecords, now)?;
             recovered.corrupt_at = None;

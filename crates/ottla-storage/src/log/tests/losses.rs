@@ -309,3 +309,14 @@ fn files_that_are_put_back_below_the_log_start_are_set_aside() {
     assert_eq!(read_all(&log.reader()).len(), 4);
     assert!(fixture.disk.list("/data".as_ref()).unwrap().iter().any(|it| it.name.ends_with("-stray")));
 }
+
+#[test]
+fn the_due_index_is_rebuilt_after_a_loss_and_only_then() {
+    for lost in [&[][..], &[4]] {
+        let (fixture, _) = filled();
+        atomic_write(&*fixture.disk, &fixture.path("00000000000000000000.due"), b"unique ids").unwrap();
+        remove(&fixture, lost);
+        open(&fixture, 12, history(Redundancy::None));
+        assert_eq!(fixture.names().iter().any(|name| name.ends_with(".due")), lost.is_empty());
+    }
+}

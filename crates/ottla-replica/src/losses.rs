@@ -14,6 +14,12 @@ impl Partition {
         self.losses.lock().clone()
     }
 
+    /// See [`Log::unreported_losses`](ottla_storage::Log::unreported_losses). Blocks. Errors: `Deleted`, `Log`.
+    pub fn unreported_losses(&self) -> Result<Vec<Range<Offset>>, Error> {
+        let _folder = self.lock_folder()?;
+        self.with_log(|log| log.unreported_losses()).map_err(|error| self.on_log_error(error))
+    }
+
     /// Acknowledges [`Partition::losses`] durably, and returns them. Blocks. Errors: `Deleted`, `Log`.
     pub fn acknowledge_losses(&self) -> Result<Vec<Range<Offset>>, Error> {
         let _folder = self.lock_folder()?;

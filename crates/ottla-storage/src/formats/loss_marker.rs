@@ -2,6 +2,9 @@
 //!
 //! The name holds everything, so that a full disk can take it and no write can tear it. Each change is durable after
 //! the next sync of the directory.
+//!
+//! A final loss that has ended leaves `former-loss-<first offset>-<end offset>`, because a mirror may still lack its
+//! records. Nothing else depends on that file, and older versions ignore it.
 
 use std::io::IoSlice;
 use std::ops::Range;
@@ -11,6 +14,8 @@ use ottla_base::Offset;
 
 use super::file_names::offset_of;
 use crate::disk::{Disk, Open, Result, remove_if_there};
+
+const FORMER_PREFIX: &str = "former-loss-";
 
 /// Offsets whose records were durable and are missing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,6 +66,20 @@ impl Loss {
         Ok(disk.list(directory)?.iter().filter_map(|entry| Loss::parse(&entry.name)).collect())
     }
 
+    /// The offsets of the losses that [`Loss::mark_as_former`] has ended.
+    pub(crate) fn list_former(disk: &dyn Disk, directory: &Path) -> Result<Vec<Range<Offset>>> {
+        let parse = |name: &str| {
+            let (first, end) = name.strip_prefix(FORMER_PREFIX)?.split_once('-')?;
+            Some(offset_of(first, "")?..offset_of(end, "")?)
+        };
+        Ok(disk.list(directory)?.iter().filter_map(|entry| parse(&entry.name)).collect())
+    }
+
+    /// True if the partition has continued without the records.
+    pub(crate) fn is_final(&self) -> bool {
+        matches!(self.state, LossState::Gap | LossState::Truncated | LossState::Acknowledged)
+    }
+
     /// True if this loss accounts for `gap`.
     pub(crate) fn explains(&self, gap: &Range<Offset>) -> bool {
         !matches!(self.state, LossState::Salvaged | LossState::Truncated)
@@ -86,6 +105,15 @@ impl Loss {
         let Some(successor) = successor else { return remove_if_there(disk, &self.path(directory)) };
         match disk.rename(&self.path(directory), &successor.path(directory)) {
             Err(error) if error.is_not_found() => successor.create(disk, directory),
+            renamed => renamed,
+        }
+    }
+
+    /// Replaces the file by one that only remembers the offsets.
+    pub(crate) fn mark_as_former(&self, disk: &dyn Disk, directory: &Path) -> Result<()> {
+        let former = directory.join(format!("{FORMER_PREFIX}{:020}-{:020}", self.offsets.start, self.offsets.end));
+        match disk.rename(&self.path(directory), &former) {
+            Err(error) if error.is_not_found() => Ok(()),
             renamed => renamed,
         }
     }

@@ -6,6 +6,8 @@
 //!      └──► truncated ──► acknowledged: forgotten
 //!   salvaged ──► re-replicated: forgotten, or else truncated
 //! ```
+//!
+//! A gap or a truncation that is forgotten leaves its offsets for [`Log::unreported_losses`].
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -43,6 +45,16 @@ impl Log {
     pub fn losses(&self) -> Vec<Range<Offset>> {
         let reported = self.losses.iter().filter(|loss| matches!(loss.state, LossState::Gap | LossState::Truncated));
         reported.map(|loss| loss.offsets.clone()).collect()
+    }
+
+    /// The losses beside [`Log::losses`]: those that are acknowledged, whose files are back, or that replication may yet
+    /// repair. A mirror may lack their records all the same. Blocks. Errors: `Disk`.
+    pub fn unreported_losses(&self) -> Result<Vec<Range<Offset>>> {
+        let mut unreported = Loss::list_former(self.disk(), &self.directory)?;
+        let known = self.losses.iter().filter(|loss| !matches!(loss.state, LossState::Gap | LossState::Truncated));
+        unreported.extend(known.map(|loss| loss.offsets.clone()));
+        unreported.retain(|offsets| offsets.end > self.log_start_offset());
+        Ok(unreported)
     }
 
     /// True if `offset` lies in a loss whose files an operator may still put back.
@@ -166,7 +178,11 @@ impl Log {
             if successor.as_ref() == Some(&loss) {
                 continue;
             }
-            loss.replace(self.disk(), &self.directory, successor.as_ref())?;
+            if successor.is_none() && loss.is_final() && !self.retained_part(&loss).is_empty() {
+                loss.mark_as_former(self.disk(), &self.directory)?;
+            } else {
+                loss.replace(self.disk(), &self.directory, successor.as_ref())?;
+            }
             self.dirty_files.mark_folder();
             self.losses.retain(|known| *known != loss && Some(known) != successor.as_ref());
             self.losses.extend(successor);

@@ -153,6 +153,31 @@ fn files_that_are_put_back_end_the_loss() {
 }
 
 #[test]
+fn the_offsets_of_a_loss_that_has_ended_stay_known_until_they_are_deleted() {
+    for (is_acknowledged, is_put_back) in [(true, false), (false, true), (true, true)] {
+        let (fixture, _) = filled();
+        let removed = remove(&fixture, &[4]);
+        let mut log = open(&fixture, 12, history(Redundancy::None));
+        assert_eq!(log.unreported_losses().unwrap(), []);
+        if is_acknowledged {
+            log.acknowledge_losses().unwrap()().unwrap();
+        }
+        log.close().unwrap();
+
+        for (name, bytes) in removed.iter().filter(|_| is_put_back) {
+            atomic_write(&*fixture.disk, &fixture.path(name), bytes).unwrap();
+        }
+        open(&fixture, 12, history(Redundancy::None)).close().unwrap();
+        let mut log = open_after_crash(&fixture.after_power_cut(1), 12);
+        assert_eq!(log.losses(), []);
+        assert_eq!(log.unreported_losses().unwrap(), [Offset(4)..Offset(8)]);
+
+        log.advance_log_start_offset(Offset(8), Offset(12), REQUESTED).unwrap();
+        assert_eq!(log.unreported_losses().unwrap(), []);
+    }
+}
+
+#[test]
 fn a_replica_reports_only_what_replication_has_not_repaired() {
     for (unclean_epoch, lost) in [(None, vec![]), (Some(LeaderEpoch(1)), vec![Offset(8)..Offset(12)])] {
         let (fixture, _) = filled();

@@ -29,6 +29,9 @@ pub trait Log {
     /// The offset from which on the log may have other records than in `epoch`, because of an unclean election since.
     fn diverged_since(&self, epoch: LeaderEpoch) -> Option<Offset>;
 
+    /// The offsets whose records are lost, until an operator acknowledges that. They may come back, or be in a mirror.
+    fn losses(&self) -> Vec<Range<Offset>>;
+
     /// The IDs that the topic allows.
     fn ids(&self) -> IdKind;
 

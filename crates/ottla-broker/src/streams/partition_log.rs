@@ -52,6 +52,10 @@ impl Log for PartitionLog<'_> {
         self.leader.partition.diverged_since(epoch)
     }
 
+    fn losses(&self) -> Vec<Range<Offset>> {
+        self.leader.partition.losses()
+    }
+
     fn ids(&self) -> IdKind {
         let config = self.leader.partition.config();
         match config.rules.timestamp_type {

@@ -11,7 +11,7 @@ use std::ops::Range;
 use ottla_base::Offset;
 
 use super::Entries;
-use super::cache::unreadable;
+use super::cache::{PROBE_BYTES, unreadable};
 use crate::command::op::{Threshold, Trim};
 use crate::limits::GAPS_MAX;
 use crate::ranges::Ranges;
@@ -57,6 +57,9 @@ impl Entries {
             }
             Threshold::MinId(id) => self.seek(log, id)?.map_or(end, |first| first.offset),
         };
+        if !matches!(trim.threshold, Threshold::MaxLen(0)) {
+            point = self.stop_at_losses(log, point.min(end))?;
+        }
         if let Some(limit) = trim.limit.filter(|&limit| limit < point - start) {
             point = point.min(self.offset_after(limit));
         }
@@ -69,6 +72,21 @@ impl Entries {
             self.move_start(point);
         }
         Ok(())
+    }
+
+    /// Lowers the trim `point` to a loss, unless an entry behind that is trimmed too. Only such an entry proves that the lost ones are
+    /// below the threshold.
+    fn stop_at_losses(&mut self, log: &mut dyn Log, mut point: Offset) -> Result<Offset, Error> {
+        let mut losses = log.losses();
+        losses.sort_by_key(|lost| lost.start);
+
+        for lost in losses.into_iter().rev() {
+            let first_lost = lost.start.max(self.offsets.start);
+            if first_lost < lost.end.min(point) && self.next(log, lost.end..point, PROBE_BYTES)?.is_none() {
+                point = first_lost;
+            }
+        }
+        Ok(point)
     }
 
     /// The number of entries below `end`, and of the gaps that have not been found.

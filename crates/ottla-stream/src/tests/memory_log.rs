@@ -19,6 +19,7 @@ pub(super) struct MemoryLog {
     /// The start of an open transaction.
     pub(super) last_stable: Option<Offset>,
     pub(super) promotion_markers: Range<Offset>,
+    pub(super) losses: Vec<Range<Offset>>,
     pub(super) append_time: Timestamp,
     pub(super) held_time: Timestamp,
     pub(super) batch_bytes_max: usize,
@@ -40,6 +41,7 @@ impl MemoryLog {
             end: Offset::ZERO,
             last_stable: None,
             promotion_markers: Range::default(),
+            losses: Vec::new(),
             append_time: Timestamp::NONE,
             held_time: Timestamp::NONE,
             batch_bytes_max: 2 << 20,
@@ -91,6 +93,10 @@ impl Log for MemoryLog {
 
     fn diverged_since(&self, epoch: LeaderEpoch) -> Option<Offset> {
         self.truncations.iter().skip(epoch.0 as usize).min().copied()
+    }
+
+    fn losses(&self) -> Vec<Range<Offset>> {
+        self.losses.clone()
     }
 
     fn ids(&self) -> IdKind {

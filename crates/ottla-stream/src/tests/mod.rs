@@ -4,6 +4,7 @@ mod commands;
 mod create_time;
 mod failures;
 mod groups;
+mod losses;
 mod memory_log;
 mod random;
 mod records;

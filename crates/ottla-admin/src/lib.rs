@@ -25,6 +25,7 @@ pub mod elections;
 pub mod features;
 pub mod groups;
 pub mod log_dirs;
+pub mod losses;
 pub mod mirrors;
 pub mod offsets;
 pub mod queues;

@@ -1,13 +1,17 @@
 //! [`LostRecords`], and an operator's acknowledgement of them.
 //!
 //! The acknowledgement is JSON in a tagged field of an AlterReplicaLogDirs that moves nothing, so it needs ALTER on the
-//! cluster. Kafka and older brokers ignore it. **The names of fields are on the wire.**
+//! cluster. [`KnownLosses`] travel with ListOffsets, which needs DESCRIBE on their topics. Kafka and older brokers ignore
+//! both. **The names of fields are on the wire.**
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse};
+use crate::messages::{
+    AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, ListOffsetsRequest, ListOffsetsResponse,
+};
 use crate::{json_field, tags};
 
 /// Offsets whose records a replica has lost, and replication has not repaired.
@@ -20,6 +24,18 @@ pub struct LostRecords {
     pub from: i64,
     /// The offset after the last one.
     pub to: i64,
+}
+
+/// The losses that a broker knows in the partitions of a ListOffsets, whether it leads them or not.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct KnownLosses {
+    /// Not 0 if there may be more.
+    pub error_code: i16,
+    /// The losses that no operator has acknowledged.
+    pub reported: Vec<LostRecords>,
+    /// The losses that were acknowledged, whose files are back, or that replication may yet repair.
+    pub unreported: Vec<LostRecords>,
 }
 
 /// The request to acknowledge the losses of a broker's replicas.
@@ -38,6 +54,28 @@ pub struct AcknowledgedLosses {
     pub error_code: i16,
     /// The losses that it has acknowledged.
     pub losses: Vec<LostRecords>,
+}
+
+impl KnownLosses {
+    /// Makes `request` ask for the losses.
+    pub fn request(request: ListOffsetsRequest) -> ListOffsetsRequest {
+        request.with_unknown_tagged_field(tags::KNOWN_LOSSES, Bytes::new())
+    }
+
+    /// True if `request` asks for the losses.
+    pub fn are_requested(request: &ListOffsetsRequest) -> bool {
+        request.unknown_tagged_fields.contains_key(&tags::KNOWN_LOSSES)
+    }
+
+    /// Adds the losses to `response`.
+    pub fn add_to(&self, response: ListOffsetsResponse) -> ListOffsetsResponse {
+        response.with_unknown_tagged_field(tags::KNOWN_LOSSES, json_field::encode(self))
+    }
+
+    /// The losses in `response`; empty if the broker has sent none.
+    pub fn of(response: &ListOffsetsResponse) -> KnownLosses {
+        json_field::decode(&response.unknown_tagged_fields, tags::KNOWN_LOSSES).unwrap_or_default()
+    }
 }
 
 impl AcknowledgeLosses {

@@ -38,6 +38,8 @@ registry! {
     LOG_DIR_FINDINGS = 10_001 in DescribeLogDirsRequest, describe_log_dirs_response::DescribeLogDirsResult;
     /// The acknowledgement of lost records, and its result: [`losses`](crate::losses).
     ACKNOWLEDGE_LOSSES = 10_000 in AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse;
+    /// The request for the losses of partitions, and those: [`KnownLosses`](crate::losses::KnownLosses).
+    KNOWN_LOSSES = 10_000 in ListOffsetsRequest, ListOffsetsResponse;
     /// The proof that a Fetch comes from a broker of the cluster: [`prove_follower`](crate::prove_follower).
     FOLLOWER_PROOF = 10_000 in fetch_request::ReplicaState;
     /// The generation and the durable offset of a follower's log: [`FollowerLog`](crate::FollowerLog).

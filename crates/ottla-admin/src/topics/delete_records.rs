@@ -10,8 +10,9 @@ use ottla_protocol::messages::delete_records_request::{DeleteRecordsPartition, D
 use ottla_protocol::{ApiKey, ErrorCode};
 
 use super::topic_name;
+use crate::losses::Loss;
 use crate::offsets::OffsetSpec;
-use crate::{Admin, Error, Rejection, Result, TopicPartition};
+use crate::{Admin, Error, Partitions, Rejection, Result, TopicPartition};
 
 const VERSIONS: RangeInclusive<i16> = 0..=2;
 
@@ -30,6 +31,8 @@ pub struct RecordDeletion {
     pub offsets: BTreeMap<i32, i64>,
     /// An upper bound of the records to delete. Compaction and transaction markers make it inexact.
     pub records_max: i64,
+    /// The losses at which a deletion by time stops early.
+    pub stopped_at: Vec<Loss>,
 }
 
 impl Admin {
@@ -43,8 +46,15 @@ impl Admin {
     ) -> Result<RecordDeletion> {
         let partitions = self.topic(topic).await?.select(partitions)?;
         let start_offsets = self.list_offsets(topic, &partitions, OffsetSpec::Earliest).await?;
-        let offsets = self.list_offsets(topic, &partitions, before).await?;
+        let mut offsets = self.list_offsets(topic, &partitions, before).await?;
         let ends = self.list_offsets(topic, &partitions, OffsetSpec::Latest).await?;
+
+        let mut stopped_at = Vec::new();
+        if matches!(before, OffsetSpec::Timestamp(_)) {
+            let losses = self.losses(&Partitions::from([(topic.to_owned(), partitions)])).await?;
+            stopped_at = stop_at_losses(&start_offsets, &mut offsets, losses);
+        }
+
         let mut records_max = 0;
         for (((&partition, &offset), start), &end) in offsets.iter().zip(start_offsets.values()).zip(ends.values()) {
             if offset > end {
@@ -52,7 +62,7 @@ impl Admin {
             }
             records_max += (offset - start).max(0);
         }
-        Ok(RecordDeletion { start_offsets, offsets, records_max })
+        Ok(RecordDeletion { start_offsets, offsets, records_max, stopped_at })
     }
 
     /// Deletes the records before an offset in each partition of `offsets`; -1 stands for the high watermark. Retries while leaders change.
@@ -101,6 +111,47 @@ impl Admin {
     }
 }
 
+/// Lowers `offsets` to the first reported loss below them, and returns those losses. The times of lost records are
+/// unknown, and their files or a mirror may still have them.
+fn stop_at_losses(
+    start_offsets: &BTreeMap<i32, i64>,
+    offsets: &mut BTreeMap<i32, i64>,
+    losses: impl IntoIterator<Item = Loss>,
+) -> Vec<Loss> {
+    let mut stopped_at = Vec::new();
+    for loss in losses.into_iter().filter(|loss| loss.is_reported) {
+        let partition = loss.partition.partition;
+        let (Some(start), Some(offset)) = (start_offsets.get(&partition), offsets.get_mut(&partition)) else {
+            continue;
+        };
+
+        let first_lost = loss.from.max(*start);
+        if first_lost < loss.to.min(*offset) {
+            *offset = first_lost;
+            stopped_at.push(loss);
+        }
+    }
+    stopped_at
+}
+
 fn is_pending(result: &Result<i64, Rejection>) -> bool {
     result.as_ref().is_err_and(Rejection::is_transient)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deletion_by_time_stops_at_the_first_reported_loss_that_it_would_cover() {
+        let loss = |from, to, is_reported| Loss { partition: TopicPartition::new("t", 0), from, to, is_reported };
+        for (start, offset, expected) in
+            [(0, 10, 10), (0, 20, 10), (0, 60, 10), (15, 60, 15), (20, 60, 40), (50, 60, 60)]
+        {
+            let losses = [loss(10, 20, true), loss(25, 30, false), loss(40, 50, true)];
+            let mut offsets = BTreeMap::from([(0, offset)]);
+            let stopped_at = stop_at_losses(&BTreeMap::from([(0, start)]), &mut offsets, losses);
+            assert_eq!((offsets[&0], stopped_at.len()), (expected, usize::from(expected < offset)));
+        }
+    }
 }

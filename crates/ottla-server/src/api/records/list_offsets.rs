@@ -8,6 +8,8 @@
 //! All clients get the offsets that consumers see: those below the high watermark, or below the last stable offset. If records behind the
 //! high watermark could change a response and wait only for the disk, the response waits too ([`SyncWait`]). Lookups by timestamp read
 //! records and run on workers.
+//!
+//! With a tagged field, the response also has the [`KnownLosses`] of the partitions, and does not wait.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,12 +20,14 @@ use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
 use ottla_net::offload;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::losses::KnownLosses;
 use ottla_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use ottla_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse, TopicName};
 use ottla_replica::{FoundOffset, Isolation, OffsetLookup, Partition};
 use ottla_security::acl::Resource;
 
+use super::known_losses;
 use crate::api::access::Access;
 use crate::api::common::sync_wait::{SyncWait, synced};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
@@ -92,8 +96,18 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListOffsetsRequest) -> 
         }
     };
     let query = Arc::new(Query { version, topics: request.topics.iter().map(topic_query).collect() });
+    let losses_of =
+        KnownLosses::are_requested(&request).then(|| known_losses::allowed_partitions(broker, &call, &request));
     // What the query has read from the request lives until the response, so its memory stays charged as long.
     let memory = call.memory;
+    if let Some(partitions) = losses_of {
+        let (broker, workers) = (broker.clone(), broker.workers().clone());
+        return Outcome::later(async move {
+            let _memory = memory;
+            let respond = move || known_losses::find(&broker, &partitions).add_to(query.look_up().0);
+            offload(&*workers, Lane::ColdRead, respond).await
+        });
+    }
     if query.may_block() {
         let workers = broker.workers().clone();
         return Outcome::later(async move {

@@ -68,6 +68,13 @@ pub(super) fn run(delete: &DeleteRecords) -> anyhow::Result<()> {
                 Error::OffsetBeyondEnd { .. } => anyhow!("{error}: nothing was deleted"),
                 other => other.into(),
             })?;
+        for loss in &plan.stopped_at {
+            note(format_args!(
+                "warning: {} keeps its records from offset {} on, because the lost ones there may be newer: put their \
+                 files back, run `ottla partition acknowledge-loss {topic}`, or pass an offset",
+                loss.partition, plan.offsets[&loss.partition.partition]
+            ));
+        }
         if plan.records_max > 0 {
             super::readers::warn_of_backlog(admin, std::slice::from_ref(topic)).await;
         }

@@ -153,11 +153,19 @@ impl Obstacle {
 
 fn is_permanent(kind: ProblemKind) -> bool {
     use ProblemKind::{
-        AccessDenied, AuthenticationFailed, SourceNotConfigured, SourceTooOld, TopicExists, WrongCluster,
+        AccessDenied, AuthenticationFailed, RecordsMissing, SourceLoss, SourceNotConfigured, SourceTooOld, TopicExists,
+        WrongCluster,
     };
     matches!(
         kind,
-        SourceNotConfigured | AuthenticationFailed | AccessDenied | WrongCluster | SourceTooOld | TopicExists
+        SourceNotConfigured
+            | AuthenticationFailed
+            | AccessDenied
+            | WrongCluster
+            | SourceTooOld
+            | TopicExists
+            | RecordsMissing
+            | SourceLoss
     )
 }
 

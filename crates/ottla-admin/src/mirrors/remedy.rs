@@ -62,6 +62,15 @@ impl Problem {
                  them"
                     .to_owned()
             }
+            ProblemKind::RecordsMissing => {
+                "run `ottla topic delete` for such a topic here, and the mirror copies it again; first save the records \
+                 that the source no longer has. Or accept the loss with `ottla mirror failover` and `--topic`"
+                    .to_owned()
+            }
+            ProblemKind::SourceLoss => {
+                "in the source, put the missing files back, or run `ottla partition acknowledge-loss` if they are gone"
+                    .to_owned()
+            }
             ProblemKind::NotEnoughReplicas => {
                 "start the brokers that `ottla cluster describe` reports as down".to_owned()
             }
@@ -83,13 +92,14 @@ impl MirrorProblem {
             "`ottla mirror resume {mirror} --skip-gaps` drops the partition's records here and continues at the \
              source's log start"
         );
+        let save = "this may be the only copy of some records: save them, then ";
         let (kind, first) = match failure {
             CopyFailure::Overtaken { .. } => (MirrorProblemKind::Overtaken, format!("{skip}; or ")),
             CopyFailure::OldFormat { .. } => {
                 (MirrorProblemKind::OldFormat, format!("once the source has deleted these records, {skip}; or "))
             }
-            CopyFailure::Truncated { .. } => (MirrorProblemKind::Truncated, String::new()),
-            CopyFailure::Recreated => (MirrorProblemKind::Recreated, String::new()),
+            CopyFailure::Truncated { .. } => (MirrorProblemKind::Truncated, save.to_owned()),
+            CopyFailure::Recreated => (MirrorProblemKind::Recreated, save.to_owned()),
             CopyFailure::TombstonesMissed => {
                 (MirrorProblemKind::TombstonesMissed, "raise delete.retention.ms in the source, and then ".to_owned())
             }

@@ -112,6 +112,10 @@ pub enum ProblemKind {
     SchemaRejected,
     /// The source has got records or topics after the promotion.
     SourceWritten,
+    /// The copy lacks records of the source, because one side has once lost them.
+    RecordsMissing,
+    /// The source reports the loss of records that the copy may lack.
+    SourceLoss,
     /// The ISR here is below `min.insync.replicas`.
     NotEnoughReplicas,
     /// The disk here is full.

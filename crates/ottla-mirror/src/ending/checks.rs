@@ -13,7 +13,7 @@ use ottla_net::timer;
 use super::end_offsets::EndOffsets;
 use super::{Scope, rules};
 use crate::context::Context;
-use crate::{groups, topics};
+use crate::{groups, topics, verify};
 
 /// The least time for which the source must not change.
 const QUIET_MIN: Duration = Duration::from_secs(1);
@@ -32,6 +32,10 @@ impl Checks<'_> {
         let Checks { context, mirror, ignores_active_groups, .. } = *self;
         let (before, mut obstacles) = self.end_offsets().await?;
         let topics = BTreeSet::from_iter(before.topics.keys().cloned());
+        if obstacles.is_empty() {
+            let holes = Box::pin(verify::check_losses(context, mirror, &topics)).await?;
+            obstacles.extend(holes.into_iter().map(Obstacle::Problem));
+        }
         match groups::sync_finally(context, mirror, &topics, ignores_active_groups).await {
             Ok(final_sync) => obstacles.extend(final_sync.obstacles),
             Err(problem) => obstacles.push(Obstacle::Problem(problem)),

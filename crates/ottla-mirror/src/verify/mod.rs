@@ -4,9 +4,12 @@
 //!
 //! - `comparison.rs`: the comparison of one partition, without I/O. `keys.rs`: its check of compacted keys.
 //! - `reader.rs`: reads a partition on one side. `window.rs`: the records of one fetch.
+//! - `losses.rs`: the check of a promotion, which looks only where a side has lost records. `holes.rs`: its search.
 
 mod comparison;
+mod holes;
 mod keys;
+mod losses;
 mod reader;
 #[cfg(test)]
 mod tests;
@@ -32,7 +35,8 @@ use ottla_net::timer::{self, Instant};
 use ottla_protocol::messages::metadata_response::MetadataResponseTopic;
 
 use self::comparison::{Comparison, Stage};
-use self::reader::Reader;
+pub(crate) use self::losses::check_losses;
+use self::reader::{Reader, WINDOW_BYTES};
 use self::window::Side;
 use crate::context::Context;
 use crate::{problem, topics};
@@ -277,7 +281,7 @@ impl<'a> Clusters<'a> {
 
     fn reader<'b>(&'b self, side: Side, topic: &'b Topic, partition: i32) -> Reader<'b> {
         let (admin, terms) = if side == Side::Here { (&self.here, None) } else { (&self.source, self.terms) };
-        Reader { side, admin, terms, topic: topic.name.as_str(), partition }
+        Reader { side, admin, terms, topic: topic.name.as_str(), partition, window_bytes: WINDOW_BYTES }
     }
 }
 

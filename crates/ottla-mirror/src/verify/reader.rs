@@ -18,8 +18,8 @@ use super::{Fault, Terms};
 /// The versions of Fetch with names and every codec.
 const VERSIONS: RangeInclusive<i16> = 10..=12;
 
-/// The size of a response, unless its first batch is larger.
-const WINDOW_BYTES: i32 = 512 << 10;
+/// The usual [`Reader::window_bytes`].
+pub(super) const WINDOW_BYTES: i32 = 512 << 10;
 
 /// The wait for records. In a compacted topic a response without any counts as a gap.
 const WAIT_MAX: Duration = Duration::from_millis(500);
@@ -34,6 +34,8 @@ pub(super) struct Reader<'a> {
     pub(super) terms: Option<Terms<'a>>,
     pub(super) topic: &'a str,
     pub(super) partition: i32,
+    /// The size of a response, unless its first batch is larger.
+    pub(super) window_bytes: i32,
 }
 
 impl Reader<'_> {
@@ -109,8 +111,8 @@ impl Reader<'_> {
         let fetch = SessionlessFetch {
             isolation,
             wait_max: WAIT_MAX,
-            bytes_max: WINDOW_BYTES,
-            partition_bytes_max: WINDOW_BYTES,
+            bytes_max: self.window_bytes,
+            partition_bytes_max: self.window_bytes,
             leader_epoch: self.terms.map(|terms| terms.leader_epoch),
         };
         fetch.request(self.topic, &[(self.partition, offset)])

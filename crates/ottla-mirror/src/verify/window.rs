@@ -79,6 +79,11 @@ impl Window {
         Window { offsets: log_start..log_start, ..Window::default() }
     }
 
+    /// The headers of the batches whose decoding has not begun.
+    pub(super) fn headers(&self) -> impl Iterator<Item = Header> {
+        self.batches.iter().map(|(batch, _)| *batch.header())
+    }
+
     /// The offset of the next record, or of the next batch if none is being decoded.
     pub(super) fn next_offset(&self) -> Option<i64> {
         match &self.open {

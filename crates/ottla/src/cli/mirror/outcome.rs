@@ -57,7 +57,7 @@ fn missing_summary(outcome: &Outcome) -> String {
     let unknown_count = outcome.partitions.iter().filter(|it| it.missing.is_none()).count() + outcome.waiting_for.len();
     let unknown = format!("an unknown number of records in {}", counted(unknown_count, "partition", "partitions"));
     let missing = match (known, unknown_count) {
-        (0, 0) => "none of the records that the source had last reported".to_owned(),
+        (0, 0) => "none of the newest records that the source had last reported".to_owned(),
         (0, _) => unknown,
         (_, 0) => counted(known, "record", "records"),
         _ => format!("{}, and {unknown}", counted(known, "record", "records")),

@@ -3,6 +3,7 @@
 mod cleanup;
 pub(crate) mod history;
 mod logs;
+mod losses;
 mod omissions;
 pub(crate) mod operator;
 

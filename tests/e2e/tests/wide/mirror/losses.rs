@@ -1,0 +1,69 @@
+//! A segment vanishes on one side of a mirror.
+#![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
+
+use std::fs;
+
+use anyhow::Result;
+use testkit::{Broker, Launcher, wait};
+
+use super::operator::Operator;
+
+const SEGMENT: &str = "t-0/00000000000000000001.log";
+
+/// Each record gets a segment of its own.
+const FILL: &str = r#"
+    original topic create t --partitions 1 --config segment.ms=1
+    for value in a b c; do echo $value | original produce t; done"#;
+
+#[test]
+fn a_copy_with_a_hole_is_promoted_only_after_it_is_copied_again() -> Result<()> {
+    let mut source = Broker::start_default()?;
+    let mut copy = Launcher::default().setting("mirror.source.old.bootstrap.servers", source.bootstrap()).start()?;
+    let operator = Operator::new(&source.bootstrap(), &copy.bootstrap());
+    operator.run(FILL);
+
+    // The mirror passes a gap of the source, at which a deletion by time stops.
+    let bytes = remove(&mut source, SEGMENT)?;
+    operator.run("copy mirror create old");
+    wait_for_records(&operator, "a\nc\n");
+    assert_rejected(&operator, "the source has lost the offsets 1 to 1");
+    operator.run("original topic delete-records t --before 2100-01-01T00:00:00Z --yes");
+    wait_for_records(&operator, "c\n");
+
+    source.stop()?;
+    fs::write(source.data_dir().join(SEGMENT), bytes)?;
+    source.start()?;
+    assert_rejected(&operator, "lacks records that the source has, from offset 1 on");
+    operator.run("copy topic delete t --yes");
+    wait_for_records(&operator, "b\nc\n");
+
+    // An acknowledgement accepts that files are gone, and not that the source's records stay behind.
+    remove(&mut copy, SEGMENT)?;
+    assert_rejected(&operator, "this cluster had lost the offsets 1 to 1");
+    operator.run("copy partition acknowledge-loss t");
+    assert_rejected(&operator, "this cluster had lost the offsets 1 to 1");
+    operator.run("copy topic delete t --yes; copy mirror promote old");
+    wait_for_records(&operator, "b\nc\n");
+    Ok(())
+}
+
+/// Restarts `node` without the file `name`, and returns its bytes.
+fn remove(node: &mut Broker, name: &str) -> Result<Vec<u8>> {
+    node.stop()?;
+    let path = node.data_dir().join(name);
+    let bytes = fs::read(&path)?;
+    fs::remove_file(path)?;
+    node.start()?;
+    Ok(bytes)
+}
+
+fn wait_for_records(operator: &Operator, expected: &str) {
+    let consume = || operator.attempt("copy consume t --from beginning --exit 2>/dev/null").ok();
+    wait::until("the copy has the records", || consume().filter(|records| records == expected));
+}
+
+#[track_caller]
+fn assert_rejected(operator: &Operator, reason: &str) {
+    let rejection = operator.attempt("copy mirror promote old").expect_err("the copy has a hole");
+    assert!(rejection.contains(reason), "{rejection}");
+}

@@ -23,6 +23,7 @@ impl DueIndex {
             directory: outline.directory.clone(),
             generation: outline.generation,
             log_start: outline.offsets.start,
+            refetch_count: outline.refetch_count,
             runs: Vec::new(),
             tail: Tail::new(outline.offsets.start, LeaderEpoch::NONE),
             ids: UniqueIds::default(),

@@ -10,7 +10,7 @@
 //! Each part lists its records twice: their marks in the order of the log, and the delayed ones by due time. The index is derived data, and
 //! nothing in the log knows of it. A part counts only if the log has its last record in the same leader epoch, so no truncation or crash
 //! can leave a wrong one. A part that is missing or damaged is indexed again, with all later ones. Entries outlive records that compaction
-//! removes, until most of the log has gone that way.
+//! removes, until most of the log has gone that way. After a loss or a re-replication, the whole log is indexed again.
 //!
 //! - `tail.rs` indexes batches, with the ids of `unique.rs`. `query.rs` reads the index.
 //! - `run.rs`, `section.rs` and `entry.rs` are the files. `load.rs` chooses among them after a restart, and `merge.rs` keeps them few.
@@ -50,6 +50,8 @@ pub struct DueIndex {
     directory: Arc<Path>,
     generation: u64,
     log_start: Offset,
+    /// The log's count of re-replications when the index was loaded.
+    refetch_count: u64,
     /// Each begins where the one before it ends. The first may begin below the log start.
     runs: Vec<Arc<Run>>,
     tail: Tail,
@@ -64,6 +66,12 @@ impl DueIndex {
     ///
     /// Errors: `Disk`, though not for a full one.
     pub fn prepare(known: Option<DueIndex>, outline: &LogOutline) -> Result<DueIndex> {
+        // The leader may have lost some of the records too, which the leader epochs do not show.
+        if known.as_ref().map_or(0, |index| index.refetch_count) != outline.refetch_count {
+            DueIndex::remove_files(&*outline.reader.environment().disk, &outline.directory)?;
+            return Ok(DueIndex::empty(outline));
+        }
+
         let known = known.filter(|index| index.directory == outline.directory);
         if let Some(path) = known.as_ref().and_then(|index| index.damaged.as_ref()) {
             remove_if_there(&*outline.reader.environment().disk, path)?;

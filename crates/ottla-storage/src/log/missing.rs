@@ -90,14 +90,16 @@ impl Log {
         let is_acknowledged =
             |gap: &_| self.losses.iter().any(|it| it.state == LossState::Acknowledged && it.explains(gap));
         recovered.missing.retain(|gap| !is_acknowledged(gap));
+
+        if self.losses.iter().any(|loss| loss.state != LossState::Acknowledged) {
+            // It has the unique ids of lost jobs, or lacks the due times of those that were put back. Other replicas
+            // may have lost the same jobs.
+            DueIndex::remove_files(self.disk(), &self.directory)?;
+        }
         if history.redundancy == Redundancy::Replicas || self.losses.is_empty() {
             return Ok(());
         }
 
-        if self.losses.iter().any(|loss| loss.state != LossState::Acknowledged) {
-            // It has the unique ids of lost jobs, or lacks the due times of those that were put back.
-            DueIndex::remove_files(self.disk(), &self.directory)?;
-        }
         if !is_corrupt {
             self.truncate_to(self.log_end_offset(), TruncationReason::NoRecords, now)?;
             recovered.corrupt_at = None;

@@ -144,6 +144,8 @@ pub struct Log {
     /// See [`Restored::named_end`].
     named_end: Offset,
     losses: Vec<Loss>,
+    /// The number of truncations since the log was opened whose records were to be re-replicated.
+    refetch_count: u64,
     lost_markers: LostMarkers,
 }
 
@@ -256,6 +258,7 @@ impl Log {
             head,
             named_end: restored.named_end,
             losses,
+            refetch_count: 0,
             lost_markers: LostMarkers::default(),
         };
         if recovered.cut.is_some() || is_new || !log.journaling.admits(log.active.base_offset()) {

@@ -16,6 +16,7 @@ pub struct LogOutline {
     pub(crate) reader: LogReader,
     pub(crate) directory: Arc<Path>,
     pub(crate) generation: u64,
+    pub(crate) refetch_count: u64,
     pub(crate) offsets: Range<Offset>,
     /// The size in bytes, if the log is a compacted one.
     pub(crate) compacted_size: Option<u64>,
@@ -29,6 +30,7 @@ impl LogOutline {
         LogOutline {
             directory: log.directory.clone(),
             generation: reader.generation(),
+            refetch_count: log.refetch_count,
             offsets: log.log_start_offset()..log.log_end_offset(),
             compacted_size: log.config.compaction.map(|_| log.size_in_bytes()),
             epochs: log.epochs.clone(),

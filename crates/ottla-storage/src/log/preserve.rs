@@ -37,6 +37,8 @@ impl Log {
         reason: SetAsideReason,
         truncate: impl FnOnce(&mut Log, TruncationReason) -> Result<()>,
     ) -> Result<Option<SetAside>> {
+        self.refetch_count += u64::from(reason == SetAsideReason::Refetched);
+
         let preserved = TruncationReason::Preserved(Preserved(reason));
         let from = from.max(self.log_start_offset());
         let removed = self.files_from(from)?;

@@ -11,7 +11,7 @@ use super::compacting::{EAGER, compact, options};
 use super::fixture::*;
 use crate::disk::Disk;
 use crate::disk::sim::{Fate, SimDisk};
-use crate::{DueIndex, DueMerge, Error, Log, LogConfig, LogOpenOptions, LogOutline, Result};
+use crate::{DueIndex, DueMerge, Error, Log, LogConfig, LogOpenOptions, LogOutline, Result, SetAsideReason};
 
 const WINDOW_MS: i64 = 40;
 
@@ -300,6 +300,31 @@ fn merged_runs_are_few_and_survive_a_power_cut() {
     let (log, _) = Fixture::on(synced, fixture.config.clone()).recover(200);
     let end = DueIndex::prepare(None, &LogOutline::of(&log)).unwrap().end();
     assert!(end >= Offset(175), "{end}");
+}
+
+#[test]
+fn the_id_of_a_job_that_re_replication_does_not_bring_back_is_forgotten() {
+    let append = |log: &mut Log, unique| append_jobs(log, 0, Compression::None, &[Job { unique, ..Job::default() }]);
+    for is_loaded in [true, false] {
+        let fixture = Fixture::new();
+        let (mut log, mut index) = (fixture.create(), None);
+        append(&mut log, Some(7));
+        append_delayed(&mut log, 20);
+        catch_up(&mut index, &log, Offset(21)).unwrap();
+        index = index.filter(|_| is_loaded);
+
+        // The leader has the same offsets in the same epoch, without the first job.
+        let truncate = |log: &mut Log, reason| log.truncate_to(Offset::ZERO, reason, NOW).map(drop);
+        log.preserving(Offset::ZERO, Offset(21), SetAsideReason::Refetched, truncate).unwrap();
+        append(&mut log, None);
+        append_delayed(&mut log, 20);
+
+        append(&mut log, Some(7));
+        catch_up(&mut index, &log, Offset(22)).unwrap();
+        let found = everything(ready(&mut index, &log).unwrap(), Offset(22)).unwrap();
+        assert_eq!(found.due.len(), 20);
+        assert!(!found.marks.contains(&(Offset(21), Mark::Duplicate)));
+    }
 }
 
 #[test]

@@ -8,6 +8,7 @@ use ottla_protocol::messages::offset_commit_request::{OffsetCommitRequestPartiti
 use ottla_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use ottla_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, StrBytes};
 
+use crate::offsets::EpochOffset;
 use crate::{BrokerClient, Rejection, Result, group_id, topic_name};
 
 /// From the first version that can return all offsets of a group to the last that is about a single group.
@@ -44,7 +45,7 @@ pub async fn fetch(
     coordinator: &BrokerClient,
     group: &str,
     partitions: Option<&Partitions>,
-) -> Result<ByPartition<i64>> {
+) -> Result<ByPartition<EpochOffset>> {
     let topic = |(topic, partitions): (&String, &Vec<i32>)| {
         OffsetFetchRequestTopic::default().with_name(topic_name(topic)).with_partition_indexes(partitions.clone())
     };
@@ -59,26 +60,28 @@ pub async fn fetch(
         for partition in &topic.partitions {
             Rejection::check(partition.error_code, None)?;
             if partition.committed_offset >= 0 {
-                committed.insert((topic.name.to_string(), partition.partition_index), partition.committed_offset);
+                let offset = EpochOffset::from_wire(partition.committed_offset, partition.committed_leader_epoch);
+                committed.insert((topic.name.to_string(), partition.partition_index), offset);
             }
         }
     }
     Ok(committed)
 }
 
-/// Commits `offsets`, each that of the next record to read. They are durable when this returns. Errors: the first rejection, of any
-/// partition; the offsets of other partitions may have been committed.
+/// Commits `offsets`, each that of the next record to read, with the leader epoch of the record before it. They are durable when this
+/// returns. Errors: the first rejection, of any partition; the offsets of other partitions may have been committed.
 pub async fn commit(
     coordinator: &BrokerClient,
     group: &str,
     identity: &Identity,
-    offsets: &ByPartition<i64>,
+    offsets: &ByPartition<EpochOffset>,
 ) -> Result<()> {
     let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
-    for ((topic, partition), offset) in offsets {
+    for ((topic, partition), EpochOffset { offset, leader_epoch }) in offsets {
         let partition = OffsetCommitRequestPartition::default()
             .with_partition_index(*partition)
             .with_committed_offset(*offset)
+            .with_committed_leader_epoch(leader_epoch.unwrap_or(-1))
             .with_committed_metadata(Some(StrBytes::default()));
         topics.entry(topic).or_default().push(partition);
     }

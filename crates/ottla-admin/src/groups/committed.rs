@@ -1,6 +1,7 @@
 //! Fetches and commits the offsets of a group, without being a member.
 
 use ottla_client::group_offsets::{self, Identity};
+use ottla_client::offsets::EpochOffset;
 use ottla_protocol::ErrorCode;
 
 use crate::{Admin, ByPartition, Error, Result, TopicPartition};
@@ -12,7 +13,7 @@ impl Admin {
         self.retrying(|| async {
             let coordinator = self.connect_to_group_coordinator(group).await?;
             let committed = group_offsets::fetch(&coordinator, group, None).await?.into_iter();
-            Ok(committed.map(|((topic, partition), offset)| (TopicPartition { topic, partition }, offset)).collect())
+            Ok(committed.map(|((topic, partition), it)| (TopicPartition { topic, partition }, it.offset)).collect())
         })
         .await
     }
@@ -20,7 +21,10 @@ impl Admin {
     /// Commits `offsets`, which the coordinator accepts only while the group is empty. Errors: [`Error::ActiveGroup`], or else the first
     /// rejection; the offsets of other partitions may have been committed.
     pub(crate) async fn commit_offsets(&self, group: &str, offsets: &ByPartition<i64>) -> Result<()> {
-        let offsets = offsets.iter().map(|(name, offset)| ((name.topic.clone(), name.partition), *offset)).collect();
+        let offsets = offsets
+            .iter()
+            .map(|(name, &offset)| ((name.topic.clone(), name.partition), EpochOffset { offset, leader_epoch: None }))
+            .collect();
         self.retrying(|| async {
             let coordinator = self.connect_to_group_coordinator(group).await?;
             Ok(group_offsets::commit(&coordinator, group, &Identity::of_no_member(), &offsets).await?)

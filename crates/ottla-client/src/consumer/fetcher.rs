@@ -1,6 +1,7 @@
 //! [`Fetcher`]: reads the records of any number of partitions of one topic.
 //!
 //! Each leader has one request in flight, which outlives the call that sent it. So no leader waits for another.
+//! A request names the leader epoch of the last record, so that the leader tells if an unclean election has removed that.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{ControlFlow, RangeInclusive};
@@ -14,14 +15,18 @@ use ottla_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
 use ottla_protocol::{ApiKey, ErrorCode};
 use ottla_records::{Batch, Malformed, Record, batches};
 
+use super::cursor::Cursor;
 use super::isolation::AbortedTransactions;
 use super::{ConsumerEvent, ConsumerOptions, SessionlessFetch};
 use crate::brokers::PATIENCE;
-use crate::offsets::{self, Offsets, Position};
+use crate::offsets::{self, EpochOffset, EpochOffsets, Offsets, Position};
 use crate::{ClusterClient, Error, Rejection, Result, Retry};
 
 /// From the first version with record batches to the last that identifies topics by name.
 const VERSIONS: RangeInclusive<i16> = 4..=12;
+
+/// The first version with the last fetched epoch.
+const EPOCHS_FROM: i16 = 12;
 
 /// Kafka's `fetch.max.wait.ms`. A fetcher that finds no records sends one request in this time.
 const WAIT_MAX: Duration = Duration::from_millis(500);
@@ -44,7 +49,7 @@ pub struct Fetcher<'a> {
     options: ConsumerOptions,
     partitions: BTreeMap<i32, Cursor>,
     /// The partitions whose start or end is still being looked up, each with its start if that was given.
-    unlocated: BTreeMap<i32, Option<i64>>,
+    unlocated: BTreeMap<i32, Option<EpochOffset>>,
     /// With `stop_at_end`, the end that each partition had when it was first assigned.
     ends: Offsets,
     /// The leaders that have a request in flight.
@@ -57,26 +62,25 @@ pub struct Fetcher<'a> {
 /// The end of a wait of some partitions.
 enum Event {
     /// The missing starts and ends were looked up.
-    Located(Vec<i32>, Result<(Offsets, Offsets)>),
+    Located(Vec<i32>, Result<Bounds>),
     Fetched(Option<BrokerId>, Vec<i32>, Result<FetchResponse>),
     Refreshed(Vec<i32>),
 }
 
-/// The offsets that remain to be read in one partition.
-#[derive(Debug)]
-struct Cursor {
-    /// The next offset to read.
-    position: i64,
-    /// The offset at which reading ends, exclusive.
-    end: i64,
-    /// True while an event is to come for the partition.
-    is_busy: bool,
+/// The offsets that were looked up for some partitions.
+struct Bounds {
+    starts: Offsets,
+    ends: Offsets,
+    /// The ends of the leader epochs of given starts.
+    epoch_ends: EpochOffsets,
 }
 
 /// The data of one partition in a Fetch response.
 struct CompletedFetch {
     batches: Vec<Batch>,
     aborted: AbortedTransactions,
+    /// The end of the records that the leader shares with the fetcher, if it lacks the last one.
+    diverging: Option<EpochOffset>,
 }
 
 impl<'a> Fetcher<'a> {
@@ -89,7 +93,7 @@ impl<'a> Fetcher<'a> {
         options: ConsumerOptions,
     ) -> Result<Fetcher<'a>> {
         let mut fetcher = Fetcher::unassigned(cluster, topic, options);
-        fetcher.assign(partitions, &Offsets::new()).await?;
+        fetcher.assign(partitions, &EpochOffsets::new()).await?;
         Ok(fetcher)
     }
 
@@ -109,7 +113,7 @@ impl<'a> Fetcher<'a> {
     }
 
     /// Replaces the partitions. Those that are not in `positions` start where the options say.
-    pub(super) async fn assign(&mut self, partitions: &[i32], positions: &Offsets) -> Result<()> {
+    pub(super) async fn assign(&mut self, partitions: &[i32], positions: &EpochOffsets) -> Result<()> {
         let Fetcher { cluster, topic, options, .. } = *self;
         let unlocated = partitions.iter().map(|partition| (*partition, positions.get(partition).copied())).collect();
         let ends = std::mem::take(&mut self.ends);
@@ -126,6 +130,15 @@ impl<'a> Fetcher<'a> {
     /// The next offset to read in each partition whose start is known. All records before it were delivered or filtered out.
     pub fn positions(&self) -> Offsets {
         self.partitions.iter().map(|(partition, cursor)| (*partition, cursor.position)).collect()
+    }
+
+    /// Adds to each of `positions`, which the fetcher has had, the leader epoch of the record before it.
+    pub(super) fn with_epochs(&self, positions: Offsets) -> EpochOffsets {
+        let with_epoch = |(partition, offset)| {
+            let leader_epoch = self.partitions.get(&partition).and_then(|cursor| cursor.epoch_before(offset));
+            (partition, EpochOffset { offset, leader_epoch })
+        };
+        positions.into_iter().map(with_epoch).collect()
     }
 
     /// Returns true if every partition was read to its end, which needs [`ConsumerOptions::stop_at_end`].
@@ -170,14 +183,20 @@ impl<'a> Fetcher<'a> {
         let all = || partitions.iter().copied();
         let without_start = Vec::from_iter(all().filter(|partition| self.unlocated[partition].is_none()));
         let without_end = Vec::from_iter(all().filter(|it| options.stop_at_end && !self.ends.contains_key(it)));
+
+        // A partition that seems to be at its end is never fetched, so no leader would report a divergence.
+        let unchecked = all().filter(|_| options.stop_at_end);
+        let epochs = BTreeMap::from_iter(unchecked.filter_map(|it| Some((it, self.unlocated[&it]?.leader_epoch?))));
+
         let find = async move {
             let starts = options.start_offsets(cluster, topic, &without_start).await?;
-            Ok((starts, options.end_offsets(cluster, topic, &without_end).await?))
+            let ends = options.end_offsets(cluster, topic, &without_end).await?;
+            Ok(Bounds { starts, ends, epoch_ends: offsets::epoch_ends(cluster, topic, &epochs).await? })
         };
         self.events.push(Box::pin(async move { Event::Located(partitions, find.await) }));
     }
 
-    async fn on_located(&mut self, partitions: Vec<i32>, found: Result<(Offsets, Offsets)>) -> Result<()> {
+    async fn on_located(&mut self, partitions: Vec<i32>, found: Result<Bounds>) -> Result<()> {
         let follows_others = !self.options.stop_at_end && !self.partitions.is_empty();
         if follows_others && found.as_ref().is_err_and(Error::is_transient) {
             for &partition in &partitions {
@@ -186,14 +205,18 @@ impl<'a> Fetcher<'a> {
             self.cluster.by_leader(self.topic, partitions).into_values().for_each(|led| self.locate(led));
             return Ok(());
         }
-        let (starts, ends) = found?;
+        let Bounds { starts, ends, epoch_ends } = found?;
         self.retry = None;
         self.ends.extend(ends);
         for &partition in &partitions {
-            let position = self.unlocated.remove(&partition).flatten().or(starts.get(&partition).copied());
+            let looked_up = starts.get(&partition).map(|&offset| EpochOffset { offset, leader_epoch: None });
+            let start = self.unlocated.remove(&partition).flatten().or(looked_up);
             let end = if self.options.stop_at_end { self.ends.get(&partition).copied() } else { Some(i64::MAX) };
-            let (position, end) = position.zip(end).ok_or(Error::IncompleteResponse { api: ApiKey::ListOffsets })?;
-            self.partitions.insert(partition, Cursor { position, end, is_busy: false });
+            let (start, end) = start.zip(end).ok_or(Error::IncompleteResponse { api: ApiKey::ListOffsets })?;
+            self.partitions.insert(partition, Cursor::new(start, end));
+        }
+        for (partition, epoch_end) in epoch_ends {
+            self.rewind(partition, epoch_end);
         }
         for partition in partitions {
             let Cursor { position, end, .. } = self.partitions[&partition];
@@ -230,6 +253,10 @@ impl<'a> Fetcher<'a> {
         for data in all {
             let partition = data.partition_index;
             match self.complete(data) {
+                Ok(CompletedFetch { diverging: Some(epoch_end), .. }) => {
+                    self.retry = None;
+                    self.rewind(partition, epoch_end);
+                }
                 Ok(completed) => {
                     self.retry = None;
                     if self.deliver(partition, completed, on_record)?.is_break() {
@@ -279,16 +306,19 @@ impl<'a> Fetcher<'a> {
     fn deliver<E: From<Error>>(
         &mut self,
         partition: i32,
-        CompletedFetch { batches, mut aborted }: CompletedFetch,
+        CompletedFetch { batches, mut aborted, .. }: CompletedFetch,
         on_record: &mut impl FnMut(i32, &Record) -> Result<ControlFlow<()>, E>,
     ) -> Result<ControlFlow<()>, E> {
-        let Cursor { position, end, .. } = self.partitions.get_mut(&partition).expect("the partition was requested");
+        let cursor = self.partitions.get_mut(&partition).expect("the partition was requested");
         for batch in batches {
             let header = batch.header();
             let corrupt = |reason| Error::CorruptBatch { partition, offset: header.base_offset.0, reason };
             if !batch.crc_is_valid() {
                 return Err(corrupt("CRC mismatch".to_owned()).into());
             }
+
+            cursor.on_batch(header);
+            let Cursor { position, end, .. } = &mut *cursor;
             if !aborted.hides(header, batch.payload()) && !header.attributes.is_control() {
                 for record in batch.records(DECODED_BYTES_MAX) {
                     let record = record.map_err(|error| corrupt(error.to_string()))?;
@@ -308,15 +338,29 @@ impl<'a> Fetcher<'a> {
         Ok(ControlFlow::Continue(()))
     }
 
+    /// Moves a position back to `epoch_end` if it is beyond that, because other records have taken the offsets between.
+    fn rewind(&mut self, partition: i32, epoch_end: EpochOffset) {
+        let cursor = self.partitions.get_mut(&partition).expect("the partition is assigned");
+        let from = cursor.position;
+        let to = from.min(epoch_end.offset);
+        cursor.seek(EpochOffset { offset: to, ..epoch_end });
+
+        if to < from {
+            (self.options.on_event)(ConsumerEvent::LogTruncated { partition, from, to });
+        }
+    }
+
     /// Moves a position that is out of range to the start or the end of the log.
     async fn reset_position(&mut self, partition: i32) -> Result<()> {
         let log_start_offset = find_offset(self.cluster, self.topic, partition, Position::Beginning).await?;
         let high_watermark = find_offset(self.cluster, self.topic, partition, Position::End).await?;
         let cursor = self.partitions.get_mut(&partition).expect("the partition is assigned");
         let from = cursor.position;
-        if !(log_start_offset..=high_watermark).contains(&from) {
-            let to = if from < log_start_offset { log_start_offset } else { high_watermark };
-            cursor.position = to;
+        let to = if from < log_start_offset { log_start_offset } else { from.min(high_watermark) };
+        // A position within the log is out of range too if the leader does not know its epoch.
+        cursor.seek(EpochOffset { offset: to, leader_epoch: None });
+
+        if to != from {
             (self.options.on_event)(ConsumerEvent::OffsetReset {
                 partition,
                 from,
@@ -337,7 +381,13 @@ impl<'a> Fetcher<'a> {
             leader_epoch: None,
         };
         let positions = Vec::from_iter(partitions.iter().map(|index| (*index, self.partitions[index].position)));
-        fetch.request(self.topic, &positions)
+        let mut request = fetch.request(self.topic, &positions);
+
+        for requested in request.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            let cursor = &self.partitions[&requested.partition];
+            requested.last_fetched_epoch = cursor.epoch_before(cursor.position).unwrap_or(-1);
+        }
+        request
     }
 
     fn complete(&self, data: PartitionData) -> Result<CompletedFetch> {
@@ -356,12 +406,24 @@ impl<'a> Fetcher<'a> {
             }
         }
         let aborted = AbortedTransactions::new(data.aborted_transactions.as_deref().unwrap_or_default());
-        Ok(CompletedFetch { batches: whole, aborted })
+        let diverging = EpochOffset::from_wire(data.diverging_epoch.end_offset, data.diverging_epoch.epoch);
+        Ok(CompletedFetch { batches: whole, aborted, diverging: (diverging.offset >= 0).then_some(diverging) })
     }
 }
 
-async fn fetch_from(cluster: &ClusterClient, leader: Option<BrokerId>, request: FetchRequest) -> Result<FetchResponse> {
-    let response = cluster.leader_connection(leader).await?.call(VERSIONS, &request).await?;
+async fn fetch_from(
+    cluster: &ClusterClient,
+    leader: Option<BrokerId>,
+    mut request: FetchRequest,
+) -> Result<FetchResponse> {
+    let broker = cluster.leader_connection(leader).await?;
+    if broker.version(ApiKey::Fetch, VERSIONS)? < EPOCHS_FROM {
+        for requested in request.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            requested.last_fetched_epoch = -1;
+        }
+    }
+
+    let response = broker.call(VERSIONS, &request).await?;
     Rejection::check(response.error_code, None)?;
     Ok(response)
 }
@@ -369,10 +431,4 @@ async fn fetch_from(cluster: &ClusterClient, leader: Option<BrokerId>, request: 
 async fn find_offset(cluster: &ClusterClient, topic: &str, partition: i32, position: Position) -> Result<i64> {
     let found = offsets::find(cluster, topic, &[partition], position).await?;
     found.get(&partition).copied().ok_or(Error::IncompleteResponse { api: ApiKey::ListOffsets })
-}
-
-impl Cursor {
-    fn is_finished(&self) -> bool {
-        self.position >= self.end
-    }
 }

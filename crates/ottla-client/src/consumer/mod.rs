@@ -1,6 +1,7 @@
 //! Consumers: [`Fetcher`] reads partitions that the caller chooses, [`GroupConsumer`] those that a group assigns to it, and
 //! [`ShareConsumer`] takes single records.
 
+mod cursor;
 mod fetcher;
 mod group;
 mod isolation;
@@ -52,6 +53,15 @@ pub enum ConsumerEvent {
         log_start_offset: i64,
         /// The end of the log.
         high_watermark: i64,
+    },
+    /// An unclean election has removed records before the position. The consumer goes back to read those that take their offsets.
+    LogTruncated {
+        /// The partition.
+        partition: i32,
+        /// The old position.
+        from: i64,
+        /// The new position.
+        to: i64,
     },
     /// Reading could not start in a partition within the client's timeout. The consumer reads the others, and retries.
     PartitionUnavailable {

@@ -33,6 +33,7 @@ const APIS: &[(ApiKey, i16)] = &[
     (ApiKey::Produce, 9),
     (ApiKey::Fetch, 12),
     (ApiKey::ListOffsets, 6),
+    (ApiKey::OffsetForLeaderEpoch, 4),
     (ApiKey::FindCoordinator, 3),
     (ApiKey::JoinGroup, 5),
     (ApiKey::SyncGroup, 3),
@@ -50,7 +51,9 @@ struct Broker {
     /// The producer id, base sequence and record count of each batch that was received.
     received: Vec<(i64, i32, i32)>,
     producer_ids: i64,
+    leader_epoch: i32,
     committed: Option<i64>,
+    committed_epoch: Option<i32>,
     /// True if the next heartbeat announces a rebalance.
     is_rebalancing: bool,
 }
@@ -70,6 +73,7 @@ impl Broker {
             ApiKey::Produce => self.produce(&decode(version, body)).encode(version, id),
             ApiKey::Fetch => self.fetch(&decode(version, body)).encode(version, id),
             ApiKey::ListOffsets => self.list_offsets(&decode(version, body)).encode(version, id),
+            ApiKey::OffsetForLeaderEpoch => self.offset_for_epoch(&decode(version, body)).encode(version, id),
             ApiKey::FindCoordinator => {
                 FindCoordinatorResponse::default().with_host("broker".into()).with_port(PORT.into()).encode(version, id)
             }
@@ -89,8 +93,9 @@ impl Broker {
             ApiKey::LeaveGroup => LeaveGroupResponse::default().encode(version, id),
             ApiKey::OffsetFetch => self.offset_fetch().encode(version, id),
             ApiKey::OffsetCommit => {
-                self.committed =
-                    Some(decode::<OffsetCommitRequest>(version, body).topics[0].partitions[0].committed_offset);
+                let request: OffsetCommitRequest = decode(version, body);
+                self.committed = Some(request.topics[0].partitions[0].committed_offset);
+                self.committed_epoch = Some(request.topics[0].partitions[0].committed_leader_epoch);
                 OffsetCommitResponse::default().encode(version, id)
             }
             other => panic!("{other} was not offered"),
@@ -102,6 +107,25 @@ impl Broker {
         self.log.last().map_or(0, |batch| batch.header().next_offset().0)
     }
 
+    fn end_of_epoch(&self, epoch: i32) -> i64 {
+        let later = self.log.iter().find(|batch| batch.header().leader_epoch.0 > epoch);
+        later.map_or(self.end(), |batch| batch.header().base_offset.0)
+    }
+
+    /// Loses all batches but the first, and begins a leader epoch.
+    fn elect_uncleanly(&mut self) {
+        self.log.truncate(1);
+        self.leader_epoch += 1;
+    }
+
+    fn offset_for_epoch(&self, request: &OffsetForLeaderEpochRequest) -> OffsetForLeaderEpochResponse {
+        use offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
+        let epoch = request.topics[0].partitions[0].leader_epoch;
+        let end = EpochEndOffset::default().with_leader_epoch(epoch).with_end_offset(self.end_of_epoch(epoch));
+        let topic = OffsetForLeaderTopicResult::default().with_partitions(vec![end]);
+        OffsetForLeaderEpochResponse::default().with_topics(vec![topic])
+    }
+
     fn produce(&mut self, request: &ProduceRequest) -> ProduceResponse {
         let records = request.topic_data[0].partition_data[0].records.clone().expect("records");
         let batch = Batch::parse(records).expect("a batch");
@@ -109,7 +133,7 @@ impl Broker {
         self.received.push((header.producer_id.0, header.base_sequence, header.record_count));
         let code = self.produce_errors.pop_front().unwrap_or(ErrorCode::None);
         if code == ErrorCode::None {
-            self.log.push(batch.with_position(Offset(self.end()), LeaderEpoch(0)));
+            self.log.push(batch.with_position(Offset(self.end()), LeaderEpoch(self.leader_epoch)));
         }
         let partition =
             produce_response::PartitionProduceResponse::default().with_error_code(code.code()).with_base_offset(-1);
@@ -119,11 +143,17 @@ impl Broker {
 
     /// Returns the whole log for any offset in it, as if it were one batch.
     fn fetch(&self, request: &FetchRequest) -> FetchResponse {
-        let is_in_range = request.topics[0].partitions[0].fetch_offset <= self.end();
+        let fetch_request::FetchPartition { fetch_offset, last_fetched_epoch, .. } = request.topics[0].partitions[0];
+        let epoch_end = self.end_of_epoch(last_fetched_epoch);
         let records: Vec<Bytes> = self.log.iter().map(|batch| batch.clone().bytes()).collect();
-        let partition = match is_in_range {
-            true => fetch_response::PartitionData::default().with_records(Some(records.concat().into())),
-            false => fetch_response::PartitionData::default().with_error_code(ErrorCode::OffsetOutOfRange.code()),
+        let partition = fetch_response::PartitionData::default();
+        let partition = if last_fetched_epoch >= 0 && epoch_end < fetch_offset {
+            let end = fetch_response::EpochEndOffset::default().with_end_offset(epoch_end);
+            partition.with_diverging_epoch(end.with_epoch(last_fetched_epoch))
+        } else if fetch_offset <= self.end() {
+            partition.with_records(Some(records.concat().into()))
+        } else {
+            partition.with_error_code(ErrorCode::OffsetOutOfRange.code())
         };
         let topic = fetch_response::FetchableTopicResponse::default().with_partitions(vec![partition]);
         FetchResponse::default().with_responses(vec![topic])
@@ -138,7 +168,9 @@ impl Broker {
 
     fn offset_fetch(&self) -> OffsetFetchResponse {
         let offset = self.committed.unwrap_or(-1);
-        let partition = offset_fetch_response::OffsetFetchResponsePartition::default().with_committed_offset(offset);
+        let partition = offset_fetch_response::OffsetFetchResponsePartition::default()
+            .with_committed_offset(offset)
+            .with_committed_leader_epoch(self.committed_epoch.unwrap_or(-1));
         let topic = offset_fetch_response::OffsetFetchResponseTopic::default().with_partitions(vec![partition]);
         OffsetFetchResponse::default().with_topics(vec![topic])
     }
@@ -296,4 +328,49 @@ async fn a_group_consumer_resumes_at_its_stored_offsets_after_a_rebalance() {
     consumer.store_offsets(positions);
     spawnable(consumer.close()).await.unwrap();
     assert_eq!((offsets, broker.lock().committed), (vec![0, 1, 2, 2, 3], Some(4)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fetcher_reads_the_records_that_reuse_offsets_after_an_unclean_election() {
+    let (broker, cluster) = start(&[]);
+    let mut producer = producer(&cluster).await;
+    assert_eq!(producer.send(records(0..2)).await.written, 2);
+    assert_eq!(producer.send(records(2..4)).await.written, 2);
+    let mut fetcher = Fetcher::new(&cluster, TOPIC, &[0], ConsumerOptions::default()).await.unwrap();
+    let mut offsets = Vec::new();
+    fetcher.fetch(collect(&mut offsets, -1)).await.unwrap();
+
+    broker.lock().elect_uncleanly();
+    assert_eq!(producer.send(records(4..7)).await.written, 3);
+    for _ in 0..3 {
+        fetcher.fetch(collect(&mut offsets, -1)).await.unwrap();
+    }
+    assert_eq!(offsets, [0, 1, 2, 3, 2, 3, 4]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_consumer_goes_back_if_the_offsets_before_its_commit_were_reused() {
+    for stop_at_end in [false, true] {
+        let (broker, cluster) = start(&[]);
+        let consume = async || {
+            let options = ConsumerOptions { stop_at_end, ..ConsumerOptions::default() };
+            let mut consumer = GroupConsumer::new(&cluster, "g", TOPIC, options);
+            let mut offsets = Vec::new();
+            consumer.join().await.unwrap();
+            for _ in 0..2 {
+                let positions = consumer.fetch(collect(&mut offsets, -1)).await.unwrap().unwrap();
+                consumer.store_offsets(positions);
+            }
+            consumer.close().await.unwrap();
+            (offsets, broker.lock().committed_epoch)
+        };
+        let mut producer = producer(&cluster).await;
+        assert_eq!(producer.send(records(0..2)).await.written, 2);
+        assert_eq!(producer.send(records(2..4)).await.written, 2);
+        assert_eq!(consume().await, (vec![0, 1, 2, 3], Some(0)));
+
+        broker.lock().elect_uncleanly();
+        assert_eq!(producer.send(records(4..6)).await.written, 2);
+        assert_eq!(consume().await, (vec![2, 3], Some(1)));
+    }
 }

@@ -11,6 +11,7 @@ use ottla_protocol::messages::{
 use ottla_protocol::{ErrorCode, Request};
 
 use crate::group_offsets::{self, ByPartition, Identity};
+use crate::offsets::EpochOffset;
 use crate::{BrokerClient, ClusterClient, Error, Rejection, Result, Retry};
 
 /// Begins with the first version that assigns a member id before joining. Fields that later ones add keep their defaults.
@@ -82,7 +83,7 @@ impl<'a> GroupCoordinator<'a> {
     }
 
     /// Fetches the committed offsets of `partitions`; `None` while a transaction has pending offsets for them.
-    pub(super) async fn stable_offsets(&mut self, partitions: &Partitions) -> Result<Option<ByPartition<i64>>> {
+    pub(super) async fn stable_offsets(&mut self, partitions: &Partitions) -> Result<Option<ByPartition<EpochOffset>>> {
         let group = self.group;
         let fetch = |coordinator: BrokerClient| async move {
             match group_offsets::fetch(&coordinator, group, Some(partitions)).await {
@@ -94,7 +95,7 @@ impl<'a> GroupCoordinator<'a> {
     }
 
     /// Commits `offsets`. Errors: the coordinator's rejection, among others.
-    pub(super) async fn commit(&mut self, identity: &Identity, offsets: &ByPartition<i64>) -> Result<()> {
+    pub(super) async fn commit(&mut self, identity: &Identity, offsets: &ByPartition<EpochOffset>) -> Result<()> {
         let group = self.group;
         self.retrying(|coordinator| async move { group_offsets::commit(&coordinator, group, identity, offsets).await })
             .await

@@ -12,7 +12,7 @@ use ottla_protocol::consumer::Partitions;
 use super::coordinator::GroupCoordinator;
 use super::membership::{Membership, Next};
 use crate::group_offsets::ByPartition;
-use crate::offsets::Offsets;
+use crate::offsets::{EpochOffset, EpochOffsets};
 use crate::retry::retrying;
 use crate::{ClusterClient, ConsumerEvent, Error, Result, Topics};
 
@@ -37,7 +37,7 @@ type PartitionCounts = BTreeMap<String, i32>;
 /// The outcome of a request that was sent beside the member's work.
 enum Reply {
     Heartbeat(Result<()>),
-    Commit(ByPartition<i64>, Result<()>),
+    Commit(ByPartition<EpochOffset>, Result<()>),
 }
 
 /// A member that subscribes to one topic.
@@ -53,9 +53,9 @@ pub(super) struct GroupMember<'a> {
     /// coordinator that is slow or silent holds up no records.
     in_flight: FuturesUnordered<BoxFuture<'a, (GroupCoordinator<'a>, Reply)>>,
     /// The offsets to be committed.
-    stored: Offsets,
+    stored: EpochOffsets,
     /// The offsets that the group has committed.
-    committed: Offsets,
+    committed: EpochOffsets,
     /// The topics that this member last assigned as the leader, and their partition counts then. `None` if it is not the leader.
     assigned_topics: Option<(BTreeSet<String>, PartitionCounts)>,
     heartbeat_at: Instant,
@@ -75,8 +75,8 @@ impl<'a> GroupMember<'a> {
             membership: Membership::new(group, topic),
             coordinator: GroupCoordinator::new(cluster, group),
             in_flight: FuturesUnordered::new(),
-            stored: Offsets::new(),
-            committed: Offsets::new(),
+            stored: EpochOffsets::new(),
+            committed: EpochOffsets::new(),
             assigned_topics: None,
             heartbeat_at: now,
             commit_at: now,
@@ -116,7 +116,7 @@ impl<'a> GroupMember<'a> {
 
     /// Fetches the committed offsets of `partitions`. It waits for an open transaction with pending offsets for them, which may take until
     /// that times out. Returns `None` if the group rebalances meanwhile.
-    pub(super) async fn committed(&mut self, partitions: &[i32]) -> Result<Option<Offsets>> {
+    pub(super) async fn committed(&mut self, partitions: &[i32]) -> Result<Option<EpochOffsets>> {
         let requested = Partitions::from([(self.topic.to_owned(), partitions.to_vec())]);
         self.stored.clear();
         let mut event_at = Some(timer::now() + PENDING_EVENT_DELAY);
@@ -152,7 +152,7 @@ impl<'a> GroupMember<'a> {
         self.membership.is_stable()
     }
 
-    pub(super) fn store_offsets(&mut self, offsets: Offsets) {
+    pub(super) fn store_offsets(&mut self, offsets: EpochOffsets) {
         self.stored.extend(offsets);
     }
 
@@ -203,11 +203,11 @@ impl<'a> GroupMember<'a> {
         }
     }
 
-    fn uncommitted(&self) -> impl Iterator<Item = (&i32, &i64)> {
+    fn uncommitted(&self) -> impl Iterator<Item = (&i32, &EpochOffset)> {
         self.stored.iter().filter(|(partition, offset)| self.committed.get(partition) != Some(offset))
     }
 
-    fn offsets_to_commit(&self) -> ByPartition<i64> {
+    fn offsets_to_commit(&self) -> ByPartition<EpochOffset> {
         self.uncommitted().map(|(partition, offset)| ((self.topic.to_owned(), *partition), *offset)).collect()
     }
 
@@ -273,7 +273,7 @@ impl<'a> GroupMember<'a> {
         Ok(())
     }
 
-    fn on_committed(&mut self, offsets: ByPartition<i64>) {
+    fn on_committed(&mut self, offsets: ByPartition<EpochOffset>) {
         self.committed.extend(offsets.into_iter().map(|((_, partition), offset)| (partition, offset)));
         self.commit_at = timer::now() + COMMIT_INTERVAL;
     }

@@ -56,7 +56,7 @@ impl<'a> GroupConsumer<'a> {
         let Some(positions) = self.member.committed(&partitions).await? else { return Ok(()) };
         self.fetcher.assign(&partitions, &positions).await?;
         // The start offsets are committed too, so that the group's lag is known from now on.
-        self.member.store_offsets(self.fetcher.positions());
+        self.store_offsets(self.fetcher.positions());
         Ok(())
     }
 
@@ -87,7 +87,7 @@ impl<'a> GroupConsumer<'a> {
 
     /// Marks all records before `offsets` as processed. The offsets are committed within a second, before a rebalance, and on closing.
     pub fn store_offsets(&mut self, offsets: Offsets) {
-        self.member.store_offsets(offsets);
+        self.member.store_offsets(self.fetcher.with_epochs(offsets));
     }
 
     /// Commits the stored offsets, and leaves the group. Errors: some offsets were not committed.

@@ -185,6 +185,9 @@ fn report(event: ConsumerEvent) {
         ConsumerEvent::OffsetReset { partition, from, to, log_start_offset, high_watermark } => note(format_args!(
             "offset {from} is out of range for partition {partition} ({log_start_offset} to {high_watermark}): reset to {to}"
         )),
+        ConsumerEvent::LogTruncated { partition, from, to } => note(format_args!(
+            "partition {partition} has lost records in an unclean election: going back from offset {from} to {to}"
+        )),
         ConsumerEvent::PartitionUnavailable { partition } => {
             note(format_args!("partition {partition} is unavailable, and will be read when it has a leader again"));
         }

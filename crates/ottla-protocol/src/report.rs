@@ -212,6 +212,8 @@ pub struct Probe {
     pub committed: i64,
     /// An offset before it, whose timestamp is asked for.
     pub processed: Option<i64>,
+    /// A leader epoch, whose end offset is asked for.
+    pub leader_epoch: Option<i32>,
 }
 
 /// The place of a committed offset in its log.
@@ -229,6 +231,8 @@ pub struct Position {
     pub void_offsets: i64,
     /// The timestamp of the record at [`Probe::processed`].
     pub processed_at: Option<i64>,
+    /// The end offset of [`Probe::leader_epoch`].
+    pub epoch_end: Option<i64>,
     /// `retention.ms`, if it applies.
     pub retention_ms: Option<u64>,
     /// `retention.bytes`, if it applies.

@@ -6,7 +6,8 @@ use std::ops::Range;
 use std::str::FromStr;
 
 use futures_util::future::try_join3;
-use ottla_protocol::redrive::Place;
+use ottla_client::offsets::{self, EpochOffset};
+use ottla_protocol::redrive::{Place, TopicEpoch};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -127,18 +128,31 @@ impl Admin {
             return Err(about(topic)(Error::no_leader()));
         }
         let partitions = metadata.partition_numbers();
-        let offsets = |spec| self.list_offsets(topic, &partitions, spec);
         let (starts, ends, mut places) = try_join3(
-            offsets(OffsetSpec::Earliest),
-            offsets(OffsetSpec::Latest),
+            self.list_offsets(topic, &partitions, OffsetSpec::Earliest),
+            async { Ok(offsets::ends(&self.cluster, topic, &partitions).await?) },
             self.places(group, topic, &partitions),
         )
         .await?;
-        let letters = |(partition, end): (i32, i64)| {
+
+        // This comes after the ends, so that a place gets no later epoch than it was checked in.
+        let epochs =
+            places.iter().filter_map(|(partition, place)| Some((*partition, place.leader_epoch(metadata.id)?)));
+        let epochs = BTreeMap::from_iter(epochs);
+        let epoch_ends = offsets::epoch_ends(&self.cluster, topic, &epochs).await?;
+
+        let mut letters = BTreeMap::new();
+        for (partition, EpochOffset { offset: end, leader_epoch }) in ends {
+            let mut place = places.remove(&partition).unwrap_or_default();
+            if let Some(epoch_end) = epoch_ends.get(&partition) {
+                place.truncate(epoch_end.offset);
+            }
+            place.set_epoch(leader_epoch.map(|leader_epoch| TopicEpoch { topic_id: metadata.id, leader_epoch }));
+
             let log = starts.get(&partition).map_or(end, |start| end.min(*start))..end;
-            (partition, Letters { log, place: places.remove(&partition).unwrap_or_default() })
-        };
-        Ok(ends.into_iter().map(letters).collect())
+            letters.insert(partition, Letters { log, place });
+        }
+        Ok(letters)
     }
 }
 

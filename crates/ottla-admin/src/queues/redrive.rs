@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use ottla_base::{Offset, Timestamp, Uuid, queue_headers};
+use ottla_client::offsets::{self, EpochOffset};
 use ottla_client::{Producer, ProducerOptions, ProducerRecord};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::{QueueAction, QueueReply};
@@ -39,8 +40,20 @@ struct Letter {
     topic_id: Option<Uuid>,
     partition: i32,
     offset: i64,
+    /// The leader epoch of the job's record. The letters of older brokers have none.
+    leader_epoch: Option<i32>,
     record: Record,
 }
+
+/// A leader epoch of a partition.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct PartitionEpoch {
+    partition: i32,
+    leader_epoch: i32,
+}
+
+/// The leaders' responses to OffsetForLeaderEpoch.
+type EpochEnds = BTreeMap<PartitionEpoch, EpochOffset>;
 
 impl Admin {
     /// Redrives the jobs that are dead now in the queue's group, each to the topic that it came from. Only this group gets them again.
@@ -110,7 +123,13 @@ impl Admin {
         let mut seen = BTreeSet::new();
         // A leader that crashes may write a letter twice.
         for letter in letters {
-            if seen.insert((letter.topic.clone(), letter.topic_id, letter.partition, letter.offset)) {
+            if seen.insert((
+                letter.topic.clone(),
+                letter.topic_id,
+                letter.partition,
+                letter.offset,
+                letter.leader_epoch,
+            )) {
                 by_topic.entry(letter.topic.clone()).or_default().push(letter);
             }
         }
@@ -155,8 +174,13 @@ impl Admin {
 
     /// Reopens the jobs of `letters` in `topic`, and returns those that it no longer has.
     async fn reopen(&self, group: &str, topic: &Topic, mut letters: Vec<Letter>) -> Result<Vec<Letter>> {
-        // The offsets of a topic that was created again belong to other records.
-        let is_there = |letter: &Letter| letter.topic_id == Some(topic.id) && topic.partition(letter.partition).is_ok();
+        // The offsets of a topic that was created again belong to other records, and so may those after an unclean election.
+        let is_of_topic =
+            |letter: &Letter| letter.topic_id == Some(topic.id) && topic.partition(letter.partition).is_ok();
+        let epochs = letters.iter().filter(|it| is_of_topic(it)).filter_map(Letter::epoch).collect();
+        let epoch_ends = self.epoch_ends(&topic.name, epochs).await?;
+        let is_there = |letter: &Letter| is_of_topic(letter) && letter.owns_offset(&epoch_ends);
+
         let mut offsets: BTreeMap<i32, Vec<Offset>> = BTreeMap::new();
         for letter in letters.iter().filter(|letter| is_there(letter)) {
             offsets.entry(letter.partition).or_default().push(Offset(letter.offset));
@@ -176,6 +200,17 @@ impl Admin {
         });
         Ok(letters)
     }
+
+    /// The ends of `epochs` in `topic`, as far as its leaders know them.
+    async fn epoch_ends(&self, topic: &str, epochs: BTreeSet<PartitionEpoch>) -> Result<EpochEnds> {
+        let mut ends = EpochEnds::new();
+        for epoch in epochs {
+            let requested = BTreeMap::from([(epoch.partition, epoch.leader_epoch)]);
+            let found = offsets::epoch_ends(&self.cluster, topic, &requested).await?;
+            ends.extend(found.into_values().map(|end| (epoch, end)));
+        }
+        Ok(ends)
+    }
 }
 
 impl Letter {
@@ -187,8 +222,19 @@ impl Letter {
             topic_id: fact(&record, "topic.id"),
             partition: fact(&record, "partition")?,
             offset: fact(&record, "offset")?,
+            leader_epoch: fact(&record, "leader.epoch").filter(|epoch| *epoch >= 0),
             record,
         })
+    }
+
+    fn epoch(&self) -> Option<PartitionEpoch> {
+        Some(PartitionEpoch { partition: self.partition, leader_epoch: self.leader_epoch? })
+    }
+
+    /// Returns false if another record may have taken the job's offset.
+    fn owns_offset(&self, ends: &EpochEnds) -> bool {
+        let Some(epoch) = self.epoch() else { return true };
+        ends.get(&epoch).is_some_and(|end| end.leader_epoch == self.leader_epoch && self.offset < end.offset)
     }
 
     /// The job as a new record that only `group` gets; `None` if the letter has nothing of it.
@@ -247,5 +293,20 @@ mod tests {
         letter.record.headers.push((Bytes::from("ottla-attempts").into(), Some(Bytes::from("3").into())));
         let job = letter.copy("mail", &topic, Timestamp(5)).unwrap();
         assert_eq!(job.headers[0], ("ottla-attempts".to_owned(), Some("3".into())));
+    }
+
+    #[test]
+    fn a_job_keeps_its_offset_only_while_its_epoch_reaches_beyond_it() {
+        let mut record = record(None, "mail");
+        assert!(Letter::of_group(record.clone(), "mail").unwrap().owns_offset(&EpochEnds::new()));
+
+        record.headers.push((Bytes::from("__dlq.errors.leader.epoch").into(), Some(Bytes::from("3").into())));
+        let letter = Letter::of_group(record, "mail").unwrap();
+        let owns_offset = |(epoch, end)| {
+            let asked = PartitionEpoch { partition: 2, leader_epoch: 3 };
+            letter.owns_offset(&EpochEnds::from([(asked, EpochOffset::from_wire(end, epoch))]))
+        };
+        assert_eq!([(3, 18), (3, 17), (2, 18)].map(owns_offset), [true, false, false]);
+        assert!(!letter.owns_offset(&EpochEnds::new()));
     }
 }

@@ -249,9 +249,9 @@ fn reopen(leader: &LeaderQueues, group_id: &str, offsets: Vec<Offset>) -> Result
     })
 }
 
-/// Returns false if retention or compaction has removed the record at `offset`, which is below the high watermark.
+/// Returns false if the record at `offset`, which is below the high watermark, was deleted, compacted or lost.
 pub(super) fn has_record(partition: &Partition, offset: Offset) -> Result<bool, Failure> {
-    let is_in_log = offset >= partition.log().log_start_offset();
+    let is_in_log = partition.log().locate(offset..offset + 1)?.is_some();
     if !is_in_log || partition.config().log.compaction.is_none() {
         return Ok(is_in_log);
     }

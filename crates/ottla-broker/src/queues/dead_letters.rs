@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use ottla_base::{Lane, Offset, PartitionIndex, Timestamp, queue_headers};
+use ottla_base::{Lane, LeaderEpoch, Offset, PartitionIndex, Timestamp, queue_headers};
 use ottla_coordinator::PartitionId;
 use ottla_metadata::Image;
 use ottla_net::{Backoff, MemoryPermit, timer};
@@ -184,7 +184,7 @@ fn compose(
             if let Some(record) = &record {
                 append_letter(
                     &mut letters,
-                    &source_headers(leader, group_id, wanted),
+                    &source_headers(leader, group_id, wanted, batch.header().leader_epoch),
                     copies_records.then_some(record),
                     now,
                 );
@@ -199,8 +199,14 @@ fn compose(
     Ok(Composed { batch: (letters.record_count() > 0).then(|| letters.build()), handled })
 }
 
-/// Kafka's headers of a letter with Kafka's messages, the id of its source topic, and the last reason.
-fn source_headers(leader: &LeaderQueues, group_id: &str, pending: &DlqPending) -> Vec<(String, String)> {
+/// Kafka's headers of a letter with Kafka's messages, and the last reason. The id of the source topic and the
+/// `leader_epoch` of the record tell a redrive whether the offset still belongs to that record.
+fn source_headers(
+    leader: &LeaderQueues,
+    group_id: &str,
+    pending: &DlqPending,
+    leader_epoch: LeaderEpoch,
+) -> Vec<(String, String)> {
     let source = leader.partition.topic_partition();
     let message = match pending.cause {
         Cause::Rejected => "Offset rejected by client.",
@@ -214,6 +220,7 @@ fn source_headers(leader: &LeaderQueues, group_id: &str, pending: &DlqPending) -
         ("delivery.count", pending.delivery_count.to_string()),
         ("message", message.to_owned()),
         ("topic.id", leader.partition.topic_id().0.to_string()),
+        ("leader.epoch", leader_epoch.0.to_string()),
     ];
     let reason = leader.with_queue(group_id, |queue, _| Some(("reason", queue.reason(pending.offset)?.to_owned())));
     headers.into_iter().chain(reason.flatten()).map(|(name, value)| (format!("{HEADER_PREFIX}{name}"), value)).collect()

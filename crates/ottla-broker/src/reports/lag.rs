@@ -97,6 +97,7 @@ fn probe(PartitionProgress { topic_partition, offset, advance, .. }: &PartitionP
         partition: topic_partition.partition.0,
         committed: offset.0,
         processed: advance.map(|advance| advance.from.map_or(last, |from| from.0.midpoint(last))),
+        leader_epoch: None,
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use ottla_base::{BrokerId, Lane, Offset, PartitionIndex};
+use ottla_base::{BrokerId, Lane, LeaderEpoch, Offset, PartitionIndex};
 use ottla_coordinator::PartitionId;
 use ottla_net::{offload, timer};
 use ottla_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse};
@@ -91,7 +91,7 @@ async fn of_leader(reports: &Reports, mut leader: Option<BrokerId>, probes: &[Pr
 async fn in_own_logs(reports: &Reports, probes: &[Probe], is_usable: fn(&Partition) -> bool) -> Vec<Option<Position>> {
     let find = |probe: &Probe| {
         let partition = reports.partitions.replicas().get(&probe.topic, PartitionIndex(probe.partition))?;
-        is_usable(&partition).then_some((partition, Offset(probe.committed), probe.processed.map(Offset)))
+        is_usable(&partition).then(|| (partition, probe.clone()))
     };
     let found: Arc<[_]> = probes.iter().map(find).collect();
     let tails = &reports.positions.void_tails;
@@ -103,20 +103,18 @@ async fn in_own_logs(reports: &Reports, probes: &[Probe], is_usable: fn(&Partiti
         let found = found.clone();
         offload(&*reports.workers, Lane::Reports, move || {
             let _turn = turn;
-            found
-                .iter()
-                .map(|it| it.as_ref().map(|(partition, at, processed)| read(partition, *at, *processed, &tails)))
-                .collect()
+            found.iter().map(|it| it.as_ref().map(|(partition, probe)| read(partition, probe, &tails))).collect()
         })
         .await
     };
     let shallow =
-        |_| found.iter().map(|it| it.as_ref().map(|(partition, at, _)| bounds(partition, *at, tails))).collect();
+        |_| found.iter().map(|it| it.as_ref().map(|(partition, probe)| bounds(partition, probe, tails))).collect();
     timer::timeout(READ_TIME_MAX, reading).await.unwrap_or_else(shallow)
 }
 
 /// The part of a position that needs no disk.
-fn bounds(partition: &Partition, committed: Offset, tails: &VoidTails) -> Position {
+fn bounds(partition: &Partition, probe: &Probe, tails: &VoidTails) -> Position {
+    let committed = Offset(probe.committed);
     let config = partition.config();
     let deletes = config.log.delete_old_segments;
     Position {
@@ -131,15 +129,19 @@ fn bounds(partition: &Partition, committed: Offset, tails: &VoidTails) -> Positi
     }
 }
 
-fn read(partition: &Partition, committed: Offset, processed: Option<Offset>, tails: &VoidTails) -> Position {
-    let bounds = bounds(partition, committed, tails);
+fn read(partition: &Partition, probe: &Probe, tails: &VoidTails) -> Position {
+    let end_of = |epoch| partition.with_log(|log| log.end_offset_for_epoch(LeaderEpoch(epoch)));
+    let epoch_end = probe.leader_epoch.and_then(end_of).map(|(_, end)| end.0);
+    let bounds = Position { epoch_end, ..bounds(partition, probe, tails) };
+
+    let committed = Offset(probe.committed);
     let log = partition.log();
     let from = committed + bounds.void_offsets;
     let Ok(unread) = log.locate_committed(from..Offset(bounds.end)) else { return bounds };
     if unread.is_none() {
         tails.add(id_of(partition), from.max(log.log_start_offset())..Offset(bounds.end));
     }
-    let processed = processed.filter(|offset| offset.0 >= bounds.start);
+    let processed = probe.processed.map(Offset).filter(|offset| offset.0 >= bounds.start);
     let processed = processed.and_then(|offset| log.locate_committed(offset..committed).ok().flatten());
     Position {
         unread: unread.map(|record| (record.timestamp.0, record.bytes_to_end)),

@@ -22,6 +22,8 @@ pub struct ReportRequest {
     pub queues: Option<Selection>,
     /// The topics whose Redis groups are wanted, of those in the broker's shards of `__queue_state`.
     pub redis_groups: Option<Selection>,
+    /// The reasons for which the cluster may not know all readers.
+    pub doubts: bool,
     /// The broker's throughput and latency over time.
     pub history: bool,
     /// The broker's clients.
@@ -53,12 +55,26 @@ pub struct Report {
     pub redis_groups: Vec<RedisGroupReport>,
     /// True if groups may be missing, because a coordinator is loading or waits for its disk.
     pub lacks_groups: bool,
+    /// The reasons for which the cluster may not know all readers.
+    pub doubts: Doubts,
     /// The samples, oldest first.
     pub history: Vec<Sample>,
     /// The connected clients.
     pub clients: Vec<ClientReport>,
     /// The position for each probe; `None` if the broker is not the leader.
     pub positions: Vec<Option<Position>>,
+}
+
+/// The reasons for which a group, a queue or a Redis group may exist although no broker lists it.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Doubts {
+    /// True while deletion is paused, as after a recovery or a restore.
+    pub is_deletion_paused: bool,
+    /// A partition that stores readers, and of which the broker reports a loss.
+    pub partition_with_loss: Option<String>,
+    /// A partition that stores readers, and has no coordinator.
+    pub unavailable_partition: Option<String>,
 }
 
 /// A topic's replicas on one broker.

@@ -16,7 +16,7 @@ use super::settings::{self, SAFEGUARDS, TOPIC_FLAGS};
 use super::{QueueName, QueueSettings};
 use crate::configs::{Config, Operation, Resource, Source};
 use crate::groups::GroupListing;
-use crate::reports::{Listing, Reader, ReaderKind};
+use crate::reports::{Doubt, Listing, Reader, ReaderKind};
 use crate::{Admin, Error, Result, queues};
 
 /// The plan for [`Admin::delete_queue`].
@@ -68,7 +68,12 @@ impl Admin {
     ///
     /// Errors: [`queues::Error::UnknownQueue`], [`queues::Error::UnknownReaders`], [`Error::ActiveGroup`].
     pub async fn plan_queue_deletion(&self, name: &QueueName, keeps_topic: bool) -> Result<QueueDeletion> {
-        let usages = stream::iter(self.list_groups().await?).map(|listing| self.usage(listing));
+        // A coordinator that comes or goes during the listing is missing at one of these checks.
+        self.check_readers_are_known(&name.topic).await?;
+        let listings = self.list_groups().await?;
+        self.check_readers_are_known(&name.topic).await?;
+
+        let usages = stream::iter(listings).map(|listing| self.usage(listing));
         let mut others: BTreeMap<String, Usage> = usages.buffer_unordered(PARALLEL).try_collect().await?;
         let own = others.remove(&name.group);
         let has_redrive_group = others.remove(&place_group(&name.group)).is_some();
@@ -140,6 +145,18 @@ impl Admin {
         Ok(())
     }
 
+    /// Waits until no reader can be missing from the lists. That matters also if `topic` stays: without its last queue,
+    /// retention no longer waits for unfinished jobs.
+    async fn check_readers_are_known(&self, topic: &str) -> Result<()> {
+        let mut retry = Retry::within(self.timeout());
+        while let Some(doubt) = self.doubt_about_readers().await? {
+            if doubt.needs_operator() || !retry.pause().await {
+                return Err(queues::Error::UnknownReaders { topic: topic.to_owned(), doubt }.into());
+            }
+        }
+        Ok(())
+    }
+
     async fn usage(&self, listing: GroupListing) -> Result<(String, Usage)> {
         let group = &listing.group;
         let members = self.group_membership(group).await?.members;
@@ -184,7 +201,8 @@ impl Admin {
             }
             let Some(silent) = live.iter().find(|broker| unresponsive.contains(&broker.id)) else { return Ok(None) };
             if !retry.pause().await {
-                return Err(queues::Error::UnknownReaders { topic: topic.to_owned(), broker: silent.id }.into());
+                let doubt = Doubt::NoReport(silent.id);
+                return Err(queues::Error::UnknownReaders { topic: topic.to_owned(), doubt }.into());
             }
         }
     }

@@ -43,6 +43,7 @@ pub use self::rate::Rate;
 pub use self::redrive::Redriven;
 pub use self::schedules::{DEFAULT_ZONE, ScheduleDescription, ScheduleHeader, check_schedule};
 pub use self::settings::QueueSettings;
+use crate::reports::Doubt;
 
 /// A queue as a user names it: a topic, and the share group that reads it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
@@ -67,12 +68,12 @@ pub enum Error {
     #[error("topic {} is not a queue of group {}", .0.topic, .0.group)]
     UnknownQueue(QueueName),
     /// A topic is not deleted with its queue while it may have other readers.
-    #[error("cannot tell whether topic {topic} has other readers: broker {broker} has not reported all its groups")]
+    #[error("cannot tell whether topic {topic} has other readers: {doubt}")]
     UnknownReaders {
         /// The topic.
         topic: String,
-        /// The id of a live broker whose report is missing or incomplete.
-        broker: i32,
+        /// The reason.
+        doubt: Doubt,
     },
     /// The group's id belongs to a group of another type.
     #[error("group {0} exists, and is not a share group")]

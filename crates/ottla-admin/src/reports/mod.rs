@@ -2,6 +2,7 @@
 //!
 //! A broker that does not respond fails nothing: each result names those that are missing from it.
 
+mod doubt;
 mod groups;
 mod history;
 mod readers;
@@ -13,6 +14,7 @@ use ottla_protocol::report::{Report, ReportRequest};
 use schemars::JsonSchema;
 use serde::Serialize;
 
+pub use self::doubt::Doubt;
 pub use self::groups::{Delay, GroupSummary, LagPoint};
 pub use self::history::Sample;
 pub use self::readers::{Reader, ReaderKind};

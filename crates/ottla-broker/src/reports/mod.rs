@@ -5,12 +5,14 @@
 //! - `positions.rs`: looks those up in this node's logs, or asks the leaders. `dead_jobs.rs`: counts dead jobs in the
 //!   same way.
 //! - `readers.rs`: measures queues and Redis groups. `monitor.rs`: shares a measurement between those who ask.
+//! - `doubts.rs`: finds the reasons for which readers may be missing.
 //! - `void_tails.rs`: remembers which logs end with aborted transactions.
 //! - `history.rs`: keeps samples of traffic and lag in bounded rings. `topics.rs`: the sizes and rates of topics.
 //!
 //! A client sees the topics and groups that it may describe. History and clients need DESCRIBE on the cluster.
 
 mod dead_jobs;
+mod doubts;
 mod history;
 mod lag;
 mod monitor;
@@ -42,6 +44,7 @@ use self::monitor::Monitor;
 use self::positions::Positions;
 pub use self::readers::{Readers, redis_groups_within};
 use crate::cluster::inter_broker::InterBroker;
+use crate::log_dirs::LogDirs;
 use crate::streams::Streams;
 use crate::{BrokerParts, ClusterView, Coordinators, Partitions, Queues, RequestMetrics};
 
@@ -56,6 +59,7 @@ pub struct Reports {
     clients: OnceLock<Clients>,
     cluster: ClusterView,
     partitions: Partitions,
+    log_dirs: LogDirs,
     coordinators: Arc<Coordinators>,
     queues: Arc<Queues>,
     streams: Arc<Streams>,
@@ -83,6 +87,7 @@ impl Reports {
             clients: OnceLock::new(),
             cluster: parts.cluster.clone(),
             partitions: parts.partitions.clone(),
+            log_dirs: parts.log_dirs.clone(),
             coordinators: parts.coordinators.clone(),
             queues,
             streams,
@@ -133,11 +138,14 @@ pub async fn add_to(
     if !rights.has_any() {
         return report.add_to(response);
     }
-    let ReportRequest { topics, groups, queues, redis_groups, history, clients, probes } = request;
+    let ReportRequest { topics, groups, queues, redis_groups, doubts, history, clients, probes } = request;
     if let Some((_, probes)) = probes {
         report.positions = positions::as_leader(&reports, probes).await;
         // The coordinator does not wait long, and a disk that hangs may hold the worker.
         return report.add_to(response);
+    }
+    if doubts {
+        report.doubts = doubts::find(&reports).await;
     }
     let lags = async {
         let scope = match (groups.as_ref()?, &queues) {

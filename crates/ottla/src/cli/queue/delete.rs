@@ -64,6 +64,9 @@ pub(super) fn run(delete: &Delete) -> anyhow::Result<()> {
             Err(Error::Queue(queues::Error::UnknownQueue(_))) => {
                 bail!("{queue} does not exist: see `ottla queue list`")
             }
+            Err(error @ Error::Queue(queues::Error::UnknownReaders { .. })) => {
+                bail!("{error}; nothing was changed: see `ottla cluster describe`, or use `ottla topic delete`")
+            }
             plan => plan?,
         };
         if !delete.yes && can_ask() {

@@ -1,7 +1,7 @@
 //! Names the readers of topics: groups, queues and Redis groups.
 
 use ottla_admin::Admin;
-use ottla_admin::reports::Reader;
+use ottla_admin::reports::{Doubt, Reader};
 use ottla_admin::text::{first_few, list};
 
 use crate::cli::terminal::output::note;
@@ -16,9 +16,16 @@ pub(super) async fn find(admin: &Admin, topics: &[String]) -> Vec<Reader> {
     listing.items
 }
 
-/// Warns of the readers that have not finished `topics`.
+/// Warns of the readers that have not finished `topics`, and if the cluster may not know all.
 pub(super) async fn warn_of_backlog(admin: &Admin, topics: &[String]) {
-    let mut readers = find(admin, topics).await;
+    let (mut readers, doubt) = tokio::join!(find(admin, topics), admin.doubt_about_readers());
+    // Kafka's brokers never report.
+    if let Ok(Some(doubt)) = doubt
+        && !matches!(doubt, Doubt::NoReport(_))
+    {
+        note(format_args!("warning: readers may be missing: {doubt}"));
+    }
+
     readers.retain(Reader::may_have_backlog);
     for readers in readers.chunk_by(|one, other| one.topic == other.topic) {
         note(format_args!(

@@ -16,8 +16,8 @@ use ottla_storage::disk::{self, Disk, File, Open, atomic_write, read_file};
 use super::encoding::{Malformed, get_log_id, get_option, get_vote, put_log_id, put_option, put_vote, seal, unseal};
 use super::types::{LeaderId, LogId, Vote};
 
-const STATE_FILE: &str = "quorum-state";
-const PROGRESS_FILE: &str = "quorum-progress";
+pub(crate) const STATE_FILE: &str = "quorum-state";
+pub(crate) const PROGRESS_FILE: &str = "quorum-progress";
 const VERSION: u8 = 0;
 /// An upper bound of the length of either file.
 const FILE_LEN_MAX: u64 = 4096;

@@ -7,16 +7,21 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ottla_base::Lane;
-use ottla_storage::disk::{self, Disk, atomic_write, remove_tree};
+use ottla_storage::disk::{self, Disk, atomic_write};
 
-use super::repair::{DAMAGED, rename_metadata};
+use super::rebuild::Remains;
+use super::repair::{ABSTAINING, SETTING_ASIDE, rename_metadata};
 use crate::raft::job;
+use crate::raft::quorum_state::{PROGRESS_FILE, STATE_FILE};
 use crate::{Handle, StartError};
 
 const MARK: &str = "start-over";
 
 /// The extension of the old log and snapshot. They may have changes that the recovered metadata lacks.
 const SUPERSEDED: &str = "superseded";
+
+/// The files with the voter's own state. Any others may be an operator's copies, and stay.
+const STATE_FILES: [&str; 5] = [STATE_FILE, PROGRESS_FILE, SETTING_ASIDE, ABSTAINING, Remains::UNFINISHED_FILE];
 
 impl Handle {
     /// Gives up this controller's metadata log, for which the cluster has no use any more: it has gone on from that of another controller.
@@ -43,12 +48,8 @@ pub(crate) fn empty_if_marked(disk: &Arc<dyn Disk>, directory: &Path) -> disk::R
     }
 
     rename_metadata(disk, directory, SUPERSEDED)?;
-    for entry in disk.list(directory)? {
-        let path = directory.join(&entry.name);
-        if entry.name == MARK || path.extension().is_some_and(|it| it == SUPERSEDED || it == DAMAGED) {
-            continue;
-        }
-        if entry.is_dir { remove_tree(&**disk, &path)? } else { disk.remove_file(&path)? }
+    for entry in disk.list(directory)?.iter().filter(|entry| STATE_FILES.contains(&entry.name.as_str())) {
+        disk.remove_file(&directory.join(&entry.name))?;
     }
     disk.sync_dir(directory)?;
     disk.remove_file(&directory.join(MARK))?;

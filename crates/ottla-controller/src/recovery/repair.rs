@@ -22,11 +22,11 @@ use crate::raft::state_machine::StateMachine;
 use crate::raft::types::TypeConfig;
 use crate::{Handle, Options, Seams, StartError};
 
-const SETTING_ASIDE: &str = "setting-aside";
-const ABSTAINING: &str = "abstaining";
+pub(super) const SETTING_ASIDE: &str = "setting-aside";
+pub(super) const ABSTAINING: &str = "abstaining";
 
 /// The extension of corrupt files that are kept.
-pub(super) const DAMAGED: &str = "damaged";
+const DAMAGED: &str = "damaged";
 
 /// The files of a voter, opened.
 pub(crate) struct Opened {

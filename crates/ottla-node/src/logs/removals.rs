@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use ottla_base::Instant;
-use ottla_storage::disk::remove_tree;
-use ottla_storage::{Deletion, LogDirectory, RetiredReplica};
+use ottla_storage::{Deletion, LogDirectory, RetiredReplica, remove_log_folder};
 use parking_lot::Mutex;
 
 use super::DeletionReason;
@@ -53,7 +52,7 @@ impl Removal {
             // The removal is not synced: if a crash undoes it, the next start finds the directory again.
             Removal::Folder(folder, reason) => {
                 tracing::info!(path = %folder.display(), ?reason, "deleting partition directory");
-                remove_tree(&**directory.disk(), &folder).map_err(Into::into)
+                remove_log_folder(&**directory.disk(), &folder).map(drop).map_err(Into::into)
             }
             Removal::Segments(deletion) => deletion.remove().map_err(Into::into),
         };

@@ -20,7 +20,7 @@ use crate::disk::{self, Disk, Lock, LockError, ensure_dir, read_file};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MetaProperties};
 use crate::journal;
 
-pub(super) const LOCK_FILE: &str = ".lock";
+pub(crate) const LOCK_FILE: &str = ".lock";
 
 /// A log directory that is locked and whose owner is known. Dropping it releases the lock.
 #[derive(Debug)]

@@ -19,6 +19,7 @@ pub mod log_start_limits;
 mod old_copy;
 pub(crate) mod partition_folder;
 mod partition_number;
+pub(crate) mod removal;
 mod revisions;
 mod scrub_checkpoint;
 pub(crate) mod space_guard;
@@ -40,11 +41,12 @@ use crate::directory::partition_folder::PartitionFolder;
 use crate::directory::revisions::Revisions;
 use crate::directory::space_guard::SpaceGuard;
 use crate::directory::start_counter::StartCounter;
-use crate::disk::{self, Disk, FileSystem, Lock, LockError, TEMPORARY_SUFFIX, atomic_write, read_file};
+use crate::disk::{self, Disk, FileSystem, Lock, LockError, atomic_write, read_file};
 use crate::formats::checkpoint_file;
 use crate::formats::checkpoint_file::{CHECKPOINT_LEN_MAX, MalformedCheckpoint};
 use crate::formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties, MetaProperties};
+use crate::formats::own_files;
 
 /// The file that counts the starts on the directory. Kafka's log directories do not have it, which tells them apart from Ottla's.
 pub(crate) const START_COUNTER_FILE: &str = ".start_counter";
@@ -441,7 +443,7 @@ impl LogDirectory {
     /// created through the old path any more.
     ///
     /// The new name is durable after [`LogDirectory::sync_names`], which can cover any number of partitions. Until then the caller must not
-    /// remove any of the files ([`disk::remove_tree`]), or a crash could bring back an incomplete partition.
+    /// remove any of the files ([`removal::remove_log_folder`]), or a crash could bring back an incomplete partition.
     pub fn move_to_delete(&self, partition: &TopicPartition, entropy: &dyn Entropy) -> disk::Result<PathBuf> {
         self.move_aside(partition, PartitionFolder::delete_name(partition, entropy))
     }
@@ -517,7 +519,7 @@ fn take_clean_shutdown(disk: &dyn Disk, directory: &Path) -> disk::Result<Option
 fn remove_temporary_files(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
     let mut entries = disk.list(directory)?;
     entries.retain(|entry| entry.name != log_start_limits::FILE_NAME);
-    for entry in entries.iter().filter(|entry| !entry.is_dir && entry.name.ends_with(TEMPORARY_SUFFIX)) {
+    for entry in entries.iter().filter(|entry| !entry.is_dir && own_files::is_temporary_of_log_directory(&entry.name)) {
         disk.remove_file(&directory.join(&entry.name))?;
     }
     Ok(())

@@ -6,6 +6,7 @@
 //! | `topic-3.<32 hex digits>-delete` | a deleted partition, removed when its last reader is done |
 //! | `topic-3.<32 hex digits>-stray` | a partition that the metadata does not know, or set-aside records |
 //! | `topic-3.<32 hex digits>-future` | the copy of a partition that is moving here from another directory |
+//! | `topic-3.<32 hex digits>-kept` | other people's files from a deleted folder; not a partition's folder |
 //!
 //! Source: Kafka `LocalLog.logDeleteDirName`, `logStrayDirName`, `parseTopicPartitionName`.
 
@@ -14,9 +15,12 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::{Entropy, PartitionIndex, TopicName, TopicPartition};
 
+use crate::formats::own_files::is_hex;
+
 const DELETE_SUFFIX: &str = "-delete";
 const STRAY_SUFFIX: &str = "-stray";
 const FUTURE_SUFFIX: &str = "-future";
+const KEPT_SUFFIX: &str = "-kept";
 /// The folder of the metadata quorum's files in a log directory. It is named like a partition, as in Kafka, but is not one.
 pub const QUORUM_FOLDER: &str = "__cluster_metadata-0";
 
@@ -40,13 +44,16 @@ impl PartitionFolder {
     /// Returns the kind of the folder called `name`; `None` if it is not a partition's folder.
     pub fn parse(name: &str) -> Option<PartitionFolder> {
         let has_id = || name.rsplit_once('.').is_some();
-        if name.ends_with(DELETE_SUFFIX) && has_id() {
+        // A start removes these two kinds, and must not take `orders-0.do-not-delete` for one.
+        let has_own_id =
+            |suffix| name.strip_suffix(suffix).and_then(|rest| rest.rsplit_once('.')).is_some_and(|(_, id)| is_hex(id));
+        if has_own_id(DELETE_SUFFIX) {
             return Some(PartitionFolder::Delete);
         }
         if name.ends_with(STRAY_SUFFIX) && has_id() {
             return Some(PartitionFolder::Stray);
         }
-        if name.ends_with(FUTURE_SUFFIX) && has_id() {
+        if has_own_id(FUTURE_SUFFIX) {
             return Some(PartitionFolder::Future);
         }
         if name == QUORUM_FOLDER {
@@ -74,6 +81,13 @@ impl PartitionFolder {
         // The suffix is one character longer, and the name may have the greatest length already.
         let id = stray.extension().unwrap_or_default().to_string_lossy().replace(STRAY_SUFFIX, DELETE_SUFFIX);
         stray.with_extension(String::from_iter(id.chars().skip(1)))
+    }
+
+    /// The path of the deleted `folder` once it has only other people's files.
+    pub(crate) fn kept(folder: &Path) -> PathBuf {
+        let name = folder.file_name().unwrap_or_default().to_string_lossy();
+        let stem = [DELETE_SUFFIX, STRAY_SUFFIX, FUTURE_SUFFIX].iter().find_map(|suffix| name.strip_suffix(suffix));
+        folder.with_file_name([stem.unwrap_or(&name), KEPT_SUFFIX].concat())
     }
 
     /// Returns a new, unique name for the copy of a partition that moves.
@@ -138,6 +152,8 @@ mod tests {
         check("orders-3.0123456789abcdef0123456789abcdef-delete", Some(PartitionFolder::Delete));
         check("orders-3.0123456789abcdef0123456789abcdef-stray", Some(PartitionFolder::Stray));
         check("orders-3.0123456789abcdef0123456789abcdef-future", Some(PartitionFolder::Future));
+        check("orders-3.do-not-delete", None);
+        check("orders-3.for-the-future", None);
         for name in ["orders", "orders-", "orders-03", "orders-+3", "-3", "lost+found", "orders-4294967296"] {
             check(name, None);
         }

@@ -305,25 +305,21 @@ pub fn ensure_dir(disk: &dyn Disk, path: &Path) -> Result<()> {
     }
 }
 
-/// Removes the folder at `path` with all its contents. A missing folder is no error. The removal is durable after a sync of the parent
-/// folder.
-///
-/// If `path` is a symbolic link, the link goes, and the files in the folder that it leads to. That folder may be a mount point, so it stays
-/// with its subfolders. Other links are not followed.
+/// Removes the folder at `path` with all its contents, as an operator in a test does. A node uses
+/// [`remove_log_folder`](crate::remove_log_folder), which keeps other people's files. Links are not followed, and a
+/// missing folder is no error.
 pub fn remove_tree(disk: &dyn Disk, path: &Path) -> Result<()> {
-    let is_link = disk.is_link(path)?;
+    if disk.is_link(path)? {
+        return disk.remove_file(path);
+    }
+
     let entries = match disk.list(path) {
-        Err(error) if error.is_not_found() && is_link => Vec::new(),
         Err(error) if error.is_not_found() => return Ok(()),
         listed => listed?,
     };
     for entry in entries {
         let path = path.join(&entry.name);
-        if !entry.is_dir || disk.is_link(&path)? {
-            disk.remove_file(&path)?;
-        } else if !is_link {
-            remove_tree(disk, &path)?;
-        }
+        if entry.is_dir { remove_tree(disk, &path)? } else { disk.remove_file(&path)? }
     }
-    if is_link { disk.remove_file(path) } else { disk.remove_dir(path) }
+    disk.remove_dir(path)
 }

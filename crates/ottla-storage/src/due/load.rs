@@ -11,8 +11,9 @@ use super::section::Unreadable;
 use super::tail::Tail;
 use super::unique::UniqueIds;
 use super::{DueIndex, report_damage};
-use crate::disk::{Disk, remove_if_there};
+use crate::disk::{Disk, Entry, remove_if_there};
 use crate::error::Result;
+use crate::formats::own_files;
 use crate::log::LogOutline;
 
 impl DueIndex {
@@ -33,7 +34,7 @@ impl DueIndex {
 
     /// Removes the index in `directory`, durably, so that it is rebuilt from the records. It must not be loaded.
     pub(crate) fn remove_files(disk: &dyn Disk, directory: &Path) -> Result<()> {
-        for entry in disk.list(directory)?.iter().filter(|entry| !entry.is_dir && entry.name.ends_with(SUFFIX)) {
+        for entry in disk.list(directory)?.iter().filter(|entry| is_run(entry)) {
             remove_if_there(disk, &directory.join(&entry.name))?;
             disk.sync_dir(directory)?;
         }
@@ -64,7 +65,7 @@ impl DueIndex {
 fn open_runs(outline: &LogOutline) -> Result<Vec<Run>> {
     let disk = &outline.reader.environment().disk;
     let mut runs = Vec::new();
-    for entry in disk.list(&outline.directory)?.iter().filter(|entry| !entry.is_dir && entry.name.ends_with(SUFFIX)) {
+    for entry in disk.list(&outline.directory)?.iter().filter(|entry| is_run(entry)) {
         let path = outline.directory.join(&entry.name);
         match Run::open(disk, &path) {
             Ok(run) if outline.has_record_before(run.span.end, run.span.leader_epoch) => runs.push(run),
@@ -99,4 +100,8 @@ fn load_ids(runs: &[Arc<Run>], log_start: Offset) -> Result<UniqueIds, Unreadabl
         ids.remember(sighting?);
     }
     Ok(ids)
+}
+
+fn is_run(entry: &Entry) -> bool {
+    !entry.is_dir && entry.name.ends_with(SUFFIX) && own_files::is_of_partition(&entry.name)
 }

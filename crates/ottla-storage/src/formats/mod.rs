@@ -6,5 +6,6 @@ pub(crate) mod file_names;
 pub(crate) mod log_start_marker;
 pub(crate) mod loss_marker;
 pub(crate) mod meta_properties;
+pub(crate) mod own_files;
 pub(crate) mod partition_metadata;
 pub(crate) mod unconfirmed_start;

@@ -10,7 +10,8 @@ use ottla_base::{DirectoryId, Offset, Timestamp, TopicId, TopicPartition};
 use super::{Log, LogOpenOptions};
 use crate::clean::compaction::CleanerCheckpoint;
 use crate::directory::handover;
-use crate::disk::{self, remove_tree};
+use crate::directory::removal::remove_log_folder;
+use crate::disk;
 use crate::error::{Error, Result};
 use crate::formats::log_start_marker;
 use crate::formats::loss_marker::Loss;
@@ -52,7 +53,7 @@ impl FutureLog {
             now,
         };
         let created = Log::open(environment, &folder, options).and_then(|(mut log, _)| log.sync_now().map(|()| log));
-        let log = created.inspect_err(|_| _ = remove_tree(&*environment.disk, &folder))?;
+        let log = created.inspect_err(|_| _ = remove_log_folder(&*environment.disk, &folder))?;
         let source = original.shared.segments.load()[0].directory().to_owned();
         Ok(FutureLog { log, directory, partition: partition.clone(), folder, source })
     }
@@ -141,7 +142,7 @@ impl FutureLog {
             let renamed = renamed.and_then(|aside| directory.sync_names().map(|()| aside));
             folder = renamed.inspect_err(|error| directory.health().fail(DirectoryFailure::Disk(error.clone())))?;
         }
-        remove_tree(log.disk(), &folder)?;
+        remove_log_folder(log.disk(), &folder)?;
         directory.sync_names()
     }
 }

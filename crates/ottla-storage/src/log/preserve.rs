@@ -8,8 +8,9 @@ use std::sync::Arc;
 use ottla_base::{Offset, Timestamp};
 
 use super::{Condition, Log, Preserved, TruncationReason};
+use crate::directory::removal::remove_log_folder;
 use crate::disk::file_copy::append_to_file;
-use crate::disk::{self, Open, atomic_write, file_len, remove_tree};
+use crate::disk::{self, Open, atomic_write, file_len};
 use crate::error::{Error, Result};
 use crate::formats::file_names::{self, CUT, LOG};
 use crate::formats::partition_metadata::{self, PartitionMetadata};
@@ -177,7 +178,7 @@ impl Log {
             disk.rename(&unfinished, &path)?;
             disk.sync_dir(parent).map_err(Error::Sync)
         };
-        write().inspect_err(|_| _ = remove_tree(disk, &unfinished))?;
+        write().inspect_err(|_| _ = remove_log_folder(disk, &unfinished))?;
         Ok(SetAside::new(self.environment.disk.clone(), path, high_watermark))
     }
 

@@ -12,7 +12,7 @@ use crate::formats::file_names::{
 };
 use crate::formats::log_start_marker;
 use crate::formats::loss_marker::Loss;
-use crate::formats::unconfirmed_start;
+use crate::formats::{own_files, unconfirmed_start};
 use crate::log::Head;
 
 /// The files in a partition's folder, each list in ascending order.
@@ -49,7 +49,8 @@ impl Folder {
             return Err(Error::invalid_file(&file_names::path(directory, pair[1], LOG), problem));
         }
         for entry in &entries {
-            let is_rubbish = [DELETED, CLEANED, TEMPORARY_SUFFIX].iter().any(|suffix| entry.name.ends_with(suffix));
+            let is_rubbish = [DELETED, CLEANED, TEMPORARY_SUFFIX].iter().any(|suffix| entry.name.ends_with(suffix))
+                && own_files::is_of_partition(&entry.name);
             let is_orphan = [OFFSET_INDEX, TIME_INDEX, TXN_INDEX, REBUILDING]
                 .iter()
                 .filter_map(|suffix| offset_of(&entry.name, suffix))

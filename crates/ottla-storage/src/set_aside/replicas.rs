@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use ottla_base::{Entropy, Offset, TopicPartition};
 
 use super::REASON;
-use crate::disk::{self, Disk, atomic_write, read_file, remove_tree};
-use crate::{LogDirectory, PartitionFolder};
+use crate::disk::{self, Disk, atomic_write, read_file};
+use crate::{KeptFiles, LogDirectory, PartitionFolder, remove_log_folder};
 
 /// The file with the log start offset of a set-aside replica, as text. The checkpoint only has live partitions.
 const LOG_START: &str = "stray-log-start";
@@ -53,16 +53,16 @@ pub enum StrayDeletion {
 }
 
 /// Deletes the stray directory at `path`. If a crash interrupts that, the next start completes it.
-pub fn delete_stray(disk: &dyn Disk, path: &Path, reason: StrayDeletion) -> disk::Result<()> {
+pub fn delete_stray(disk: &dyn Disk, path: &Path, reason: StrayDeletion) -> disk::Result<KeptFiles> {
     tracing::info!(path = %path.display(), ?reason, "deleting stray directory");
     if reason == StrayDeletion::Operator {
         // A rename can fail on the full disk that the operator wants to free.
-        return remove_tree(disk, path);
+        return remove_log_folder(disk, path);
     }
     let renamed = PartitionFolder::deleted_stray(path);
     disk.rename(path, &renamed)?;
     disk.sync_dir(renamed.parent().expect("it is in a log directory"))?;
-    remove_tree(disk, &renamed)
+    remove_log_folder(disk, &renamed)
 }
 
 impl LogDirectory {

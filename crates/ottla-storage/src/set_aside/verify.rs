@@ -123,7 +123,8 @@ impl SetAside {
 
     /// Deletes the directory. If a crash interrupts that, the next start completes it.
     pub(crate) fn delete(&self) -> Result<()> {
-        Ok(delete_stray(&*self.disk, &self.path, StrayDeletion::VerifiedCopy)?)
+        delete_stray(&*self.disk, &self.path, StrayDeletion::VerifiedCopy)?;
+        Ok(())
     }
 }
 

@@ -16,10 +16,10 @@ use ottla_base::{Clock, Entropy, Instant, Lane, Offset, TopicId, TopicName, Topi
 use ottla_broker::is_internal;
 use ottla_replica::{Durability, Partition, Replicas};
 use ottla_settings::BrokerSettings;
-use ottla_storage::disk::{self, remove_tree, sync_each, sync_together};
+use ottla_storage::disk::{self, sync_each, sync_together};
 use ottla_storage::{
     Checkpoint, Condition, DirectoryFailure, FlushPlan, Flusher, FlusherSeams, Journal, Log, LogConfig, LogDirectory,
-    LogEnvironment, LogOpenOptions, RecoveryReport, read_topic_id,
+    LogEnvironment, LogOpenOptions, RecoveryReport, read_topic_id, remove_log_folder,
 };
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -517,7 +517,7 @@ impl DirectoryLogs {
         let created = forgotten.and_then(|()| self.create_in(&folder, topic_id, config));
         if created.is_err() {
             // A half-created directory would be in the way of the next attempt. An error here is dropped in favour of the first one.
-            let _ = remove_tree(&**disk, &folder);
+            let _ = remove_log_folder(&**disk, &folder);
         }
         created
     }

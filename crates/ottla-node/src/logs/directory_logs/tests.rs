@@ -156,7 +156,7 @@ fn checkpoints_that_vanish_with_the_only_partition_count_as_lost() {
     let disk = SimDisk::new(SimOptions::default());
     drop(old_topic(&disk));
     let disk = disk.crash(1);
-    remove_tree(&*disk, Path::new("/data/t-0")).unwrap();
+    disk::remove_tree(&*disk, Path::new("/data/t-0")).unwrap();
     disk.remove_file(Path::new("/data/recovery-point-offset-checkpoint")).unwrap();
     assert!(logs(&disk).checkpoints().were_lost());
 }
@@ -391,7 +391,7 @@ fn adopt(logs: &DirectoryLogs, stray: &Path) -> anyhow::Result<Log> {
     let directory = &logs.directory;
     let source = || StraySource::open(directory.disk().clone(), stray);
     let folders = directory.folders()?;
-    folders.to_delete.iter().try_for_each(|folder| remove_tree(&**directory.disk(), folder))?;
+    folders.to_delete.iter().try_for_each(|folder| remove_log_folder(&**directory.disk(), folder).map(drop))?;
     directory.load_staged(&folders.stray);
     if folders.live.is_empty() && directory.staged().is_empty() {
         let entropy = Arc::new(ottla_base::SeededEntropy::new(77));

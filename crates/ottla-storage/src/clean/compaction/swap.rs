@@ -15,8 +15,8 @@ use ottla_base::Offset;
 
 use super::staged::StagedSegment;
 use crate::disk::{self, Disk, Open, remove_if_there};
-use crate::formats::file_names;
 use crate::formats::file_names::{DELETED, LOG, OF_SEGMENT, REBUILDING, SNAPSHOT, STAGED, offset_of};
+use crate::formats::{file_names, own_files};
 use crate::producers::snapshot_file;
 use crate::segment::batch_walk::{BatchWalk, SCAN_CHUNK};
 use crate::{FileToken, LogEnvironment};
@@ -67,7 +67,8 @@ pub(crate) fn recover(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
         swap.rename_staged()?;
         swap.finish()?;
     }
-    let mut staged = entries.iter().filter(|entry| entry.name.ends_with(STAGED));
+    let mut staged =
+        entries.iter().filter(|entry| entry.name.ends_with(STAGED) && own_files::is_of_partition(&entry.name));
     staged.try_for_each(|entry| remove_if_there(disk, &directory.join(&entry.name)))
 }
 

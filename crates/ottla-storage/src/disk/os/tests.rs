@@ -178,10 +178,9 @@ fn a_slice_of_a_map_tells_its_file_while_that_is_open() {
 }
 
 #[test]
-fn a_link_to_a_folder_is_listed_as_one_and_removed_with_its_files() {
+fn a_link_to_a_folder_is_listed_as_one() {
     let (data, elsewhere) = (folder(), folder());
     file_with(&elsewhere, b"records");
-    fs::create_dir(elsewhere.path().join("lost+found")).expect("the name is free");
     let link = |name, target: &Path| std::os::unix::fs::symlink(target, data.path().join(name)).expect("it is free");
     link("file", &elsewhere.path().join("a"));
     link("t-0", elsewhere.path());
@@ -190,11 +189,6 @@ fn a_link_to_a_folder_is_listed_as_one_and_removed_with_its_files() {
         OsDisk.list(folder.path()).expect("it is there").into_iter().map(|entry| entry.is_dir).collect()
     };
     assert_eq!(kinds(&data), [false, true, true]);
-
-    for name in ["t-0", "t-1"] {
-        crate::disk::remove_tree(&OsDisk, &data.path().join(name)).expect("it can go");
-    }
-    assert_eq!((kinds(&data).len(), kinds(&elsewhere)), (1, vec![true]));
 }
 
 #[test]

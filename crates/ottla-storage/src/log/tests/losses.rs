@@ -339,7 +339,8 @@ fn files_that_are_put_back_below_the_log_start_are_set_aside() {
 fn the_due_index_is_rebuilt_after_a_loss_and_only_then() {
     for (redundancy, lost) in [(Redundancy::None, &[][..]), (Redundancy::None, &[4]), (Redundancy::Replicas, &[4])] {
         let (fixture, _) = filled();
-        atomic_write(&*fixture.disk, &fixture.path("00000000000000000000.due"), b"unique ids").unwrap();
+        atomic_write(&*fixture.disk, &fixture.path("00000000000000000000-00000000000000000001.ff.due"), b"unique ids")
+            .unwrap();
         remove(&fixture, lost);
         open(&fixture, 12, history(redundancy));
         assert_eq!(fixture.names().iter().any(|name| name.ends_with(".due")), lost.is_empty());

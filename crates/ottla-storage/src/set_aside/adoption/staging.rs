@@ -6,7 +6,7 @@ use std::sync::Arc;
 use ottla_base::{Entropy, LeaderEpoch, Offset, Timestamp, TopicId, TopicPartition};
 
 use super::{STEP_BYTES, StagedLog, StraySource};
-use crate::disk::remove_tree;
+use crate::directory::removal::remove_log_folder;
 use crate::error::Result;
 use crate::{Log, LogConfig, LogDirectory, LogEnvironment, LogOpenOptions, PartitionFolder};
 
@@ -76,7 +76,7 @@ impl Staging {
 
     /// Removes the copy, if it is unfinished.
     pub fn abandon(self) {
-        let _ = remove_tree(&**self.directory.disk(), &self.unfinished);
+        let _ = remove_log_folder(&**self.directory.disk(), &self.unfinished);
     }
 
     fn finish(&mut self) -> Result<StagedLog> {

@@ -21,6 +21,7 @@ use crate::directory::stray_listing;
 use crate::disk::{self, Disk, atomic_write, read_file, remove_if_there};
 use crate::error::Result;
 use crate::formats::loss_marker::{Loss, LossState};
+use crate::formats::own_files;
 
 pub use comparison::{Coverage, RetiredCursor};
 pub use inventory::Inventory;
@@ -152,7 +153,7 @@ impl RetiredReplica {
             let path = self.path.join(&entry.name);
             let stays =
                 entry.name == RETIRED || Loss::parse(&entry.name).is_some() || stray_listing::is_cut_file(&path);
-            if !stays && !entry.is_dir {
+            if !stays && !entry.is_dir && own_files::is_of_partition(&entry.name) {
                 if stray_listing::base_offset(&path).is_some() {
                     tracing::info!(path = %path.display(), "deleting segment that another replica has intact");
                 }
@@ -178,7 +179,8 @@ impl RetiredReplica {
 
     /// Deletes the directory.
     pub fn delete(&self, reason: StrayDeletion) -> Result<()> {
-        Ok(self.directory.ballast().with_room(|| delete_stray(self.disk(), &self.path, reason))?)
+        self.directory.ballast().with_room(|| delete_stray(self.disk(), &self.path, reason))?;
+        Ok(())
     }
 
     fn loss_markers(&self) -> disk::Result<Vec<Loss>> {

@@ -7,7 +7,7 @@ use anyhow::{Context as _, bail};
 use ottla_admin::text::first_few;
 use ottla_storage::directory::stray_listing::{is_cut_file, is_stray_directory};
 use ottla_storage::disk::{Disk as _, EntryKind, OsDisk};
-use ottla_storage::{META_PROPERTIES_FILE, StrayDeletion, delete_stray};
+use ottla_storage::{KeptFiles, META_PROPERTIES_FILE, StrayDeletion, delete_stray};
 
 use crate::cli::terminal::confirm::confirm;
 use crate::cli::terminal::output::write_to_stdout;
@@ -44,15 +44,26 @@ pub(super) fn run(delete: &Delete) -> anyhow::Result<()> {
         confirm(&format!("This permanently deletes {names}, which may have the only copy of some records"))?;
     }
     for (path, kind) in paths.into_iter().zip(kinds) {
-        match kind {
-            Kind::Directory => delete_stray(&OsDisk, path, StrayDeletion::Operator)?,
-            Kind::CutFile | Kind::Link => OsDisk.remove_file(path)?,
-        }
-        let remark = if matches!(kind, Kind::Link) { ", a symbolic link; the files of its target stay" } else { "" };
+        let remark = remove(path, kind)?;
         // A closed output must not end the command as a success with paths left.
         let _ = write_to_stdout(format!("deleted {}{remark}\n", path.display()).as_bytes());
     }
     Ok(())
+}
+
+/// Returns a remark on the files that stay, if any.
+fn remove(path: &Path, kind: Kind) -> anyhow::Result<String> {
+    let kept = match kind {
+        Kind::Directory => delete_stray(&OsDisk, path, StrayDeletion::Operator)?,
+        Kind::CutFile => OsDisk.remove_file(path).map(|()| KeptFiles::None)?,
+        Kind::Link => OsDisk.remove_file(path).map(|()| KeptFiles::InLinkTarget)?,
+    };
+
+    Ok(match kept {
+        KeptFiles::None => String::new(),
+        KeptFiles::In(folder) => format!("; its files that are not a log's stay in {}", folder.display()),
+        KeptFiles::InLinkTarget => ", a symbolic link; the files of its target stay".to_owned(),
+    })
 }
 
 fn identify(path: &Path) -> anyhow::Result<Kind> {

@@ -1,0 +1,91 @@
+//! Tells the files that Ottla or Kafka writes from those of anybody else. Only the former are ever removed, so a new
+//! kind of file needs its name here.
+
+use super::file_names::{CUT, DELETED, EPOCHS, OF_SEGMENT, REBUILDING, SNAPSHOT, STAGED, TRUNCATION, offset_of};
+use super::loss_marker::Loss;
+use super::{log_start_marker, partition_metadata, unconfirmed_start};
+use crate::directory::lock::LOCK_FILE;
+use crate::disk::TEMPORARY_SUFFIX;
+use crate::journal::marker::Marker;
+
+/// The suffixes of a file that is being written, replaced or deleted.
+const IN_TRANSIT: [&str; 5] = [TEMPORARY_SUFFIX, DELETED, STAGED, ".cleaned", ".swap"];
+
+/// The names without a number, in a partition's directory or a stray one.
+const FIXED_NAMES: [&str; 12] = [
+    EPOCHS,
+    LOCK_FILE,
+    TRUNCATION,
+    partition_metadata::FILE_NAME,
+    "adoption",
+    "compaction-checkpoint",
+    "copy-epoch",
+    "copy-of",
+    "reason",
+    "retired",
+    "stray-log-start",
+    "unverified",
+];
+
+/// True if a partition's directory or a stray one may have a file called `name`.
+pub(crate) fn is_of_partition(name: &str) -> bool {
+    let has_offset = |suffix: &&str| offset_of(name, suffix).is_some();
+
+    FIXED_NAMES.contains(&name)
+        || OF_SEGMENT.iter().chain(&[SNAPSHOT, REBUILDING, CUT]).any(has_offset)
+        || is_of_offset_range(name)
+        || Marker::parse(name).is_some()
+        || Loss::parse(name).is_some()
+        || name.starts_with("former-loss-")
+        || log_start_marker::offset_of(name).is_some()
+        || unconfirmed_start::offset_of(name).is_some()
+        || name.strip_prefix("partition-").is_some_and(|number| number.parse::<u32>().is_ok())
+        // NFS gives such a name to a removed file that is still open.
+        || name.strip_prefix(".nfs").is_some_and(is_hex)
+        || IN_TRANSIT.iter().filter_map(|suffix| name.strip_suffix(suffix)).any(is_of_partition)
+}
+
+/// True if a crash may have left `name` in a log directory while one of its small files was being replaced.
+pub(crate) fn is_temporary_of_log_directory(name: &str) -> bool {
+    let Some(name) = name.strip_suffix(TEMPORARY_SUFFIX) else { return false };
+    name.starts_with('.') || name.ends_with("-checkpoint") || ["meta.properties", "directory.id"].contains(&name)
+}
+
+/// True if `text` has only hexadecimal digits.
+pub(crate) fn is_hex(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// True for the marker of a swap, and for a part of the due index.
+fn is_of_offset_range(name: &str) -> bool {
+    let Some((offsets, kind)) = name.split_once('.') else { return false };
+    let is_offset = |text| offset_of(text, "").is_some();
+
+    offsets.split_once('-').is_some_and(|(start, end)| is_offset(start) && is_offset(end))
+        && (kind == "swap" || kind.strip_suffix(".due").is_some_and(is_hex))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_names_of_ottla_and_kafka_belong_to_a_partition() {
+        let check = |names: &str, is_own| {
+            for name in names.replace('N', "00000000000000000042").split(' ') {
+                assert_eq!(is_of_partition(name), is_own, "{name}");
+            }
+        };
+
+        check("N.log N.timeindex.deleted N.log.staged N.index.cleaned N.log.swap N.snapshot.tmp N.cut", true);
+        check("N-N.swap N-N.00000000000000ff.due N-00000000000000ff.journal loss-N-N.gap log-start-N", true);
+        check("partition-3 partition.metadata.tmp unconfirmed-start-N reason .lock", true);
+        check("N.log.bak N.log.gz N 42.log server.log notes.tmp old.deleted bills.due partition-map .tmp", false);
+    }
+
+    #[test]
+    fn only_the_temporary_files_of_a_log_directory_are_its_leftovers() {
+        let names = ["meta.properties.tmp", ".start_counter.tmp", "scrub-checkpoint.tmp", "backup.tar.tmp", ".lock"];
+        assert_eq!(names.map(is_temporary_of_log_directory), [true, true, true, false, false]);
+    }
+}

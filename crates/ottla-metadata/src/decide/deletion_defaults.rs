@@ -20,6 +20,9 @@ pub struct RegisterDeletionDefaults {
     pub broker_epoch: BrokerEpoch,
     /// See [`DeletionDefaults::configured`].
     pub configured: BTreeMap<String, String>,
+    /// The values that its configuration has lost before the metadata could hold them.
+    #[serde(default)]
+    pub dropped: BTreeMap<String, String>,
 }
 
 impl Decide for RegisterDeletionDefaults {
@@ -30,7 +33,13 @@ impl Decide for RegisterDeletionDefaults {
             Ok(broker) => broker,
             Err(error) => return Decision::unchanged(Err(error)),
         };
-        let deletion_defaults = to_register(context.image, self.broker_id, &self.configured);
+
+        let mut deletion_defaults = to_register(context.image, self.broker_id, &self.configured);
+        if let Some(defaults) = &mut deletion_defaults {
+            let mut dropped = self.dropped.clone();
+            dropped.extend(BTreeMap::clone(&defaults.dropped));
+            defaults.dropped = Arc::new(dropped);
+        }
         if deletion_defaults == broker.deletion_defaults {
             return Decision::unchanged(Ok(()));
         }
@@ -91,7 +100,9 @@ mod tests {
         for (id, name, value) in [(0, "other", "7"), (1, "n", "-1"), (2, "n", "5")] {
             let Broker { broker_id, broker_epoch, .. } = **cluster.image.brokers.get(BrokerId(id)).unwrap();
             let configured = [(name.to_owned(), value.to_owned())].into();
-            cluster.submit(&RegisterDeletionDefaults { broker_id, broker_epoch, configured }).unwrap();
+            cluster
+                .submit(&RegisterDeletionDefaults { broker_id, broker_epoch, configured, dropped: [].into() })
+                .unwrap();
         }
 
         cluster.fence(1);
@@ -104,12 +115,28 @@ mod tests {
     }
 
     #[test]
+    fn a_broker_hands_in_the_values_that_it_has_lost_before_the_upgrade() {
+        let mut cluster = Cluster::of(1);
+        let Broker { broker_id, broker_epoch, .. } = **cluster.image.brokers.iter().next().unwrap();
+        let lost = BTreeMap::from([("n".to_owned(), "-1".to_owned())]);
+
+        for dropped in [lost.clone(), BTreeMap::new()] {
+            let configured = BTreeMap::new();
+            cluster.submit(&RegisterDeletionDefaults { broker_id, broker_epoch, configured, dropped }).unwrap();
+            let defaults = cluster.image.brokers.get(broker_id).unwrap().deletion_defaults.clone().unwrap();
+            assert_eq!(*defaults.dropped, lost);
+        }
+    }
+
+    #[test]
     fn a_value_is_remembered_until_the_broker_configures_another() {
         let mut cluster = Cluster::of(1);
         let Broker { broker_id, broker_epoch, .. } = **cluster.image.brokers.iter().next().unwrap();
         for (value, dropped) in [(Some("-1"), None), (None, Some("-1")), (None, Some("-1")), (Some("5"), None)] {
             let configured = value.iter().map(|value| ("n".to_owned(), (*value).to_owned())).collect();
-            cluster.submit(&RegisterDeletionDefaults { broker_id, broker_epoch, configured }).unwrap();
+            cluster
+                .submit(&RegisterDeletionDefaults { broker_id, broker_epoch, configured, dropped: [].into() })
+                .unwrap();
             let defaults = cluster.image.brokers.get(broker_id).unwrap().deletion_defaults.clone().unwrap();
             assert_eq!(defaults.configured.get("n").map(String::as_str), value);
             assert_eq!(defaults.dropped.get("n").map(String::as_str), dropped);

@@ -3,18 +3,43 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::BrokerEpoch;
+use ottla_base::{BrokerEpoch, Lane};
 use ottla_broker::configs::DELETION_IS_PAUSED;
 use ottla_metadata::{DeletionDefaults, Image, RegisterDeletionDefaults};
-use ottla_net::timer;
+use ottla_net::{offload, timer};
 use ottla_settings::LiveSettings;
 use tokio::sync::watch;
 
+use super::stored_defaults::{self, Defaults};
 use crate::lifecycle::NodeContext;
+use crate::logs::Storage;
 use crate::quorum::Quorum;
 
 /// The backoff after the controller could not store the defaults, as on a full disk.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Puts the defaults that only the broker's disks remember into effect, and returns them. Stores the present ones
+/// there if the metadata cannot hold them.
+pub(super) async fn recall_dropped(context: &NodeContext, quorum: &Quorum, storage: &Storage) -> Defaults {
+    let mut configured = context.live_settings.layers().deletion_defaults();
+    let directories = Vec::from_iter(storage.directories.all().cloned());
+    let is_upgraded = quorum.image().record_level() >= DeletionDefaults::LEVEL;
+
+    let recall = move || {
+        let dropped = stored_defaults::read_dropped(&directories, &configured);
+        if !is_upgraded {
+            configured.extend(dropped.clone());
+            stored_defaults::write(&directories, &configured);
+        }
+        dropped
+    };
+    let dropped = offload(&*context.environment.workers, Lane::Background, recall).await;
+
+    if !dropped.is_empty() {
+        context.live_settings.remember_dropped(context.node_id.0, dropped.clone());
+    }
+    dropped
+}
 
 /// Starts the tasks for the registration with `broker_epoch`, which the images in `published` have.
 pub(super) fn start(
@@ -22,12 +47,14 @@ pub(super) fn start(
     quorum: &Quorum,
     published: watch::Receiver<Arc<Image>>,
     broker_epoch: BrokerEpoch,
+    dropped: Defaults,
 ) {
     let broker_id = context.node_id;
-    let is_registered = published.borrow().brokers.get(broker_id).is_some_and(|own| own.deletion_defaults.is_some());
+    let registered = published.borrow().brokers.get(broker_id).and_then(|own| own.deletion_defaults.clone());
+    let is_registered = registered.is_some_and(|own| dropped.keys().all(|name| own.dropped.contains_key(name)));
     if !is_registered {
         let configured = context.live_settings.layers().deletion_defaults();
-        let request = RegisterDeletionDefaults { broker_id, broker_epoch, configured };
+        let request = RegisterDeletionDefaults { broker_id, broker_epoch, configured, dropped };
         context.scope.spawn(register_after_upgrade(quorum.clone(), request));
     }
     context.scope.spawn(log_changes(context.live_settings.clone(), published));

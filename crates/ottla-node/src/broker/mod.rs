@@ -3,10 +3,12 @@
 //! - `registration.rs`: registers the broker, and has it unfenced.
 //! - `membership.rs`: keeps it in the cluster from then on, and performs the controlled shutdown.
 //! - `deletion_policy.rs`: registers its retention defaults after an upgrade, and logs when deletion is held back.
+//! - `stored_defaults.rs`: keeps those defaults on its disks until the upgrade.
 
 mod deletion_policy;
 mod membership;
 mod registration;
+mod stored_defaults;
 
 use std::sync::Arc;
 
@@ -42,6 +44,7 @@ impl BrokerRole {
         coordinators: &Arc<Coordinators>,
         sockets: &[BoundSocket],
     ) -> anyhow::Result<(BrokerRole, Reconciler)> {
+        let dropped_defaults = deletion_policy::recall_dropped(context, quorum, storage).await;
         let request = registration::request(context, quorum, &storage.directories, sockets).await;
         let epoch = registration::register(quorum, request).await?;
         storage.report_failures(context, quorum, epoch);
@@ -55,7 +58,7 @@ impl BrokerRole {
         registration::wait_for_high_watermarks(&storage.replicas, &published.get()).await;
 
         let membership = heartbeats.map(|heartbeats| Membership::start(context, quorum, &publisher, heartbeats, epoch));
-        deletion_policy::start(context, quorum, publisher.published(), epoch);
+        deletion_policy::start(context, quorum, publisher.published(), epoch, dropped_defaults);
         ReplicaMonitor::start(context, quorum, storage, replication, publisher, epoch);
         // Every log that the metadata knows has been claimed by now.
         storage.set_strays_aside(context).await;

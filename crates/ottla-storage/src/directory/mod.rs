@@ -468,7 +468,7 @@ impl LogDirectory {
 
     /// Replaces a file durably, with the help of the ballast. An error other than a lack of space or of descriptors takes the directory
     /// offline, because it may have been a failed sync.
-    fn replace_file(&self, name: &str, bytes: &[u8]) -> Result<(), ReplaceError> {
+    pub fn replace_file(&self, name: &str, bytes: &[u8]) -> Result<(), ReplaceError> {
         if let Some(failure) = self.health.failure() {
             return Err(ReplaceError::Offline(failure));
         }

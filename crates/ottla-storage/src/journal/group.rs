@@ -7,6 +7,9 @@
 //! ```
 //!
 //! Sequence numbers count the groups of a journal. The groups below the *first needed* one are synced in their segments.
+//!
+//! The first page of each file is its *label*: a group without entries that is never needed, and never overwritten. It
+//! tells a file that was zeroed or emptied from an unused one. Older versions skip labels, and write none.
 
 use bytes::{Buf, BufMut};
 use ottla_base::Offset;
@@ -31,6 +34,9 @@ pub(super) struct Header {
     pub(super) sequence: u64,
     pub(super) first_needed: u64,
 }
+
+/// The header of a file's label.
+pub(super) const LABEL: Header = Header { sequence: 0, first_needed: 1 };
 
 /// Bytes for a segment.
 #[derive(Debug, PartialEq, Eq)]

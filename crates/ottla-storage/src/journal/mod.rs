@@ -254,6 +254,11 @@ impl Journal {
         if bytes < BYTES_MIN || space.free < directory.health().room().kept_free().saturating_add(2 * bytes) {
             return Ok(None);
         }
+
+        // The labels must not overwrite a journal that still counts.
+        if directory.set_journal_id(None).is_err() {
+            return Ok(None);
+        }
         match Writer::create(&directory, self.id, bytes) {
             Ok(writer) if directory.set_journal_id(Some(self.id)).is_ok() => Ok(Some(writer)),
             Err(error) if !error.is_no_space() && !error.is_out_of_descriptors() => Err(error),

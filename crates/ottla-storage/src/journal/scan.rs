@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::group::{self, Header, PAGE};
+use super::group::{self, Header, LABEL, PAGE};
 use super::{JournalId, paths};
 use crate::disk::{self, Disk, File, Open};
 
@@ -34,6 +34,11 @@ impl Scan {
                 file => scan.add_file(&file?, id)?,
             }
         }
+
+        // A journal counts only once both files have their labels. That of an older version has none, but has groups.
+        let labels = scan.groups.iter().filter(|group| group.header == LABEL).count();
+        scan.is_damaged |= labels == 1 || scan.groups.is_empty();
+
         // A write that has failed for lack of disk space can leave a second group with the same sequence number.
         scan.groups.sort_by_key(|group| group.header);
         let Some(newest) = scan.groups.last().map(|group| group.header) else { return Ok(scan) };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use ottla_base::{Instant, Job};
 
-use super::group::{self, Header, PAGE};
+use super::group::{self, Header, LABEL, PAGE};
 use super::write_back::{JournaledSegment, Segments, WriteBack};
 use super::write_behind::WriteBehind;
 use super::{Erasure, JournalId, Tail, paths};
@@ -54,8 +54,13 @@ impl Writer {
     /// Creates the files of a journal of `bytes` in `directory`, durably, and reserves their disk space.
     pub(super) fn create(directory: &LogDirectory, id: JournalId, bytes: u64) -> disk::Result<Writer> {
         let file_len_max = bytes / 2 / PAGE * PAGE;
+        let mut label = [0; PAGE as usize];
+        group::encode(id, LABEL, &[], &mut label)?;
+
         let [current, previous] = paths(directory.path()).map(|path| {
             let file = directory.disk().open(&path, Open::CreateIfMissing)?;
+            file.write_all_at(&[IoSlice::new(&label)], 0)?;
+            file.sync_data()?;
             file.bypass_cache();
             match file.allocate(file_len_max) {
                 Err(error) if error.is_no_space() => Err(error),
@@ -70,8 +75,8 @@ impl Writer {
             file_len_max,
             current,
             previous,
-            position: 0,
-            last: Header { sequence: 0, first_needed: 1 },
+            position: PAGE,
+            last: LABEL,
             segments: Segments::new(),
             is_full: false,
             filled_files: 0,
@@ -85,7 +90,7 @@ impl Writer {
     pub(super) fn append(&mut self, tails: &[&Tail]) -> disk::Result<bool> {
         // The last page of a file is kept for the group that `recycle` may need.
         let (len, capacity) = (group::len_of(tails), self.file_len_max - PAGE);
-        if len > capacity.min(group::LEN_MAX) {
+        if len > (capacity - PAGE).min(group::LEN_MAX) {
             return Ok(false);
         }
         self.is_full |= self.position + len > capacity;
@@ -121,7 +126,7 @@ impl Writer {
 
     /// Returns the jobs that are due: syncs of the previous file's segments, and an early write of one of `tails`.
     pub(super) fn write_back<'a>(&mut self, tails: impl Iterator<Item = &'a Tail>, now: Instant) -> Vec<Job> {
-        let filled = if self.is_full { 1.0 } else { self.position as f64 / self.file_len_max as f64 };
+        let filled = if self.is_full { 1.0 } else { self.filled() };
         let syncs = std::iter::from_fn(|| self.write_back.next_job(filled));
         syncs.chain(self.write_behind.next_job(tails, self.segments.len(), now)).collect()
     }
@@ -132,12 +137,17 @@ impl Writer {
 
     /// The bytes written so far, in files.
     pub(super) fn files_written(&self) -> f64 {
-        self.filled_files as f64 + self.position as f64 / self.file_len_max as f64
+        self.filled_files as f64 + self.filled()
+    }
+
+    /// The share of the current file that its groups take.
+    fn filled(&self) -> f64 {
+        (self.position - PAGE) as f64 / (self.file_len_max - PAGE) as f64
     }
 
     pub(super) fn begin_erasure(&mut self) {
         for file in [&mut self.current, &mut self.previous] {
-            file.needs_erasure = file.len > 0;
+            file.needs_erasure = file.len > PAGE;
         }
     }
 
@@ -162,13 +172,13 @@ impl Writer {
         if !self.write_back.is_done() || !self.release_previous()? {
             return Ok(false);
         }
-        match self.previous.file.set_len(0) {
+        match self.previous.file.set_len(PAGE) {
             Err(error) if error.is_no_space() => return Ok(false),
             emptied => emptied?,
         }
         // Without the reservation, flushes sync the segments once the disk is full.
         _ = self.previous.file.allocate(self.file_len_max);
-        self.previous.len = 0;
+        self.previous.len = PAGE;
         self.previous.needs_erasure = false;
         Ok(true)
     }
@@ -186,7 +196,7 @@ impl Writer {
         }
         std::mem::swap(&mut self.current, &mut self.previous);
         self.current.first_sequence = self.last.sequence + 1;
-        (self.position, self.is_full) = (0, false);
+        (self.position, self.is_full) = (PAGE, false);
         self.write_back.begin(std::mem::take(&mut self.segments));
         Ok(true)
     }

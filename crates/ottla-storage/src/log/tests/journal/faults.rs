@@ -1,11 +1,14 @@
 //! The journal on a faulty disk: reads that fail, writes that are lost, and files that are corrupt or missing.
 
+use std::io::IoSlice;
+
 use ottla_base::{TopicId, Uuid};
 
 use super::*;
-use crate::disk::{Open, remove_tree};
+use crate::disk::{File, Open, remove_tree};
 
 const FOLDER_0: &str = "/data/t-0";
+const JOURNAL_1: &str = "/data/journal-1";
 
 /// The disk of two sound logs after a power failure. Their three records each are only in the journal.
 fn crashed() -> Arc<SimDisk> {
@@ -58,7 +61,7 @@ fn a_read_that_fails_once_at_any_step_of_a_start_changes_nothing() {
 
 #[test]
 fn an_unreadable_journal_stays_until_it_can_be_read() {
-    for group in 0..3 {
+    for group in 1..4 {
         let disk = crashed();
         let position = (group * PAGE_SIZE + 40) as u64;
         disk.fail_reads(Path::new(JOURNAL_0), position..position + 1).unwrap();
@@ -71,7 +74,7 @@ fn an_unreadable_journal_stays_until_it_can_be_read() {
 #[test]
 fn the_doubt_is_durable_before_a_corrupt_journal_goes() {
     let harms: [fn(&SimDisk); 5] = [
-        |disk| disk.rot(Path::new(JOURNAL_0), PAGE_SIZE as u64 + 100, 1).unwrap(),
+        |disk| disk.rot(Path::new(JOURNAL_0), 2 * PAGE_SIZE as u64 + 100, 1).unwrap(),
         |disk| disk.remove_file(Path::new(JOURNAL_0)).unwrap(),
         |disk| disk.open(Path::new(JOURNAL_0), Open::Write).unwrap().set_len(PAGE_SIZE as u64 + 9).unwrap(),
         |disk| atomic_write(disk, Path::new("/data/.start_counter"), b"1").unwrap(),
@@ -94,9 +97,42 @@ fn the_doubt_is_durable_before_a_corrupt_journal_goes() {
 }
 
 #[test]
+fn a_journal_that_was_zeroed_or_emptied_is_corrupt() {
+    let harms: [fn(&dyn File); 2] = [
+        |file| file.write_all_at(&[IoSlice::new(&vec![0; file.len().unwrap() as usize])], 0).unwrap(),
+        |file| file.set_len(0).unwrap(),
+    ];
+    // After 130 rounds the newest groups are in the second file, and the first one is intact by itself.
+    let cases = [(3, &[JOURNAL_0][..]), (3, &[JOURNAL_0, JOURNAL_1]), (130, &[JOURNAL_1])];
+    for (rounds, paths) in cases {
+        for harm in harms {
+            let disk = new_disk();
+            write(&start(&disk, 2), rounds);
+            let disk = after_total_loss(&disk);
+
+            paths.iter().for_each(|path| harm(&*disk.open(Path::new(path), Open::Write).unwrap()));
+
+            let node = start(&disk, 2);
+            assert!(node.replayed.is_damaged && node.directory.is_old_copy().unwrap(), "{paths:?}");
+        }
+    }
+}
+
+#[test]
+fn the_journal_of_an_older_version_needs_no_labels() {
+    let disk = crashed();
+    for path in [JOURNAL_0, JOURNAL_1].map(Path::new) {
+        let bytes = read_file(&*disk, path, u64::MAX).unwrap().unwrap();
+        atomic_write(&*disk, path, &bytes[PAGE_SIZE..]).unwrap();
+    }
+
+    assert_complete(&disk);
+}
+
+#[test]
 fn a_corrupt_journal_is_kept_under_another_name() {
     let disk = crashed();
-    disk.rot(Path::new(JOURNAL_0), 100, 1).unwrap();
+    disk.rot(Path::new(JOURNAL_0), PAGE_SIZE as u64 + 100, 1).unwrap();
     let bytes = read_file(&*disk, Path::new(JOURNAL_0), u64::MAX).unwrap();
     replay(&disk).unwrap();
     let disk = after_total_loss(&disk);

@@ -110,7 +110,7 @@ fn only_a_journal_that_counts_keeps_older_versions_from_starting() {
 fn segments_are_synced_a_few_at_a_time_while_the_other_file_fills() {
     let disk = new_disk();
     let node = start(&disk, 40);
-    let jobs: Vec<_> = (0..254)
+    let jobs: Vec<_> = (0..252)
         .filter(|_| {
             write(&node, 1);
             let has_job = node.workers.write_back.jobs_waiting() > 0;
@@ -118,8 +118,8 @@ fn segments_are_synced_a_few_at_a_time_while_the_other_file_fills() {
             has_job
         })
         .collect();
-    // A file takes 127 groups of one page, and a job syncs one segment.
-    assert_eq!((jobs[0], jobs.len()), (127, 40));
+    // A file takes 126 groups of one page, and a job syncs one segment.
+    assert_eq!((jobs[0], jobs.len()), (126, 40));
     assert!(jobs.windows(2).all(|pair| (2..=3).contains(&(pair[1] - pair[0]))), "{jobs:?}");
 }
 
@@ -161,7 +161,7 @@ fn a_group_is_padded_with_zeros_and_not_with_the_one_before() {
     append(&mut node.log(0), &[&"x".repeat(3_000)]);
     write(&node, 2);
     let bytes = read_file(&*disk, Path::new(JOURNAL_0), u64::MAX).unwrap().unwrap();
-    assert!(bytes[PAGE_SIZE + 200..].iter().all(|byte| *byte == 0));
+    assert!(bytes[2 * PAGE_SIZE + 200..].iter().all(|byte| *byte == 0));
 }
 
 #[test]
@@ -214,7 +214,7 @@ fn a_failed_sync_of_the_journal_or_behind_it_takes_the_directory_offline() {
 
 #[test]
 fn only_the_last_group_may_be_torn() {
-    for (group, is_damaged, end) in [(0, true, 0), (1, true, 1), (2, false, 2)] {
+    for (group, is_damaged, end) in [(1, true, 0), (2, true, 1), (3, false, 2)] {
         let disk = new_disk();
         write(&start(&disk, 2), 3);
         let disk = after_total_loss(&disk);

@@ -67,6 +67,11 @@ pub trait Clock: Send + Sync + fmt::Debug {
 
     /// The wall-clock time now.
     fn wall(&self) -> Timestamp;
+
+    /// The time by which the wall clock has jumped ahead, perhaps wrongly. Nothing is deleted because of that time.
+    fn unconfirmed_lead(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// The time of an operation. Deadlines use the monotonic time, records carry the wall-clock time.

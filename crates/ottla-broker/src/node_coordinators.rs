@@ -35,7 +35,7 @@ impl Coordinators {
     pub fn new(settings: &BrokerSettings, seams: CoordinatorSeams) -> Coordinators {
         Coordinators {
             acknowledgement_timeout: settings.groups.offsets_commit_timeout,
-            groups: Shards::new(GroupSettings::new(settings, seams.entropy.clone())),
+            groups: Shards::new(GroupSettings::new(settings, seams.clock.clone(), seams.entropy.clone())),
             transactions: Shards::new(TransactionSettings::new(settings)),
             queue_states: Shards::new(settings.share_groups.share_coordinator_load_buffer_size),
             schemas: Shards::new(()),

@@ -28,6 +28,9 @@ pub trait Cluster: Debug + Send + Sync {
 
     /// The end of the last pause of deletion. It is known by the time that [`Topics::is_deletion_paused`] turns false.
     fn deletion_resumed_at(&self) -> Option<Timestamp>;
+
+    /// The part of the wall-clock time that does not count for expiry, because it may be a wrong jump.
+    fn clock_lead(&self) -> Duration;
 }
 
 /// The topics at one offset of the metadata.

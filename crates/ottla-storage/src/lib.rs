@@ -59,8 +59,8 @@ pub use index::txn::AbortedTxn;
 pub use journal::{Erasure, Journal, Replayed, Tail};
 pub use log::token::FileToken;
 pub use log::{
-    AppendInfo, Comparison, Condition, FutureLog, Log, LogHistory, LogOpenOptions, LogOutline, LogStartReason,
-    Preserved, RecoveryPoint, Redundancy, Repair, TruncationReason,
+    AppendInfo, CompactionReason, Comparison, Condition, FutureLog, Log, LogHistory, LogOpenOptions, LogOutline,
+    LogStartReason, Preserved, RecoveryPoint, Redundancy, Repair, TruncationReason,
 };
 pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadPacer, ReadRequest, RecordLocation, TimestampOffset};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ottla_base::{Offset, Timestamp, TopicId};
+use ottla_base::{Clock, Offset, Timestamp, TopicId};
 use ottla_coordinator::{Assignor, Cluster, ConsumerConfig, PartitionId, ShareConfig, Topics};
 use ottla_metadata::Image;
 use ottla_settings::{LiveSettings, Pattern};
@@ -16,8 +16,11 @@ use crate::PublishedImage;
 const EXPRESSION_BYTES_MAX: usize = 1 << 20;
 
 /// The cluster, as this node knows it. The coordinators exist before there is any metadata, so that is added later.
-#[derive(Debug, Default)]
-pub(crate) struct NodeCluster(OnceLock<(PublishedImage, LiveSettings)>);
+#[derive(Debug)]
+pub(crate) struct NodeCluster {
+    sources: OnceLock<(PublishedImage, LiveSettings)>,
+    clock: Arc<dyn Clock>,
+}
 
 struct ImageTopics {
     image: Arc<Image>,
@@ -25,13 +28,17 @@ struct ImageTopics {
 }
 
 impl NodeCluster {
+    pub(super) fn new(clock: Arc<dyn Clock>) -> NodeCluster {
+        NodeCluster { sources: OnceLock::new(), clock }
+    }
+
     /// Follows the node's metadata and settings. Only the first call counts.
     pub(super) fn follow(&self, published: PublishedImage, settings: LiveSettings) {
-        self.0.get_or_init(|| (published, settings));
+        self.sources.get_or_init(|| (published, settings));
     }
 
     fn sources(&self) -> &(PublishedImage, LiveSettings) {
-        self.0.get().expect("the node follows its metadata before it leads a partition")
+        self.sources.get().expect("the node follows its metadata before it leads a partition")
     }
 }
 
@@ -50,6 +57,10 @@ impl Cluster for NodeCluster {
 
     fn deletion_resumed_at(&self) -> Option<Timestamp> {
         Some(Timestamp(self.sources().1.get().storage.deletion_resumed_at)).filter(|at| *at != Timestamp::NONE)
+    }
+
+    fn clock_lead(&self) -> Duration {
+        self.clock.unconfirmed_lead()
     }
 
     fn consumer_config(&self, group_id: &str) -> ConsumerConfig {

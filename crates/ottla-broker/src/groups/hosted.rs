@@ -46,9 +46,9 @@ pub struct GroupSettings {
 }
 
 impl GroupSettings {
-    pub(crate) fn new(settings: &BrokerSettings, entropy: Arc<dyn Entropy>) -> GroupSettings {
+    pub(crate) fn new(settings: &BrokerSettings, clock: Arc<dyn Clock>, entropy: Arc<dyn Entropy>) -> GroupSettings {
         let groups = &settings.groups;
-        let cluster = Arc::new(NodeCluster::default());
+        let cluster = Arc::new(NodeCluster::new(clock));
         let config = Config {
             initial_rebalance_delay: groups.group_initial_rebalance_delay,
             session_timeout_min: groups.group_min_session_timeout,

@@ -24,6 +24,7 @@ struct TestTopics {
     changes: i64,
     is_deletion_paused: bool,
     deletion_resumed_at: Option<Timestamp>,
+    clock_lead: Duration,
     by_name: BTreeMap<Arc<str>, (TopicId, i32)>,
 }
 
@@ -77,6 +78,10 @@ impl TestCluster {
         topics.deletion_resumed_at = Some(now);
     }
 
+    pub(crate) fn set_clock_lead(&self, lead: Duration) {
+        self.topics.lock().unwrap().clock_lead = lead;
+    }
+
     pub(crate) fn configure(&self, change: impl FnOnce(&mut ConsumerConfig)) {
         change(&mut self.config.lock().unwrap());
     }
@@ -99,6 +104,10 @@ impl Cluster for TestCluster {
 
     fn deletion_resumed_at(&self) -> Option<Timestamp> {
         self.topics.lock().unwrap().deletion_resumed_at
+    }
+
+    fn clock_lead(&self) -> Duration {
+        self.topics.lock().unwrap().clock_lead
     }
 
     fn consumer_config(&self, _: &str) -> ConsumerConfig {

@@ -106,6 +106,22 @@ fn group_that_nobody_joined_is_deleted_at_the_next_check() {
 }
 
 #[test]
+fn a_jump_of_the_clock_expires_nothing_until_it_is_confirmed() {
+    let cluster = Arc::new(TestCluster::default());
+    let mut coordinator = Coordinator::new();
+    coordinator.shard.reconfigure(crate::Config { cluster: cluster.clone(), ..crate::testing::config() });
+    coordinator.commit(&committing(partition("orders", 0), 5)).unwrap();
+
+    cluster.set_clock_lead(2 * RETENTION);
+    coordinator.advance(2 * RETENTION);
+    assert_eq!(coordinator.committed(&partition("orders", 0)), Some(5));
+
+    cluster.set_clock_lead(Duration::ZERO);
+    coordinator.advance(2 * CHECK_INTERVAL);
+    assert_eq!(coordinator.groups(), []);
+}
+
+#[test]
 fn nothing_expires_while_deletion_is_paused_nor_for_one_period_after_it() {
     let cluster = Arc::new(TestCluster::default());
     let mut coordinator = Coordinator::new();

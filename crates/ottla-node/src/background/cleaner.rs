@@ -14,10 +14,10 @@ use ottla_broker::{PublishedImage, is_internal};
 use ottla_net::{offload, timer};
 use ottla_replica::{Error, Partition, Replicas};
 use ottla_settings::LiveSettings;
-use ottla_storage::{Compaction, CompactionOptions, CompactionReport, CompactionStep};
+use ottla_storage::{Compaction, CompactionOptions, CompactionReason, CompactionReport, CompactionStep};
 use parking_lot::Mutex;
 
-use super::ClusterClock;
+use super::cluster_clock::{ClusterClock, ExpiryTime};
 use super::pause::is_deletion_paused;
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, NodeLogs, Storage};
@@ -97,13 +97,19 @@ impl LogCleaner {
         storage.log_cleaner_enable && storage.log_cleaner_threads > 0 && self.cluster_clock.is_own_trusted()
     }
 
-    /// Returns true if the cleaner may work on `partition` now. While deletion is paused, it still compacts the logs of
-    /// coordinators, which must stay small enough to load, and frees what users have trimmed from streams.
-    fn may_clean(&self, partition: &Partition) -> bool {
-        let is_paused = is_deletion_paused(&self.settings, &self.published)
-            && partition.config().log.compaction.is_some()
-            && !is_internal_in(&self.published.get(), partition.topic_partition().topic.as_str());
-        self.is_on() && !is_paused
+    /// The reason for which the cleaner may work on `partition` now, if any. While deletion is paused, it still compacts
+    /// the logs of coordinators, and frees what users have trimmed from streams.
+    fn reason(&self, partition: &Partition) -> Option<CompactionReason> {
+        if !self.is_on() {
+            return None;
+        }
+        if partition.config().log.compaction.is_none() {
+            return Some(CompactionReason::BelowLogStart);
+        }
+        if is_internal_in(&self.published.get(), partition.topic_partition().topic.as_str()) {
+            return Some(CompactionReason::CoordinatorState);
+        }
+        (!is_deletion_paused(&self.settings, &self.published)).then_some(CompactionReason::CleanupPolicy)
     }
 
     async fn clean_directory(&self, logs: &DirectoryLogs) {
@@ -113,7 +119,7 @@ impl LogCleaner {
                 return;
             }
             let mut partitions = logs.partitions(&self.replicas);
-            partitions.retain(|partition| is_cleaned(partition) && self.may_clean(partition));
+            partitions.retain(|partition| is_cleaned(partition) && self.reason(partition).is_some());
             self.skip_uncleanable(&mut partitions);
             if partitions.is_empty() {
                 continue;
@@ -122,10 +128,10 @@ impl LogCleaner {
             let round: Vec<_> = partitions.iter().map(Arc::downgrade).collect();
             self.roll(partitions).await;
             for partition in round {
-                if let Some(partition) =
-                    partition.upgrade().filter(|it| self.may_clean(it) && it.is_in(logs.directory()))
+                if let Some(partition) = partition.upgrade().filter(|it| it.is_in(logs.directory()))
+                    && let Some(reason) = self.reason(&partition)
                 {
-                    self.record_outcome(&partition, self.compact(logs, &partition).await);
+                    self.record_outcome(&partition, self.compact(logs, &partition, reason).await);
                 }
             }
         }
@@ -152,8 +158,13 @@ impl LogCleaner {
     }
 
     /// Compacts `partition` if that is due.
-    async fn compact(&self, logs: &DirectoryLogs, partition: &Arc<Partition>) -> Result<(), Error> {
-        let (planner, options, began) = (partition.clone(), self.options(partition), timer::now());
+    async fn compact(
+        &self,
+        logs: &DirectoryLogs,
+        partition: &Arc<Partition>,
+        reason: CompactionReason,
+    ) -> Result<(), Error> {
+        let (planner, options, began) = (partition.clone(), self.options(partition, reason), timer::now());
         let planned = offload(&*self.workers, Lane::Background, move || planner.plan_compaction(options)).await?;
         let Some(compaction) = planned else { return Ok(()) };
         self.metrics.running.fetch_add(1, Ordering::Relaxed);
@@ -176,35 +187,39 @@ impl LogCleaner {
                 bytes_before,
                 bytes_after,
                 took_ms,
+                ?reason,
                 "compacted part of log; its keys exceed log.cleaner.dedupe.buffer.size, so another pass follows"
             );
         } else if !stays_small(partition) {
-            tracing::info!(partition = %name, bytes_before, bytes_after, took_ms, "compacted log");
+            tracing::info!(partition = %name, bytes_before, bytes_after, took_ms, ?reason, "compacted log");
         }
         Ok(())
     }
 
-    fn options(&self, partition: &Partition) -> CompactionOptions {
+    fn options(&self, partition: &Partition, reason: CompactionReason) -> CompactionOptions {
         let (storage, image, (topic_id, index)) =
             (&self.settings.get().storage, self.published.get(), key_of(partition));
         let key_map_bytes =
             usize::try_from(storage.log_cleaner_dedupe_buffer_size).unwrap_or(0) / self.logs.all().len();
+        let ExpiryTime { now, clock_lead } = self.cluster_clock.expiry_time();
         CompactionOptions {
+            reason,
             key_map_bytes: key_map_bytes.max(KEY_MAP_BYTES_MIN),
             step_bytes: storage.log_cleaner_io_buffer_size.clamp(STEP_BYTES_MIN, STEP_BYTES_MAX),
             // A replica that has missed a tombstone would keep the deleted value for ever.
             removes_tombstones: image
                 .partition(topic_id, index)
                 .is_some_and(|known| known.isr.len() == known.replicas.len()),
-            now: self.clock.wall(),
+            now,
+            clock_lead,
         }
     }
 
     async fn run(&self, partition: &Arc<Partition>, compaction: Compaction) -> Result<CompactionReport, Error> {
         let (mut report, mut next) = (compaction.report(), Some(compaction));
         while let Some(mut compaction) = next {
-            let (partition, may_clean, began, bytes_before) =
-                (partition.clone(), self.may_clean(partition), timer::now(), report.io_bytes);
+            let may_clean = self.reason(partition) == Some(compaction.reason());
+            let (partition, began, bytes_before) = (partition.clone(), timer::now(), report.io_bytes);
             // A compaction that has ended is dropped by its job, because closing the replaced files takes time.
             let step = move || {
                 if may_clean {

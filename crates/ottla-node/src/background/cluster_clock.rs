@@ -2,23 +2,25 @@
 //! and one that is days behind would stamp new records as expired.
 //!
 //! Brokers report their time in the response to DescribeCluster. Each reading is carried forward by the monotonic clock, so that a jump of
-//! the local wall clock shows at once.
+//! the local wall clock shows at once. Without a majority of several clocks, `clock_jumps.rs` decides which time counts.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use ottla_base::{BrokerId, Clock, Instant, Timestamp};
+use ottla_base::{BrokerId, Clock, Instant, Lane, Now, Timestamp};
 use ottla_broker::PublishedImage;
 use ottla_metadata::Image;
 use ottla_net::transport::{Endpoint, Transport};
-use ottla_net::{Client, ClientOptions, TaskScope, timer};
+use ottla_net::{Client, ClientOptions, TaskScope, offload, timer};
 use ottla_protocol::BrokerClock;
 use ottla_protocol::messages::{DescribeClusterRequest, StrBytes};
 use parking_lot::Mutex;
 
+use super::clock_jumps::{ClockJumps, STARTUP_DELAY};
 use crate::lifecycle::NodeContext;
+use crate::logs::Storage;
 use crate::replication::ReplicationService;
 
 /// The largest difference between two clocks that agree, in milliseconds.
@@ -51,6 +53,16 @@ pub(crate) struct ClusterClock {
     readings: Mutex<Option<Vec<Reading>>>,
     /// The own wall time minus the monotonic time, when the readings last let it count. It spares Produce the lock.
     accepted_origin: AtomicI64,
+    jumps: Mutex<ClockJumps>,
+}
+
+/// The time by which records are deleted.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ExpiryTime {
+    /// The wall time without `clock_lead`.
+    pub(super) now: Timestamp,
+    /// See [`Clock::unconfirmed_lead`].
+    pub(super) clock_lead: Duration,
 }
 
 /// The wall time of another broker at an instant of this node.
@@ -73,7 +85,27 @@ pub(crate) struct ClockMonitor {
 
 impl ClusterClock {
     pub(crate) fn new(own: Arc<dyn Clock>) -> Arc<ClusterClock> {
-        Arc::new(ClusterClock { own, readings: Mutex::default(), accepted_origin: AtomicI64::new(i64::MIN) })
+        let jumps = Mutex::new(ClockJumps::new(Now::of(&*own)));
+        Arc::new(ClusterClock { own, readings: Mutex::default(), accepted_origin: AtomicI64::new(i64::MIN), jumps })
+    }
+
+    /// Compares the clock with the newest record in the recovered logs, before the node writes any by this clock.
+    pub(crate) async fn compare_with_logs(context: &NodeContext, storage: &Storage) {
+        let (clock, logs) = (&context.cluster_clock, storage.logs.clone());
+        let recent = Timestamp(clock.own.wall().0.saturating_sub(STARTUP_DELAY.as_millis() as i64));
+
+        let find = move || logs.all().iter().filter_map(|logs| logs.newest_timestamp(recent)).max();
+        let newest = offload(&*context.environment.workers, Lane::Background, find).await;
+        if let Some(newest) = newest.filter(|newest| *newest < recent) {
+            clock.jumps.lock().on_started(newest, Now::of(&*clock.own));
+        }
+    }
+
+    /// The time by which records are deleted, if [`ClusterClock::is_own_trusted`].
+    pub(super) fn expiry_time(&self) -> ExpiryTime {
+        // In this order, a jump between the two readings makes the time earlier.
+        let (wall, clock_lead) = (self.wall(), self.unconfirmed_lead());
+        ExpiryTime { now: Timestamp(wall.0.saturating_sub(clock_lead.as_millis() as i64)), clock_lead }
     }
 
     /// True if the node may delete by its own clock: most of the known clocks agree with it.
@@ -120,6 +152,20 @@ impl Clock for ClusterClock {
         self.accepted_origin.store(origin, Ordering::Relaxed);
         own
     }
+
+    fn unconfirmed_lead(&self) -> Duration {
+        let times = self.times().filter(|times| times.len() > 1).unwrap_or_default();
+        let mut jumps = self.jumps.lock();
+        let now = Now::of(&*self.own);
+
+        match times.iter().position(|time| has_majority(*time, &times)) {
+            None => return jumps.lead(now),
+            Some(0) => *jumps = ClockJumps::new(now),
+            // The wall time is the majority's.
+            Some(_) => {}
+        }
+        Duration::ZERO
+    }
 }
 
 fn has_majority(time: Timestamp, times: &[Timestamp]) -> bool {
@@ -157,6 +203,8 @@ impl ClockMonitor {
                 join_all(others.iter().map(|other| self.read_clock(other))).await.into_iter().flatten().collect();
             let has_responses = readings.len() == others.len();
             self.clock.update(readings);
+            // This warns of a jump before any deletion is due.
+            self.clock.unconfirmed_lead();
             let is_trusted = self.clock.is_own_trusted();
             if is_trusted && warned_at.take().is_some() {
                 tracing::info!("clock skew resolved; resumed time-based retention and compaction");
@@ -251,6 +299,15 @@ mod tests {
         assert_eq!(clock.wall(), Timestamp(0));
         clock.update(vec![Reading { wall: Timestamp(DAY_MS), at: own.now() }; 2]);
         assert_eq!(clock.wall(), Timestamp(DAY_MS));
+    }
+
+    #[test]
+    fn a_jump_counts_at_once_only_if_other_clocks_confirm_it() {
+        for (others, expiry_time) in [(&[][..], -DAY_MS), (&[DAY_MS], -DAY_MS), (&[0], 0)] {
+            let (own, clock) = compared_with(others);
+            clock.jumps.lock().on_started(Timestamp(-DAY_MS), Now::of(&*own));
+            assert_eq!(clock.expiry_time().now, Timestamp(expiry_time), "{others:?}");
+        }
     }
 
     #[test]

@@ -256,7 +256,10 @@ impl Housekeeping {
         if is_deletion_paused(&self.settings, &self.published) {
             return partition.trim_to_log_start(now);
         }
-        if self.cluster_clock.is_own_trusted() { partition.retain(now) } else { partition.retain_by_size(now) }
+        if !self.cluster_clock.is_own_trusted() {
+            return partition.retain_by_size(now);
+        }
+        partition.retain(self.cluster_clock.expiry_time().now)
     }
 
     /// Applies `rule` to `partitions`. Its segments leave their log now; their files are removed after `file.delete.delay.ms`.

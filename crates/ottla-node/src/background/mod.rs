@@ -7,8 +7,10 @@
 //! - `due_indexer.rs`: [`DueIndexer`], which indexes the delayed records of queues.
 //! - `mover.rs`: [`ReplicaMover`], which moves replicas between log directories.
 //! - `cluster_clock.rs`: [`ClockMonitor`], which compares the clock of retention and compaction with those of other brokers.
+//! - `clock_jumps.rs`: keeps a jump of the clock from deleting records where no other broker can be asked.
 
 mod cleaner;
+mod clock_jumps;
 mod cluster_clock;
 mod due_indexer;
 mod housekeeping;

@@ -15,7 +15,7 @@ use ottla_security::initial_users;
 use super::{Node, NodeContext};
 use crate::admin::{AdminEndpoint, NodeView, QuorumMonitor, Readiness, RoleChanges};
 use crate::audit::AuditLog;
-use crate::background::{ClockMonitor, DueIndexer, Housekeeping, LogCleaner};
+use crate::background::{ClockMonitor, ClusterClock, DueIndexer, Housekeeping, LogCleaner};
 use crate::broker::BrokerRole;
 use crate::listeners::Listeners;
 use crate::logs::{LogDirectories, Storage};
@@ -40,6 +40,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     let incarnation = Incarnation(Uuid::random(&**entropy));
     let replication = ReplicationService::start(&context, &security)?;
     let storage = Storage::start(&context, directories).await?;
+    ClusterClock::compare_with_logs(&context, &storage).await;
     // The registration names the bound ports. Clients that connect now wait in the backlog.
     let sockets = Listeners::bind(&context, &security).await?;
     let redis_sockets = RedisListeners::bind(&context, &security).await?;

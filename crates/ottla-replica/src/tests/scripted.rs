@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Instant, LeaderEpoch, PartitionEpoch, ProducerEpoch, ProducerId, Timestamp};
 use ottla_records::{BatchBuilder, EndTxnMarker, TransactionResult, batches};
-use ottla_storage::{CompactionConfig, CompactionOptions, CompactionStep};
+use ottla_storage::{CompactionConfig, CompactionOptions, CompactionReason, CompactionStep};
 
 use super::node::{End, Node, Running, config, read_batches};
 use crate::{
@@ -142,7 +142,14 @@ impl Script {
         let partition = self.partition(at).clone();
         partition.with_log(|log| log.roll(NOW)).unwrap();
         self.nodes[at].checkpoint();
-        let options = CompactionOptions { key_map_bytes: 1 << 16, step_bytes: 400, removes_tombstones: true, now: NOW };
+        let options = CompactionOptions {
+            reason: CompactionReason::CleanupPolicy,
+            clock_lead: Duration::ZERO,
+            key_map_bytes: 1 << 16,
+            step_bytes: 400,
+            removes_tombstones: true,
+            now: NOW,
+        };
         while let Some(mut compaction) = partition.plan_compaction(options).unwrap() {
             while compaction.next_step() != CompactionStep::Done {
                 partition.compact(&mut compaction).unwrap();

@@ -12,7 +12,7 @@ use crate::clean::is_older;
 use crate::error::Result;
 use crate::producers::snapshot_file;
 use crate::segment::{Segment, segments_from};
-use crate::{Compaction, CompactionConfig, CompactionOptions, FileToken};
+use crate::{Compaction, CompactionConfig, CompactionOptions, CompactionReason, FileToken};
 
 /// The size from which on [`Log::roll_if_outgrown`] closes an active segment, and the same for one that has had no record for a while.
 const OUTGROWN_BYTES: u64 = 256 << 10;
@@ -75,7 +75,14 @@ impl Log {
         }
 
         let Some(token) = FileToken::try_acquire(self) else { return Ok(None) };
-        let Some(config) = self.config.compaction else { return self.plan_rewrite(token, high_watermark, &options) };
+        let config = match (options.reason, self.config.compaction) {
+            (CompactionReason::BelowLogStart, None) => return self.plan_rewrite(token, high_watermark, &options),
+            (CompactionReason::CleanupPolicy | CompactionReason::CoordinatorState, Some(config)) => config,
+            // The policy has changed since the caller chose the reason.
+            (CompactionReason::BelowLogStart, Some(_))
+            | (CompactionReason::CleanupPolicy | CompactionReason::CoordinatorState, None) => return Ok(None),
+        };
+
         let mut segments = self.cleanable_segments(high_watermark, config.lag_ms_min, options.now)?;
         segments.truncate(self.due_segment_count(&segments, &config, &options)?);
         let first_dirty = self.compacted.first_dirty.max(self.log_start_offset());

@@ -85,7 +85,7 @@ pub use future::FutureLog;
 pub(crate) use missing::Head;
 pub use missing::{LogHistory, Redundancy};
 pub use outline::LogOutline;
-pub use reasons::{LogStartReason, Preserved, TruncationReason};
+pub use reasons::{CompactionReason, LogStartReason, Preserved, TruncationReason};
 pub use repair::{Comparison, Repair};
 
 /// Arguments of [`Log::open`].

@@ -36,3 +36,14 @@ pub enum LogStartReason {
     /// A snapshot has the entries of the metadata log.
     Snapshot,
 }
+
+/// The reason that permits a compaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CompactionReason {
+    /// The topic's `cleanup.policy` asks for it, and deletion is not paused.
+    CleanupPolicy,
+    /// The log is a coordinator's, which must stay small enough to load.
+    CoordinatorState,
+    /// A client has deleted the records. This permits the removal of no others, whatever the policy.
+    BelowLogStart,
+}

@@ -20,7 +20,7 @@ mod transactions;
 
 use std::sync::Arc;
 
-use ottla_base::{Entropy, Instant, LeaderEpoch};
+use ottla_base::{Entropy, Instant, LeaderEpoch, Timestamp};
 
 use groups::Groups;
 pub use offsets::ItemResults;
@@ -145,14 +145,18 @@ impl<W: PartitionWriter> GroupShard<W> {
         if self.config.cluster.topics().is_deletion_paused() {
             return;
         }
+
+        let lead_ms = self.config.cluster.clock_lead().as_millis() as u64;
+        let reached = Timestamp(now.wall.0.saturating_sub_unsigned(lead_ms));
+
         // The offsets of an old backup are all overdue, so their groups get a whole period to come back.
         let retention = self.config.cluster.offsets_retention();
         let resumed_at = self.config.cluster.deletion_resumed_at();
-        if resumed_at.is_some_and(|at| now.wall.0.saturating_sub(at.0) < retention.as_millis() as i64) {
+        if resumed_at.is_some_and(|at| reached.0.saturating_sub(at.0) < retention.as_millis() as i64) {
             return;
         }
         let groups = self.groups.iter();
-        let tombstones = groups.flat_map(|(group_id, group)| group.expire(group_id, retention, now.wall)).collect();
+        let tombstones = groups.flat_map(|(group_id, group)| group.expire(group_id, retention, reached)).collect();
         // After an error the appended tombstones hold, and the next check finds the other expired offsets again.
         let _ = self.append_in_parts(tombstones, now);
     }

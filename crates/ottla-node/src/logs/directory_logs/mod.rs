@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::ensure;
-use ottla_base::{Clock, Entropy, Instant, Lane, Offset, TopicId, TopicName, TopicPartition};
+use ottla_base::{Clock, Entropy, Instant, Lane, Offset, Timestamp, TopicId, TopicName, TopicPartition};
 use ottla_broker::is_internal;
 use ottla_replica::{Durability, Partition, Replicas};
 use ottla_settings::BrokerSettings;
@@ -113,6 +113,21 @@ impl DirectoryLogs {
     /// The log directory.
     pub(crate) fn directory(&self) -> &Arc<LogDirectory> {
         &self.directory
+    }
+
+    /// The timestamp of the newest record in the logs that the start has found, or the first one from `enough` on.
+    pub(crate) fn newest_timestamp(&self, enough: Timestamp) -> Option<Timestamp> {
+        let readers = Vec::from_iter(self.unclaimed.lock().values().map(|found| found.log.reader()));
+
+        let mut newest = None;
+        for reader in readers {
+            // Whoever needs the records of an unreadable log reports that.
+            newest = newest.max(reader.newest_timestamp().ok().filter(|timestamp| *timestamp != Timestamp::NONE));
+            if newest >= Some(enough) {
+                break;
+            }
+        }
+        newest
     }
 
     /// The flusher that makes the logs durable.

@@ -284,6 +284,8 @@ fn a_compacted_log_moves_with_its_gaps_and_is_not_compacted_meanwhile() {
         partition.on_checkpointed(partition.recovery_point()).unwrap();
         partition
             .plan_compaction(CompactionOptions {
+                reason: ottla_storage::CompactionReason::CleanupPolicy,
+                clock_lead: std::time::Duration::ZERO,
                 key_map_bytes: 4096,
                 step_bytes: 4096,
                 removes_tombstones: true,

@@ -43,10 +43,11 @@ impl Filter {
         config: &CompactionConfig,
         options: &CompactionOptions,
     ) -> Filter {
+        let latest = options.now.0.saturating_add_unsigned(options.clock_lead.as_millis() as u64);
         Filter {
             now: options.now,
             removable_end: if options.removes_tombstones { first_dirty } else { Offset::ZERO },
-            new_horizon: Timestamp(options.now.0.saturating_add_unsigned(config.delete_retention_ms)),
+            new_horizon: Timestamp(latest.saturating_add_unsigned(config.delete_retention_ms)),
             remembered_batches: producers.remembered_batches().collect(),
             known_by_markers: producers.known_by_markers().collect(),
             in_transaction: BTreeSet::new(),

@@ -25,6 +25,7 @@ mod swap;
 use std::collections::VecDeque;
 use std::ops::DerefMut;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_base::{Offset, Timestamp};
 
@@ -37,19 +38,23 @@ pub use self::swap::SwapError;
 pub(crate) use self::swap::recover;
 use crate::error::{Error, Result};
 use crate::segment::Segment;
-use crate::{FileToken, Log, LogConfig, LogEnvironment, LogReader};
+use crate::{CompactionReason, FileToken, Log, LogConfig, LogEnvironment, LogReader};
 
 /// The terms of a compaction that are no settings of the log.
 #[derive(Clone, Copy, Debug)]
 pub struct CompactionOptions {
+    /// The reason that permits it.
+    pub reason: CompactionReason,
     /// The most memory for keys. A log with more dirty keys takes several compactions.
     pub key_map_bytes: usize,
     /// The bytes that one step reads, but for a batch that is larger.
     pub step_bytes: usize,
     /// False if tombstones and markers have to stay, because a replica may not have copied them yet.
     pub removes_tombstones: bool,
-    /// The current wall-clock time.
+    /// The wall-clock time that has certainly been reached.
     pub now: Timestamp,
+    /// The time by which it may be later than `now`. New delete horizons allow for it.
+    pub clock_lead: Duration,
 }
 
 /// The next thing that the owner of a compaction has to do.
@@ -82,6 +87,7 @@ pub struct Compaction {
     environment: Arc<LogEnvironment>,
     /// Any truncation revokes it: that may remove a marker, and with it the knowledge that older records are aborted.
     token: FileToken,
+    reason: CompactionReason,
     config: LogConfig,
     reader: LogReader,
     step_bytes: usize,
@@ -123,6 +129,7 @@ impl Compaction {
             keys: KeyMap::new(first_dirty..newest.published().end_offset, options.key_map_bytes, &*environment.entropy),
             environment,
             token,
+            reason: options.reason,
             config: log.config().clone(),
             reader,
             step_bytes: options.step_bytes,
@@ -143,6 +150,11 @@ impl Compaction {
             Phase::Swap => CompactionStep::Swap,
             Phase::Done => CompactionStep::Done,
         }
+    }
+
+    /// The reason that permits it.
+    pub fn reason(&self) -> CompactionReason {
+        self.reason
     }
 
     /// The counts so far.
@@ -186,6 +198,9 @@ impl Compaction {
             self.abandon();
             return Ok(());
         }
+
+        let (directory, from) = (self.token.directory().display(), staged.segment().base_offset().0);
+        tracing::debug!(%directory, from, reason = ?self.reason, "replacing segments with a compacted one");
         let disk = &*self.environment.disk;
         let swapped = swap::swap(&self.environment, &self.token, staged, || lock().swap_in(staged.segment().clone()));
         if let Err(error) = swapped {

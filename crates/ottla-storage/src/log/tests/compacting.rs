@@ -1,5 +1,7 @@
 //! Tests of the rules of compaction. `compaction_crashes.rs` compares random logs with a model.
 
+use std::time::Duration;
+
 use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use ottla_records::{Batch, BatchBuilder, EndTxnMarker, TransactionResult, batches};
 use parking_lot::Mutex;
@@ -9,15 +11,16 @@ use super::losses;
 use crate::disk::{Disk, atomic_write, remove_if_there};
 use crate::producers::interrupted::RESTORED_EPOCH;
 use crate::{
-    Access, Compaction, CompactionConfig, CompactionOptions, CompactionStep, Error, FileToken, Log, LogConfig,
-    ReadRequest, Redundancy,
+    Access, Compaction, CompactionConfig, CompactionOptions, CompactionReason, CompactionStep, Error, FileToken, Log,
+    LogConfig, ReadRequest, Redundancy,
 };
 
 pub(super) const EAGER: CompactionConfig =
     CompactionConfig { dirty_ppm_min: 0, lag_ms_min: 0, lag_ms_max: u64::MAX, delete_retention_ms: 1000 };
 
 pub(super) fn options(now: Timestamp) -> CompactionOptions {
-    CompactionOptions { key_map_bytes: 1 << 20, step_bytes: 400, removes_tombstones: true, now }
+    let (reason, clock_lead) = (CompactionReason::CleanupPolicy, Duration::ZERO);
+    CompactionOptions { reason, key_map_bytes: 1 << 20, step_bytes: 400, removes_tombstones: true, now, clock_lead }
 }
 
 /// Takes the next step. Returns false if there is none.
@@ -162,6 +165,27 @@ fn a_tombstone_goes_at_its_horizon_without_further_records_and_across_a_restart(
     assert!(!compact(&table.log, options(at(5999))).unwrap());
     assert_eq!(table.compacted(6000), "b=1");
     assert!(!compact(&table.log, options(at(9000))).unwrap());
+}
+
+#[test]
+fn the_reason_for_trimmed_records_permits_no_compaction_by_key() {
+    let table = Table::with(EAGER);
+    table.segment(0, "a=1 a=2");
+
+    let trimming = CompactionOptions { reason: CompactionReason::BelowLogStart, ..options(NOW) };
+    assert!(!compact(&table.log, trimming).unwrap());
+
+    assert_eq!(table.compacted(0), "a=2");
+}
+
+#[test]
+fn a_new_horizon_lasts_its_whole_time_even_if_a_jump_of_the_clock_was_right() {
+    let table = Table::with(EAGER);
+    table.segment(0, "a=1 b=1 a");
+
+    compact(&table.log, CompactionOptions { clock_lead: Duration::from_secs(5), ..options(at(0)) }).unwrap();
+
+    assert_eq!([5999, 6000].map(|ms| table.compacted(ms)), ["b=1 a", "b=1"]);
 }
 
 #[test]
@@ -388,7 +412,8 @@ fn a_mostly_trimmed_segment_is_rewritten_with_all_its_other_records() {
         table.log.lock().advance_log_start_offset(Offset(start), Offset(100), REQUESTED).unwrap();
         assert_eq!(table.log.lock().roll_if_overdue(NOW).unwrap(), is_rewritten);
         table.checkpoint();
-        assert_eq!(compact(&table.log, options(NOW)).unwrap(), is_rewritten);
+        let trimming = CompactionOptions { reason: CompactionReason::BelowLogStart, ..options(NOW) };
+        assert_eq!(compact(&table.log, trimming).unwrap(), is_rewritten);
         assert_eq!(read_all(&table.log.lock().reader()), numbers(start..100));
     }
     assert!(table.log.lock().size_in_bytes() < size / 9);

@@ -83,3 +83,36 @@ fn a_node_whose_clock_is_days_ahead_deletes_nothing_by_age_and_says_so() {
         cluster.fetch(leader).await.expect_err("all clocks say that the record has expired");
     });
 }
+
+#[test]
+fn a_single_node_deletes_nothing_for_a_jump_of_its_clock_nor_for_an_hour_after_a_start() {
+    run_seeds(1, async |cluster| {
+        const MINUTE: Duration = Duration::from_secs(60);
+        let settings = cluster.node(1).settings_mut();
+        settings.retain(|line| !line.starts_with("controller.quorum.voters"));
+        settings.push("log.retention.check.interval.ms=10000".to_owned());
+        cluster.start(&[1]).await;
+        let request = requests::create_topic(TOPIC, 1, &[("retention.ms", "7200000")]);
+        assert_eq!(cluster.call(1, requests::CREATE_TOPICS_VERSION, &request).await.topics[0].error_code, 0);
+        cluster.wait_until_leads(1).await;
+        let mut batch = BatchBuilder::default();
+        batch.append(cluster.node(1).clock().wall(), None, Some(b"new"));
+        let request = requests::produce(TOPIC, 0, batch.build().bytes(), -1);
+        let response = cluster.call(1, requests::PRODUCE_VERSION, &request).await;
+        assert_eq!(check(response.responses[0].partition_responses[0].error_code), Ok(()));
+
+        cluster.node(1).clock().set_skew_ms(2 * 86_400_000);
+        timer::sleep(MINUTE).await;
+        assert_eq!(cluster.fetch(1).await, Ok(vec!["new".to_owned()]));
+        assert_eq!(cluster.take_log().matches("clock-jump").count(), 1);
+
+        cluster.crash(&[1]).await;
+        cluster.start(&[1]).await;
+        timer::sleep(59 * MINUTE).await;
+        assert_eq!(cluster.fetch(1).await, Ok(vec!["new".to_owned()]));
+        assert_eq!(cluster.take_log().matches("clock-jump").count(), 1);
+
+        timer::sleep(2 * MINUTE).await;
+        cluster.fetch(1).await.expect_err("the node may have been down for two days");
+    });
+}

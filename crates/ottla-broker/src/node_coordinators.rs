@@ -59,6 +59,11 @@ impl Coordinators {
         self.schemas.lead(&leadership, &self.seams);
     }
 
+    /// Called for each unclean election in the cluster, before clients learn of the new leader.
+    pub fn on_unclean_election(&self, partition: TopicPartition) {
+        self.transactions.shared().unclean_elections.record(partition, self.seams.clock.now());
+    }
+
     /// Deletes the committed offsets and the queues of `topics`, which are deleted. This broker must take no commits
     /// for them any more.
     pub fn forget<'a>(&self, topics: impl Iterator<Item = &'a Topic>) {

@@ -33,7 +33,7 @@ pub struct Assignment {
     pub ack_level: AckLevel,
     /// `unclean.leader.election.enable`: the operator accepts that followers truncate acknowledged records.
     pub allows_unclean_election: bool,
-    /// True from an election without a sound replica until the next change of the ISR. The leader may have gaps.
+    /// True from an election without a sound replica until the leader's next proposal of an ISR. The leader may have gaps.
     pub is_recovering: bool,
     /// The one kind of writer that the leader accepts.
     pub writer: Writer,

@@ -34,7 +34,21 @@ impl Partition {
     /// applies the role of that epoch or a later one.
     pub fn on_unclean_election(&self, epoch: LeaderEpoch) {
         let mut state = self.lock();
-        state.unclean_epoch = state.unclean_epoch.max(Some(epoch));
+        if state.unclean_epoch < Some(epoch) {
+            state.unclean_epoch = Some(epoch);
+            state.may_have_copied_gaps = true;
+        }
+    }
+
+    /// The offset from which on the last unclean election may have lost records that another replica had. `None` if
+    /// there was none, or this node does not lead the partition.
+    pub fn lost_by_election_from(&self) -> Option<Offset> {
+        let mut state = self.lock();
+        let is_replicated = state.leader()?.assignment().replicas.len() > 1;
+        if !is_replicated {
+            return None;
+        }
+        Some(state.log.end_offset_before(state.unclean_epoch?))
     }
 
     /// The offset from which on the log may have other records than in `epoch`, if there was an unclean election since.
@@ -49,6 +63,26 @@ impl Partition {
         let Ok(_folder) = self.lock_folder() else { return };
         if let Err(error) = self.with_log(|log| log.skip_lost_end(epoch, now)) {
             drop(self.on_log_error(error));
+        }
+    }
+
+    /// See [`ottla_storage::Log::abort_open_transactions`]. The caller does this once, before this replica leads in the
+    /// `epoch` of an unclean election. Blocks. Errors: `Deleted`, `Log`.
+    pub fn abort_open_transactions(&self, epoch: LeaderEpoch, now: Timestamp) -> Result<(), Error> {
+        let _folder = self.lock_folder()?;
+        let aborted = self.with_log(|log| {
+            let aborted = log.abort_open_transactions(epoch, now);
+            *self.losses.lock() = log.losses();
+            aborted
+        });
+        aborted.map_err(|error| self.on_log_error(error))
+    }
+
+    /// Has this leader report that it has recovered from its unclean election. Until then its next election counts as
+    /// unclean too, even after an ordinary restart.
+    pub fn on_recovered(&self) {
+        if let Some(leader) = self.lock().leader() {
+            leader.on_recovered();
         }
     }
 

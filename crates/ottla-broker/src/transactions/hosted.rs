@@ -18,6 +18,7 @@ use tokio::sync::watch;
 
 use super::Transactions;
 use super::endings::{Delivery, Endings};
+use super::unclean_elections::UncleanElections;
 use crate::coordinators::{Coordinator, Leadership, ReplicaWriter, Unacknowledged};
 use crate::error::Failure;
 use crate::topics::internal::TRANSACTION_STATE;
@@ -34,6 +35,7 @@ pub const HOLD_MAX: Duration = Duration::from_secs(1);
 pub struct TransactionSettings {
     pub(super) config: TransactionConfig,
     pub(super) endings: Arc<Endings>,
+    pub(crate) unclean_elections: UncleanElections,
     read_bytes_max: usize,
 }
 
@@ -48,7 +50,12 @@ impl TransactionSettings {
             tally: Arc::default(),
         };
         let read_bytes_max = transactions.transaction_state_log_load_buffer_size;
-        TransactionSettings { config, endings: Arc::default(), read_bytes_max }
+        TransactionSettings {
+            config,
+            endings: Arc::default(),
+            unclean_elections: UncleanElections::default(),
+            read_bytes_max,
+        }
     }
 }
 
@@ -94,9 +101,19 @@ impl Coordinator for TransactionCoordinator {
         let now = || Now::of(&**clock);
         let (mut shard, report) =
             TransactionShard::load(writer, leadership.leader_epoch, settings.config.clone(), now)?;
-        if let Some(lost_end) = leadership.partition.losses().into_iter().map(|lost| lost.end).max() {
-            shard.on_records_lost(lost_end, now());
+
+        let lost_files = leadership.partition.losses().into_iter().map(|lost| lost.end);
+        let lost_by_election = leadership.partition.lost_by_election_from().map(|first| first + 1);
+        if let Some(lost_end) = lost_files.chain(lost_by_election).max() {
+            for transactional_id in shard.on_records_lost(lost_end, now()) {
+                tracing::warn!(
+                    code = "transaction-state-outdated",
+                    ?transactional_id,
+                    "not repeating the markers of a commit, because later state of its producer may be lost"
+                );
+            }
         }
+
         let leadership = leadership.clone();
         let endings = settings.endings.clone();
         Ok((TransactionCoordinator { shard, leadership, endings, preparing: BTreeMap::new() }, report))

@@ -10,6 +10,7 @@
 //! - `links.rs`: the requests by which both reach other brokers. `stamp.rs`: the field that they add to Kafka's
 //!   requests.
 //! - `producer_ids.rs`: allocates producer ids.
+//! - `unclean_elections.rs`: [`end_transaction`], which commits no transaction that an unclean election has interrupted.
 
 mod add_partitions;
 mod endings;
@@ -19,6 +20,7 @@ pub mod markers;
 mod metrics;
 mod producer_ids;
 pub mod stamp;
+mod unclean_elections;
 mod verification;
 
 pub use add_partitions::{AddPartitions, add_partitions, add_partitions_of_client};
@@ -27,6 +29,7 @@ pub(crate) use hosted::TransactionSettings;
 pub use hosted::{HOLD_MAX, TransactionCoordinator, check_enabled, run};
 pub use metrics::TransactionMetrics;
 pub use stamp::Stamp;
+pub use unclean_elections::end_transaction;
 pub use verification::{Generation, Writer, verify_partition};
 
 use std::sync::Arc;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Instant, LeaderEpoch, Offset, ProducerId, TopicPartition};
+use ottla_base::{Instant, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition};
 use ottla_records::TransactionResult;
 
 use super::TransactionState::{Complete, Empty, Ongoing, Prepare};
@@ -128,14 +128,40 @@ impl<W: PartitionWriter> TransactionShard<W> {
     /// Expires the ids whose last record may be among those that the log has lost below `lost_end`, so that their next
     /// producers get new producer ids. With an epoch that was issued before, partitions would drop new batches as
     /// duplicates. Their ongoing transactions time out at once.
-    pub fn on_records_lost(&mut self, lost_end: Offset, now: Now) {
+    ///
+    /// Returns the ids whose commit markers are not written again: with one epoch for all transactions, they could commit
+    /// a later one. If they were never written, the transaction hangs until an operator decides.
+    pub fn on_records_lost(&mut self, lost_end: Offset, now: Now) -> Vec<Arc<str>> {
         let outdated = self.transactions.iter().filter(|(_, entry)| entry.end_offset < lost_end);
         self.outdated = outdated.map(|(id, _)| id.clone()).collect();
-        self.expire_outdated(now);
-        for id in &self.outdated {
-            if self.get(id).is_ok_and(|last| last.state == Ongoing) {
-                self.deadlines.set(id, Some(now.monotonic));
+
+        let mut abandoned = Vec::new();
+        for id in self.outdated.clone() {
+            let Ok(last) = self.get(&id) else { continue };
+            match (last.state, last.version) {
+                (Ongoing, _) => self.deadlines.set(&id, Some(now.monotonic)),
+                (Prepare(TransactionResult::Commit), TransactionVersion::V1) => {
+                    self.complete(&id, now);
+                    abandoned.push(id);
+                }
+                (Empty | Prepare(_) | Complete(_), _) => {}
             }
+        }
+
+        self.expire_outdated(now);
+        abandoned
+    }
+
+    /// Aborts the transaction of `id` and fences its producer, if it is ongoing and `must_abort`. Errors: `Append`.
+    pub fn abort_if(
+        &mut self,
+        id: &Arc<str>,
+        must_abort: impl FnOnce(&Transaction) -> bool,
+        now: Now,
+    ) -> Result<(), TransactionError> {
+        match self.get(id) {
+            Ok(last) if last.state == Ongoing && must_abort(last) => self.change(id, self.aborted(id, last, now), now),
+            _ => Ok(()),
         }
     }
 
@@ -243,7 +269,7 @@ impl<W: PartitionWriter> TransactionShard<W> {
             let Ok(last) = self.get(&id) else { continue };
             let recorded = match last.state {
                 Ongoing => {
-                    let next = last.prepared(TransactionResult::Abort, TransactionVersion::V2, now.wall);
+                    let next = self.aborted(&id, last, now);
                     self.record(&id, Some(next), now).map(|()| {
                         self.config.tally.on_timeout();
                         timed_out.push(id.clone());
@@ -293,11 +319,18 @@ impl<W: PartitionWriter> TransactionShard<W> {
         if !last.is_held_by(request.producer) {
             return Ok(());
         }
-        if last.state == Ongoing {
-            let next = last.prepared(TransactionResult::Abort, TransactionVersion::V2, now.wall);
-            self.change(id, next, now)?;
-        }
+        self.abort_if(id, |_| true, now)?;
         Err(TransactionError::Fenced)
+    }
+
+    /// The state in which the coordinator has aborted the ongoing transaction `last`.
+    fn aborted(&self, id: &str, last: &Transaction, now: Now) -> Transaction {
+        let mut next = last.prepared(TransactionResult::Abort, TransactionVersion::V2, now.wall);
+        // With this record the id no longer looks outdated to the next coordinator, which must not issue a lost epoch.
+        if self.outdated.contains(id) {
+            next.producer.epoch = ProducerEpoch(i16::MAX);
+        }
+        next
     }
 
     /// Records the transition that a request asks for, if there is room for it.

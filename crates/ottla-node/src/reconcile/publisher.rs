@@ -120,6 +120,7 @@ impl MetadataPublisher {
         });
         let mut missing = Vec::new();
         for (older, topic) in &changes.changed {
+            self.roles.announce_unclean_elections(older, topic);
             missing.extend(self.change_topic(&image, older, topic));
         }
         if are_settings_new && !only_reserves_schema_id(&before, &image) {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId, PartitionIndex};
+use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId, PartitionIndex, TopicPartition};
 use ottla_broker::Coordinators;
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_metadata::{
@@ -38,12 +38,14 @@ impl Roles {
         if let Some(epoch) = is_unclean.then_some(partition.leader_epoch).or(partition.unclean_epoch) {
             replica.on_unclean_election(epoch);
         }
-        // A mirror copies the lost end again, and a sole replica has skipped it at startup.
-        if is_unclean && partition.leader == Some(self.broker_id) && !topic.is_mirrored() {
-            replica.skip_lost_end(partition.leader_epoch, self.clock.wall());
-        }
+        let is_elected = is_unclean && partition.leader == Some(self.broker_id);
+        let has_recovered = is_elected && self.recover(replica, topic, partition);
 
         replica.apply_role(&assignment, self.clock.now());
+        // Below level 4, only the recovery state tells a returning follower of the election.
+        if has_recovered && partition.unclean_epoch == Some(partition.leader_epoch) {
+            replica.on_recovered();
+        }
         if partition.leader == Some(self.broker_id) {
             self.unfollow(replica);
             if is_internal_in(image, topic.name.as_str()) {
@@ -54,6 +56,34 @@ impl Roles {
             if let Some(fetchers) = &self.fetchers {
                 fetchers
                     .follow(replica, partition.leader.and_then(|leader| image.brokers.get(leader)).map(Arc::as_ref));
+            }
+        }
+    }
+
+    /// Prepares the log of `replica` to lead after an unclean election. Returns true if this call has done so.
+    fn recover(&self, replica: &Partition, topic: &Topic, partition: &PartitionImage) -> bool {
+        // A mirror copies the lost end again, with its markers.
+        if topic.is_mirrored() {
+            return true;
+        }
+
+        let (epoch, now) = (partition.leader_epoch, self.clock.wall());
+        replica.skip_lost_end(epoch, now);
+        if replica.leader_epoch().is_ok_and(|led| led == epoch) {
+            return false;
+        }
+        // A sole replica has ended the transactions of its losses at startup.
+        partition.replicas.len() == 1 || replica.abort_open_transactions(epoch, now).is_ok()
+    }
+
+    /// Tells the coordinators of the unclean elections between two versions of a topic.
+    pub(super) fn announce_unclean_elections(&self, older: &Topic, newer: &Topic) {
+        for (old, (index, new)) in older.partitions.iter().zip(newer.indexed_partitions()) {
+            let is_election = new.leader.is_some() && new.leader_epoch != old.leader_epoch;
+            let is_recovering = new.recovery_state == LeaderRecoveryState::Recovering;
+            let is_unclean = (is_election && is_recovering) || new.unclean_epoch != old.unclean_epoch;
+            if is_unclean && new.replicas.len() > 1 {
+                self.coordinators.on_unclean_election(TopicPartition::new(newer.name.clone(), index));
             }
         }
     }

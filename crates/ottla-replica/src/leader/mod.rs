@@ -80,6 +80,8 @@ pub(crate) struct Leader {
     pub(crate) append_times: Box<AppendTimes>,
     /// Present while the log may be outdated, and no record of this epoch is committed.
     handover: Option<Box<handover::Handover>>,
+    /// See [`crate::Partition::on_recovered`].
+    has_recovered: bool,
 }
 
 impl Leader {
@@ -98,6 +100,7 @@ impl Leader {
             transactions: Transactions::default(),
             append_times: Box::default(),
             handover: None,
+            has_recovered: false,
         };
         leader.assign_followers(now);
         leader
@@ -138,6 +141,14 @@ impl Leader {
     /// Notes that the log is empty and begins at `offset` now. Followers must begin there to be in sync.
     pub(crate) fn on_log_restarted(&mut self, offset: Offset) {
         (self.epoch_start, self.first_log_start) = (offset, offset);
+    }
+
+    pub(crate) fn on_recovered(&mut self) {
+        self.has_recovered = true;
+    }
+
+    fn must_report_recovery(&self) -> bool {
+        self.has_recovered && self.assignment.is_recovering
     }
 
     /// Changes the step after which a record counts.
@@ -316,7 +327,7 @@ impl Leader {
         };
         // A follower that was proposed and does not belong there any more may be accepted still, unless another proposal is.
         let changes = |f: &FollowerState| belongs(f) != f.replica().is_in_sync || (f.is_proposed() && !belongs(f));
-        let is_due = self.followers.iter().any(changes);
+        let is_due = self.followers.iter().any(changes) || self.must_report_recovery();
         let is_early = self.durable_acks_proposed_at.is_some_and(|at| now.since(at) < DURABLE_ACKS_INTERVAL);
         let make_durable = !is_due && wants_durable_acks && !is_early && self.has_replicated_all(local, high_watermark);
         if !is_due && !make_durable {
@@ -340,7 +351,8 @@ impl Leader {
 
     /// See [`FollowerState::is_steady`].
     pub(crate) fn is_isr_steady(&self, lag_time_max: Duration, now: Instant) -> bool {
-        !self.may_hand_over() && self.followers.iter().all(|follower| follower.is_steady(lag_time_max, now))
+        let are_followers_steady = self.followers.iter().all(|follower| follower.is_steady(lag_time_max, now));
+        are_followers_steady && !self.may_hand_over() && !self.must_report_recovery()
     }
 
     /// Lets another ISR be proposed. The high watermark goes on waiting for the proposed members until the metadata moves on, because this

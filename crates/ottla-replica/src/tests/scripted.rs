@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use ottla_base::{BrokerEpoch, BrokerId, Instant, LeaderEpoch, PartitionEpoch, ProducerEpoch, ProducerId, Timestamp};
+use ottla_base::{
+    BrokerEpoch, BrokerId, Instant, LeaderEpoch, Offset, PartitionEpoch, ProducerEpoch, ProducerId, Timestamp,
+};
 use ottla_records::{BatchBuilder, EndTxnMarker, TransactionResult, batches};
 use ottla_storage::{CompactionConfig, CompactionOptions, CompactionReason, CompactionStep};
 
@@ -356,4 +358,57 @@ fn a_successor_does_not_hand_back_for_records_that_were_appended_during_the_hand
     script.elect(0, &[0, 1]);
     script.catch_up(1);
     assert_eq!(script.keys(1), "ab");
+}
+
+#[test]
+fn a_transaction_that_is_open_at_an_unclean_election_does_not_end_like_the_next_one() {
+    let append = |script: &Script, at: usize, batch: ottla_records::Batch| {
+        let epoch = script.assignment.leader_epoch;
+        let append = |log: &mut ottla_storage::Log| {
+            log.append_replicated(batch.with_position(log.log_end_offset(), epoch).bytes(), NOW)
+        };
+        script.partition(at).with_log(append).unwrap();
+    };
+    let record = |base_sequence| {
+        let mut builder =
+            BatchBuilder::default().producer(ProducerId(7), ProducerEpoch(0), base_sequence).transactional();
+        builder.append(NOW, Some(b"k"), None);
+        builder.build()
+    };
+    let marker = |result| EndTxnMarker { result, coordinator_epoch: 0 }.to_batch(ProducerId(7), ProducerEpoch(0), NOW);
+    let mut script = Script::new(config(false), &[0]);
+    append(&script, 0, record(0));
+    script.fetch(1);
+    append(&script, 0, marker(TransactionResult::Abort));
+
+    script.partition(1).abort_open_transactions(LeaderEpoch(2), NOW).unwrap();
+    script.restart(1);
+    script.elect(1, &[1]);
+    append(&script, 1, record(1));
+    append(&script, 1, marker(TransactionResult::Commit));
+    script.catch_up(2);
+
+    for at in [1, 2] {
+        let aborted = script.partition(at).log().aborted_transactions(Offset(0)..Offset(4)).unwrap();
+        let aborted = Vec::from_iter(aborted.iter().map(|it| (it.first_offset, it.last_offset)));
+        assert_eq!(aborted, [(Offset(0), Offset(1))]);
+    }
+    assert_eq!(script.partition(1).losses(), [Offset(0)..Offset(1)]);
+}
+
+#[test]
+fn a_leader_reports_its_recovery_without_a_change_of_the_isr() {
+    let mut script = Script::new(config(false), &[0]);
+    script.assignment.is_recovering = true;
+    script.elect(1, &[1]);
+    let proposal = |script: &Script| script.partition(1).isr_change(Duration::MAX, Instant::default());
+    assert_eq!(proposal(&script), None);
+
+    script.partition(1).on_recovered();
+    assert_eq!(proposal(&script).unwrap().isr, [(BrokerId(1), BrokerEpoch(0))]);
+
+    script.assignment.is_recovering = false;
+    script.assignment.partition_epoch.0 += 1;
+    script.apply(1);
+    assert_eq!(proposal(&script), None);
 }

@@ -1,4 +1,4 @@
-//! Restores the transaction markers of missing files, as `producers/interrupted.rs` decides.
+//! Restores the transaction markers of missing files and of unclean elections, as `producers/interrupted.rs` decides.
 //!
 //! A start reads the evidence. The markers are written only once the loss is final: at once without other replicas, and
 //! otherwise by the replica that leads in spite of the loss. Followers copy them like any batch. They get a segment of
@@ -7,7 +7,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use ottla_base::{LeaderEpoch, Offset};
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
 use ottla_records::{Batch, EndTxnMarker};
 
 use super::Log;
@@ -42,6 +42,27 @@ struct GapPlan {
 }
 
 impl Log {
+    /// Aborts the open transactions and reports them as a loss, durably, because this replica is about to lead after the
+    /// unclean election of `epoch`. Its predecessor may have ended them, and their producers may have begun others.
+    ///
+    /// Errors: those of an append.
+    pub fn abort_open_transactions(&mut self, epoch: LeaderEpoch, now: Timestamp) -> Result<()> {
+        // A transaction that has ended in a gap is not open.
+        self.end_transactions_in_gaps()?;
+        let open = self.producers.open_transactions();
+        if open.is_empty() {
+            return Ok(());
+        }
+
+        let end = self.log_end_offset();
+        let endings = Evidence::default().decide(open, &(end..Offset::MAX));
+        self.report_doubt(&endings, end)?;
+        for marker in endings.markers(end, |_| epoch) {
+            self.append_replicated(marker.bytes(), now)?;
+        }
+        self.sync_now()
+    }
+
     /// Reads the evidence about the `missing` offsets and a lost end. Writes nothing.
     pub(super) fn find_lost_markers(&self, missing: &[Range<Offset>]) -> Result<LostMarkers> {
         let mut found = LostMarkers::default();

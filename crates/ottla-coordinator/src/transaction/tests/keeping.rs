@@ -152,3 +152,30 @@ fn a_transaction_that_was_open_before_lost_records_is_aborted() {
         assert_eq!(coordinator.state(), "PrepareAbort");
     }
 }
+
+#[test]
+fn no_epoch_is_issued_twice_if_the_coordinator_moves_while_it_aborts_an_outdated_transaction() {
+    let mut coordinator = Coordinator::new();
+    let survivor = coordinator.begin();
+    coordinator.shard.on_records_lost(coordinator.shard.end_offset() + 1, coordinator.now);
+    coordinator.advance(seconds(1));
+
+    coordinator.fail_over();
+    coordinator.advance(seconds(1));
+    coordinator.write_markers();
+    assert_ne!(coordinator.init(None).unwrap().id, survivor.id);
+}
+
+#[test]
+fn an_outdated_commit_is_repeated_only_if_its_markers_name_the_transaction() {
+    for (version, markers) in [(TransactionVersion::V1, 0), (TransactionVersion::V2, 1)] {
+        let mut coordinator = Coordinator::new();
+        let survivor = coordinator.begin();
+        coordinator.end(survivor, TransactionResult::Commit, version).unwrap();
+
+        coordinator.fail_over();
+        let abandoned = coordinator.shard.on_records_lost(coordinator.shard.end_offset() + 1, coordinator.now);
+        coordinator.advance(seconds(1));
+        assert_eq!((coordinator.shard.take_endings().len(), abandoned.len()), (markers, 1 - markers));
+    }
+}

@@ -5,8 +5,7 @@
 
 use std::sync::Arc;
 
-use ottla_broker::transactions::{self, HOLD_MAX};
-use ottla_broker::{Broker, wire};
+use ottla_broker::{Broker, transactions, wire};
 use ottla_coordinator::{EndTransaction, Producer, TransactionVersion};
 use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
@@ -44,12 +43,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: EndTxnRequest) -> Outco
         version: if call.version >= RAISES_EPOCH_FROM { TransactionVersion::V2 } else { TransactionVersion::V1 },
     };
     let broker = broker.clone();
-    Outcome::begun(async move {
-        let ended = transactions::run(&broker.transactions, &id, HOLD_MAX, |shard, id, new_id, now| {
-            shard.end_transaction(id, end, new_id, now)
-        });
-        response(ended.await)
-    })
+    Outcome::begun(async move { response(transactions::end_transaction(&broker.transactions, &id, end).await) })
 }
 
 fn response(next: Result<Producer, ErrorCode>) -> EndTxnResponse {

@@ -94,12 +94,48 @@ fn a_transaction_that_a_salvaged_coordinator_has_forgotten_is_found_and_aborted(
     Ok(())
 }
 
+#[test]
+fn no_transaction_that_is_open_at_an_unclean_election_is_committed() -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3).setting(STATE_PARTITIONS, 1).start()?;
+    let cli = OttlaCli::new(cluster.bootstrap());
+    run(&cli, "topic create t --partitions 1 --replication-factor 2 --config min.insync.replicas=1")?;
+    let payments = producer(&cluster.bootstrap())?;
+    let refunds = named_producer(&cluster.bootstrap(), "refunds")?;
+    begin(&payments, "aborted")?;
+    begin(&refunds, "interrupted")?;
+
+    let leader = cluster.leader("t", 0);
+    let follower = cluster.ids().find(|id| *id != leader && cluster.node(*id).data_dir().join("t-0").exists()).unwrap();
+    cluster.node(follower).stop()?;
+    payments.abort_transaction(TIMEOUT)?;
+    send(&refunds, "lost")?;
+    cluster.node(leader).kill()?;
+    cluster.node(follower).start()?;
+    wait::until("the follower leads", || {
+        run(&cli, "partition elect-leader t --unclean").ok();
+        run(&cli, "consume t --from beginning --exit --isolation read_uncommitted").ok()
+    });
+
+    wait_for_description(&cli, 1, "offsets 0 to");
+    let fenced = refunds.commit_transaction(TIMEOUT).unwrap_err();
+    assert!(fenced.to_string().contains("fenced"), "{fenced}");
+    begin(&payments, "committed")?;
+    payments.commit_transaction(TIMEOUT)?;
+    wait_for_records(&cli, &["committed"]);
+    Ok(())
+}
+
 fn run(cli: &OttlaCli, command: &str) -> Result<String> {
     cli.run(&Vec::from_iter(command.split(' ')), b"")
 }
 
 fn producer(bootstrap: &str) -> Result<BaseProducer> {
-    let producer: BaseProducer = config(bootstrap, &[("transactional.id", "payments")]).create()?;
+    named_producer(bootstrap, "payments")
+}
+
+fn named_producer(bootstrap: &str, id: &str) -> Result<BaseProducer> {
+    let settings = [("transactional.id", id), ("transaction.timeout.ms", "600000")];
+    let producer: BaseProducer = config(bootstrap, &settings).create()?;
     producer.init_transactions(TIMEOUT)?;
     Ok(producer)
 }

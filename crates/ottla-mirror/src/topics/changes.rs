@@ -12,12 +12,16 @@ use ottla_metadata::{
 
 use super::configs::{self, Described};
 use super::problems::TopicProblems;
+use super::rollback;
 use super::settings::Configs;
 use super::source_topics::{SourceTopic, SourceTopics};
 use crate::context::Context;
 
 /// The most records of a new topic besides those of its partitions and configs.
 const RECORDS_PER_TOPIC: usize = 3;
+
+const HELD_BACK: &str = "its changed settings are not copied while deletion is paused in the source, or the source is \
+    not known to have all copied records";
 
 /// The change of one topic.
 struct Change<T> {
@@ -57,8 +61,17 @@ pub(super) async fn configure(
     let mut problems = TopicProblems::default();
     let followed = Vec::from_iter(source_topics.followed.iter().map(|(source, local)| (source, local.configs.clone())));
     let described = configs::describe(context, &mirror.spec, &followed, &mut problems).await?;
-    let changes =
+    let mut changes =
         Vec::from_iter(described.iter().filter_map(|it| alteration(&it.topic.name, &it.current, it.configs())));
+
+    let decides_deletion = |change: &ConfigChange| rollback::decides_deletion(&change.name);
+    let deleting = changes.iter().filter(|change| change.request.changes.iter().any(decides_deletion));
+    let suspects = rollback::suspects(context, mirror, deleting.map(|change| change.name.clone()).collect()).await?;
+    changes.retain(|change| !suspects.contains(&change.name));
+    for name in &suspects {
+        problems.add(name.as_str(), Problem::new(ProblemKind::Other, HELD_BACK));
+    }
+
     submit(context, mirror, changes, TopicsChange::Configure, &mut problems).await?;
     Ok(problems.summary())
 }

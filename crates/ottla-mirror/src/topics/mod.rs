@@ -4,6 +4,7 @@
 //! - `source_topics.rs`: the selected topics of the source, and their counterparts here.
 //! - `configs.rs`: reads their settings. `settings.rs`: translates them.
 //! - `changes.rs`: creates, grows and configures topics. `problems.rs`: the topics for which that fails.
+//! - `rollback.rs`: the topics whose settings may have gone back in the source.
 //! - `acls.rs`, `schemas.rs`: the things that are copied on request.
 //! - `creation.rs`: checks and creates a mirror. `dry_run.rs` and `caveats.rs`: the plan for one.
 
@@ -14,6 +15,7 @@ mod configs;
 mod creation;
 mod dry_run;
 mod problems;
+mod rollback;
 mod schemas;
 mod settings;
 mod source_topics;

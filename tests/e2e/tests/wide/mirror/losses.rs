@@ -1,4 +1,4 @@
-//! A segment vanishes on one side of a mirror.
+//! One side of a mirror loses records.
 #![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
 
 use std::fs;
@@ -27,8 +27,8 @@ fn a_copy_with_a_hole_is_promoted_only_after_it_is_copied_again() -> Result<()> 
     operator.run("copy mirror create old");
     wait_for_records(&operator, "a\nc\n");
     assert_rejected(&operator, "the source has lost the offsets 1 to 1");
-    operator.run("original topic delete-records t --before 2100-01-01T00:00:00Z --yes");
-    wait_for_records(&operator, "c\n");
+    let deletion = operator.run("original topic delete-records t --before 2100-01-01T00:00:00Z --yes 2>&1");
+    assert!(deletion.contains("keeps its records from offset 1 on"), "{deletion}");
 
     source.stop()?;
     fs::write(source.data_dir().join(SEGMENT), bytes)?;
@@ -44,6 +44,33 @@ fn a_copy_with_a_hole_is_promoted_only_after_it_is_copied_again() -> Result<()> 
     assert_rejected(&operator, "this cluster had lost the offsets 1 to 1");
     operator.run("copy topic delete t --yes; copy mirror promote old");
     wait_for_records(&operator, "b\nc\n");
+    Ok(())
+}
+
+#[test]
+fn a_copy_does_not_take_the_outdated_retention_of_a_restored_source() -> Result<()> {
+    let mut source = Broker::start_default()?;
+    let copy = Launcher::default().setting("mirror.source.old.bootstrap.servers", source.bootstrap()).start()?;
+    let operator = Operator::new(&source.bootstrap(), &copy.bootstrap());
+    let data = source.data_dir().display().to_string();
+    operator.run("original topic create t --partitions 1 --config retention.ms=3600000; echo a | original produce t");
+    source.stop()?;
+    operator.run(&format!("cp -a {data} backup"));
+
+    source.start()?;
+    operator
+        .run("original topic alter t --config retention.ms=-1; echo b | original produce t; copy mirror create old");
+    wait_for_records(&operator, "a\nb\n");
+    source.stop()?;
+    operator.run(&format!("rm -r {data}; cp -a backup {data}"));
+    source.start()?;
+
+    // A promotion compares the settings at once.
+    let is_held_back = |rejection: &String| rejection.contains("settings are not copied");
+    wait::until("the rejection", || operator.attempt("copy mirror promote old").err().filter(is_held_back));
+    operator.run("copy mirror failover old --yes");
+    let settings = operator.run("copy config describe --topic t --changed");
+    assert!(settings.contains("-1") && !settings.contains("3600000"), "{settings}");
     Ok(())
 }
 

@@ -7,14 +7,14 @@ use std::ops::Range;
 
 use ottla_base::Offset;
 
-use super::Log;
+use super::{Head, Log};
 use crate::SetAsideReason;
 use crate::disk::{Open, remove_if_there};
 use crate::error::Result;
 use crate::formats::file_names::{self, LOG, REBUILDING, SNAPSHOT, TXN_INDEX};
 use crate::formats::loss_marker::LossState;
 use crate::producers::snapshot_file;
-use crate::segment::segments_from;
+use crate::segment::{Published, segments_from};
 
 impl Log {
     /// Removes a segment of restored markers whose offsets a neighbour has again. Returns true if there was one.
@@ -37,15 +37,16 @@ impl Log {
         Ok(false)
     }
 
-    /// Sets aside the segments that were put back below the log start. A deletion by time could not see their age.
-    /// Returns true if there were any.
+    /// Sets aside the segments that were put back below the log start: from a backup after a mistaken deletion, or into a
+    /// gap whose age a deletion by time could not see. Returns true if there were any.
     pub(super) fn set_late_segments_aside(&self) -> Result<bool> {
         let mut late = self.segments().to_vec();
         late.pop();
         late.retain(|segment| {
-            segment.published().end_offset <= self.log_start_offset()
-                && self.is_in_reported_gap(segment.base_offset())
-                && self.has_original_batch_at(segment.base_offset())
+            let (base_offset, Published { end_offset, size }) = (segment.base_offset(), segment.published());
+            let was_deleted = size > 0 && matches!(self.head, Head::Marked(first) if base_offset < first);
+            let was_missing = || self.is_in_reported_gap(base_offset) && self.has_original_batch_at(base_offset);
+            end_offset <= self.log_start_offset() && (was_deleted || was_missing())
         });
         let Some(aside) = self.set_segments_aside(&late, SetAsideReason::ReturnedLate)? else { return Ok(false) };
         let path = aside.path().display();

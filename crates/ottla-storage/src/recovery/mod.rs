@@ -119,12 +119,23 @@ pub(crate) fn restore(
     directory: &Arc<Path>,
     options: &LogOpenOptions,
 ) -> Result<(Restored, RecoveryReport, Head)> {
-    let mut recovery = Recovery { environment, directory, config: &options.config, is_start_unconfirmed: false };
+    let mut recovery = Recovery {
+        environment,
+        directory,
+        config: &options.config,
+        is_start_unconfirmed: false,
+        deleted_end: Offset::ZERO,
+    };
     compaction::recover(recovery.disk(), directory)?;
     let mut folder = Folder::read(recovery.disk(), directory)?;
     folder.remove_stand_ins(recovery.disk(), directory)?;
     recovery.is_start_unconfirmed =
         folder.settle_unconfirmed_start(recovery.disk(), directory, options.log_start_offset)?;
+    if let Head::Marked(offset) = folder.head
+        && options.was_clean
+    {
+        recovery.deleted_end = offset;
+    }
     let truncated_to = read_truncation(recovery.disk(), directory)?;
     let recovery_point = truncated_to.map_or(options.recovery_point, |offset| offset.min(options.recovery_point));
     let named_end = folder.snapshots.last().max(folder.segments.last()).copied().unwrap_or_default();
@@ -173,7 +184,7 @@ pub(crate) fn replay_published(
     config: &LogConfig,
     segments: &[Arc<Segment>],
 ) -> Result<Replayed> {
-    let recovery = Recovery { environment, directory, config, is_start_unconfirmed: false };
+    let recovery = Recovery { environment, directory, config, is_start_unconfirmed: false, deleted_end: Offset::ZERO };
     let folder = Folder::read(recovery.disk(), directory)?;
     let end_offset = segments.last().expect("a log has a segment").published().end_offset;
     let mut replay =
@@ -209,6 +220,8 @@ struct Recovery<'a> {
     config: &'a LogConfig,
     /// True if the checkpointed log start offset may be another log's.
     is_start_unconfirmed: bool,
+    /// The last run has removed all segments below this offset, so an operator has put back any that are there.
+    deleted_end: Offset,
 }
 
 impl Recovery<'_> {
@@ -422,7 +435,8 @@ impl Recovery<'_> {
         // The active segment is never removed, nor one that was put back, or whose end a foreign segment hides.
         let losses = if dropped > 0 { Loss::list(self.disk(), self.directory)? } else { Vec::new() };
         let stays = |segment: &Arc<Segment>| {
-            losses.iter().any(|loss| loss.is_reported_gap_at(segment.base_offset()))
+            segment.base_offset() < self.deleted_end
+                || losses.iter().any(|loss| loss.is_reported_gap_at(segment.base_offset()))
                 || self.find_end_offset(segment).is_ok_and(|end| end > log_start_offset)
         };
         let dropped = segments[..dropped].iter().position(stays).unwrap_or(dropped).min(segments.len() - 1);

@@ -336,6 +336,27 @@ fn files_that_are_put_back_below_the_log_start_are_set_aside() {
 }
 
 #[test]
+fn deleted_segments_are_set_aside_if_they_are_back_after_a_clean_shutdown() {
+    for was_clean in [true, false] {
+        let (fixture, _) = filled();
+        let backup = [0, 4].map(|offset| format!("{offset:020}.log")).map(|name| (fixture.read_file(&name), name));
+        let mut log = open(&fixture, 12, history(Redundancy::None));
+        log.advance_log_start_offset(Offset(8), Offset(12), REQUESTED).unwrap();
+        log.delete_below_log_start(Offset(12)).rename().unwrap();
+        log.close().unwrap();
+        for (bytes, name) in &backup {
+            atomic_write(&*fixture.disk, &fixture.path(name), bytes).unwrap();
+        }
+
+        // After a crash, they are what an interrupted deletion leaves.
+        let history = LogHistory { log_start_offset: Some(Offset(8)), was_clean, ..history(Redundancy::None) };
+        assert_eq!(read_all(&open(&fixture, 12, history).reader()).len(), 4);
+        let has_stray = fixture.disk.list("/data".as_ref()).unwrap().iter().any(|it| it.name.ends_with("-stray"));
+        assert_eq!(has_stray, was_clean);
+    }
+}
+
+#[test]
 fn the_due_index_is_rebuilt_after_a_loss_and_only_then() {
     for (redundancy, lost) in [(Redundancy::None, &[][..]), (Redundancy::None, &[4]), (Redundancy::Replicas, &[4])] {
         let (fixture, _) = filled();

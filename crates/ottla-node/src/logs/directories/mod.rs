@@ -13,7 +13,9 @@ use ottla_base::{BrokerId, DirectoryId, Entropy, Lane, Workers};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::Disk;
-use ottla_storage::{LockedDirectory, LogDirectory, LogDirectoryOptions, QUORUM_FOLDER, mark_lacking, settle_moves};
+use ottla_storage::{
+    LockedDirectory, LogDirectory, LogDirectoryOptions, PartitionFolder, QUORUM_FOLDER, mark_lacking, settle_moves,
+};
 use tokio::sync::{oneshot, watch};
 
 /// The disk space that is reserved on each disk for when it is full, in bytes.
@@ -74,6 +76,7 @@ impl LogDirectories {
         if metadata_at == paths.len() {
             paths.push(metadata_path);
         }
+        check_nesting(&paths)?;
 
         let options = |path: &Path| LogDirectoryOptions {
             path: path.to_owned(),
@@ -274,6 +277,23 @@ fn common_cluster_id(locked: &[LockedDirectory]) -> anyhow::Result<Option<String
         );
     }
     Ok(Some(cluster_id.to_owned()))
+}
+
+/// Rejects a directory that lies within another one under a partition's name. It would be set aside as a stray.
+fn check_nesting(paths: &[&Path]) -> anyhow::Result<()> {
+    let paths = paths.iter().map(std::path::absolute).collect::<Result<Vec<_>, _>>()?;
+    for inner in &paths {
+        for outer in &paths {
+            let name = inner.strip_prefix(outer).ok().and_then(|below| below.iter().next()?.to_str());
+            ensure!(
+                name.is_none_or(|name| name == QUORUM_FOLDER || PartitionFolder::parse(name).is_none()),
+                "log directory {} would be taken for a partition of log directory {}: rename it, or move it out of there",
+                inner.display(),
+                outer.display()
+            );
+        }
+    }
+    Ok(())
 }
 
 fn check_ids_differ(locked: &[LockedDirectory]) -> anyhow::Result<()> {

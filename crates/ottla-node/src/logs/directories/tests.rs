@@ -120,6 +120,13 @@ fn a_directory_that_is_named_twice_is_rejected() {
 }
 
 #[test]
+fn a_directory_that_another_one_would_take_for_a_partition_is_rejected() {
+    for setting in ["log.dirs=/a,/a/disk-2", "log.dirs=/a/disk-2/logs,/a"] {
+        assert!(refusal(&disk(), &[setting]).contains("would be taken for a partition of log directory /a:"));
+    }
+}
+
+#[test]
 fn directories_of_two_clusters_are_rejected() {
     let disk = disk();
     run(&disk, "/a");

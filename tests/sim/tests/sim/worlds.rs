@@ -10,6 +10,9 @@ use testkit::proof;
 
 const THREADS: usize = 2;
 
+/// So many fixed seeds must use every feature of their world, also on one node.
+const SEEDS_FOR_ALL_FEATURES: usize = 10;
+
 /// Makes a test of each row. The fixed seeds are those that have found a bug, and the `first` ones, which must include those that
 /// [`assert_deterministic`] repeats.
 macro_rules! worlds {
@@ -78,12 +81,11 @@ fn assert_no_violations(workload: Workload, seeds: Vec<u64>) {
 }
 
 fn check_world(workload: Workload, seeds: Vec<u64>) {
+    let are_enough = workload.nodes > 1 || seeds.len() >= SEEDS_FOR_ALL_FEATURES;
     let unused = check_seeds(workload, seeds, |outcome| assert_deterministic(workload, outcome));
 
-    // Each seed draws only some features. The fixed seeds of a cluster must use them all, however few they are, which
-    // covers the same world on one node. A round of a few fresh seeds may miss one.
-    let is_fixed_cluster = workload.nodes > 1 && proof::chosen_cases().is_none();
-    if is_fixed_cluster || proof::is_full_size() {
+    // Each seed draws only some features, so a round of a few fresh seeds may miss one.
+    if (are_enough && proof::chosen_cases().is_none()) || proof::is_full_size() {
         assert!(unused.is_empty(), "the seeds prove nothing about {unused:?}: add one that uses them");
     }
 }

@@ -307,7 +307,7 @@ impl Recovery<'_> {
         self.disk().sync_dir(self.directory)?;
         let mut segments = self.open_all(folder)?;
         let epochs = self.read_epochs()?;
-        let first = segments[0].base_offset();
+        let (first, has_epochs_file) = (segments[0].base_offset(), epochs.is_some());
         let mut replay = self.start_replay(folder, recovery_point, first, epochs)?;
         let mut dirty_files = DirtyFiles::default();
         dirty_files.mark_folder();
@@ -327,7 +327,11 @@ impl Recovery<'_> {
             }
             if fault.is_none() && next.is_some() {
                 segment.write_indexes(self.disk(), true)?;
-                self.save_snapshot(&mut replay, &mut dirty_files)?;
+                // Without a file, the next recovery rebuilds all epochs again. It would trust one that has only the first.
+                if has_epochs_file {
+                    self.save_epochs(&mut replay)?;
+                }
+                self.save_snapshot(&replay, &mut dirty_files);
             }
             replayed += 1;
         }
@@ -495,14 +499,17 @@ impl Recovery<'_> {
         Ok(Some(Cut { at: fault.offset, bytes, suspect, kept_in }))
     }
 
-    /// Writes a producer snapshot between two segments, as a roll does. Once the older segment is deleted, the snapshot is the only source
-    /// for its producers.
-    ///
-    /// The leader epochs are written first, because recovery rebuilds them only from the batches behind a snapshot.
-    fn save_snapshot(&self, replay: &mut Replay<'_>, dirty_files: &mut DirtyFiles) -> Result<()> {
+    /// Writes the leader epochs ahead of a snapshot, because recovery rebuilds them only from the batches behind one.
+    fn save_epochs(&self, replay: &mut Replay<'_>) -> Result<()> {
         if let Some(epochs) = replay.take_changed_epochs() {
             atomic_write(self.disk(), &self.directory.join(EPOCHS), &epochs.encode())?;
         }
+        Ok(())
+    }
+
+    /// Writes a producer snapshot between two segments, as a roll does. Once the older segment is deleted, the snapshot is the only source
+    /// for its producers.
+    fn save_snapshot(&self, replay: &Replay<'_>, dirty_files: &mut DirtyFiles) {
         match snapshot_file::write(self.disk(), self.directory, replay.end_offset(), replay.producers()) {
             Ok(path) => dirty_files.add_file(path),
             Err(error) => tracing::warn!(
@@ -512,7 +519,6 @@ impl Recovery<'_> {
                 "failed to write producer snapshot"
             ),
         }
-        Ok(())
     }
 
     fn remove_snapshots_above(&self, folder: &Folder, end_offset: Offset) -> Result<()> {

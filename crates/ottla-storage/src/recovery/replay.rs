@@ -77,12 +77,15 @@ impl<'a> Replay<'a> {
         &self.producers
     }
 
-    /// Returns the leader epochs if they differ from the file; `None` if not. The caller writes them, so they count as written from here
-    /// on.
+    /// Returns the leader epochs if the file has others for the batches so far. The caller writes them, so they count as
+    /// written from here on. A file that agrees keeps its later entries, which later snapshots rely on.
     pub(super) fn take_changed_epochs(&mut self) -> Option<&LeaderEpochs> {
-        if self.epochs == self.epochs_on_file {
+        let mut known = self.epochs_on_file.clone();
+        known.truncate_from_end(self.end_offset());
+        if self.epochs == known {
             return None;
         }
+
         self.epochs_on_file = self.epochs.clone();
         Some(&self.epochs)
     }

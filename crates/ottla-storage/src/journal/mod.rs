@@ -58,6 +58,20 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct JournalId(pub(crate) u64);
 
+impl JournalId {
+    /// The upper bits of the ids whose files have labels. In those of older versions they are random too.
+    const LABELLED: u64 = 0x4a4c << 48;
+    const RANDOM_BITS: u64 = (1 << 44) - 1;
+
+    fn random(entropy: &dyn Entropy) -> JournalId {
+        JournalId(JournalId::LABELLED | (entropy.next_u64() & JournalId::RANDOM_BITS))
+    }
+
+    fn has_labels(self) -> bool {
+        self.0 & !JournalId::RANDOM_BITS == JournalId::LABELLED
+    }
+}
+
 /// The bytes at the end of a log's active segment that are not durable yet.
 #[derive(Debug)]
 pub struct Tail {
@@ -135,7 +149,7 @@ impl Journal {
         }
         let bytes_max = if directory.file_system().is_in_memory() { 0 } else { bytes_max };
         let state = Mutex::new(State::Absent { retry_at: Instant::default() });
-        Journal { directory: Arc::downgrade(directory), bytes_max, id: JournalId(entropy.next_u64()), state }
+        Journal { directory: Arc::downgrade(directory), bytes_max, id: JournalId::random(entropy), state }
     }
 
     /// False if the setting turns the journal off, or if the directory is in memory, where syncs are free.

@@ -35,9 +35,9 @@ impl Scan {
             }
         }
 
-        // A journal counts only once both files have their labels. That of an older version has none, but has groups.
+        // A journal counts only once both files have their labels. That of an older version has none, and may be empty.
         let labels = scan.groups.iter().filter(|group| group.header == LABEL).count();
-        scan.is_damaged |= labels == 1 || scan.groups.is_empty();
+        scan.is_damaged |= id.has_labels() && labels < 2;
 
         // A write that has failed for lack of disk space can leave a second group with the same sequence number.
         scan.groups.sort_by_key(|group| group.header);
@@ -63,5 +63,26 @@ impl Scan {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ottla_base::SeededEntropy;
+
+    use super::*;
+    use crate::disk::ensure_dir;
+    use crate::disk::sim::{SimDisk, SimOptions};
+
+    #[test]
+    fn empty_files_are_damage_unless_the_journal_is_of_an_older_version() {
+        let (disk, directory) = (SimDisk::new(SimOptions::default()), Path::new("/data"));
+        ensure_dir(&*disk, directory).unwrap();
+        for path in paths(directory) {
+            disk.open(&path, Open::CreateIfMissing).unwrap();
+        }
+
+        assert!(Scan::run(&*disk, directory, JournalId::random(&SeededEntropy::new(1))).unwrap().is_damaged);
+        assert!(!Scan::run(&*disk, directory, JournalId(0x0123_4567_89ab_cdef)).unwrap().is_damaged);
     }
 }

@@ -119,17 +119,6 @@ fn a_journal_that_was_zeroed_or_emptied_is_corrupt() {
 }
 
 #[test]
-fn the_journal_of_an_older_version_needs_no_labels() {
-    let disk = crashed();
-    for path in [JOURNAL_0, JOURNAL_1].map(Path::new) {
-        let bytes = read_file(&*disk, path, u64::MAX).unwrap().unwrap();
-        atomic_write(&*disk, path, &bytes[PAGE_SIZE..]).unwrap();
-    }
-
-    assert_complete(&disk);
-}
-
-#[test]
 fn a_corrupt_journal_is_kept_under_another_name() {
     let disk = crashed();
     disk.rot(Path::new(JOURNAL_0), PAGE_SIZE as u64 + 100, 1).unwrap();

@@ -54,7 +54,7 @@ pub use flush::{FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSea
 pub use formats::checkpoint_file;
 pub use formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
 pub use formats::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties, MetaProperties};
-pub use formats::partition_metadata::{mark_lacking, read_topic_id};
+pub use formats::partition_metadata::{mark_lacking, partition_created_at, read_topic_id};
 pub use index::txn::AbortedTxn;
 pub use journal::{Erasure, Journal, Replayed, Tail};
 pub use log::token::FileToken;

@@ -31,6 +31,8 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
+use ottla_base::Timestamp;
+
 pub use atomic_write::{TEMPORARY_SUFFIX, atomic_write};
 pub(crate) use atomic_write::{rename_temporary, write_temporary};
 pub use error::{Cause, Error};
@@ -82,6 +84,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
 
     /// Returns the identity and the length of the file or folder at `path`. Errors: [`Error::is_not_found`].
     fn stat(&self, path: &Path) -> Result<Stat>;
+
+    /// Returns the time at which the file at `path` was last written, if the disk keeps times.
+    fn modified_at(&self, _path: &Path) -> Result<Option<Timestamp>> {
+        Ok(None)
+    }
 
     /// Returns true if `path` is a symbolic link. All other methods follow links, except those that rename and remove names.
     fn is_link(&self, _path: &Path) -> Result<bool> {

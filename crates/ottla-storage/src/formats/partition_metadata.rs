@@ -7,7 +7,7 @@
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 
-use ottla_base::{TopicId, Uuid};
+use ottla_base::{Timestamp, TopicId, Uuid};
 
 use crate::Condition;
 use crate::disk::{self, Disk, Open, atomic_write};
@@ -31,6 +31,11 @@ pub(crate) struct PartitionMetadata {
 /// Reads the topic id of the partition in `directory`; `None` without a valid file.
 pub fn read_topic_id(disk: &dyn Disk, directory: &Path) -> Result<Option<TopicId>> {
     Ok(read(disk, directory)?.map(|metadata| metadata.topic_id))
+}
+
+/// A time at which the partition in `directory` existed, by the machine's clock. An ordinary start does not change it.
+pub fn partition_created_at(disk: &dyn Disk, directory: &Path) -> Option<Timestamp> {
+    disk.modified_at(&directory.join(FILE_NAME)).ok()?
 }
 
 /// Reads the file in `directory`; `None` if there is none, if a crash came before its first sync, or if it is corrupt.

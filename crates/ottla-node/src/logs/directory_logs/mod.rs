@@ -19,7 +19,7 @@ use ottla_settings::BrokerSettings;
 use ottla_storage::disk::{self, sync_each, sync_together};
 use ottla_storage::{
     Checkpoint, Condition, DirectoryFailure, FlushPlan, Flusher, FlusherSeams, Journal, Log, LogConfig, LogDirectory,
-    LogEnvironment, LogOpenOptions, RecoveryReport, read_topic_id, remove_log_folder,
+    LogEnvironment, LogOpenOptions, RecoveryReport, partition_created_at, read_topic_id, remove_log_folder,
 };
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -115,14 +115,17 @@ impl DirectoryLogs {
         &self.directory
     }
 
-    /// The timestamp of the newest record in the logs that the start has found, or the first one from `enough` on.
+    /// The time of the newest record or partition that the start has found, or the first one from `enough` on.
+    /// Partitions count because records that were imported a moment ago can have old timestamps.
     pub(crate) fn newest_timestamp(&self, enough: Timestamp) -> Option<Timestamp> {
-        let readers = Vec::from_iter(self.unclaimed.lock().values().map(|found| found.log.reader()));
+        let readers = Vec::from_iter(self.unclaimed.lock().iter().map(|(name, it)| (name.clone(), it.log.reader())));
 
         let mut newest = None;
-        for reader in readers {
+        for (name, reader) in readers {
             // Whoever needs the records of an unreadable log reports that.
-            newest = newest.max(reader.newest_timestamp().ok().filter(|timestamp| *timestamp != Timestamp::NONE));
+            let record = reader.newest_timestamp().ok().filter(|timestamp| *timestamp != Timestamp::NONE);
+            let created = partition_created_at(&**self.directory.disk(), &self.directory.partition_path(&name));
+            newest = newest.max(record).max(created);
             if newest >= Some(enough) {
                 break;
             }

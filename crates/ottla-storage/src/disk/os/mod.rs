@@ -16,6 +16,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use ottla_base::Timestamp;
 use rustix::fs::{AtFlags, CWD, FallocateFlags, FlockOperation, OFlags, StatxFlags, Timespec, Timestamps, UTIME_NOW};
 use rustix::io::Errno;
 
@@ -90,6 +91,11 @@ impl Disk for OsDisk {
         // Old kernels and some containers have no statx. Any other error shows again.
         let metadata = call("stat", path, || fs::metadata(path))?;
         Ok(Stat { id: id_of(&metadata), len: metadata.len() })
+    }
+
+    fn modified_at(&self, path: &Path) -> Result<Option<Timestamp>> {
+        let metadata = call("stat", path, || fs::metadata(path))?;
+        Ok(Some(Timestamp(metadata.mtime().saturating_mul(1000))))
     }
 
     fn is_link(&self, path: &Path) -> Result<bool> {

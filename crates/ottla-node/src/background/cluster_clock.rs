@@ -92,9 +92,10 @@ impl ClusterClock {
     /// Compares the clock with the newest record in the recovered logs, before the node writes any by this clock.
     pub(crate) async fn compare_with_logs(context: &NodeContext, storage: &Storage) {
         let (clock, logs) = (&context.cluster_clock, storage.logs.clone());
-        let recent = Timestamp(clock.own.wall().0.saturating_sub(STARTUP_DELAY.as_millis() as i64));
+        let (now, margin_ms) = (clock.own.wall(), STARTUP_DELAY.as_millis() as i64);
+        let (recent, future) = (Timestamp(now.0.saturating_sub(margin_ms)), Timestamp(now.0.saturating_add(margin_ms)));
 
-        let find = move || logs.all().iter().filter_map(|logs| logs.newest_timestamp(recent)).max();
+        let find = move || logs.all().iter().filter_map(|logs| logs.newest_timestamp(&(recent..future))).max();
         let newest = offload(&*context.environment.workers, Lane::Background, find).await;
         if let Some(newest) = newest.filter(|newest| *newest < recent) {
             clock.jumps.lock().on_started(newest, Now::of(&*clock.own));

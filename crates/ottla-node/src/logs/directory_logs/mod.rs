@@ -6,6 +6,7 @@ mod journal;
 mod strays;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -115,9 +116,9 @@ impl DirectoryLogs {
         &self.directory
     }
 
-    /// The time of the newest record or partition that the start has found, or the first one from `enough` on.
-    /// Partitions count because records that were imported a moment ago can have old timestamps.
-    pub(crate) fn newest_timestamp(&self, enough: Timestamp) -> Option<Timestamp> {
+    /// The time of the newest record or partition that the start has found, or the first one that is `recent`.
+    /// Partitions count because imported records can have old timestamps. Later times prove nothing about the clock.
+    pub(crate) fn newest_timestamp(&self, recent: &Range<Timestamp>) -> Option<Timestamp> {
         let readers = Vec::from_iter(self.unclaimed.lock().iter().map(|(name, it)| (name.clone(), it.log.reader())));
 
         let mut newest = None;
@@ -125,8 +126,8 @@ impl DirectoryLogs {
             // Whoever needs the records of an unreadable log reports that.
             let record = reader.newest_timestamp().ok().filter(|timestamp| *timestamp != Timestamp::NONE);
             let created = partition_created_at(&**self.directory.disk(), &self.directory.partition_path(&name));
-            newest = newest.max(record).max(created);
-            if newest >= Some(enough) {
+            newest = [newest, record, created].into_iter().flatten().filter(|time| *time < recent.end).max();
+            if newest >= Some(recent.start) {
                 break;
             }
         }

@@ -4,6 +4,7 @@
 
 mod direct_buffer;
 mod map;
+mod mounts;
 mod prefetch;
 mod process;
 
@@ -25,6 +26,7 @@ pub(super) use map::Mirror;
 pub use map::{Map, file_of, is_in_memory, load};
 pub use process::{raise_open_files_limit, survive_file_length_limit};
 
+use self::mounts::MountPin;
 use super::{
     Cause, Disk, Entry, EntryKind, Error, File, FileId, FileSystem, Lock, LockError, Open, Result, Space, Stat,
 };
@@ -49,6 +51,10 @@ fn call<T, E: Into<io::Error>>(
 
 impl Disk for OsDisk {
     fn open(&self, path: &Path, how: Open) -> Result<Arc<dyn File>> {
+        if !matches!(how, Open::Read) {
+            mounts::check("open", path)?;
+        }
+
         let mut options = fs::OpenOptions::new();
         options.read(true);
         match how {
@@ -66,6 +72,7 @@ impl Disk for OsDisk {
     }
 
     fn create_dir(&self, path: &Path) -> Result<()> {
+        mounts::check("create directory", path)?;
         call("create directory", path, || fs::create_dir(path))
     }
 
@@ -109,18 +116,21 @@ impl Disk for OsDisk {
         if from.parent() != to.parent() {
             return Err(Error::new("rename", from, Cause::OtherFolder));
         }
+        mounts::check("rename", from)?;
         call("rename", from, || fs::rename(from, to))
     }
 
     fn hard_link(&self, from: &Path, to: &Path) -> bool {
-        fs::hard_link(from, to).is_ok()
+        mounts::check("link", to).is_ok() && fs::hard_link(from, to).is_ok()
     }
 
     fn remove_file(&self, path: &Path) -> Result<()> {
+        mounts::check("remove", path)?;
         call("remove", path, || fs::remove_file(path))
     }
 
     fn remove_dir(&self, path: &Path) -> Result<()> {
+        mounts::check("remove directory", path)?;
         call("remove directory", path, || fs::remove_dir(path))
     }
 
@@ -153,7 +163,7 @@ impl Disk for OsDisk {
             // A full disk must not keep the broker from starting. The process id only helps the user of a process that finds the lock
             // taken.
             Err(error) if !error.is_no_space() => Err(error.into()),
-            _ => Ok(Box::new(OsLock { _folder: folder, _file: file })),
+            _ => Ok(Box::new(OsLock { _pin: path.parent().and_then(MountPin::of), _folder: folder, _file: file })),
         }
     }
 
@@ -218,6 +228,7 @@ fn holder(file: &fs::File) -> Option<u32> {
 
 #[derive(Debug)]
 struct OsLock {
+    _pin: Option<MountPin>,
     _folder: Option<fs::File>,
     /// Closing the file releases the lock.
     _file: fs::File,

@@ -75,7 +75,7 @@ pub(crate) struct Leader {
     /// The least durable log start of the replicas that could lead next.
     low_watermark: OffsetWatch,
     /// The transactions that are about to begin.
-    pub(crate) transactions: Transactions,
+    pub(crate) transactions: Box<Transactions>,
     /// The bounds on the next batch's time, in a LogAppendTime topic.
     pub(crate) append_times: Box<AppendTimes>,
     /// Present while the log may be outdated, and no record of this epoch is committed.
@@ -97,7 +97,7 @@ impl Leader {
             log_end: OffsetWatch::new(epoch_start),
             first_log_start: offsets.start,
             low_watermark: OffsetWatch::new(Offset::ZERO),
-            transactions: Transactions::default(),
+            transactions: Box::default(),
             append_times: Box::default(),
             handover: None,
             has_recovered: false,

@@ -20,6 +20,8 @@ const STATICS: &[&str] = &[
     "crates/ottla-controller/src/raft",
     "crates/ottla-records/src/validate/mod.rs",
     "crates/ottla-storage/src/disk/os/map.rs",
+    // An entry for each lock that the process holds on a real directory. It ends with the lock.
+    "crates/ottla-storage/src/disk/os/mounts.rs",
     // Immutable.
     "crates/ottla-server/src/api/table.rs",
     // A thread's buffers for TLS, which carry nothing from one call to the next.

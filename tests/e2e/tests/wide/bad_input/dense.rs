@@ -20,7 +20,7 @@ use ottla_protocol::messages::{
 };
 use testkit::{Reply, requests};
 
-use super::support::{assert_healthy, send_alone, start};
+use super::support::{assert_healthy, send_alone, send_among, start};
 
 /// Close to the limit of 4 MiB for frames other than Produce.
 const FRAME_BYTES: usize = 4_000_000;
@@ -137,7 +137,7 @@ fn a_dense_array_in_any_place_is_answered_or_refused() {
             let frames = &frames;
             scope.spawn(move || {
                 for (array, frame) in frames.iter().cycle().skip(client).take(frames.len() / 2) {
-                    assert_ne!(send_alone(address, frame), Reply::Timeout, "{array}");
+                    assert_ne!(send_among(CLIENTS as u32, address, frame), Reply::Timeout, "{array}");
                 }
             });
         }

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 
 use bytes::{BufMut as _, BytesMut};
 use ottla_protocol::ApiKey;
-use testkit::{Broker, Client, ProcessUsage, Reply};
+use testkit::{Broker, Client, ProcessUsage, Reply, wait};
 
 use super::samples::{Sample, samples};
 
@@ -52,7 +52,12 @@ pub(crate) fn served_samples(client: &mut Client) -> Vec<Sample> {
 
 /// Sends `frame` over a new connection, closes the sending side, and waits for a response or the connection's end.
 pub(crate) fn send_alone(address: SocketAddr, frame: &[u8]) -> Reply {
-    let mut client = Client::connect(address).expect("the broker listens");
+    send_among(1, address, frame)
+}
+
+/// Like [`send_alone`], for one of so many `clients`. The broker may serve each of the others first.
+pub(crate) fn send_among(clients: u32, address: SocketAddr, frame: &[u8]) -> Reply {
+    let mut client = Client::connect_within(address, wait::TIMEOUT * clients).expect("the broker listens");
     // The broker may close the connection before it has received everything.
     if client.send_frame(frame).and_then(|()| client.finish_sending()).is_err() {
         return Reply::Closed;

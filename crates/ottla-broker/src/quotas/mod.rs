@@ -56,13 +56,14 @@ impl Quotas {
         let mut published = self.published.clone();
         async move {
             while published.changed().await {
-                let current = rules.load();
-                let quotas = &published.get().client_quotas;
-                if !current.are_of(quotas) {
-                    rules.store(Arc::new(current.updated(quotas, &settings)));
-                }
+                update(&rules, &published, &settings);
             }
         }
+    }
+
+    /// Applies the published quotas now, so that they hold for the next request of the client that has set them.
+    pub fn catch_up(&self) {
+        update(&self.rules, &self.published, &self.settings);
     }
 
     /// The metrics of all accounts.
@@ -84,6 +85,14 @@ impl Quotas {
         let user = session.principal().name();
         Some(self.rules.load().of_client(kind, user, client_id)?.account(user, client_id, timer::now()))
     }
+}
+
+fn update(rules: &ArcSwap<Rules>, published: &PublishedImage, settings: &ottla_settings::Quotas) {
+    // Each attempt reads the image after the rules, so concurrent updates never go back.
+    rules.rcu(|current| {
+        let quotas = &published.get().client_quotas;
+        if current.are_of(quotas) { current.clone() } else { Arc::new(current.updated(quotas, settings)) }
+    });
 }
 
 /// `time` in the unit of which `request_percentage` is the rate.

@@ -56,6 +56,8 @@ fn handle(
         } else {
             broker.controller.decide_at_level_3(decision).await
         };
+        broker.quotas.catch_up();
+
         let entries = outcomes(changes, decided).zip(attempts).map(|((entity, outcome), attempt)| {
             attempt.into_iter().for_each(|attempt| settle(attempt, &outcome));
             result(entity, outcome.err())

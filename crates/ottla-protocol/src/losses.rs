@@ -5,8 +5,10 @@
 //! both. **The names of fields are on the wire.**
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use bytes::Bytes;
+use ottla_base::{Offset, TopicPartition};
 use serde::{Deserialize, Serialize};
 
 use crate::messages::{
@@ -24,6 +26,13 @@ pub struct LostRecords {
     pub from: i64,
     /// The offset after the last one.
     pub to: i64,
+}
+
+impl LostRecords {
+    /// One entry for each of the `losses` of `partition`.
+    pub fn all(partition: &TopicPartition, losses: Vec<Range<Offset>>) -> impl Iterator<Item = LostRecords> {
+        losses.into_iter().map(|it| LostRecords { partition: partition.to_string(), from: it.start.0, to: it.end.0 })
+    }
 }
 
 /// The losses that a broker knows in the partitions of a ListOffsets, whether it leads them or not.

@@ -2,10 +2,9 @@
 //!
 //! It reads the disk each time, because an operator may delete a stray directory while the node runs.
 
-use std::ops::Range;
 use std::sync::Arc;
 
-use ottla_base::{Lane, Offset, TopicPartition, Workers};
+use ottla_base::{Lane, Workers};
 use ottla_net::offload;
 use ottla_protocol::findings::{CorruptReplica, Findings, StrayDirectory};
 use ottla_protocol::losses::LostRecords;
@@ -48,9 +47,9 @@ impl Inspector {
             if let Some(replicas) = replicas {
                 let here = replicas.iter().filter(|replica| replica.is_in(&self.directory));
                 let mut losses =
-                    Vec::from_iter(here.clone().flat_map(|it| lost_records(it.topic_partition(), it.losses())));
+                    Vec::from_iter(here.clone().flat_map(|it| LostRecords::all(it.topic_partition(), it.losses())));
                 for retired in RetiredReplica::list(&self.directory).unwrap_or_default() {
-                    losses.extend(lost_records(&retired.retirement().name, retired.losses().unwrap_or_default()));
+                    losses.extend(LostRecords::all(&retired.retirement().name, retired.losses().unwrap_or_default()));
                 }
                 self.latest.lock().losses = losses;
                 let corrupt = here.filter_map(|replica| corruption(replica)).collect();
@@ -65,10 +64,6 @@ fn stray_directory(Stray { path, bytes, reason }: Stray) -> StrayDirectory {
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let is_forgotten = reason.as_deref() == Some(StrayReason::Forgotten.text());
     StrayDirectory { name, bytes, reason, is_forgotten }
-}
-
-fn lost_records(name: &TopicPartition, losses: Vec<Range<Offset>>) -> impl Iterator<Item = LostRecords> {
-    losses.into_iter().map(|it| LostRecords { partition: name.to_string(), from: it.start.0, to: it.end.0 })
 }
 
 fn corruption(replica: &Partition) -> Option<CorruptReplica> {

@@ -1,9 +1,8 @@
 //! The [`KnownLosses`] that a ListOffsets may ask for.
 
 use std::collections::BTreeSet;
-use std::ops::Range;
 
-use ottla_base::{Offset, PartitionIndex, TopicPartition};
+use ottla_base::{PartitionIndex, TopicPartition};
 use ottla_broker::Broker;
 use ottla_broker::error::Failure;
 use ottla_metadata::AclOperation;
@@ -41,9 +40,9 @@ pub(super) fn find(broker: &Broker, partitions: &BTreeSet<TopicPartition>) -> Kn
     for name in partitions {
         let Some(replica) = broker.partitions.replicas().get(name.topic.as_str(), name.partition) else { continue };
         // In this order, a loss that is acknowledged meanwhile is not missed.
-        known.reported.extend(lost_records(name, replica.losses()));
+        known.reported.extend(LostRecords::all(name, replica.losses()));
         match replica.unreported_losses() {
-            Ok(losses) => known.unreported.extend(lost_records(name, losses)),
+            Ok(losses) => known.unreported.extend(LostRecords::all(name, losses)),
             Err(error) => known.error_code = Failure::from(error).code.code(),
         }
     }
@@ -52,12 +51,8 @@ pub(super) fn find(broker: &Broker, partitions: &BTreeSet<TopicPartition>) -> Kn
     for retired in online.flat_map(|directory| RetiredReplica::list(directory).unwrap_or_default()) {
         let name = &retired.retirement().name;
         if partitions.contains(name) {
-            known.reported.extend(lost_records(name, retired.losses().unwrap_or_default()));
+            known.reported.extend(LostRecords::all(name, retired.losses().unwrap_or_default()));
         }
     }
     known
-}
-
-fn lost_records(name: &TopicPartition, losses: Vec<Range<Offset>>) -> impl Iterator<Item = LostRecords> {
-    losses.into_iter().map(|it| LostRecords { partition: name.to_string(), from: it.start.0, to: it.end.0 })
 }

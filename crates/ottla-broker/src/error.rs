@@ -91,7 +91,7 @@ impl From<ottla_replica::Error> for Failure {
             Error::WouldBlock | Error::LogEndMoved => ErrorCode::UnknownServerError.into(),
             Error::NoTransaction { .. } => Failure::new(ErrorCode::InvalidTxnState, error),
             Error::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange.into(),
-            Error::OnlyCompacted | Error::QueueFull { .. } | Error::Mirrored => {
+            Error::OnlyCompacted | Error::SegmentsMissing | Error::QueueFull { .. } | Error::Mirrored => {
                 Failure::new(ErrorCode::PolicyViolation, error)
             }
             Error::StreamAhead => Failure::new(ErrorCode::InvalidTimestamp, error),

@@ -78,6 +78,9 @@ pub enum Error {
     /// Records cannot be deleted by their offset, because `cleanup.policy` is `compact` alone.
     #[error("the topic's cleanup.policy does not allow deleting records")]
     OnlyCompacted,
+    /// The replica cannot move while missing segments may be put back: those of its copy could have their names.
+    #[error("the partition lacks segments: put them back, or run `ottla partition acknowledge-loss`")]
+    SegmentsMissing,
     /// The offset is outside of the log.
     #[error("offset {requested} is not within {log_start}..={end}")]
     OffsetOutOfRange {

@@ -84,7 +84,7 @@ impl Partition {
     }
 
     /// Begins a move to `directory`, durably, in place of one to elsewhere. If the replica is there already, that only cancels the other
-    /// move. Errors: `Deleted`, `DirectoryOffline`, `Log`.
+    /// move. Errors: `Deleted`, `DirectoryOffline`, `SegmentsMissing`, `Log`.
     pub fn begin_move(&self, directory: &Arc<LogDirectory>, now: Timestamp) -> Result<(), Error> {
         let mut copy = self.moving.copy.lock();
         self.has_role()?;
@@ -95,7 +95,11 @@ impl Partition {
             self.discard(&mut copy);
             return Ok(());
         }
+        if self.lock().log.has_reported_gap() {
+            return Err(Error::SegmentsMissing);
+        }
         check_takes(directory, 1, now)?;
+
         let (name, config) = ((self.topic_partition(), self.topic_id()), self.config().log.clone());
         let mut future = FutureLog::create(self.log(), name, config, directory.clone(), now)?;
         self.discard(&mut copy);

@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use ottla_client::BrokerClient;
 use ottla_protocol::findings::Findings;
-use ottla_protocol::has_full_disk;
 use ottla_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use ottla_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use ottla_protocol::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest, StrBytes};
+use ottla_protocol::{ErrorCode, has_full_disk};
 
 pub use self::losses::AcknowledgedLoss;
 pub use self::relocation::{Error, Relocation};
@@ -22,6 +22,8 @@ use crate::{Admin, ByPartition, Rejection, Result, TopicPartition};
 const DESCRIBE_VERSIONS: RangeInclusive<i16> = 1..=4;
 
 const ALTER_VERSIONS: RangeInclusive<i16> = 1..=2;
+
+const SEGMENTS_MISSING: &str = "the replica lacks segments: put them back, or acknowledge the loss";
 
 /// A log directory of a broker.
 #[derive(Debug)]
@@ -84,8 +86,14 @@ impl Admin {
         let target = AlterReplicaLogDir::default().with_path(StrBytes::from_string(directory.display().to_string()));
         let request = AlterReplicaLogDirsRequest::default().with_dirs(vec![target.with_topics(vec![topic])]);
         let response = self.connect_to_broker(broker).await?.call(ALTER_VERSIONS, &request).await?;
-        let mut results = response.results.iter().flat_map(|topic| &topic.partitions);
-        Ok(results.try_for_each(|result| Rejection::check(result.error_code, None))?)
+
+        for result in response.results.iter().flat_map(|topic| &topic.partitions) {
+            // The response has no room for a message.
+            let lacks_segments = result.error_code == ErrorCode::PolicyViolation.code();
+            let message = lacks_segments.then(|| StrBytes::from_static_str(SEGMENTS_MISSING));
+            Rejection::check(result.error_code, message.as_ref())?;
+        }
+        Ok(())
     }
 }
 

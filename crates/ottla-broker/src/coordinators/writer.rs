@@ -86,6 +86,7 @@ fn rejection(error: Error) -> AppendError {
         | Error::Invalid(_)
         | Error::NoTransaction { .. }
         | Error::OnlyCompacted
+        | Error::SegmentsMissing
         | Error::QueueFull { .. }
         | Error::StreamNotLoaded
         | Error::StreamAhead

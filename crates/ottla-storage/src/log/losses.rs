@@ -57,6 +57,11 @@ impl Log {
         Ok(unreported)
     }
 
+    /// True if the log has a loss whose files an operator may still put back.
+    pub fn has_reported_gap(&self) -> bool {
+        self.losses.iter().any(|loss| loss.state == LossState::Gap)
+    }
+
     /// True if `offset` lies in a loss whose files an operator may still put back.
     pub(crate) fn is_in_reported_gap(&self, offset: Offset) -> bool {
         self.losses.iter().any(|loss| loss.is_reported_gap_at(offset))

@@ -80,6 +80,29 @@ fn a_segment_that_is_put_back_is_served_again() -> Result<()> {
 }
 
 #[test]
+fn a_replica_with_a_missing_segment_moves_only_once_the_loss_is_acknowledged() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let [a, b] = ["a", "b"].map(|disk| root.path().join(disk).display().to_string());
+    let mut broker = Launcher::default().setting("log.dirs", format!("{a},{b}")).start()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    let relocate = |to: &str| cli.run(&["partition", "relocate", "t", "--broker", "1", "--to", to], b"");
+    cli.run(&PRODUCE, b"a\nb\n")?;
+    relocate(&a)?;
+
+    broker.stop()?;
+    fs::remove_file(format!("{a}/{SEGMENT}"))?;
+    broker.start()?;
+    cli.run(&PRODUCE, b"c\n")?;
+    let error = format!("{:#}", relocate(&b).expect_err("the copy would have the missing file's name"));
+    assert!(error.contains("lacks segments"), "{error}");
+
+    cli.run(&["partition", "acknowledge-loss", "t"], b"")?;
+    relocate(&b)?;
+    assert_eq!(cli.run(&CONSUME, b"")?, "c\n");
+    Ok(())
+}
+
+#[test]
 fn the_directory_of_a_deleted_namesake_does_not_hide_a_loss() -> Result<()> {
     let mut broker = Broker::start_default()?;
     let cli = OttlaCli::new(broker.bootstrap());

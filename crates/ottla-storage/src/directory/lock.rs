@@ -13,10 +13,10 @@ use std::sync::Arc;
 use ottla_base::{BrokerId, DirectoryId, Entropy};
 
 use crate::directory::{
-    LogDirectory, LogDirectoryOptions, OpenError, PartitionFolders, SMALL_FILE_LEN_MAX, START_COUNTER_FILE,
+    LogDirectory, LogDirectoryOptions, OpenError, PartitionFolders, SMALL_FILE_LEN_MAX, START_COUNTER_FILE, links,
     list_folders, start_counter,
 };
-use crate::disk::{self, Disk, Lock, LockError, ensure_dir, read_file};
+use crate::disk::{self, Disk, Lock, ensure_dir, read_file};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MetaProperties};
 use crate::journal;
 
@@ -46,7 +46,7 @@ impl LockedDirectory {
         // Another process may have taken the directory over between the first check and the lock.
         let properties = read_identity(&*disk, &path, node_id)?;
 
-        let mut locks = lock_link_targets(&*disk, &path)?;
+        let mut locks = links::lock_targets(&*disk, &path)?;
         locks.push(lock);
         let lock = Box::new(locks);
         Ok(LockedDirectory { disk, path, node_id, ballast_bytes, properties, lock })
@@ -79,27 +79,6 @@ impl LockedDirectory {
 }
 
 impl Lock for Vec<Box<dyn Lock>> {}
-
-/// Locks the partitions that are symbolic links. A copy of the log directory has the same links, and a node on that
-/// copy would overwrite the records of this one.
-fn lock_link_targets(disk: &dyn Disk, directory: &Path) -> Result<Vec<Box<dyn Lock>>, OpenError> {
-    let mut locks = Vec::new();
-    for partition in list_folders(disk, directory)?.live {
-        let path = directory.join(partition.to_string());
-        if !disk.is_link(&path)? {
-            continue;
-        }
-        match disk.lock(&path.join(LOCK_FILE)) {
-            Ok(lock) => locks.push(lock),
-            Err(cause @ LockError::Held { process_id }) if process_id != Some(std::process::id()) => {
-                return Err(OpenError::Locked { path, cause });
-            }
-            // A dangling link, or a second one of this node, takes only its own partition offline.
-            Err(_) => {}
-        }
-    }
-    Ok(locks)
-}
 
 /// Reads the directory's identity and checks that it belongs to this node; `None` if the directory is new. Writes nothing.
 fn read_identity(disk: &dyn Disk, path: &Path, node_id: BrokerId) -> Result<Option<MetaProperties>, OpenError> {

@@ -14,6 +14,7 @@ pub(crate) mod ballast;
 pub(crate) mod disk_space;
 pub(crate) mod handover;
 pub(crate) mod health;
+pub(crate) mod links;
 pub(crate) mod lock;
 pub mod log_start_limits;
 mod old_copy;
@@ -80,6 +81,19 @@ pub enum OpenError {
         path: PathBuf,
         /// The lock's error, which names its holder if that is known.
         cause: LockError,
+    },
+    /// A partition is a symbolic link whose target another log directory uses.
+    #[error(
+        "{} leads to the same files as {}, and two nodes must not share them. If this log directory is a copy, replace \
+         its link by a copy of the files. If it takes the place of the other one, remove the link there",
+        link.display(),
+        original.display()
+    )]
+    SharedPartition {
+        /// The link in this log directory.
+        link: PathBuf,
+        /// The link in the other one.
+        original: PathBuf,
     },
     /// The directory belongs to another node.
     #[error("log directory {} belongs to node {found}, this is node {expected}", path.display())]
@@ -276,6 +290,7 @@ impl LogDirectory {
         }
         let (file_system, flusher_file_system) = (disk.file_system(&path)?, disk.file_system(&path)?);
         remove_temporary_files(&*disk, &path)?;
+        links::claim_targets(&*disk, &path)?;
         let is_new = existing.is_none();
         let existing_id = existing.as_ref().and_then(|existing| existing.directory_id);
         let directory_id = match existing_id {

@@ -4,6 +4,7 @@
 use super::file_names::{CUT, DELETED, EPOCHS, OF_SEGMENT, REBUILDING, SNAPSHOT, STAGED, TRUNCATION, offset_of};
 use super::loss_marker::Loss;
 use super::{log_start_marker, partition_metadata, unconfirmed_start};
+use crate::directory::links::OWNER_FILE;
 use crate::directory::lock::LOCK_FILE;
 use crate::disk::TEMPORARY_SUFFIX;
 use crate::journal::marker::Marker;
@@ -12,9 +13,10 @@ use crate::journal::marker::Marker;
 const IN_TRANSIT: [&str; 5] = [TEMPORARY_SUFFIX, DELETED, STAGED, ".cleaned", ".swap"];
 
 /// The names without a number, in a partition's directory or a stray one.
-const FIXED_NAMES: [&str; 12] = [
+const FIXED_NAMES: [&str; 13] = [
     EPOCHS,
     LOCK_FILE,
+    OWNER_FILE,
     TRUNCATION,
     partition_metadata::FILE_NAME,
     "adoption",

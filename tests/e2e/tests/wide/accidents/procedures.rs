@@ -156,6 +156,20 @@ fn the_copy_of_a_node_does_not_start_on_its_linked_partition() -> Result<()> {
     wait::until("the copy has exited", || (!clone.is_running()).then_some(()));
     clone.wait_for_log("copy/t-0");
     assert_eq!(run(&broker, CONSUME, "")?, "kept\n");
+
+    broker.stop()?;
+    let mut drill = Launcher::default().data_dir(&copy).spawn()?;
+    wait::until("the copy has exited", || (!drill.is_running()).then_some(()));
+    drill.wait_for_log("replace its link by a copy");
+
+    fs::remove_file(copy.join("t-0"))?;
+    ensure!(Command::new("cp").arg("-a").args([&target, &copy.join("t-0")]).status()?.success());
+    drill.start()?;
+    assert_eq!(run(&drill, CONSUME, "")?, "kept\n");
+    run(&drill, "topic delete t", "")?;
+    drill.stop()?;
+    broker.start()?;
+    assert_eq!(run(&broker, CONSUME, "")?, "kept\n");
     Ok(())
 }
 

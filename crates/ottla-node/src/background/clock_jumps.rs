@@ -1,4 +1,4 @@
-//! [`ClockJumps`]: the steps ahead of a wall clock that no other broker can confirm.
+//! [`ClockJumps`]: the steps ahead of a node's wall clock, or of the time on which a cluster's clocks agree.
 //!
 //! A wrong jump looks like the correction of a late clock, or like a machine that was suspended. So a jump counts for
 //! deletion only once it has lasted. Until then deletion goes on, by the time before the jump plus the elapsed time.
@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use ottla_base::{Instant, Now, Timestamp};
+use serde::{Deserialize, Serialize};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -27,6 +28,10 @@ pub(super) struct ClockJumps {
     /// The [`origin_of`] the last reading.
     origin: i64,
     jumps: Vec<Jump>,
+    /// True once a majority of several clocks has agreed on the time.
+    is_confirmed: bool,
+    /// The number of changes to [`ClockJumps::stored`].
+    revision: u64,
     warned_at: Option<Instant>,
 }
 
@@ -34,35 +39,85 @@ pub(super) struct ClockJumps {
 struct Jump {
     origin_before: i64,
     counts_at: Instant,
-    needs_warning: bool,
+    cause: Cause,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Cause {
+    Step,
+    StepOfEarlierRun,
+    Downtime,
+}
+
+/// A jump that outlasts a restart. **This shapes bytes on disk.**
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct StoredJump {
+    stored_at: Timestamp,
+    lead_ms: u64,
+    remaining_ms: u64,
 }
 
 impl ClockJumps {
     pub(super) fn new(now: Now) -> ClockJumps {
-        ClockJumps { origin: origin_of(now), jumps: Vec::new(), warned_at: None }
+        ClockJumps { origin: origin_of(now), jumps: Vec::new(), is_confirmed: false, revision: 0, warned_at: None }
     }
 
     /// Takes the time since the node's newest record for a jump.
     pub(super) fn on_started(&mut self, newest_record: Timestamp, now: Now) {
         let origin_before = origin_of(Now { wall: newest_record, ..now });
-        let needs_warning = span(origin_before, origin_of(now)) >= WARNED_DOWNTIME_MIN;
-        self.jumps.push(Jump { origin_before, counts_at: now.monotonic + STARTUP_DELAY, needs_warning });
+        self.jumps.push(Jump { origin_before, counts_at: now.monotonic + STARTUP_DELAY, cause: Cause::Downtime });
+    }
+
+    /// Continues the wait for a jump of an earlier run.
+    pub(super) fn restore(&mut self, stored: StoredJump, now: Now) {
+        let downtime = span(stored.stored_at.0, now.wall.0);
+        let wall_before = Timestamp(stored.stored_at.max(now.wall).0.saturating_sub_unsigned(stored.lead_ms));
+        let remaining = Duration::from_millis(stored.remaining_ms).min(JUMP_DELAY).saturating_sub(downtime);
+
+        let origin_before = origin_of(Now { wall: wall_before, ..now });
+        self.jumps.push(Jump { origin_before, counts_at: now.monotonic + remaining, cause: Cause::StepOfEarlierRun });
+        self.revision += 1;
+    }
+
+    /// The jumps for the next run, as of the last reading.
+    pub(super) fn stored(&self, now: Instant) -> Vec<StoredJump> {
+        let store = |jump: &Jump| StoredJump {
+            stored_at: Timestamp(self.origin.saturating_add(now.0.as_millis() as i64)),
+            lead_ms: span(jump.origin_before, self.origin).as_millis() as u64,
+            remaining_ms: (jump.counts_at - now).as_millis() as u64,
+        };
+        self.steps().map(store).collect()
+    }
+
+    pub(super) fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    /// Takes the time on which a majority has agreed for the right one, if it is the first. Later ones may jump too, as
+    /// when all clocks follow one faulty NTP server.
+    pub(super) fn on_majority(&mut self, now: Now) {
+        if !std::mem::replace(&mut self.is_confirmed, true) {
+            self.origin = origin_of(now);
+            self.retain(|jump| jump.cause == Cause::StepOfEarlierRun);
+        }
     }
 
     /// Reads the clock, and returns the part of its time that does not count yet. Warns of it once an hour.
     pub(super) fn lead(&mut self, now: Now) -> Duration {
         let origin_before = std::mem::replace(&mut self.origin, origin_of(now));
         if span(origin_before, self.origin) > STEP_MAX {
-            self.jumps.retain(|jump| jump.origin_before < origin_before);
-            self.jumps.push(Jump { origin_before, counts_at: now.monotonic + JUMP_DELAY, needs_warning: true });
+            self.retain(|jump| jump.origin_before < origin_before);
+            self.jumps.push(Jump { origin_before, counts_at: now.monotonic + JUMP_DELAY, cause: Cause::Step });
+            self.revision += 1;
         }
 
         let origin = self.origin;
-        self.jumps.retain(|jump| now.monotonic < jump.counts_at && span(jump.origin_before, origin) > STEP_MAX);
+        self.retain(|jump| now.monotonic < jump.counts_at && span(jump.origin_before, origin) > STEP_MAX);
         let Some(longest) = self.jumps.iter().min_by_key(|jump| jump.origin_before) else { return Duration::ZERO };
         let lead = span(longest.origin_before, origin);
 
-        if longest.needs_warning && self.warned_at.is_none_or(|at| now.monotonic - at >= HOUR) {
+        let needs_warning = longest.cause != Cause::Downtime || lead >= WARNED_DOWNTIME_MIN;
+        if needs_warning && self.warned_at.is_none_or(|at| now.monotonic - at >= HOUR) {
             self.warned_at = Some(now.monotonic);
             tracing::warn!(
                 code = "clock-jump",
@@ -73,6 +128,15 @@ impl ClockJumps {
             );
         }
         lead
+    }
+
+    fn steps(&self) -> impl Iterator<Item = &Jump> {
+        self.jumps.iter().filter(|jump| jump.cause != Cause::Downtime)
+    }
+
+    fn retain(&mut self, keeps: impl Fn(&Jump) -> bool) {
+        self.revision += self.steps().filter(|jump| !keeps(jump)).count() as u64;
+        self.jumps.retain(keeps);
     }
 }
 
@@ -120,5 +184,33 @@ mod tests {
         let mut jumps = ClockJumps::new(at(0, 900));
         jumps.on_started(at(0, 0).wall, at(0, 900));
         assert_eq!(leads(jumps, [at(0, 900), at(1, 900)]), [900, 0]);
+    }
+
+    #[test]
+    fn a_restart_does_not_end_the_wait() {
+        let mut jumps = ClockJumps::new(at(0, 0));
+        jumps.lead(at(1, 900));
+        let stored = jumps.stored(at(2, 900).monotonic);
+
+        // The monotonic time begins again, and was 2 when the jump was stored.
+        let restarted = |ahead| {
+            let mut jumps = ClockJumps::new(at(0, ahead));
+            jumps.restore(stored[0], at(0, ahead));
+            jumps.on_majority(at(0, ahead));
+            leads(jumps, [at(0, ahead), at(156, ahead), at(157, ahead)])
+        };
+        assert_eq!(restarted(912), [900, 900, 0], "after ten hours");
+        assert_eq!(restarted(2), [0, 0, 0], "with a corrected clock");
+        assert_eq!(restarted(2000), [0, 0, 0], "after the wait");
+    }
+
+    #[test]
+    fn only_the_first_time_of_a_majority_counts_at_once() {
+        let mut jumps = ClockJumps::new(at(0, -50));
+        let leads = [at(1, 0), at(2, 900)].map(|now| {
+            jumps.on_majority(now);
+            jumps.lead(now)
+        });
+        assert_eq!(leads, [Duration::ZERO, 900 * HOUR]);
     }
 }

@@ -2,7 +2,7 @@
 //! and one that is days behind would stamp new records as expired.
 //!
 //! Brokers report their time in the response to DescribeCluster. Each reading is carried forward by the monotonic clock, so that a jump of
-//! the local wall clock shows at once. Without a majority of several clocks, `clock_jumps.rs` decides which time counts.
+//! the local wall clock shows at once. `clock_jumps.rs` decides how much of the resulting time counts for deletion.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -16,9 +16,11 @@ use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{Client, ClientOptions, TaskScope, offload, timer};
 use ottla_protocol::BrokerClock;
 use ottla_protocol::messages::{DescribeClusterRequest, StrBytes};
+use ottla_storage::{LogDirectory, ReplaceError};
 use parking_lot::Mutex;
 
 use super::clock_jumps::{ClockJumps, STARTUP_DELAY};
+use super::stored_jumps;
 use crate::lifecycle::NodeContext;
 use crate::logs::Storage;
 use crate::replication::ReplicationService;
@@ -95,11 +97,32 @@ impl ClusterClock {
         let (now, margin_ms) = (clock.own.wall(), STARTUP_DELAY.as_millis() as i64);
         let (recent, future) = (Timestamp(now.0.saturating_sub(margin_ms)), Timestamp(now.0.saturating_add(margin_ms)));
 
-        let find = move || logs.all().iter().filter_map(|logs| logs.newest_timestamp(&(recent..future))).max();
-        let newest = offload(&*context.environment.workers, Lane::Background, find).await;
+        let read = move || {
+            let newest = logs.all().iter().filter_map(|logs| logs.newest_timestamp(&(recent..future))).max();
+            let stored: Vec<_> = logs.all().iter().map(|logs| stored_jumps::read(logs.directory())).collect();
+            (newest, stored.into_iter().max_by_key(Vec::len).unwrap_or_default())
+        };
+        let (newest, stored) = offload(&*context.environment.workers, Lane::Background, read).await;
+
+        let (mut jumps, now) = (clock.jumps.lock(), Now::of(&*clock.own));
+        stored.into_iter().for_each(|jump| jumps.restore(jump, now));
         if let Some(newest) = newest.filter(|newest| *newest < recent) {
-            clock.jumps.lock().on_started(newest, Now::of(&*clock.own));
+            jumps.on_started(newest, now);
         }
+    }
+
+    /// Stores the jumps that do not count yet, unless `directory` has them as of `revision`. Returns their revision.
+    /// Blocks.
+    pub(super) fn store_jumps(&self, directory: &LogDirectory, revision: u64) -> Result<u64, ReplaceError> {
+        self.unconfirmed_lead();
+        let jumps = self.jumps.lock();
+        let (stored, current) = (jumps.stored(self.now()), jumps.revision());
+        drop(jumps);
+
+        if current != revision {
+            stored_jumps::write(directory, &stored)?;
+        }
+        Ok(current)
     }
 
     /// The time by which records are deleted, if [`ClusterClock::is_own_trusted`].
@@ -157,15 +180,12 @@ impl Clock for ClusterClock {
     fn unconfirmed_lead(&self) -> Duration {
         let times = self.times().filter(|times| times.len() > 1).unwrap_or_default();
         let mut jumps = self.jumps.lock();
-        let now = Now::of(&*self.own);
+        let now = Now::of(self);
 
-        match times.iter().position(|time| has_majority(*time, &times)) {
-            None => return jumps.lead(now),
-            Some(0) => *jumps = ClockJumps::new(now),
-            // The wall time is the majority's.
-            Some(_) => {}
+        if times.iter().any(|time| has_majority(*time, &times)) {
+            jumps.on_majority(now);
         }
-        Duration::ZERO
+        jumps.lead(now)
     }
 }
 
@@ -303,12 +323,21 @@ mod tests {
     }
 
     #[test]
-    fn a_jump_counts_at_once_only_if_other_clocks_confirm_it() {
+    fn downtime_counts_at_once_only_if_other_clocks_confirm_it() {
         for (others, expiry_time) in [(&[][..], -DAY_MS), (&[DAY_MS], -DAY_MS), (&[0], 0)] {
             let (own, clock) = compared_with(others);
             clock.jumps.lock().on_started(Timestamp(-DAY_MS), Now::of(&*own));
             assert_eq!(clock.expiry_time().now, Timestamp(expiry_time), "{others:?}");
         }
+    }
+
+    #[test]
+    fn a_jump_of_most_clocks_together_does_not_count_at_once() {
+        let (own, clock) = compared_with(&[0, 0]);
+        assert_eq!(clock.expiry_time().now, Timestamp(0));
+
+        clock.update(vec![Reading { wall: Timestamp(DAY_MS), at: own.now() }; 2]);
+        assert_eq!((clock.wall(), clock.expiry_time().now), (Timestamp(DAY_MS), Timestamp(0)));
     }
 
     #[test]

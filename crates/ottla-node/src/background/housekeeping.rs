@@ -95,6 +95,8 @@ struct Schedule {
     presence_at: Instant,
     /// The number of partitions that have had their turn in the present round of presence checks.
     presence_checked: usize,
+    /// The revision of the clock's jumps that the directory has.
+    jumps_revision: u64,
     /// Progress of the partitions at the last tick after which every checkpoint was up to date; `None` if a checkpoint has yet to be
     /// written.
     checkpointed: Option<Vec<Progress>>,
@@ -145,6 +147,7 @@ impl Housekeeping {
                 flush_at: now + FLUSH_INTERVAL,
                 presence_at: now + PRESENCE_INTERVAL,
                 presence_checked: 0,
+                jumps_revision: 0,
                 checkpointed: None,
                 housekeeping,
             };
@@ -238,7 +241,8 @@ impl Housekeeping {
     fn write_all_checkpoints(&self) -> Result<(), ReplaceError> {
         self.write_recovery_points()?;
         self.write_log_start_offsets()?;
-        self.write_high_watermarks()
+        self.write_high_watermarks()?;
+        self.cluster_clock.store_jumps(self.directory(), 0).map(drop)
     }
 
     /// The partitions' progress now. Takes no log's lock, and so never waits for a disk.
@@ -380,6 +384,12 @@ impl Schedule {
         }
     }
 
+    fn store_clock_jumps(&mut self) {
+        let stored = self.housekeeping.cluster_clock.store_jumps(self.housekeeping.directory(), self.jumps_revision);
+        let stored = stored.map(|revision| self.jumps_revision = revision);
+        self.is_written(stored);
+    }
+
     /// Runs one tick. Blocks.
     fn run(mut self) -> Schedule {
         let now = self.housekeeping.clock.now();
@@ -413,6 +423,7 @@ impl Schedule {
         if now >= self.presence_at {
             self.presence_at = now + PRESENCE_INTERVAL;
             self.check_presence();
+            self.store_clock_jumps();
         }
         self
     }

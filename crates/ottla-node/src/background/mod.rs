@@ -17,6 +17,7 @@ mod housekeeping;
 mod journal_eraser;
 mod mover;
 mod pause;
+mod stored_jumps;
 
 pub(crate) use cleaner::{CleanerMetrics, LogCleaner};
 pub(crate) use cluster_clock::{ClockMonitor, ClusterClock};

@@ -60,7 +60,7 @@ fn a_node_whose_clock_is_days_ahead_deletes_nothing_by_age_and_says_so() {
     run_seeds(1, async |cluster| {
         const DAYS_MS: i64 = 2 * 86_400_000;
         start_with(cluster, "log.retention.check.interval.ms=1000").await;
-        let request = requests::create_topic(TOPIC, 1, &[("retention.ms", "3600000")]);
+        let request = requests::create_topic(TOPIC, 1, &[("retention.ms", "120000")]);
         assert_eq!(cluster.call(1, requests::CREATE_TOPICS_VERSION, &request).await.topics[0].error_code, 0);
         let leader = leader(cluster).await;
         cluster.wait_until_leads(leader).await;
@@ -80,7 +80,10 @@ fn a_node_whose_clock_is_days_ahead_deletes_nothing_by_age_and_says_so() {
             cluster.node(id).clock().set_skew_ms(DAYS_MS);
         }
         timer::sleep(Duration::from_secs(8)).await;
-        cluster.fetch(leader).await.expect_err("all clocks say that the record has expired");
+        assert_eq!(cluster.fetch(leader).await, Ok(vec!["new".to_owned()]), "all clocks may be wrong");
+
+        timer::sleep(Duration::from_secs(50)).await;
+        cluster.fetch(leader).await.expect_err("the record has expired without the jump too");
     });
 }
 
@@ -92,7 +95,7 @@ fn a_single_node_deletes_nothing_for_a_jump_of_its_clock_nor_for_an_hour_after_a
         settings.retain(|line| !line.starts_with("controller.quorum.voters"));
         settings.push("log.retention.check.interval.ms=10000".to_owned());
         cluster.start(&[1]).await;
-        let request = requests::create_topic(TOPIC, 1, &[("retention.ms", "7200000")]);
+        let request = requests::create_topic(TOPIC, 1, &[("retention.ms", "14400000")]);
         assert_eq!(cluster.call(1, requests::CREATE_TOPICS_VERSION, &request).await.topics[0].error_code, 0);
         cluster.wait_until_leads(1).await;
         let mut batch = BatchBuilder::default();
@@ -107,6 +110,16 @@ fn a_single_node_deletes_nothing_for_a_jump_of_its_clock_nor_for_an_hour_after_a
         assert_eq!(cluster.take_log().matches("clock-jump").count(), 1);
 
         cluster.crash(&[1]).await;
+        cluster.start(&[1]).await;
+        timer::sleep(61 * MINUTE).await;
+        assert_eq!(cluster.fetch(1).await, Ok(vec!["new".to_owned()]), "a restart does not end the wait");
+
+        cluster.node(1).clock().set_skew_ms(0);
+        timer::sleep(MINUTE).await;
+        cluster.crash(&[1]).await;
+        cluster.take_log();
+
+        cluster.node(1).clock().set_skew_ms(2 * 86_400_000);
         cluster.start(&[1]).await;
         timer::sleep(59 * MINUTE).await;
         assert_eq!(cluster.fetch(1).await, Ok(vec!["new".to_owned()]));

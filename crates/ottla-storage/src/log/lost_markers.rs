@@ -49,18 +49,28 @@ impl Log {
     pub fn abort_open_transactions(&mut self, epoch: LeaderEpoch, now: Timestamp) -> Result<()> {
         // A transaction that has ended in a gap is not open.
         self.end_transactions_in_gaps()?;
-        let open = self.producers.open_transactions();
-        if open.is_empty() {
+        if self.producers.open_transactions().is_empty() {
             return Ok(());
         }
 
-        let end = self.log_end_offset();
-        let endings = Evidence::default().decide(open, &(end..Offset::MAX));
-        self.report_doubt(&endings, end)?;
-        for marker in endings.markers(end, |_| epoch) {
+        self.restore_markers(&Evidence::default(), self.log_end_offset()..Offset::MAX, epoch, now)?;
+        self.sync_now()
+    }
+
+    /// Appends the markers that may be lost in `gap`, which begins at the log end offset, and reports any doubt.
+    pub(crate) fn restore_markers(
+        &mut self,
+        evidence: &Evidence,
+        gap: Range<Offset>,
+        epoch: LeaderEpoch,
+        now: Timestamp,
+    ) -> Result<()> {
+        let endings = evidence.decide(self.producers.open_transactions(), &gap);
+        self.report_doubt(&endings, gap.start)?;
+        for marker in endings.markers(gap.start, |_| epoch) {
             self.append_replicated(marker.bytes(), now)?;
         }
-        self.sync_now()
+        Ok(())
     }
 
     /// Reads the evidence about the `missing` offsets and a lost end. Writes nothing.

@@ -3,8 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
+use std::sync::Arc;
 
-use ottla_base::{Entropy, LeaderEpoch, Offset, ProducerId, SeededEntropy};
+use ottla_base::{
+    BrokerId, Entropy, LeaderEpoch, Offset, PartitionIndex, ProducerId, SeededEntropy, TopicId, TopicName,
+    TopicPartition, Uuid,
+};
 use ottla_records::EndTxnMarker;
 use ottla_records::TransactionResult::{self, Abort, Commit};
 use parking_lot::Mutex;
@@ -14,7 +18,10 @@ use super::fixture::*;
 use super::losses::{history, open};
 use super::salvaging::flip;
 use crate::disk::{atomic_write, remove_if_there};
-use crate::{CompactionConfig, Log, LogConfig, LogHistory, Redundancy, Salvage};
+use crate::{
+    CompactionConfig, Log, LogConfig, LogDirectory, LogDirectoryOptions, LogHistory, LogOpenOptions, Redundancy,
+    Salvage, Staging, StraySource,
+};
 
 const SEEDS: u64 = 500;
 const PRODUCERS: i64 = 3;
@@ -243,6 +250,37 @@ fn check(log: &Log, results: [TransactionResult; 3], reported: Range<i64>) {
     assert_eq!(Vec::from_iter(outcomes(log).into_values()), results);
     let offsets = log.losses().into_iter().flat_map(|lost| lost.start.0..lost.end.0);
     assert_eq!(BTreeSet::from_iter(offsets), BTreeSet::from_iter(reported));
+}
+
+#[test]
+fn an_adoption_as_another_topic_changes_no_outcome_without_a_report_and_knows_no_producer() {
+    for seed in 0..SEEDS {
+        let mut story = Story::write(seed);
+        let mut original = open(&story.fixture, story.bounds[5], history(Redundancy::None));
+        story.finish(&mut original);
+        original.close().unwrap();
+        story.lose_segments();
+
+        let mut adopted = adopt(&story.fixture);
+
+        story.check(&mut adopted);
+        assert!(adopted.active_producers().is_empty(), "seed {seed}");
+    }
+}
+
+fn adopt(fixture: &Fixture) -> Log {
+    let (disk, entropy) = (fixture.disk.clone(), Arc::new(SeededEntropy::new(1)));
+    let options = LogDirectoryOptions { path: "/other".into(), node_id: BrokerId(1), ballast_bytes: 0 };
+    let directory = Arc::new(LogDirectory::open(disk.clone(), options, Some("cluster"), &*entropy).unwrap());
+    let source = StraySource::open(disk.clone(), Path::new(DIRECTORY)).unwrap();
+    let partition = TopicPartition::new(TopicName::new("new").unwrap(), PartitionIndex(0));
+    let topic_id = TopicId(Uuid([7; 16]));
+
+    let mut staging = Staging::begin(directory, source, (&partition, topic_id), LeaderEpoch(1), entropy, NOW).unwrap();
+    let staged = staging.step(NOW).unwrap().expect("it is small");
+
+    let options = LogOpenOptions { topic_id: Some(topic_id), ..fixture.open_options(staged.offsets.end.0) };
+    Log::open(&environment(disk), &staged.path, options).unwrap().0
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! [`StraySource`]: reads the intact batches of a stray directory or a `.cut` file, in order.
 
 use std::collections::VecDeque;
+use std::mem;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -43,6 +44,12 @@ pub struct StraySource {
     current: Option<IntactBatches>,
     /// The batch that was read and not consumed yet.
     peeked: Option<(Header, Bytes)>,
+    /// The offsets before `peeked` whose files or bytes are missing.
+    gap: Option<Range<Offset>>,
+    /// The skipped bytes as of the last batch.
+    skipped_before: u64,
+    /// True if a file is missing since the last batch. Compaction leaves no gaps between files.
+    lacks_file: bool,
     content: StrayContent,
 }
 
@@ -71,7 +78,18 @@ impl StraySource {
             bytes: 0,
             skipped_bytes: 0,
         };
-        Ok(StraySource { disk, path: path.to_owned(), log_start_offset, unread, current: None, peeked: None, content })
+        Ok(StraySource {
+            disk,
+            path: path.to_owned(),
+            log_start_offset,
+            unread,
+            current: None,
+            peeked: None,
+            gap: None,
+            skipped_before: 0,
+            lacks_file: false,
+            content,
+        })
     }
 
     /// Reads some more batches. Returns the summary after the last one. Errors: `Disk`.
@@ -98,13 +116,20 @@ impl StraySource {
                 continue;
             }
             let Some((base_offset, file)) = self.unread.pop_front() else { break };
+            self.lacks_file |= base_offset > self.content.offsets.end;
             self.current = Some(IntactBatches::open(&*self.disk, &file, base_offset, 0)?);
         }
         Ok(self.peeked.clone())
     }
 
+    /// The offsets before the next batch that the stray has lost.
+    pub(super) fn gap(&self) -> Option<Range<Offset>> {
+        self.gap.clone()
+    }
+
     pub(super) fn consume(&mut self) {
         self.peeked = None;
+        self.gap = None;
     }
 
     fn read_from(&mut self, mut batches: IntactBatches) -> Result<()> {
@@ -123,6 +148,10 @@ impl StraySource {
         if !is_near || header.base_offset < lowest {
             content.skipped_bytes += header.size_in_bytes() as u64;
         } else if header.last_offset() >= self.log_start_offset {
+            let has_skipped = mem::replace(&mut self.skipped_before, content.skipped_bytes) < content.skipped_bytes;
+            let has_lost = mem::take(&mut self.lacks_file) || has_skipped;
+            self.gap = Some(content.offsets.end..header.base_offset).filter(|gap| has_lost && !gap.is_empty());
+
             content.offsets.end = header.next_offset();
             content.leader_epoch = content.leader_epoch.max(header.leader_epoch);
             match content.epochs.last_mut() {

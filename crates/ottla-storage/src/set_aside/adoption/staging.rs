@@ -1,14 +1,18 @@
 //! [`Staging`]: copies the intact batches of a stray into a new log, which gets its own indexes, epochs and producers.
 
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ottla_base::{Entropy, LeaderEpoch, Offset, Timestamp, TopicId, TopicPartition};
+use ottla_base::{Entropy, LeaderEpoch, Offset, ProducerEpoch, Timestamp, TopicId, TopicPartition};
+use ottla_records::{EndTxnMarker, TransactionResult};
 
 use super::{STEP_BYTES, StagedLog, StraySource};
 use crate::directory::removal::remove_log_folder;
+use crate::directory::stray_listing::is_cut_file;
 use crate::error::Result;
-use crate::{Log, LogConfig, LogDirectory, LogEnvironment, LogOpenOptions, PartitionFolder};
+use crate::producers::interrupted::Evidence;
+use crate::{Log, LogConfig, LogDirectory, LogEnvironment, LogOpenOptions, PartitionFolder, read_topic_id};
 
 /// An unfinished copy. Its directory is named as a deleted one, so that a start removes it.
 pub struct Staging {
@@ -60,8 +64,11 @@ impl Staging {
     pub fn step(&mut self, now: Timestamp) -> Result<Option<StagedLog>> {
         let step_end = self.source.content().bytes + STEP_BYTES;
         while self.source.content().bytes < step_end {
-            let Some((_, bytes)) = self.source.peek()? else { return self.finish().map(Some) };
+            let Some((_, bytes)) = self.source.peek()? else { return self.finish(now).map(Some) };
             self.directory.space_guard().admit(bytes.len(), now)?;
+            if let Some(gap) = self.source.gap() {
+                self.end_transactions_in(gap, now)?;
+            }
             self.log.append_replicated(bytes, now)?;
             self.source.consume();
         }
@@ -79,7 +86,37 @@ impl Staging {
         let _ = remove_log_folder(&**self.directory.disk(), &self.unfinished);
     }
 
-    fn finish(&mut self) -> Result<StagedLog> {
+    /// The markers of open transactions may be in `gap`. Without new ones, each would end like its producer's next.
+    fn end_transactions_in(&mut self, gap: Range<Offset>, now: Timestamp) -> Result<()> {
+        if self.open_transactions() == 0 {
+            return Ok(());
+        }
+        let StraySource { disk, path, .. } = &self.source;
+        let evidence = if is_cut_file(path) { Evidence::default() } else { Evidence::read(&**disk, path, &gap)? };
+        let epoch = self.log.epoch_at(gap.start + -1).unwrap_or(LeaderEpoch(0));
+        self.log.restore_markers(&evidence, gap, epoch, now)
+    }
+
+    /// In another topic, a running producer begins its sequences anew, and would seem to repeat the copied batches. Its
+    /// next marker would end the copied transaction.
+    fn forget_producers(&mut self, now: Timestamp) -> Result<()> {
+        if self.log.active_producers().is_empty() {
+            return Ok(());
+        }
+        let epoch = self.source.content().leader_epoch;
+        self.log.abort_open_transactions(epoch, now)?;
+
+        let marker = EndTxnMarker { result: TransactionResult::Abort, coordinator_epoch: 0 };
+        let reset = marker.to_batch(EndTxnMarker::PRODUCER_RESET, ProducerEpoch(0), now);
+        self.log.append_replicated(reset.with_position(self.log.log_end_offset(), epoch).bytes(), now).map(drop)
+    }
+
+    fn finish(&mut self, now: Timestamp) -> Result<StagedLog> {
+        let StraySource { disk, path, .. } = &self.source;
+        if is_cut_file(path) || read_topic_id(&**disk, path)? != Some(self.staged.topic_id) {
+            self.forget_producers(now)?;
+        }
+
         // A replay takes a directory without a marker for one that has lost it.
         self.log.join_journal();
         self.log.close()?;

@@ -100,7 +100,7 @@ impl Deletion {
         // The first kept segment is made durable before anything is deleted: after a crash a log without any segment would start from
         // scratch, and only the snapshot still has the producers' state from the deleted segments.
         snapshot_file::sync(&*self.disk, &self.directory, self.kept_from)?;
-        log_start_marker::move_to(&*self.disk, &self.directory, self.kept_from)?;
+        log_start_marker::begin_deletion(&*self.disk, &self.directory, self.kept_from)?;
         self.disk.sync_dir(&self.directory)?;
         cut_files::remove_below(&*self.disk, &self.directory, self.kept_from)?;
         for files in &self.segments {
@@ -115,6 +115,7 @@ impl Deletion {
         }
         // The snapshots are renamed last: if a crash brings some segments back, the first of them needs the snapshot at its base offset.
         self.snapshots.iter().try_for_each(|snapshot| self.rename_if_there(snapshot))?;
+        log_start_marker::finish_deletion(&*self.disk, &self.directory)?;
         self.disk.sync_dir(&self.directory)?;
         Ok(())
     }

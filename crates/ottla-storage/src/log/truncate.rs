@@ -117,7 +117,7 @@ impl Log {
         self.void_recovery_point(offset.min(segments[0].base_offset()))?;
         self.forget_compaction_above(Offset::ZERO)?;
         // Any of the segments may be the first one after a crash.
-        if log_start_marker::move_to(self.disk(), &self.directory, offset.max(self.active.base_offset()))? {
+        if log_start_marker::begin_deletion(self.disk(), &self.directory, offset.max(self.active.base_offset()))? {
             self.disk().sync_dir(&self.directory)?;
         }
         self.log_truncation(self.log_start_offset(), reason);
@@ -145,7 +145,7 @@ impl Log {
         self.remove_snapshots_above(Offset(-1))?;
         let segment = Arc::new(Segment::create(self.disk(), self.directory.clone(), offset)?);
         self.disk().sync_dir(&self.directory)?;
-        if offset < self.active.base_offset() && log_start_marker::move_to(self.disk(), &self.directory, offset)? {
+        if log_start_marker::move_to(self.disk(), &self.directory, offset)? {
             self.disk().sync_dir(&self.directory)?;
         }
         self.publish_segments(vec![segment]);

@@ -22,6 +22,8 @@ pub(super) struct Folder {
     /// The offsets of the producer snapshots.
     pub(super) snapshots: Vec<Offset>,
     pub(super) head: Head,
+    /// True if the marker shows a deletion that a crash has interrupted.
+    pub(super) is_deleting: bool,
     pub(super) losses: Vec<Loss>,
     unconfirmed_starts: Vec<Offset>,
 }
@@ -41,6 +43,7 @@ impl Folder {
             segments: of(LOG).collect(),
             snapshots: of(SNAPSHOT).collect(),
             head: marker.map_or(Head::Unmarked { was_deleting, has_early_index }, Head::Marked),
+            is_deleting: entries.iter().any(|entry| log_start_marker::is_deleting(&entry.name)),
             losses: entries.iter().filter_map(|entry| Loss::parse(&entry.name)).collect(),
             unconfirmed_starts: entries.iter().filter_map(|it| unconfirmed_start::offset_of(&it.name)).collect(),
         };

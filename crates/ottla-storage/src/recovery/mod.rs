@@ -132,7 +132,7 @@ pub(crate) fn restore(
     recovery.is_start_unconfirmed =
         folder.settle_unconfirmed_start(recovery.disk(), directory, options.log_start_offset)?;
     if let Head::Marked(offset) = folder.head
-        && options.was_clean
+        && (options.was_clean || !folder.is_deleting)
     {
         recovery.deleted_end = offset;
     }
@@ -283,7 +283,8 @@ impl Recovery<'_> {
             return Ok(None);
         }
         let epochs = self.read_epochs()?;
-        let log_start_offset = self.drop_below_log_start(&mut segments, options.log_start_offset, end_offset)?;
+        let log_start_offset =
+            self.drop_below_log_start(folder, &mut segments, options.log_start_offset, end_offset)?;
         let from = segments[0].base_offset();
         let mut replay = self.start_replay(folder, end_offset, from, epochs)?;
         for segment in segments_from(&segments, replay.snapshot_offset()) {
@@ -358,7 +359,8 @@ impl Recovery<'_> {
             self.remove_snapshots_above(folder, end_offset)?;
             self.rewrite_past_recovery_point(&segments, recovery_point, &mut dirty_files)?;
         }
-        let log_start_offset = self.drop_below_log_start(&mut segments, options.log_start_offset, end_offset)?;
+        let log_start_offset =
+            self.drop_below_log_start(folder, &mut segments, options.log_start_offset, end_offset)?;
         dirty_files.forget_before(segments[0].base_offset());
         let durable_offset = recovery_point.min(end_offset).max(segments[0].base_offset());
         Ok((self.finish(segments, replay, log_start_offset, end_offset, durable_offset, dirty_files), recovered))
@@ -427,6 +429,7 @@ impl Recovery<'_> {
     /// has: the checkpoint may be older than the last deletion, or above the last record that survived.
     fn drop_below_log_start(
         &self,
+        folder: &Folder,
         segments: &mut Vec<Arc<Segment>>,
         log_start_offset: Offset,
         end_offset: Offset,
@@ -447,7 +450,7 @@ impl Recovery<'_> {
         if dropped > 0 {
             let (directory, reason) = (self.directory.display(), Reason::BelowLogStart);
             tracing::info!(%directory, segments = dropped, log_start_offset = log_start_offset.0, %reason, "deleted log segments");
-            log_start_marker::move_to(self.disk(), self.directory, segments[dropped].base_offset())?;
+            log_start_marker::begin_deletion(self.disk(), self.directory, segments[dropped].base_offset())?;
             snapshot_file::sync(self.disk(), self.directory, segments[dropped].base_offset())?;
             self.disk().sync_dir(self.directory)?;
         }
@@ -459,6 +462,9 @@ impl Recovery<'_> {
             for suffix in [TXN_INDEX, TIME_INDEX, OFFSET_INDEX] {
                 remove_if_there(self.disk(), &segment.path(suffix))?;
             }
+        }
+        if dropped > 0 || folder.is_deleting {
+            log_start_marker::finish_deletion(self.disk(), self.directory)?;
         }
         Ok(log_start_offset.max(segments[0].base_offset()))
     }

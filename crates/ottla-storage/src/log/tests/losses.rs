@@ -5,6 +5,7 @@ use ottla_records::TransactionResult;
 
 use super::fixture::*;
 use crate::disk::{Disk, atomic_write};
+use crate::formats::log_start_marker;
 use crate::{Log, LogConfig, LogHistory, LogOpenOptions, Redundancy};
 
 /// The history of a log whose checkpoints are lost.
@@ -336,8 +337,8 @@ fn files_that_are_put_back_below_the_log_start_are_set_aside() {
 }
 
 #[test]
-fn deleted_segments_are_set_aside_if_they_are_back_after_a_clean_shutdown() {
-    for was_clean in [true, false] {
+fn deleted_segments_are_set_aside_if_they_are_back_after_their_deletion_has_finished() {
+    for (was_clean, has_finished) in [(true, true), (false, true), (false, false)] {
         let (fixture, _) = filled();
         let backup = [0, 4].map(|offset| format!("{offset:020}.log")).map(|name| (fixture.read_file(&name), name));
         let mut log = open(&fixture, 12, history(Redundancy::None));
@@ -348,11 +349,15 @@ fn deleted_segments_are_set_aside_if_they_are_back_after_a_clean_shutdown() {
             atomic_write(&*fixture.disk, &fixture.path(name), bytes).unwrap();
         }
 
-        // After a crash, they are what an interrupted deletion leaves.
+        if !has_finished {
+            log_start_marker::begin_deletion(&*fixture.disk, &fixture.path(""), Offset(8)).unwrap();
+        }
+
         let history = LogHistory { log_start_offset: Some(Offset(8)), was_clean, ..history(Redundancy::None) };
         assert_eq!(read_all(&open(&fixture, 12, history).reader()).len(), 4);
         let has_stray = fixture.disk.list("/data".as_ref()).unwrap().iter().any(|it| it.name.ends_with("-stray"));
-        assert_eq!(has_stray, was_clean);
+        assert_eq!(has_stray, has_finished);
+        assert!(!fixture.names().iter().any(|name| log_start_marker::is_deleting(name)));
     }
 }
 

@@ -49,6 +49,9 @@ pub const MIRROR_FEATURE: &str = "ottla.mirror.version";
 /// The name of the schema registry's topic.
 pub const REGISTRY_TOPIC: &str = "__schemas";
 
+/// The name of the topic that holds the progress of share groups.
+pub const QUEUE_STATE_TOPIC: &str = "__queue_state";
+
 /// The feature that is set when the registry creates its topic: see
 /// [`Image::registry_topic`](crate::Image::registry_topic). Clients do not see it.
 pub(crate) const REGISTRY_TOPIC_FEATURE: &str = "ottla.registry.topic";

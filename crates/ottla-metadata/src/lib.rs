@@ -49,7 +49,8 @@ pub use decide::{
 pub use error::{Error, InvalidAssignment};
 pub use feature::{
     FOUNDING_FEATURE, GROUP_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, MIRROR_FEATURE,
-    QUEUE_FEATURE, REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE, TRANSACTION_FEATURE, supported_features,
+    QUEUE_FEATURE, QUEUE_STATE_TOPIC, REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE, TRANSACTION_FEATURE,
+    supported_features,
 };
 pub use image::{
     Acls, Broker, Brokers, Configs, Credentials, DELETION_PAUSED, DeletionDefaults, EntryChecksum, EntryChecksums,

@@ -12,7 +12,8 @@ pub fn describe(problem: Problem) -> String {
     match problem {
         Problem::NoActiveController(error) => format!(
             "there is no active controller, so metadata cannot change: a majority of the voters must be running and able to reach each \
-             other ({}); if they were restored from older copies, stop them and run `ottla quorum recover` on one",
+             other ({}); if most have lost their disks or were restored from older copies, stop them and run \
+             `ottla quorum recover` on the one with the newest metadata",
             with_causes(&error)
         ),
         Problem::UnreachableVoter(id) => format!(

@@ -45,6 +45,8 @@ pub(super) struct ClaimTerms {
     /// The queue's policy, and the place at which it is created if it does not exist; `None` if it must exist.
     pub(super) policy: Policy,
     pub(super) offset_reset: Option<OffsetReset>,
+    /// True after a recovery, which may have lost queues.
+    pub(super) is_deletion_paused: bool,
     pub(super) records_max: u64,
     /// True if `records_max` may be exceeded up to the end of a batch.
     pub(super) rounds_up: bool,
@@ -199,7 +201,7 @@ impl Claim {
             self.leader.partition.find_offset(lookup, isolation_of(&terms.policy), Some(self.leader.leader_epoch))
         };
         // A queue that replaces a lost one must not skip its jobs, which retention would then delete.
-        let may_replace_lost = self.leader.may_lack_queues.load(Ordering::Relaxed)
+        let may_replace_lost = (terms.is_deletion_paused || self.leader.may_lack_queues.load(Ordering::Relaxed))
             && self.leader.partition.config().queue.retains_until_finished;
         let offset_reset = terms.offset_reset.ok_or(ErrorCode::GroupIdNotFound)?;
         let offset_reset = if may_replace_lost { OffsetReset::Earliest } else { offset_reset };

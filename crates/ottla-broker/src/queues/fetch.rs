@@ -181,7 +181,7 @@ impl Fetched {
                     continue;
                 }
             };
-            let claim_terms = self.terms_of_turn(terms, turn, waiter.leader.id());
+            let claim_terms = self.terms_of_turn(host, terms, turn, waiter.leader.id());
             if claim_terms.records_max == 0 && !terms.added.contains(&waiter.leader.id()) {
                 continue;
             }
@@ -206,7 +206,7 @@ impl Fetched {
         had_turn
     }
 
-    fn terms_of_turn(&self, terms: &FetchTerms, turn: Turn, id: PartitionId) -> ClaimTerms {
+    fn terms_of_turn(&self, host: &Queues, terms: &FetchTerms, turn: Turn, id: PartitionId) -> ClaimTerms {
         let cap = terms.settings.fetch_records_max.map(u64::from);
         let bytes: usize = self.claims.iter().map(|(claim, _)| claim.size_in_bytes()).sum();
         let bytes_max = terms.bytes_max.min(RESPONSE_BYTES_MAX).saturating_sub(bytes);
@@ -215,6 +215,7 @@ impl Fetched {
         ClaimTerms {
             policy: turn.policy,
             offset_reset: (!terms.is_outsider || terms.added.contains(&id)).then_some(terms.settings.offset_reset),
+            is_deletion_paused: host.cluster.image().is_deletion_paused(),
             records_max: if is_full { 0 } else { records_left.min(turn.share.unwrap_or(u64::MAX)) },
             rounds_up: terms.rounds_up && !terms.settings.is_strict && cap.is_none() && turn.share.is_none(),
             bytes_max,

@@ -1,6 +1,6 @@
 //! The names of the topics that brokers themselves write.
 
-use ottla_metadata::{Image, REGISTRY_TOPIC};
+use ottla_metadata::{Image, QUEUE_STATE_TOPIC, REGISTRY_TOPIC};
 
 /// The name of the metadata log in Kafka. No topic can have it.
 pub const CLUSTER_METADATA: &str = "__cluster_metadata";
@@ -12,7 +12,7 @@ pub const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 pub const TRANSACTION_STATE: &str = "__transaction_state";
 
 /// The topic that holds the progress of share groups.
-pub const QUEUE_STATE: &str = "__queue_state";
+pub const QUEUE_STATE: &str = QUEUE_STATE_TOPIC;
 
 /// Returns true if brokers themselves write the topic. Source: Kafka `Topic.isInternal`.
 pub fn is_internal(topic: &str) -> bool {

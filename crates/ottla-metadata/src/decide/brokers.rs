@@ -128,7 +128,10 @@ impl Decide for RegisterBroker {
         let changes = change_partitions_of(context, &after, broker_id, |_, _, partition, change| {
             let lost = partition.directory_of(broker_id).is_none_or(|dir| !self.directories.contains(&dir));
             // An operator has given up the old disk. Without a directory the replica could not report, and an election would wait for it.
-            let counts = partition.isr.contains(&broker_id) || partition.elr.contains(&broker_id);
+            let last_known = &partition.last_known_elr;
+            let is_last_known =
+                last_known.contains(&broker_id) && last_known.iter().all(|id| context.image.brokers.get(*id).is_none());
+            let counts = partition.isr.contains(&broker_id) || partition.elr.contains(&broker_id) || is_last_known;
             if was_unregistered && lost && !counts {
                 change.set_directory(broker_id, placer.pick_directory(broker_id));
             }
@@ -204,7 +207,7 @@ impl Decide for UnregisterBroker {
         records.extend(change_partitions_of(context, &after, broker_id, |_, _, _, change| change.leave_isr(broker_id)));
         let after = context.image.apply(&records, context.image.metadata_offset);
         let is_lost = |partition: &&Arc<Partition>| {
-            let mut members = partition.isr.iter().chain(&partition.elr).peekable();
+            let mut members = partition.isr.iter().chain(&partition.elr).chain(&partition.last_known_elr).peekable();
             let had_member = members.peek().is_some();
             partition.replicas.contains(&broker_id) && had_member && members.all(|id| after.brokers.get(*id).is_none())
         };

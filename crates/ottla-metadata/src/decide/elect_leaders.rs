@@ -6,8 +6,9 @@ use ottla_base::{PartitionIndex, TopicId};
 use serde::{Deserialize, Serialize};
 
 use super::election::{Change, ElectionWait};
+use super::recovery::cluster_setting;
 use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX};
-use crate::{Error, Partition, Record, Topic};
+use crate::{DELETION_PAUSED, Error, Image, LeaderRecoveryState, Partition, QUEUE_STATE_TOPIC, Record, Topic};
 
 /// The reason for an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +73,11 @@ impl Decide for ElectLeaders {
                 results.filter(|(_, _, result)| is_told(result)).collect()
             }
         };
+
+        // Retention would not wait for the jobs of a queue that the new leader does not know.
+        if self.reason == ElectionReason::Unclean && records.iter().any(|it| may_lose_queues(context.image, it)) {
+            records.push(cluster_setting(DELETION_PAUSED, true));
+        }
         Decision { records, response }
     }
 }
@@ -103,6 +109,13 @@ impl ElectionReason {
             ElectionReason::Overdue | ElectionReason::Unclean => Error::EligibleLeadersNotAvailable,
         })
     }
+}
+
+/// True if `record` is an unclean election in the topic with the state of queues.
+fn may_lose_queues(image: &Image, record: &Record) -> bool {
+    let Record::PartitionChange(change) = record else { return false };
+    change.recovery_state == Some(LeaderRecoveryState::Recovering)
+        && image.topics.by_id(change.topic_id).is_some_and(|topic| topic.name.as_str() == QUEUE_STATE_TOPIC)
 }
 
 /// The partition with its topic. Errors: `UnknownTopicId`, `UnknownPartition`.

@@ -236,11 +236,14 @@ impl<'a> Change<'a> {
         let is_registered = |id: &BrokerId| after.brokers.get(*id).is_some();
         let expected: Vec<BrokerId> = self.new.replicas.iter().copied().filter(is_registered).collect();
         let are_all_back = are_back(&expected);
-        let is_best_back = are_all_back && (complete.is_empty() || complete.iter().any(is_registered));
+        let last_known = self.last_known();
+        let best = if complete.is_empty() { &last_known } else { complete };
+        let is_best_back = are_all_back && (best.is_empty() || best.iter().any(is_registered));
+
         // Level 1 has no candidates, so that there is nothing to wait for.
         let is_over = self.election_wait == ElectionWait::Over || after.metadata_level() < 2;
-        let last_leader = self.last_known();
-        let is_last_leader_back = is_over && !last_leader.is_empty() && are_back(&last_leader);
+        let waits_for_all = self.new.durable_acks && after.metadata_level() >= 2;
+        let is_last_leader_back = is_over && !waits_for_all && !last_known.is_empty() && are_back(&last_known);
         let may_lose =
             unclean_election(after, self.defaults, self.topic) && (are_all_back || (is_over && are_back(able)));
         let is_forced = self.election_wait == ElectionWait::Unclean;
@@ -311,15 +314,20 @@ impl<'a> Change<'a> {
         self.new.replicas.iter().filter(stays).copied().collect()
     }
 
-    /// The last leader, or else the last member of ISR and ELR, if these are empty now and it has lost no records.
+    /// The next [`Partition::last_known_elr`]: the last leader, or else the last member of ISR and ELR, if these are empty
+    /// now and it has lost no records.
     fn last_known(&self) -> Vec<BrokerId> {
         let old = self.old;
         if !self.new.isr.is_empty() || !self.complete_replicas_outside(&[]).is_empty() {
             return Vec::new();
         }
-        let members = || old.isr.iter().chain(&old.elr).next().copied();
-        let last = old.last_known_elr.first().copied().or(old.leader).or_else(members);
-        last.filter(|id| self.lacking != Some(*id)).into_iter().collect()
+
+        let mut last = old.last_known_elr.clone();
+        if last.is_empty() {
+            last.extend(old.leader.or(old.isr.iter().chain(&old.elr).next().copied()));
+        }
+        last.retain(|id| self.lacking != Some(*id));
+        last
     }
 }
 

@@ -125,16 +125,19 @@ fn after_rollback(context: &Context<'_>, now: Timestamp, change: impl Fn(Partiti
     records
 }
 
-fn cluster_setting(name: &str, value: impl ToString) -> Record {
+pub(super) fn cluster_setting(name: &str, value: impl ToString) -> Record {
     let resource = ConfigResource::ClusterDefault;
     Record::Config(ConfigRecord { resource, name: name.to_owned(), value: Some(value.to_string()) })
 }
 
+/// The ISR may be outdated, so it proves no replica complete. It still shows that the others have been behind.
 fn without_leader(partition: Partition) -> Partition {
+    let members = partition.isr.iter().chain(&partition.elr).chain(&partition.last_known_elr).copied();
     Partition {
         isr: Vec::new(),
         elr: Vec::new(),
-        last_known_elr: Vec::new(),
+        // With cached acks, these would end the wait for the others.
+        last_known_elr: members.filter(|_| partition.durable_acks).collect(),
         candidates: Vec::new(),
         leader: None,
         ..partition
@@ -148,7 +151,7 @@ mod tests {
     use super::*;
     use crate::decide::skipped_ids::MARGIN;
     use crate::testing::{Cluster, roles};
-    use crate::{RegisterBroker, ReplicaCondition, UnregisterBroker};
+    use crate::{ElectLeaders, ElectionReason, RegisterBroker, ReplicaCondition, UnregisterBroker};
 
     const NOW: Timestamp = Timestamp(1_800_000_000_000);
 
@@ -209,6 +212,30 @@ mod tests {
         let has_moved = |id| cluster.partition("t").directory_of(BrokerId(id)) == Some(empty);
         assert!(has_moved(1));
         assert!(!has_moved(2), "its disk may only be unmounted, and have the longest log");
+    }
+
+    #[test]
+    fn a_survivor_that_was_out_of_sync_leads_only_at_an_operators_request() {
+        let mut cluster = Cluster::of(3);
+        cluster.create_on("t", &[1, 2, 0], &[]);
+        cluster.alter(&cluster.isr_change("t", &[1, 2])).expect("a valid change");
+        cluster.submit(&RecoverQuorum::at(NOW)).expect("level 2");
+        cluster.unfence_with(0, vec![cluster.report("t", 0, 5, ReplicaCondition::Sound)]);
+
+        let lost = [1, 2].map(|id| cluster.submit(&UnregisterBroker { broker_id: BrokerId(id) }));
+        assert_eq!((lost, cluster.partition("t").leader), ([Ok(0), Ok(1)], None));
+
+        for id in [1, 2] {
+            let directories = vec![ottla_base::DirectoryId(ottla_base::Uuid([90 + id as u8; 16]))];
+            cluster.submit(&RegisterBroker { directories, ..cluster.registration(id, 2, true) }).expect("a free id");
+            cluster.unfence_with(id, vec![cluster.report("t", -1, 0, ReplicaCondition::Lacking)]);
+        }
+        let mut elect = |reason| {
+            cluster.submit(&ElectLeaders { reason, partitions: None });
+            cluster.partition("t").leader
+        };
+        assert_eq!(elect(ElectionReason::Overdue), None);
+        assert_eq!(elect(ElectionReason::Unclean), Some(BrokerId(0)));
     }
 
     #[test]

@@ -44,7 +44,7 @@ pub struct Partition {
     /// Eligible leader replicas (KIP-966): they left an ISR that fell below `min.insync.replicas`, and hold everything that was
     /// acknowledged.
     pub elr: Vec<BrokerId>,
-    /// The last leader, if `isr` and `elr` are empty.
+    /// The last leader, if `isr` and `elr` are empty. After a quorum recovery, their former members.
     pub last_known_elr: Vec<BrokerId>,
     /// The leader.
     pub leader: Option<BrokerId>,

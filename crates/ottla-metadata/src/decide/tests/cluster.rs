@@ -442,6 +442,23 @@ fn unclean_election_takes_the_highest_log() {
 }
 
 #[test]
+fn unclean_election_pauses_deletion_only_if_it_may_lose_queues() {
+    for (topic, is_paused) in [("t", false), (crate::QUEUE_STATE_TOPIC, true)] {
+        let mut cluster = Cluster::of(2);
+        cluster.create_on(topic, &[1, 0], &[("min.insync.replicas", "1")]);
+        cluster.alter(&cluster.isr_change(topic, &[1])).expect("a valid change");
+        cluster.fence(1);
+        let replicas = vec![cluster.report(topic, 0, 4, ReplicaCondition::Sound)];
+        let report = ReportReplicas { broker_id: BrokerId(0), broker_epoch: cluster.broker_epoch(0), replicas };
+        cluster.submit(&report).expect("it is registered");
+
+        elect(&mut cluster, ElectionReason::Unclean, topic).expect("an operator wants it");
+
+        assert_eq!(cluster.image.is_deletion_paused(), is_paused, "{topic}");
+    }
+}
+
+#[test]
 fn preferred_leaders_come_back_in_one_request() {
     let mut cluster = Cluster::of(2);
     cluster.create_on("a", &[0, 1], &[]);

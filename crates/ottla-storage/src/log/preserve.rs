@@ -11,6 +11,7 @@ use super::{Condition, Log, Preserved, TruncationReason};
 use crate::directory::removal::remove_log_folder;
 use crate::disk::file_copy::append_to_file;
 use crate::disk::{self, Open, atomic_write, file_len};
+use crate::due::DueIndex;
 use crate::error::{Error, Result};
 use crate::formats::file_names::{self, CUT, LOG};
 use crate::formats::partition_metadata::{self, PartitionMetadata};
@@ -38,7 +39,11 @@ impl Log {
         reason: SetAsideReason,
         truncate: impl FnOnce(&mut Log, TruncationReason) -> Result<()>,
     ) -> Result<Option<SetAside>> {
-        self.refetch_count += u64::from(reason == SetAsideReason::Refetched);
+        if reason == SetAsideReason::Refetched {
+            // The count tells the index in memory. A restart forgets it, and would load these files.
+            self.refetch_count += 1;
+            DueIndex::remove_files(self.disk(), &self.directory)?;
+        }
 
         let preserved = TruncationReason::Preserved(Preserved(reason));
         let from = from.max(self.log_start_offset());

@@ -316,6 +316,7 @@ fn the_id_of_a_job_that_re_replication_does_not_bring_back_is_forgotten() {
         // The leader has the same offsets in the same epoch, without the first job.
         let truncate = |log: &mut Log, reason| log.truncate_to(Offset::ZERO, reason, NOW).map(drop);
         log.preserving(Offset::ZERO, Offset(21), SetAsideReason::Refetched, truncate).unwrap();
+        assert!(!fixture.names().iter().any(|name| name.ends_with(".due")), "a restart would load them");
         append(&mut log, None);
         append_delayed(&mut log, 20);
 

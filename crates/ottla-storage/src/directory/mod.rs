@@ -24,6 +24,7 @@ pub(crate) mod removal;
 mod revisions;
 mod scrub_checkpoint;
 pub(crate) mod space_guard;
+pub(crate) mod spare_topic_id;
 mod start_counter;
 pub mod stray_listing;
 

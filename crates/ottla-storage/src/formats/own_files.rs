@@ -6,6 +6,7 @@ use super::loss_marker::Loss;
 use super::{log_start_marker, partition_metadata, unconfirmed_start};
 use crate::directory::links::OWNER_FILE;
 use crate::directory::lock::LOCK_FILE;
+use crate::directory::spare_topic_id;
 use crate::disk::TEMPORARY_SUFFIX;
 use crate::journal::marker::Marker;
 
@@ -42,6 +43,7 @@ pub(crate) fn is_of_partition(name: &str) -> bool {
         || log_start_marker::offset_of(name).is_some()
         || unconfirmed_start::offset_of(name).is_some()
         || name.strip_prefix("partition-").is_some_and(|number| number.parse::<u32>().is_ok())
+        || spare_topic_id::parse(name).is_some()
         // NFS gives such a name to a removed file that is still open.
         || name.strip_prefix(".nfs").is_some_and(is_hex)
         || IN_TRANSIT.iter().filter_map(|suffix| name.strip_suffix(suffix)).any(is_of_partition)
@@ -82,7 +84,10 @@ mod tests {
         check("N.log N.timeindex.deleted N.log.staged N.index.cleaned N.log.swap N.snapshot.tmp N.cut", true);
         check("N-N.swap N-N.00000000000000ff.due N-00000000000000ff.journal loss-N-N.gap log-start-N", true);
         check("partition-3 partition.metadata.tmp unconfirmed-start-N reason .lock", true);
-        check("N.log.bak N.log.gz N 42.log server.log notes.tmp old.deleted bills.due partition-map .tmp", false);
+        check(
+            "N.log.bak N.log.gz N 42.log server.log notes.tmp old.deleted bills.due partition-map topic-notes .tmp",
+            false,
+        );
     }
 
     #[test]

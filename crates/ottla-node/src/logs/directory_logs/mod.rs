@@ -227,10 +227,20 @@ impl DirectoryLogs {
 
     /// Opens a log that the start found, and keeps it until it is claimed.
     pub(crate) fn recover(&self, topic_partition: &TopicPartition) -> ottla_storage::Result<()> {
-        let opened = self.open_found(topic_partition);
+        let opened = self.open_found(topic_partition).and_then(|found| self.restore_topic_id(topic_partition, found));
         self.checkpoints.set_unopened(topic_partition, opened.is_err());
         self.unclaimed.lock().insert(topic_partition.clone(), opened?);
         Ok(())
+    }
+
+    /// Writes a lost `partition.metadata` again, if the directory still tells its topic.
+    fn restore_topic_id(&self, name: &TopicPartition, mut found: RecoveredLog) -> ottla_storage::Result<RecoveredLog> {
+        if found.log.topic_id().is_none()
+            && let Some(topic_id) = self.directory.read_spare_topic_id(name)?
+        {
+            found.log.assign_topic_id(topic_id)?;
+        }
+        Ok(found)
     }
 
     /// Opens a log, and keeps checkpoints that may be another log's from erasing it.
@@ -322,6 +332,7 @@ impl DirectoryLogs {
         if claimed.recovered.created || claimed.log.condition() == Condition::Sound {
             self.directory.write_partition_number(topic_partition);
         }
+        self.directory.write_spare_topic_id(topic_partition, topic_id);
         self.claimed.lock().insert(topic_partition.clone(), topic_id);
         Ok(claimed)
     }
@@ -361,6 +372,7 @@ impl DirectoryLogs {
         self.claimed.lock().insert(partition.topic_partition().clone(), partition.topic_id());
         self.checkpoints.end_arrival(partition.topic_partition());
         self.directory.write_partition_number(partition.topic_partition());
+        self.directory.write_spare_topic_id(partition.topic_partition(), partition.topic_id());
         self.directory.confirm_copy(partition.topic_partition())
     }
 

@@ -188,11 +188,27 @@ fn a_log_that_cannot_be_opened_keeps_its_checkpoints_and_makes_the_stop_unclean(
 }
 
 #[test]
-fn a_log_without_a_topic_id_is_claimed_by_the_topic_of_its_name() {
+fn a_log_without_its_metadata_file_does_not_pass_for_that_of_a_namesake() {
     let disk = SimDisk::new(SimOptions::default());
     drop(old_topic(&disk));
     let disk = disk.kill();
     disk.remove_file(&PathBuf::from("/data/t-0/partition.metadata")).unwrap();
+
+    let logs = logs(&disk);
+    logs.recover(&partition()).unwrap();
+
+    assert_eq!(claim(&logs, NEW).log.log_end_offset(), Offset(0));
+    assert_eq!(logs.directory.folders().unwrap().stray.len(), 1);
+}
+
+#[test]
+fn a_log_without_a_topic_id_is_claimed_by_the_topic_of_its_name() {
+    let disk = SimDisk::new(SimOptions::default());
+    drop(old_topic(&disk));
+    let disk = disk.kill();
+    for name in ["partition.metadata".to_owned(), format!("topic-{}", OLD.0)] {
+        disk.remove_file(&Path::new("/data/t-0").join(name)).unwrap();
+    }
     for _ in 0..2 {
         let logs = logs(&disk);
         logs.recover(&partition()).unwrap();

@@ -60,7 +60,8 @@ impl Identities {
 
         ensure!(
             !identities.known.is_empty() || !identities.anonymous.is_empty(),
-            "no directory of log.dirs has a {META_PROPERTIES_FILE}: run this with the node's configuration"
+            "no directory of log.dirs has a {META_PROPERTIES_FILE}: run this with the node's configuration; if Ottla has \
+             written a directory and its .start_counter is lost too, first run `echo 1 > .start_counter` in it"
         );
         ensure!(
             empty.is_empty() || confirmed.allows_empty_log_dirs,

@@ -22,6 +22,7 @@ use super::request::{Mode, Operations, ResourceRequest, Target};
 use super::{ConfigManager, authorize, dead_letters, deletion, invalid, queue_settings, tls};
 use crate::audit::settle;
 use crate::error::Failure;
+use crate::topics::internal::QUEUE_STATE;
 use crate::validation;
 
 /// The requests have no timeout of their own. Clients time out after 30 s.
@@ -161,6 +162,7 @@ impl Plan {
         check_way_back(&image, &alteration)?;
         dead_letters::check(&image, &alteration)?;
         queue_settings::check(&image, &alteration)?;
+        check_queue_state_stays_compacted(&resource, &based_on, &alteration)?;
         if owner == Owner::Cluster {
             deletion::record_resumption(&image, &mut alteration, manager.clock.wall());
         }
@@ -209,6 +211,23 @@ impl Plan {
         self.attempt.into_iter().for_each(|attempt| settle(attempt, &outcome));
         outcome
     }
+}
+
+/// The legacy AlterConfigs removes each config that it does not name. Queues would then expire, and their jobs with them.
+fn check_queue_state_stays_compacted(
+    resource: &ConfigResource,
+    based_on: &BTreeMap<String, String>,
+    alteration: &Alteration,
+) -> Result<(), Failure> {
+    let is_queue_state = matches!(resource, ConfigResource::Topic(name) if name.as_str() == QUEUE_STATE);
+    let Some(policy) = alteration.changes.get("cleanup.policy").filter(|_| is_queue_state) else { return Ok(()) };
+    if policy.as_deref() == Some("compact") || policy.as_ref() == based_on.get("cleanup.policy") {
+        return Ok(());
+    }
+    Err(Failure::new(
+        ErrorCode::InvalidConfig,
+        "This topic holds the state of queues, and keeps cleanup.policy=compact.",
+    ))
 }
 
 /// Rejects a limit on connections that nobody could connect to undo. A restart would not help, because dynamic settings

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use ottla_base::Lane;
-use ottla_metadata::Image;
+use ottla_metadata::{AlterConfigs, ConfigChange, ConfigResource, DELETION_PAUSED, Image, ResourceChange};
 use ottla_net::{TaskScope, timer};
 use ottla_queue::{Malformed, PartitionQueues};
 use tokio::runtime::Handle;
@@ -20,6 +20,9 @@ use crate::state_store::{StateLease, StoredState, leadership_ends};
 
 /// The pause after a load of state that this version cannot read.
 const MALFORMED_PAUSE: Duration = Duration::from_secs(60);
+
+/// The longest time for which a load waits for the controller to pause deletion.
+const PAUSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Starts the task of `leader`.
 pub(super) fn start(host: &Arc<Queues>, leader: &Arc<LeaderQueues>) {
@@ -73,6 +76,9 @@ async fn load(host: &Arc<Queues>, leader: &Arc<LeaderQueues>) -> StateLease {
         let (lease, state) = StateLease::load(&host.store, leader.id(), &leader.partition, leader.leader_epoch).await;
         match host.offload(Lane::Groups, leader, move |host, leader| decode(host, leader, &state)).await {
             Ok(queues) => {
+                if lease.has_losses() && leader.partition.config().queue.retains_until_finished {
+                    pause_deletion(host).await;
+                }
                 leader.may_lack_queues.store(lease.has_losses(), Ordering::Relaxed);
                 leader.on_loaded(queues);
                 return lease;
@@ -84,6 +90,17 @@ async fn load(host: &Arc<Queues>, leader: &Arc<LeaderQueues>) -> StateLease {
             }
         }
     }
+}
+
+/// Only the replicas that have had a loss report it. Under a new one, retention would not wait for the lost queues.
+async fn pause_deletion(host: &Queues) {
+    if host.cluster.image().is_deletion_paused() {
+        return;
+    }
+    let changes = vec![ConfigChange { name: DELETION_PAUSED.to_owned(), value: Some(true.to_string()) }];
+    let resources = vec![ResourceChange { resource: ConfigResource::ClusterDefault, changes, based_on: None }];
+    // After an error, the next load tries again.
+    let _ = host.controller.decide(AlterConfigs { resources, validate_only: false }, PAUSE_TIMEOUT).await;
 }
 
 fn decode(host: &Queues, leader: &LeaderQueues, state: &StoredState) -> Result<PartitionQueues, Malformed> {

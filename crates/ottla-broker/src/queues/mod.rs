@@ -61,7 +61,7 @@ use crate::cluster::links::Links;
 use crate::error::Failure;
 use crate::internal_append::InternalAppender;
 use crate::state_store::{StateStore, check_enabled};
-use crate::{Authorization, BrokerConfig, BrokerParts, ClusterView, Partitions};
+use crate::{Authorization, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, Partitions};
 
 /// The longest id of a group with queues, in bytes. Each key in `__queue_state` repeats it.
 const GROUP_ID_BYTES_MAX: usize = 512;
@@ -82,6 +82,7 @@ const SEARCH_PAUSE: Duration = Duration::from_millis(500);
 pub struct Queues {
     config: BrokerConfig,
     cluster: ClusterView,
+    controller: ControllerChannel,
     scope: TaskScope,
     partitions: Partitions,
     authorization: Arc<Authorization>,
@@ -113,6 +114,7 @@ impl Queues {
         Queues {
             config: parts.config.clone(),
             cluster: parts.cluster.clone(),
+            controller: parts.controller.clone(),
             scope: parts.scope.clone(),
             partitions: parts.partitions.clone(),
             authorization: parts.authorization.clone(),

@@ -7,12 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use super::missing_replicas::wanted_replicas;
 use super::placement::{Placer, check_assignment};
+use super::recovery::cluster_setting;
 use super::settings::{num_partitions, replication_factor, write_caching};
 use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX, cordons, registry};
 use crate::image::metric_name;
 use crate::{
-    ConfigRecord, ConfigResource, Defaults, Error, Image, InvalidAssignment, Record, RemoveTopicRecord, Topic,
-    TopicRecord,
+    ConfigRecord, ConfigResource, DELETION_PAUSED, Defaults, Error, Image, InvalidAssignment, QUEUE_STATE_TOPIC,
+    Record, RemoveTopicRecord, Topic, TopicRecord,
 };
 
 /// Creates topics. Each succeeds or fails by itself.
@@ -270,7 +271,12 @@ impl Decide for DeleteTopics {
             records.push(Record::RemoveTopic(RemoveTopicRecord { topic_id: topic.topic_id }));
             Ok(DeletedTopic { name: topic.name.clone(), topic_id: topic.topic_id })
         };
-        let response = self.topics.iter().map(&mut delete).collect();
+        let response: Self::Response = self.topics.iter().map(&mut delete).collect();
+
+        // Retention would not wait for the jobs of the queues that are lost with it.
+        if response.iter().flatten().any(|topic| topic.name.as_str() == QUEUE_STATE_TOPIC) {
+            records.push(cluster_setting(DELETION_PAUSED, true));
+        }
         Decision { records, response }
     }
 }

@@ -22,6 +22,9 @@ fn the_console_rejects_their_deletion_and_the_node_survives_it() -> Result<()> {
     ottla(&broker.bootstrap(), "queue create jobs --partitions 1", "")?;
     use_every_service(&broker, "before")?;
 
+    let error = ottla(&broker.bootstrap(), "topic alter __queue_state --delete cleanup.policy --yes", "").unwrap_err();
+    assert!(format!("{error:#}").contains("keeps cleanup.policy=compact"), "{error:#}");
+
     let http = HttpClient::new(broker.admin_address()).header("content-type", "application/json");
     let changes =
         [("DELETE", ""), ("PATCH", r#"{"partitions":9}"#), ("PATCH", r#"{"configs":{"cleanup.policy":null}}"#)];
@@ -38,6 +41,7 @@ fn the_console_rejects_their_deletion_and_the_node_survives_it() -> Result<()> {
         use_every_service(&broker, &format!("after{topic}"))?;
     }
     broker.wait_for_log("internal-topic-deleted");
+    broker.wait_for_log("deletion-paused");
     Ok(())
 }
 

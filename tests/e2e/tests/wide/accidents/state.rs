@@ -51,6 +51,25 @@ fn no_schema_id_is_issued_twice_however_often_the_registry_is_lost() -> Result<(
 }
 
 #[test]
+fn lost_state_of_queues_pauses_deletion_until_an_operator_resumes_it() -> Result<()> {
+    let mut broker = Launcher::default().setting("share.coordinator.state.topic.num.partitions", 1).start()?;
+    run(&broker, "queue create t --partitions 1", "")?;
+    run(&broker, "produce t", "first\nsecond\n")?;
+    run(&broker, "queue work t --max-jobs 1 -- cat", "")?;
+    broker.stop()?;
+    fs::remove_dir_all(broker.data_dir().join("__queue_state-0"))?;
+
+    broker.start()?;
+    assert!(run(&broker, "queue work t --max-jobs 1 -- cat", "")?.contains("first"));
+    broker.wait_for_log("deletion-paused");
+
+    run(&broker, "partition acknowledge-loss __queue_state", "")?;
+    run(&broker, "cluster resume-deletion --yes", "")?;
+    wait::until("the cluster is healthy", || run(&broker, "cluster describe", "").ok());
+    Ok(())
+}
+
+#[test]
 fn a_queue_stops_at_a_corrupt_job_until_its_partition_is_salvaged() -> Result<()> {
     let mut broker = Broker::start_default()?;
     run(&broker, "queue create t --partitions 1", "")?;

@@ -10,8 +10,8 @@ use super::election::change_partitions_of;
 use super::placement::Placer;
 use super::{Context, Decide, Decision, cordons, deletion_defaults, require_level_2, require_support};
 use crate::{
-    Broker, BrokerRegistrationChangeRecord, Error, LevelRanges, Listener, Partition, Record, RegisterControllerRecord,
-    UnregisterBrokerRecord, UnregisterControllerRecord,
+    Broker, BrokerRegistrationChangeRecord, Error, Image, LevelRanges, Listener, Partition, Record,
+    RegisterControllerRecord, UnregisterBrokerRecord, UnregisterControllerRecord,
 };
 
 /// A process registers as broker `broker_id`. It starts fenced.
@@ -128,10 +128,9 @@ impl Decide for RegisterBroker {
         let changes = change_partitions_of(context, &after, broker_id, |_, _, partition, change| {
             let lost = partition.directory_of(broker_id).is_none_or(|dir| !self.directories.contains(&dir));
             // An operator has given up the old disk. Without a directory the replica could not report, and an election would wait for it.
-            let last_known = &partition.last_known_elr;
-            let is_last_known =
-                last_known.contains(&broker_id) && last_known.iter().all(|id| context.image.brokers.get(*id).is_none());
-            let counts = partition.isr.contains(&broker_id) || partition.elr.contains(&broker_id) || is_last_known;
+            let counts = partition.isr.contains(&broker_id)
+                || partition.elr.contains(&broker_id)
+                || holds_back_survivor(context.image, partition, broker_id);
             if was_unregistered && lost && !counts {
                 change.set_directory(broker_id, placer.pick_directory(broker_id));
             }
@@ -181,6 +180,15 @@ impl RegisterBroker {
 /// Refuses a start whose number is known already: the directory is an older copy, or another process has started on it since.
 fn check_start(start_counter: u64, newest: u64) -> Result<(), Error> {
     if start_counter > newest { Ok(()) } else { Err(Error::SupersededStart { start_counter, newest }) }
+}
+
+/// True if the replicas that are left were out of sync before a recovery, and `broker_id` was not. An election must go on
+/// waiting for it, so that only an operator accepts the loss.
+fn holds_back_survivor(image: &Image, partition: &Partition, broker_id: BrokerId) -> bool {
+    let is_registered = |id: &BrokerId| image.brokers.get(*id).is_some();
+    partition.last_known_elr.contains(&broker_id)
+        && !partition.last_known_elr.iter().any(is_registered)
+        && partition.replicas.iter().any(is_registered)
 }
 
 impl Decide for UnregisterBroker {

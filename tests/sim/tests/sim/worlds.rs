@@ -48,7 +48,7 @@ worlds! {
     storage_moves: StorageMoves on 4, found_bugs [6, 103], first 4;
     storage_transactions: StorageTransactions on 3, found_bugs [138], first 4;
     node_accidents: Accidents on 1, found_bugs [34], first 40;
-    cluster_accidents: Accidents on 3, found_bugs [2, 35, 69, 142], first 30;
+    cluster_accidents: Accidents on 3, found_bugs [2, 35, 64, 69, 142], first 30;
 }
 
 #[test]

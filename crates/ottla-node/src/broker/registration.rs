@@ -154,18 +154,27 @@ async fn request_unfencing(
     (broker_id, broker_epoch): (BrokerId, BrokerEpoch),
 ) -> anyhow::Result<()> {
     published.reaches(Offset(broker_epoch.0)).await;
-    let image: Arc<Image> = published.get();
-    let replicas = publisher.moved_replicas(&image);
-    if !replicas.is_empty() {
-        quorum.submit(AssignDirectories { broker_id, broker_epoch, replicas }).await?.response?;
+    loop {
+        let image: Arc<Image> = published.get();
+        let replicas = publisher.moved_replicas(&image);
+        if !replicas.is_empty() {
+            quorum.submit(AssignDirectories { broker_id, broker_epoch, replicas }).await?.response?;
+        }
+
+        let replicas = publisher.reports(&image);
+        let (metadata_offset, generation) = (image.metadata_offset, image.generation_id());
+        let request = UnfenceBroker { broker_id, broker_epoch, metadata_offset, generation, replicas };
+        let answer = quorum.submit(request).await?;
+
+        // A single node's metadata gets its generation when another broker joins, which may have happened meanwhile.
+        let is_upgraded = generation.is_none() && matches!(answer.response, Err(Error::NotCaughtUp { .. }));
+        if !is_upgraded {
+            answer.response?;
+            published.reaches(answer.metadata_offset).await;
+            return Ok(());
+        }
+        published.reaches(answer.metadata_offset).await;
     }
-    let replicas = publisher.reports(&image);
-    let (metadata_offset, generation) = (image.metadata_offset, image.generation_id());
-    let request = UnfenceBroker { broker_id, broker_epoch, metadata_offset, generation, replicas };
-    let answer = quorum.submit(request).await?;
-    answer.response?;
-    published.reaches(answer.metadata_offset).await;
-    Ok(())
 }
 
 /// Waits until the records from before an unclean shutdown are durable and below the high watermark, so that a consumer that connects at

@@ -9,15 +9,23 @@ use std::path::{Path, PathBuf};
 
 use super::lock::LOCK_FILE;
 use super::{OpenError, SMALL_FILE_LEN_MAX, list_folders};
-use crate::disk::{self, Disk, Lock, LockError, atomic_write, read_file};
+use crate::disk::{self, Disk, FileId, Lock, LockError, Stat, atomic_write, read_file};
 
 pub(crate) const OWNER_FILE: &str = "linked-from";
 
-/// Locks the targets of the links in `directory`. Errors: another log directory uses one of them.
+/// Locks the targets of the links in `directory`. Errors: another link or log directory uses one of them.
 pub(super) fn lock_targets(disk: &dyn Disk, directory: &Path) -> Result<Vec<Box<dyn Lock>>, OpenError> {
     let mut locks = Vec::new();
+    let mut targets: Vec<(FileId, PathBuf)> = Vec::new();
     for name in link_names(disk, directory)? {
         let link = directory.join(&name);
+        if let Ok(Stat { id, .. }) = disk.stat(&link) {
+            // Recovery would change the files by the other partition's checkpoints.
+            if let Some((_, first)) = targets.iter().find(|(target, _)| *target == id) {
+                return Err(OpenError::LinkedTwice { first: first.clone(), second: link });
+            }
+            targets.push((id, link.clone()));
+        }
         if let Some(original) = other_owner(disk, directory, &name) {
             return Err(OpenError::SharedPartition { link, original });
         }
@@ -27,7 +35,7 @@ pub(super) fn lock_targets(disk: &dyn Disk, directory: &Path) -> Result<Vec<Box<
             Err(cause @ LockError::Held { process_id }) if process_id != Some(std::process::id()) => {
                 return Err(OpenError::Locked { path: link, cause });
             }
-            // A dangling link, or a second one of this node, takes only its own partition offline.
+            // A dangling link, or one from another of this node's log directories, takes only its own partition offline.
             Err(_) => {}
         }
     }
@@ -102,5 +110,8 @@ mod tests {
         claim_targets(&OsDisk, &copy).unwrap();
         symlink(&target, original.join("t-0")).unwrap();
         assert_eq!([&original, &copy].map(is_rejected), [true, false]);
+
+        symlink(&target, copy.join("other-0")).unwrap();
+        assert!(matches!(lock_targets(&OsDisk, &copy), Err(OpenError::LinkedTwice { .. })));
     }
 }

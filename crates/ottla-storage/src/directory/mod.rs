@@ -96,6 +96,14 @@ pub enum OpenError {
         /// The link in the other one.
         original: PathBuf,
     },
+    /// Two partitions are symbolic links with one target.
+    #[error("{} and {} lead to the same files: correct or remove the wrong link", first.display(), second.display())]
+    LinkedTwice {
+        /// One link.
+        first: PathBuf,
+        /// The other one.
+        second: PathBuf,
+    },
     /// The directory belongs to another node.
     #[error("log directory {} belongs to node {found}, this is node {expected}", path.display())]
     OtherNode {

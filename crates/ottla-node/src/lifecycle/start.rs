@@ -19,7 +19,7 @@ use crate::background::{ClockMonitor, ClusterClock, DueIndexer, Housekeeping, Lo
 use crate::broker::BrokerRole;
 use crate::listeners::Listeners;
 use crate::logs::{LogDirectories, Storage};
-use crate::quorum::{MetadataCheckpoints, Quorum, check_has_metadata, with_rebuild_remedy};
+use crate::quorum::{MetadataCheckpoints, Quorum, check_has_metadata, note_restore, with_rebuild_remedy};
 use crate::reconcile::Reconciler;
 use crate::redis::RedisListeners;
 use crate::registry::{self, RegistryListeners};
@@ -32,6 +32,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     let NodeContext { settings, environment: Environment { disk, entropy, .. }, .. } = &context;
     let initial_users = initial_users::parse(settings.credentials.initial_users.expose(), &**entropy)?;
     let directories = LogDirectories::open(disk, settings, &**entropy)?;
+    note_restore(settings, directories.metadata())?;
     let audit_log = AuditLog::start(&context)?;
     let security = Security::start(&context, audit_log.as_ref())?;
     // The admin endpoint comes before the slow steps, and reports meanwhile that the node is starting.
@@ -54,7 +55,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         let cluster_id = quorum.cluster_id()?;
         storage.directories.adopt_cluster(&cluster_id)?;
         quorum.reach_stored_position().await?;
-        quorum.report_restore(&context).await?;
+        quorum.report_restore(&context, storage.directories.metadata()).await?;
         quorum.compare_logs(&context, &storage.logs).await?;
         let (broker, reconciler) = if settings.node.process_roles.broker {
             let (broker, reconciler) =

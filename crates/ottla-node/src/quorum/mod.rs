@@ -39,6 +39,7 @@ pub(crate) use checkpoint::MetadataCheckpoints;
 pub use rebuild::{RebuildOptions, Rebuilt, rebuild_metadata};
 pub(crate) use rebuild::{check_has_metadata, with_rebuild_remedy};
 pub use recover::recover_quorum;
+pub(crate) use rollback::note_restore;
 
 /// The lowest metadata level at which a cluster can have several nodes.
 pub(crate) const MULTI_NODE_LEVEL: i16 = 2;

@@ -6,12 +6,25 @@ use anyhow::bail;
 use ottla_metadata::{HistoryPosition, Relation, RestoreCluster};
 use ottla_net::timer;
 use ottla_peer::ROLLBACK_REMEDY;
+use ottla_settings::BrokerSettings;
+use ottla_storage::LogDirectory;
 
 use super::{MULTI_NODE_LEVEL, Quorum};
 use crate::lifecycle::NodeContext;
 
 /// The interval at which a node that waits checks whether its own controller has been elected.
 const ELECTION_CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The file that says that the quorum has yet to learn of a restore.
+const RESTORED_FILE: &str = ".restored";
+
+/// Keeps `--restored` for the next start, in case this one does not reach the quorum. Blocks.
+pub(crate) fn note_restore(settings: &BrokerSettings, directory: &LogDirectory) -> anyhow::Result<()> {
+    if settings.node.restored_from_backup {
+        directory.replace_file(RESTORED_FILE, b"\n")?;
+    }
+    Ok(())
+}
 
 impl Quorum {
     /// Waits until the metadata has reached this node's stored position. Errors: it never will.
@@ -57,12 +70,15 @@ impl Quorum {
     }
 
     /// Pauses deletion and skips ids if the operator says that all disks were restored, which no node can detect.
-    pub(crate) async fn report_restore(&self, context: &NodeContext) -> anyhow::Result<()> {
-        if !context.settings.node.restored_from_backup {
+    pub(crate) async fn report_restore(&self, context: &NodeContext, directory: &LogDirectory) -> anyhow::Result<()> {
+        let mark = directory.path().join(RESTORED_FILE);
+        if directory.disk().entry(&mark)?.is_none() {
             return Ok(());
         }
 
         self.submit(RestoreCluster { now: context.environment.clock.wall() }).await?;
+        directory.disk().remove_file(&mark)?;
+        directory.sync_names()?;
         tracing::warn!(
             code = "restored-from-backup",
             "paused deletion after a restore: run `ottla cluster resume-deletion`, and leave out --restored at the next start"

@@ -65,6 +65,8 @@ impl World {
             let address = IpAddr::from(Ipv4Addr::new(10, subnet, 0, number));
             let mut node = options.node.clone();
             node.settings.push(format!("node.id={number}"));
+            // So that the producer ids of a mirror's two clusters collide.
+            node.settings.push("first.producer.id=0".to_owned());
             if options.has_own_controller() {
                 let last = options.nodes;
                 let (role, listener) = match number == last {

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::{BrokerId, DirectoryId, Generation, Incarnation, Uuid};
+use ottla_base::{BrokerId, DirectoryId, Generation, Incarnation, ProducerId, Uuid};
 use serde::{Deserialize, Serialize};
 
+use super::skipped_ids::draw_first_producer_id;
 use super::{Context, Decide, Decision, Defaults};
 use crate::feature::newest_levels;
 use crate::{
     ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource, Error, FOUNDING_FEATURE, FeatureLevelRecord,
-    GenerationRecord, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, Record, RegisterControllerRecord,
-    supported_features,
+    GenerationRecord, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, ProducerIdsRecord, Record,
+    RegisterControllerRecord, supported_features,
 };
 
 /// Gives a new cluster its id and its format. This is the first entry of the log.
@@ -22,6 +23,9 @@ pub struct Bootstrap {
     pub record_level: Option<i16>,
     /// The cluster's id; `None` draws one.
     pub cluster_id: Option<Uuid>,
+    /// The first producer id; `None` draws one.
+    #[serde(default)]
+    pub first_producer_id: Option<ProducerId>,
     /// The settings of all brokers that the founder's configuration sets, such as `default.replication.factor`. Level 2.
     pub settings: BTreeMap<String, String>,
     /// The controllers of the new cluster, each with the directory of its metadata log. They count as registered before they have started,
@@ -37,7 +41,15 @@ impl Default for Bootstrap {
     /// A cluster of one node, as the first version founded it.
     fn default() -> Bootstrap {
         let (settings, controllers, features) = Default::default();
-        Bootstrap { level: METADATA_LEVELS.min, record_level: None, cluster_id: None, settings, controllers, features }
+        Bootstrap {
+            level: METADATA_LEVELS.min,
+            record_level: None,
+            cluster_id: None,
+            first_producer_id: Some(ProducerId(0)),
+            settings,
+            controllers,
+            features,
+        }
     }
 }
 
@@ -66,6 +78,10 @@ impl Decide for Bootstrap {
         let mut records =
             vec![Record::ClusterId(ClusterIdRecord { cluster_id }), feature_level(METADATA_FEATURE, self.level)];
         records.extend(self.record_level.map(|level| feature_level(FOUNDING_FEATURE, level)));
+        let next_producer_id = self.first_producer_id.unwrap_or_else(|| draw_first_producer_id(context.entropy));
+        if next_producer_id > ProducerId(0) {
+            records.push(Record::ProducerIds(ProducerIdsRecord { next_producer_id }));
+        }
         if self.level >= 2 {
             records.extend(level_2(context, &self.settings));
             records.extend(self.controllers.iter().map(|(id, directory)| expected_controller(*id, *directory)));

@@ -38,6 +38,12 @@ impl Image {
     }
 }
 
+/// The first producer id of a new cluster. A producer may keep its id from another cluster at the same address, and
+/// its batches would pass for duplicates of a namesake's. The id is too low to count as a skip.
+pub(super) fn draw_first_producer_id(entropy: &dyn Entropy) -> ProducerId {
+    ProducerId(entropy.below(PRODUCER_ID_MARGIN as u64 / 2) as i64)
+}
+
 /// An epoch beyond all that may have followed `epoch` until `now`.
 pub fn skip_epoch(epoch: i32, now: Timestamp) -> i32 {
     let floor = seconds_at(now);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ottla_base::{BrokerId, Incarnation, Uuid};
+use ottla_base::{BrokerId, Incarnation, ProducerId, Uuid};
 use ottla_controller::{Options, Seams};
 use ottla_metadata::{Bootstrap, Defaults, HistoryPosition};
 use ottla_net::TaskScope;
@@ -20,12 +20,13 @@ pub(super) fn options(settings: &BrokerSettings, layers: &Layers, directory: &Lo
     let is_whole_cluster = settings.is_sole_voter() && settings.node.process_roles.broker;
     let founding = if is_whole_cluster { Bootstrap::of_one() } else { Bootstrap::of_several(&defaults) };
     let cluster_id = settings.cluster_id().and_then(|id| id.parse::<Uuid>().ok());
+    let first_producer_id = settings.node.first_producer_id.map(|id| ProducerId(id.into()));
     let replication = &settings.replication;
     let balance_interval = Duration::from_secs(replication.leader_imbalance_check_interval_seconds);
     let folder = settings.metadata_log_dir().join(QUORUM_FOLDER);
     Ok(Options {
         defaults,
-        founding: Bootstrap { cluster_id, ..founding },
+        founding: Bootstrap { cluster_id, first_producer_id, ..founding },
         snapshot_record_bytes: settings.quorum.metadata_log_max_record_bytes_between_snapshots,
         election_timeout: settings.quorum.controller_quorum_election_timeout,
         session_timeout: settings.quorum.broker_session_timeout.unwrap_or(Duration::MAX),

@@ -1,4 +1,4 @@
-//! The end of a mirrored log. No coordinator here knows the source's transactions, and both clusters count producer ids
+//! The end of a mirrored log. No coordinator here knows the source's transactions, and both clusters may count producer ids
 //! from 0, so the leader aborts the open transactions and appends a [producer reset](EndTxnMarker::PRODUCER_RESET).
 //! Each new leader can do that again until clients have written.
 

@@ -20,6 +20,10 @@ settings! {
         /// environment variable is `CLUSTER_ID`. A node is rejected if its cluster has a different id.
         cluster_id: Option<String> = Setting::string("cluster.id").non_empty().ours();
 
+        /// First producer id of a newly bootstrapped cluster. If unset, it is random, so that a producer that has its id from another
+        /// cluster loses no records. Kafka begins at 0.
+        first_producer_id: Option<u32> = Setting::int("first.producer.id").at_least(0).ours();
+
         /// Rack or availability zone of the broker. A partition's replicas are spread across racks.
         broker_rack: Option<String> = Setting::string("broker.rack");
 

@@ -51,7 +51,7 @@ fn clients_move_in_and_back_and_read_each_record_once() {
     let kafka = Kafka::start_small_cluster(&tools, 1, &String::from_iter(settings)).expect("Kafka starts").remove(0);
     let plan = ClusterPlan::combined(3).setting("mirror.source.kafka.bootstrap.servers", kafka.bootstrap());
     let plan = SETTINGS.iter().fold(plan, |plan, (name, value)| plan.setting(name, value));
-    let cluster = plan.start().expect("the cluster starts");
+    let cluster = plan.setting("first.producer.id", 0).start().expect("the cluster starts");
     let (kafka, ottla) = (&kafka.bootstrap(), &cluster.bootstrap());
     let operator = Operator::new(kafka, ottla);
     history::write(kafka, &PROGRAMS);

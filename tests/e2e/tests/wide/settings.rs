@@ -85,6 +85,7 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "deletion.paused",
         "deletion.resumed.at",
         "errors.deadletterqueue.topic.name.prefix",
+        "first.producer.id",
         "java.security.auth.login.config",
         "log.dir.min.free.bytes",
         "log.journal.bytes",

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 use ottla_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest, StrBytes};
+use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use tempfile::TempDir;
 use testkit::{Broker, Cluster, ClusterPlan, Launcher, OttlaCli, wait};
 
@@ -111,6 +112,48 @@ fn one_voter_with_older_metadata_catches_up_without_a_pause() -> Result<()> {
     wait_until_healthy(&cluster.node(3).bootstrap());
     assert_eq!(cluster.partitions(3, "t")?.len(), 1);
     Ok(())
+}
+
+#[test]
+fn a_producer_loses_nothing_in_a_new_cluster_at_the_same_address() -> Result<()> {
+    let mut node = Broker::start_default()?;
+    let connect = |node: &Broker| -> Result<BaseProducer> {
+        Ok(e2e::config(&node.bootstrap(), &[("enable.idempotence", "true")]).create()?)
+    };
+    let send = |producer: &BaseProducer, topic, value| -> Result<()> {
+        producer.send(BaseRecord::<(), str>::to(topic).partition(0).payload(value)).map_err(|(error, _)| error)?;
+        Ok(producer.flush(wait::TIMEOUT)?)
+    };
+    let running = connect(&node)?;
+    send(&running, "earlier", "gone")?;
+
+    node.stop()?;
+    std::fs::remove_dir_all(node.data_dir())?;
+    node.start()?;
+    send(&connect(&node)?, "t", "new")?;
+    send(&running, "t", "running")?;
+
+    assert_eq!(ottla(&node.bootstrap(), "consume t --from beginning --exit", "")?, "new\nrunning\n");
+    Ok(())
+}
+
+#[test]
+fn a_restore_stays_declared_if_its_start_fails() -> Result<()> {
+    let mut node = Broker::start_default()?;
+    node.stop()?;
+
+    let taken = std::net::TcpListener::bind("127.0.0.1:0")?;
+    let restored = Launcher::default().data_dir(node.data_dir()).setting("restored.from.backup", true);
+    let mut failing = restored.setting("listeners", format!("PLAINTEXT://{}", taken.local_addr()?)).spawn()?;
+    wait::until("the node has exited", || (!failing.is_running()).then_some(()));
+
+    node.start()?;
+    node.wait_for_log("paused deletion after a restore");
+    resume_deletion(&node.bootstrap());
+
+    node.stop()?;
+    node.start()?;
+    ottla(&node.bootstrap(), "cluster describe", "").map(drop)
 }
 
 #[test]

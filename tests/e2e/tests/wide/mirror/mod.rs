@@ -93,6 +93,7 @@ impl Sites {
         let copy = Launcher::default()
             .name("the copy")
             .settings(SETTINGS)
+            .setting("first.producer.id", 0)
             .settings(source_settings("kafka", &secured, authority, PASSWORD))
             .settings(source_settings("wrong", &secured, authority, WRONG_PASSWORD))
             .setting("console.access", "open")

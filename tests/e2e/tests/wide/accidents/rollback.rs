@@ -138,6 +138,7 @@ fn a_producer_loses_nothing_in_a_new_cluster_at_the_same_address() -> Result<()>
 }
 
 #[test]
+#[expect(clippy::disallowed_types, reason = "takes the port of the process under test")]
 fn a_restore_stays_declared_if_its_start_fails() -> Result<()> {
     let mut node = Broker::start_default()?;
     node.stop()?;

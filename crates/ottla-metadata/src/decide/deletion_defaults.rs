@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::brokers::current;
 use super::{Context, Decide, Decision};
-use crate::{Broker, DeletionDefaults, Error, Image, Record};
+use crate::{Broker, ConfigResource, DeletionDefaults, Error, Image, Record};
 
 /// A broker adds its defaults to a registration that is older than the metadata level which can hold them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,12 +71,16 @@ pub(super) fn hand_over(image: &Image, leaving: BrokerId) -> Vec<Record> {
         return Vec::new();
     };
 
+    // Its own dynamic configs have overridden its file, and go with it too.
+    let mut dynamic = BTreeMap::clone(&image.configs(&ConfigResource::Broker(leaving)));
+    dynamic.retain(|name, _| name.starts_with("log."));
+
     let mut records = Vec::new();
     for broker in image.brokers.iter().filter(|broker| broker.broker_id != leaving) {
         let Some(own) = &broker.deletion_defaults else { continue };
         let mut dropped = BTreeMap::new();
-        for values in [&left.dropped, &left.configured, &own.dropped] {
-            dropped.extend(BTreeMap::clone(values));
+        for values in [&*left.dropped, &*left.configured, &dynamic, &*own.dropped] {
+            dropped.extend(values.clone());
         }
         dropped.retain(|name, _| !own.configured.contains_key(name));
 
@@ -91,8 +95,8 @@ pub(super) fn hand_over(image: &Image, leaving: BrokerId) -> Vec<Record> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::UnregisterBroker;
     use crate::testing::Cluster;
+    use crate::{ConfigRecord, UnregisterBroker};
 
     #[test]
     fn a_value_outlasts_its_broker_where_no_other_is_stated() {
@@ -105,12 +109,16 @@ mod tests {
                 .unwrap();
         }
 
+        let (resource, name) = (ConfigResource::Broker(BrokerId(1)), "log.retention.ms".to_owned());
+        cluster.image.apply_record(&Record::Config(ConfigRecord { resource, name, value: Some("-1".to_owned()) }));
+
         cluster.fence(1);
         cluster.submit(&UnregisterBroker { broker_id: BrokerId(1) }).unwrap();
 
         for broker in cluster.image.brokers.iter() {
             let dropped = &broker.deletion_defaults.as_ref().unwrap().dropped;
             assert_eq!(dropped.get("n").map(String::as_str), (broker.broker_id != BrokerId(2)).then_some("-1"));
+            assert_eq!(dropped["log.retention.ms"], "-1");
         }
     }
 

@@ -2,11 +2,12 @@
 //!
 //! ```text
 //! 17
-//! 17 journal=5f0c1d2e3a4b6978: start and stop the newer Ottla first
+//! 17 v2 journal=5f0c1d2e3a4b6978: start and stop the newer Ottla first
 //! ```
 //!
 //! The second form stands from before the journal's first group until all its bytes are synced in the segments. A version that knows no
 //! journal would lose acknowledged records then. It rejects the file as not a number, and its error quotes the advice.
+//! So does one that knows no `v2`, because it would look for the journal under its former names.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,6 +19,7 @@ use super::{LogDirectory, OpenError, ReplaceError, SMALL_FILE_LEN_MAX, START_COU
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::journal::JournalId;
 
+const VERSION: &str = " v2";
 const JOURNAL: &str = " journal=";
 
 /// The content of the file.
@@ -87,7 +89,7 @@ impl LogDirectory {
 fn encode(counter: u64, journal: Option<JournalId>) -> String {
     match journal {
         None => format!("{counter}\n"),
-        Some(id) => format!("{counter}{} start and stop the newer Ottla first\n", journal_text(id)),
+        Some(id) => format!("{counter}{VERSION}{} start and stop the newer Ottla first\n", journal_text(id)),
     }
 }
 
@@ -99,7 +101,10 @@ pub(super) fn journal_text(id: JournalId) -> String {
 fn decode(text: &str) -> Option<(u64, Option<JournalId>)> {
     let (counter, journal) = match text.split_once(JOURNAL) {
         None => (text, None),
-        Some((counter, rest)) => (counter, Some(JournalId(u64::from_str_radix(rest.split_once(':')?.0, 16).ok()?))),
+        Some((counter, rest)) => (
+            counter.strip_suffix(VERSION).unwrap_or(counter),
+            Some(JournalId(u64::from_str_radix(rest.split_once(':')?.0, 16).ok()?)),
+        ),
     };
     Some((counter.trim().parse().ok().filter(|counter| *counter < u64::MAX)?, journal))
 }

@@ -5,8 +5,8 @@
 //! before any log is opened. So to the rest of the crate, journaled records are as durable as synced ones.
 //!
 //! ```text
-//!   journal-0   |=========================|   full: its segments are being synced, at the pace at which the other file fills
-//!   journal-1   |==========>              |   being written; then `journal-0` is recycled
+//!   journal_0   |=========================|   full: its segments are being synced, at the pace at which the other file fills
+//!   journal_1   |==========>              |   being written; then `journal_0` is recycled
 //! ```
 //!
 //! - `group.rs`: the format. `writer.rs`: the two files. `write_back.rs`: the syncs of segments. `replay.rs`: the start after a crash.
@@ -39,7 +39,7 @@ use parking_lot::Mutex;
 
 use self::marker::LogId;
 use self::writer::Writer;
-use crate::disk::{self, Cause, Disk, File, Open, remove_if_there, retry_read};
+use crate::disk::{self, Cause, Disk, EntryKind, File, Open, remove_if_there, retry_read};
 use crate::segment::Segment;
 use crate::{DirectoryFailure, LogDirectory, LogEnvironment, ReplaceError};
 
@@ -288,7 +288,10 @@ impl Journal {
 
 /// The id of the journal whose files are in `directory`, whether it counts or not; `None` if there is none.
 pub(crate) fn id_in_files(disk: &dyn Disk, directory: &Path) -> disk::Result<Option<JournalId>> {
-    for path in paths(directory) {
+    for path in paths(directory).into_iter().chain(former_paths(directory)) {
+        if !is_file(disk, &path)? {
+            continue;
+        }
         let mut id = [0; 8];
         match retry_read(|| disk.open(&path, Open::Read)?.read_at(&mut id, 0)) {
             Ok(8) => return Ok(Some(JournalId(u64::from_be_bytes(id)))),
@@ -299,6 +302,26 @@ pub(crate) fn id_in_files(disk: &dyn Disk, directory: &Path) -> disk::Result<Opt
     Ok(None)
 }
 
-fn paths(directory: &Path) -> [PathBuf; 2] {
+/// Gives the files of an older version their present names, durably.
+pub(crate) fn rename_former_files(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
+    for (former, path) in former_paths(directory).iter().zip(paths(directory)) {
+        if is_file(disk, former)? {
+            disk.rename(former, &path)?;
+            disk.sync_dir(directory)?;
+        }
+    }
+    Ok(())
+}
+
+fn is_file(disk: &dyn Disk, path: &Path) -> disk::Result<bool> {
+    Ok(matches!(disk.entry(path)?, Some(EntryKind::File { .. })))
+}
+
+/// These are also the directories of a topic that is called `journal`.
+fn former_paths(directory: &Path) -> [PathBuf; 2] {
     ["journal-0", "journal-1"].map(|name| directory.join(name))
+}
+
+fn paths(directory: &Path) -> [PathBuf; 2] {
+    ["journal_0", "journal_1"].map(|name| directory.join(name))
 }

@@ -51,7 +51,21 @@ fn records_that_never_reached_their_segments_are_restored() {
     assert_eq!(next_offsets(&broker), [3; 4]);
 
     broker.stop().expect("it stops as it should");
-    assert!(!broker.data_dir().join("journal-0").exists(), "a clean stop leaves no journal");
+    assert!(!broker.data_dir().join("journal_0").exists(), "a clean stop leaves no journal");
+}
+
+#[test]
+fn a_topic_may_be_called_journal() {
+    let mut broker = with_records(Launcher::default());
+    let cli = OttlaCli::new(broker.bootstrap());
+    cli.run(&["topic", "create", "journal", "--partitions", "2"], b"").expect("the name is free");
+    cli.run(&["produce", "journal", "--partition", "1"], b"entry\n").expect("its partitions are online");
+
+    broker.kill().expect("it ran until it was killed");
+    broker.start().expect("it starts again");
+
+    assert_eq!(next_offsets(&broker), [3; 4]);
+    assert_eq!(cli.run(&["consume", "journal", "--from", "beginning", "--exit"], b"").expect("it is read"), "entry\n");
 }
 
 #[test]

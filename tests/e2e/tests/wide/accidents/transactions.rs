@@ -112,8 +112,9 @@ fn no_transaction_that_is_open_at_an_unclean_election_is_committed() -> Result<(
     cluster.node(leader).kill()?;
     cluster.node(follower).start()?;
     wait::until("the follower leads", || {
+        // Until the dead leader is fenced, no election is needed. The consumer must not use up the wait then.
         run(&cli, "partition elect-leader t --unclean").ok();
-        run(&cli, "consume t --from beginning --exit --isolation read_uncommitted").ok()
+        run(&cli, "consume t --from beginning --exit --isolation read_uncommitted --timeout 2").ok()
     });
 
     wait_for_description(&cli, 1, "offsets 0 to");

@@ -130,6 +130,7 @@ impl MetadataPublisher {
         if may_change_roles(&before, &image) {
             self.renew_roles(&image);
         }
+        changes.created.iter().for_each(|topic| self.store.logs.make_way_for(&topic.name));
         let mut seen: BTreeSet<TopicId> = missing.iter().map(|(assigned, _)| assigned.topic.topic_id).collect();
         let again: Vec<_> = if retry { self.unopened.lock().values().copied().collect() } else { Vec::new() };
         let again = again.into_iter().filter_map(|topic_id| image.topics.by_id(topic_id));

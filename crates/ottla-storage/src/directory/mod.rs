@@ -49,7 +49,6 @@ use crate::formats::checkpoint_file::{CHECKPOINT_LEN_MAX, MalformedCheckpoint};
 use crate::formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties, MetaProperties};
 use crate::formats::own_files;
-use crate::journal;
 
 /// The file that counts the starts on the directory. Kafka's log directories do not have it, which tells them apart from Ottla's.
 pub(crate) const START_COUNTER_FILE: &str = ".start_counter";
@@ -312,8 +311,6 @@ impl LogDirectory {
         let ballast = Arc::new(Ballast::new(disk.clone(), file_system.clone(), &path, ballast_bytes)?);
         // Written before meta.properties, since a directory with meta.properties and no counter is taken for Apache Kafka's.
         let start_counter = StartCounter::count_start(&*disk, &ballast, &path)?;
-        // Only now, because the new counter keeps older versions from starting without the files.
-        journal::rename_former_files(&*disk, &path)?;
         if let Some(cluster_id) = cluster_id.as_ref().filter(|_| existing_id.is_none()) {
             let properties =
                 MetaProperties { cluster_id: cluster_id.clone(), node_id, directory_id: Some(directory_id) };

@@ -2,15 +2,15 @@
 //!
 //! ```text
 //! 17
-//! 17 v2 journal=5f0c1d2e3a4b6978: start and stop the newer Ottla first
+//! 17 journal=5f0c1d2e3a4b6978: start and stop the newer Ottla first
 //! ```
 //!
 //! The second form stands from before the journal's first group until all its bytes are synced in the segments. A version that knows no
 //! journal would lose acknowledged records then. It rejects the file as not a number, and its error quotes the advice.
-//! So does one that knows no `v2`, because it would look for the journal under its former names.
+//! `v2` behind the number does the same to versions that do not know the [alternate names](Names) of the journal's files.
 
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
@@ -18,20 +18,22 @@ use super::ballast::Ballast;
 use super::{LogDirectory, OpenError, ReplaceError, SMALL_FILE_LEN_MAX, START_COUNTER_FILE};
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::journal::JournalId;
+use crate::journal::names::{self, Names};
 
-const VERSION: &str = " v2";
+const ALTERNATE_NAMES: &str = " v2";
 const JOURNAL: &str = " journal=";
 
 /// The content of the file.
 #[derive(Debug)]
 pub(super) struct StartCounter {
     counter: AtomicU64,
+    has_alternate_names: AtomicBool,
     /// Its lock also makes the writers of the file follow one another.
     journal: Mutex<Option<JournalId>>,
 }
 
 impl StartCounter {
-    /// Raises the counter in `directory` by one, durably.
+    /// Raises the counter in `directory` by one, durably, and finishes a renaming of the journal's files.
     pub(super) fn count_start(disk: &dyn Disk, ballast: &Ballast, directory: &Path) -> Result<StartCounter, OpenError> {
         let path = directory.join(START_COUNTER_FILE);
         let (last, journal) = match read_file(disk, &path, SMALL_FILE_LEN_MAX)? {
@@ -44,8 +46,18 @@ impl StartCounter {
                 })?
             }
         };
-        ballast.with_room(|| atomic_write(disk, &path, encode(last + 1, journal).as_bytes()))?;
-        Ok(StartCounter { counter: AtomicU64::new(last + 1), journal: Mutex::new(journal) })
+
+        let names = Names::find(disk, directory)?;
+        ballast.with_room(|| atomic_write(disk, &path, encode(last + 1, journal, names).as_bytes()))?;
+        if names == Names::Alternate {
+            names::rename_files(disk, directory)?;
+        }
+
+        Ok(StartCounter {
+            counter: AtomicU64::new(last + 1),
+            has_alternate_names: AtomicBool::new(names == Names::Alternate),
+            journal: Mutex::new(journal),
+        })
     }
 }
 
@@ -60,8 +72,7 @@ impl LogDirectory {
     pub fn raise_start_counter(&self, start_counter: u64) -> disk::Result<()> {
         let journal = self.start_counter.journal.lock();
         if self.start_counter() < start_counter {
-            let (path, text) = (self.path.join(START_COUNTER_FILE), encode(start_counter, *journal));
-            self.ballast.with_room(|| atomic_write(&*self.disk, &path, text.as_bytes()))?;
+            self.write_start_counter(&encode(start_counter, *journal, self.journal_names()))?;
             self.start_counter.counter.store(start_counter, Ordering::Release);
         }
         Ok(())
@@ -80,16 +91,35 @@ impl LogDirectory {
         }
         // After an error the file may still name a journal, or name one already.
         *journal = id.or(*journal);
-        self.replace_file(START_COUNTER_FILE, encode(self.start_counter(), id).as_bytes())?;
+        self.replace_file(START_COUNTER_FILE, encode(self.start_counter(), id, self.journal_names()).as_bytes())?;
         *journal = id;
         Ok(())
     }
+
+    pub(crate) fn journal_names(&self) -> Names {
+        if self.start_counter.has_alternate_names.load(Ordering::Acquire) { Names::Alternate } else { Names::Usual }
+    }
+
+    /// Changes the names under which the journal is looked for. The caller renames its files.
+    pub(crate) fn use_alternate_journal_names(&self) -> disk::Result<()> {
+        let journal = self.start_counter.journal.lock();
+        if journal.is_some() {
+            self.write_start_counter(&encode(self.start_counter(), *journal, Names::Alternate))?;
+        }
+        self.start_counter.has_alternate_names.store(true, Ordering::Release);
+        Ok(())
+    }
+
+    fn write_start_counter(&self, text: &str) -> disk::Result<()> {
+        self.ballast.with_room(|| atomic_write(&*self.disk, &self.path.join(START_COUNTER_FILE), text.as_bytes()))
+    }
 }
 
-fn encode(counter: u64, journal: Option<JournalId>) -> String {
+fn encode(counter: u64, journal: Option<JournalId>, names: Names) -> String {
+    let version = if names == Names::Alternate { ALTERNATE_NAMES } else { "" };
     match journal {
         None => format!("{counter}\n"),
-        Some(id) => format!("{counter}{VERSION}{} start and stop the newer Ottla first\n", journal_text(id)),
+        Some(id) => format!("{counter}{version}{} start and stop the newer Ottla first\n", journal_text(id)),
     }
 }
 
@@ -102,7 +132,7 @@ fn decode(text: &str) -> Option<(u64, Option<JournalId>)> {
     let (counter, journal) = match text.split_once(JOURNAL) {
         None => (text, None),
         Some((counter, rest)) => (
-            counter.strip_suffix(VERSION).unwrap_or(counter),
+            counter.trim_end_matches(ALTERNATE_NAMES),
             Some(JournalId(u64::from_str_radix(rest.split_once(':')?.0, 16).ok()?)),
         ),
     };

@@ -5,12 +5,12 @@
 //! before any log is opened. So to the rest of the crate, journaled records are as durable as synced ones.
 //!
 //! ```text
-//!   journal_0   |=========================|   full: its segments are being synced, at the pace at which the other file fills
-//!   journal_1   |==========>              |   being written; then `journal_0` is recycled
+//!   journal-0   |=========================|   full: its segments are being synced, at the pace at which the other file fills
+//!   journal-1   |==========>              |   being written; then `journal-0` is recycled
 //! ```
 //!
 //! - `group.rs`: the format. `writer.rs`: the two files. `write_back.rs`: the syncs of segments. `replay.rs`: the start after a crash.
-//! - `write_behind.rs`: keeps the segments' dirty pages few.
+//! - `write_behind.rs`: keeps the segments' dirty pages few. `names.rs`: the names of the files.
 //! - `scan.rs`, `targets.rs`, `runs.rs`: the groups, the partitions and the bytes of a replay.
 //! - `marker.rs`: ties entries to a log's folder, so that a replay never brings back what was truncated, compacted or deleted.
 //!
@@ -20,6 +20,7 @@
 
 mod group;
 pub(crate) mod marker;
+pub(crate) mod names;
 mod replay;
 mod runs;
 mod scan;
@@ -38,8 +39,9 @@ use ottla_records::{CRC_COVERED_FROM, Header};
 use parking_lot::Mutex;
 
 use self::marker::LogId;
+use self::names::{Names, is_file};
 use self::writer::Writer;
-use crate::disk::{self, Cause, Disk, EntryKind, File, Open, remove_if_there, retry_read};
+use crate::disk::{self, Cause, Disk, File, Open, remove_if_there, retry_read};
 use crate::segment::Segment;
 use crate::{DirectoryFailure, LogDirectory, LogEnvironment, ReplaceError};
 
@@ -172,7 +174,7 @@ impl Journal {
     pub fn discard(directory: &LogDirectory) -> Result<(), ReplaceError> {
         directory.set_journal_id(None)?;
         let remove = |path: &PathBuf| remove_if_there(&**directory.disk(), path);
-        paths(directory.path()).iter().try_for_each(remove).map_err(ReplaceError::NotNow)
+        paths(directory).iter().try_for_each(remove).map_err(ReplaceError::NotNow)
     }
 
     /// A count that rises by one while new entries overwrite all that the journal has. May wait for a flush.
@@ -288,7 +290,7 @@ impl Journal {
 
 /// The id of the journal whose files are in `directory`, whether it counts or not; `None` if there is none.
 pub(crate) fn id_in_files(disk: &dyn Disk, directory: &Path) -> disk::Result<Option<JournalId>> {
-    for path in paths(directory).into_iter().chain(former_paths(directory)) {
+    for path in [Names::Usual, Names::Alternate].into_iter().flat_map(|names| names.paths(directory)) {
         if !is_file(disk, &path)? {
             continue;
         }
@@ -302,26 +304,6 @@ pub(crate) fn id_in_files(disk: &dyn Disk, directory: &Path) -> disk::Result<Opt
     Ok(None)
 }
 
-/// Gives the files of an older version their present names, durably.
-pub(crate) fn rename_former_files(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
-    for (former, path) in former_paths(directory).iter().zip(paths(directory)) {
-        if is_file(disk, former)? {
-            disk.rename(former, &path)?;
-            disk.sync_dir(directory)?;
-        }
-    }
-    Ok(())
-}
-
-fn is_file(disk: &dyn Disk, path: &Path) -> disk::Result<bool> {
-    Ok(matches!(disk.entry(path)?, Some(EntryKind::File { .. })))
-}
-
-/// These are also the directories of a topic that is called `journal`.
-fn former_paths(directory: &Path) -> [PathBuf; 2] {
-    ["journal-0", "journal-1"].map(|name| directory.join(name))
-}
-
-fn paths(directory: &Path) -> [PathBuf; 2] {
-    ["journal_0", "journal_1"].map(|name| directory.join(name))
+fn paths(directory: &LogDirectory) -> [PathBuf; 2] {
+    directory.journal_names().paths(directory.path())
 }

@@ -57,12 +57,12 @@ impl Journal {
 fn replay(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Result<Replayed> {
     let disk = &**directory.disk();
     let named = directory.journal_id();
-    let mut scan = named.map_or(Ok(Scan::default()), |id| Scan::run(disk, directory.path(), id))?;
+    let mut scan = named.map_or(Ok(Scan::default()), |id| Scan::run(disk, &paths(directory), id))?;
     // A journal that the start counter does not name is either left over from its removal, or the counter is corrupt.
     let in_files = if scan.groups.is_empty() { id_in_files(disk, directory.path())? } else { None };
     let Some(id) = in_files.or(named) else { return Ok(Replayed::default()) };
     if Some(id) != named {
-        scan.groups = Scan::run(disk, directory.path(), id)?.groups;
+        scan.groups = Scan::run(disk, &paths(directory), id)?.groups;
     }
     let targets = Targets::list(directory, partitions)?;
     let mut replay = Replay {
@@ -253,7 +253,7 @@ impl<'a> Replay<'a> {
 
     /// Renames the files of a corrupt journal, durably. Its corrupt groups may still have intact batches.
     fn keep_files(&self) -> disk::Result<()> {
-        for path in paths(self.directory.path()) {
+        for path in paths(self.directory) {
             let Some(len) = disk::file_len(self.disk, &path)?.filter(|len| *len > 0) else { continue };
             // This frees the disk space that was reserved behind the end.
             self.disk.open(&path, Open::Write)?.set_len(len)?;

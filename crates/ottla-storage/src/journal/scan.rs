@@ -1,11 +1,11 @@
 //! [`Scan`]: the groups that a replay needs from the journal's files.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::PathBuf;
 use std::sync::Arc;
 
+use super::JournalId;
 use super::group::{self, Header, LABEL, PAGE};
-use super::{JournalId, paths};
 use crate::disk::{self, Disk, File, Open};
 
 /// The groups that the newest one calls needed, in order.
@@ -26,10 +26,10 @@ pub(super) struct LocatedGroup {
 impl Scan {
     /// Reads the files of journal `id`. A group is synced before the next is written, so only the newest can be torn,
     /// and one that is missing before it is damage. A failed read is an error, and says nothing about the groups.
-    pub(super) fn run(disk: &dyn Disk, directory: &Path, id: JournalId) -> disk::Result<Scan> {
+    pub(super) fn run(disk: &dyn Disk, paths: &[PathBuf; 2], id: JournalId) -> disk::Result<Scan> {
         let mut scan = Scan::default();
-        for path in paths(directory) {
-            match disk.open(&path, Open::Read) {
+        for path in paths {
+            match disk.open(path, Open::Read) {
                 Err(error) if error.is_not_found() => scan.is_damaged = true,
                 file => scan.add_file(&file?, id)?,
             }
@@ -68,21 +68,25 @@ impl Scan {
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use ottla_base::SeededEntropy;
 
     use super::*;
     use crate::disk::ensure_dir;
     use crate::disk::sim::{SimDisk, SimOptions};
+    use crate::journal::names::Names;
 
     #[test]
     fn empty_files_are_damage_unless_the_journal_is_of_an_older_version() {
         let (disk, directory) = (SimDisk::new(SimOptions::default()), Path::new("/data"));
         ensure_dir(&*disk, directory).unwrap();
-        for path in paths(directory) {
-            disk.open(&path, Open::CreateIfMissing).unwrap();
+        let paths = Names::Usual.paths(directory);
+        for path in &paths {
+            disk.open(path, Open::CreateIfMissing).unwrap();
         }
 
-        assert!(Scan::run(&*disk, directory, JournalId::random(&SeededEntropy::new(1))).unwrap().is_damaged);
-        assert!(!Scan::run(&*disk, directory, JournalId(0x0123_4567_89ab_cdef)).unwrap().is_damaged);
+        assert!(Scan::run(&*disk, &paths, JournalId::random(&SeededEntropy::new(1))).unwrap().is_damaged);
+        assert!(!Scan::run(&*disk, &paths, JournalId(0x0123_4567_89ab_cdef)).unwrap().is_damaged);
     }
 }

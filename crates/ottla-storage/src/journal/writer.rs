@@ -1,7 +1,7 @@
 //! [`Writer`]: appends groups to one of the journal's two files, and recycles the other once its segments are synced.
 
 use std::io::IoSlice;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ottla_base::{Instant, Job};
@@ -57,7 +57,7 @@ impl Writer {
         let mut label = [0; PAGE as usize];
         group::encode(id, LABEL, &[], &mut label)?;
 
-        let [current, previous] = paths(directory.path()).map(|path| {
+        let [current, previous] = paths(directory).map(|path| {
             let file = directory.disk().open(&path, Open::CreateIfMissing)?;
             file.write_all_at(&[IoSlice::new(&label)], 0)?;
             file.sync_data()?;
@@ -117,6 +117,12 @@ impl Writer {
             }
         }
         Ok(true)
+    }
+
+    pub(super) fn on_renamed(&mut self, from: &Path, to: PathBuf) {
+        if let Some(file) = [&mut self.current, &mut self.previous].into_iter().find(|file| file.path == from) {
+            file.path = to;
+        }
     }
 
     /// Syncs all segments that have entries, after which the journal is not needed.

@@ -51,7 +51,7 @@ fn records_that_never_reached_their_segments_are_restored() {
     assert_eq!(next_offsets(&broker), [3; 4]);
 
     broker.stop().expect("it stops as it should");
-    assert!(!broker.data_dir().join("journal_0").exists(), "a clean stop leaves no journal");
+    assert!(!broker.data_dir().join("journal-0").exists(), "a clean stop leaves no journal");
 }
 
 #[test]

@@ -78,7 +78,7 @@ impl Census {
                 .extend(String::from_utf8_lossy(&files::read(disk, path)).lines().filter_map(checkpoint_entry));
         } else if name.ends_with(".cut") {
             self.in_cut_files.extend(records(&files::read(disk, path)));
-        } else if name.starts_with("journal_") && !files::JOURNALS.contains(&name) {
+        } else if name.starts_with("journal-") && !files::JOURNALS.contains(&name) {
             self.in_kept_journals.extend(records(&files::read(disk, path)));
         }
     }

@@ -10,7 +10,7 @@ use ottla_storage::disk::sim::{Fate, PAGE_SIZE, SimDisk};
 use ottla_storage::disk::{Disk, read_file};
 
 pub(crate) const METADATA_DIRECTORY: &str = "__cluster_metadata-0";
-pub(crate) const JOURNALS: [&str; 2] = ["journal_0", "journal_1"];
+pub(crate) const JOURNALS: [&str; 2] = ["journal-0", "journal-1"];
 
 /// The position of the magic byte in a batch.
 const MAGIC_AT: usize = 16;

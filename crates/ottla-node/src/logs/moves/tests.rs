@@ -207,7 +207,7 @@ fn no_crash_during_a_move_loses_records_or_brings_deleted_ones_back() {
         },
     );
     assert_eq!(story.acknowledged(), Offset(32));
-    for journal in ["/a/journal_0", "/b/journal_0"] {
+    for journal in ["/a/journal-0", "/b/journal-0"] {
         assert!(disk.entry(journal.as_ref()).unwrap().is_some(), "{journal} was not used");
     }
     verdict.assert_kept(200);

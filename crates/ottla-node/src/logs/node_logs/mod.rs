@@ -8,10 +8,10 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
 use anyhow::bail;
-use ottla_base::{DirectoryId, Offset, TopicId, TopicPartition};
+use ottla_base::{DirectoryId, Offset, TopicId, TopicName, TopicPartition};
 use ottla_replica::{Partition, Replicas};
 use ottla_settings::BrokerSettings;
-use ottla_storage::{Checkpoint, DirectoryFailure, LogDirectory, LogEnvironment};
+use ottla_storage::{Checkpoint, DirectoryFailure, Journal, LogDirectory, LogEnvironment};
 
 use super::DeletionReason;
 use super::directories::LogDirectories;
@@ -188,6 +188,13 @@ impl NodeLogs {
             }
         }
         Ok(None)
+    }
+
+    /// Frees the names of a new topic's partitions in every log directory, because replicas can move to any.
+    pub(crate) fn make_way_for(&self, topic: &TopicName) {
+        if topic.as_str() == Journal::NAMESAKE {
+            self.directories.iter().for_each(|logs| Journal::make_way(logs.directory(), logs.flusher().journal()));
+        }
     }
 
     /// Applies a new `log.dir.min.free.bytes`.

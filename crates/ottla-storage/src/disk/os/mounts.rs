@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn nothing_is_changed_on_a_volume_that_was_mounted_over_a_locked_directory() {
         let data = tempfile::tempdir().unwrap();
-        let (journal, other) = (data.path().join("journal_0"), data.path().join("other"));
+        let (journal, other) = (data.path().join("journal-0"), data.path().join("other"));
         OsDisk.open(&journal, Open::CreateNew).unwrap();
 
         let pin = MountPin::at(data.path(), Place::of(Path::new("/proc")).unwrap());

@@ -76,7 +76,7 @@ fn a_replica_with_a_corrupt_journal_does_not_lead_after_a_second_start() {
 fn a_replica_with_a_missing_journal_does_not_lead() {
     run_seeds(1, async |cluster| {
         corrupt_journal_in_outage(cluster).await;
-        cluster.node(4).disk().remove_file(Path::new("/data/journal_0")).unwrap();
+        cluster.node(4).disk().remove_file(Path::new("/data/journal-0")).unwrap();
         cluster.start(&CONTROLLERS).await;
         return_in_turn(cluster, Duration::from_secs(5)).await;
         assert_serves(cluster, 10).await;
@@ -128,8 +128,8 @@ async fn corrupt_journal_in_outage(cluster: &mut Cluster) {
     cluster.crash(&[1, 2, 3, 5]).await;
     shorten(cluster, 4, synced.expect("the segment exists"));
     for record in 5..9 {
-        let position = position_of(cluster, 4, "/data/journal_0", record);
-        cluster.node(4).disk().rot(Path::new("/data/journal_0"), position, 1).expect("the journal exists");
+        let position = position_of(cluster, 4, "/data/journal-0", record);
+        cluster.node(4).disk().rot(Path::new("/data/journal-0"), position, 1).expect("the journal exists");
     }
 }
 

@@ -8,7 +8,7 @@ use super::*;
 use crate::disk::{File, Open, remove_tree};
 
 const FOLDER_0: &str = "/data/t-0";
-const JOURNAL_1: &str = "/data/journal_1";
+const JOURNAL_1: &str = "/data/journal-1";
 
 /// The disk of two sound logs after a power failure. Their three records each are only in the journal.
 fn crashed() -> Arc<SimDisk> {
@@ -119,20 +119,13 @@ fn a_journal_that_was_zeroed_or_emptied_is_corrupt() {
 }
 
 #[test]
-fn the_journal_of_an_older_version_is_replayed() {
-    let disk = new_disk();
-    write(&start(&disk, 2), 3);
-    let disk = after_total_loss(&disk);
-    for path in [JOURNAL_0, JOURNAL_1] {
-        disk.rename(Path::new(path), Path::new(&path.replace('_', "-"))).unwrap();
-    }
-    let counter = Path::new("/data/.start_counter");
-    let text = String::from_utf8(read_file(&*disk, counter, u64::MAX).unwrap().unwrap()).unwrap();
-    atomic_write(&*disk, counter, text.replace(" v2", "").as_bytes()).unwrap();
+fn a_start_finishes_the_renaming_of_the_files() {
+    let disk = crashed();
+    disk.rename(Path::new(JOURNAL_0), Path::new("/data/journal_0")).unwrap();
 
     let node = start(&disk, 2);
 
-    assert!(!node.replayed.is_damaged && node.replayed.bytes > 0);
+    assert!(!node.replayed.is_damaged);
     assert_eq!(node.log(0).log_end_offset(), Offset(3));
 }
 

@@ -17,7 +17,7 @@ use crate::disk::{Disk, atomic_write, read_file};
 use crate::journal::marker::Marker;
 use crate::{Condition, DirectoryFailure, Erasure, Journal, LogConfig};
 
-const JOURNAL_0: &str = "/data/journal_0";
+const JOURNAL_0: &str = "/data/journal-0";
 const SEGMENT_0: &str = "/data/t-0/00000000000000000000.log";
 
 fn start(disk: &Arc<SimDisk>, logs: usize) -> Node {
@@ -98,12 +98,30 @@ fn only_a_journal_that_counts_keeps_older_versions_from_starting() {
     write(&node, 1);
     node.directory.raise_start_counter(7).unwrap();
     let text = start_counter(&after_total_loss(&disk));
-    assert!(text.starts_with("7 v2 journal=") && text.trim().parse::<u64>().is_err(), "{text}");
+    assert!(text.starts_with("7 journal=") && text.trim().parse::<u64>().is_err(), "{text}");
 
     node.close();
     let disk = after_total_loss(&disk);
     assert_eq!(start_counter(&disk), "7\n");
     assert_eq!(read_all(&start(&disk, 2).log(1).reader()), numbers(0..1));
+}
+
+#[test]
+fn the_files_make_way_for_a_topic_of_their_name() {
+    let disk = new_disk();
+    let node = start(&disk, 2);
+    write(&node, 2);
+
+    Journal::make_way(&node.directory, Some(node.journal()));
+    disk.create_dir(Path::new(JOURNAL_0)).unwrap();
+    write(&node, 1);
+
+    let disk = after_total_loss(&disk);
+    assert_eq!(len_of(&disk, SEGMENT_0), Some(0), "the journal has stayed in use");
+    assert!(start_counter(&disk).starts_with("1 v2 journal="));
+    let node = start(&disk, 2);
+    assert!(!node.replayed.is_damaged);
+    assert_eq!(read_all(&node.log(0).reader()), numbers(0..3));
 }
 
 #[test]
@@ -288,9 +306,9 @@ fn an_erasure_leaves_no_earlier_record_in_either_file() {
             let bytes = read_file(&*disk, Path::new(path), u64::MAX).unwrap().unwrap();
             bytes.windows(6).any(|window| window == b"secret")
         };
-        assert_eq!([JOURNAL_0, "/data/journal_1"].map(has_secret), [true, rounds > 1]);
+        assert_eq!([JOURNAL_0, "/data/journal-1"].map(has_secret), [true, rounds > 1]);
         erase(&node);
-        assert_eq!([JOURNAL_0, "/data/journal_1"].map(has_secret), [false, false]);
+        assert_eq!([JOURNAL_0, "/data/journal-1"].map(has_secret), [false, false]);
 
         write(&node, 1);
         let node = start(&after_total_loss(&disk), 3);

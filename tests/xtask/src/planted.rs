@@ -66,6 +66,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("state-loaded-unverified", ACCIDENTS),
     ("sync-of-removed-segment", ACCIDENTS),
     ("unclean-loss-unreported", Judge::World { name: "cluster_accidents" }),
+    ("snapshot-without-acls", Judge::World { name: "cluster_accidents" }),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
     ("created-before-served", Judge::Script { test: "a_broker_that_lags", verdict: "that node 4 knows" }),
     ("isr-from-the-answer", Judge::Script { test: "min_isr_is_raised", verdict: "lacks an acknowledged record" }),

@@ -58,6 +58,16 @@ impl Client {
         .await
     }
 
+    /// Returns the error code that a Produce without records gets from `broker`.
+    pub(super) async fn try_to_write(&mut self, broker: usize, topic: &str) -> Option<i16> {
+        let request = messages::produce(&[(topic, 0, Bytes::new())], -1, 4000);
+        self.retry("", async |cluster| {
+            let response = cluster.call_node(broker, messages::PRODUCE, &request, RESPONSE_TIMEOUT).await.ok()?;
+            Some(response.responses.first()?.partition_responses.first()?.error_code)
+        })
+        .await
+    }
+
     pub(super) async fn commit(&mut self, topic: &str, offset: i64) -> Option<()> {
         let partitions = vec![OffsetCommitRequestPartition::default().with_committed_offset(offset)];
         let topic = OffsetCommitRequestTopic::default().with_name(topic_name(topic)).with_partitions(partitions);

@@ -15,6 +15,8 @@ pub(super) struct Ledger {
     pub(super) schemas: BTreeMap<i32, Schema>,
     /// The offsets that the group has tried to commit.
     pub(super) commits: BTreeMap<u64, Due>,
+    /// The topics to which an ACL denies writes.
+    pub(super) denied: BTreeSet<String>,
     /// The topics that a health problem has named, as lacking records, since the last incident began.
     pub(super) reported: BTreeSet<String>,
 }

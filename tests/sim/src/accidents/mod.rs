@@ -11,8 +11,9 @@
 //! - `plan.rs`: the seed's choices. `incident.rs`, `rollback.rs`, `damage.rs`: the incidents, and what each excuses.
 //! - `client.rs`, `workload.rs`, `record.rs`: the clients. They take turns with the incidents, which keeps a seed cheap.
 //! - `cluster.rs`, `operator.rs`: the responses to the errors of nodes, and to health problems.
-//! - `ledger.rs`, `verdict.rs`: the promises, and their check.
+//! - `ledger.rs`, `verdict.rs`: the promises, and their check. `acls.rs`: the same for revoked rights.
 
+mod acls;
 mod client;
 mod cluster;
 mod damage;
@@ -168,7 +169,11 @@ impl Story {
     }
 
     async fn check_state(&mut self, stage: Stage) -> Result<(), String> {
-        let client = self.cluster.client(if stage == Stage::Impaired { SHORT_PATIENCE } else { PATIENCE });
+        let mut client = self.cluster.client(if stage == Stage::Impaired { SHORT_PATIENCE } else { PATIENCE });
+        if stage == Stage::Remedied || !self.may_pause {
+            let brokers = self.cluster.plan.brokers;
+            self.cluster.during(acls::check(&mut client, brokers, &self.ledger.denied, stage)).await??;
+        }
         self.cluster.during(verdict::check_state(&client, &mut self.ledger, stage)).await?
     }
 
@@ -201,6 +206,11 @@ impl Story {
     }
 
     async fn change(&mut self) -> Result<(), String> {
+        if self.cluster.plan.has_acls {
+            let topics = [format!("secret{}", self.journal.new_number())].into();
+            self.work(PATIENCE, async |clients| acls::revoke(&clients.client, &topics).await).await??;
+            self.ledger.denied.extend(topics);
+        }
         self.work(PATIENCE, async |clients| clients.change().await).await?
     }
 

@@ -11,7 +11,7 @@ use ottla_storage::disk::remove_tree;
 
 use super::ledger::Due;
 use super::workload::TRIMMED;
-use super::{PATIENCE, Story, damage, record, verdict};
+use super::{PATIENCE, Story, acls, damage, record, verdict};
 use crate::storage::Ending;
 
 const PAUSED: &str = "deletion is paused";
@@ -145,6 +145,7 @@ async fn resume_deletion(story: &mut Story) -> Result<(), String> {
         return Err("deletion is paused, although the quorum has not gone back".to_owned());
     }
     story.check_state(verdict::Stage::Impaired).await?;
+    story.work(PATIENCE, async |clients| acls::revoke(&clients.client, &clients.ledger.denied).await).await??;
     let retention_bytes = story.ledger.topic(TRIMMED).retention_bytes;
     story
         .work(PATIENCE, async |clients| clients.set_retention(retention_bytes).await.and(clients.commit().await))

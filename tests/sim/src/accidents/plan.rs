@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ottla_base::{Entropy, SeededEntropy};
 
+use super::acls;
 use super::incident::Incident;
 use crate::options::{Options, one_of};
 
@@ -27,6 +28,9 @@ const SETTINGS: [&str; 9] = [
 /// One of so many seeds has no accident, and the next one ends with a loss on all replicas.
 const ORDINARY_ONE_IN: u64 = 6;
 
+/// One of so many runs of [`ORDINARY_ONE_IN`] seeds has an authorizer.
+const ACLS_ONE_IN: u64 = 3;
+
 /// The story of one seed.
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
@@ -35,13 +39,16 @@ pub(super) struct Plan {
     /// The indexes of the controllers: the brokers themselves, or the nodes after them.
     pub(super) controllers: Range<usize>,
     pub(super) incidents: Vec<Incident>,
+    /// Never true of a single node, whose rebuild would lock the anonymous operator out.
+    pub(super) has_acls: bool,
 }
 
 impl Plan {
     pub(super) fn draw(seed: u64, entropy: &SeededEntropy, brokers: usize) -> Plan {
         let separate = if brokers == 1 { 0 } else { one_of(entropy, &[0, 0, 1, 1, 3]) };
         let controllers = if separate == 0 { 0..brokers } else { brokers..brokers + separate };
-        let mut plan = Plan { brokers, controllers, incidents: Vec::new() };
+        let has_acls = brokers > 1 && (seed / ORDINARY_ONE_IN).is_multiple_of(ACLS_ONE_IN);
+        let mut plan = Plan { brokers, controllers, incidents: Vec::new(), has_acls };
 
         let possible = Incident::ALL.into_iter().filter(|incident| incident.is_possible(&plan));
         let (ordinary, accidents): (Vec<_>, Vec<_>) = possible.partition(|incident| incident.is_ordinary());
@@ -83,6 +90,9 @@ impl Plan {
             format!("replica.high.watermark.checkpoint.interval.ms={}", one_of(entropy, &[1000, 60_000])),
             format!("metadata.log.max.record.bytes.between.snapshots={}", one_of(entropy, &[2000, 20 << 20])),
         ]);
+        if self.has_acls {
+            options.node.settings.extend(acls::SETTINGS.map(str::to_owned));
+        }
         options
     }
 }

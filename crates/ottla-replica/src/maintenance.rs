@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use ottla_base::{Offset, Timestamp};
 use ottla_storage::{
-    Compaction, CompactionOptions, CompactionStep, Deletion, DirectoryFailure, Log, RecoveryPoint, SwapError,
+    Compaction, CompactionOptions, CompactionStep, Deletion, DirectoryFailure, Log, RecoveryPoint, SwapError, disk,
 };
 use parking_lot::MutexGuard;
 
@@ -75,6 +75,16 @@ impl Partition {
         self.publish_progress(state);
         let renamed = deleted.and_then(|deletion| deletion.rename().map(|()| deletion));
         renamed.map_err(|error| self.on_log_error(error))
+    }
+
+    /// Puts back the closed segments that another program has removed while they were open. Blocks. Errors: one could not be
+    /// put back, and the caller takes the log directory offline.
+    pub fn restore_closed_segments(&self) -> disk::Result<()> {
+        if !self.log().has_displaced_closed_segments() {
+            return Ok(());
+        }
+        let Ok(_folder) = self.lock_folder() else { return Ok(()) };
+        self.log().restore_closed_segments()
     }
 
     /// Requests a flush if appended records are not durable yet. It shortens recovery even if no producer waits for it.

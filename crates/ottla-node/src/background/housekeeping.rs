@@ -51,7 +51,7 @@ const RETENTION_ON_FULL_DISK: Duration = Duration::from_secs(5);
 /// The least time between two checkpoints of log starts. One then serves all that have moved meanwhile.
 const LOG_START_PAUSE: Duration = Duration::from_millis(50);
 
-/// The time between two checks that active segments are still in their place.
+/// The time between two checks that open segments are still in their place.
 const PRESENCE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The most partitions of one such check. More take turns.
@@ -224,7 +224,8 @@ impl Housekeeping {
 
     /// Stops the partitions, closes their logs and writes every checkpoint. After an error the next start has to recover.
     pub(crate) fn close(&self) -> anyhow::Result<()> {
-        // This comes first: a partition of a directory that is offline may be locked by an append that never ends.
+        self.save_removed_segments(self.partitions().iter());
+        // A partition of a directory that is offline may be locked by an append that never ends.
         if let Some(failure) = self.logs.directory().health().failure() {
             return Err(failure.into());
         }
@@ -236,6 +237,22 @@ impl Housekeeping {
         written?;
         self.logs.close_journal()?;
         self.logs.check_all_are_whole(&self.replicas)
+    }
+
+    /// Takes the directory offline unless all were closed segments that are back in their place.
+    fn save_removed_segments<'a>(&self, partitions: impl Iterator<Item = &'a Arc<Partition>>) {
+        if self.is_offline() {
+            return;
+        }
+
+        // A failure may end the process, so it waits until all that can be saved is.
+        let mut outcome = Ok(());
+        for partition in partitions {
+            outcome = outcome.and(partition.log().check_active_segment()).and(partition.restore_closed_segments());
+        }
+        if let Err(error) = outcome {
+            self.directory().health().fail(DirectoryFailure::Disk(error));
+        }
     }
 
     fn write_all_checkpoints(&self) -> Result<(), ReplaceError> {
@@ -371,17 +388,15 @@ impl Schedule {
         self.housekeeping.logs.restore_ballast();
     }
 
-    /// Saves active segments that another program has removed, before a crash closes their descriptors.
+    /// Saves open segments that another program has removed, before a crash closes their descriptors.
     fn check_presence(&mut self) {
         let partitions = self.housekeeping.partitions();
         if self.presence_checked >= partitions.len() {
             self.presence_checked = 0;
         }
-        let mut due = partitions.iter().skip(self.presence_checked).take(PRESENCE_CHECKS_MAX);
+        let due = partitions.iter().skip(self.presence_checked).take(PRESENCE_CHECKS_MAX);
         self.presence_checked += PRESENCE_CHECKS_MAX;
-        if let Err(error) = due.try_for_each(|partition| partition.log().check_active_segment()) {
-            self.housekeeping.directory().health().fail(DirectoryFailure::Disk(error));
-        }
+        self.housekeeping.save_removed_segments(due);
     }
 
     fn store_clock_jumps(&mut self) {

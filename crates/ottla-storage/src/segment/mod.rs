@@ -279,6 +279,14 @@ impl Segment {
         self.indexes.lock().release_memory();
     }
 
+    /// Lets go of the open file, and opens the one that has its name now.
+    pub(super) fn reopen(self: &Arc<Segment>, disk: &dyn Disk, cache: &SegmentCache) -> disk::Result<()> {
+        let mut handles = self.handles.lock();
+        *handles = Handles { is_queued: handles.is_queued, ..Handles::default() };
+        drop(handles);
+        self.file(disk, cache).map(drop)
+    }
+
     /// Writes `slices` behind the published bytes without publishing them. After an error the file is cut back to its
     /// published size, at the latest by the next write.
     pub(crate) fn write(

@@ -56,6 +56,11 @@ impl Segment {
         self.presence.is_expected.store(true, Ordering::SeqCst);
     }
 
+    /// Notes that the log of `replaced` relies on this file instead.
+    pub(crate) fn expect_file_instead_of(&self, replaced: &Segment) {
+        self.expect_file(replaced.presence.topic_id.get().copied());
+    }
+
     /// Notes that the file may go on purpose from now on.
     pub(crate) fn release_file(&self) {
         self.presence.is_expected.store(false, Ordering::SeqCst);

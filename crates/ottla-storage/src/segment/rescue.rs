@@ -5,7 +5,7 @@
 //! | nothing, or an older copy | that name, so that the next start finds a complete log |
 //! | other bytes, or no partition directory | a stray directory |
 //!
-//! Nothing is overwritten. The logs do not continue in the copies: their log directory goes offline.
+//! Nothing is overwritten. No log appends to a copy: its directory goes offline, unless only closed segments had to be put back.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,7 @@ use crate::formats::file_names::{self, LOG};
 use crate::formats::meta_properties::META_PROPERTIES_FILE;
 use crate::formats::partition_metadata::{self, PartitionMetadata};
 use crate::set_aside::REASON;
-use crate::{Condition, LogEnvironment, PartitionFolder};
+use crate::{Condition, LogEnvironment, LogReader, PartitionFolder};
 
 impl LogEnvironment {
     /// True if a segment that is open was removed or replaced, and is not saved yet. Blocks.
@@ -32,6 +32,42 @@ impl LogEnvironment {
     /// Saves such segments, before the end of the process closes them. Blocks.
     pub fn save_removed_segments(&self) {
         save_displaced(self, None);
+    }
+}
+
+impl LogReader {
+    /// True if the file of a closed segment seems to be removed or replaced, and is still open. Blocks.
+    pub fn has_displaced_closed_segments(&self) -> bool {
+        !self.displaced_closed_segments().is_empty()
+    }
+
+    /// Puts such segments back. The caller keeps retention, compaction and truncation out meanwhile. Blocks.
+    /// Errors: one could not be put back, and the caller takes the log directory offline.
+    pub fn restore_closed_segments(&self) -> disk::Result<()> {
+        let environment = &**self.environment();
+        let _turn = environment.rescue_turn.lock();
+        let mut rescue = Rescue { environment, disk: &*environment.disk, strays: BTreeMap::new() };
+
+        let mut outcome = Ok(());
+        for (segment, file) in self.displaced_closed_segments() {
+            let saved = rescue.save(&segment, &*file);
+            if saved.as_ref().is_ok_and(|directory| directory == segment.directory()) {
+                // The copy is kept open in turn, because a cleanup job runs again.
+                _ = segment.reopen(rescue.disk, &environment.segment_cache);
+            } else {
+                segment.presence.is_rescued.store(true, Ordering::SeqCst);
+                outcome = Err(disk::Error::new("restore", &segment.path(LOG), disk::Cause::Replaced));
+            }
+            report(&segment, saved);
+        }
+        outcome
+    }
+
+    fn displaced_closed_segments(&self) -> Vec<(Arc<Segment>, Arc<dyn File>)> {
+        let disk = &*self.environment().disk;
+        let segments = self.shared.segments.load_full();
+        let closed = &segments[..segments.len() - 1];
+        closed.iter().filter_map(|segment| Some((segment.clone(), displaced_file(disk, segment)?))).collect()
     }
 }
 
@@ -62,15 +98,20 @@ fn displaced(environment: &LogEnvironment, log_directory: Option<&Path>) -> Vec<
     for segment in environment.segment_cache.segments() {
         if let Some(parent) = segment.directory().parent()
             && log_directory.is_none_or(|it| it == parent)
-            && let Some(file) = segment.open_file()
-            && segment.locate(disk, Some(&file)).is_err_and(|error| is_displaced(&error))
+            && let Some(file) = displaced_file(disk, &segment)
             && disk.stat(parent).is_ok()
-            && needs_rescue(&segment)
         {
             displaced.push((segment, file));
         }
     }
     displaced
+}
+
+/// The open file of `segment`, if its name no longer leads to it and it needs a rescue.
+fn displaced_file(disk: &dyn Disk, segment: &Segment) -> Option<Arc<dyn File>> {
+    let file = segment.open_file()?;
+    let error = segment.locate(disk, Some(&file)).err()?;
+    (is_displaced(&error) && needs_rescue(segment)).then_some(file)
 }
 
 fn needs_rescue(segment: &Segment) -> bool {

@@ -50,6 +50,7 @@ pub(super) fn swap(
     // A read under way must not open a new file for an old segment. It finds none, and begins again.
     staged.replaced().iter().for_each(|old| old.rename(DELETED, || ()));
     segment.rename("", || swap.rename_staged()).map_err(SwapError::Unfinished)?;
+    segment.expect_file_instead_of(&staged.replaced()[0]);
     cache.with_descriptor(|| swap.finish()).map_err(SwapError::Unfinished)
 }
 

@@ -32,6 +32,24 @@ fn a_restart_serves_the_segments_that_a_cleanup_job_has_removed() -> Result<()> 
 }
 
 #[test]
+fn a_shutdown_puts_back_a_removed_segment_that_compaction_has_written() -> Result<()> {
+    let mut broker = Launcher::default().setting("log.cleaner.backoff.ms", 50).start()?;
+    let configs = "--config cleanup.policy=compact --config max.compaction.lag.ms=1";
+    run(&broker, &format!("topic create t --partitions 1 {configs}"), "")?;
+    run(&broker, "produce t --key-separator :", "k:old\nk:new\n")?;
+    let consume = "consume t --from beginning --exit";
+    wait::until("it is compacted", || run(&broker, consume, "").ok().filter(|values| values == "new\n"));
+    wait::until("its files are swapped", || broker.data_dir().join("t-0/compaction-checkpoint").exists().then_some(()));
+
+    fs::remove_file(broker.data_dir().join("t-0").join(SEGMENT))?;
+    broker.stop()?;
+    broker.start()?;
+
+    assert_eq!(run(&broker, consume, "")?, "new\n");
+    Ok(())
+}
+
+#[test]
 fn a_rebuild_keeps_records_and_committed_offsets() -> Result<()> {
     let accidents: [fn(&Path) -> std::io::Result<()>; 4] = [
         |quorum| {

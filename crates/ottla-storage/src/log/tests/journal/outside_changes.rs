@@ -58,6 +58,28 @@ fn all_removed_segments_are_restored_once_one_is_missed() {
 }
 
 #[test]
+fn a_closed_segment_is_put_back_as_often_as_it_is_removed() {
+    let disk = new_disk();
+    let node = start(&disk, 1);
+    write_bulk(&node);
+    node.log(0).roll(NOW).unwrap();
+    write_bulk(&node);
+    let reader = node.log(0).reader();
+
+    for _ in 0..2 {
+        disk.remove_file(Path::new(SEGMENT_0)).unwrap();
+        assert!(reader.has_displaced_closed_segments());
+        reader.restore_closed_segments().unwrap();
+        assert!(!reader.has_displaced_closed_segments());
+    }
+    assert_survive(&disk, 1, 2);
+
+    atomic_write(&*disk, Path::new(SEGMENT_0), b"other bytes").unwrap();
+    reader.restore_closed_segments().unwrap_err();
+    assert_eq!(node.directory.folders().unwrap().stray.len(), 1);
+}
+
+#[test]
 fn an_older_copy_in_the_place_of_a_segment_is_completed() {
     let disk = new_disk();
     let node = start(&disk, 1);

@@ -257,6 +257,7 @@ impl Housekeeping {
 
     fn write_all_checkpoints(&self) -> Result<(), ReplaceError> {
         self.write_recovery_points()?;
+        self.logs.checkpoints().write_spare()?;
         self.write_log_start_offsets()?;
         self.write_high_watermarks()?;
         self.cluster_clock.store_jumps(self.directory(), 0).map(drop)
@@ -437,6 +438,7 @@ impl Schedule {
         self.checkpointed = is_all_written.then_some(progress);
         if now >= self.presence_at {
             self.presence_at = now + PRESENCE_INTERVAL;
+            self.is_written(self.housekeeping.logs.checkpoints().write_spare());
             self.check_presence();
             self.store_clock_jumps();
         }

@@ -13,6 +13,7 @@ use std::task::Wake;
 use ottla_base::{Offset, TopicPartition};
 use ottla_replica::Partition;
 use ottla_storage::directory::log_start_limits::LogStartLimits;
+use ottla_storage::directory::spare_recovery_points::SpareRecoveryPoints;
 use ottla_storage::disk::Open;
 use ottla_storage::{Checkpoint, CheckpointError, DirectoryFailure, LogDirectory, ReplaceError};
 use parking_lot::Mutex;
@@ -50,6 +51,8 @@ struct CheckpointFile {
     limits: Option<LogStartLimits>,
     /// The log start offsets above zero that the start has found without limits, and that have not changed since.
     unconfirmed: Offsets,
+    /// Only the recovery points have one.
+    spare: Option<SpareRecoveryPoints>,
     /// True once this run has created [`USED_FILE`].
     is_use_marked: bool,
 }
@@ -83,18 +86,28 @@ impl Checkpoints {
             let mut unconfirmed = if lacks_limits { offsets.clone() } else { Offsets::new() };
             unconfirmed.retain(|_, offset| *offset > Offset::ZERO);
             let is_in_doubt = has_lowered || !unconfirmed.is_empty();
-            (checkpoint, CheckpointFile { offsets, is_in_doubt, limits, unconfirmed, is_use_marked: false })
+            (checkpoint, CheckpointFile { offsets, is_in_doubt, limits, unconfirmed, ..CheckpointFile::default() })
         };
         let mut files = BTreeMap::from(ALL.map(read));
         let recovery_points = files.entry(Checkpoint::RecoveryPoint).or_default();
         // Being in doubt, the file is written before the first log is created. So no crash leaves logs without it.
         recovery_points.is_in_doubt = recovery_points.offsets.is_empty() && lacks_recovery_points(&directory);
+        let spare = recovery_points.spare.insert(SpareRecoveryPoints::read(&directory));
+        if spare.apply(&mut recovery_points.offsets) {
+            tracing::warn!(
+                code = "checkpoint-invalid",
+                directory = %directory.path().display(),
+                "recovery points are missing or outdated; using their spare"
+            );
+            recovery_points.is_in_doubt = true;
+        }
+
         let were_lost = recovery_points.is_in_doubt && has_had_logs(&directory);
         let files = Mutex::new(files);
         Checkpoints { directory, files, unopened: Mutex::default(), arriving: Mutex::default(), were_lost }
     }
 
-    /// True if the directory has had logs, and the file of their recovery points was missing or corrupt.
+    /// True if the directory has had logs, and the file of their recovery points was missing, corrupt or outdated.
     pub(crate) fn were_lost(&self) -> bool {
         self.were_lost
     }
@@ -145,6 +158,16 @@ impl Checkpoints {
             return Ok(false);
         }
         file.write(&self.directory, checkpoint, offsets).map(|()| true)
+    }
+
+    /// Brings the spare of the recovery points up to date, durably.
+    pub(crate) fn write_spare(&self) -> Result<(), ReplaceError> {
+        match self.files.lock().get_mut(&Checkpoint::RecoveryPoint) {
+            Some(CheckpointFile { spare: Some(spare), offsets, is_in_doubt: false, .. }) => {
+                spare.write(&self.directory, offsets)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Gives each of `names` a recovery point of zero, durably, unless it has one.
@@ -258,6 +281,9 @@ impl CheckpointFile {
         self.is_in_doubt = true;
         if let Some(limits) = &mut self.limits {
             limits.permit(directory, &offsets)?;
+        }
+        if let Some(spare) = &mut self.spare {
+            spare.lower_to(directory, &offsets)?;
         }
         directory.write_checkpoint(checkpoint, &offsets)?;
         if checkpoint == Checkpoint::RecoveryPoint && !offsets.is_empty() && !self.is_use_marked {

@@ -24,6 +24,7 @@ pub(crate) mod removal;
 mod revisions;
 mod scrub_checkpoint;
 pub(crate) mod space_guard;
+pub mod spare_recovery_points;
 pub(crate) mod spare_topic_id;
 mod start_counter;
 pub mod stray_listing;
@@ -301,6 +302,10 @@ impl LogDirectory {
         remove_temporary_files(&*disk, &path)?;
         links::claim_targets(&*disk, &path)?;
         let is_new = existing.is_none();
+        if is_new {
+            // Hidden files survive `rm -r data/*`.
+            disk::remove_if_there(&*disk, &path.join(spare_recovery_points::FILE_NAME))?;
+        }
         let existing_id = existing.as_ref().and_then(|existing| existing.directory_id);
         let directory_id = match existing_id {
             Some(id) => id,
@@ -542,7 +547,9 @@ fn take_clean_shutdown(disk: &dyn Disk, directory: &Path) -> disk::Result<Option
 /// Removes the temporary files that a crash left while a file was being replaced.
 fn remove_temporary_files(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
     let mut entries = disk.list(directory)?;
-    entries.retain(|entry| entry.name != log_start_limits::FILE_NAME);
+    entries.retain(|entry| {
+        ![log_start_limits::FILE_NAME, spare_recovery_points::FILE_NAME].contains(&entry.name.as_str())
+    });
     for entry in entries.iter().filter(|entry| !entry.is_dir && own_files::is_temporary_of_log_directory(&entry.name)) {
         disk.remove_file(&directory.join(&entry.name))?;
     }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use ottla_base::Entropy;
+use ottla_storage::Checkpoint;
 use ottla_storage::disk::sim::SimDisk;
 use ottla_storage::disk::{self, Disk, remove_tree};
 
@@ -72,6 +73,12 @@ pub(super) async fn remove_everywhere(story: &mut Story) -> Result<(), String> {
         let newest = Vec::from_iter(segments(&disk, &topic).into_iter().rev().take(count));
         story.journal.fault(format_args!("node {}: {newest:?} are removed", index + 1));
         durably(&disk, |disk| newest.iter().try_for_each(|path| disk.remove_file(path)));
+        if count == 1 {
+            story.journal.fault(format_args!("node {}: the checkpoints of its log ends are removed", index + 1));
+            for checkpoint in [Checkpoint::RecoveryPoint, Checkpoint::HighWatermark] {
+                durably(&disk, |disk| disk.remove_file(&Path::new(LOG_DIRECTORY).join(checkpoint.file_name())));
+            }
+        }
     }
 
     excuse_removed(story, &before);

@@ -76,6 +76,7 @@ fn old_topic(disk: &Arc<SimDisk>) -> DirectoryLogs {
     write_checkpoint(&logs, Checkpoint::RecoveryPoint, 100);
     write_checkpoint(&logs, Checkpoint::HighWatermark, 100);
     write_checkpoint(&logs, Checkpoint::LogStartOffset, 80);
+    logs.checkpoints().write_spare().unwrap();
     logs
 }
 
@@ -159,6 +160,22 @@ fn checkpoints_that_vanish_with_the_only_partition_count_as_lost() {
     disk::remove_tree(&*disk, Path::new("/data/t-0")).unwrap();
     disk.remove_file(Path::new("/data/recovery-point-offset-checkpoint")).unwrap();
     assert!(logs(&disk).checkpoints().were_lost());
+}
+
+#[test]
+fn the_spare_corrects_an_outdated_recovery_point_but_not_a_truncation() {
+    let disk = SimDisk::new(SimOptions::default());
+    let outdated = [(partition(), Offset(90))].into();
+    old_topic(&disk).directory().write_checkpoint(Checkpoint::RecoveryPoint, &outdated).unwrap();
+
+    let disk = disk.crash(1);
+    let restored = logs(&disk);
+    assert_eq!(restored.checkpoints().get(Checkpoint::RecoveryPoint, &partition()), Offset(100));
+
+    write_checkpoint(&restored, Checkpoint::RecoveryPoint, 90);
+    let truncated = logs(&disk.crash(2));
+    assert_eq!(truncated.checkpoints().get(Checkpoint::RecoveryPoint, &partition()), Offset(90));
+    assert!(!truncated.checkpoints().were_lost());
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Looks up the offsets whose records partitions have lost. Each replica knows only its own, so all brokers are asked.
+//! Looks up the offsets whose records partitions have lost. Replicas share only the unacknowledged ones, so all brokers are asked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;

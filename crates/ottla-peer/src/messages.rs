@@ -29,6 +29,8 @@
 //! All of this is version 0 of the protocol. Each frame names the version that the handshake has found, and a change of a message is a new
 //! version.
 
+use std::ops::Range;
+
 use bytes::{Buf, BufMut, Bytes};
 use ottla_base::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, TopicId, Uuid};
 use ottla_controller::{Call, CallError, Error, Reply, Target, Update, UpdatePiece};
@@ -116,6 +118,9 @@ pub(crate) struct BatchesRequest {
     /// Asks for an [`ottla_replica::Inventory`] instead. An older node ignores this.
     #[serde(default)]
     pub(crate) wants_inventory: bool,
+    /// Tells of offsets whose records the partition has lost, and asks for nothing. An older node ignores this.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) losses: Vec<Range<Offset>>,
 }
 
 /// The cause for which a message cannot be read.

@@ -1,6 +1,7 @@
 //! Records that the partition has lost, or may have: missing files, and elections without a sound replica.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
 
@@ -18,6 +19,22 @@ impl Partition {
     pub fn unreported_losses(&self) -> Result<Vec<Range<Offset>>, Error> {
         let _folder = self.lock_folder()?;
         self.with_log(|log| log.unreported_losses()).map_err(|error| self.on_log_error(error))
+    }
+
+    /// Reports a loss that another replica has found, unless this one reports some of its offsets or has acknowledged them.
+    /// Blocks. Errors: `Deleted`, `Log`.
+    pub fn inherit_loss(self: &Arc<Self>, offsets: Range<Offset>) -> Result<(), Error> {
+        if self.losses().iter().any(|own| own.start < offsets.end && offsets.start < own.end) {
+            return Ok(());
+        }
+
+        let _folder = self.lock_folder()?;
+        let inherited = self.with_log(|log| log.inherit_loss(offsets));
+        if inherited.map_err(|error| self.on_log_error(error))? {
+            self.with_log(|log| *self.losses.lock() = log.losses());
+            self.request_flush();
+        }
+        Ok(())
     }
 
     /// Acknowledges [`Partition::losses`] durably, and returns them. Blocks. Errors: `Deleted`, `Log`.

@@ -21,7 +21,10 @@ impl Admin {
     pub async fn acknowledge_losses(&self, partitions: &[TopicPartition]) -> Result<Vec<AcknowledgedLoss>> {
         let request = AcknowledgeLosses { partitions: partitions.iter().map(ToString::to_string).collect() };
         let mut acknowledged = Vec::new();
-        for broker in self.live_brokers().await?.into_iter().map(|broker| broker.id) {
+        let brokers = Vec::from_iter(self.live_brokers().await?.into_iter().map(|broker| broker.id));
+
+        // Twice, because a broker may pass a loss on to one that was asked before it.
+        for broker in brokers.repeat(2) {
             let losses = self.retrying(|| self.acknowledge_losses_on(broker, &request)).await;
             let losses = losses.map_err(|error| error.about(format_args!("acknowledge losses on broker {broker}")))?;
             acknowledged.extend(losses.into_iter().map(|records| AcknowledgedLoss { broker, records }));

@@ -3,11 +3,13 @@
 //! - `isr.rs`: [`IsrProposer`], which proposes ISR changes to the controller.
 //! - `replica_monitor.rs`: [`ReplicaMonitor`], which repairs corrupt replicas, and takes failed ones out of the ISR.
 //! - `repair_queue.rs`: the order and the deadlines of those repairs.
+//! - `losses.rs`: tells the other replicas of unacknowledged losses.
 //! - `scrub.rs`: the slow read of all replicas that finds corruption.
 //! - `set_aside.rs`: deletes set-aside records that the log has again.
 //! - `retired.rs`: deletes reassigned replicas once another one is verified. `remaining_replicas.rs`: its requests.
 
 mod isr;
+mod losses;
 mod remaining_replicas;
 mod repair_queue;
 mod replica_monitor;

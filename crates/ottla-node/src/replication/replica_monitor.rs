@@ -17,12 +17,12 @@ use ottla_replica::{Partition, Replicas};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::ReplicationService;
 use super::remaining_replicas::RemainingReplicas;
 use super::repair_queue::RepairQueue;
 use super::retired::RetiredVerifier;
 use super::scrub::Scrub;
 use super::set_aside::SetAsideVerifier;
+use super::{ReplicationService, losses};
 use crate::lifecycle::NodeContext;
 use crate::logs::Storage;
 use crate::quorum::Quorum;
@@ -97,12 +97,15 @@ impl ReplicaMonitor {
     async fn run(self, retired: Option<RetiredVerifier>) {
         let has_others = self.quorum.images().wait_for(|image| image.brokers.iter().count() > 1).await.is_ok();
         if has_others {
+            let reports =
+                self.repairs.as_ref().map(|it| losses::share(self.broker_id, &self.replicas, &self.quorum, it));
             tokio::join!(
                 self.resign_faulty_replicas(),
                 self.repair_corrupt_replicas(),
                 self.age_records(),
                 self.set_aside.run(),
                 OptionFuture::from(retired.map(RetiredVerifier::run)),
+                OptionFuture::from(reports),
                 self.scrub.run()
             );
         }

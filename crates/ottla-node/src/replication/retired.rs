@@ -245,7 +245,17 @@ impl RetiredVerifier {
             Coverage::Different if may_differ => RetiredReplica::leave_to_operator,
             Coverage::Different | Coverage::Unreadable => return Ok(Step::Lacking),
         };
-        Ok(if self.on_disk(pending, end).await? { Step::Ended } else { Step::Waiting })
+        if self.on_disk(pending, end).await? {
+            return Ok(Step::Ended);
+        }
+
+        // It stays for its unacknowledged losses, but its broker may be removed.
+        if source != self.remaining.broker_id {
+            let losses = self.on_disk(pending, RetiredReplica::losses).await?;
+            let partition = (retirement.topic_id, retirement.name.partition);
+            self.remaining.repairs.report_losses(image, source, partition, losses).await;
+        }
+        Ok(Step::Waiting)
     }
 
     async fn on_disk<T: Send + 'static>(

@@ -2,6 +2,7 @@
 //!
 //! Any replica answers, leader or not. The log checks that the batches are its own (`ottla_storage::Repair`).
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,9 +56,37 @@ impl Repairs {
         from: Offset,
     ) -> Option<Inventory> {
         self.locate(image, source)?;
-        let (broker_epoch, proof) = (self.broker_epoch, self.connections.follower_proof(self.broker_epoch)?);
-        let request = BatchesRequest { broker_epoch, proof, topic_id, partition, from, wants_inventory: true };
+        let request = BatchesRequest { wants_inventory: true, ..self.request(topic_id, partition, from)? };
         self.fetch(source, &request, timer::now() + SOURCE_TIME_MAX).await.and_then(Inventory::decode)
+    }
+
+    /// Has `target` report the `losses` of a partition too. Nothing confirms that, so the caller repeats it.
+    pub async fn report_losses(
+        &self,
+        image: &Image,
+        target: BrokerId,
+        (topic_id, partition): (TopicId, PartitionIndex),
+        losses: Vec<Range<Offset>>,
+    ) {
+        if !losses.is_empty()
+            && self.locate(image, target).is_some()
+            && let Some(request) = self.request(topic_id, partition, Offset::MAX)
+        {
+            self.fetch(target, &BatchesRequest { losses, ..request }, timer::now() + SOURCE_TIME_MAX).await;
+        }
+    }
+
+    fn request(&self, topic_id: TopicId, partition: PartitionIndex, from: Offset) -> Option<BatchesRequest> {
+        let (broker_epoch, proof) = (self.broker_epoch, self.connections.follower_proof(self.broker_epoch)?);
+        Some(BatchesRequest {
+            broker_epoch,
+            proof,
+            topic_id,
+            partition,
+            from,
+            wants_inventory: false,
+            losses: Vec::new(),
+        })
     }
 
     /// Gives the connections the address of `source`. `None` if it is offline.
@@ -72,14 +101,8 @@ impl Repairs {
         let corrupt = replica.clone();
         let mut repair = offload(workers, Lane::Replication, move || corrupt.begin_repair()).await?;
         loop {
-            let request = BatchesRequest {
-                broker_epoch: self.broker_epoch,
-                proof: self.connections.follower_proof(self.broker_epoch)?,
-                topic_id: replica.topic_id(),
-                partition: replica.topic_partition().partition,
-                from: repair.next_offset(),
-                wants_inventory: false,
-            };
+            let request =
+                self.request(replica.topic_id(), replica.topic_partition().partition, repair.next_offset())?;
             let records = self.fetch(source, &request, deadline).await?;
             let compare = move || repair.compare(records).map(|comparison| (repair, comparison));
             repair = match offload(workers, Lane::Replication, compare).await.ok()? {
@@ -122,6 +145,13 @@ impl Leading {
             return offload(&*self.workers, Lane::ColdRead, verify).await;
         }
         let Some(replica) = replica else { return Bytes::new() };
+        if !request.losses.is_empty() {
+            let losses = request.losses.clone();
+            let inherit = move || losses.into_iter().try_for_each(|lost| replica.inherit_loss(lost));
+            // The caller repeats its report.
+            _ = offload(&*self.workers, Lane::ColdRead, inherit).await;
+            return Bytes::new();
+        }
         offload(&*self.workers, Lane::ColdRead, move || replica.read_for_repair(from, RESPONSE_BYTES)).await
     }
 }

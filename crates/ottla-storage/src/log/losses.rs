@@ -67,6 +67,25 @@ impl Log {
         self.losses.iter().any(|loss| loss.is_reported_gap_at(offset))
     }
 
+    /// Reports a loss that another replica has found, unless this one knows of it. Returns true if it is new; the next flush
+    /// makes that durable. Blocks. Errors: `Disk`.
+    pub fn inherit_loss(&mut self, offsets: Range<Offset>) -> Result<bool> {
+        let mut known = Loss::list_former(self.disk(), &self.directory)?;
+        known.extend(self.losses.iter().map(|loss| loss.offsets.clone()));
+        if offsets.start < Offset::ZERO
+            || offsets.is_empty()
+            || known.iter().any(|it| it.start <= offsets.start && offsets.end <= it.end)
+        {
+            return Ok(false);
+        }
+
+        let loss = Loss { offsets, state: LossState::Truncated };
+        loss.create(self.disk(), &self.directory)?;
+        self.dirty_files.mark_folder();
+        self.losses.push(loss);
+        Ok(true)
+    }
+
     /// Acknowledges [`Log::losses`]. The returned function makes that durable, and needs no lock. Errors: `Disk`.
     pub fn acknowledge_losses(&mut self) -> Result<impl FnOnce() -> Result<()> + use<>> {
         self.update_losses(|_, loss| match loss.state {

@@ -173,6 +173,30 @@ fn replication_repairs_the_loss_of_one_replica_and_reports_that_of_all() -> Resu
 }
 
 #[test]
+fn the_report_of_a_loss_outlives_the_broker_that_has_found_it() -> Result<()> {
+    let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
+    let cli = OttlaCli::new(cluster.bootstrap());
+    cli.run(&["topic", "create", "t", "--partitions", "1", "--replication-factor", "1"], b"")?;
+    cli.run(&PRODUCE, b"a\nb\n")?;
+    let first = cluster.leader("t", 0);
+    let second = cluster.broker_ids().find(|id| *id != first).expect("there are two");
+    cluster.node(first).stop()?;
+    fs::remove_file(cluster.node(first).data_dir().join(SEGMENT))?;
+    cluster.node(first).start()?;
+
+    cli.run(&["topic", "alter", "t", "--replication-factor", "2", "--yes"], b"")?;
+    wait_for_description(&cli, 1, &format!("broker {second} has lost"));
+    cluster.node(first).stop()?;
+    fs::remove_dir_all(cluster.node(first).data_dir())?;
+    cluster.node(first).start()?;
+    wait_for_description(&cli, 1, &format!("broker {first} has lost"));
+
+    cli.run(&["partition", "acknowledge-loss", "t"], b"")?;
+    wait_for_description(&cli, 0, "cluster");
+    Ok(())
+}
+
+#[test]
 fn a_partition_waits_while_the_disks_of_all_its_brokers_are_unmounted() -> Result<()> {
     let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
     let cli = OttlaCli::new(cluster.bootstrap());

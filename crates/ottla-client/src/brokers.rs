@@ -153,21 +153,23 @@ impl Brokers {
 
     /// Runs `work`, which waits for the broker at `endpoint`. Returns `None` if the cluster loses that broker first.
     pub(crate) async fn unless_lost<T>(&self, endpoint: &Endpoint, work: impl Future<Output = T>) -> Option<T> {
-        let lost = async {
-            let broker_id = self.id(endpoint);
-            let since = timer::now();
-            timer::sleep(PATIENCE).await;
-            // Boxed, because few requests get here.
-            while !Box::pin(self.is_lost(endpoint, broker_id, since)).await {
-                timer::sleep(if broker_id.is_some() { CHECK_INTERVAL } else { PROBE_MAX }).await;
-            }
-            self.demote(endpoint);
-        };
         tokio::select! {
             biased;
             outcome = work => Some(outcome),
-            () = lost => None,
+            () = self.wait_until_lost(endpoint) => None,
         }
+    }
+
+    async fn wait_until_lost(&self, endpoint: &Endpoint) {
+        let broker_id = self.id(endpoint);
+        let since = timer::now();
+        timer::sleep(PATIENCE).await;
+
+        // Boxed, because few requests get here.
+        while !Box::pin(self.is_lost(endpoint, broker_id, since)).await {
+            timer::sleep(if broker_id.is_some() { CHECK_INTERVAL } else { PROBE_MAX }).await;
+        }
+        self.demote(endpoint);
     }
 
     /// A broker is lost only if another one has responded `since` the wait began: otherwise there is nowhere to go.

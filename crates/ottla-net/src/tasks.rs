@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
+use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -103,6 +104,15 @@ impl TaskScope {
     where
         F: Future<Output: Send> + Send + 'static,
     {
+        self.spawn_boxed(runtime, Box::pin(future))
+    }
+
+    /// Boxed, so that tokio's task is compiled for each type of output and not for each future.
+    fn spawn_boxed<T: Send + 'static>(
+        &self,
+        runtime: &Handle,
+        future: Pin<Box<dyn Future<Output = T> + Send>>,
+    ) -> JoinHandle<T> {
         let number = self.inner.state.lock().next_number();
         // The entry is dropped after everything else that the task owns. So when a scope is empty, its tasks' values are gone too.
         let parts = (future, Entry { scope: self.inner.clone(), number });

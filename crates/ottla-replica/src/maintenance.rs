@@ -77,14 +77,17 @@ impl Partition {
         renamed.map_err(|error| self.on_log_error(error))
     }
 
-    /// Puts back the closed segments that another program has removed while they were open. Blocks. Errors: one could not be
-    /// put back, and the caller takes the log directory offline.
-    pub fn restore_closed_segments(&self) -> disk::Result<()> {
-        if !self.log().has_displaced_closed_segments() {
+    /// Deals with segments that another program has removed or overwritten, and takes the fingerprints of new ones. Blocks.
+    /// Errors: the log cannot continue, and the caller takes the log directory offline.
+    pub fn check_segments(&self) -> disk::Result<()> {
+        self.log().check_active_segment()?;
+        if !self.log().has_displaced_closed_segments() && !self.log().needs_fingerprint_check() {
             return Ok(());
         }
+
         let Ok(_folder) = self.lock_folder() else { return Ok(()) };
-        self.log().restore_closed_segments()
+        self.log().restore_closed_segments()?;
+        self.log().check_fingerprints()
     }
 
     /// Requests a flush if appended records are not durable yet. It shortens recovery even if no producer waits for it.

@@ -66,6 +66,7 @@ pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadPacer, ReadRequest, RecordLocation, TimestampOffset};
 pub use recovery::{Cut, RecoveryReport};
 pub use salvage::{Salvage, SalvageReport};
+pub use segment::fingerprint::has_foreign_segment;
 pub use set_aside::{
     Coverage, Inventory, Replacement, RetiredCursor, RetiredReplica, Retirement, SetAside, SetAsideReason, StagedLog,
     Staging, StrayContent, StrayDeletion, StrayReason, StraySource, Verification, delete_stray,

@@ -224,7 +224,7 @@ impl Housekeeping {
 
     /// Stops the partitions, closes their logs and writes every checkpoint. After an error the next start has to recover.
     pub(crate) fn close(&self) -> anyhow::Result<()> {
-        self.save_removed_segments(self.partitions().iter());
+        self.check_segments(self.partitions().iter());
         // A partition of a directory that is offline may be locked by an append that never ends.
         if let Some(failure) = self.logs.directory().health().failure() {
             return Err(failure.into());
@@ -239,8 +239,8 @@ impl Housekeeping {
         self.logs.check_all_are_whole(&self.replicas)
     }
 
-    /// Takes the directory offline unless all were closed segments that are back in their place.
-    fn save_removed_segments<'a>(&self, partitions: impl Iterator<Item = &'a Arc<Partition>>) {
+    /// See [`Partition::check_segments`].
+    fn check_segments<'a>(&self, partitions: impl Iterator<Item = &'a Arc<Partition>>) {
         if self.is_offline() {
             return;
         }
@@ -248,7 +248,7 @@ impl Housekeeping {
         // A failure may end the process, so it waits until all that can be saved is.
         let mut outcome = Ok(());
         for partition in partitions {
-            outcome = outcome.and(partition.log().check_active_segment()).and(partition.restore_closed_segments());
+            outcome = outcome.and(partition.check_segments());
         }
         if let Err(error) = outcome {
             self.directory().health().fail(DirectoryFailure::Disk(error));
@@ -324,7 +324,7 @@ impl Housekeeping {
         }
     }
 
-    /// Writes the recovery points if any has changed, and notifies the logs.
+    /// Writes the recovery points and the topics that they belong to if any has changed, and notifies the logs.
     fn write_recovery_points(&self) -> Result<(), ReplaceError> {
         let mut points = Vec::new();
         self.logs.checkpoints().replace(Checkpoint::RecoveryPoint, || {
@@ -346,7 +346,7 @@ impl Housekeeping {
                 }
             }
         }
-        Ok(())
+        self.logs.save_held_partitions()
     }
 
     /// Writes the log start offsets if any has changed, and notifies the partitions. Returns those whose log start offset has moved.
@@ -389,7 +389,7 @@ impl Schedule {
         self.housekeeping.logs.restore_ballast();
     }
 
-    /// Saves open segments that another program has removed, before a crash closes their descriptors.
+    /// Saves open segments that another program has removed, before a crash closes their descriptors, and notes the new ones.
     fn check_presence(&mut self) {
         let partitions = self.housekeeping.partitions();
         if self.presence_checked >= partitions.len() {
@@ -397,7 +397,7 @@ impl Schedule {
         }
         let due = partitions.iter().skip(self.presence_checked).take(PRESENCE_CHECKS_MAX);
         self.presence_checked += PRESENCE_CHECKS_MAX;
-        self.housekeeping.save_removed_segments(due);
+        self.housekeeping.check_segments(due);
     }
 
     fn store_clock_jumps(&mut self) {

@@ -119,6 +119,11 @@ impl Checkpoints {
         offsets.and_then(|offsets| offsets.get(topic_partition)).copied().unwrap_or(Offset::ZERO)
     }
 
+    /// The checkpointed recovery points.
+    pub(crate) fn recovery_points(&self) -> Offsets {
+        self.files.lock().get(&Checkpoint::RecoveryPoint).map(|file| file.offsets.clone()).unwrap_or_default()
+    }
+
     /// The checkpointed log start offset of a partition, if it may be another log's.
     pub(crate) fn unconfirmed_log_start(&self, name: &TopicPartition) -> Option<Offset> {
         self.files.lock().get(&Checkpoint::LogStartOffset)?.unconfirmed.get(name).copied()

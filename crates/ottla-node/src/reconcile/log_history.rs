@@ -50,15 +50,13 @@ pub(super) fn prepare_claim(
         return Ok(history);
     }
 
-    if redundancy == Redundancy::None {
-        logs.set_misplaced_log_aside(name, topic_id)?;
-    }
+    logs.set_misplaced_log_aside(name, topic_id)?;
     let (disk, folder) = (&**directory.disk(), directory.partition_path(name));
     if disk.entry(&folder)?.is_some() {
         let is_of_other_topic = read_topic_id(disk, &folder)?.is_some_and(|found| found != topic_id);
         return Ok(if is_of_other_topic { unknown } else { history });
     }
-    if !was_clean && has_deleted_namesake(logs, name, topic_id)? {
+    if !was_clean && !logs.has_held(name, topic_id) && has_deleted_namesake(logs, name, topic_id)? {
         return Ok(unknown);
     }
     if redundancy == Redundancy::None {

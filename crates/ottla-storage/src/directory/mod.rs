@@ -14,6 +14,7 @@ pub(crate) mod ballast;
 pub(crate) mod disk_space;
 pub(crate) mod handover;
 pub(crate) mod health;
+pub mod held_partitions;
 pub(crate) mod links;
 pub(crate) mod lock;
 pub mod log_start_limits;
@@ -304,7 +305,9 @@ impl LogDirectory {
         let is_new = existing.is_none();
         if is_new {
             // Hidden files survive `rm -r data/*`.
-            disk::remove_if_there(&*disk, &path.join(spare_recovery_points::FILE_NAME))?;
+            for name in [spare_recovery_points::FILE_NAME, held_partitions::FILE_NAME] {
+                disk::remove_if_there(&*disk, &path.join(name))?;
+            }
         }
         let existing_id = existing.as_ref().and_then(|existing| existing.directory_id);
         let directory_id = match existing_id {

@@ -9,6 +9,7 @@ use crate::directory::lock::LOCK_FILE;
 use crate::directory::spare_topic_id;
 use crate::disk::TEMPORARY_SUFFIX;
 use crate::journal::marker::Marker;
+use crate::segment::fingerprint::Fingerprint;
 
 /// The suffixes of a file that is being written, replaced or deleted.
 const IN_TRANSIT: [&str; 5] = [TEMPORARY_SUFFIX, DELETED, STAGED, ".cleaned", ".swap"];
@@ -38,6 +39,7 @@ pub(crate) fn is_of_partition(name: &str) -> bool {
         || OF_SEGMENT.iter().chain(&[SNAPSHOT, REBUILDING, CUT]).any(has_offset)
         || is_of_offset_range(name)
         || Marker::parse(name).is_some()
+        || Fingerprint::parse(name).is_some()
         || Loss::parse(name).is_some()
         || name.starts_with("former-loss-")
         || log_start_marker::offset_of(name).is_some()

@@ -61,7 +61,7 @@ fn plausible_header(bytes: &[u8], from: Offset) -> Option<Header> {
     (is_near && header.last_offset_delta >= 0 && header.record_count >= 0).then_some(header)
 }
 
-fn is_whole(file: &dyn File, position: u64, header: &Header) -> Result<bool> {
+pub(crate) fn is_whole(file: &dyn File, position: u64, header: &Header) -> Result<bool> {
     let bytes = read_range(file, position..position + header.size_in_bytes() as u64)?;
     Ok(Batch::parse(bytes).is_ok_and(|batch| batch.crc_is_valid()))
 }

@@ -10,6 +10,7 @@ pub(crate) mod batch_walk;
 pub(crate) mod cache;
 #[cfg(test)]
 mod check;
+pub(crate) mod fingerprint;
 mod indexes;
 mod lookup;
 mod presence;

@@ -11,6 +11,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use ottla_base::{Instant, TopicId};
+use ottla_records::CRC_COVERED_FROM;
 use parking_lot::Mutex;
 
 use super::{Segment, rescue};
@@ -30,6 +31,8 @@ pub(super) struct Presence {
     pub(super) topic_id: OnceLock<TopicId>,
     /// True once the file was found gone, and a rescue has dealt with it.
     pub(super) is_rescued: AtomicBool,
+    /// Its first bytes when its fingerprint was taken, for as long as the directory has that.
+    pub(super) fingerprinted: Mutex<Option<[u8; CRC_COVERED_FROM]>>,
     next_check_at: Mutex<Instant>,
 }
 

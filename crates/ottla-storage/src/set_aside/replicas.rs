@@ -22,6 +22,10 @@ pub enum StrayReason {
     Replaced,
     /// It was reassigned, and no remaining replica has its records intact.
     LastIntact,
+    /// Files of another log were copied over it, and some of its own may be left.
+    Overwritten,
+    /// It is gone, and the metadata has forgotten it. The directory only reports that.
+    Vanished,
 }
 
 impl StrayReason {
@@ -31,6 +35,12 @@ impl StrayReason {
             StrayReason::Forgotten => "a replica that the recovered or restored metadata does not have",
             StrayReason::Reassigned => "a replica that was reassigned after a recovery, a restore or an adoption",
             StrayReason::Replaced => "a replica that an adoption has replaced",
+            StrayReason::Overwritten => {
+                "a replica that files of another partition or of a deleted topic have overwritten"
+            }
+            StrayReason::Vanished => {
+                "an empty stand-in for a replica that is lost both from the disk and from the metadata"
+            }
             StrayReason::LastIntact => {
                 "a reassigned replica whose records no remaining one has intact; to repair corruption, add \
                  this broker again with `ottla partition reassign`"
@@ -87,6 +97,20 @@ impl LogDirectory {
             write(REASON, reason.text())?;
         }
         self.move_to_stray(partition, entropy)
+    }
+
+    /// Creates a stray directory without records, durably, so that `reason` is a health problem until it is deleted.
+    pub fn create_empty_stray(
+        &self,
+        partition: &TopicPartition,
+        reason: StrayReason,
+        entropy: &dyn Entropy,
+    ) -> disk::Result<()> {
+        let (disk, stray) = (&**self.disk(), self.path().join(PartitionFolder::stray_name(partition, entropy)));
+        self.ballast().with_room(|| {
+            disk::ensure_dir(disk, &stray)?;
+            atomic_write(disk, &stray.join(REASON), format!("{}\n", reason.text()).as_bytes())
+        })
     }
 }
 

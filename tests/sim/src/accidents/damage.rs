@@ -88,6 +88,26 @@ pub(super) async fn remove_everywhere(story: &mut Story) -> Result<(), String> {
     Ok(())
 }
 
+pub(super) async fn copy_foreign_segments(story: &mut Story) -> Result<(), String> {
+    let [source, target] = [(); 2].map(|()| format!("{TEMPORARY}{}", story.journal.new_number()));
+    for topic in [&source, &target] {
+        story
+            .work(PATIENCE, async |clients| clients.create_with(topic, "1").await.and(clients.write_records().await))
+            .await??;
+    }
+    let index = story.draw_replica(&target);
+    story.cluster.end([index], Ending::Stop).await;
+
+    story.journal.fault(format_args!("node {}: the segments of {source} are copied into {target}", index + 1));
+    let (before, disk) = (verdict::stored(&story.cluster), story.cluster.disk(index));
+    for path in segments(&disk, &source) {
+        let copy = directory_of(&target).join(files::name(&path));
+        durably(&disk, |disk| disk::atomic_write(disk, &copy, &files::read(disk, &path)));
+    }
+    excuse_removed(story, &before);
+    Ok(())
+}
+
 /// Removes the active segment. Records that are acknowledged afterwards must be served or set aside.
 pub(super) async fn unlink_segment(story: &mut Story) -> Result<(), String> {
     let mut topic = draw_topic(story);

@@ -38,6 +38,8 @@ pub(super) enum Incident {
     VanishedDirectory,
     /// A script removes a partition's directory or newest segments on every broker.
     LostEverywhere,
+    /// The segments of another topic are copied over those of a replica.
+    ForeignSegments,
     /// A segment is removed while its node runs.
     UnlinkedSegment,
     /// A bit flips in an internal topic, or its directory vanishes.
@@ -105,6 +107,7 @@ impl Incident {
             Incident::LostHead | Incident::VanishedDirectory | Incident::LostEverywhere | Incident::UnlinkedSegment => {
                 "removals of files"
             }
+            Incident::ForeignSegments => "foreign segments",
             Incident::DamagedState => "damaged internal topics",
             Incident::OtherDefaults => "brokers with other defaults",
             Incident::UncleanElection => "unclean elections",
@@ -139,6 +142,7 @@ impl Incident {
             Incident::VanishedDirectory => damage::remove_directory(story).await,
             Incident::LostEverywhere => damage::remove_everywhere(story).await,
             Incident::UnlinkedSegment => damage::unlink_segment(story).await,
+            Incident::ForeignSegments => damage::copy_foreign_segments(story).await,
             Incident::DamagedState => damage::damage_state(story).await,
             Incident::OtherDefaults => change_defaults(story).await,
             Incident::UncleanElection => elect_outdated_replica(story).await,

@@ -25,7 +25,7 @@ const SETTINGS: [&str; 9] = [
     "offsets.topic.num.partitions=1",
 ];
 
-/// One of so many seeds has no accident, and the next one ends with a loss on all replicas.
+/// One of so many seeds has no accident. The next one ends with a loss on all replicas, and the third with foreign segments.
 const ORDINARY_ONE_IN: u64 = 6;
 
 /// One of so many runs of [`ORDINARY_ONE_IN`] seeds has an authorizer.
@@ -58,8 +58,10 @@ impl Plan {
         if entropy.one_in(3) {
             plan.incidents.insert(entropy.below(count + 1) as usize, one_of(entropy, &ordinary));
         }
-        if seed % ORDINARY_ONE_IN == 1 {
-            plan.incidents.push(Incident::LostEverywhere);
+        match seed % ORDINARY_ONE_IN {
+            1 => plan.incidents.push(Incident::LostEverywhere),
+            2 => plan.incidents.push(Incident::ForeignSegments),
+            _ => {}
         }
         plan
     }

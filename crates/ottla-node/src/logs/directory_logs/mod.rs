@@ -1,8 +1,10 @@
 //! [`DirectoryLogs`]: the logs of one log directory, opened and deleted.
 //!
 //! `journal.rs`: the life of its journal. `strays.rs`: sets logs aside, and installs adopted ones.
+//! `previous_run.rs`: notices logs that were replaced or removed since.
 
 mod journal;
+mod previous_run;
 mod strays;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,6 +28,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use self::journal::ReplayState;
+use self::previous_run::PreviousRun;
 use super::DeletionReason;
 use super::checkpoints::{Checkpoints, LogStartSignal};
 use super::removals::{Removal, Removals};
@@ -48,6 +51,7 @@ pub(crate) struct DirectoryLogs {
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn Entropy>,
     checkpoints: Checkpoints,
+    previous_run: PreviousRun,
     log_starts: Arc<LogStartSignal>,
     removals: Removals,
     /// The configuration of a log whose topic is not known yet.
@@ -92,6 +96,7 @@ impl DirectoryLogs {
         // The metadata may have a longer `producer.id.expiration.ms` than the start, so recovery forgets no producer.
         let producer_id_expiration_ms = i64::MAX.unsigned_abs();
         DirectoryLogs {
+            previous_run: PreviousRun::read(&directory, &checkpoints),
             directory,
             environment: log_environment,
             flusher,
@@ -227,6 +232,10 @@ impl DirectoryLogs {
 
     /// Opens a log that the start found, and keeps it until it is claimed.
     pub(crate) fn recover(&self, topic_partition: &TopicPartition) -> ottla_storage::Result<()> {
+        if self.set_overwritten_log_aside(topic_partition)? {
+            return Ok(());
+        }
+
         let opened = self.open_found(topic_partition).and_then(|found| self.restore_topic_id(topic_partition, found));
         self.checkpoints.set_unopened(topic_partition, opened.is_err());
         self.unclaimed.lock().insert(topic_partition.clone(), opened?);

@@ -109,23 +109,6 @@ impl DirectoryLogs {
         Ok(self.holds(name, topic_id) || read_topic_id(&**self.directory.disk(), &folder)? == Some(topic_id))
     }
 
-    /// Sets the unclaimed log called `name` aside if it is of another topic and has taken the place of the checkpointed
-    /// one. The log of a topic that was deleted after the clean shutdown is not such a log: it ends at its checkpoint.
-    pub(crate) fn set_misplaced_log_aside(&self, name: &TopicPartition, topic_id: TopicId) -> disk::Result<()> {
-        let known_end = self.checkpoints.get(Checkpoint::RecoveryPoint, name);
-        if self.directory.clean_shutdown().is_none() || known_end == Offset::ZERO {
-            return Ok(());
-        }
-        let is_misplaced = self.unclaimed.lock().get(name).is_some_and(|found| {
-            found.log.topic_id().is_some_and(|id| id != topic_id) && found.log.log_end_offset() != known_end
-        });
-        if !is_misplaced {
-            return Ok(());
-        }
-        self.leave_unopened(name);
-        self.move_to_stray(name, self.reason_of_unknown())
-    }
-
     /// Sets the directory of a stopped replica aside, if it is here. After an error it stays for the next start.
     pub(crate) fn set_aside(
         &self,
@@ -221,11 +204,15 @@ impl DirectoryLogs {
 }
 
 fn warn_of_stray(name: &TopicPartition, path: &Path, reason: Option<StrayReason>) {
+    let cause = match reason {
+        Some(StrayReason::Overwritten) => "it has files of another log",
+        _ => "the metadata has no such replica on this broker",
+    };
     tracing::warn!(
         code = "stray-partition",
         partition = %name,
         path = %path.display(),
         reason = reason.map(StrayReason::text),
-        "renamed partition directory to stray: the metadata has no such replica on this broker"
+        "renamed partition directory to stray: {cause}"
     );
 }

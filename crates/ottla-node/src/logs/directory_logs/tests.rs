@@ -163,6 +163,27 @@ fn checkpoints_that_vanish_with_the_only_partition_count_as_lost() {
 }
 
 #[test]
+fn a_partition_that_both_the_disk_and_the_metadata_have_lost_is_reported() {
+    for (was_deleted, has_gone_back, reports) in [(false, true, 1), (false, false, 0), (true, true, 0)] {
+        let disk = SimDisk::new(SimOptions::default());
+        let before = old_topic(&disk);
+        if was_deleted {
+            before.move_to_delete(&partition(), OLD, DeletionReason::Moved).unwrap();
+        } else {
+            disk::remove_tree(&*disk, Path::new("/data/t-0")).unwrap();
+        }
+
+        let after = logs(&disk.kill());
+        if has_gone_back {
+            after.distrust_metadata();
+        }
+        after.report_forgotten_losses(|name| after.has_log(name));
+
+        assert_eq!(after.directory().folders().unwrap().stray.len(), reports);
+    }
+}
+
+#[test]
 fn the_spare_corrects_an_outdated_recovery_point_but_not_a_truncation() {
     let disk = SimDisk::new(SimOptions::default());
     let outdated = [(partition(), Offset(90))].into();

@@ -213,8 +213,11 @@ impl NodeLogs {
         }
     }
 
-    /// Moves aside the logs that the start found and no partition has claimed.
+    /// Moves aside the logs that the start found and no partition has claimed, and reports those that are gone.
     pub(crate) fn set_strays_aside(&self) {
+        for logs in &self.directories {
+            logs.report_forgotten_losses(|name| self.directories.iter().any(|logs| logs.has_log(name)));
+        }
         self.directories.iter().for_each(|logs| logs.set_strays_aside());
     }
 }

@@ -7,6 +7,7 @@ mod compaction_crashes;
 mod conditions;
 mod crashes;
 mod due_index;
+mod fingerprints;
 mod fixture;
 mod flipping;
 mod flushing;

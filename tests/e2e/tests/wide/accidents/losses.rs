@@ -121,6 +121,35 @@ fn the_directory_of_a_deleted_namesake_does_not_hide_a_loss() -> Result<()> {
 }
 
 #[test]
+fn a_deleted_namesake_of_the_same_length_in_the_place_of_all_replicas_is_a_loss() -> Result<()> {
+    let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
+    let cli = OttlaCli::new(cluster.bootstrap());
+    let create = ["topic", "create", "t", "--partitions", "1", "--config", "min.insync.replicas=2"];
+    cli.run(&create, b"")?;
+    cli.run(&PRODUCE, b"old\n")?;
+    let names = [SEGMENT, "t-0/partition.metadata"];
+    let leader = cluster.leader("t", 0);
+    let backup =
+        names.iter().map(|name| fs::read(cluster.node(leader).data_dir().join(name))).collect::<Result<Vec<_>, _>>()?;
+    cli.run(&["topic", "delete", "t", "-y"], b"")?;
+    cli.run(&create, b"")?;
+    cli.run(&PRODUCE, b"new\n")?;
+
+    for id in cluster.broker_ids() {
+        cluster.node(id).stop()?;
+        let data = cluster.node(id).data_dir();
+        fs::remove_dir_all(data.join("t-0"))?;
+        fs::create_dir(data.join("t-0"))?;
+        names.iter().zip(&backup).try_for_each(|(name, bytes)| fs::write(data.join(name), bytes))?;
+    }
+    cluster.broker_ids().try_for_each(|id| cluster.node(id).spawn())?;
+    cluster.wait_until_joined()?;
+
+    wait_for_description(&cli, 1, "t-0 at offsets 0 to 0");
+    Ok(())
+}
+
+#[test]
 fn a_manual_move_of_an_outdated_copy_is_a_loss() -> Result<()> {
     let disks = tempfile::tempdir()?;
     let log_dirs = format!("{0}/a,{0}/b", disks.path().display());

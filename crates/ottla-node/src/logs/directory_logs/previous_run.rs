@@ -1,0 +1,122 @@
+//! Compares what a start finds with what the previous run has left, to notice directories that were replaced or removed.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+
+use ottla_base::{Offset, TopicId, TopicPartition};
+use ottla_storage::directory::held_partitions::HeldPartitions;
+use ottla_storage::{Checkpoint, LogDirectory, ReplaceError, StrayReason, disk, has_foreign_segment};
+use parking_lot::Mutex;
+
+use super::DirectoryLogs;
+use crate::logs::checkpoints::{Checkpoints, Offsets};
+
+/// The traces of the previous run in a log directory.
+#[derive(Debug)]
+pub(super) struct PreviousRun {
+    held: HeldPartitions,
+    /// The partitions that this run has left for the next one.
+    saved: Mutex<HeldPartitions>,
+    /// The recovery points of the partitions that had records, and have no directory under any name.
+    vanished: Offsets,
+}
+
+impl PreviousRun {
+    /// Must come before the directories of deleted partitions are removed.
+    pub(super) fn read(directory: &LogDirectory, checkpoints: &Checkpoints) -> PreviousRun {
+        let held = directory.read_held_partitions();
+        let vanished = find_vanished(directory, checkpoints.recovery_points()).unwrap_or_default();
+        PreviousRun { saved: Mutex::new(held.clone()), held, vanished }
+    }
+}
+
+impl DirectoryLogs {
+    /// True if the previous run had this partition here, so that the checkpoints under its name are its own.
+    pub(crate) fn has_held(&self, name: &TopicPartition, topic_id: TopicId) -> bool {
+        self.previous_run.held.contains(&(topic_id, name.partition))
+    }
+
+    /// Tells the next start which partitions are here, durably.
+    pub(crate) fn save_held_partitions(&self) -> Result<(), ReplaceError> {
+        let mut held = HeldPartitions::from_iter(self.claimed.lock().iter().map(|(name, id)| (*id, name.partition)));
+        if !self.has_started.load(Ordering::Relaxed) || self.checkpoints.unopened_count() > 0 {
+            held.extend(&self.previous_run.held);
+        }
+
+        let mut saved = self.previous_run.saved.lock();
+        if *saved != held {
+            self.directory.write_held_partitions(&held)?;
+            *saved = held;
+        }
+        Ok(())
+    }
+
+    /// Sets the unopened log called `name` aside if it has a segment of another log, and returns true then. Nothing tells which
+    /// of the others are its own, so it counts as lost.
+    pub(super) fn set_overwritten_log_aside(&self, name: &TopicPartition) -> disk::Result<bool> {
+        let (disk, folder) = (&**self.directory.disk(), self.directory.partition_path(name));
+        if self.finish_replay(name).is_err()
+            || !has_foreign_segment(disk, &folder, self.directory.clean_shutdown().is_some())
+        {
+            return Ok(false);
+        }
+        self.move_to_stray(name, Some(StrayReason::Overwritten)).map(|()| true)
+    }
+
+    /// Sets the unclaimed log called `name` aside if it is of another topic and has taken the place of the checkpointed one.
+    pub(crate) fn set_misplaced_log_aside(&self, name: &TopicPartition, topic_id: TopicId) -> disk::Result<()> {
+        let found = self.unclaimed.lock().get(name).map(|found| (found.log.topic_id(), found.log.log_end_offset()));
+        let Some((Some(found_id), found_end)) = found else { return Ok(()) };
+        if found_id == topic_id {
+            return Ok(());
+        }
+
+        // The log of a topic that was deleted after a clean shutdown ends at its checkpoint.
+        let known_end = self.checkpoints.get(Checkpoint::RecoveryPoint, name);
+        let ends_elsewhere =
+            self.directory.clean_shutdown().is_some() && known_end > Offset::ZERO && found_end != known_end;
+        if !ends_elsewhere && !self.has_held(name, topic_id) {
+            return Ok(());
+        }
+
+        self.leave_unopened(name);
+        self.move_to_stray(name, self.reason_of_unknown().or(Some(StrayReason::Overwritten)))
+    }
+
+    /// True if a log of this name is here, open or not.
+    pub(crate) fn has_log(&self, name: &TopicPartition) -> bool {
+        self.claimed.lock().contains_key(name)
+            || self.unclaimed.lock().contains_key(name)
+            || self.checkpoints.is_unopened(name)
+    }
+
+    /// Reports the partitions that have vanished both from the disk and from metadata that has gone back. They have no log that
+    /// could, so an empty stray directory does.
+    pub(crate) fn report_forgotten_losses(&self, has_log: impl Fn(&TopicPartition) -> bool) {
+        if !self.is_metadata_in_doubt.load(Ordering::Relaxed) {
+            return;
+        }
+
+        for (name, end) in self.previous_run.vanished.iter().filter(|(name, _)| !has_log(name)) {
+            let stray = self.directory.create_empty_stray(name, StrayReason::Vanished, &*self.entropy);
+            tracing::error!(
+                code = "segments-missing",
+                partition = %name,
+                to = end.0,
+                error = stray.err().map(tracing::field::display),
+                "segments with flushed records are missing, and the metadata has forgotten their replica"
+            );
+        }
+    }
+}
+
+fn find_vanished(directory: &LogDirectory, mut points: Offsets) -> disk::Result<Offsets> {
+    let folders = directory.folders()?;
+    points.retain(|name, end| *end > Offset::ZERO && folders.live.binary_search(name).is_err());
+
+    let mut by_name = BTreeMap::from_iter(points.into_iter().map(|entry| (entry.0.to_string(), entry)));
+    for folder in folders.to_delete.iter().chain(&folders.stray) {
+        by_name.remove(&*folder.file_stem().unwrap_or_default().to_string_lossy());
+    }
+    Ok(by_name.into_values().collect())
+}

@@ -77,17 +77,25 @@ impl Partition {
         renamed.map_err(|error| self.on_log_error(error))
     }
 
-    /// Deals with segments that another program has removed or overwritten, and takes the fingerprints of new ones. Blocks.
+    /// Deals with segments that another program has removed or changed, and notes what the next start must know. Blocks.
     /// Errors: the log cannot continue, and the caller takes the log directory offline.
     pub fn check_segments(&self) -> disk::Result<()> {
-        self.log().check_active_segment()?;
-        if !self.log().has_displaced_closed_segments() && !self.log().needs_fingerprint_check() {
+        let log = self.log();
+        log.check_active_segment()?;
+        log.probe_shortened_segments();
+        if !log.has_displaced_closed_segments() && !log.needs_fingerprint_check() && !log.has_unstored_damage() {
             return Ok(());
         }
 
         let Ok(_folder) = self.lock_folder() else { return Ok(()) };
-        self.log().restore_closed_segments()?;
-        self.log().check_fingerprints()
+        // A move may have replaced the log until now.
+        let log = self.log();
+        log.restore_closed_segments()?;
+        match log.store_damage() {
+            Err(error) if error.is_no_space() || error.is_out_of_descriptors() => {}
+            stored => stored?,
+        }
+        log.check_fingerprints()
     }
 
     /// Requests a flush if appended records are not durable yet. It shortens recovery even if no producer waits for it.

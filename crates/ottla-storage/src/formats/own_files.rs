@@ -9,6 +9,7 @@ use crate::directory::lock::LOCK_FILE;
 use crate::directory::spare_topic_id;
 use crate::disk::TEMPORARY_SUFFIX;
 use crate::journal::marker::Marker;
+use crate::reader::known_damage;
 use crate::segment::fingerprint::Fingerprint;
 
 /// The suffixes of a file that is being written, replaced or deleted.
@@ -40,6 +41,7 @@ pub(crate) fn is_of_partition(name: &str) -> bool {
         || is_of_offset_range(name)
         || Marker::parse(name).is_some()
         || Fingerprint::parse(name).is_some()
+        || known_damage::parse(name).is_some()
         || Loss::parse(name).is_some()
         || name.starts_with("former-loss-")
         || log_start_marker::offset_of(name).is_some()

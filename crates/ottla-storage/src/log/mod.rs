@@ -270,6 +270,9 @@ impl Log {
             log.persist_condition()?;
         }
         log.expect_files();
+        if !is_new {
+            log.reader().recall_damage(&log.directory)?;
+        }
         log.check_invariants();
         Ok((log, recovered))
     }

@@ -41,6 +41,8 @@ pub(crate) struct Checks {
     pub(crate) epochs: ArcSwap<LeaderEpochs>,
     /// The lowest offset from which on damage was found; [`Offset::MAX`] if none was.
     pub(crate) damaged_from: AtomicOffset,
+    /// That offset as the next start would [find it](super::known_damage).
+    pub(super) stored_damage: AtomicOffset,
     /// True if that damage includes leader epochs that contradict their batches, which no repair in place mends.
     pub(crate) has_damaged_epochs: AtomicBool,
     /// Held while damage is noted, and while a repair clears it: a read from before the repair must not note it again.
@@ -63,6 +65,7 @@ impl Checks {
             verified: Mutex::default(),
             epochs: ArcSwap::from_pointee(epochs),
             damaged_from: AtomicOffset::new(Offset::MAX),
+            stored_damage: AtomicOffset::new(Offset::MAX),
             has_damaged_epochs: AtomicBool::new(false),
             noting: Mutex::default(),
         }

@@ -300,9 +300,8 @@ impl Segment {
         // This comes before the write, so that nothing can fail between the write and its publication.
         self.prepare_time_index(disk, cache, position)?;
         let file = self.file(disk, cache)?;
-        let is_reopened = position > 0 && self.handles.lock().opened_at_len == position;
-        if is_reopened && file.len()? < position {
-            // An older copy has replaced the closed file. The write would hide that behind a gap of zeros.
+        if position > 0 && file.len()? < position {
+            // Another program has shortened or replaced the file. The write would hide that behind a gap of zeros.
             return Err(disk::Error::new("append to", &self.path(LOG), disk::Cause::UnexpectedEnd).into());
         }
         self.set_dirty(true);

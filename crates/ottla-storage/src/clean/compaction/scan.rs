@@ -32,7 +32,7 @@ impl Chunk {
             return Err(Error::OffsetOutOfRange { offset: from, available: up_to..up_to });
         }
         let request = ReadRequest { from, up_to, bytes_max, at_least_one_batch: true, access: Access::Copy };
-        let (Read { bytes, .. }, aborted) = reader.read_with_aborted(request)?;
+        let (Read { bytes, .. }, aborted) = reader.read_with_aborted(request).inspect_err(|_| reader.probe(from))?;
         let batches: Vec<Batch> = batches(bytes.clone()).collect::<Result<_, _>>()?;
         let mut end_offset = None;
         for batch in &batches {

@@ -274,7 +274,8 @@ impl File for OsFile {
     }
 
     fn len(&self) -> Result<u64> {
-        Ok(call("stat", &self.path, || self.file.metadata())?.len())
+        // Each append asks, and this is cheaper than a stat. No other call uses the file's position.
+        call("stat", &self.path, || io::Seek::seek(&mut &*self.file, io::SeekFrom::End(0)))
     }
 
     fn read_at(&self, buffer: &mut [u8], position: u64) -> Result<usize> {

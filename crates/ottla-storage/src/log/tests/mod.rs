@@ -13,6 +13,7 @@ mod flipping;
 mod flushing;
 mod indexes;
 mod journal;
+mod known_damage;
 mod losses;
 mod lost_markers;
 mod model;

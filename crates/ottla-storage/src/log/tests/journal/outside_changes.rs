@@ -1,5 +1,7 @@
 //! Files that are removed, replaced or on another file system while their logs are in use.
 
+use ottla_base::LeaderEpoch;
+
 use super::*;
 use crate::disk::{Open, remove_tree};
 
@@ -77,6 +79,19 @@ fn a_closed_segment_is_put_back_as_often_as_it_is_removed() {
     atomic_write(&*disk, Path::new(SEGMENT_0), b"other bytes").unwrap();
     reader.restore_closed_segments().unwrap_err();
     assert_eq!(node.directory.folders().unwrap().stray.len(), 1);
+}
+
+#[test]
+fn no_append_hides_that_an_open_segment_was_shortened() {
+    let disk = new_disk();
+    let node = start(&disk, 1);
+    write(&node, 2);
+    disk.open(Path::new(SEGMENT_0), Open::Write).unwrap().set_len(0).unwrap();
+
+    let error = node.log(0).append(&batch(&["more"]), LeaderEpoch(0), NOW).unwrap_err();
+
+    assert!(error.directory_failure().is_some());
+    assert_survive(&disk, 1, 2);
 }
 
 #[test]

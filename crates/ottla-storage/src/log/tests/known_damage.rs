@@ -1,0 +1,43 @@
+//! Damage that no consumer meets, in a log without other replicas.
+
+use ottla_base::Offset;
+
+use super::fixture::*;
+use crate::disk::{Disk, Open};
+
+const SEGMENT: &str = "00000000000000000000.log";
+
+#[test]
+fn a_shortened_segment_is_damage() {
+    let fixture = Fixture::new();
+    let mut log = fixture.create();
+    append_numbers(&mut log, 3);
+    log.reader().probe_shortened_segments();
+    assert_eq!(log.reader().damaged_from(), None);
+
+    fixture.disk.open(&fixture.path(SEGMENT), Open::Write).unwrap().set_len(0).unwrap();
+    log.reader().probe_shortened_segments();
+
+    assert_eq!(log.reader().damaged_from(), Some(Offset::ZERO));
+}
+
+#[test]
+fn damage_is_known_after_a_restart_until_it_is_mended() {
+    let fixture = Fixture::new();
+    let mut log = fixture.create();
+    append(&mut log, &[&"x".repeat(100)]);
+    log.close().unwrap();
+    let flip = || fixture.disk.rot(&fixture.path(SEGMENT), 100, 1).unwrap();
+
+    flip();
+    log.reader().probe(Offset::ZERO);
+    log.reader().store_damage().unwrap();
+    drop(log);
+    assert_eq!(fixture.reopen().reader().damaged_from(), Some(Offset::ZERO));
+
+    flip();
+    let mended = fixture.reopen().reader();
+    mended.store_damage().unwrap();
+    assert_eq!(mended.damaged_from(), None);
+    assert!(!fixture.names().contains(&"corrupt-0".to_owned()));
+}

@@ -71,6 +71,8 @@ registry! {
     STRAY_CALL = 10_020 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// The 16 bytes of the id that a mirrored topic has at the beginning of its chain of mirrors.
     ORIGIN_TOPIC_ID = 10_000 in describe_configs_response::DescribeConfigsResult;
+    /// An empty field that marks a topic whose retention and compaction are paused.
+    DELETION_PAUSED = 10_001 in describe_configs_response::DescribeConfigsResult;
     /// An empty field that marks a mirrored partition, whose transactions another cluster coordinates.
     MIRRORED_PRODUCERS = 10_000 in describe_producers_response::PartitionResponse;
     /// An empty field that asks to set only the offsets that the group lacks. The group may then have members.

@@ -20,8 +20,10 @@ use crate::context::Context;
 /// The most records of a new topic besides those of its partitions and configs.
 const RECORDS_PER_TOPIC: usize = 3;
 
-const HELD_BACK: &str = "its changed settings are not copied while deletion is paused in the source, or the source is \
-    not known to have all copied records";
+const HELD_BACK: &str = "its changed settings are not copied while the source is not known to have all copied records";
+
+const PAUSED: &str = "deletion is paused in the source, so the copy keeps all records and follows no change of \
+    settings: run `ottla cluster resume-deletion` there";
 
 /// The change of one topic.
 struct Change<T> {
@@ -61,6 +63,7 @@ pub(super) async fn configure(
     let mut problems = TopicProblems::default();
     let followed = Vec::from_iter(source_topics.followed.iter().map(|(source, local)| (source, local.configs.clone())));
     let described = configs::describe(context, &mirror.spec, &followed, &mut problems).await?;
+    let (paused, described): (Vec<_>, Vec<_>) = described.into_iter().partition(|it| it.is_deletion_paused);
     let mut changes =
         Vec::from_iter(described.iter().filter_map(|it| alteration(&it.topic.name, &it.current, it.configs())));
 
@@ -70,6 +73,11 @@ pub(super) async fn configure(
     changes.retain(|change| !suspects.contains(&change.name));
     for name in &suspects {
         problems.add(name.as_str(), Problem::new(ProblemKind::Other, HELD_BACK));
+    }
+
+    for Described { topic, current, .. } in &paused {
+        changes.extend(alteration(&topic.name, current, &rollback::keeping_all(current)));
+        problems.add(topic.name.as_str(), Problem::new(ProblemKind::Other, PAUSED));
     }
 
     submit(context, mirror, changes, TopicsChange::Configure, &mut problems).await?;

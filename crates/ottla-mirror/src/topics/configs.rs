@@ -13,6 +13,7 @@ use ottla_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use ottla_protocol::{ErrorCode, ResourceType, tags};
 
 use super::problems::{TopicProblems, about};
+use super::rollback;
 use super::settings::{Configs, SourceSettings, SourceValue, Translation, Translator};
 use super::source_topics::SourceTopic;
 use crate::context::Context;
@@ -42,6 +43,8 @@ pub(super) struct Described<'a> {
     pub(super) origin_id: Option<TopicId>,
     /// True if it stores new records in message format 0 or 1.
     pub(super) has_old_format: bool,
+    /// True if the source does not apply its retention and compaction for now.
+    pub(super) is_deletion_paused: bool,
 }
 
 /// Describes `topics`. Those for which the source has an error go to `problems` instead.
@@ -108,8 +111,13 @@ impl<'a> Described<'a> {
         let has_old_format = format.is_some_and(|format| OLD_FORMATS.iter().any(|old| format.text.starts_with(old)));
         let origin = result.unknown_tagged_fields.get(&tags::ORIGIN_TOPIC_ID);
         let origin_id = origin.and_then(|bytes| Some(TopicId(Uuid(bytes[..].try_into().ok()?)))).or(topic.topic_id);
-        let translation = translator.translate(settings, &current);
-        Described { topic, current, translation, origin_id, has_old_format }
+
+        let mut translation = translator.translate(settings, &current);
+        let is_deletion_paused = result.unknown_tagged_fields.contains_key(&tags::DELETION_PAUSED);
+        if is_deletion_paused {
+            translation.configs = rollback::keeping_all(&translation.configs);
+        }
+        Described { topic, current, translation, origin_id, has_old_format, is_deletion_paused }
     }
 
     /// The configs that its copy is to have.

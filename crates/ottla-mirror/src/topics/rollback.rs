@@ -8,6 +8,7 @@ use ottla_admin::mirrors::Problem;
 use ottla_base::TopicName;
 use ottla_metadata::{CopyFailure, Mirror, Topic};
 
+use super::settings::Configs;
 use crate::context::Context;
 use crate::divergence::{self, Agreement};
 use crate::groups::Local;
@@ -15,6 +16,19 @@ use crate::groups::Local;
 /// True if the topic setting `name` has a part in what is deleted.
 pub(super) fn decides_deletion(name: &str) -> bool {
     name == "cleanup.policy" || name.contains("retention.") || name.contains("compaction.lag.")
+}
+
+/// `configs` without retention and compaction. In this form, the source's pause of deletion outlasts a failover.
+pub(super) fn keeping_all(configs: &Configs) -> Configs {
+    let limits = [
+        ("retention.ms", -1),
+        ("retention.bytes", -1),
+        ("min.compaction.lag.ms", i64::MAX),
+        ("max.compaction.lag.ms", i64::MAX),
+    ];
+    let mut configs = configs.clone();
+    configs.extend(limits.map(|(name, limit)| (name.to_owned(), limit.to_string())));
+    configs
 }
 
 /// Those of `topics` for which the source is not known to be as new as the copy.
@@ -26,12 +40,8 @@ pub(super) async fn suspects(
     if topics.is_empty() {
         return Ok(topics);
     }
-    // Kafka has no such setting, and the mirror's user need not have the right to ask.
-    let source = context.sources.admin(&mirror.spec.source)?;
-    if source.is_deletion_paused().await.unwrap_or(false) {
-        return Ok(topics);
-    }
 
+    let source = context.sources.admin(&mirror.spec.source)?;
     let local = Local::now(context, mirror).await?;
     let copies = Vec::from_iter(topics.iter().filter_map(|name| Some(local.topic(name.as_str())?.0)));
     let partitions = Vec::from_iter(copies.iter().flat_map(|topic| partitions_of(topic)));

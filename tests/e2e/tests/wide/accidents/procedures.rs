@@ -97,6 +97,29 @@ fn a_mirror_stops_at_a_restored_source_that_has_grown_past_it() -> Result<()> {
 }
 
 #[test]
+fn a_pause_of_deletion_in_the_source_outlasts_a_failover() -> Result<()> {
+    let mut source = Broker::start_default()?;
+    let copy = Launcher::default().setting("mirror.source.old.bootstrap.servers", source.bootstrap()).start()?;
+    let operator = Operator::new(&source.bootstrap(), &copy.bootstrap());
+    let keeps_all = |topic| {
+        run(&copy, &format!("topic describe {topic}"), "").is_ok_and(|text| text.contains("9223372036854775807"))
+    };
+    operator.run("original topic create earlier; copy mirror create old");
+    wait::until("it is mirrored", || run(&copy, "topic describe earlier", "").ok());
+    assert!(!keeps_all("earlier"));
+
+    operator.run("copy mirror pause old; original config alter --cluster --set deletion.paused=true");
+    operator
+        .run("original topic create t --config retention.ms=1; echo kept | original produce t; copy mirror resume old");
+    operator.wait_for("old", |_| keeps_all("earlier") && run(&copy, CONSUME, "").is_ok_and(|text| text == "kept\n"));
+    source.kill()?;
+    operator.run("copy mirror failover old --yes");
+
+    assert!(keeps_all("earlier") && keeps_all("t"));
+    Ok(())
+}
+
+#[test]
 fn controllers_that_were_all_recovered_are_reunited() -> Result<()> {
     let mut cluster = ClusterPlan::combined(3).start()?;
     run(cluster.node(1), "topic create t --partitions 1 --replication-factor 3", "")?;

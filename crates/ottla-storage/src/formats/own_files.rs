@@ -9,6 +9,7 @@ use crate::directory::lock::LOCK_FILE;
 use crate::directory::spare_topic_id;
 use crate::disk::TEMPORARY_SUFFIX;
 use crate::journal::marker::Marker;
+use crate::log::flush_marker::FlushMarkers;
 use crate::reader::known_damage;
 use crate::segment::fingerprint::Fingerprint;
 
@@ -42,6 +43,7 @@ pub(crate) fn is_of_partition(name: &str) -> bool {
         || Marker::parse(name).is_some()
         || Fingerprint::parse(name).is_some()
         || known_damage::parse(name).is_some()
+        || FlushMarkers::parse(name).is_some()
         || Loss::parse(name).is_some()
         || name.starts_with("former-loss-")
         || log_start_marker::offset_of(name).is_some()

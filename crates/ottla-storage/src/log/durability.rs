@@ -257,8 +257,19 @@ impl Log {
         if has_moved {
             self.shared.durable_offset.set(ticket.up_to);
         }
+        // A replay of the journal notices a missing segment by itself.
+        if has_moved && !ticket.is_journaled {
+            self.mark_first_flush_of_segment(ticket.up_to);
+        }
         self.check_invariants();
         has_moved
+    }
+
+    fn mark_first_flush_of_segment(&mut self, up_to: Offset) {
+        let known_end = self.checkpoints.recovery_point_min().max(self.flush_markers.highest());
+        if (known_end..up_to).contains(&self.active.base_offset()) && !self.reader().is_checked() {
+            self.flush_markers.add(&*self.environment.disk, &self.directory, up_to);
+        }
     }
 
     /// Makes flushes that are under way count for nothing, because the replica's role has changed or the log directory has failed.
@@ -279,6 +290,7 @@ impl Log {
         if recovery_point.generation != self.generation() {
             return Ok(());
         }
+        self.flush_markers.remove_up_to(&*self.environment.disk, &self.directory, recovery_point.offset)?;
         Ok(self.checkpoints.on_recovery_point_written(
             &*self.environment.disk,
             &self.directory,

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use ottla_base::{Offset, Timestamp};
 
+use super::flush_marker::FlushMarkers;
 use super::{Condition, Log, TruncationReason};
 use crate::RecoveryReport;
 use crate::due::DueIndex;
@@ -81,7 +82,9 @@ impl Log {
         let is_corrupt = self.corrupt_at().is_some() && !recovered.ends_early;
         let is_end_in_doubt = history.has_lost_recovery_point && !history.was_clean;
         let named_end = if is_end_in_doubt { self.named_end } else { Offset::ZERO };
-        let tail = self.log_end_offset().max(start)..history.durable_offset.max(named_end);
+        self.flush_markers = FlushMarkers::read(self.disk(), &self.directory)?;
+        let known_end = history.durable_offset.max(named_end).max(self.flush_markers.highest());
+        let tail = self.log_end_offset().max(start)..known_end;
         if !tail.is_empty() && !is_corrupt {
             recovered.missing.retain(|gap| gap.start != tail.start || gap.end > tail.end);
             recovered.missing.push(tail);

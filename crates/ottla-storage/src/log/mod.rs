@@ -28,6 +28,7 @@ mod copy_epoch;
 mod damage;
 mod durability;
 pub(crate) mod epochs;
+pub(crate) mod flush_marker;
 mod future;
 mod gaps;
 mod journaling;
@@ -143,6 +144,7 @@ pub struct Log {
     head: Head,
     /// See [`Restored::named_end`].
     named_end: Offset,
+    flush_markers: flush_marker::FlushMarkers,
     losses: Vec<Loss>,
     /// The number of truncations since the log was opened whose records were to be re-replicated.
     refetch_count: u64,
@@ -257,6 +259,7 @@ impl Log {
             integrity: Integrity::new(&recovered, recovery_point, condition, on_file),
             head,
             named_end: restored.named_end,
+            flush_markers: Default::default(),
             losses,
             refetch_count: 0,
             lost_markers: LostMarkers::default(),

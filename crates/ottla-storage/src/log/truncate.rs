@@ -164,6 +164,10 @@ impl Log {
 
     /// Voids the checkpointed recovery point, durably, if it may be above `offset`.
     fn void_recovery_point(&mut self, offset: Offset) -> Result<()> {
+        if self.flush_markers.highest() > offset {
+            self.flush_markers.remove_up_to(&*self.environment.disk, &self.directory, Offset::MAX)?;
+            self.disk().sync_dir(&self.directory)?;
+        }
         let current = self.recovery_point().offset;
         Ok(self.checkpoints.void_above(&*self.environment.disk, &self.directory, offset, current)?)
     }

@@ -14,6 +14,7 @@ use crate::formats::log_start_marker;
 use crate::formats::loss_marker::Loss;
 use crate::formats::{own_files, unconfirmed_start};
 use crate::log::Head;
+use crate::log::flush_marker::FlushMarkers;
 
 /// The files in a partition's folder, each list in ascending order.
 pub(super) struct Folder {
@@ -53,7 +54,8 @@ impl Folder {
         }
         for entry in &entries {
             let is_rubbish = [DELETED, CLEANED, TEMPORARY_SUFFIX].iter().any(|suffix| entry.name.ends_with(suffix))
-                && own_files::is_of_partition(&entry.name);
+                && own_files::is_of_partition(&entry.name)
+                && FlushMarkers::parse(&entry.name).is_none();
             let is_orphan = [OFFSET_INDEX, TIME_INDEX, TXN_INDEX, REBUILDING]
                 .iter()
                 .filter_map(|suffix| offset_of(&entry.name, suffix))

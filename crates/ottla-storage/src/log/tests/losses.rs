@@ -37,6 +37,12 @@ fn open_after_crash(fixture: &Fixture, recovery_point: i64) -> Log {
 
 /// A closed log with 12 records, in segments at 0, 4 and 8.
 fn filled() -> (Fixture, Log) {
+    let (fixture, mut log) = filled_since_checkpoint();
+    log.on_checkpointed(log.recovery_point()).unwrap();
+    (fixture, log)
+}
+
+fn filled_since_checkpoint() -> (Fixture, Log) {
     let fixture = Fixture::new();
     let mut log = open(&fixture, 0, history(Redundancy::None));
     for _ in 0..3 {
@@ -57,6 +63,22 @@ fn remove(fixture: &Fixture, base_offsets: &[i64]) -> Vec<(String, Vec<u8>)> {
         }
     }
     removed
+}
+
+#[test]
+fn a_segment_that_is_younger_than_the_last_checkpoint_is_missed_after_a_crash() {
+    for (segments, first_lost) in [(&[][..], None), (&[8], Some(8)), (&[0, 4, 8], Some(0))] {
+        let fixture = filled_since_checkpoint().0.after_kill();
+        remove(&fixture, segments);
+
+        let mut log = open_after_crash(&fixture, 0);
+
+        assert_eq!(log.losses().first().map(|lost| lost.start.0), first_lost);
+        assert!(log.log_end_offset() >= Offset(12));
+        log.close().unwrap();
+        log.on_checkpointed(log.recovery_point()).unwrap();
+        assert!(!fixture.names().iter().any(|name| name.starts_with("flushed-")));
+    }
 }
 
 #[test]

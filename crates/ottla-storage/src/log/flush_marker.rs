@@ -1,0 +1,59 @@
+//! The empty file `flushed-<offset>.tmp`: the records below the offset are durable, although no checkpoint says so yet.
+//!
+//! A sole replica has it from the first flush of a segment to the next checkpoint. After a crash in between, a segment that
+//! somebody has removed would otherwise pass for one that never reached the disk. The file is not synced, because only its
+//! presence proves something. Its suffix makes an older version, which would not keep it true, remove it.
+
+use std::path::{Path, PathBuf};
+
+use ottla_base::Offset;
+
+use crate::disk::{Disk, Open, Result, TEMPORARY_SUFFIX, remove_if_there};
+
+const PREFIX: &str = "flushed-";
+
+/// The markers of one log.
+#[derive(Debug, Default)]
+pub(crate) struct FlushMarkers {
+    /// `None` for a log that does not look for losses, and so has none.
+    offsets: Option<Vec<Offset>>,
+}
+
+impl FlushMarkers {
+    /// The offset in the name of a marker.
+    pub(crate) fn parse(name: &str) -> Option<Offset> {
+        name.strip_prefix(PREFIX)?.strip_suffix(TEMPORARY_SUFFIX)?.parse().ok().map(Offset)
+    }
+
+    pub(super) fn read(disk: &dyn Disk, directory: &Path) -> Result<FlushMarkers> {
+        let offsets = disk.list(directory)?.iter().filter_map(|entry| FlushMarkers::parse(&entry.name)).collect();
+        Ok(FlushMarkers { offsets: Some(offsets) })
+    }
+
+    /// Zero if there is none.
+    pub(super) fn highest(&self) -> Offset {
+        self.offsets.iter().flatten().max().copied().unwrap_or_default()
+    }
+
+    /// A failure costs only the evidence.
+    pub(super) fn add(&mut self, disk: &dyn Disk, directory: &Path, offset: Offset) {
+        if let Some(offsets) = &mut self.offsets {
+            _ = disk.open(&path(directory, offset), Open::CreateIfMissing);
+            offsets.push(offset);
+        }
+    }
+
+    /// Removes those up to `offset`. That is durable after the next sync of the directory.
+    pub(super) fn remove_up_to(&mut self, disk: &dyn Disk, directory: &Path, offset: Offset) -> Result<()> {
+        let Some(offsets) = &mut self.offsets else { return Ok(()) };
+        for passed in offsets.iter().filter(|marked| **marked <= offset) {
+            remove_if_there(disk, &path(directory, *passed))?;
+        }
+        offsets.retain(|marked| *marked > offset);
+        Ok(())
+    }
+}
+
+fn path(directory: &Path, offset: Offset) -> PathBuf {
+    directory.join(format!("{PREFIX}{offset}{TEMPORARY_SUFFIX}"))
+}

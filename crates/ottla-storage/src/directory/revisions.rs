@@ -64,11 +64,11 @@ impl LogDirectory {
         Ok(())
     }
 
-    /// True if this directory has noted a higher revision of the run that `other` is from.
+    /// True if this directory has noted a later run of `other`, or a higher revision of the run that it is from.
     pub(super) fn has_seen_later_revision(&self, other: &LogDirectory) -> bool {
         let Some([run, revision]) = other.revision_keys() else { return false };
         let (noted, own) = (self.read_entries(FILE_NAME), other.read_entries(FILE_NAME));
-        noted.get(&run) == own.get(&run) && noted.get(&revision) > own.get(&revision)
+        own.contains_key(&run) && (noted.get(&run), noted.get(&revision)) > (own.get(&run), own.get(&revision))
     }
 
     fn revision_keys(&self) -> Option<[TopicPartition; 2]> {

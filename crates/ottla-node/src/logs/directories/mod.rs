@@ -238,7 +238,7 @@ fn raise_start_counters(directories: &[Arc<LogDirectory>], next: u64) -> ottla_s
     raised
 }
 
-/// Leaves out old copies, so that an operator can still put the right disk back without an alarm.
+/// Leaves out old copies, so that an operator can put the right disk back without an alarm until they have served.
 fn note_start_counters(directories: &[Arc<LogDirectory>]) {
     let current = || directories.iter().map(Arc::as_ref).filter(|it| it.is_old_copy() == Ok(false));
     for directory in directories {

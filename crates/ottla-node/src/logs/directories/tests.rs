@@ -216,3 +216,21 @@ fn a_copy_from_the_latest_run_is_old_if_its_logs_have_changed_since() {
         assert_eq!(old_copies, [false, has_changed && is_restored]);
     }
 }
+
+#[test]
+fn a_directory_is_old_once_a_copy_has_served_in_its_place() {
+    let disk = disk();
+    run(&disk, "/a,/b");
+    let serve = || {
+        let directories = open(&disk, "/a,/b");
+        directories.data().iter().rev().for_each(|directory| directory.save_revisions(directories.data()).unwrap());
+    };
+    serve();
+    let path = Path::new("/b/.directory_revisions");
+    let original = read_file(&*disk, path, 4096).unwrap().unwrap();
+
+    serve();
+    atomic_write(&*disk, path, &original).unwrap();
+
+    assert!(open(&disk, "/a,/b").data()[1].is_old_copy().unwrap());
+}

@@ -27,6 +27,10 @@ type Configs = BTreeMap<String, String>;
 /// The only such default that is not that of a topic setting. It cannot be altered at runtime.
 pub(crate) const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
 
+/// The line of Kafka's sample configuration. It counts as overridden by its synonyms even where it is absent, because that file
+/// may replace the operator's.
+const STOCK_RETENTION: &str = "log.retention.hours=168";
+
 /// The topic settings whose defaults decide what is deleted.
 const TOPIC_SETTINGS: [&str; 6] = [
     "cleanup.policy",
@@ -83,6 +87,9 @@ impl Layers {
             let Some(strongest) = lines.next() else { continue };
             let Some(value) = view.value(setting).ok().and_then(|value| value.text()) else { continue };
 
+            if setting.name == "retention.ms" && !strongest.starts_with("log.retention.hours=") {
+                defaults.insert(override_key(STOCK_RETENTION), value.clone());
+            }
             defaults.insert(line_key(setting), strongest);
             defaults.extend(lines.map(|line| (override_key(&line), value.clone())));
             defaults.insert(broker_name(setting).to_owned(), value);
@@ -335,6 +342,8 @@ mod tests {
             ("log.retention.hours=1 log.retention.ms=-1", "log.retention.hours=1 log.retention.ms=5", "5", 0),
             ("log.retention.ms=5 log.retention.ms=-1", "log.retention.ms=5 log.retention.ms=5", "5", 0),
             ("log.retention.ms=-1", "log.retention.hours=1", "3600000", 0),
+            ("log.retention.ms=-1", "log.retention.hours=168", "-1", 1),
+            ("log.retention.ms=-1", "log.retention.ms=604800000", "604800000", 0),
         ] {
             let mut dropped = Arc::unwrap_or_clone(configs(before));
             dropped.retain(|key, _| !configs(after).contains_key(key));

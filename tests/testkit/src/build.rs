@@ -40,7 +40,7 @@ fn build() -> Result<PathBuf> {
     built.and_then(|message| message["executable"].as_str().map(PathBuf::from)).context("cargo has built no binary")
 }
 
-/// The binary of the last release, which is built from the repository's history if the target directory does not have it.
+/// The debug binary of the last release, which is built from the repository's history if the target directory does not have it.
 pub fn released_binary() -> Result<PathBuf> {
     binary_of(RELEASED_COMMIT)
 }
@@ -57,7 +57,11 @@ fn binary_of(commit: &str) -> Result<PathBuf> {
         let source = tempfile::tempdir()?;
         run_text(Command::new("git").arg("clone").arg(workspace_dir()).arg(source.path()))?;
         run_text(Command::new("git").args(["checkout", commit]).current_dir(&source))?;
-        run_text(cargo(&["install", "--locked", "--path", "crates/ottla", "--root"]).arg(&root).current_dir(&source))?;
+        run_text(
+            cargo(&["install", "--debug", "--locked", "--path", "crates/ottla", "--root"])
+                .arg(&root)
+                .current_dir(&source),
+        )?;
     }
     Ok(binary)
 }

@@ -1,4 +1,4 @@
-//! `cargo xtask bench`: builds the release binary and runs the bench program, which defines the benchmarks and their
+//! `cargo xtask bench`: builds the binary of the packages and runs the bench program, which defines the benchmarks and their
 //! options. `bench limits` instead runs the wide tests that hold times and memory to limits.
 
 use clap::Parser as _;
@@ -23,13 +23,12 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         return soak::run_limits(soak::Choice::parse_from(&options.arguments));
     }
 
-    let mut bench = cargo(&["run", "--quiet", "--release", "--package", "bench", "--"]);
+    let mut bench = cargo(&["run", "--quiet", "--profile=dist", "--package", "bench", "--"]);
     let mut names = options.arguments.iter().filter_map(|argument| argument.split('=').next());
     if std::env::var_os("OTTLA_BIN").is_none() && !names.any(|name| WITHOUT_BINARY.contains(&name)) {
-        // Alone, so that it gets no features that only the benchmark needs, and is the binary that `cargo install`
-        // makes.
-        execute(&mut cargo(&["build", "--release", "--package", "ottla"]))?;
-        bench.env("OTTLA_BIN", workspace::target_dir().join("release/ottla"));
+        // Alone, so that it gets no features that only the benchmark needs.
+        execute(&mut cargo(&["build", "--profile=dist", "--package", "ottla"]))?;
+        bench.env("OTTLA_BIN", workspace::target_dir().join("dist/ottla"));
     }
     execute(bench.args(&options.arguments))
 }

@@ -58,8 +58,9 @@ impl Method {
 fn wide_tests(options: &Options, prefix: &str) -> anyhow::Result<Command> {
     let mut command = tests(options, "e2e", "--test=wide", prefix)?;
     if !options.dev {
-        execute(&mut cargo(&["build", "--release", "--package", "ottla"]))?;
-        command.env("OTTLA_BIN", workspace::target_dir().join("release/ottla"));
+        let profile = if options.dist { "dist" } else { "release" };
+        execute(&mut cargo(&["build", "--profile", profile, "--package", "ottla"]))?;
+        command.env("OTTLA_BIN", workspace::target_dir().join(profile).join("ottla"));
     }
     Ok(command)
 }

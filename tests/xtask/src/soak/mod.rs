@@ -42,6 +42,9 @@ pub(crate) struct Options {
     /// Assert no time that needs an idle machine
     #[arg(long)]
     busy: bool,
+    /// True to run the binary of the packages instead of that of `cargo install`.
+    #[arg(skip)]
+    dist: bool,
 }
 
 /// Chooses the parts to run.
@@ -61,9 +64,9 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     run_parts(parts::SOAK, options)
 }
 
-/// Runs the benchmarks that have limits, at full size and with the release binary.
+/// Runs the benchmarks that have limits, at full size and with the packages' binary.
 pub(crate) fn run_limits(choice: Choice) -> anyhow::Result<()> {
-    run_parts(parts::LIMITS, &Options { choice, full: true, ..Options::default() })
+    run_parts(parts::LIMITS, &Options { choice, full: true, dist: true, ..Options::default() })
 }
 
 fn run_parts(all: &'static [Part], options: &Options) -> anyhow::Result<()> {

@@ -60,7 +60,7 @@ pub use journal::{Erasure, Journal, Replayed, Tail};
 pub use log::token::FileToken;
 pub use log::{
     AppendInfo, CompactionReason, Comparison, Condition, FutureLog, Log, LogHistory, LogOpenOptions, LogOutline,
-    LogStartReason, Preserved, RecoveryPoint, Redundancy, Repair, TruncationReason,
+    LogStartReason, OFFSETS_SKIPPED, Preserved, RecoveryPoint, Redundancy, Repair, TruncationReason,
 };
 pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadPacer, ReadRequest, RecordLocation, TimestampOffset};

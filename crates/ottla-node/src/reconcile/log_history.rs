@@ -1,7 +1,7 @@
 //! Gathers what a log directory knows of a replica's log beyond the log's own files, to find those that are missing.
 
 use ottla_base::{DirectoryId, Offset, TopicId, TopicPartition};
-use ottla_storage::{Checkpoint, Log, LogHistory, Redundancy, read_topic_id};
+use ottla_storage::{Checkpoint, Log, LogHistory, OFFSETS_SKIPPED, Redundancy, read_topic_id};
 
 use super::replica_store::Expected;
 use crate::logs::{DirectoryLogs, NodeLogs};
@@ -97,7 +97,11 @@ pub(super) fn allow_for_old_copy(
     if history.redundancy != Redundancy::None || !logs.directory().is_old_copy()? {
         return Ok(history);
     }
-    Ok(LogHistory { durable_offset: history.durable_offset.max(log.log_end_offset() + 1), was_clean: false, ..history })
+
+    // Another copy of this directory may have skipped ahead already, and issued the offsets behind that.
+    let earlier_skips = i64::from(logs.directory().old_copy_count()?.saturating_sub(1));
+    let known_end = log.log_end_offset() + 1 + earlier_skips * OFFSETS_SKIPPED;
+    Ok(LogHistory { durable_offset: history.durable_offset.max(known_end), was_clean: false, ..history })
 }
 
 /// True if the checkpoints may still have the entries of a deleted topic of the same name.

@@ -130,8 +130,8 @@ pub enum OpenError {
     #[error(
         "{} is a log directory of Apache Kafka: it holds {META_PROPERTIES_FILE} (node {node_id} of cluster {cluster_id}), {partitions} \
          partitions and no {START_COUNTER_FILE}. Nothing in it was touched. Ottla cannot read Kafka's metadata: use another log \
-         directory, and copy the records with MirrorMaker 2. If Ottla wrote it and {START_COUNTER_FILE} was lost, recreate that file \
-         with a number larger than its last value",
+         directory, and copy the records with MirrorMaker 2. If Ottla wrote it, copy its hidden files too; if {START_COUNTER_FILE} \
+         was lost, recreate that file with a number larger than its last value",
         path.display()
     )]
     Foreign {

@@ -4,6 +4,8 @@
 //! checkpoints](checkpoint_file) with directory ids as topics. A directory that is behind its entry has gone back. It
 //! gets the file `.old_copy`, until its logs have recorded their losses. So does one that is behind its revision
 //! (`revisions.rs`), or that has lost a part of its journal: each may lack its newest records, and nothing tells which.
+//!
+//! `.old_copy_count` has the number of starts that have found an old copy, as text, so that each skips further than the last.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,6 +18,7 @@ use crate::formats::checkpoint_file;
 
 const COUNTERS_FILE: &str = ".directory_counters";
 const OLD_COPY_FILE: &str = ".old_copy";
+const COUNT_FILE: &str = ".old_copy_count";
 
 impl LogDirectory {
     /// Notes the start counters of the others among `all`, durably. The entries of absent directories stay.
@@ -60,6 +63,26 @@ impl LogDirectory {
         }
         remove_if_there(&*self.disk, &self.path.join(OLD_COPY_FILE))?;
         self.sync_names()
+    }
+
+    /// The number of the node's starts that have found an old copy, as far as this directory knows.
+    pub fn old_copy_count(&self) -> disk::Result<u16> {
+        let bytes = read_file(&*self.disk, &self.path.join(COUNT_FILE), SMALL_FILE_LEN_MAX)?.unwrap_or_default();
+        Ok(String::from_utf8_lossy(&bytes).trim().parse().unwrap_or(0))
+    }
+
+    /// Counts such a start in `all` the node's directories, durably.
+    pub fn count_old_copy(all: &[LogDirectory]) -> disk::Result<()> {
+        let mut count = 0;
+        for directory in all {
+            count = count.max(directory.old_copy_count()?.saturating_add(1));
+        }
+
+        let text = format!("{count}\n");
+        for LogDirectory { ballast, disk, path, .. } in all {
+            ballast.with_room(|| atomic_write(&**disk, &path.join(COUNT_FILE), text.as_bytes()))?;
+        }
+        Ok(())
     }
 
     fn counter_entry(&self) -> Option<(TopicPartition, Offset)> {

@@ -68,6 +68,10 @@ impl LogDirectory {
     pub(super) fn has_seen_later_revision(&self, other: &LogDirectory) -> bool {
         let Some([run, revision]) = other.revision_keys() else { return false };
         let (noted, own) = (self.read_entries(FILE_NAME), other.read_entries(FILE_NAME));
+        if noted.contains_key(&run) && other.disk.entry(&other.path.join(FILE_NAME)) == Ok(None) {
+            // It was copied without its hidden files, at an unknown time.
+            return true;
+        }
         own.contains_key(&run) && (noted.get(&run), noted.get(&revision)) > (own.get(&run), own.get(&revision))
     }
 

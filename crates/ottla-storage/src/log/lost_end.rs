@@ -13,7 +13,7 @@ use crate::formats::loss_marker::LossState;
 use crate::segment::{Published, Segment};
 
 /// The offsets that are skipped if the known end may be outdated. No partition takes as many between two checkpoints.
-const OFFSETS_SKIPPED: i64 = 100_000_000;
+pub const OFFSETS_SKIPPED: i64 = 100_000_000;
 
 impl Log {
     /// Continues behind a lost end, durably, because this replica was the best in the election of `epoch`. Empty

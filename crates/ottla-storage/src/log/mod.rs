@@ -83,6 +83,7 @@ pub use condition::Condition;
 pub(crate) use durability::DirtyFiles;
 pub use durability::RecoveryPoint;
 pub use future::FutureLog;
+pub use lost_end::OFFSETS_SKIPPED;
 pub(crate) use missing::Head;
 pub use missing::{LogHistory, Redundancy};
 pub use outline::LogOutline;

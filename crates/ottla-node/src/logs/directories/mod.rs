@@ -200,6 +200,7 @@ fn open_all(
         for directory in &opened {
             let is_old_copy = opened.iter().any(|other| other.has_seen_newer(directory));
             if is_old_copy {
+                LogDirectory::count_old_copy(&opened)?;
                 directory.mark_old_copy()?;
             }
             // A crash while the counters are raised leaves a difference of one step.

@@ -233,4 +233,11 @@ fn a_directory_is_old_once_a_copy_has_served_in_its_place() {
     atomic_write(&*disk, path, &original).unwrap();
 
     assert!(open(&disk, "/a,/b").data()[1].is_old_copy().unwrap());
+
+    // A copy without its hidden files counts too, and learns that it is not the first.
+    for name in [".directory_revisions", ".old_copy", ".old_copy_count"] {
+        disk.remove_file(&Path::new("/b").join(name)).unwrap();
+    }
+    let copy = open(&disk, "/a,/b").data()[1].clone();
+    assert_eq!((copy.is_old_copy(), copy.old_copy_count()), (Ok(true), Ok(2)));
 }

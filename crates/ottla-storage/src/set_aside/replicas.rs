@@ -43,7 +43,8 @@ impl StrayReason {
             }
             StrayReason::LastIntact => {
                 "a reassigned replica whose records no remaining one has intact; to repair corruption, add \
-                 this broker again with `ottla partition reassign`"
+                 this broker again with `ottla partition reassign`, and if files are missing or empty, run \
+                 `ottla log stray adopt TOPIC`"
             }
         }
     }

@@ -46,7 +46,7 @@ impl Partition {
 
     /// Like [`Partition::retain`], but removes nothing by age. For a node whose clock may be wrong.
     pub fn retain_by_size(&self, now: Timestamp) -> Result<Deletion, Error> {
-        self.delete_segments(|log, end| Ok(log.delete_beyond_retention_bytes(end)), now)
+        self.delete_segments(|log, end| log.delete_beyond_retention_bytes(end), now)
     }
 
     /// Like [`Partition::retain`], but only for the segments below the log start. Whoever deletes some records expects to find the others,
@@ -72,6 +72,7 @@ impl Partition {
             ReplicaRole::Lead(_) => as_leader(&mut state.log, end),
             ReplicaRole::Follow(_) | ReplicaRole::None => Ok(state.log.delete_below_log_start(high_watermark)),
         });
+        *self.losses.lock() = state.log.losses();
         self.publish_progress(state);
         let renamed = deleted.and_then(|deletion| deletion.rename().map(|()| deletion));
         renamed.map_err(|error| self.on_log_error(error))

@@ -97,6 +97,13 @@ impl Layers {
         defaults
     }
 
+    /// The [`BrokerDefaults::dropped`] of a broker that had unlimited retention before it got this configuration.
+    pub fn dropped_unlimited_retention(&self) -> Configs {
+        let configured = self.deletion_defaults();
+        let keys = ["log.retention.ms".to_owned(), override_key(STOCK_RETENTION)];
+        keys.into_iter().filter(|key| !configured.contains_key(key)).map(|key| (key, "-1".to_owned())).collect()
+    }
+
     /// Each `name=value` of the static configuration that gives `setting` a value, the one that takes effect first.
     fn static_lines(&self, setting: &'static Setting) -> Vec<String> {
         let mut lines = Vec::new();

@@ -10,6 +10,7 @@ use ottla_net::{offload, timer};
 use ottla_settings::LiveSettings;
 use tokio::sync::watch;
 
+use super::former_retention;
 use super::stored_defaults::{self, Defaults};
 use crate::lifecycle::NodeContext;
 use crate::logs::Storage;
@@ -21,16 +22,22 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// Puts the defaults that only the broker's disks remember into effect, and returns them. Stores the present ones
 /// there if the metadata cannot hold them.
 pub(super) async fn recall_dropped(context: &NodeContext, quorum: &Quorum, storage: &Storage) -> Defaults {
-    let mut configured = context.live_settings.layers().deletion_defaults();
+    let (layers, settings) = (context.live_settings.layers(), context.settings.clone());
+    let (image, logs) = (quorum.image(), storage.logs.clone());
     let directories = Vec::from_iter(storage.directories.all().cloned());
-    let is_upgraded = quorum.image().record_level() >= DeletionDefaults::LEVEL;
 
     let recall = move || {
-        let dropped = stored_defaults::read_dropped(&directories, &configured);
-        if !is_upgraded {
-            configured.extend(dropped.clone());
-            stored_defaults::write(&directories, &configured);
+        let mut configured = layers.deletion_defaults();
+        let mut dropped = stored_defaults::read_dropped(&directories, &configured);
+        if image.record_level() >= DeletionDefaults::LEVEL {
+            return dropped;
         }
+
+        if !stored_defaults::exist(&directories) {
+            dropped = former_retention::infer(&logs, &image, &layers, &settings);
+        }
+        configured.extend(dropped.clone());
+        stored_defaults::write(&directories, &configured);
         dropped
     };
     let dropped = offload(&*context.environment.workers, Lane::Background, recall).await;

@@ -6,6 +6,7 @@
 //! - `stored_defaults.rs`: keeps those defaults on its disks until the upgrade.
 
 mod deletion_policy;
+mod former_retention;
 mod membership;
 mod registration;
 mod stored_defaults;

@@ -27,15 +27,20 @@ struct StoredDefaults {
 
 /// The stored defaults that are not among the `configured` ones. Blocks.
 pub(super) fn read_dropped(directories: &[Arc<LogDirectory>], configured: &Defaults) -> Defaults {
-    let stored = directories.iter().map(|directory| read(directory));
+    let stored = directories.iter().filter_map(|directory| read(directory));
     let mut dropped = stored.max_by_key(|stored| stored.start_counter).unwrap_or_default().defaults;
     dropped.retain(|name, _| !configured.contains_key(name));
     dropped
 }
 
-/// Stores `defaults` in each directory that has others. Blocks.
+/// True if an earlier start has stored its defaults. Blocks.
+pub(super) fn exist(directories: &[Arc<LogDirectory>]) -> bool {
+    directories.iter().any(|directory| read(directory).is_some())
+}
+
+/// Stores `defaults` in each directory that has none, or others. Blocks.
 pub(super) fn write(directories: &[Arc<LogDirectory>], defaults: &Defaults) {
-    for directory in directories.iter().filter(|directory| read(directory).defaults != *defaults) {
+    for directory in directories.iter().filter(|directory| read(directory).is_none_or(|it| it.defaults != *defaults)) {
         let stored = StoredDefaults { start_counter: directory.start_counter(), defaults: defaults.clone() };
         let json = serde_json::to_vec(&stored).expect("all keys are strings");
         if let Err(error) = directory.replace_file(FILE_NAME, &json) {
@@ -44,17 +49,17 @@ pub(super) fn write(directories: &[Arc<LogDirectory>], defaults: &Defaults) {
     }
 }
 
-fn read(directory: &LogDirectory) -> StoredDefaults {
+fn read(directory: &LogDirectory) -> Option<StoredDefaults> {
     let path = directory.path().join(FILE_NAME);
-    let stored = || -> anyhow::Result<StoredDefaults> {
-        let Some(json) = read_file(&**directory.disk(), &path, FILE_BYTES_MAX)? else { return Ok(Default::default()) };
-        Ok(serde_json::from_slice(&json)?)
+    let stored = || -> anyhow::Result<Option<StoredDefaults>> {
+        let Some(json) = read_file(&**directory.disk(), &path, FILE_BYTES_MAX)? else { return Ok(None) };
+        Ok(Some(serde_json::from_slice(&json)?))
     };
 
     stored().unwrap_or_else(|error| {
         let file = path.display();
         tracing::warn!(code = "defaults-not-stored", %file, %error, "ignored unreadable retention defaults");
-        StoredDefaults::default()
+        None
     })
 }
 

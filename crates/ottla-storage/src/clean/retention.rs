@@ -192,23 +192,25 @@ impl Log {
             }
             deletable = larger(deletable, (by_age, Reason::TooOld { retention_ms }));
         }
-        Ok(self.take_with_surplus(deletable, high_watermark))
+        self.take_with_surplus(deletable, high_watermark)
     }
 
     /// Like [`Log::delete_old_segments`], but deletes nothing by age.
-    pub fn delete_beyond_retention_bytes(&mut self, high_watermark: Offset) -> Deletion {
+    pub fn delete_beyond_retention_bytes(&mut self, high_watermark: Offset) -> Result<Deletion> {
         let below = self.segments_below_log_start(high_watermark);
         self.take_with_surplus((below, Reason::BelowLogStart), high_watermark)
     }
 
     /// Takes the `deletable` segments out of the log, or more if `retention.bytes` asks for that.
-    fn take_with_surplus(&mut self, mut deletable: (usize, Reason), high_watermark: Offset) -> Deletion {
+    fn take_with_surplus(&mut self, mut deletable: (usize, Reason), high_watermark: Offset) -> Result<Deletion> {
         if let Some(retention_bytes) = self.config().retention_bytes.filter(|_| self.config().delete_old_segments) {
             let by_size = self.segments_too_many(high_watermark, retention_bytes);
             deletable = larger(deletable, (by_size, Reason::TooMany { retention_bytes }));
         }
-        let (count, reason) = deletable;
-        self.take_segments(count.min(self.segment_count() - 1), reason)
+
+        let (count, reason) = (deletable.0.min(self.segment_count() - 1), deletable.1);
+        self.report_damage_below(self.segments()[count].base_offset())?;
+        Ok(self.take_segments(count, reason))
     }
 
     /// Takes the segments below the log start offset out of the log, as [`Log::delete_old_segments`] does.

@@ -34,7 +34,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ottla_base::{BrokerId, DirectoryId, Entropy, Offset, TopicPartition, Uuid};
+use ottla_base::{Timestamp, BrokerId, DirectoryId, Entropy, Offset, TopicPartition, Uuid};
 use parking_lot::Mutex;
 
 use crate::StagedLog;
@@ -270,6 +270,7 @@ pub struct LogDirectory {
     revisions: Revisions,
     is_new: bool,
     clean_shutdown: Option<CleanShutdown>,
+    last_active_at: Option<Timestamp>,
     /// The logs that wait for their adoption.
     pub(crate) staged: Mutex<Vec<StagedLog>>,
     /// The last field, so that the lock is released last.
@@ -324,6 +325,7 @@ impl LogDirectory {
                 MetaProperties { cluster_id: cluster_id.clone(), node_id, directory_id: Some(directory_id) };
             write_meta_properties(&*disk, &ballast, &path, &properties)?;
         }
+        let last_active_at = last_active_at(&*disk, &path);
         let clean_shutdown = take_clean_shutdown(&*disk, &path)?;
         let health = DirectoryHealth::default();
         Ok(LogDirectory {
@@ -341,6 +343,7 @@ impl LogDirectory {
             revisions: Revisions::default(),
             is_new,
             clean_shutdown,
+            last_active_at,
             staged: Mutex::default(),
             _lock: lock,
         })
@@ -401,6 +404,11 @@ impl LogDirectory {
     /// Returns true if the directory had no `meta.properties` before this start.
     pub fn is_new(&self) -> bool {
         self.is_new
+    }
+
+    /// The last time at which the previous run is known to have been running.
+    pub fn last_active_at(&self) -> Option<Timestamp> {
+        self.last_active_at
     }
 
     /// The mark that the last run left at its clean shutdown; `None` after a crash, and in a new directory.
@@ -545,6 +553,11 @@ fn take_clean_shutdown(disk: &dyn Disk, directory: &Path) -> disk::Result<Option
     disk.remove_file(&path)?;
     disk.sync_dir(directory)?;
     Ok(CleanShutdown::decode(&bytes))
+}
+
+fn last_active_at(disk: &dyn Disk, directory: &Path) -> Option<Timestamp> {
+    let names = [CLEAN_SHUTDOWN_FILE, Checkpoint::RecoveryPoint.file_name()];
+    names.iter().filter_map(|name| disk.modified_at(&directory.join(name)).ok()?).max()
 }
 
 /// Removes the temporary files that a crash left while a file was being replaced.

@@ -115,6 +115,16 @@ impl Log {
         Some(from)
     }
 
+    /// Reports a sole replica's damage below `end` as a loss, before retention removes it: consumers that were stuck there will
+    /// skip to `end`. The deletion makes that durable.
+    pub(crate) fn report_damage_below(&mut self, end: Offset) -> Result<()> {
+        let reader = self.reader();
+        if let Some(damaged_from) = reader.damaged_from().filter(|from| *from < end && !reader.is_checked()) {
+            self.inherit_loss(damaged_from..end)?;
+        }
+        Ok(())
+    }
+
     /// Forgets damage in the records at `offsets`, which are removed or repaired.
     pub(super) fn forget_damage(&self, offsets: impl RangeBounds<Offset>) {
         let damaged_from = &self.shared.checks.damaged_from;

@@ -2,6 +2,7 @@
 
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
 use ottla_records::{Batch, Compression, Excerpt, HEADER_LEN, excerpts};
@@ -10,6 +11,7 @@ use super::{LogReader, segments_from};
 use crate::clean::is_older;
 use crate::disk::{Disk, File};
 use crate::error::{Error, Result};
+use crate::formats::file_names::LOG;
 use crate::segment::Segment;
 use crate::segment::batch_walk::{LocatedBatch, SCAN_CHUNK, read_range};
 
@@ -83,6 +85,16 @@ impl LogReader {
             }
             Ok(Timestamp::NONE)
         })
+    }
+
+    /// The time from which `retention` allows the deletion of the oldest segment as it is now; `None` if that is unknown. Blocks.
+    pub fn first_expiry(&self, retention: Duration) -> Option<Timestamp> {
+        let (environment, segment) = (&self.shared.environment, self.shared.segments.load()[0].clone());
+        let (newest, _) = segment.largest_timestamp(environment).ok()??;
+        let written_at = environment.disk.modified_at(&segment.path(LOG)).ok()??;
+
+        let expiry = Timestamp(newest.0.saturating_add(retention.as_millis() as i64));
+        (newest >= Timestamp(0) && !segment.has_unknown_times()).then(|| expiry.max(written_at))
     }
 
     /// Checks the time indexes of the oldest segments, up to the first with a record that is at most `age_ms` old. The check can take

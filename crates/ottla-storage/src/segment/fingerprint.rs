@@ -1,4 +1,4 @@
-//! The empty files `fingerprint-<offset>-<leader epoch>-<CRC>`: the first batches of a log's oldest and newest segment.
+//! The empty files `fingerprint-<offset>-<leader epoch>-<CRC>`: the first batch of each segment of a log.
 //!
 //! A segment does not name its partition. If that of another one were copied over it, the replica would serve the wrong
 //! records, and as a leader have its followers delete theirs by the wrong timestamps.
@@ -52,6 +52,11 @@ impl Fingerprint {
 }
 
 impl Segment {
+    fn needs_fingerprint(&self) -> bool {
+        let is_new = self.presence.fingerprinted.lock().is_none();
+        is_new || self.has_changed_since_fingerprint()
+    }
+
     fn has_changed_since_fingerprint(&self) -> bool {
         let Some(noted) = *self.presence.fingerprinted.lock() else { return false };
         self.open_file().is_some_and(|file| first_bytes(&*file).is_ok_and(|found| found != noted))
@@ -59,11 +64,9 @@ impl Segment {
 }
 
 impl LogReader {
-    /// True if the oldest or the newest segment has no fingerprint yet, or is open and has changed. Blocks.
+    /// True if a segment has no fingerprint yet, or is open and has changed. Blocks.
     pub fn needs_fingerprint_check(&self) -> bool {
-        let segments = self.outer_segments();
-        segments.iter().any(|segment| segment.presence.fingerprinted.lock().is_none())
-            || segments.iter().any(|segment| segment.has_changed_since_fingerprint())
+        self.durable_segments().iter().any(|segment| segment.needs_fingerprint())
     }
 
     /// Compares the fingerprints, and takes the missing ones. The caller keeps retention, compaction and truncation out meanwhile.
@@ -76,18 +79,17 @@ impl LogReader {
             return Err(disk::Error::new("check a segment of", directory, Cause::Replaced));
         }
 
-        segments.iter().for_each(|segment| *segment.presence.fingerprinted.lock() = None);
-        if let Err(error) = replace_fingerprints(disk, directory, &self.outer_segments()) {
+        if let Err(error) = replace_fingerprints(disk, directory, &self.durable_segments()) {
             tracing::debug!(directory = %directory.display(), %error, "failed to take fingerprints; retrying");
         }
         Ok(())
     }
 
-    /// The oldest and the newest of the segments that have a durable batch.
-    fn outer_segments(&self) -> Vec<Arc<Segment>> {
+    /// The segments that have a durable batch.
+    fn durable_segments(&self) -> Vec<Arc<Segment>> {
         let (segments, durable_offset) = (self.shared.segments.load(), self.durable_offset());
-        let mut durable = segments.iter().filter(|it| it.base_offset() < durable_offset && it.published().size > 0);
-        [durable.next(), durable.next_back()].into_iter().flatten().cloned().collect()
+        let durable = segments.iter().filter(|it| it.base_offset() < durable_offset && it.published().size > 0);
+        durable.cloned().collect()
     }
 }
 
@@ -109,11 +111,11 @@ pub fn has_foreign_segment(disk: &dyn Disk, directory: &Path, was_clean: bool) -
 
 fn replace_fingerprints(disk: &dyn Disk, directory: &Path, segments: &[Arc<Segment>]) -> Result<()> {
     let known = Fingerprint::list(disk, directory)?;
-    for old in known.iter().filter(|old| segments.iter().all(|segment| segment.base_offset() != old.offset)) {
+    for old in known.iter().filter(|old| segments.binary_search_by_key(&old.offset, |it| it.base_offset()).is_err()) {
         remove_if_there(disk, &directory.join(old.name()))?;
     }
 
-    for segment in segments {
+    for segment in segments.iter().filter(|segment| segment.needs_fingerprint()) {
         let file = disk.open(&segment.path(LOG), Open::Read)?;
         let bytes = first_bytes(&*file)?;
         if let Some(batch) = FirstBatch::read(file, segment.base_offset())

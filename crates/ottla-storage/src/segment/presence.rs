@@ -31,7 +31,7 @@ pub(super) struct Presence {
     pub(super) topic_id: OnceLock<TopicId>,
     /// True once the file was found gone, and a rescue has dealt with it.
     pub(super) is_rescued: AtomicBool,
-    /// Its first bytes when its fingerprint was taken, for as long as the directory has that.
+    /// Its first bytes when its fingerprint was taken.
     pub(super) fingerprinted: Mutex<Option<[u8; CRC_COVERED_FROM]>>,
     next_check_at: Mutex<Instant>,
 }

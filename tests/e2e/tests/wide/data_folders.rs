@@ -113,6 +113,28 @@ fn records_that_were_deleted_in_format_7_are_no_loss() -> anyhow::Result<()> {
 }
 
 #[test]
+fn a_retention_line_that_is_lost_in_the_upgrade_shows_in_records_that_were_kept_too_long() -> anyhow::Result<()> {
+    for (written, is_noticed) in [("1 hour ago", true), ("now", false)] {
+        let folder = unpack(7);
+        let data = folder.path().join("data");
+        let mut old = Launcher::default().data_dir(&data).setting("log.retention.hours", -1).start()?;
+        lines(&old, &["topic", "create", "kept", "--partitions", "1"]);
+        OttlaCli::new(old.bootstrap()).run(&["produce", "kept", "--from-json"], br#"{"timestamp":5,"value":"a"}"#)?;
+        old.stop()?;
+        let as_old_release = format!("rm .retention_defaults && touch -d '{written}' kept-0/*.log");
+        assert!(Command::new("sh").args(["-c", &as_old_release]).current_dir(&data).status()?.success());
+
+        let mut new = Launcher::default().data_dir(&data).start()?;
+        new.kill()?;
+        new.start()?;
+
+        let health = OttlaCli::new(new.bootstrap()).run_to_end(&["cluster", "describe"], b"")?.stdout;
+        assert_eq!(health.contains("so -1 applies"), is_noticed, "{health}");
+    }
+    Ok(())
+}
+
+#[test]
 fn a_single_node_with_old_data_serves_share_groups_without_an_upgrade_of_features() -> anyhow::Result<()> {
     let folder = unpack(1);
     let broker = Launcher::default().data_dir(&folder.path().join("data")).start()?;

@@ -20,7 +20,7 @@ use ottla_broker::is_internal;
 use ottla_replica::{Durability, Partition, Replicas};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::{self, sync_each, sync_together};
-use ottla_storage::{
+use ottla_storage::{LogReader, 
     Checkpoint, Condition, DirectoryFailure, FlushPlan, Flusher, FlusherSeams, Journal, Log, LogConfig, LogDirectory,
     LogEnvironment, LogOpenOptions, RecoveryReport, partition_created_at, read_topic_id, remove_log_folder,
 };
@@ -121,13 +121,16 @@ impl DirectoryLogs {
         &self.directory
     }
 
+    /// The logs that the start has found, and no partition has claimed yet.
+    pub(crate) fn unclaimed_readers(&self) -> Vec<(TopicPartition, LogReader)> {
+        self.unclaimed.lock().iter().map(|(name, it)| (name.clone(), it.log.reader())).collect()
+    }
+
     /// The time of the newest record or partition that the start has found, or the first one that is `recent`.
     /// Partitions count because imported records can have old timestamps. Later times prove nothing about the clock.
     pub(crate) fn newest_timestamp(&self, recent: &Range<Timestamp>) -> Option<Timestamp> {
-        let readers = Vec::from_iter(self.unclaimed.lock().iter().map(|(name, it)| (name.clone(), it.log.reader())));
-
         let mut newest = None;
-        for (name, reader) in readers {
+        for (name, reader) in self.unclaimed_readers() {
             // Whoever needs the records of an unreadable log reports that.
             let record = reader.newest_timestamp().ok().filter(|timestamp| *timestamp != Timestamp::NONE);
             let created = partition_created_at(&**self.directory.disk(), &self.directory.partition_path(&name));

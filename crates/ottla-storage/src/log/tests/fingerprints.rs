@@ -9,7 +9,7 @@ use super::fixture::*;
 use crate::disk::{Disk, Open, atomic_write};
 use crate::{Log, has_foreign_segment};
 
-const SEGMENTS: [&str; 2] = ["00000000000000000000.log", "00000000000000000002.log"];
+const SEGMENTS: [&str; 3] = ["00000000000000000000.log", "00000000000000000001.log", "00000000000000000002.log"];
 
 /// A closed log of three segments, with one record each.
 fn log_of(value: &str, epoch: i32) -> (Fixture, Log) {
@@ -29,11 +29,11 @@ fn is_foreign(fixture: &Fixture, directory: &Path) -> [bool; 2] {
 }
 
 #[test]
-fn the_oldest_and_the_newest_segment_are_told_from_those_of_another_log() {
+fn each_segment_is_told_from_that_of_another_log() {
     for (epoch, verdicts) in [(0, [true, true]), (1, [false, true])] {
         for name in SEGMENTS {
             let (fixture, log) = log_of("own", 0);
-            assert_eq!(fixture.names().iter().filter(|name| name.starts_with("fingerprint-")).count(), 2);
+            assert_eq!(fixture.names().iter().filter(|name| name.starts_with("fingerprint-")).count(), 3);
             assert_eq!(is_foreign(&fixture, log.directory()), [false, false]);
 
             atomic_write(&*fixture.disk, &fixture.path(name), &log_of("not", epoch).0.read_file(name)).unwrap();
@@ -49,8 +49,8 @@ fn a_segment_that_is_overwritten_while_it_is_open_fails_the_check() {
     log.append(&batch(&["more"]), LeaderEpoch(0), NOW).unwrap();
     assert!(!log.reader().needs_fingerprint_check());
 
-    let file = fixture.disk.open(&fixture.path(SEGMENTS[1]), Open::Write).unwrap();
-    file.write_all_at(&[IoSlice::new(&log_of("not", 0).0.read_file(SEGMENTS[1]))], 0).unwrap();
+    let file = fixture.disk.open(&fixture.path(SEGMENTS[2]), Open::Write).unwrap();
+    file.write_all_at(&[IoSlice::new(&log_of("not", 0).0.read_file(SEGMENTS[2]))], 0).unwrap();
 
     assert!(log.reader().needs_fingerprint_check());
     log.reader().check_fingerprints().unwrap_err();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::Timestamp;
+use ottla_base::{CollectMap as _, Timestamp};
 use ottla_client::StartOffset;
 use ottla_client::Topics;
 use ottla_client::offsets::{self, Position};
@@ -51,11 +51,11 @@ impl Admin {
                 let found = known.filter(|(_, (_, offset))| *offset >= 0);
                 found
                     .map(|(topic, (partition, offset))| (TopicPartition::new(topic.as_str(), partition), offset))
-                    .collect()
+                    .collect_map()
             }
             StartOffset::Offset(offset) => {
                 let all = topics.iter().flat_map(|(topic, numbers)| numbers.iter().map(move |number| (topic, number)));
-                all.map(|(topic, partition)| (TopicPartition::new(*topic, *partition), offset)).collect()
+                all.map(|(topic, partition)| (TopicPartition::new(*topic, *partition), offset)).collect_map()
             }
         })
     }
@@ -92,5 +92,5 @@ impl From<OffsetSpec> for StartOffset {
 }
 
 fn everywhere(partitions: &[i32], offset: i64) -> BTreeMap<i32, i64> {
-    partitions.iter().map(|partition| (*partition, offset)).collect()
+    partitions.iter().map(|partition| (*partition, offset)).collect_map()
 }

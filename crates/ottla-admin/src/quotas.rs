@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use ottla_base::CollectMap as _;
 pub use ottla_metadata::{EntityName, QuotaEntity, QuotaKind};
 use ottla_protocol::ApiKey;
 use ottla_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -33,7 +34,7 @@ impl Admin {
                 *entity.part_mut(&part.entity_type).ok_or_else(unknown)? =
                     Some(EntityName::new(part.entity_name.as_deref()));
             }
-            quotas.insert(entity, entry.values.iter().map(|quota| (quota.key.to_string(), quota.value)).collect());
+            quotas.insert(entity, entry.values.iter().map(|quota| (quota.key.to_string(), quota.value)).collect_map());
         }
         Ok(quotas)
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use ottla_base::Principal;
+use ottla_base::{CollectMap as _, Principal};
 pub use ottla_metadata::ScramMechanism;
 use ottla_protocol::ApiKey;
 use ottla_protocol::messages::alter_user_scram_credentials_request::{
@@ -71,9 +71,9 @@ impl Admin {
         let users = results.into_iter().map(|result| {
             let credentials = result.credential_infos.iter();
             let known = credentials.filter_map(|it| Some((ScramMechanism::from_code(it.mechanism)?, it.iterations)));
-            (result.user.to_string(), known.collect())
+            (result.user.to_string(), known.collect_map())
         });
-        Ok(users.collect())
+        Ok(users.collect_map())
     }
 
     /// Creates `user` or replaces its password, which is `salted` for each mechanism. Errors: [`Error::PartialPassword`] after the first.

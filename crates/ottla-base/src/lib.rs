@@ -6,6 +6,7 @@
 //! **Architecture invariant:** base holds no policy: no file, no socket, no setting, no message. It knows no async runtime.
 
 mod clock;
+mod collect_map;
 mod due;
 mod entropy;
 mod hash;
@@ -23,6 +24,7 @@ mod watch;
 mod workers;
 
 pub use clock::{Clock, Instant, Now, SystemClock, Timestamp};
+pub use collect_map::CollectMap;
 pub use due::{Delayed, DueKey, Lookahead, Mark, RetryOverride, queue_headers};
 pub use entropy::{Entropy, OsEntropy, SeededEntropy};
 pub use hash::fnv1a;

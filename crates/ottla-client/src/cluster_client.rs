@@ -8,6 +8,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_base::CollectMap as _;
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{ClientOptions, TaskScope};
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -106,7 +107,7 @@ impl ClusterClient {
     pub fn detached(&self, topic: &str) -> ClusterClient {
         let known = self.leaders.lock();
         let leaders = known.get_key_value(&topic_name(topic)).map(|(name, it)| (name.clone(), it.clone()));
-        let leaders = Mutex::new(leaders.into_iter().collect());
+        let leaders = Mutex::new(leaders.collect_map());
         ClusterClient { brokers: self.brokers.clone(), connections: Pool::default(), leaders }
     }
 
@@ -260,12 +261,12 @@ impl ClusterClient {
             let port = u16::try_from(broker.port).ok()?;
             Some((broker.node_id, Endpoint::new(broker.host.as_str(), port)))
         });
-        let brokers = BTreeMap::from_iter(brokers);
+        let brokers = brokers.collect_map();
         let mut known = self.leaders.lock();
         for topic in &response.topics {
             let Some(name) = &topic.name else { continue };
             let led = topic.partitions.iter().filter(|partition| brokers.contains_key(&partition.leader_id));
-            let leaders = BTreeMap::from_iter(led.map(|partition| (partition.partition_index, partition.leader_id)));
+            let leaders = led.map(|partition| (partition.partition_index, partition.leader_id)).collect_map();
             match leaders.is_empty() {
                 true => known.remove(name),
                 // A copy, because the name in the response is a slice that would keep all of the response in memory.

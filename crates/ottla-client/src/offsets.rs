@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use futures_util::future::{join_all, try_join_all};
-use ottla_base::Timestamp;
+use ottla_base::{CollectMap as _, Timestamp};
 use ottla_protocol::ApiKey;
 use ottla_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
@@ -86,7 +86,7 @@ pub async fn find(cluster: &ClusterClient, topic: &str, partitions: &[i32], posi
     if !missing.is_empty() && position != Position::End {
         offsets.extend(list_all(cluster, topic, &missing, Position::End).await?);
     }
-    Ok(offsets.into_iter().map(without_epoch).collect())
+    Ok(offsets.into_iter().map(without_epoch).collect_map())
 }
 
 /// The high watermark of each of `partitions`, with the epoch of the leader that has it. Errors: those of [`find`].
@@ -105,17 +105,17 @@ pub async fn epoch_ends(cluster: &ClusterClient, topic: &str, epochs: &BTreeMap<
         cluster.metadata(Topics::Named(&[topic])).await?;
         let mut requests = Vec::new();
         for (leader, led) in cluster.by_leader(topic, epochs.keys().copied()) {
-            let led = led.into_iter().map(|partition| (partition, epochs[&partition])).collect();
+            let led = led.into_iter().map(|partition| (partition, epochs[&partition])).collect_map();
             requests.push(epoch_ends_at_leader(cluster, leader, topic, led));
         }
-        Ok(try_join_all(requests).await?.into_iter().flatten().collect())
+        Ok(try_join_all(requests).await?.into_iter().flatten().collect_map())
     };
     retrying(cluster.timeout(), attempt).await
 }
 
 /// Like [`find`], in a single attempt with the last metadata. Partitions whose leader returns no offset are left out.
 pub async fn known(cluster: &ClusterClient, topic: &str, partitions: &[i32], position: Position) -> Offsets {
-    known_in_topics(cluster, &[(topic, partitions)], position).await.into_iter().map(|(_, found)| found).collect()
+    known_in_topics(cluster, &[(topic, partitions)], position).await.into_iter().map(|(_, found)| found).collect_map()
 }
 
 /// The same for several topics, with one request to each leader. Each partition and offset comes with its topic.

@@ -9,7 +9,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{Fatal, InitializeError, RaftError};
 use openraft::storage::RaftLogStorage;
 use openraft::{Config, RaftState, ServerState, SnapshotPolicy};
-use ottla_base::{BrokerId, DirectoryId};
+use ottla_base::{BrokerId, CollectMap as _, DirectoryId};
 use parking_lot::Mutex;
 use tokio::runtime;
 use tokio::sync::{mpsc, watch};
@@ -150,7 +150,7 @@ impl Handle {
     /// voter's log is not empty. One voter founds, once it knows that the logs of all others are empty too.
     pub async fn found(&self, voters: &BTreeMap<BrokerId, DirectoryId>) -> Result<bool, StartError> {
         let member = |(id, dir): (&BrokerId, &DirectoryId)| (raft_id(*id), Voter { directory_id: *dir });
-        let members: BTreeMap<_, _> = voters.iter().map(member).collect();
+        let members = voters.iter().map(member).collect_map();
         match self.inner.scope.enter(self.inner.raft.initialize(members)).await {
             Ok(()) => Ok(true),
             Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(false),
@@ -181,7 +181,7 @@ pub(crate) fn voters(raft: &Raft) -> BTreeMap<BrokerId, DirectoryId> {
     let metrics = raft.metrics();
     let membership = metrics.borrow_watched().membership_config.clone();
     let voters = membership.voter_ids().filter_map(|id| Some((broker_id(id), membership.get_node(&id)?.directory_id)));
-    voters.collect()
+    voters.collect_map()
 }
 
 fn raft_config(options: &Options) -> Config {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::CollectMap as _;
 use serde::{Deserialize, Serialize};
 
 /// The levels of a feature that a version of Ottla supports.
@@ -69,7 +70,7 @@ impl LevelRange {
 /// The features that this version supports.
 pub fn supported_features() -> LevelRanges {
     let of_kafka = newest_levels().map(|(name, max)| (name, LevelRange { min: 0, max }));
-    of_kafka.chain([(METADATA_FEATURE, METADATA_LEVELS)]).map(|(name, levels)| (name.to_owned(), levels)).collect()
+    of_kafka.chain([(METADATA_FEATURE, METADATA_LEVELS)]).map(|(name, levels)| (name.to_owned(), levels)).collect_map()
 }
 
 /// The highest level of each feature but that of the metadata.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use ottla_admin::{ByPartition, TopicPartition};
-use ottla_base::{LeaderEpoch, Offset, PartitionIndex};
+use ottla_base::{CollectMap as _, LeaderEpoch, Offset, PartitionIndex};
 use ottla_client::ClusterClient;
 use ottla_metadata::{Image, SourceEpoch};
 use ottla_protocol::messages::BrokerId;
@@ -83,7 +83,7 @@ async fn check_at(
     Some(
         judged
             .filter_map(|((name, end, seen), found)| Some((name.clone(), Agreement::of(end, seen, found.ok()?)?)))
-            .collect(),
+            .collect_map(),
     )
 }
 

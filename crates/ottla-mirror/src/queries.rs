@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use ottla_admin::mirrors::Problem;
-use ottla_base::{LeaderEpoch, Offset};
+use ottla_base::{CollectMap as _, LeaderEpoch, Offset};
 use ottla_client::{BrokerClient, topic_name};
 use ottla_metadata::SourceEpoch;
 use ottla_protocol::ErrorCode;
@@ -63,7 +63,7 @@ pub(crate) async fn offsets(
             ((topic.name.as_str(), it.partition_index), (error_code, Offset(it.offset)))
         })
     });
-    Ok(in_order(targets.iter(), &found.collect()))
+    Ok(in_order(targets.iter(), &found.collect_map()))
 }
 
 /// For each target, the leader's largest epoch up to the given one, and its end offset.
@@ -87,7 +87,7 @@ pub(crate) async fn epoch_ends(
             ((topic.topic.as_str(), it.partition), (it.error_code, end))
         })
     });
-    Ok(in_order(targets.iter().map(|(target, _)| target), &found.collect()))
+    Ok(in_order(targets.iter().map(|(target, _)| target), &found.collect_map()))
 }
 
 fn by_topic<'a, P, T>(partitions: impl Iterator<Item = (&'a str, P)>, topic: fn(TopicName, Vec<P>) -> T) -> Vec<T> {

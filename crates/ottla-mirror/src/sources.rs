@@ -8,7 +8,7 @@ use std::{fmt, io};
 
 use ottla_admin::mirrors::{Problem, ProblemKind};
 use ottla_admin::{Admin, Options};
-use ottla_base::Lane;
+use ottla_base::{CollectMap as _, Lane};
 use ottla_client::{ClusterClient, ClusterClientOptions};
 use ottla_net::timer::{self, Instant};
 use ottla_net::transport::{BoxFuture, Endpoint, Listener, Stream, Transport};
@@ -54,7 +54,7 @@ impl Sources {
             };
             (name.clone(), SourceTransport(Arc::new(source)))
         };
-        Sources { transports: settings.iter().map(transport).collect(), admins: Mutex::default(), scope }
+        Sources { transports: settings.iter().map(transport).collect_map(), admins: Mutex::default(), scope }
     }
 
     /// The shared admin client of `source`.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_base::TopicName;
+use ottla_base::{CollectMap as _, TopicName};
 use ottla_client::{ClusterClient, Error, Rejection, Retry};
 use ottla_protocol::messages::MetadataResponse;
 use ottla_protocol::{ApiKey, ErrorCode};
@@ -72,7 +72,7 @@ impl<'a> Topics<'a> {
         counts: &mut PartitionCounts,
     ) -> Result<Vec<Error>, Error> {
         let found: BTreeMap<&str, _> =
-            response.topics.iter().filter_map(|it| Some((it.name.as_ref()?.as_str(), it))).collect();
+            response.topics.iter().filter_map(|it| Some((it.name.as_ref()?.as_str(), it))).collect_map();
         let mut unresolved = Vec::new();
         for &name in asked {
             let topic = found.get(name).ok_or(Error::IncompleteResponse { api: ApiKey::Metadata })?;

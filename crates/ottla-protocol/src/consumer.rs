@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::{BufMut, Bytes};
+use ottla_base::CollectMap as _;
 
 const VERSION_MAX: i16 = 3;
 
@@ -102,7 +103,7 @@ impl Assignment {
         }
         let mut reader = Reader(bytes);
         reader.i16().ok()?;
-        Some(reader.partitions().ok()?.into_iter().map(|(topic, indexes)| (topic.to_string(), indexes)).collect())
+        Some(reader.partitions().ok()?.into_iter().map(|(topic, indexes)| (topic.to_string(), indexes)).collect_map())
     }
 
     /// Encodes an assignment without user data, for a consumer whose subscription has `version`.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ottla_base::{LeaderEpoch, Now, Offset};
+use ottla_base::{CollectMap as _, LeaderEpoch, Now, Offset};
 
 use crate::queue::Head;
 use crate::stored::{self, Change, Key, Malformed, Part};
@@ -62,7 +62,7 @@ impl PartitionQueues {
             queue.set_policy(policy);
             (Arc::from(group_id), queue)
         });
-        Ok(PartitionQueues { leader_epoch, queues: queues.collect(), schedules, deleted_keys: BTreeSet::new() })
+        Ok(PartitionQueues { leader_epoch, queues: queues.collect_map(), schedules, deleted_keys: BTreeSet::new() })
     }
 
     /// The queue of a group, if it has one.
@@ -103,7 +103,7 @@ impl PartitionQueues {
     /// Takes the changes since the last call. They must be stored all together, and after those of the last call.
     pub fn take_changes(&mut self, now: Now) -> Vec<Change> {
         let deleted = std::mem::take(&mut self.deleted_keys);
-        let mut changes: BTreeMap<_, _> = deleted.into_iter().map(|key| (key, None)).collect();
+        let mut changes = deleted.into_iter().map(|key| (key, None)).collect_map();
         for (group_id, queue) in &mut self.queues {
             let mut change = |part, value| changes.insert(Key { group_id, part }.encode(), value);
             if needs_head(queue) {

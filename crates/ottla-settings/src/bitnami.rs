@@ -7,6 +7,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use ottla_base::CollectMap as _;
+
 use crate::broker::BrokerSettings;
 use crate::error::{Error, Origin};
 use crate::files::Files;
@@ -66,8 +68,8 @@ struct Translation<'a, 'b> {
 /// Replaces the image's variables in `sources` with the settings that they stand for.
 pub(crate) fn translate(sources: &mut Sources<'_>, files: &dyn Files) {
     let of_image = sources.layer.extract_if(.., |_, value| subject(&value.origin.place()).is_some());
-    let variables: BTreeMap<_, _> =
-        of_image.map(|(name, value)| (value.origin.place(), (value, sources.unresolved.remove(&name)))).collect();
+    let variables =
+        of_image.map(|(name, value)| (value.origin.place(), (value, sources.unresolved.remove(&name)))).collect_map();
     if variables.is_empty() {
         return;
     }

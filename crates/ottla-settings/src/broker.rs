@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::CollectMap as _;
+
 use crate::error::Error;
 use crate::layers::{Layers, View};
 use crate::mirror_source::MirrorSource;
@@ -179,7 +181,7 @@ fn read_listener_connection_rates(layers: &Layers) -> BTreeMap<String, u32> {
         .filter_map(|(name, value)| {
             Some((rate_limited_listener(name)?.to_uppercase(), value.text.trim().parse().ok()?))
         })
-        .collect()
+        .collect_map()
 }
 
 /// Reads the voters. Entries that are not allowed are left out, because they are reported elsewhere.

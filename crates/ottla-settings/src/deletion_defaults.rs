@@ -18,6 +18,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ottla_base::CollectMap as _;
+
 use crate::layers::{Layers, View};
 use crate::spec::Setting;
 use crate::value::Value;
@@ -101,7 +103,7 @@ impl Layers {
     pub fn dropped_unlimited_retention(&self) -> Configs {
         let configured = self.deletion_defaults();
         let keys = ["log.retention.ms".to_owned(), override_key(STOCK_RETENTION)];
-        keys.into_iter().filter(|key| !configured.contains_key(key)).map(|key| (key, "-1".to_owned())).collect()
+        keys.into_iter().filter(|key| !configured.contains_key(key)).map(|key| (key, "-1".to_owned())).collect_map()
     }
 
     /// Each `name=value` of the static configuration that gives `setting` a value, the one that takes effect first.

@@ -12,6 +12,8 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 
+use ottla_base::CollectMap as _;
+
 use crate::error::{Error, Origin};
 use crate::layers::RawValue;
 use crate::spec::Setting;
@@ -80,7 +82,7 @@ impl Environment {
     pub(crate) fn read(variables: impl IntoIterator<Item = (OsString, OsString)>) -> Environment {
         let mut environment = Environment::default();
         // Sorted by name, so that messages do not depend on the system's order.
-        let variables: BTreeMap<OsString, OsString> = variables.into_iter().collect();
+        let variables: BTreeMap<OsString, OsString> = variables.collect_map();
         for (variable, value) in variables {
             if let Ok(variable) = variable.into_string() {
                 environment.add(&variable, value);

@@ -7,6 +7,8 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::CollectMap as _;
+
 use crate::deletion_defaults::LenientDefaults;
 use crate::error::{Error, Origin};
 use crate::spec::{Scope, Setting, Synonym};
@@ -98,7 +100,9 @@ impl Layers {
         let allowed = configs.iter().filter(|(name, text)| {
             self.table.broker(name).is_none_or(|setting| self.table.check(setting, text).is_ok())
         });
-        allowed.map(|(name, text)| (name.clone(), RawValue { text: text.clone(), origin: Origin::Request })).collect()
+        allowed
+            .map(|(name, text)| (name.clone(), RawValue { text: text.clone(), origin: Origin::Request }))
+            .collect_map()
     }
 
     /// True if the broker setting `name` is configured under this name, even if to its default.

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::CollectMap as _;
+
 use crate::error::Error;
 use crate::examination::Examination;
 use crate::layers::{Layer, RawValue};
@@ -54,7 +56,7 @@ impl MirrorSource {
     /// The sources that `statics` define, by name. One with an error is left out, because that is reported elsewhere.
     pub(crate) fn read_all(statics: &Layer) -> BTreeMap<String, MirrorSource> {
         let sources = by_source(statics).into_iter();
-        sources.filter_map(|(name, entries)| Some((name.to_owned(), MirrorSource::read(&entries)?))).collect()
+        sources.filter_map(|(name, entries)| Some((name.to_owned(), MirrorSource::read(&entries)?))).collect_map()
     }
 
     /// The setting that gives the source `name` its `servers`, as `name=value`. Errors: one of them is malformed.

@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
+use ottla_base::CollectMap as _;
+
 use crate::files::Files;
 use crate::pattern::Pattern;
 use crate::properties::parse_properties;
@@ -53,12 +55,12 @@ impl<'a> Providers<'a> {
         files: &'a dyn Files,
     ) -> Providers<'a> {
         let own = settings.filter(|(name, _)| name.starts_with(PROVIDERS));
-        let settings: BTreeMap<_, _> = own.map(|(name, text)| (name, unquoted(text).unwrap_or(text).trim())).collect();
+        let settings = own.map(|(name, text)| (name, unquoted(text).unwrap_or(text).trim())).collect_map();
         let names = settings.get(PROVIDERS).into_iter().flat_map(|names| names.split(',')).map(str::trim);
         let declared = names
             .filter(|name| !name.is_empty())
             .map(|name| (name.to_owned(), Provider::new(name, &settings, files)))
-            .collect();
+            .collect_map();
         Providers { declared, variables, files }
     }
 

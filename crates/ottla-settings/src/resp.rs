@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::CollectMap as _;
+
 use crate::broker::BrokerSettings;
 use crate::layers::Layers;
 use crate::rules::{Conflict, Values};
@@ -52,7 +54,7 @@ impl BrokerSettings {
             let is_required = users_of.is_some() || self.listener_that_requires_certificates(layers).is_some();
             (listener.clone(), RespLogin { is_required, users_of })
         };
-        self.resp_listeners().map(login).collect()
+        self.resp_listeners().map(login).collect_map()
     }
 
     /// The first client listener with SASL. The inter-broker listener comes last, because its users may be meant for nodes alone. Without

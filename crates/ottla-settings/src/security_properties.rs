@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt;
 
+use ottla_base::CollectMap as _;
+
 use crate::files::Files;
 use crate::layers::Layers;
 use crate::providers::{Filled, Providers, Variables};
@@ -26,7 +28,7 @@ impl Properties {
         variables: impl IntoIterator<Item = (OsString, OsString)>,
         files: &dyn Files,
     ) -> Result<Properties, String> {
-        let (settings, variables) = (BTreeMap::from_iter(settings), Variables::from_iter(variables));
+        let (settings, variables) = (settings.collect_map(), Variables::from_iter(variables));
         let providers = Providers::new(settings.iter().map(|(name, text)| (&**name, &**text)), &variables, files);
         let read = |(name, text): (&String, &String)| {
             let Filled { text, unresolved } = providers.fill_in(text);
@@ -86,7 +88,7 @@ impl Layers {
 /// A client's settings. The last value of a name counts.
 impl<N: Into<String>, V: Into<String>> FromIterator<(N, V)> for Properties {
     fn from_iter<I: IntoIterator<Item = (N, V)>>(values: I) -> Properties {
-        let common = values.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
+        let common = values.into_iter().map(|(name, value)| (name.into(), value.into())).collect_map();
         Properties { own: BTreeMap::new(), common }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_base::CollectMap as _;
 use ottla_protocol::findings::CorruptReplica;
 use ottla_protocol::losses::LostRecords;
 
@@ -135,7 +136,7 @@ pub(super) fn of_offline(topics: &[Topic], eligible: &ByPartition<Vec<i32>>, bro
 }
 
 pub(super) fn of_under_replicated(topics: &[Topic], reassignments: &[Reassignment]) -> Option<Problem> {
-    let adding: BTreeMap<_, _> = reassignments.iter().map(|it| (&it.partition, &it.adding)).collect();
+    let adding = reassignments.iter().map(|it| (&it.partition, &it.adding)).collect_map();
     let mut partitions = Vec::new();
     let mut out_of_sync = BTreeSet::<i32>::new();
     for topic in topics {

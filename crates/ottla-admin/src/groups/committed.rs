@@ -1,5 +1,6 @@
 //! Fetches and commits the offsets of a group, without being a member.
 
+use ottla_base::CollectMap as _;
 use ottla_client::group_offsets::{self, Identity};
 use ottla_client::offsets::EpochOffset;
 use ottla_protocol::ErrorCode;
@@ -13,7 +14,7 @@ impl Admin {
         self.retrying(|| async {
             let coordinator = self.connect_to_group_coordinator(group).await?;
             let committed = group_offsets::fetch(&coordinator, group, None).await?.into_iter();
-            Ok(committed.map(|((topic, partition), it)| (TopicPartition { topic, partition }, it.offset)).collect())
+            Ok(committed.map(|((topic, partition), it)| (TopicPartition { topic, partition }, it.offset)).collect_map())
         })
         .await
     }
@@ -24,7 +25,7 @@ impl Admin {
         let offsets = offsets
             .iter()
             .map(|(name, &offset)| ((name.topic.clone(), name.partition), EpochOffset { offset, leader_epoch: None }))
-            .collect();
+            .collect_map();
         self.retrying(|| async {
             let coordinator = self.connect_to_group_coordinator(group).await?;
             Ok(group_offsets::commit(&coordinator, group, &Identity::of_no_member(), &offsets).await?)

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use ottla_base::CollectMap as _;
 use ottla_client::{BrokerClient, group_id};
 use ottla_protocol::consumer::Assignment;
 use ottla_protocol::messages::describe_groups_response::DescribedGroupMember;
@@ -182,7 +183,7 @@ impl Member {
             group_instance_id: member.instance_id.as_ref().map(|id| id.to_string()),
             client_id: member.client_id.to_string(),
             host: host(&member.client_host),
-            partitions: member.assignment.topic_partitions.iter().map(topic).collect(),
+            partitions: member.assignment.topic_partitions.iter().map(topic).collect_map(),
         }
     }
 
@@ -197,7 +198,7 @@ impl Member {
             group_instance_id: None,
             client_id: member.client_id.to_string(),
             host: host(&member.client_host),
-            partitions: member.assignment.topic_partitions.iter().map(topic).collect(),
+            partitions: member.assignment.topic_partitions.iter().map(topic).collect_map(),
         }
     }
 }

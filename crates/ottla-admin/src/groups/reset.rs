@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::CollectMap as _;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -115,7 +116,7 @@ impl Admin {
 impl ResetPlan {
     /// The new offset of each partition.
     pub fn offsets(&self) -> ByPartition<i64> {
-        self.changes.iter().map(|change| (change.name.clone(), change.new_offset)).collect()
+        self.changes.iter().map(|change| (change.name.clone(), change.new_offset)).collect_map()
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_base::{PartitionIndex, TopicId};
+use ottla_base::{CollectMap as _, PartitionIndex, TopicId};
 use ottla_metadata::{Mirror, MirrorState, MirroredPartition};
 
 use super::{
@@ -64,7 +64,7 @@ pub(super) fn newest(statuses: &[MirrorStatus]) -> Option<&MirrorStatus> {
 
 /// All partitions of `topic`, each with its state in the metadata if it has any.
 pub(super) fn stored_partitions(topic: &TopicStatus) -> impl Iterator<Item = (i32, Option<&MirroredPartition>)> {
-    let stored = BTreeMap::from_iter(topic.partitions.iter().map(|it| (it.partition.0, &it.stored)));
+    let stored = topic.partitions.iter().map(|it| (it.partition.0, &it.stored)).collect_map();
     (0..).take(topic.partition_count).map(move |partition| (partition, stored.get(&partition).copied()))
 }
 

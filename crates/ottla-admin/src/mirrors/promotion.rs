@@ -1,8 +1,8 @@
 //! Promotes a mirror or fails it over, waits until clients can write, and reports the [`Outcome`].
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ottla_base::CollectMap as _;
 use ottla_client::Retry;
 use ottla_metadata::{CopyEnd, CopyFailure, MirrorState};
 use serde::Serialize;
@@ -157,7 +157,7 @@ impl Outcome {
             omissions: before.map(MirrorDescription::omissions).unwrap_or_default(),
         };
         let before = before.into_iter().flat_map(MirrorDescription::partitions);
-        let before = BTreeMap::from_iter(before.map(|(topic, it)| ((topic.name.as_str(), it.partition), it)));
+        let before = before.map(|(topic, it)| ((topic.name.as_str(), it.partition), it)).collect_map();
         for topic in &topics {
             for (index, stored) in stored_partitions(topic) {
                 let partition = TopicPartition::new(topic.name.as_str(), index);

@@ -1,10 +1,10 @@
 //! The comparison of a mirror's topics with the source. A broker reads both sides, in steps of a few seconds, and keeps
 //! nothing between them. **The names of fields and variants are on the wire.**
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fmt;
 
-use ottla_base::TopicId;
+use ottla_base::{CollectMap as _, TopicId};
 use ottla_protocol::ApiKey;
 use serde::{Deserialize, Serialize};
 
@@ -182,8 +182,8 @@ impl Admin {
         let Reply::Verify(VerifyReply::Topics(pairs)) = self.call_mirror(Call::Verify(call)).await? else {
             return Err(Error::InvalidResponse(ApiKey::ShareAcknowledge));
         };
-        let mut topics = BTreeMap::from_iter(pairs.iter().map(|pair| (&pair.name, TopicVerification::of(pair))));
-        let names = BTreeMap::from_iter(pairs.iter().filter_map(|pair| Some((pair.topic_id?, &pair.name))));
+        let mut topics = pairs.iter().map(|pair| (&pair.name, TopicVerification::of(pair))).collect_map();
+        let names = pairs.iter().filter_map(|pair| Some((pair.topic_id?, &pair.name))).collect_map();
         let mut pending = VecDeque::from_iter(pairs.iter().flat_map(TopicPair::first_steps));
         while !pending.is_empty() {
             let steps = take_steps(&mut pending);

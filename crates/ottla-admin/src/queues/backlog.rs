@@ -8,7 +8,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use futures_util::future::try_join_all;
-use ottla_base::{Offset, Timestamp};
+use ottla_base::{CollectMap as _, Offset, Timestamp};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::job::JobStatus;
 use ottla_protocol::queue::{ListPlace, QueueAction, QueueReply};
@@ -90,7 +90,7 @@ impl Admin {
     async fn list_places(&self, name: &QueueName, query: JobQuery) -> Result<JobPage> {
         let topic = self.topic(&name.topic).await?;
         let actions = topic.partition_numbers().into_iter().map(|partition| (partition, query.action(partition)));
-        let replies = match self.try_commands(&name.group, &topic, actions.collect()).await {
+        let replies = match self.try_commands(&name.group, &topic, actions.collect_map()).await {
             Ok(replies) => replies,
             Err(error) => return Err(self.explain_unsupported(error).await),
         };
@@ -132,7 +132,7 @@ impl Admin {
             records => records?.into_iter().flatten(),
         };
         let records = records.filter(|record| record.visibility != Visibility::Aborted);
-        let mut records = BTreeMap::from_iter(records.map(|record| ((record.partition, record.offset), record)));
+        let mut records = records.map(|record| ((record.partition, record.offset), record)).collect_map();
         let with_record = |job: Job| {
             let record = records.remove(&(job.id.partition, job.id.offset))?;
             Some(Job { record: Some(record), ..job })

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use ottla_base::{PartitionIndex, TopicId};
+use ottla_base::{CollectMap as _, PartitionIndex, TopicId};
 use ottla_client::Retry;
 use ottla_protocol::messages::BrokerId;
 use ottla_protocol::queue::{self, COMMANDS_MAX, QueueAction, QueueCommand, QueueReply};
@@ -55,7 +55,7 @@ impl Admin {
     ) -> Result<BTreeMap<i32, Option<QueueReply>>> {
         let actions = Vec::from_iter(actions);
         let replies = self.try_listed_commands(group, topic, &actions).await?;
-        Ok(actions.into_iter().map(|(partition, _)| partition).zip(replies).collect())
+        Ok(actions.into_iter().map(|(partition, _)| partition).zip(replies).collect_map())
     }
 
     /// The same for a list, in which a partition may have many actions. The replies are in its order.

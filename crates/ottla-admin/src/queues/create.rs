@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ottla_base::CollectMap as _;
 use ottla_client::Retry;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::{QueueAction, QueueReply};
@@ -298,7 +299,7 @@ impl Admin {
     async fn begin_queue(&self, name: &QueueName, topic: &Topic) -> Result<usize> {
         // Only the leaders know the queues that workers without a membership have begun.
         let actions = topic.partition_numbers().into_iter().map(|partition| (partition, QueueAction::Describe));
-        let replies = self.run_commands(&name.group, topic, actions.collect()).await?.into_iter();
+        let replies = self.run_commands(&name.group, topic, actions.collect_map()).await?.into_iter();
         let partitions: Vec<i32> =
             replies.filter(|(_, reply)| *reply == QueueReply::NoQueue).map(|(index, _)| index).collect();
         if partitions.is_empty() {
@@ -306,7 +307,7 @@ impl Admin {
         }
         let starts = self.list_offsets(&name.topic, &partitions, OffsetSpec::Earliest).await?.into_iter();
         let starts: ByPartition<i64> =
-            starts.map(|(index, start)| (TopicPartition::new(&name.topic, index), start)).collect();
+            starts.map(|(index, start)| (TopicPartition::new(&name.topic, index), start)).collect_map();
         self.begin_share_offsets(&name.group, &starts).await?;
         Ok(partitions.len())
     }

@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::str::FromStr;
 
 use futures_util::future::try_join3;
+use ottla_base::CollectMap as _;
 use ottla_client::offsets::{self, EpochOffset};
 use ottla_protocol::redrive::{Place, TopicEpoch};
 use schemars::JsonSchema;
@@ -138,7 +139,7 @@ impl Admin {
         // This comes after the ends, so that a place gets no later epoch than it was checked in.
         let epochs =
             places.iter().filter_map(|(partition, place)| Some((*partition, place.leader_epoch(metadata.id)?)));
-        let epochs = BTreeMap::from_iter(epochs);
+        let epochs = epochs.collect_map();
         let epoch_ends = offsets::epoch_ends(&self.cluster, topic, &epochs).await?;
 
         let mut letters = BTreeMap::new();

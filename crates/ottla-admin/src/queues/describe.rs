@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use futures_util::future::try_join3;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use ottla_base::CollectMap as _;
 use ottla_protocol::queue::{self as wire, QueueAction, QueueReply, QueueStatus};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -187,7 +188,7 @@ impl Admin {
     pub(super) async fn statuses(&self, name: &QueueName, topic: &Topic) -> Result<Statuses> {
         let actions = topic.partition_numbers().into_iter().map(|partition| (partition, QueueAction::Describe));
         let mut statuses = Statuses::default();
-        for (partition, reply) in self.try_commands(&name.group, topic, actions.collect()).await? {
+        for (partition, reply) in self.try_commands(&name.group, topic, actions.collect_map()).await? {
             match reply {
                 Some(QueueReply::Status(status)) => statuses.known.push((partition, *status)),
                 Some(_) => {}

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::Offset;
+use ottla_base::{CollectMap as _, Offset};
 use ottla_protocol::queue::{OpenRecord, OpenState, QueueAction, QueueReply, RECORDS_MAX};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -32,7 +32,7 @@ impl Admin {
     pub async fn open_jobs(&self, name: &QueueName, count: usize) -> Result<Vec<OpenJob>> {
         let topic = self.topic(&name.topic).await?;
         let action = QueueAction::ListOpen { from: Offset(0), count: count.min(RECORDS_MAX) };
-        let actions = topic.partition_numbers().into_iter().map(|partition| (partition, action.clone())).collect();
+        let actions = topic.partition_numbers().into_iter().map(|partition| (partition, action.clone())).collect_map();
         let mut ranked = Vec::new();
         for (partition, reply) in self.try_commands(&name.group, &topic, actions).await? {
             if let Some(QueueReply::Open(records)) = reply {
@@ -68,7 +68,7 @@ impl Admin {
 
     async fn run_everywhere(&self, name: &QueueName, action: QueueAction) -> Result<()> {
         let topic = self.topic(&name.topic).await?;
-        let actions = topic.partition_numbers().into_iter().map(|partition| (partition, action.clone())).collect();
+        let actions = topic.partition_numbers().into_iter().map(|partition| (partition, action.clone())).collect_map();
         let replies = self.run_commands(&name.group, &topic, actions).await?;
         match replies.values().all(|reply| *reply == QueueReply::NoQueue) {
             true => Err(queues::Error::UnknownQueue(name.clone()).into()),

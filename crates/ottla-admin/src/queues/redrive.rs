@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use ottla_base::{Offset, Timestamp, Uuid, queue_headers};
+use ottla_base::{CollectMap as _, Offset, Timestamp, Uuid, queue_headers};
 use ottla_client::offsets::{self, EpochOffset};
 use ottla_client::{Producer, ProducerOptions, ProducerRecord};
 use ottla_protocol::ErrorCode;
@@ -186,7 +186,7 @@ impl Admin {
             offsets.entry(letter.partition).or_default().push(Offset(letter.offset));
         }
         let actions =
-            offsets.into_iter().map(|(partition, offsets)| (partition, QueueAction::Reopen(offsets))).collect();
+            offsets.into_iter().map(|(partition, offsets)| (partition, QueueAction::Reopen(offsets))).collect_map();
         let replies = self.run_commands(group, topic, actions).await.map_err(|error| match error.code() {
             Some(ErrorCode::PolicyViolation) => queues::Error::TooManyOpenJobs(topic.name.clone()).into(),
             _ => error,

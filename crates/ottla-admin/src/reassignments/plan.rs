@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ottla_base::CollectMap as _;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -149,8 +150,8 @@ fn moves_to(goal: &Goal, topology: &Topology, sizes: &Sizes) -> Result<Vec<Move>
 
 fn broker_impacts(topology: &Topology, moves: &[Move], sizes: &Sizes) -> Vec<BrokerImpact> {
     let mut brokers: BTreeMap<i32, BrokerImpact> =
-        topology.brokers.keys().map(|id| (*id, BrokerImpact::default())).collect();
-    let targets: BTreeMap<_, _> = moves.iter().map(|moving| (&moving.partition, &moving.to[..])).collect();
+        topology.brokers.keys().map(|id| (*id, BrokerImpact::default())).collect_map();
+    let targets = moves.iter().map(|moving| (&moving.partition, &moving.to[..])).collect_map();
     for (partition, state) in &topology.partitions {
         let bytes = sizes.of_partition(partition);
         for (position, id) in state.replicas.iter().enumerate() {

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_base::CollectMap as _;
+
 use super::planner::{Placement, assign};
 use super::{Broker, Error, Goal, Topology};
 use crate::ByPartition;
@@ -18,7 +20,7 @@ impl Topology {
         let chosen = self.brokers.iter().filter(|(id, broker)| brokers.contains(id) && broker.is_running);
         let chosen: BTreeMap<i32, Broker> = chosen
             .map(|(id, broker)| (*id, Broker { rack: broker.rack.clone().filter(|_| is_rack_aware), ..broker.clone() }))
-            .collect();
+            .collect_map();
         let partitions = self.partitions.iter().filter(|(partition, _)| topics.contains(&partition.topic));
         let mut placements = Vec::from_iter(partitions.map(|(partition, state)| Placement::new(partition, state, 0)));
         let used: BTreeSet<i32> = placements.iter().flat_map(|placement| placement.replicas.iter().copied()).collect();
@@ -27,7 +29,7 @@ impl Topology {
             let targets = assign(&chosen, &placements, &goal)?;
             placements.iter_mut().zip(targets).for_each(|(placement, replicas)| placement.replicas = replicas);
         }
-        Ok(placements.into_iter().map(|placement| (placement.name, placement.replicas)).collect())
+        Ok(placements.into_iter().map(|placement| (placement.name, placement.replicas)).collect_map())
     }
 }
 

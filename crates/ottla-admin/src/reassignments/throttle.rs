@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use ottla_base::CollectMap as _;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use ottla_protocol::messages::{DescribeConfigsRequest, StrBytes};
 use ottla_protocol::{ErrorCode, ResourceType};
@@ -185,7 +186,7 @@ fn lists_by_topic(topology: &Topology, moves: &[Move]) -> Vec<(String, [String; 
     let topics = copied_topics(moves);
     let all =
         topology.moves_in_progress().chain(moves.iter().cloned()).filter(|it| topics.contains(&*it.partition.topic));
-    let all = Vec::from_iter(BTreeMap::from_iter(all.map(|it| (it.partition.clone(), it))).into_values());
+    let all = Vec::from_iter(all.map(|it| (it.partition.clone(), it)).collect_map().into_values());
     let by_topic = all.chunk_by(|one, other| one.partition.topic == other.partition.topic);
     by_topic.map(|moves| (moves[0].partition.topic.clone(), lists(moves))).collect()
 }

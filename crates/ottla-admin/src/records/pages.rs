@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use futures_util::future::{join3, try_join_all};
+use ottla_base::CollectMap as _;
 use ottla_net::timer;
 
 use super::cursor::OPEN;
@@ -110,7 +111,7 @@ impl TopicReader<'_> {
             .extend(selection.dropped.iter().map(|(partition, offset)| (*partition, *offset..visited[partition].end)));
         let positions =
             visited.into_iter().map(|(partition, left)| (partition, left.start)).chain(selection.dropped.clone());
-        Ok((Page { records: selection.into_records(), cursor, scanned_records }, positions.collect()))
+        Ok((Page { records: selection.into_records(), cursor, scanned_records }, positions.collect_map()))
     }
 
     /// The newest records within `cursor`, newest first. The page's cursor has the older ones.
@@ -118,7 +119,7 @@ impl TopicReader<'_> {
         let query =
             &Query { record_bytes_max: query.record_bytes_max.min(PAGE_BYTES_MAX / query.limit), ..query.clone() };
         let (deadline, mut selection) = (timer::now() + NEWEST_TIME, Selection::new(query.limit));
-        let (mut left, mut scanned_records) = (BTreeMap::from_iter(cursor.0), 0);
+        let (mut left, mut scanned_records) = (cursor.0.collect_map(), 0);
         let first_window = (2 * query.limit / left.len().max(1)).clamp(WINDOW_MIN, query.limit.max(WINDOW_MIN)) as i64;
         let mut next_windows = BTreeMap::new();
         // Each round reads further back in the partitions whose records have all made it onto the page so far.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use ottla_base::CollectMap as _;
 use ottla_client::{ClusterClient, Topics};
 use ottla_net::timer;
 use ottla_protocol::messages::{BrokerId, FetchRequest};
@@ -134,8 +135,7 @@ impl Tail<'_> {
     /// Waits until a leader responds. Can be cancelled.
     async fn wait(&mut self) -> Result<()> {
         let (topic, isolation) = (self.reader.topic, self.query.isolation);
-        let positions =
-            BTreeMap::from_iter(self.cursor.0.iter().map(|(partition, offsets)| (*partition, offsets.start)));
+        let positions = self.cursor.0.iter().map(|(partition, offsets)| (*partition, offsets.start)).collect_map();
         for (leader, partitions) in self.cluster.by_leader(topic, positions.keys().copied()) {
             if self.awaited.insert(leader) {
                 let positions = Vec::from_iter(partitions.iter().map(|partition| (*partition, positions[partition])));

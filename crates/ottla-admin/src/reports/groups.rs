@@ -1,7 +1,6 @@
 //! The lag of groups in records and in time.
 
-use std::collections::BTreeMap;
-
+use ottla_base::CollectMap as _;
 use ottla_protocol::report::{GroupReport, Lag, QueueReport, Report, ReportRequest, Selection};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -64,7 +63,7 @@ impl Admin {
         let Gathered { results, unresponsive } = self.reports(request).await?;
         let queues =
             results.iter().flat_map(|(_, report)| report.queues.chunk_by(|one, other| one.group == other.group));
-        let queues = BTreeMap::from_iter(queues.map(|of_group| (&of_group[0].group, of_group)));
+        let queues = queues.map(|of_group| (&of_group[0].group, of_group)).collect_map();
         let summary = |group: &GroupReport| match queues.get(&group.group) {
             Some(queues) => GroupSummary::of_share_group(group, queues),
             None => GroupSummary::new(group, group.lag()),
@@ -96,7 +95,7 @@ impl Admin {
 /// The groups in `reports`, sorted by id. During a failover two brokers may report the same.
 pub(super) fn distinct_groups(reports: &[(i32, Report)]) -> impl Iterator<Item = &GroupReport> {
     let groups = reports.iter().flat_map(|(_, report)| &report.groups);
-    BTreeMap::from_iter(groups.map(|group| (&group.group, group))).into_values()
+    groups.map(|group| (&group.group, group)).collect_map().into_values()
 }
 
 impl GroupSummary {

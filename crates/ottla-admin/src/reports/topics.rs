@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::CollectMap as _;
 use ottla_protocol::report::{self, Report, ReportRequest, Selection};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -89,7 +90,7 @@ impl Admin {
         });
         Ok(TopicActivity {
             summary: summaries(&[topic], &results).remove(0),
-            partition_bytes: reports.flat_map(|report| report.partitions.iter().copied()).collect(),
+            partition_bytes: reports.flat_map(|report| report.partitions.iter().copied()).collect_map(),
             readers: readers(&results).into_iter().filter(|reader| reader.topic == name).collect(),
             groups: Listing { items: groups.collect(), unresponsive },
         })

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use ottla_base::CollectMap as _;
 use ottla_client::{Retry, Topics};
 use ottla_protocol::messages::DeleteRecordsRequest;
 use ottla_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
@@ -69,7 +70,8 @@ impl Admin {
     /// Errors: a broker is unreachable.
     pub async fn delete_records(&self, topic: &str, offsets: &BTreeMap<i32, i64>) -> Result<LowWatermarks> {
         let pending = Rejection::from(ErrorCode::LeaderNotAvailable);
-        let mut results: LowWatermarks = offsets.keys().map(|partition| (*partition, Err(pending.clone()))).collect();
+        let mut results: LowWatermarks =
+            offsets.keys().map(|partition| (*partition, Err(pending.clone()))).collect_map();
         let mut retry = Retry::within(self.timeout());
         while let Err(error) = self.delete_pending_records(topic, offsets, &mut results).await {
             self.check_authentication(&error).await?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::Uuid;
+use ottla_base::{CollectMap as _, Uuid};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -50,7 +50,7 @@ impl Admin {
             topic: name.to_owned(),
             topic_id: topic.id,
             internal: topic.is_internal,
-            settings: overrides.map(|config| (config.name, config.value)).collect(),
+            settings: overrides.map(|config| (config.name, config.value)).collect_map(),
             partitions,
         })
     }

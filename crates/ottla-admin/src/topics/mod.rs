@@ -8,6 +8,7 @@ mod describe;
 mod growth;
 mod internal;
 
+use ottla_base::CollectMap as _;
 use ottla_client::Topics;
 pub(crate) use ottla_client::topic_name;
 use ottla_protocol::messages::BrokerId;
@@ -87,7 +88,7 @@ impl Admin {
             let numbers = topic.partition_numbers();
             (topic.name, numbers)
         };
-        Ok(topics.into_iter().map(hosted).collect())
+        Ok(topics.into_iter().map(hosted).collect_map())
     }
 }
 

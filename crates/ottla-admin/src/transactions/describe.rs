@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use ottla_base::CollectMap as _;
 use ottla_protocol::messages::DescribeTransactionsRequest;
 use ottla_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
 use ottla_protocol::{ApiKey, ErrorCode};
@@ -64,7 +65,7 @@ impl TransactionDescription {
             producer_epoch: state.producer_epoch,
             timeout_ms: state.transaction_timeout_ms,
             start_timestamp: Some(state.transaction_start_time_ms).filter(|start| *start >= 0),
-            partitions: state.topics.iter().map(topic).collect(),
+            partitions: state.topics.iter().map(topic).collect_map(),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ottla_base::TopicName;
+use ottla_base::{CollectMap as _, TopicName};
 use ottla_metadata::{CreateTopics, Error, Image, NewTopic, REGISTRY_TOPIC, internal_replication_factor};
 use ottla_settings::BrokerSettings;
 
@@ -106,6 +106,6 @@ pub fn new_topic(settings: &BrokerSettings, image: &Image, name: &str) -> NewTop
         partitions,
         replication_factor: factor(replicas),
         assignments: Vec::new(),
-        configs: configs.map(|(name, value)| (name.to_owned(), value)).collect(),
+        configs: configs.map(|(name, value)| (name.to_owned(), value)).collect_map(),
     }
 }

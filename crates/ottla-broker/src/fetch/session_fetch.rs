@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use ottla_base::CollectMap as _;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_replica::ReadResult;
@@ -67,7 +68,7 @@ impl SessionFetch {
     /// meanwhile.
     pub async fn wait(&mut self, fetch: &mut PendingFetch, wait_max: Duration) {
         let deadline = timer::now() + wait_max;
-        let mut indexes: BTreeMap<u64, usize> = self.keys.iter().copied().zip(0..).collect();
+        let mut indexes: BTreeMap<u64, usize> = self.keys.iter().copied().zip(0..).collect_map();
         self.hand_over_waits(fetch, 0..self.keys.len());
         while !fetch.is_done() {
             let ended = timer::rare_timeout(deadline.duration_since(timer::now()), self.ended()).await;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{BUCKET_BOUNDS, DurationCounts, Instant, Timestamp, TopicName};
+use ottla_base::{BUCKET_BOUNDS, CollectMap as _, DurationCounts, Instant, Timestamp, TopicName};
 use ottla_net::timer;
 use ottla_protocol::ApiKey;
 use ottla_protocol::report::{GroupReport, Rates, Sample};
@@ -128,7 +128,7 @@ impl Counters {
         Counters {
             at: reports.clock.now(),
             total: replicas.traffic(),
-            by_topic: by_topic.filter(|(_, traffic)| *traffic != Traffic::default()).collect(),
+            by_topic: by_topic.filter(|(_, traffic)| *traffic != Traffic::default()).collect_map(),
             produce: reports.request_metrics.times.of(ApiKey::Produce),
         }
     }

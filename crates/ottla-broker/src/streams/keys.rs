@@ -1,11 +1,10 @@
 //! [`Key`]: finds, creates and deletes the topic that a Redis key names.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use ottla_base::{PartitionIndex, TopicId, TopicName};
+use ottla_base::{CollectMap as _, PartitionIndex, TopicId, TopicName};
 use ottla_coordinator::PartitionId;
 use ottla_metadata::{CreateTopics, DeleteTopics, Image, NewTopic, Topic, TopicReference};
 use ottla_net::{Backoff, timer};
@@ -88,7 +87,7 @@ impl Key {
             )));
         }
         let name = TopicName::new(&self.topic).map_err(|it| error_of(Failure::invalid_topic_name(&self.topic, &it)))?;
-        let configs = CONFIGS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+        let configs = CONFIGS.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect_map();
         let topic = NewTopic { name, partitions: 1, replication_factor: -1, assignments: Vec::new(), configs };
         let request = CreateTopics { topics: vec![topic], validate_only: false };
         match streams.topic_creator.create(request, WAIT_MAX).await.map_err(error_of)?.pop() {
@@ -139,8 +138,8 @@ pub(super) async fn delete(streams: &Streams, topics: &[TopicId]) -> Result<usiz
     }
     let request = DeleteTopics { topics: topics.iter().copied().map(TopicReference::Id).collect() };
     let first = PartitionIndex(0);
-    let leaders: BTreeMap<_, _> =
-        topics.iter().filter_map(|&id| Some((image.partition(id, first)?.leader?, (id, first)))).collect();
+    let leaders =
+        topics.iter().filter_map(|&id| Some((image.partition(id, first)?.leader?, (id, first)))).collect_map();
     let results = streams.controller.decide(request, WAIT_MAX).await.map_err(error_of)?;
     // A leader that is late would confirm the next XADD, into the deleted topic.
     let others = leaders.into_iter().filter(|(leader, _)| *leader != streams.cluster.broker_id());

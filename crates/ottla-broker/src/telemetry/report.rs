@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::Uuid;
+use ottla_base::{CollectMap as _, Uuid};
 
 use super::otlp::{DELTA, KeyValue, Metric, MetricsData};
 
@@ -59,7 +59,7 @@ impl Report {
                 continue;
             }
             let attributes = point.attributes.iter().chain(shared).take(ATTRIBUTES_MAX);
-            let mut labels: BTreeMap<_, _> = attributes.filter_map(label).collect();
+            let mut labels = attributes.filter_map(label).collect_map();
             let own = [
                 ("name", cut(&metric.name)),
                 ("client_id", cut(client_id)),

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ottla_base::TopicName;
+use ottla_base::{CollectMap as _, TopicName};
 use ottla_metadata::{CreateTopics, Error, NewTopic};
 use ottla_net::{TaskScope, timer};
 use ottla_protocol::ErrorCode;
@@ -83,10 +83,10 @@ async fn attempt(creator: &TopicCreator, names: Vec<TopicName>) -> BTreeMap<Topi
     creator.auto_creation.is_stalled.store(began_at.elapsed() >= WAIT_MAX, Ordering::Relaxed);
     match created {
         Ok(results) => {
-            names.into_iter().zip(results).filter_map(|(name, result)| Some((name, rejection(result)?))).collect()
+            names.into_iter().zip(results).filter_map(|(name, result)| Some((name, rejection(result)?))).collect_map()
         }
         Err(failure) if failure.code == ErrorCode::KafkaStorageError => {
-            names.into_iter().map(|name| (name, failure.code)).collect()
+            names.into_iter().map(|name| (name, failure.code)).collect_map()
         }
         Err(failure) => {
             tracing::warn!(code = "auto-create-failed", error = %failure.code, "failed to auto-create topics");

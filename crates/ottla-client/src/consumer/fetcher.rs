@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use ottla_base::CollectMap as _;
 use ottla_net::timer;
 use ottla_protocol::messages::fetch_response::PartitionData;
 use ottla_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
@@ -115,7 +116,8 @@ impl<'a> Fetcher<'a> {
     /// Replaces the partitions. Those that are not in `positions` start where the options say.
     pub(super) async fn assign(&mut self, partitions: &[i32], positions: &EpochOffsets) -> Result<()> {
         let Fetcher { cluster, topic, options, .. } = *self;
-        let unlocated = partitions.iter().map(|partition| (*partition, positions.get(partition).copied())).collect();
+        let unlocated =
+            partitions.iter().map(|partition| (*partition, positions.get(partition).copied())).collect_map();
         let ends = std::mem::take(&mut self.ends);
         *self = Fetcher { unlocated, ends, ..Fetcher::unassigned(cluster, topic, options) };
         cluster.refresh(&[topic]).await;
@@ -129,7 +131,7 @@ impl<'a> Fetcher<'a> {
 
     /// The next offset to read in each partition whose start is known. All records before it were delivered or filtered out.
     pub fn positions(&self) -> Offsets {
-        self.partitions.iter().map(|(partition, cursor)| (*partition, cursor.position)).collect()
+        self.partitions.iter().map(|(partition, cursor)| (*partition, cursor.position)).collect_map()
     }
 
     /// Adds to each of `positions`, which the fetcher has had, the leader epoch of the record before it.
@@ -138,7 +140,7 @@ impl<'a> Fetcher<'a> {
             let leader_epoch = self.partitions.get(&partition).and_then(|cursor| cursor.epoch_before(offset));
             (partition, EpochOffset { offset, leader_epoch })
         };
-        positions.into_iter().map(with_epoch).collect()
+        positions.into_iter().map(with_epoch).collect_map()
     }
 
     /// Returns true if every partition was read to its end, which needs [`ConsumerOptions::stop_at_end`].
@@ -186,7 +188,7 @@ impl<'a> Fetcher<'a> {
 
         // A partition that seems to be at its end is never fetched, so no leader would report a divergence.
         let unchecked = all().filter(|_| options.stop_at_end);
-        let epochs = BTreeMap::from_iter(unchecked.filter_map(|it| Some((it, self.unlocated[&it]?.leader_epoch?))));
+        let epochs = unchecked.filter_map(|it| Some((it, self.unlocated[&it]?.leader_epoch?))).collect_map();
 
         let find = async move {
             let starts = options.start_offsets(cluster, topic, &without_start).await?;

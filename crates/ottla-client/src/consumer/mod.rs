@@ -8,6 +8,8 @@ mod isolation;
 mod request;
 mod share;
 
+use ottla_base::CollectMap as _;
+
 pub use self::fetcher::Fetcher;
 pub use self::group::{Election, GroupConsumer};
 pub use self::isolation::{AbortedTransactions, Isolation};
@@ -87,7 +89,7 @@ impl ConsumerOptions {
     async fn start_offsets(&self, cluster: &ClusterClient, topic: &str, partitions: &[i32]) -> Result<Offsets> {
         let position = match self.start {
             StartOffset::Offset(offset) => {
-                return Ok(partitions.iter().map(|partition| (*partition, offset)).collect());
+                return Ok(partitions.iter().map(|partition| (*partition, offset)).collect_map());
             }
             StartOffset::Position(position) => position,
         };

@@ -1,9 +1,9 @@
 //! Sends one Produce request, and interprets its response.
 
-use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use ottla_base::CollectMap as _;
 use ottla_net::timer;
 use ottla_protocol::messages::produce_response::PartitionProduceResponse;
 use ottla_protocol::messages::{BrokerId, ProduceRequest, ProduceResponse};
@@ -56,7 +56,7 @@ pub(super) async fn send(
         Ok(None) => vec![(partitions.collect(), Ok(None))],
         Ok(Some(response)) => {
             let responses = response.responses.iter().flat_map(|topic| &topic.partition_responses);
-            let responses = BTreeMap::from_iter(responses.map(|response| (response.index, response)));
+            let responses = responses.map(|response| (response.index, response)).collect_map();
             partitions.map(|partition| (vec![partition], acknowledgement(responses.get(&partition).copied()))).collect()
         }
         Err(error) => vec![(partitions.collect(), Err(error.into()))],

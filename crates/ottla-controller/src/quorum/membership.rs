@@ -12,7 +12,7 @@ use openraft::async_runtime::{Instant, WatchReceiver};
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::raft::Precondition;
 use openraft::{ChangeMembers, EntryPayload};
-use ottla_base::{BrokerId, DirectoryId};
+use ottla_base::{BrokerId, CollectMap as _, DirectoryId};
 use ottla_metadata::{Image, SettleVote, UnregisterController};
 use ottla_net::timer;
 use serde::{Deserialize, Serialize};
@@ -144,7 +144,7 @@ struct Members {
 
 impl Members {
     fn of(membership: &StoredMembership) -> Members {
-        let nodes = membership.nodes().map(|(id, voter)| (*id, *voter)).collect();
+        let nodes = membership.nodes().map(|(id, voter)| (*id, *voter)).collect_map();
         Members { voters: membership.voter_ids().collect(), nodes }
     }
 
@@ -163,7 +163,7 @@ impl Members {
     /// one is forgotten first, and so is one voter that has a successor.
     fn with_registered(&self, image: &Image) -> Members {
         let registered = image.controllers.values().map(|it| (raft_id(it.controller_id), it.directory_id));
-        let registered: BTreeMap<_, _> = registered.map(|(id, directory_id)| (id, Voter { directory_id })).collect();
+        let registered = registered.map(|(id, directory_id)| (id, Voter { directory_id })).collect_map();
         let is_replaced = |id: &u64| {
             let successor = image.controllers.get(&broker_id(*id)).filter(|it| it.is_vote_due());
             successor.is_some() && registered.get(id) != self.nodes.get(id)

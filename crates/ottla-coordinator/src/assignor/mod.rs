@@ -11,7 +11,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_base::{PartitionIndex, TopicId};
+use ottla_base::{CollectMap as _, PartitionIndex, TopicId};
 
 use crate::partitions::{PartitionId, Partitions};
 use pool::{Pool, Unit};
@@ -66,7 +66,7 @@ impl Assignor {
     pub(crate) fn assign(self, topics: &[Topic], members: &[Member<'_>]) -> Vec<Partitions> {
         let owners =
             members.iter().enumerate().flat_map(|(at, member)| member.previous.iter().map(move |it| (*it, at)));
-        let owners: BTreeMap<PartitionId, usize> = owners.filter(|_| self == Assignor::Uniform).collect();
+        let owners: BTreeMap<PartitionId, usize> = owners.filter(|_| self == Assignor::Uniform).collect_map();
         let mut alike = BTreeMap::<(&[usize], Option<usize>), Vec<&Topic>>::new();
         for topic in topics.iter().filter(|topic| !topic.subscribers.is_empty()) {
             let size = (self == Assignor::Range).then_some(topic.racks.len());

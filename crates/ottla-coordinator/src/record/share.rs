@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::BufMut;
-use ottla_base::{TopicId, Uuid};
+use ottla_base::{CollectMap as _, TopicId, Uuid};
 
 use super::codec::{DecodeError, Reader, put_compact_string, put_string};
 use super::consumer::{
@@ -176,8 +176,8 @@ fn topics(reader: &mut Reader<'_>) -> Result<QueueTopics, DecodeError> {
         let topic = (TopicId(Uuid(reader.uuid()?)), reader.string()?);
         end(reader).map(|_| topic)
     })?;
-    let known = initializing.into_iter().chain(initialized).collect();
-    end(reader).map(|_| QueueTopics { known, deleting: deleting.into_iter().collect() })
+    let known = initializing.into_iter().chain(initialized).collect_map();
+    end(reader).map(|_| QueueTopics { known, deleting: deleting.collect_map() })
 }
 
 fn known_topic(reader: &mut Reader<'_>) -> Result<(TopicId, KnownTopic), DecodeError> {

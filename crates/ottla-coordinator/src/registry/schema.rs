@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
+use ottla_base::CollectMap as _;
 use ottla_protocol::registry::{Reference, Resolved, Stored};
 
 use super::fingerprint::Fingerprint;
@@ -53,7 +54,7 @@ pub(super) type Links<'a> = std::iter::Zip<std::slice::Iter<'a, Reference>, std:
 /// The name and text of each schema that `links` lead to, each after those that it uses. It stops soon after
 /// [`IMPORTS_MAX`]. If a name stands for several schemas, a direct reference wins, or else the first.
 pub(super) fn imports(links: Links<'_>) -> Vec<(&str, &str)> {
-    let direct = links.clone().map(|(reference, target)| (reference.name.as_str(), target)).collect();
+    let direct = links.clone().map(|(reference, target)| (reference.name.as_str(), target)).collect_map();
     let mut walk = Walk { direct, visited: BTreeSet::new(), imports: Vec::new() };
     walk.visit(links);
     walk.imports

@@ -10,6 +10,7 @@ use ottla_admin::reports::{ClientConnection, GroupSummary, LagPoint, Listing, Re
 use ottla_admin::text::problems;
 use ottla_admin::topics::PartitionDescription;
 use ottla_admin::transactions::{TransactionDescription, TransactionFilter, TransactionListing};
+use ottla_base::CollectMap as _;
 use ottla_protocol::ErrorCode;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -199,7 +200,7 @@ pub(crate) async fn list_users(call: &Call) -> Result<Vec<User>> {
         mechanisms: credentials
             .into_iter()
             .map(|(mechanism, iterations)| (mechanism.to_string(), iterations))
-            .collect(),
+            .collect_map(),
     });
     Ok(users.collect())
 }
@@ -233,7 +234,7 @@ pub(crate) async fn quotas(call: Call) -> Result<List<Quota>> {
 
 pub(crate) async fn list_quotas(call: &Call) -> Result<Vec<Quota>> {
     let quotas = call.views().describe_quotas().await?.into_iter().map(|(entity, quotas)| Quota {
-        entity: entity.parts().map(|(part, name)| (part.to_owned(), name.get().map(str::to_owned))).collect(),
+        entity: entity.parts().map(|(part, name)| (part.to_owned(), name.get().map(str::to_owned))).collect_map(),
         quotas,
     });
     Ok(quotas.collect())

@@ -5,7 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::{BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionIndex, TopicId, TopicName};
+use ottla_base::{
+    BrokerId, CollectMap as _, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionIndex, TopicId, TopicName,
+};
 use serde::{Deserialize, Serialize};
 
 use super::placement::{Placer, check_assignment};
@@ -65,7 +67,7 @@ type Rejection = Box<dyn std::error::Error>;
 impl AdoptPartitions {
     fn adopt(&self, context: &Context<'_>, records: &mut Vec<Record>) -> Result<Vec<PartitionIndex>, Rejection> {
         let existing = self.existing_topic(context.image)?;
-        let logs = BTreeMap::from_iter(self.partitions.iter().map(|log| (log.partition, log)));
+        let logs = self.partitions.iter().map(|log| (log.partition, log)).collect_map();
         let last = logs.keys().next_back().ok_or("no partition is named")?;
         let mut count = usize::try_from(last.0)? + 1;
         if existing.is_none() {

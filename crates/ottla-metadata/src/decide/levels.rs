@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::{BrokerId, DirectoryId, Generation, Incarnation, ProducerId, Uuid};
+use ottla_base::{BrokerId, CollectMap as _, DirectoryId, Generation, Incarnation, ProducerId, Uuid};
 use serde::{Deserialize, Serialize};
 
 use super::skipped_ids::draw_first_producer_id;
@@ -61,7 +61,7 @@ impl Bootstrap {
 
     /// A cluster of several nodes. `own` are the settings of the founder, which all nodes get.
     pub fn of_several(own: &Defaults) -> Bootstrap {
-        let features = newest_levels().map(|(name, level)| (name.to_owned(), level)).collect();
+        let features = newest_levels().map(|(name, level)| (name.to_owned(), level)).collect_map();
         Bootstrap { level: METADATA_LEVELS.max, settings: own.0.clone(), features, ..Bootstrap::default() }
     }
 }

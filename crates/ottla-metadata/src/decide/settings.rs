@@ -6,6 +6,8 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use ottla_base::CollectMap as _;
+
 use super::cordons::cordoned;
 use crate::{ConfigResource, Image, Partition, Topic};
 
@@ -27,7 +29,7 @@ impl Defaults {
             UNCLEAN_ELECTION.broker,
         ];
         let own = configured.into_iter().filter(|(name, _)| names.contains(name));
-        Defaults(own.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+        Defaults(own.map(|(name, value)| (name.to_owned(), value.to_owned())).collect_map())
     }
 }
 

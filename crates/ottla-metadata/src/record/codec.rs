@@ -3,7 +3,7 @@
 //! Unsigned integers are LEB128, signed ones are zigzag-encoded first; strings and lists have their length in front. A reader allocates no
 //! memory by a length alone, because bytes from disk may be anything.
 
-use ottla_base::{BrokerId, DirectoryId, InvalidTopicName, LeaderEpoch, Offset, TopicName, Uuid};
+use ottla_base::{BrokerId, CollectMap as _, DirectoryId, InvalidTopicName, LeaderEpoch, Offset, TopicName, Uuid};
 
 use super::{Candidate, Listener, LogPosition, SecurityProtocol};
 use crate::{Configs, LevelRange, LevelRanges};
@@ -299,7 +299,7 @@ impl<'a> Reader<'a> {
 
     pub(super) fn configs(&mut self) -> Result<Configs, DecodeError> {
         let entries = self.list(|r| Ok((r.string()?, r.string()?)))?;
-        Ok(Configs::new(entries.into_iter().collect()))
+        Ok(Configs::new(entries.collect_map()))
     }
 
     pub(super) fn candidates(&mut self) -> Result<Vec<Candidate>, DecodeError> {

@@ -1,6 +1,6 @@
 //! The records of SCRAM users and delegation tokens, with the encoding of their fields. **This shapes bytes on disk and between nodes.**
 
-use ottla_base::{Principal, Timestamp};
+use ottla_base::{CollectMap as _, Principal, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::Record;
@@ -78,7 +78,7 @@ pub(super) fn decode_token(r: &mut Reader<'_>) -> Result<DelegationToken, Decode
         expires_at: Timestamp(r.signed()?),
         expires_at_max: Timestamp(r.signed()?),
         fingerprint: r.bytes()?,
-        credentials: r.list(|r| Ok((decode_mechanism(r)?, decode_credential(r)?)))?.into_iter().collect(),
+        credentials: r.list(|r| Ok((decode_mechanism(r)?, decode_credential(r)?)))?.collect_map(),
     })
 }
 

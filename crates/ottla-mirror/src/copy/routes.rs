@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_admin::mirrors::{Problem, ProblemKind};
-use ottla_base::{LeaderEpoch, TopicId};
+use ottla_base::{CollectMap as _, LeaderEpoch, TopicId};
 use ottla_broker::wire;
 use ottla_client::Topics;
 use ottla_metadata::CopyFailure;
@@ -50,7 +50,7 @@ impl Routes {
             Some((broker.node_id.0, Endpoint::new(broker.host.as_str(), u16::try_from(broker.port).ok()?)))
         });
         let topics = response.topics.iter().filter_map(|it| Some((it.name.as_ref()?.to_string(), SourceTopic::of(it))));
-        Routes { brokers: brokers.collect(), topics: topics.collect(), wrong_cluster: None }
+        Routes { brokers: brokers.collect_map(), topics: topics.collect_map(), wrong_cluster: None }
     }
 
     /// The reason why there is no route at all.
@@ -98,7 +98,7 @@ impl SourceTopic {
         SourceTopic {
             error_code: topic.error_code,
             topic_id: wire::named_topic_id(topic.topic_id),
-            leaders: leaders.collect(),
+            leaders: leaders.collect_map(),
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use ottla_base::{LeaderEpoch, Offset};
+use ottla_base::{CollectMap as _, LeaderEpoch, Offset};
 use ottla_broker::wire;
 use ottla_client::BrokerClient;
 use ottla_protocol::ApiKey;
@@ -79,7 +79,7 @@ impl Session {
             // Epoch 0 also closes the session that it names.
             *self = Session { id: self.id, naming, ..Session::default() };
         }
-        let before = std::mem::replace(&mut self.partitions, wanted.iter().cloned().collect());
+        let before = std::mem::replace(&mut self.partitions, wanted.iter().cloned().collect_map());
         let changed = wanted.iter().filter(|(key, wanted)| before.get(key) != Some(wanted));
         let forgotten = before.keys().filter(|key| !self.partitions.contains_key(key)).map(|key| {
             let topic = ForgottenTopic::default().with_topic_id(key.topic_id).with_topic(key.topic.clone());
@@ -131,7 +131,7 @@ pub(super) fn partitions_of(response: FetchResponse) -> BTreeMap<Key, PartitionD
         let key = move |partition| Key { topic_id, topic: topic.clone(), partition };
         partitions.into_iter().map(move |data| (key(data.partition_index), data))
     };
-    topics.flat_map(of_topic).collect()
+    topics.flat_map(of_topic).collect_map()
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_admin::mirrors::{Problem, ProblemKind};
 use ottla_admin::{ByPartition, TopicPartition};
-use ottla_base::{PartitionIndex, TopicId};
+use ottla_base::{CollectMap as _, PartitionIndex, TopicId};
 use ottla_broker::topics::internal::CONSUMER_OFFSETS;
 use ottla_broker::wire;
 use ottla_client::offsets::{self, Position};
@@ -98,7 +98,7 @@ impl EndOffsets {
             let source_topic_id = copy.topic.source_topic_id;
             (name.to_owned(), TopicFacts { source_topic_id, source: found.get(name).copied(), partitions })
         });
-        Ok(EndOffsets { topics: facts.collect() })
+        Ok(EndOffsets { topics: facts.collect_map() })
     }
 }
 
@@ -129,7 +129,7 @@ pub(super) fn source_topics(metadata: &MetadataResponse) -> BTreeMap<&str, Sourc
         let topic = SourceTopic { topic_id: wire::named_topic_id(it.topic_id), partition_count: it.partitions.len() };
         Some((it.name.as_ref()?.as_str(), topic))
     });
-    found.collect()
+    found.collect_map()
 }
 
 /// The offsets of `position` in `topics`, each of which comes with its partition count, as far as the leaders respond.
@@ -142,7 +142,7 @@ pub(super) async fn source_offsets(
     let topics = Vec::from_iter(topics.iter().map(|(name, count)| (*name, &indexes[..*count])));
     let found = offsets::known_in_topics(client, &topics, position).await.into_iter();
     let found = found.filter(|(_, (_, offset))| *offset >= 0);
-    found.map(|(topic, (partition, offset))| (TopicPartition::new(topic.as_str(), partition), offset)).collect()
+    found.map(|(topic, (partition, offset))| (TopicPartition::new(topic.as_str(), partition), offset)).collect_map()
 }
 
 /// No broker lists the groups of an offline partition, so they would be left behind without an error.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use ottla_admin::ByPartition;
 use ottla_admin::mirrors::{Problem, ProblemKind};
 use ottla_admin::text::{counted, first_few};
-use ottla_base::{PartitionIndex, Uuid};
+use ottla_base::{CollectMap as _, PartitionIndex, Uuid};
 use ottla_client::Topics;
 use ottla_client::offsets::Position;
 use ottla_metadata::{Ending, Image, Mirror, MirrorState, TopicMirror, TopicState};
@@ -68,7 +68,7 @@ fn promoted(image: &Image, mirror_id: Uuid) -> Promoted<'_> {
         TopicState::Promoted(ending) => Some((topic.name.as_str(), (copy, ending))),
         TopicState::Mirroring | TopicState::Stopping(_) => None,
     });
-    topics.collect()
+    topics.collect_map()
 }
 
 /// The high watermarks in those topics that the source still has; `None` if it cannot be asked.

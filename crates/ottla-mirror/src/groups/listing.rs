@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use futures_util::future::join_all;
+use ottla_base::CollectMap as _;
 use ottla_client::{BrokerClient, ClusterClient, Error, Rejection};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::list_groups_response::ListedGroup;
@@ -104,8 +105,7 @@ async fn groups_of(client: &ClusterClient, broker: BrokerId, query: Query<'_>) -
     let coordinator = client.leader_connection(Some(broker)).await?;
     let response = coordinator.call(VERSIONS, &ListGroupsRequest::default()).await?;
     Rejection::check(response.error_code, None)?;
-    let mut listings =
-        BTreeMap::from_iter(response.groups.iter().map(|it| (it.group_id.to_string(), Listing::read(it))));
+    let mut listings = response.groups.iter().map(|it| (it.group_id.to_string(), Listing::read(it))).collect_map();
     listings.retain(|id, _| query.groups.matches(id));
     let (shared, others): (Vec<_>, Vec<_>) = listings.keys().cloned().partition(|id| listings[id].kind == Kind::Share);
     let mut fetched = BTreeMap::new();

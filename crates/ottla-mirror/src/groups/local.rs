@@ -13,7 +13,7 @@ use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
 use ottla_admin::mirrors::{Problem, ProblemKind};
 use ottla_admin::{Admin, ByPartition, Error, TopicPartition};
-use ottla_base::{PartitionIndex, Uuid};
+use ottla_base::{CollectMap as _, PartitionIndex, Uuid};
 use ottla_client::{Rejection, Topics, group_id, topic_name};
 use ottla_metadata::{Image, Mirror, Topic, TopicMirror, TopicState};
 use ottla_net::timer;
@@ -118,7 +118,7 @@ impl<'a> Local<'a> {
         }
 
         if is_share_group {
-            let offsets: ByPartition<i64> = positions.into_iter().map(|(name, it)| (name, it.offset)).collect();
+            let offsets: ByPartition<i64> = positions.into_iter().map(|(name, it)| (name, it.offset)).collect_map();
             self.admin.alter_share_offsets(&group, &offsets).await
         } else {
             self.commit(&group, positions).await
@@ -173,7 +173,7 @@ impl<'a> Local<'a> {
         }
 
         let calls = Vec::from_iter(by_leader.into_iter().map(|(leader, targets)| self.list_at(leader, targets, end)));
-        join_all(calls).await.into_iter().flatten().flatten().collect()
+        join_all(calls).await.into_iter().flatten().flatten().collect_map()
     }
 
     async fn list_at(&self, leader: BrokerId, targets: Vec<Target<'_>>, end: LogEnd) -> Option<ByPartition<i64>> {
@@ -181,7 +181,7 @@ impl<'a> Local<'a> {
         let offsets = queries::offsets(&broker, &targets, end).await.ok()?;
 
         let names = targets.iter().map(|target| TopicPartition::new(target.topic, target.partition));
-        Some(names.zip(offsets).filter_map(|(name, offset)| Some((name, offset.ok()?.0))).collect())
+        Some(names.zip(offsets).filter_map(|(name, offset)| Some((name, offset.ok()?.0))).collect_map())
     }
 }
 

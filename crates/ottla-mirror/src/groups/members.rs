@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use futures_util::future::try_join_all;
+use ottla_base::CollectMap as _;
 use ottla_client::{BrokerClient, Error, Rejection, group_id};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::consumer::{Assignment, Subscription};
@@ -43,7 +44,7 @@ pub(super) async fn active(
         let with_offset = offsets.and_then(|it| it.positions.keys().next()).map(|partition| partition.topic.as_str());
         Some((id, topic_read(&members, topics, with_offset)?.to_owned()))
     });
-    Ok(active.collect())
+    Ok(active.collect_map())
 }
 
 /// One of `topics` that `members` read. One whose topics are unknown is taken to read a topic `with_offset`.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ottla_admin::mirrors::Problem;
+use ottla_base::CollectMap as _;
 use ottla_metadata::Mirror;
 
 use super::listing::{Kind, Query};
@@ -50,7 +51,12 @@ async fn rewrite(
                     let renewed = rules::renewed(&position, log_starts.get(&name).copied());
                     (takes_all || renewed != position).then_some((name, renewed))
                 });
-                writes.push(Write { group: id, is_share_group: false, is_new: false, positions: renewed.collect() });
+                writes.push(Write {
+                    group: id,
+                    is_share_group: false,
+                    is_new: false,
+                    positions: renewed.collect_map(),
+                });
             }
             Err(error) if group.listing.kind == Kind::Simple => {
                 problems.push(failure(&format!("read the offsets of group {id}"), error));

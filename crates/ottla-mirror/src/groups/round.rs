@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use ottla_admin::mirrors::{GroupObstacle, Problem, ProblemKind};
 use ottla_admin::{Admin, ByPartition, TopicPartition};
-use ottla_base::{PartitionIndex, TopicId};
+use ottla_base::{CollectMap as _, PartitionIndex, TopicId};
 use ottla_broker::wire;
 use ottla_client::Topics;
 use ottla_metadata::{CopyFailure, Mirror};
@@ -125,7 +125,9 @@ impl<'a> Round<'a> {
         }
         let response = self.source_metadata(Topics::Named(&names)).await?;
         let found = response.topics.iter().filter(|topic| topic.error_code == 0);
-        Ok(found.filter_map(|it| Some((it.name.as_ref()?.to_string(), wire::named_topic_id(it.topic_id)))).collect())
+        Ok(found
+            .filter_map(|it| Some((it.name.as_ref()?.to_string(), wire::named_topic_id(it.topic_id))))
+            .collect_map())
     }
 
     /// The logs of those of `partitions` in which an offset names the same record on both sides.
@@ -146,7 +148,7 @@ impl<'a> Round<'a> {
             let is_in_source = agreements.get(&name) == Some(&Agreement::Same);
             (name, ends.map(|(log_start, high_watermark)| Bounds { log_start, high_watermark, is_in_source }))
         };
-        partitions.into_iter().map(log).collect()
+        partitions.into_iter().map(log).collect_map()
     }
 }
 

@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use ottla_admin::Admin;
 use ottla_admin::configs::{Operation, Resource, ResourceType};
 use ottla_admin::mirrors::{Problem, ProblemKind};
+use ottla_base::CollectMap as _;
 use ottla_client::{ClusterClient, Error, Rejection};
 use ottla_metadata::Mirror;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -72,7 +73,7 @@ async fn describe(client: &ClusterClient, groups: &[String]) -> Result<Vec<Resul
     };
     let request = DescribeConfigsRequest::default().with_resources(groups.iter().map(resource).collect());
     let response = client.call_any(VERSIONS, &request).await?;
-    let results = BTreeMap::from_iter(response.results.iter().map(|result| (result.resource_name.as_str(), result)));
+    let results = response.results.iter().map(|result| (result.resource_name.as_str(), result)).collect_map();
     let settings = groups.iter().map(|group| results.get(group.as_str()).map(|result| read(result)));
     settings.collect::<Option<_>>().ok_or(Error::IncompleteResponse { api: ApiKey::DescribeConfigs })
 }
@@ -84,7 +85,7 @@ fn read(result: &DescribeConfigsResult) -> Result<Settings, Rejection> {
         let text = config.value.as_ref()?.to_string();
         Some((config.name.to_string(), Value { text, is_override: config.config_source == GROUP_OVERRIDE }))
     });
-    Ok(values.collect())
+    Ok(values.collect_map())
 }
 
 /// An override that this cluster does not know is among them, so that its rejection is reported.

@@ -1,10 +1,9 @@
 //! Reads the settings of the source's topics, many in one request.
 
-use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use ottla_admin::mirrors::{Problem, ProblemKind};
-use ottla_base::{TopicId, Uuid};
+use ottla_base::{CollectMap as _, TopicId, Uuid};
 use ottla_broker::wire;
 use ottla_metadata::MirrorSpec;
 use ottla_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -79,7 +78,7 @@ fn read<'a>(
     response: &DescribeConfigsResponse,
     problems: &mut TopicProblems,
 ) -> Vec<Described<'a>> {
-    let results = BTreeMap::from_iter(response.results.iter().map(|result| (result.resource_name.as_str(), result)));
+    let results = response.results.iter().map(|result| (result.resource_name.as_str(), result)).collect_map();
     let mut described = Vec::new();
     for (topic, current) in topics {
         let name = topic.name.as_str();
@@ -128,6 +127,8 @@ impl<'a> Described<'a> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use std::sync::Arc;
 
     use ottla_base::TopicName;

@@ -8,6 +8,7 @@ use futures_util::future::{OptionFuture, join_all};
 use ottla_admin::mirrors::{CallError, Caveat, CaveatKind, Plan, PlannedTopic, Problem, Reply};
 use ottla_admin::offsets::OffsetSpec;
 use ottla_admin::{Admin, ByPartition, Partitions, TopicPartition};
+use ottla_base::CollectMap as _;
 use ottla_metadata::{CreateTopics, MirrorSpec, NewTopic};
 use ottla_net::timer;
 use ottla_settings::TopicSettings;
@@ -159,7 +160,7 @@ impl Extents {
             offsets(source, &partitions, OffsetSpec::Latest),
             join_all(sizes),
         );
-        Extents { starts, ends, bytes: bytes.into_iter().flatten().collect() }
+        Extents { starts, ends, bytes: bytes.into_iter().flatten().collect_map() }
     }
 
     fn has_deleted(&self, topic: &SourceTopic) -> bool {
@@ -190,7 +191,7 @@ async fn offsets(source: &Admin, partitions: &Partitions, spec: OffsetSpec) -> B
 async fn sizes(source: &Admin, broker: i32) -> Option<(i32, ByPartition<u64>)> {
     let log_dirs = timer::timeout(WAIT_MAX, source.describe_log_dirs(broker)).await.ok()?.ok()?;
     let replicas = log_dirs.into_iter().flat_map(|log_dir| log_dir.replicas).filter(|replica| !replica.is_future);
-    Some((broker, replicas.map(|replica| (replica.partition, replica.size_bytes)).collect()))
+    Some((broker, replicas.map(|replica| (replica.partition, replica.size_bytes)).collect_map()))
 }
 
 #[cfg(test)]

@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use ottla_admin::Admin;
 use ottla_admin::mirrors::{Problem, ProblemKind};
-use ottla_base::Uuid;
+use ottla_base::{CollectMap as _, Uuid};
 use ottla_client::Topics;
 use ottla_metadata::{AlterMirror, Image, Mirror, MirrorChange, MirrorState};
 use ottla_net::timer;
@@ -83,7 +83,7 @@ pub(crate) async fn unmirrored(context: &Context, mirror: &Mirror) -> Result<BTr
         source_topics.new.iter().map(|topic| (topic.name.to_string(), "this cluster does not have it".to_owned()));
     // A named topic that neither side has leaves nothing behind.
     let blocked = source_topics.problems.iter().filter(|(_, cause)| cause.kind != ProblemKind::TopicMissing);
-    Ok(new.chain(blocked.map(|(name, cause)| (name.to_owned(), cause.message.clone()))).collect())
+    Ok(new.chain(blocked.map(|(name, cause)| (name.to_owned(), cause.message.clone()))).collect_map())
 }
 
 /// Copies ACLs and schemas now, if `mirror` has them.

@@ -3,13 +3,14 @@
 //! The registry here is in IMPORT mode until the whole mirror ends, so that it assigns no id that the source may still
 //! assign. Permanent deletions are not copied.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use ottla_admin::Admin;
 use ottla_admin::mirrors::{CallError, Caveat, CaveatKind, Problem, ProblemKind};
 use ottla_admin::schemas::{Archive, ImportReport};
 use ottla_admin::text::first_few;
+use ottla_base::CollectMap as _;
 use ottla_broker::registry::SchemaIds;
 use ottla_metadata::{AlterMirroredTopics, Ending, Mirror, MirrorState, TopicState, TopicsChange};
 use ottla_protocol::registry::{Call, Deleted, Error, ErrorKind, Mode, Summary};
@@ -141,7 +142,7 @@ async fn end_import_mode(local: &Admin, subject: Option<String>) -> Result<(), E
 /// The subjects whose latest version differs here, and some others. Those take turns, so that changes of their
 /// settings and of their older versions follow too.
 fn due_subjects(theirs: &[Summary], ours: &[Summary], round: u64) -> Vec<String> {
-    let ours = BTreeMap::from_iter(ours.iter().map(|latest| (latest.subject.as_str(), latest)));
+    let ours = ours.iter().map(|latest| (latest.subject.as_str(), latest)).collect_map();
     let turns = theirs.len().div_ceil(RECHECKED_MAX) as u64;
     let due = (0u64..).zip(theirs).filter(|(number, latest)| {
         number % turns == round % turns || ours.get(latest.subject.as_str()) != Some(latest)

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ottla_base::CollectMap as _;
 use ottla_settings::{Layers, TopicSettings, describe_topic};
 
 /// The configs of a topic, by name.
@@ -49,7 +50,7 @@ pub(super) struct Translator {
 impl Translator {
     pub(super) fn new(layers: Arc<Layers>, copies_schemas: bool) -> Translator {
         let described = describe_topic(&layers, &Configs::new()).expect("the layers were checked");
-        let defaults = described.into_iter().map(|entry| (entry.name, entry.value.unwrap_or_default())).collect();
+        let defaults = described.into_iter().map(|entry| (entry.name, entry.value.unwrap_or_default())).collect_map();
         Translator { layers, defaults, copies_schemas }
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ottla_admin::Admin;
 use ottla_admin::mirrors::{Problem, ProblemKind};
-use ottla_base::{TopicId, TopicName};
+use ottla_base::{CollectMap as _, TopicId, TopicName};
 use ottla_broker::topics::internal::{CLUSTER_METADATA, is_internal};
 use ottla_broker::wire;
 use ottla_client::Topics;
@@ -89,7 +89,7 @@ impl SourceTopics {
     ) -> SourceTopics {
         let mut source_topics = SourceTopics::default();
         let named = BTreeSet::from_iter(selection.names.iter().map(String::as_str));
-        let listed = BTreeMap::from_iter(listed.iter().filter_map(|it| Some((it.name.as_ref()?.as_str(), it))));
+        let listed = listed.iter().filter_map(|it| Some((it.name.as_ref()?.as_str(), it))).collect_map();
         for (name, topic) in listed {
             if !scope.matcher.matches(name) || mirror.is_some_and(|mirror| mirror.promoted.contains(name)) {
                 continue;
@@ -162,7 +162,7 @@ impl SourceTopic {
         let Some(replication_factor) = topic.partitions.iter().map(|it| it.replica_nodes.len()).min() else {
             return Err(Problem::new(ProblemKind::TopicMissing, "the source lists no partitions"));
         };
-        let leaders = topic.partitions.iter().map(|it| (it.partition_index, it.leader_id.0)).collect();
+        let leaders = topic.partitions.iter().map(|it| (it.partition_index, it.leader_id.0)).collect_map();
         Ok(SourceTopic { name, topic_id: wire::named_topic_id(topic.topic_id), leaders, replication_factor })
     }
 

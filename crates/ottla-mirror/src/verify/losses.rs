@@ -18,7 +18,7 @@ use ottla_admin::Partitions;
 use ottla_admin::losses::Loss;
 use ottla_admin::mirrors::{Problem, ProblemKind};
 use ottla_admin::offsets::OffsetSpec;
-use ottla_base::PartitionIndex;
+use ottla_base::{CollectMap as _, PartitionIndex};
 use ottla_metadata::{Mirror, Topic};
 use ottla_net::timer;
 use ottla_records::Header;
@@ -76,7 +76,7 @@ pub(crate) async fn check_losses(
 
 fn partitions_of(topics: &[Arc<Topic>]) -> Partitions {
     let indexes = |topic: &Topic| topic.indexed_partitions().map(|(index, _)| index.0).collect();
-    topics.iter().map(|topic| (topic.name.to_string(), indexes(topic))).collect()
+    topics.iter().map(|topic| (topic.name.to_string(), indexes(topic))).collect_map()
 }
 
 impl Clusters<'_> {

@@ -26,7 +26,7 @@ use ottla_admin::mirrors::{
     VerifyReply, VerifyStep,
 };
 use ottla_admin::offsets::OffsetSpec;
-use ottla_base::{Lane, Offset, PartitionIndex, TopicName};
+use ottla_base::{CollectMap as _, Lane, Offset, PartitionIndex, TopicName};
 use ottla_broker::wire;
 use ottla_client::Topics;
 use ottla_metadata::{CopyFailure, Image, Mirror, MirrorError, Topic, TopicState};
@@ -155,7 +155,7 @@ impl<'a> Clusters<'a> {
         problem::check_cluster_id(mirror, &response)?;
         here.client().refresh(&names).await;
         let named = response.topics.into_iter().filter_map(|topic| Some((topic.name.as_ref()?.to_string(), topic)));
-        Ok(Clusters { context, here, source, source_topics: named.collect(), terms: None })
+        Ok(Clusters { context, here, source, source_topics: named.collect_map(), terms: None })
     }
 
     fn pair(&self, topic: &Topic) -> TopicPair {

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Clock, Instant, Lane, Offset, PartitionIndex, Timestamp, TopicId, Workers};
+use ottla_base::{Clock, CollectMap as _, Instant, Lane, Offset, PartitionIndex, Timestamp, TopicId, Workers};
 use ottla_broker::PublishedImage;
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, Replicas};
@@ -330,7 +330,7 @@ impl Housekeeping {
         self.logs.checkpoints().replace(Checkpoint::RecoveryPoint, || {
             let partitions = self.partitions().into_iter();
             points = partitions.map(|partition| (partition.recovery_point(), partition)).collect();
-            points.iter().map(|(point, partition)| (partition.topic_partition().clone(), point.offset)).collect()
+            points.iter().map(|(point, partition)| (partition.topic_partition().clone(), point.offset)).collect_map()
         })?;
         for (point, partition) in points {
             match partition.on_checkpointed(point) {
@@ -355,7 +355,7 @@ impl Housekeeping {
         self.logs.checkpoints().replace(Checkpoint::LogStartOffset, || {
             let partitions = self.partitions().into_iter();
             starts = partitions.map(|partition| (partition.log_start_to_checkpoint(), partition)).collect();
-            starts.iter().map(|(start, partition)| (partition.topic_partition().clone(), *start)).collect()
+            starts.iter().map(|(start, partition)| (partition.topic_partition().clone(), *start)).collect_map()
         })?;
         starts.retain(|(start, partition)| partition.on_log_start_checkpointed(*start));
         Ok(starts.into_iter().map(|(_, partition)| partition).collect())
@@ -363,7 +363,7 @@ impl Housekeeping {
 
     fn write_high_watermarks(&self) -> Result<(), ReplaceError> {
         let entry = |partition: &Arc<Partition>| (partition.topic_partition().clone(), partition.high_watermark());
-        let gather = || self.partitions().iter().map(entry).collect();
+        let gather = || self.partitions().iter().map(entry).collect_map();
         self.logs.checkpoints().replace(Checkpoint::HighWatermark, gather).map(drop)
     }
 }

@@ -22,7 +22,8 @@ pub(super) fn infer(logs: &NodeLogs, image: &Image, layers: &Layers, settings: &
     let is_built_in = current.retention == built_in.retention && current.cleanup_policy == built_in.cleanup_policy;
     let mut dynamic = image.broker_configs.values().flat_map(|configs| configs.keys());
     let is_altered = dynamic.any(|name| name == "log.retention.ms" || name == "log.cleanup.policy");
-    let Some(retention) = current.retention.filter(|_| is_built_in && !is_altered && !image.is_deletion_paused()) else {
+    let Some(retention) = current.retention.filter(|_| is_built_in && !is_altered && !image.is_deletion_paused())
+    else {
         return Defaults::new();
     };
 

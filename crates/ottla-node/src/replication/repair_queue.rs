@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ottla_base::CollectMap as _;
 use ottla_net::timer::Instant;
 
 /// The time for which a corrupt replica stays in the ISR while its repair is waiting or under way.
@@ -32,7 +33,7 @@ impl<K: Copy + Ord> RepairQueue<K> {
     /// Sets the replicas that are corrupt now. Returns those that are to leave the ISR.
     pub(super) fn update(&mut self, corrupt: impl IntoIterator<Item = K>, now: Instant) -> Vec<K> {
         let new = Deadlines { repair_at: now, resign_at: now + GRACE };
-        self.corrupt = corrupt.into_iter().map(|key| (key, *self.corrupt.get(&key).unwrap_or(&new))).collect();
+        self.corrupt = corrupt.into_iter().map(|key| (key, *self.corrupt.get(&key).unwrap_or(&new))).collect_map();
         self.corrupt.iter().filter(|(_, deadlines)| deadlines.resign_at <= now).map(|(key, _)| *key).collect()
     }
 

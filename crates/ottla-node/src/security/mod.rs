@@ -13,7 +13,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
-use ottla_base::Lane;
+use ottla_base::{CollectMap as _, Lane};
 use ottla_metadata::Image;
 use ottla_net::transport::{BoxFuture, Endpoint, Listener, Stream, Transport};
 use ottla_net::{Handshake, ListenerPolicy, PreAuthLimits, TaskScope, offload, timer};
@@ -80,7 +80,7 @@ impl Security {
                 ListenerTls::new(usage, &layers, clock.clone(), workers.clone(), audit.clone()).map(Arc::new),
             )
         };
-        let tls = Usage::all(&settings).into_iter().map(load).collect();
+        let tls = Usage::all(&settings).into_iter().map(load).collect_map();
         let sasl = sasl::Server::new(&settings, &layers, sasl_seams(environment), audit.clone());
         let security = Arc::new(Security {
             authorizer: Authorizer::new(&settings.authorization, audit.clone()),

@@ -31,7 +31,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{BrokerEpoch, BrokerId, Clock, Workers};
+use ottla_base::{BrokerEpoch, BrokerId, Clock, CollectMap as _, Workers};
 use ottla_metadata::Image;
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{TaskScope, timer};
@@ -189,7 +189,7 @@ impl Replication {
     /// The number of partitions of each fetcher, by leader.
     pub fn followed(&self) -> BTreeMap<LeaderAddress, Vec<usize>> {
         let counts = |pool: &FetcherPool| pool.fetchers().map(|fetcher| fetcher.partition_count()).collect();
-        self.pools.lock().iter().map(|(leader, pool)| (leader.clone(), counts(pool))).collect()
+        self.pools.lock().iter().map(|(leader, pool)| (leader.clone(), counts(pool))).collect_map()
     }
 }
 

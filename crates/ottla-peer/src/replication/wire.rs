@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId, Uuid};
+use ottla_base::{BrokerEpoch, BrokerId, CollectMap as _, LeaderEpoch, Offset, PartitionIndex, TopicId, Uuid};
 use ottla_metadata::ClusterSecret;
 use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use ottla_protocol::messages::fetch_response::PartitionData;
@@ -105,7 +105,7 @@ pub(super) fn answers(response: FetchResponse) -> BTreeMap<Key, PartitionRespons
         let topic_id = TopicId(Uuid(topic.topic_id.into_bytes()));
         topic.partitions.into_iter().map(move |data| ((topic_id, PartitionIndex(data.partition_index)), answer(data)))
     });
-    partitions.collect()
+    partitions.collect_map()
 }
 
 fn answer(data: PartitionData) -> PartitionResponse {

@@ -10,6 +10,8 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::CollectMap as _;
+
 use super::{Error, Mechanism, Settings, read_text};
 use crate::credentials::is_placeholder;
 
@@ -30,7 +32,7 @@ struct Entry {
 /// The options for a mechanism of `listener`, or of a client if that is `None`. They are empty if nothing is configured.
 pub(super) fn options(settings: Settings<'_>, listener: Option<&str>) -> Result<Options, Error> {
     let entries = entries(settings, listener)?;
-    let options: Options = entries.into_iter().rev().flat_map(|entry| entry.options).collect();
+    let options: Options = entries.into_iter().rev().flat_map(|entry| entry.options).collect_map();
     let is_secret = |name: &str| name == "password" || name.starts_with("user_");
     if listener.is_some() && options.iter().any(|(name, value)| is_secret(name) && is_placeholder(value)) {
         return Err(Error("a JAAS password is an unresolved placeholder, ${…}: use the literal value".to_owned()));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use ottla_base::{Clock, Entropy, Lane, OsEntropy, SystemClock, ThreadWorkers, Workers};
+use ottla_base::{Clock, CollectMap as _, Entropy, Lane, OsEntropy, SystemClock, ThreadWorkers, Workers};
 use ottla_metadata::{Image, ScramCredential, ScramMechanism};
 use ottla_net::transport::{TcpTransport, Transport};
 use ottla_net::{Service, TaskScope, offload};
@@ -79,7 +79,7 @@ impl Server {
         let names = settings.network.listeners.iter().map(|endpoint| &endpoint.listener);
         let listeners = names.filter(|name| settings.has_sasl(name)).map(read);
         let of_controllers = settings.controller_listeners().map(|own| own.listener.clone()).collect();
-        Server { listeners: listeners.collect(), of_controllers, token_key: TokenKey::of(settings), seams, audit }
+        Server { listeners: listeners.collect_map(), of_controllers, token_key: TokenKey::of(settings), seams, audit }
     }
 
     /// Errors: the settings of `listener` cannot be used, so that it would admit nobody.
@@ -108,7 +108,7 @@ impl Server {
             return service;
         }
         let listeners = self.listeners.clone().into_iter().map(|(name, listener)| (name, listener.unwrap_or_default()));
-        Arc::new(Gate { service, listeners: listeners.collect(), context: Arc::new(self.context(images)) })
+        Arc::new(Gate { service, listeners: listeners.collect_map(), context: Arc::new(self.context(images)) })
     }
 
     /// The login of HTTP clients, with the users and the identity provider of `listener`. If that has no SASL, every login fails.

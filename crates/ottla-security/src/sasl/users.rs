@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::CollectMap as _;
 use ottla_metadata::{Image, ScramCredential, ScramMechanism};
 use parking_lot::Mutex;
 use subtle::ConstantTimeEq;
@@ -43,7 +44,7 @@ impl Users {
         // An empty password is most likely a variable that was not set.
         let all = own.into_iter().chain(list).filter(|(_, password)| !password.is_empty());
         let listed = |password: &String| Listed { password: password.clone(), credential: Mutex::default() };
-        Users { listed: all.map(|(name, password)| (name.to_owned(), listed(password))).collect(), has_list }
+        Users { listed: all.map(|(name, password)| (name.to_owned(), listed(password))).collect_map(), has_list }
     }
 
     /// Returns true if there is nobody who could log in by `scram`, or by PLAIN if that is `None`.

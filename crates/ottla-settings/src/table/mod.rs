@@ -47,6 +47,8 @@ pub(crate) mod transactions;
 
 use std::collections::BTreeMap;
 
+use ottla_base::CollectMap as _;
+
 use crate::spec::Setting;
 
 /// Turns the entries of one subject into a struct of typed fields and the constants `FIELDS` and `NAMES`.
@@ -160,7 +162,7 @@ pub(crate) struct Table {
 impl Table {
     pub(crate) fn new() -> Table {
         let by_name = |settings: &mut dyn Iterator<Item = &'static Setting>| {
-            settings.map(|setting| (setting.name, setting)).collect()
+            settings.map(|setting| (setting.name, setting)).collect_map()
         };
         Table { broker: by_name(&mut BROKER.iter().flat_map(Subject::settings)), topic: by_name(&mut TOPIC.settings()) }
     }

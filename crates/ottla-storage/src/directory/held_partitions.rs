@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_base::{Offset, PartitionIndex, TopicId, TopicName, TopicPartition};
+use ottla_base::{CollectMap as _, Offset, PartitionIndex, TopicId, TopicName, TopicPartition};
 
 use super::{LogDirectory, ReplaceError};
 use crate::disk::read_file;
@@ -31,6 +31,6 @@ impl LogDirectory {
         let entries = held.iter().filter_map(|(topic_id, partition)| {
             Some((TopicPartition::new(TopicName::new(topic_id.0.to_string().as_str()).ok()?, *partition), Offset::ZERO))
         });
-        self.replace_file(FILE_NAME, &checkpoint_file::encode_offsets(&entries.collect()))
+        self.replace_file(FILE_NAME, &checkpoint_file::encode_offsets(&entries.collect_map()))
     }
 }

@@ -34,7 +34,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ottla_base::{Timestamp, BrokerId, DirectoryId, Entropy, Offset, TopicPartition, Uuid};
+use ottla_base::{BrokerId, DirectoryId, Entropy, Offset, Timestamp, TopicPartition, Uuid};
 use parking_lot::Mutex;
 
 use crate::StagedLog;

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::{Offset, TopicPartition};
+use ottla_base::{CollectMap as _, Offset, TopicPartition};
 
 use super::{LogDirectory, ReplaceError};
 use crate::disk::read_file;
@@ -54,7 +54,7 @@ impl SpareRecoveryPoints {
 
         // No entry rises, or a crash before the checkpoint's write would make that look outdated.
         let lowered = on_file.iter().filter_map(|(name, spare)| Some((name.clone(), *offsets.get(name)?.min(spare))));
-        self.write(directory, &lowered.collect())
+        self.write(directory, &lowered.collect_map())
     }
 
     /// Gives the spare the checkpointed `offsets`, durably.

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 use std::str::FromStr;
 
-use ottla_base::{Offset, PartitionIndex, TopicName, TopicPartition};
+use ottla_base::{CollectMap as _, Offset, PartitionIndex, TopicName, TopicPartition};
 
 const VERSION: &str = "0";
 
@@ -133,7 +133,7 @@ pub fn decode_offsets(bytes: &[u8]) -> Result<BTreeMap<TopicPartition, Offset>, 
     if checksums.iter().any(|(_, found)| found.0 != i64::from(checksum(&lines))) {
         return Err(MalformedCheckpoint::Checksum);
     }
-    Ok(entries.into_iter().collect())
+    Ok(entries.collect_map())
 }
 
 fn line(name: &TopicPartition, offset: Offset) -> String {

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use ottla_base::{Offset, SeededEntropy, TopicPartition};
+use ottla_base::{CollectMap as _, Offset, SeededEntropy, TopicPartition};
 
 use super::marker::LogId;
 use super::runs::{Checksum, Overlap, Runs};
@@ -47,7 +47,7 @@ impl Journal {
     /// their logs may be open. A failed sync takes the directory offline.
     pub fn replay(directory: &LogDirectory, partitions: &[TopicPartition]) -> Replayed {
         replay(directory, partitions).unwrap_or_else(|error| Replayed {
-            failed: partitions.iter().map(|partition| (partition.clone(), error.clone())).collect(),
+            failed: partitions.iter().map(|partition| (partition.clone(), error.clone())).collect_map(),
             error: Some(error),
             ..Replayed::default()
         })

@@ -10,7 +10,7 @@
 
 use std::collections::BTreeMap;
 
-use ottla_base::{Offset, ProducerEpoch, ProducerId, Timestamp};
+use ottla_base::{CollectMap as _, Offset, ProducerEpoch, ProducerId, Timestamp};
 use ottla_records::NO_SEQUENCE;
 
 use super::{AppendedBatch, Producer, Producers, WINDOW};
@@ -92,7 +92,7 @@ impl Producers {
             add_entry(&entry, &mut producers);
         }
         let open = producers.iter().filter_map(|(id, producer): (_, &Producer)| Some((producer.transaction?, *id)));
-        Some(Producers { open: open.collect(), ended: BTreeMap::new(), producers })
+        Some(Producers { open: open.collect_map(), ended: BTreeMap::new(), producers })
     }
 }
 

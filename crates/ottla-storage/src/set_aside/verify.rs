@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use ottla_base::Offset;
+use ottla_base::{CollectMap as _, Offset};
 use ottla_records::{Header, batches};
 
 use super::{SetAside, StrayDeletion, UNVERIFIED, cut_files, delete_stray};
@@ -171,7 +171,7 @@ impl<'a> Lookup<'a> {
                 log.read(ReadRequest { from, up_to, bytes_max: STEP_BYTES, at_least_one_batch: true, access })?;
             self.offsets = from..read.end_offset;
             let intact = batches(read.bytes).flatten().filter(|batch| batch.crc_is_valid());
-            self.crcs = intact.map(|batch| (batch.header().base_offset, batch.header().crc)).collect();
+            self.crcs = intact.map(|batch| (batch.header().base_offset, batch.header().crc)).collect_map();
         }
         Ok(self.crcs.get(&offset).copied())
     }

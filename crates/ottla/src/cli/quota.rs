@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use anyhow::ensure;
 use ottla_admin::quotas::{EntityName, QuotaEntity, QuotaKind, Quotas};
+use ottla_base::CollectMap as _;
 use serde::Serialize;
 
 use super::args::name_value;
@@ -152,7 +153,7 @@ fn set(Set { clients, quotas, connect, output }: &Set) -> anyhow::Result<()> {
         let options = if entity.ip.is_some() { "--client, --user or their defaults" } else { "--ip or --ip-default" };
         ensure!(entity.can_have(*kind), "{} requires {options}", kind.name());
     }
-    let quotas = quotas.iter().map(|(kind, value)| (kind.name().to_owned(), *value)).collect();
+    let quotas = quotas.iter().map(|(kind, value)| (kind.name().to_owned(), *value)).collect_map();
     connect.run(async |admin| Ok(admin.alter_quotas(&entity, &quotas, &[]).await?))?;
     output.show(&Entry::new(&entity, &quotas), &format_args!("set {} for {entity}\n", listed(&quotas)))
 }
@@ -179,7 +180,7 @@ impl Clients {
 
 impl<'a> Entry<'a> {
     fn new(entity: &'a QuotaEntity, quotas: &'a Quotas) -> Entry<'a> {
-        Entry { entity: entity.parts().map(|(entity_type, name)| (entity_type, name.get())).collect(), quotas }
+        Entry { entity: entity.parts().map(|(entity_type, name)| (entity_type, name.get())).collect_map(), quotas }
     }
 }
 

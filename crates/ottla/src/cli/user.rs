@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, ensure};
 use ottla_admin::users::{self, SaltedPassword};
 use ottla_admin::{Error, Rejection};
-use ottla_base::{Entropy as _, OsEntropy};
+use ottla_base::{CollectMap as _, Entropy as _, OsEntropy};
 use ottla_metadata::{ScramCredential, ScramMechanism};
 use ottla_protocol::ErrorCode;
 use ottla_security::credentials;
@@ -232,7 +232,8 @@ fn list(List { connect, output }: &List) -> anyhow::Result<()> {
     let (mut entries, mut table) = (Vec::new(), Table::new(["user", "mechanisms"]));
     for (user, iterations) in &users {
         table.row([user.clone(), iterations.keys().map(|it| it.name()).collect::<Vec<_>>().join(", ")]);
-        entries.push(Entry { user, mechanisms: iterations.iter().map(|(it, count)| (it.name(), *count)).collect() });
+        entries
+            .push(Entry { user, mechanisms: iterations.iter().map(|(it, count)| (it.name(), *count)).collect_map() });
     }
     match entries.is_empty() {
         true => output.show(&entries, &"there are no users: `ottla user add NAME` adds one\n"),

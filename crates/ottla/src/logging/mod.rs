@@ -7,6 +7,7 @@ use std::io::IsTerminal;
 use std::sync::Arc;
 
 use anyhow::{Context as _, bail, ensure};
+use ottla_base::CollectMap as _;
 use ottla_node::Loggers;
 use parking_lot::Mutex;
 use tracing_subscriber::filter::LevelFilter;
@@ -92,8 +93,8 @@ impl Loggers for Levels {
     fn levels(&self) -> BTreeMap<String, LevelFilter> {
         let directives =
             self.initial.split(',').map(|directive| directive.split_once('=').unwrap_or((ROOT, directive)));
-        let mut set: BTreeMap<_, _> =
-            directives.filter_map(|(logger, level)| Some((logger.to_owned(), level.parse().ok()?))).collect();
+        let mut set =
+            directives.filter_map(|(logger, level)| Some((logger.to_owned(), level.parse().ok()?))).collect_map();
         set.extend(self.altered.lock().clone());
         // As in the filter, the longest name counts that a logger's begins with.
         let level = |logger: &str| {
@@ -101,7 +102,7 @@ impl Loggers for Levels {
             nearest.or(set.get(ROOT)).copied().unwrap_or(LevelFilter::OFF)
         };
         let loggers = set.keys().map(String::as_str).chain(PARTS).chain([ROOT]);
-        loggers.map(|logger| (logger.to_owned(), level(logger))).collect()
+        loggers.map(|logger| (logger.to_owned(), level(logger))).collect_map()
     }
 
     fn set(&self, logger: &str, level: Option<LevelFilter>) {

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_base::CollectMap as _;
+
 use super::tally::{Scope, Tally};
 use super::{Broker, Draft, Goal, Placement};
 
@@ -22,7 +24,7 @@ impl<'a> Layout<'a> {
         goal: &'a Goal,
         drafts: &[Draft<'_>],
     ) -> Self {
-        let bytes = eligible.iter().map(|id| (*id, 0)).collect();
+        let bytes = eligible.iter().map(|id| (*id, 0)).collect_map();
         let mut layout = Layout { brokers, eligible, goal, replicas: Tally::default(), bytes };
         for draft in drafts {
             draft.replicas.iter().for_each(|id| layout.count(draft, *id, 1));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use ottla_base::queue_headers::{SCHEDULE, SCHEDULE_GROUP, TICK};
-use ottla_base::{Offset, ProducerId, Timestamp};
+use ottla_base::{CollectMap as _, Offset, ProducerId, Timestamp};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::schedule::Schedule;
 use ottla_queue::{IntendedJob, ScheduleId};
@@ -111,7 +111,7 @@ impl Search {
     /// A search for `jobs` below `end`, which the high watermark has reached.
     pub(super) fn new(jobs: Vec<IntendedJob>, end: Offset) -> Search {
         let start = jobs.iter().map(|job| job.intent.from).min().unwrap_or(end);
-        let wanted = jobs.into_iter().map(|job| (job.id.clone(), job)).collect();
+        let wanted = jobs.into_iter().map(|job| (job.id.clone(), job)).collect_map();
         Search { wanted, offsets: start..end, found: Vec::new() }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use ottla_base::CollectMap as _;
 use ottla_net::timer::{self, Instant};
 use ottla_protocol::consumer::Partitions;
 
@@ -122,7 +123,8 @@ impl<'a> GroupMember<'a> {
         let mut event_at = Some(timer::now() + PENDING_EVENT_DELAY);
         while self.is_stable() {
             if let Some(committed) = self.coordinator.stable_offsets(&requested).await? {
-                self.committed = committed.into_iter().map(|((_, partition), offset)| (partition, offset)).collect();
+                self.committed =
+                    committed.into_iter().map(|((_, partition), offset)| (partition, offset)).collect_map();
                 return Ok(Some(self.committed.clone()));
             }
             if event_at.take_if(|at| timer::now() >= *at).is_some() {
@@ -208,7 +210,7 @@ impl<'a> GroupMember<'a> {
     }
 
     fn offsets_to_commit(&self) -> ByPartition<EpochOffset> {
-        self.uncommitted().map(|(partition, offset)| ((self.topic.to_owned(), *partition), *offset)).collect()
+        self.uncommitted().map(|(partition, offset)| ((self.topic.to_owned(), *partition), *offset)).collect_map()
     }
 
     fn next_deadline(&self) -> Instant {
@@ -305,5 +307,5 @@ async fn partition_counts(cluster: &ClusterClient, topics: &BTreeSet<String>) ->
     let metadata = retrying(cluster.timeout(), || async move { Ok(cluster.metadata(names).await?) }).await?;
     let existing = metadata.topics.into_iter().filter(|topic| topic.error_code == 0);
     let count = |partitions: usize| i32::try_from(partitions).expect("they came in one frame");
-    Ok(existing.filter_map(|topic| Some((topic.name?.to_string(), count(topic.partitions.len())))).collect())
+    Ok(existing.filter_map(|topic| Some((topic.name?.to_string(), count(topic.partitions.len())))).collect_map())
 }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use ottla_base::CollectMap as _;
 use ottla_protocol::consumer::Partitions;
 
 /// A member that partitions are assigned to.
@@ -26,7 +27,7 @@ pub(super) fn assign(
         (instance.is_none(), instance, &member.member_id)
     });
     let mut assigned: BTreeMap<String, Partitions> =
-        ordered.iter().map(|member| (member.member_id.clone(), Partitions::new())).collect();
+        ordered.iter().map(|member| (member.member_id.clone(), Partitions::new())).collect_map();
     for (topic, count) in partition_counts {
         let subscribed: Vec<&Subscriber> =
             ordered.iter().filter(|member| member.topics.contains(topic)).copied().collect();

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_base::CollectMap as _;
 use ottla_net::timer;
 use ottla_protocol::messages::{BrokerId, MetadataResponse, Uuid};
 use parking_lot::Mutex;
@@ -75,7 +76,7 @@ impl Routes {
 
     /// The name of each topic by its id.
     pub(super) fn names(&self) -> BTreeMap<Uuid, String> {
-        self.topics.lock().iter().map(|topic| (topic.id, topic.name.clone())).collect()
+        self.topics.lock().iter().map(|topic| (topic.id, topic.name.clone())).collect_map()
     }
 
     pub(super) fn leader(&self, (topic_id, index): PartitionId) -> Option<BrokerId> {
@@ -125,7 +126,7 @@ impl Topic {
         let is_live = |leader| metadata.brokers.iter().any(|broker| broker.node_id == leader);
         let led = found.partitions.iter().filter(|partition| is_live(partition.leader_id));
         self.id = found.topic_id;
-        self.leaders = led.map(|partition| (partition.partition_index, partition.leader_id)).collect();
+        self.leaders = led.map(|partition| (partition.partition_index, partition.leader_id)).collect_map();
         self.has_offline_partition = self.leaders.len() < found.partitions.len();
         self.rejection = None;
     }

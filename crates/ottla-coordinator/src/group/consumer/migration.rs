@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use ottla_base::{PartitionIndex, Timestamp};
+use ottla_base::{CollectMap as _, PartitionIndex, Timestamp};
 use ottla_protocol::consumer::{Assignment, Subscription};
 
 use super::members::distinct;
@@ -75,7 +75,7 @@ pub(crate) fn upgrade(
     for (member_id, mut held, owned, member) in decoded {
         let member_epoch = classic.generation_of(&member_id);
         held.extend(owned.into_iter().filter(|partition| taken.insert(*partition)));
-        let assigned = held.iter().map(|partition| (*partition, member_epoch)).collect();
+        let assigned = held.iter().map(|partition| (*partition, member_epoch)).collect_map();
         let current =
             CurrentAssignment { epoch: member_epoch, previous_epoch: member_epoch, assigned, ..Default::default() };
         records.push(ConsumerRecord::Member(member_id.clone(), Some(Arc::new(member))));
@@ -144,9 +144,9 @@ impl ConsumerGroup {
         let members = self.recorded.members.iter();
         let protocols = members.filter_map(|(id, it)| Some((id.clone(), it.classic.as_ref()?.protocols.clone())));
         Inheritance {
-            epochs: running.map(|(member_id, current)| (member_id.clone(), current.epoch)).collect(),
-            protocols: protocols.collect(),
-            topics: self.index.topics.keys().map(|name| (name.clone(), topics.find(name))).collect(),
+            epochs: running.map(|(member_id, current)| (member_id.clone(), current.epoch)).collect_map(),
+            protocols: protocols.collect_map(),
+            topics: self.index.topics.keys().map(|name| (name.clone(), topics.find(name))).collect_map(),
         }
     }
 

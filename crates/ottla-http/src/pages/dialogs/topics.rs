@@ -6,6 +6,7 @@ use axum::response::Response;
 use maud::html;
 use ottla_admin::configs::Source;
 use ottla_admin::text::{counted, size};
+use ottla_base::CollectMap as _;
 use serde::Deserialize;
 
 use super::{Dialog, Outcome, field, input, tense, text_area, warnings};
@@ -168,7 +169,7 @@ fn edits(before: BTreeMap<String, String>, after: BTreeMap<String, String>) -> B
     let removed =
         Vec::from_iter(before.keys().filter(|name| !after.contains_key(*name)).map(|name| (name.clone(), None)));
     let changed = after.into_iter().filter(|(name, value)| before.get(name) != Some(value));
-    changed.map(|(name, value)| (name, Some(value))).chain(removed).collect()
+    changed.map(|(name, value)| (name, Some(value))).chain(removed).collect_map()
 }
 
 #[cfg(test)]

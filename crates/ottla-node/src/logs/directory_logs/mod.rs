@@ -20,9 +20,9 @@ use ottla_broker::is_internal;
 use ottla_replica::{Durability, Partition, Replicas};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::{self, sync_each, sync_together};
-use ottla_storage::{LogReader, 
+use ottla_storage::{
     Checkpoint, Condition, DirectoryFailure, FlushPlan, Flusher, FlusherSeams, Journal, Log, LogConfig, LogDirectory,
-    LogEnvironment, LogOpenOptions, RecoveryReport, partition_created_at, read_topic_id, remove_log_folder,
+    LogEnvironment, LogOpenOptions, LogReader, RecoveryReport, partition_created_at, read_topic_id, remove_log_folder,
 };
 use parking_lot::Mutex;
 use tokio::sync::Notify;

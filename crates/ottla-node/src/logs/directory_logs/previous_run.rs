@@ -1,9 +1,8 @@
 //! Compares what a start finds with what the previous run has left, to notice directories that were replaced or removed.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use ottla_base::{Offset, TopicId, TopicPartition};
+use ottla_base::{CollectMap as _, Offset, TopicId, TopicPartition};
 use ottla_storage::directory::held_partitions::HeldPartitions;
 use ottla_storage::{Checkpoint, LogDirectory, ReplaceError, StrayReason, disk, has_foreign_segment};
 use parking_lot::Mutex;
@@ -114,9 +113,9 @@ fn find_vanished(directory: &LogDirectory, mut points: Offsets) -> disk::Result<
     let folders = directory.folders()?;
     points.retain(|name, end| *end > Offset::ZERO && folders.live.binary_search(name).is_err());
 
-    let mut by_name = BTreeMap::from_iter(points.into_iter().map(|entry| (entry.0.to_string(), entry)));
+    let mut by_name = points.into_iter().map(|entry| (entry.0.to_string(), entry)).collect_map();
     for folder in folders.to_delete.iter().chain(&folders.stray) {
         by_name.remove(&*folder.file_stem().unwrap_or_default().to_string_lossy());
     }
-    Ok(by_name.into_values().collect())
+    Ok(by_name.into_values().collect_map())
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, ensure};
-use ottla_base::{DirectoryId, Offset, PartitionIndex, TopicId, TopicName, TopicPartition, Uuid};
+use ottla_base::{CollectMap as _, DirectoryId, Offset, PartitionIndex, TopicId, TopicName, TopicPartition, Uuid};
 use ottla_broker::coordinators::new_topic;
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_metadata::{Context, RebuiltTopic};
@@ -85,7 +85,7 @@ impl Survey {
 
     /// Gives each missing partition a recovery point, so that the start reports its loss and continues behind it.
     pub(super) fn record_losses(&self, directories: &LogDirectories) -> anyhow::Result<()> {
-        let assigned: BTreeMap<_, _> = self.topics.iter().map(|topic| (&topic.name, &topic.directories)).collect();
+        let assigned = self.topics.iter().map(|topic| (&topic.name, &topic.directories)).collect_map();
         for directory in directories.data() {
             let mut points = directory.read_checkpoint(Checkpoint::RecoveryPoint).unwrap_or_default();
             let known = points.len();

@@ -1,9 +1,8 @@
 //! The parts that ShareFetch and ShareAcknowledge have in common: the member, and its acknowledgements. Source: Kafka `KafkaApis`.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_base::{Offset, PartitionIndex, TopicId, Uuid};
+use ottla_base::{CollectMap as _, Offset, PartitionIndex, TopicId, Uuid};
 use ottla_broker::error::Failure;
 use ottla_broker::queues::{PartitionAcks, check_group};
 use ottla_broker::{Broker, wire};
@@ -48,7 +47,7 @@ pub(super) fn acknowledgements<'a, B: Iterator<Item = AckBatch<'a>>>(
 ) -> Vec<PartitionAcks> {
     let decoded =
         partitions.map(|(id, batches)| (id, decode(batches, may_renew).ok_or(ErrorCode::InvalidRequest.into())));
-    decoded.collect::<BTreeMap<_, _>>().into_iter().collect()
+    decoded.collect_map().into_iter().collect()
 }
 
 /// Groups the entries of a response, which are ordered by partition, by their topics.

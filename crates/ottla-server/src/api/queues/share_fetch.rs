@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ottla_base::CollectMap as _;
 use ottla_broker::error::Failure;
 use ottla_broker::queues::{self, FINAL_EPOCH, FetchTerms, Fetched, INITIAL_EPOCH, ShareSession};
 use ottla_broker::{Broker, wire};
@@ -134,7 +135,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareFetchRequest) -> O
         ShareFetchResponse::default()
             .with_acquisition_lock_timeout_ms(terms.settings.lock_duration.as_millis().try_into().unwrap_or(i32::MAX))
             .with_responses(by_topic(partitions).into_iter().map(topic).collect())
-            .with_unknown_tagged_fields(delivery_limit.into_iter().collect())
+            .with_unknown_tagged_fields(delivery_limit.collect_map())
     })
 }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Lane, Offset, PartitionIndex, Wait, Wake};
+use ottla_base::{CollectMap as _, Lane, Offset, PartitionIndex, Wait, Wake};
 use ottla_broker::error::Failure;
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_broker::{Broker, wire};
@@ -55,7 +55,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteRecordsRequest) -
     }
     let is_refused =
         |topic: &TopicName, _: &mut _| call.rights.check(AclOperation::Delete, Resource::topic(topic)).is_err();
-    let refused: ByPartition<i64> = offsets.extract_if(.., is_refused).collect();
+    let refused: ByPartition<i64> = offsets.extract_if(.., is_refused).collect_map();
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::LaterAlone(Box::pin(async move {
         let (_memory, workers) = (memory, broker.workers().clone());
@@ -63,7 +63,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteRecordsRequest) -
         let mut deletions = offload(&*workers, Lane::Append, move || delete_all(&broker, offsets)).await;
         for (topic, offsets) in refused {
             let errors = offsets.into_keys().map(|index| (index, Err(ErrorCode::TopicAuthorizationFailed)));
-            deletions.insert(topic, errors.collect());
+            deletions.insert(topic, errors.collect_map());
         }
         response(deletions, deadline).await
     }))
@@ -79,10 +79,10 @@ fn sync_waits(broker: &Broker, offsets: &ByPartition<i64>) -> Vec<SyncWait> {
 fn delete_all(broker: &Broker, offsets: ByPartition<i64>) -> ByPartition<Result<Wait, ErrorCode>> {
     let of_topic = |(topic, offsets): (TopicName, BTreeMap<i32, i64>)| {
         let delete = |(index, offset)| (index, delete(broker, &topic, index, offset).map_err(|failure| failure.code));
-        let deletions = offsets.into_iter().map(delete).collect();
+        let deletions = offsets.into_iter().map(delete).collect_map();
         (topic, deletions)
     };
-    offsets.into_iter().map(of_topic).collect()
+    offsets.into_iter().map(of_topic).collect_map()
 }
 
 fn delete(broker: &Broker, topic: &str, index: i32, offset: i64) -> Result<Wait, Failure> {

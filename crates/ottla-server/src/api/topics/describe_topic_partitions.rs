@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use ottla_base::{BrokerId, TopicName};
+use ottla_base::{BrokerId, CollectMap as _, TopicName};
 use ottla_broker::topics::internal::{is_internal, is_internal_in};
 use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, Image, Topic};
@@ -79,8 +79,8 @@ fn requested_topics<'a>(
     request: &'a DescribeTopicPartitionsRequest,
 ) -> Option<BTreeMap<&'a str, usize>> {
     let mut topics: BTreeMap<&str, usize> = match &*request.topics {
-        [] => image.topics.iter().map(|topic| (topic.name.as_str(), 0)).collect(),
-        topics => topics.iter().map(|topic| (topic.name.as_str(), 0)).collect(),
+        [] => image.topics.iter().map(|topic| (topic.name.as_str(), 0)).collect_map(),
+        topics => topics.iter().map(|topic| (topic.name.as_str(), 0)).collect_map(),
     };
     if let Some(cursor) = &request.cursor {
         let partition = usize::try_from(cursor.partition_index).ok()?;

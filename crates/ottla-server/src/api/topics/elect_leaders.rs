@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{PartitionIndex, TopicId};
+use ottla_base::{CollectMap as _, PartitionIndex, TopicId};
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
 use ottla_metadata::{
@@ -100,7 +100,7 @@ async fn elect_all(broker: &Broker, reason: ElectionReason, timeout: Duration) -
         let topic = image.topics.by_id(topic_id)?;
         Some(((topic.name.to_string(), index.0), result.map_err(Failure::from)))
     });
-    let by_name: BTreeMap<_, _> = named.collect();
+    let by_name = named.collect_map();
     Ok(by_name.into_iter().collect())
 }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ottla_base::{PartitionIndex, TopicName};
+use ottla_base::{CollectMap as _, PartitionIndex, TopicName};
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
@@ -56,9 +56,7 @@ fn describe(
     let partition = broker.partitions.get(topic, PartitionIndex(index))?;
     let mark = partition.is_mirrored().then(|| (tags::MIRRORED_PRODUCERS, Bytes::new()));
     let producers = partition.active_producers()?.iter().map(producer_state).collect();
-    Ok(PartitionResponse::default()
-        .with_active_producers(producers)
-        .with_unknown_tagged_fields(mark.into_iter().collect()))
+    Ok(PartitionResponse::default().with_active_producers(producers).with_unknown_tagged_fields(mark.collect_map()))
 }
 
 fn partition_response(index: i32, described: Result<PartitionResponse, Failure>) -> PartitionResponse {

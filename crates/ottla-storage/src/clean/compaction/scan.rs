@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use ottla_base::{Offset, ProducerId};
+use ottla_base::{CollectMap as _, Offset, ProducerId};
 use ottla_records::{Batch, DecodedBatch, EndTxnMarker, Header, TransactionResult, batches};
 
 use crate::error::{Error, Result};
@@ -45,7 +45,7 @@ impl Chunk {
         }
         let end_offset = end_offset.unwrap_or(up_to);
         let aborted =
-            aborted.into_iter().map(|aborted| ((aborted.producer_id, aborted.last_offset), aborted)).collect();
+            aborted.into_iter().map(|aborted| ((aborted.producer_id, aborted.last_offset), aborted)).collect_map();
         let chunk = Chunk { batches, bytes: bytes.len() as u64, end_offset, aborted };
         match chunk.batches.iter().find(|batch| chunk.contradicts_index(batch)) {
             Some(batch) => Err(unreadable(batch)),

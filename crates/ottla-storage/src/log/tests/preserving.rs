@@ -126,7 +126,11 @@ fn a_missing_first_segment_is_a_gap_and_does_not_move_the_log_start() {
     assert_eq!([0, 5].map(|offset| log.reader().skip_gap(Offset(offset)).0), [4, 5]);
 
     log.set_config(LogConfig { retention_bytes: Some(1), ..log.config().clone() });
-    assert_eq!(log.delete_beyond_retention_bytes(Offset(12)).unwrap().kept_from(), Offset(8), "retention passes the gap");
+    assert_eq!(
+        log.delete_beyond_retention_bytes(Offset(12)).unwrap().kept_from(),
+        Offset(8),
+        "retention passes the gap"
+    );
 }
 
 #[test]

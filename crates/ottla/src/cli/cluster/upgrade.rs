@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ottla_admin::features::{Feature, METADATA_VERSION, UpgradePlan};
+use ottla_base::CollectMap as _;
 use serde::Serialize;
 
 use crate::cli::connect::Connect;
@@ -70,7 +71,7 @@ impl Upgraded {
             upgraded: !features.is_empty(),
             level: metadata.level.max(metadata.max_level()),
             previous_level: metadata.level,
-            features: others.map(|feature| (feature.name.clone(), feature.max_level())).collect(),
+            features: others.map(|feature| (feature.name.clone(), feature.max_level())).collect_map(),
         }
     }
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use ottla_base::CollectMap as _;
 use ottla_security::client::ClientSecurity;
 use ottla_settings::{Properties, decode_text, parse_properties};
 use ottla_storage::disk::{OsDisk, read_file};
@@ -50,7 +51,7 @@ fn read_sources(file: Option<&Path>, options: &[(String, String)]) -> anyhow::Re
 
 fn read_all_properties(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
     let properties = parse_properties(&read_text(path)?).with_context(|| path.display().to_string())?;
-    Ok(properties.into_iter().map(|property| (property.key, property.value.trim().to_owned())).collect())
+    Ok(properties.into_iter().map(|property| (property.key, property.value.trim().to_owned())).collect_map())
 }
 
 impl ClientSettings {

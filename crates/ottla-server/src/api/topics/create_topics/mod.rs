@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_base::{BrokerId, PartitionIndex, TopicName};
+use ottla_base::{BrokerId, CollectMap as _, PartitionIndex, TopicName};
 use ottla_broker::error::Failure;
 use ottla_broker::topics::internal::CLUSTER_METADATA;
 use ottla_broker::{Broker, validation, wire};
@@ -117,7 +117,7 @@ fn configs(topic: &CreatableTopic) -> Result<BTreeMap<String, String>, Failure> 
     }
     let pairs =
         topic.configs.iter().filter_map(|config| Some((config.name.to_string(), config.value.as_ref()?.to_string())));
-    Ok(pairs.collect())
+    Ok(pairs.collect_map())
 }
 
 fn response(

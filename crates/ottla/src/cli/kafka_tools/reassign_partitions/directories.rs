@@ -9,6 +9,7 @@ use anyhow::{Context as _, bail};
 use ottla_admin::log_dirs::Location;
 use ottla_admin::reassignments::Topology;
 use ottla_admin::{Admin, TopicPartition};
+use ottla_base::CollectMap as _;
 use ottla_client::Retry;
 use ottla_protocol::ErrorCode;
 
@@ -40,7 +41,7 @@ pub(super) fn targets(wanted: &[ListedPartition]) -> Targets {
         let named = partition.replicas.iter().zip(&partition.log_dirs).filter(|(_, path)| *path != ANY_LOG_DIR);
         named.map(|(broker, path)| (Replica { broker: *broker, name: partition.name() }, path.into()))
     });
-    named.collect()
+    named.collect_map()
 }
 
 /// Queries the live brokers among `targets`.
@@ -55,7 +56,7 @@ pub(super) async fn locate(admin: &Admin, targets: &Targets) -> anyhow::Result<L
 
 async fn of_broker(admin: &Admin, broker: i32) -> anyhow::Result<Locations> {
     let found = admin.locate_replicas(broker).await?;
-    Ok(found.into_iter().map(|(name, location)| (Replica { broker, name }, location)).collect())
+    Ok(found.into_iter().map(|(name, location)| (Replica { broker, name }, location)).collect_map())
 }
 
 /// The current assignment of partitions, as a file for a rollback. Errors: one of them does not exist.
@@ -112,7 +113,7 @@ pub(super) async fn start(admin: &Admin, mut pending: Targets, timeout: Duration
 /// The replicas of `targets` that are moving, each with the directory that it is leaving: a move to that one cancels.
 pub(super) fn moving(targets: &Targets, found: &Locations) -> Targets {
     let moving = found.iter().filter(|(replica, location)| targets.contains_key(replica) && location.future.is_some());
-    moving.map(|(replica, location)| (replica.clone(), location.directory.clone())).collect()
+    moving.map(|(replica, location)| (replica.clone(), location.directory.clone())).collect_map()
 }
 
 /// The lines of `--verify`.

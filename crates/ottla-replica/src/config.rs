@@ -32,8 +32,20 @@ pub struct SchemaValidation {
     pub checks_keys: bool,
     /// `confluent.value.schema.validation`.
     pub checks_values: bool,
-    /// `schema.payload.validation`.
-    pub checks_payloads: bool,
+    /// The check of the bytes behind the schema's id.
+    pub payloads: PayloadCheck,
+}
+
+/// The demand on the payload of a key or value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PayloadCheck {
+    /// There is none.
+    #[default]
+    None,
+    /// `schema.payload.validation`: it decodes.
+    Decodes,
+    /// `schema.json.validation`: JSON also satisfies its schema.
+    Satisfies,
 }
 
 /// The settings of a topic that concern queues. By default it has none.

@@ -50,7 +50,7 @@ mod transactions;
 mod unsynced;
 
 pub use assignment::{AckLevel, AssignedReplica, Assignment};
-pub use config::{PartitionConfig, QueueConfig, SchemaValidation};
+pub use config::{PartitionConfig, PayloadCheck, QueueConfig, SchemaValidation};
 pub use error::Error;
 pub use follower::deferred_report::DeferredReport;
 pub use follower::{Divergence, FetchPosition, Fetched};

@@ -8,6 +8,7 @@ use std::collections::btree_map::Entry;
 use std::fmt::{self, Write};
 
 use serde::de::{self, DeserializeSeed, MapAccess, SeqAccess, Visitor};
+use serde_json::{Number, Value};
 
 use crate::Error;
 use crate::limits::DEPTH_MAX;
@@ -51,6 +52,31 @@ impl Json {
 
     pub(crate) fn as_object(&self) -> Option<&[(String, Json)]> {
         if let Json::Object(members) = self { Some(members) } else { None }
+    }
+
+    /// The number of arrays and objects around the innermost value.
+    pub(crate) fn depth(&self) -> usize {
+        match self {
+            Json::Array(items) => 1 + items.iter().map(Json::depth).max().unwrap_or(0),
+            Json::Object(members) => 1 + members.iter().map(|(_, value)| value.depth()).max().unwrap_or(0),
+            _ => 0,
+        }
+    }
+
+    /// Converts it, and each string value by `string`. The parser of `Value` has no bound on depth: under the key
+    /// `$serde_json::private::RawValue` it parses a string as JSON again.
+    pub(crate) fn to_value(&self, string: &dyn Fn(&str) -> String) -> Value {
+        match self {
+            Json::Null => Value::Null,
+            Json::Bool(value) => Value::Bool(*value),
+            Json::Number(text) => match text.parse::<Number>() {
+                Ok(number) if !number.is_f64() => Value::Number(number),
+                _ => text.parse::<f64>().map_or(Value::Null, Value::from),
+            },
+            Json::String(text) => Value::String(string(text)),
+            Json::Array(items) => items.iter().map(|item| item.to_value(string)).collect(),
+            Json::Object(all) => all.iter().map(|(key, value)| (key.clone(), value.to_value(string))).collect(),
+        }
     }
 
     /// The same value with the keys of all objects sorted.

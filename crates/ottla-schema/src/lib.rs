@@ -22,4 +22,5 @@ mod protobuf;
 mod schema;
 pub mod wire;
 
+pub use protobuf::protobuf_imports;
 pub use schema::{Error, Incompatibility, Schema};

@@ -116,6 +116,19 @@ impl Schema {
         }
     }
 
+    /// The differences that [`Schema::check_reads`] allows, although readers then fail or see other values.
+    pub fn warnings(&self, writer: &Schema) -> Vec<Incompatibility> {
+        match (&self.0, &writer.0) {
+            (Parsed::Avro(reader), Parsed::Avro(writer)) => reader.warnings(writer),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Fails if the schema can check no record, as with an invalid pattern.
+    pub fn check_usable(&self) -> Result<(), Error> {
+        if let Parsed::Json(schema) = &self.0 { schema.check_usable() } else { Ok(()) }
+    }
+
     /// Converts the payload of a record to JSON.
     pub fn decode(&self, framed: &Framed<'_>) -> Result<String, Error> {
         match &self.0 {
@@ -138,6 +151,11 @@ impl Schema {
             }
             Parsed::Json(schema) => schema.validate(framed.payload),
         }
+    }
+
+    /// Like [`Schema::validate`], but JSON has to satisfy its schema.
+    pub fn enforce(&self, framed: &Framed<'_>) -> Result<(), Error> {
+        if let Parsed::Json(schema) = &self.0 { schema.enforce(framed.payload) } else { self.validate(framed) }
     }
 
     /// Converts `json` to the bytes that follow a record's [`prefix`](crate::wire::prefix). For Protobuf, `message` is

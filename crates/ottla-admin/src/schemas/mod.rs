@@ -1,7 +1,7 @@
 //! The schema registry.
 //!
 //! - `call.rs`: [`Admin::registry`], which carries any call to a broker. `connections.rs` has its connections.
-//! - `operations.rs`: the common calls, with typed results.
+//! - `operations.rs`: the common calls, with typed results. `warnings.rs`: flaws that the registry accepts.
 //! - `codec.rs`: [`Codec`], which converts keys and values to and from JSON.
 //! - `archive.rs`: [`Archive`], the content of a whole registry. `import/` copies one into this cluster.
 //!
@@ -17,6 +17,7 @@ mod import;
 mod operations;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
 pub use archive::{Archive, ArchivedSubject, ArchivedVersion};
 pub use codec::{Codec, Decoded, Encoder, Parsed, Selector};
@@ -24,6 +25,7 @@ pub(crate) use connections::Connections;
 pub use import::{ImportReport, Problem};
 pub use operations::FromReply;
 use ottla_protocol::registry::Error;
+pub use ottla_schema::protobuf_imports;
 pub use ottla_schema::wire::Part;
 
 type Result<T> = std::result::Result<T, Error>;

@@ -57,6 +57,11 @@ impl Admin {
         self.registry_as(Call::Register { candidate, imported: Imported::default() }).await
     }
 
+    /// The version of the subject that has the schema, if any.
+    pub async fn find_schema(&self, candidate: Candidate) -> Result<Option<Version>> {
+        optional(self.registry_as(Call::LookUp { candidate, deleted: Deleted::Exclude }).await)
+    }
+
     /// The incompatibilities with one version, or with those that a registration would check. A new subject has none.
     pub async fn check_schema(&self, candidate: Candidate, against: Option<VersionSelector>) -> Result<Vec<String>> {
         self.registry_as(Call::Check { candidate, against }).await

@@ -36,7 +36,7 @@ impl<'a> Analysis<'a> {
         self.findings
     }
 
-    /// Does the work that the shard has asked for. Errors: `TooLarge`.
+    /// Does the work that the shard has asked for. Errors: `TooLarge`, `Unavailable`.
     pub(super) fn run(&mut self, step: Step) -> Result<(), Error> {
         match step {
             Step::Done(_) | Step::Reserve(_) => {}
@@ -64,9 +64,10 @@ impl<'a> Analysis<'a> {
                 break;
             }
             if self.clock.now().since(self.began_at) > CHECK_TIME_MAX {
-                let remedy = "delete old versions, or use a level that is not transitive";
-                let message = format!("Checking {} versions takes too long: {remedy}", versions.len());
-                return Err(Error::new(ErrorKind::TooLarge, message));
+                // The node may only be busy, so clients must retry.
+                let remedy = "retry; if that persists, delete old versions, or use a level that is not transitive";
+                let message = format!("Checking {} versions has timed out: {remedy}", versions.len());
+                return Err(Error::new(ErrorKind::Unavailable, message));
             }
             conflicts.extend(conflicts_with(new, *number, old, *level).into_iter().map(shortened));
         }

@@ -8,7 +8,7 @@ use ottla_net::timer;
 use ottla_net::timer::Instant;
 use ottla_protocol::ErrorCode;
 use ottla_records::{Batch, RecordRef, ValidationError, scan_records};
-use ottla_replica::{Partition, SchemaValidation};
+use ottla_replica::{Partition, PayloadCheck, SchemaValidation};
 use ottla_schema::wire::Part;
 
 use super::subject::{Shortcut, Subject};
@@ -77,12 +77,12 @@ impl SchemaCheck {
             }
             .into());
         }
-        if config.schema_validation.checks_payloads && !may_block {
+        if config.schema_validation.payloads != PayloadCheck::None && !may_block {
             return Err(Halt::WouldBlock);
         }
         self.turn_to(partition.topic_partition().topic.as_str(), config.schema_validation);
         let bytes_max = config.rules.decoded_bytes_max.min(if may_block { usize::MAX } else { LIGHT_BYTES_MAX });
-        let failure = match self.scan(&batch, bytes_max, config.schema_validation.checks_payloads) {
+        let failure = match self.scan(&batch, bytes_max, config.schema_validation.payloads) {
             Ok(errors) if errors.is_empty() && !self.is_unresolved() => return Ok(()),
             Ok(errors) if errors.is_empty() => match &self.unavailable {
                 Some(unavailable) => return Err(Halt::Unavailable(unavailable.clone())),
@@ -133,13 +133,13 @@ impl SchemaCheck {
         &mut self,
         batch: &Batch,
         decoded_bytes_max: usize,
-        checks_payloads: bool,
+        payloads: PayloadCheck,
     ) -> Result<Vec<(i32, String)>, ValidationError> {
         let mut errors = Vec::new();
-        let [mut keys, mut values] = self.shortcuts(checks_payloads);
+        let [mut keys, mut values] = self.shortcuts(payloads);
         scan_records(batch, decoded_bytes_max, |record| {
             if !(values.covers(&record, Part::Value) && keys.covers(&record, Part::Key)) {
-                [keys, values] = self.check_record(record, checks_payloads, &mut errors);
+                [keys, values] = self.check_record(record, payloads, &mut errors);
             }
         })?;
         Ok(errors)
@@ -150,23 +150,22 @@ impl SchemaCheck {
     fn check_record(
         &mut self,
         record: RecordRef<'_>,
-        checks_payloads: bool,
+        payloads: PayloadCheck,
         errors: &mut Vec<(i32, String)>,
     ) -> [Shortcut; 2] {
         if errors.len() < RECORD_ERRORS_MAX
-            && let Err(error) =
-                self.subjects.iter_mut().try_for_each(|it| it.check(&self.registry, &record, checks_payloads))
+            && let Err(error) = self.subjects.iter_mut().try_for_each(|it| it.check(&self.registry, &record, payloads))
         {
             errors.push((record.index, error));
         }
-        self.shortcuts(checks_payloads)
+        self.shortcuts(payloads)
     }
 
     /// The shortcuts for keys and for values.
-    fn shortcuts(&self, checks_payloads: bool) -> [Shortcut; 2] {
+    fn shortcuts(&self, payloads: PayloadCheck) -> [Shortcut; 2] {
         [Part::Key, Part::Value].map(|part| match self.subjects.iter().find(|it| it.topic_and_part().1 == part) {
             None => Shortcut::All,
-            Some(_) if checks_payloads => Shortcut::None,
+            Some(_) if payloads != PayloadCheck::None => Shortcut::None,
             Some(subject) => subject.shortcut(),
         })
     }

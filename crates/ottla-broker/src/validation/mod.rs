@@ -30,11 +30,11 @@ const SWITCHES: [&str; 2] = ["confluent.key.schema.validation", "confluent.value
 /// it. `new_value` returns the value that a config gets.
 pub fn check_configs<'a>(image: &Image, new_value: impl Fn(&str) -> Option<&'a String>) -> Result<(), Failure> {
     let is_on = |name: &&str| new_value(name).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
-    match SWITCHES.into_iter().find(is_on) {
-        Some(name) if image.feature_level(REGISTRY_FEATURE) == 0 => Err(Failure::new(
-            ErrorCode::InvalidConfig,
-            format!("{name} is disabled until `ottla cluster upgrade` is run, because older nodes would ignore it"),
-        )),
-        _ => Ok(()),
-    }
+    let of_ids = SWITCHES.into_iter().filter(|_| image.feature_level(REGISTRY_FEATURE) == 0);
+    let mut ignored = of_ids.chain(image.may_have_version_0_4().then_some("schema.json.validation"));
+
+    let Some(name) = ignored.find(is_on) else { return Ok(()) };
+    let message =
+        format!("{name} is disabled until `ottla cluster upgrade` is run, because older nodes would ignore it");
+    Err(Failure::new(ErrorCode::InvalidConfig, message))
 }

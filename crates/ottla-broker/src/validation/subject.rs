@@ -7,6 +7,7 @@ use ottla_net::timer;
 use ottla_net::timer::Instant;
 use ottla_protocol::registry::SchemaKey;
 use ottla_records::RecordRef;
+use ottla_replica::PayloadCheck;
 use ottla_schema::wire::{self, Framed, Part};
 
 use crate::registry::{Known, Registry, Unavailable};
@@ -88,12 +89,12 @@ impl Subject {
         &mut self,
         registry: &Registry,
         record: &RecordRef<'_>,
-        checks_payload: bool,
+        payloads: PayloadCheck,
     ) -> Result<(), String> {
         let Some(bytes) = part_of(record, self.part) else { return Ok(()) };
         match Framed::parse(bytes, record.last_header(self.part.header())) {
-            Some(framed) if self.last_found == Some(framed.key) && !checks_payload => Ok(()),
-            Some(framed) => self.check_framed(registry, &framed, checks_payload),
+            Some(framed) if self.last_found == Some(framed.key) && payloads == PayloadCheck::None => Ok(()),
+            Some(framed) => self.check_framed(registry, &framed, payloads),
             None => Err(self.missing_id()),
         }
     }
@@ -115,7 +116,7 @@ impl Subject {
         Ok(())
     }
 
-    fn check_framed(&mut self, registry: &Registry, framed: &Framed<'_>, checks_payload: bool) -> Result<(), String> {
+    fn check_framed(&mut self, registry: &Registry, framed: &Framed<'_>, payloads: PayloadCheck) -> Result<(), String> {
         let key = framed.key;
         if !self.schemas.contains_key(&key) {
             self.look_up(registry, key);
@@ -127,11 +128,14 @@ impl Subject {
                 "the {part} names the schema {key}, which is not a version of the subject '{subject}'"
             ));
         };
-        if checks_payload {
+        if payloads != PayloadCheck::None {
             let unparsed =
                 |error| format!("the {part} cannot be checked, because its schema {key} is invalid: {error}");
             let undecoded = |error| format!("the {part} does not decode under its schema {key}: {error}");
-            registry.parse(key, known).map_err(unparsed)?.validate(framed).map_err(undecoded)?;
+            let schema = registry.parse(key, known).map_err(unparsed)?;
+            let checked =
+                if payloads == PayloadCheck::Satisfies { schema.enforce(framed) } else { schema.validate(framed) };
+            checked.map_err(undecoded)?;
         }
         self.last_found = Some(key);
         if let SchemaKey::Id(id) = key {

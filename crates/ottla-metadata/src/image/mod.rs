@@ -121,6 +121,11 @@ impl Image {
         self.features.get(FOUNDING_FEATURE).copied().unwrap_or_else(|| self.metadata_level())
     }
 
+    /// True if the cluster may have nodes of version 0.4 or older, which would misread newer requests and settings.
+    pub fn may_have_version_0_4(&self) -> bool {
+        self.record_level() < 4
+    }
+
     /// The topic of the schema registry. A topic of that name which a user created with an older version is not it.
     pub fn registry_topic(&self) -> Option<&Arc<Topic>> {
         self.topics.by_name(REGISTRY_TOPIC).filter(|_| self.features.contains_key(REGISTRY_TOPIC_FEATURE))

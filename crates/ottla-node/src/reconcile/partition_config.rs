@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ottla_base::PartitionIndex;
 use ottla_metadata::Topic;
 use ottla_records::{Compression, Origin, Rules, TimestampType};
-use ottla_replica::{PartitionConfig, PartitionSet, QueueConfig, SchemaValidation, Throttled};
+use ottla_replica::{PartitionConfig, PartitionSet, PayloadCheck, QueueConfig, SchemaValidation, Throttled};
 use ottla_settings::{BrokerSettings, CompressionType, TopicSettings};
 use ottla_storage::{CompactionConfig, LogConfig};
 
@@ -72,7 +72,11 @@ pub(super) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -
         schema_validation: SchemaValidation {
             checks_keys: topic.key_schema_validation,
             checks_values: topic.value_schema_validation,
-            checks_payloads: topic.payload_schema_validation,
+            payloads: match (topic.json_schema_validation, topic.payload_schema_validation) {
+                (true, _) => PayloadCheck::Satisfies,
+                (false, true) => PayloadCheck::Decodes,
+                (false, false) => PayloadCheck::None,
+            },
         },
     }
 }

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::types::{Enum, Field, Record, Type, TypeId, Types, Union};
+use super::warnings::{self, Warning};
 use super::{Schema, some_of};
 use crate::Incompatibility;
 use crate::limits::{DEPTH_MAX, INCOMPATIBILITIES_MAX, STEPS_MAX};
@@ -15,6 +16,15 @@ const REPORT_STEPS: usize = 100;
 
 /// The reasons why `reader` cannot read all data of `writer`.
 pub(super) fn check(reader: &Schema, writer: &Schema) -> Vec<Incompatibility> {
+    run(reader, writer, None).found
+}
+
+/// The warnings about the types that [`check`] compares.
+pub(super) fn warn(reader: &Schema, writer: &Schema) -> Vec<Incompatibility> {
+    run(reader, writer, Some(Vec::new())).warnings.unwrap_or_default()
+}
+
+fn run<'a>(reader: &'a Schema, writer: &'a Schema, warnings: Option<Vec<Incompatibility>>) -> Check<'a> {
     let mut check = Check {
         reader: &reader.types,
         writer: &writer.types,
@@ -23,12 +33,13 @@ pub(super) fn check(reader: &Schema, writer: &Schema) -> Vec<Incompatibility> {
         entry_order: Vec::new(),
         steps: 0,
         found: Vec::new(),
+        warnings,
     };
     if let Err(TooComplex) = check.compare(reader.root, writer.root) {
         let problem = format!("the comparison exceeds {STEPS_MAX} steps or {DEPTH_MAX} levels");
         check.report("SCHEMA_TOO_COMPLEX", problem, "simplify the schema, or use the level NONE".to_owned());
     }
-    check.found
+    check
 }
 
 struct TooComplex;
@@ -43,6 +54,8 @@ struct Check<'a> {
     entry_order: Vec<(TypeId, TypeId)>,
     steps: usize,
     found: Vec<Incompatibility>,
+    /// `None` unless they are wanted.
+    warnings: Option<Vec<Incompatibility>>,
 }
 
 impl<'a> Check<'a> {
@@ -59,8 +72,12 @@ impl<'a> Check<'a> {
             (Type::Array(reader), Type::Array(writer)) => return self.descend("[]", *reader, *writer),
             (Type::Map(reader), Type::Map(writer)) => return self.descend("{}", *reader, *writer),
             (reader, writer) if !kinds_match(reader, writer) => self.report_types(reader, writer),
-            (reader, _) if reader.named().is_some() => return self.compare_named(reader_id, writer_id),
-            _ => {}
+            (reader, writer) => {
+                self.warn(|| warnings::of_types(reader, writer));
+                if reader.named().is_some() {
+                    return self.compare_named(reader_id, writer_id);
+                }
+            }
         }
         Ok(())
     }
@@ -113,7 +130,12 @@ impl<'a> Check<'a> {
         let other = sources.find(|other| source.is_some_and(|source| source.name != other.name));
         let (rule, problem, remedy) = match (source, other) {
             (Some(source), None) => return self.descend(&field.name, field.type_id, source.type_id),
-            (None, _) if field.default.is_some() => return Ok(()),
+            (None, _) if field.default.is_some() => {
+                self.path.push(&field.name);
+                self.warn(|| warnings::of_default(self.reader, field));
+                self.path.pop();
+                return Ok(());
+            }
             (None, _) => (
                 "READER_FIELD_MISSING_DEFAULT_VALUE",
                 "the reader's field has no default, and the writer does not have the field".to_owned(),
@@ -201,6 +223,18 @@ impl<'a> Check<'a> {
         if self.found.len() == INCOMPATIBILITIES_MAX {
             return;
         }
+        self.found.push(Incompatibility { path: self.place(), rule, problem, remedy });
+    }
+
+    fn warn(&mut self, find: impl FnOnce() -> Option<Warning>) {
+        let is_wanted = self.warnings.as_ref().is_some_and(|all| all.len() < INCOMPATIBILITIES_MAX);
+        if is_wanted && let Some(Warning { rule, problem, remedy }) = find() {
+            let warning = Incompatibility { path: self.place(), rule, problem, remedy: remedy.to_owned() };
+            self.warnings.get_or_insert_default().push(warning);
+        }
+    }
+
+    fn place(&self) -> String {
         let mut path = String::new();
         for step in &self.path {
             if !path.is_empty() && !step.starts_with(['[', '{']) {
@@ -208,8 +242,7 @@ impl<'a> Check<'a> {
             }
             path.push_str(step);
         }
-        let path = if path.is_empty() { "the schema".to_owned() } else { path };
-        self.found.push(Incompatibility { path, rule, problem, remedy });
+        if path.is_empty() { "the schema".to_owned() } else { path }
     }
 }
 
@@ -219,8 +252,8 @@ fn kinds_match(reader: &Type, writer: &Type) -> bool {
         (Type::Long(_), Type::Int(_))
         | (Type::Float, Type::Int(_) | Type::Long(_))
         | (Type::Double, Type::Int(_) | Type::Long(_) | Type::Float)
-        | (Type::String, Type::Bytes(_))
-        | (Type::Bytes(_), Type::String) => true,
+        | (Type::String(_), Type::Bytes(_))
+        | (Type::Bytes(_), Type::String(_)) => true,
         _ => reader.keyword() == writer.keyword(),
     }
 }

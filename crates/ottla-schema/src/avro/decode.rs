@@ -1,12 +1,14 @@
 //! Reads Avro's binary encoding, to check it or to print it as JSON. A check allocates nothing.
 //!
-//! The JSON is meant for people: a union is just its value, and logical types are as in `logical.rs`. Bytes are a string
+//! The JSON is meant for people: a union is just its value, unless that would be encoded as another branch. Logical types are as
+//! in `logical.rs`. Bytes are a string
 //! with one character for each, as in Avro's own JSON. A float that is not finite is `"NaN"`, `"Infinity"` or `"-Infinity"`.
 
 use std::fmt::{self, Write};
 
-use super::logical::Logical;
-use super::types::{Record, Type, TypeId, Types};
+use super::encode::is_ambiguous;
+use super::logical::{BYTES_KEY, Logical, is_like_text};
+use super::types::{Record, Type, TypeId, Types, Union};
 use super::{Schema, excerpt};
 use crate::Error;
 use crate::fault::Fault;
@@ -17,6 +19,9 @@ use crate::limits::{DEPTH_MAX, JSON_BYTES_MAX};
 /// values, and [`VALUES_PER_BYTE_MAX`] more for each of its bytes.
 const FREE_VALUES_MAX: usize = 1000;
 const VALUES_PER_BYTE_MAX: usize = 32;
+
+/// The work that a payload may spend on finding ambiguous values of unions. Later ones name their branch anyway.
+const UNION_STEPS_MAX: usize = 2 * JSON_BYTES_MAX;
 
 pub(super) fn to_json(schema: &Schema, payload: &[u8]) -> Result<String, Error> {
     let mut json = String::new();
@@ -30,7 +35,8 @@ pub(super) fn validate(schema: &Schema, payload: &[u8]) -> Result<(), Error> {
 
 fn read(schema: &Schema, payload: &[u8], json: Option<&mut String>) -> Result<(), Error> {
     let values_left = payload.len().saturating_mul(VALUES_PER_BYTE_MAX).saturating_add(FREE_VALUES_MAX);
-    let mut decoder = Decoder { types: &schema.types, rest: payload, values_left, json };
+    let mut decoder =
+        Decoder { types: &schema.types, rest: payload, values_left, union_steps_left: UNION_STEPS_MAX, json };
     decoder.value(schema.root, 0).map_err(|fault| fault.into_error(schema.root_name()))?;
     match decoder.rest.len() {
         0 => Ok(()),
@@ -46,6 +52,7 @@ struct Decoder<'a> {
     types: &'a Types,
     rest: &'a [u8],
     values_left: usize,
+    union_steps_left: usize,
     /// `None` if the payload is only checked.
     json: Option<&'a mut String>,
 }
@@ -68,13 +75,10 @@ impl<'a> Decoder<'a> {
                 decoder.print(format_args!("{}:", Quoted(key)))?;
                 decoder.value(*values, depth + 1).map_err(|fault| fault.in_field(&excerpt(key)))
             }),
-            Type::Union(union) => {
-                let branch = self.one_of(&union.branches, "branch")?;
-                self.value(*branch, depth)
-            }
+            Type::Union(union) => self.union(union, depth),
             Type::Enum(enumeration) => {
-                let symbol = self.one_of(&enumeration.symbols, "symbol")?;
-                self.print(Quoted(symbol))
+                let position = self.position(enumeration.symbols.len(), "symbol")?;
+                self.print(Quoted(&enumeration.symbols[position]))
             }
             Type::Null => self.print("null"),
             Type::Boolean => match self.array()? {
@@ -89,7 +93,7 @@ impl<'a> Decoder<'a> {
             Type::Long(logical) => self.long().and_then(|value| self.print_integer(value, *logical)),
             Type::Float => self.array().and_then(|bytes| self.print_float(f32::from_le_bytes(bytes))),
             Type::Double => self.array().and_then(|bytes| self.print_float(f64::from_le_bytes(bytes))),
-            Type::String => self.string().and_then(|text| self.print(Quoted(text))),
+            Type::String(_) => self.string().and_then(|text| self.print(Quoted(text))),
             Type::Bytes(logical) => self.bytes().and_then(|bytes| self.print_bytes(bytes, *logical)),
             Type::Fixed(fixed) => self.take(fixed.size).and_then(|bytes| self.print_bytes(bytes, fixed.logical)),
         }
@@ -101,6 +105,24 @@ impl<'a> Decoder<'a> {
             self.print(format_args!("{}\"{}\":", comma(position), field.name))?;
             self.value(field.type_id, depth).map_err(|fault| fault.in_field(&excerpt(&field.name)))?;
         }
+        self.print('}')
+    }
+
+    fn union(&mut self, union: &Union, depth: usize) -> Result<(), Fault> {
+        let position = self.position(union.branches.len(), "branch")?;
+        let start = self.json.as_ref().map_or(0, |json| json.len());
+        self.value(union.branches[position], depth)?;
+
+        let Some(json) = &mut self.json else { return Ok(()) };
+        let value = &json[start..];
+        if !may_be_ambiguous(self.types, union, value)
+            || !is_ambiguous(self.types, union, position, value, &mut self.union_steps_left)
+        {
+            return Ok(());
+        }
+
+        let name = self.types[union.branches[position]].name().to_string();
+        json.insert_str(start, &format!("{{{}:", Quoted(&name)));
         self.print('}')
     }
 
@@ -130,10 +152,10 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    fn one_of<T>(&mut self, choices: &'a [T], kind: &str) -> Result<&'a T, Fault> {
+    fn position(&mut self, count: usize, kind: &str) -> Result<usize, Fault> {
         let position = self.long()?;
-        let choice = usize::try_from(position).ok().and_then(|position| choices.get(position));
-        choice.ok_or_else(|| Fault::new(format!("there is no {kind} {position}; the schema has {}", choices.len())))
+        let valid = usize::try_from(position).ok().filter(|position| *position < count);
+        valid.ok_or_else(|| Fault::new(format!("there is no {kind} {position}; the schema has {count}")))
     }
 
     fn string(&mut self) -> Result<&'a str, Fault> {
@@ -176,7 +198,10 @@ impl<'a> Decoder<'a> {
     fn print_bytes(&mut self, bytes: &[u8], logical: Option<Logical>) -> Result<(), Fault> {
         self.print(fmt::from_fn(|f| match logical.and_then(|logical| logical.show_bytes(bytes)) {
             Some(json) => f.write_str(&json),
-            None => write!(f, "{}", Quoted(&bytes.iter().copied().map(char::from).collect::<String>())),
+            None => match String::from_iter(bytes.iter().copied().map(char::from)) {
+                text if logical.is_some() && is_like_text(&text) => write!(f, "{{\"{BYTES_KEY}\":{}}}", Quoted(&text)),
+                text => write!(f, "{}", Quoted(&text)),
+            },
         }))
     }
 
@@ -203,6 +228,13 @@ impl Write for Bounded<'_> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         if self.0.len() + text.len() > JSON_BYTES_MAX { Err(fmt::Error) } else { self.0.write_str(text) }
     }
+}
+
+/// False for the usual optional value, which no other branch could take.
+fn may_be_ambiguous(types: &Types, union: &Union, json: &str) -> bool {
+    let has_rivals = union.branches.iter().filter(|branch| !matches!(types[**branch], Type::Null)).nth(1).is_some();
+    let first_key = json.strip_prefix("{\"").and_then(|rest| rest.split('"').next());
+    json != "null" && (has_rivals || first_key.is_some_and(|key| union.position_of(key).is_some()))
 }
 
 fn comma(position: usize) -> &'static str {

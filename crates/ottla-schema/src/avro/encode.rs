@@ -3,11 +3,9 @@
 //! In a union, an object whose only key names a branch, such as `{"long": 5}`, selects that branch if its value fits.
 //! Any other value goes to a branch that it fits, preferably to one from which it is decoded unchanged.
 
-use std::sync::Arc;
-
-use super::logical::{Logical, unscaled};
-use super::types::{Field, Name, Record, Type, TypeId, Types, Union};
-use super::{Schema, excerpt, some_of};
+use super::logical::{BYTES_KEY, Logical, hyphenated_uuid, is_like_text};
+use super::types::{Field, Record, Type, TypeId, Types, Union};
+use super::{Schema, decimal, excerpt, put_bytes, put_long, some_of};
 use crate::Error;
 use crate::fault::Fault;
 use crate::json_value::Json;
@@ -20,24 +18,52 @@ const STEPS_PER_BYTE_MAX: usize = 16;
 /// The steps that a branch counts as if the value does not fit it.
 const MISMATCH_STEPS: usize = 8;
 
-/// No decimal is decoded to a longer number.
-const DECIMAL_BYTES_MAX: usize = 200;
+/// No decimal is decoded to a longer fraction.
+const DECIMAL_BYTES_MAX: usize = decimal::DIGITS_MAX as usize + 1;
 
 /// Encodes `json`, whose text had `json_bytes`.
 pub(super) fn from_json(schema: &Schema, json: &Json, json_bytes: usize) -> Result<Vec<u8>, Error> {
     let steps_left = json_bytes.saturating_mul(STEPS_PER_BYTE_MAX).saturating_add(STEPS_MAX);
-    let mut encoder = Encoder { types: &schema.types, payload: Vec::new(), steps_left };
+    let mut encoder = Encoder::new(&schema.types, steps_left);
     encoder.value(schema.root, json, 0).map_err(|fault| fault.into_error(schema.root_name()))?;
     Ok(encoder.payload)
+}
+
+/// True if `json`, a value of the branch at `position`, could be encoded as something else unless it names that branch.
+pub(super) fn is_ambiguous(types: &Types, union: &Union, position: usize, json: &str, steps_left: &mut usize) -> bool {
+    let mut encoder = Encoder::new(types, *steps_left);
+    let Some(json) = encoder.spend(json.len()).ok().and_then(|()| Json::parse(json).ok()) else {
+        *steps_left = encoder.steps_left;
+        return true;
+    };
+
+    let chosen = encoder.union(union, &json, 0);
+    *steps_left = encoder.steps_left;
+    chosen.map_or(*steps_left == 0, |chosen| chosen.position != position || chosen.is_named)
 }
 
 struct Encoder<'a> {
     types: &'a Types,
     payload: Vec<u8>,
     steps_left: usize,
+    /// True within a default, which has the form of the underlying type for every reader.
+    is_in_default: bool,
+}
+
+/// A way to write a value of a union.
+#[derive(Clone, Copy)]
+struct Choice<'j> {
+    position: usize,
+    value: &'j Json,
+    /// True if the value stood under the name of its branch, as in Avro's own JSON.
+    is_named: bool,
 }
 
 impl Encoder<'_> {
+    fn new(types: &Types, steps_left: usize) -> Encoder<'_> {
+        Encoder { types, payload: Vec::new(), steps_left, is_in_default: false }
+    }
+
     /// Writes a value that is within `depth` records, arrays and maps.
     fn value(&mut self, id: TypeId, json: &Json, depth: usize) -> Result<(), Fault> {
         self.spend(match json {
@@ -45,7 +71,7 @@ impl Encoder<'_> {
             _ => 1,
         })?;
         match (&self.types[id], json) {
-            (Type::Union(union), _) => self.union(union, json, depth),
+            (Type::Union(union), _) => self.union(union, json, depth).map(drop),
             (_, Json::Object(_) | Json::Array(_)) if depth == DEPTH_MAX => {
                 Err(Fault::new(format!("the value is nested deeper than {DEPTH_MAX} levels")))
             }
@@ -85,13 +111,19 @@ impl Encoder<'_> {
             let value = value.ok_or_else(|| Fault::new("the field is missing, and has no default"))?;
             return self.value(field.type_id, value, depth);
         };
+
+        let was_in_default = std::mem::replace(&mut self.is_in_default, true);
         let written = match &self.types[field.type_id] {
             // A default belongs to the first branch that it fits, and never names one.
             Type::Union(union) => {
-                self.first_fit(union, (0..union.branches.len()).map(|at| (at, default)), default, depth)
+                let choices =
+                    (0..union.branches.len()).map(|position| Choice { position, value: default, is_named: false });
+                self.first_fit(union, choices, default, depth).map(drop)
             }
             _ => self.value(field.type_id, default, depth),
         };
+        self.is_in_default = was_in_default;
+
         written.map_err(|mut fault| {
             const CONTEXT: &str = "the field is missing, and its default cannot be used: ";
             if !fault.problem.starts_with(CONTEXT) {
@@ -110,11 +142,11 @@ impl Encoder<'_> {
         Ok(())
     }
 
-    fn union(&mut self, union: &Union, json: &Json, depth: usize) -> Result<(), Fault> {
+    fn union<'j>(&mut self, union: &Union, json: &'j Json, depth: usize) -> Result<Choice<'j>, Fault> {
         let named = match json.as_object() {
             Some([(key, value)]) => {
                 self.spend(key.len())?;
-                union.positions.get(&Name::new(key, &Arc::default())).map(|position| (*position, value))
+                union.position_of(key).map(|position| Choice { position, value, is_named: true })
             }
             _ => None,
         };
@@ -124,27 +156,25 @@ impl Encoder<'_> {
             let rank = |(position, branch): (usize, &TypeId)| Some((rank(&types[*branch], json)?, position));
             let mut ranked: Vec<_> = union.branches.iter().enumerate().filter_map(rank).collect();
             ranked.sort_unstable();
-            ranked.into_iter().map(|(_, position)| (position, json))
+            ranked.into_iter().map(|(_, position)| Choice { position, value: json, is_named: false })
         });
         self.first_fit(union, named.into_iter().chain(ranked.flatten()), json, depth)
     }
 
-    /// Writes the first of `choices`, positions of branches with their values, that fits. Otherwise the error is the one
-    /// that came furthest into `json`.
+    /// Writes the first of `choices` that fits, and returns it. Otherwise the error is the one that came furthest into `json`.
     fn first_fit<'j>(
         &mut self,
         union: &Union,
-        choices: impl Iterator<Item = (usize, &'j Json)>,
+        choices: impl Iterator<Item = Choice<'j>>,
         json: &Json,
         depth: usize,
-    ) -> Result<(), Fault> {
+    ) -> Result<Choice<'j>, Fault> {
         // Ranking a branch is much less work than trying it.
         self.spend(union.branches.len() / MISMATCH_STEPS)?;
         let start = self.payload.len();
         let mut furthest: Option<Fault> = None;
-        for (position, value) in choices {
-            self.put_long(position as i64);
-            let Err(fault) = self.value(union.branches[position], value, depth) else { return Ok(()) };
+        for choice in choices {
+            let Err(fault) = self.branch(union, choice, depth) else { return Ok(choice) };
             self.payload.truncate(start);
             self.spend(MISMATCH_STEPS)?;
             if furthest.as_ref().is_none_or(|furthest| fault.steps.len() > furthest.steps.len()) {
@@ -157,6 +187,23 @@ impl Encoder<'_> {
         }))
     }
 
+    fn branch(
+        &mut self,
+        union: &Union,
+        Choice { position, value, is_named }: Choice<'_>,
+        depth: usize,
+    ) -> Result<(), Fault> {
+        let id = union.branches[position];
+        self.put_long(position as i64);
+
+        // Avro's own JSON has the bytes of a decimal here, and short ones often look like text.
+        let is_decimal = matches!(self.types[id].logical(), Some(Logical::Decimal { .. }));
+        if is_named && is_decimal && value.as_str().is_some() && decimal::digits_of(value).is_none() {
+            return self.value(id, &Json::Object(vec![(BYTES_KEY.to_owned(), value.clone())]), depth);
+        }
+        self.value(id, value, depth)
+    }
+
     /// Writes a value that contains no others. `None` if it does not fit.
     fn scalar(&mut self, scalar: &Type, json: &Json) -> Option<()> {
         match (scalar, json) {
@@ -166,9 +213,12 @@ impl Encoder<'_> {
             (Type::Long(logical), _) => self.put_long(integer(json, *logical)?),
             (Type::Float, _) => self.payload.extend(float::<f32>(json)?.to_le_bytes()),
             (Type::Double, _) => self.payload.extend(float::<f64>(json)?.to_le_bytes()),
-            (Type::String, Json::String(text)) => self.put_bytes(text.as_bytes()),
-            (Type::Bytes(logical), _) => self.put_bytes(&bytes(json, *logical, None)?),
-            (Type::Fixed(fixed), _) => self.payload.extend(bytes(json, fixed.logical, Some(fixed.size))?),
+            (Type::String(Some(Logical::Uuid)), Json::String(text)) if !self.is_in_default => {
+                self.put_bytes(hyphenated_uuid(text)?.as_bytes())
+            }
+            (Type::String(_), Json::String(text)) => self.put_bytes(text.as_bytes()),
+            (Type::Bytes(logical), _) => self.put_bytes(&self.bytes(json, *logical, None)?),
+            (Type::Fixed(fixed), _) => self.payload.extend(self.bytes(json, fixed.logical, Some(fixed.size))?),
             (Type::Enum(enumeration), Json::String(symbol)) => {
                 self.put_long(*enumeration.positions.get(symbol)? as i64)
             }
@@ -177,13 +227,22 @@ impl Encoder<'_> {
         Some(())
     }
 
+    fn bytes(&self, json: &Json, logical: Option<Logical>, size: Option<usize>) -> Option<Vec<u8>> {
+        let Some(logical) = logical else { return plain_bytes(json, size) };
+        match json {
+            Json::Object(members) if members.len() == 1 => plain_bytes(json.get(BYTES_KEY)?, size),
+            Json::String(text) if !is_like_text(text) => plain_bytes(json, size),
+            _ if self.is_in_default => plain_bytes(json, size).or_else(|| logical.parse_bytes(json, size)),
+            _ => logical.parse_bytes(json, size),
+        }
+    }
+
     fn put_bytes(&mut self, bytes: &[u8]) {
-        self.put_long(bytes.len() as i64);
-        self.payload.extend_from_slice(bytes);
+        put_bytes(bytes, &mut self.payload);
     }
 
     fn put_long(&mut self, value: i64) {
-        prost::encoding::encode_varint(((value << 1) ^ (value >> 63)).cast_unsigned(), &mut self.payload);
+        put_long(value, &mut self.payload);
     }
 
     /// Once the steps are used up, every call fails, so that no other branch is tried.
@@ -195,11 +254,7 @@ impl Encoder<'_> {
 
 /// The order in which a branch is tried for `json`, lowest first. `None` if it takes no JSON of that kind.
 fn rank(branch: &Type, json: &Json) -> Option<u8> {
-    let logical = match branch {
-        Type::Int(logical) | Type::Long(logical) | Type::Bytes(logical) => *logical,
-        Type::Fixed(fixed) => fixed.logical,
-        _ => None,
-    };
+    let logical = branch.logical();
     match (json, branch, logical) {
         (Json::Null, Type::Null, _) | (Json::Bool(_), Type::Boolean, _) | (Json::Array(_), Type::Array(_), _) => {
             Some(0)
@@ -208,9 +263,10 @@ fn rank(branch: &Type, json: &Json) -> Option<u8> {
             Some(if members.len() == record.fields.len() { 0 } else { 2 })
         }
         (Json::Object(_), Type::Map(_), _) => Some(1),
+        (Json::Object(_), Type::Bytes(_) | Type::Fixed(_), Some(_)) => Some(3),
         (Json::Number(number), _, _) => rank_for_number(branch, logical, number),
         (Json::String(_), Type::Enum(_), _) => Some(0),
-        (Json::String(_), Type::String, _) => Some(1),
+        (Json::String(_), Type::String(_), _) => Some(1),
         (Json::String(_), Type::Int(_) | Type::Long(_), Some(_)) | (Json::String(_), _, Some(Logical::Uuid)) => Some(2),
         (Json::String(text), Type::Float | Type::Double, _) if is_not_finite(text) => Some(2),
         (Json::String(_), Type::Bytes(_) | Type::Fixed(_), _) => Some(if logical.is_none() { 3 } else { 4 }),
@@ -231,6 +287,7 @@ fn rank_for_number(branch: &Type, logical: Option<Logical>, number: &str) -> Opt
     match (branch, logical) {
         (Type::Int(_) | Type::Long(_), _) => Some(if is_shown_as_integer() { 0 } else { 4 }),
         (_, Some(Logical::Decimal { scale, .. })) => Some(if has_scale(scale) { 1 } else { 4 }),
+        (_, Some(Logical::BigDecimal)) => Some(4),
         (Type::Double, _) => Some(2),
         (Type::Float, _) => Some(3),
         _ => None,
@@ -239,7 +296,7 @@ fn rank_for_number(branch: &Type, logical: Option<Logical>, number: &str) -> Opt
 
 fn integer(json: &Json, logical: Option<Logical>) -> Option<i64> {
     match json {
-        Json::Number(number) => number.parse().ok().or_else(|| unscaled(number, 0)?.try_into().ok()),
+        Json::Number(number) => number.parse().ok().or_else(|| decimal::unscaled(number, 19, 0)?.try_into().ok()),
         Json::String(text) => logical?.parse_integer(text),
         _ => None,
     }
@@ -253,24 +310,23 @@ fn float<T: std::str::FromStr + Into<f64> + Copy>(json: &Json) -> Option<T> {
     }
 }
 
-fn is_not_finite(text: &str) -> bool {
+pub(super) fn is_not_finite(text: &str) -> bool {
     matches!(text, "NaN" | "Infinity" | "-Infinity")
 }
 
-fn bytes(json: &Json, logical: Option<Logical>, size: Option<usize>) -> Option<Vec<u8>> {
-    let plain = || json.as_str()?.chars().map(|character| u8::try_from(character).ok()).collect();
-    let bytes = logical.and_then(|logical| logical.parse_bytes(json, size)).or_else(plain)?;
+/// The bytes of a string that has one character for each.
+pub(super) fn plain_bytes(json: &Json, size: Option<usize>) -> Option<Vec<u8>> {
+    let bytes: Vec<u8> = json.as_str()?.chars().map(|character| u8::try_from(character).ok()).collect::<Option<_>>()?;
     size.is_none_or(|size| size == bytes.len()).then_some(bytes)
 }
 
 fn expectation(expected: &Type) -> String {
+    if let Some(logical) = expected.logical() {
+        return logical.example();
+    }
     match expected {
-        Type::Int(Some(logical)) | Type::Long(Some(logical)) | Type::Bytes(Some(logical)) => logical.example(),
-        Type::Bytes(None) => "bytes, as a string of characters up to \\u00ff".to_owned(),
-        Type::Fixed(fixed) => match fixed.logical {
-            Some(logical) => logical.example(),
-            None => format!("{} bytes, as a string of characters up to \\u00ff", fixed.size),
-        },
+        Type::Bytes(_) => "bytes, as a string of characters up to \\u00ff".to_owned(),
+        Type::Fixed(fixed) => format!("{} bytes, as a string of characters up to \\u00ff", fixed.size),
         Type::Enum(enumeration) => format!("one of the symbols {}", some_of(enumeration.symbols.iter())),
         _ => expected.to_string(),
     }

@@ -1,12 +1,17 @@
 //! [`Logical`]: the logical types that have a more readable JSON than their underlying type.
 //!
-//! Dates and times are ISO 8601 strings, decimals are numbers, and a UUID in a fixed is its usual string. Each form differs
-//! from that of the underlying type, so both can be accepted, and a value that is out of range is shown in the latter.
+//! Dates and times are ISO 8601 strings, decimals are numbers, and a UUID in a fixed is its usual string. A value that is
+//! out of range is shown in the form of the underlying type, which is accepted too. Bytes that [look like text](is_like_text) could
+//! be a misspelled value, so they need the key [`BYTES_KEY`].
+
+use std::fmt;
 
 use jiff::civil::{Date, DateTime, Time};
-use jiff::{SignedDuration, Timestamp};
+use jiff::{SignedDuration, Span, Timestamp};
+use uuid::Uuid;
 
-use crate::json_value::{Json, canonical_number};
+use super::{decimal, put_bytes, put_long};
+use crate::json_value::Json;
 
 const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 
@@ -15,8 +20,8 @@ const MILLISECOND: i64 = 1000 * MICROSECOND;
 const SECOND: i64 = 1000 * MILLISECOND;
 const DAY: i64 = 86_400 * SECOND;
 
-/// The largest scale of a decimal that is shown as a number.
-const SCALE_MAX: u32 = 100;
+/// The only key of an object that gives the bytes of a logical type as they are.
+pub(super) const BYTES_KEY: &str = "@bytes";
 
 /// A logical type. The units of times are in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +31,8 @@ pub(super) enum Logical {
     Timestamp { unit: i64 },
     LocalTimestamp { unit: i64 },
     Decimal { precision: u32, scale: u32 },
+    BigDecimal,
+    Duration,
     Uuid,
 }
 
@@ -43,12 +50,15 @@ impl Logical {
             ("long", "local-timestamp-millis") => Logical::LocalTimestamp { unit: MILLISECOND },
             ("long", "local-timestamp-micros") => Logical::LocalTimestamp { unit: MICROSECOND },
             ("long", "local-timestamp-nanos") => Logical::LocalTimestamp { unit: 1 },
+            ("bytes", "big-decimal") => Logical::BigDecimal,
+            ("fixed", "duration") if size == Some(12) => Logical::Duration,
+            ("string", "uuid") => Logical::Uuid,
             ("fixed", "uuid") if size == Some(16) => Logical::Uuid,
             ("bytes" | "fixed", "decimal") => {
                 let number = |value: &Json| if let Json::Number(number) = value { number.parse().ok() } else { None };
                 let precision: u32 = number(json.get("precision")?)?;
                 let scale = json.get("scale").map_or(Some(0), number)?;
-                (precision > 0 && scale <= precision.min(SCALE_MAX)).then_some(Logical::Decimal { precision, scale })?
+                (precision > 0 && scale <= precision).then_some(Logical::Decimal { precision, scale })?
             }
             _ => return None,
         })
@@ -64,6 +74,8 @@ impl Logical {
             Logical::Decimal { precision, scale } => {
                 format!("a number with at most {} digits before the point and {scale} after it", precision - scale)
             }
+            Logical::BigDecimal => "a number".to_owned(),
+            Logical::Duration => "a duration such as \"P1M2DT3.5S\"".to_owned(),
             Logical::Uuid => "a UUID".to_owned(),
         }
     }
@@ -82,15 +94,19 @@ impl Logical {
             }
             Logical::Timestamp { unit } => Some(format!("\"{}Z\"", after_epoch(unit)?)),
             Logical::LocalTimestamp { unit } => Some(format!("\"{}\"", after_epoch(unit)?)),
-            Logical::Time { .. } | Logical::Decimal { .. } | Logical::Uuid => None,
+            Logical::Time { .. }
+            | Logical::Decimal { .. }
+            | Logical::BigDecimal
+            | Logical::Duration
+            | Logical::Uuid => None,
         }
     }
 
     /// The int or long for `text`. `None` also if the text is more precise than the type.
     pub(super) fn parse_integer(self, text: &str) -> Option<i64> {
         let since_epoch = |time: DateTime| time.duration_since(EPOCH).as_nanos();
-        // jiff would ignore a part that the type does not have, and assume midnight for a missing time.
-        let has_time = text.contains(':');
+        // jiff would ignore a part that the type does not have, assume midnight for a missing time, and move a leap second.
+        let has_time = text.contains(':') && !text.contains(":60");
         let (nanoseconds, unit) = match self {
             Logical::Date if !text.contains([':', 'T', 't', ' ']) => {
                 (since_epoch(text.parse::<Date>().ok()?.into()), DAY)
@@ -100,6 +116,7 @@ impl Logical {
             }
             // A `Timestamp` ends before the last day of the year 9999, which databases use for "never".
             Logical::Timestamp { unit } if has_time => match text.strip_suffix('Z') {
+                Some(utc) if utc.parse::<Timestamp>().is_ok() => return None,
                 Some(utc) => (since_epoch(utc.parse().ok()?), unit),
                 None => (text.parse::<Timestamp>().ok()?.as_nanosecond(), unit),
             },
@@ -114,60 +131,80 @@ impl Logical {
     /// The JSON of a bytes or a fixed.
     pub(super) fn show_bytes(self, bytes: &[u8]) -> Option<String> {
         match self {
-            Logical::Decimal { precision, scale } => {
-                let unscaled = from_twos_complement(bytes).filter(|unscaled| digits(*unscaled) <= precision)?;
-                let padded = format!("{:0width$}", unscaled.unsigned_abs(), width = scale as usize + 1);
-                let (whole, fraction) = padded.split_at(padded.len() - scale as usize);
-                let sign = if unscaled < 0 { "-" } else { "" };
-                Some(if scale == 0 { format!("{sign}{whole}") } else { format!("{sign}{whole}.{fraction}") })
-            }
-            Logical::Uuid => {
-                let hex = format!("{:032x}", u128::from_be_bytes(bytes.try_into().ok()?));
-                Some(format!("\"{}-{}-{}-{}-{}\"", &hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]))
-            }
+            Logical::Decimal { precision, scale } => decimal::show(bytes, precision, scale),
+            Logical::Uuid => Some(format!("\"{}\"", Uuid::from_slice(bytes).ok()?)),
             _ => None,
         }
     }
 
-    /// The bytes for `json`: `size` of them for a fixed, and otherwise as few as possible.
+    /// The bytes for `json`; `size` is that of a fixed.
     pub(super) fn parse_bytes(self, json: &Json, size: Option<usize>) -> Option<Vec<u8>> {
-        match (self, json) {
-            (Logical::Decimal { precision, scale }, Json::Number(number)) => {
-                to_twos_complement(unscaled(number, scale).filter(|unscaled| digits(*unscaled) <= precision)?, size)
+        match self {
+            Logical::Decimal { precision, scale } => {
+                decimal::to_bytes(&decimal::unscaled(decimal::digits_of(json)?, precision, scale.into())?, size)
             }
-            (Logical::Uuid, Json::String(text)) if text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) => {
-                let hex = Some(text.replace('-', "")).filter(|hex| !hex.starts_with('+'))?;
-                Some(u128::from_str_radix(&hex, 16).ok()?.to_be_bytes().to_vec())
-            }
+            Logical::BigDecimal => big_decimal(decimal::digits_of(json)?),
+            Logical::Duration => duration(json.as_str()?),
+            Logical::Uuid => Some(Uuid::try_parse(json.as_str()?).ok()?.as_bytes().to_vec()),
             _ => None,
         }
     }
 }
 
-/// A JSON number times ten to the power of `scale`, if that is whole.
-pub(super) fn unscaled(number: &str, scale: u32) -> Option<i128> {
-    let canonical = canonical_number(number);
-    let (significand, exponent) = canonical.split_once('e').unwrap_or((&canonical, "0"));
-    let exponent = u32::try_from(exponent.parse::<i64>().ok()?.checked_add(scale.into())?).ok()?;
-    match significand.parse::<i128>().ok()? {
-        0 => Some(0),
-        significand => significand.checked_mul(10_i128.checked_pow(exponent)?),
+impl fmt::Display for Logical {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let suffix = |unit| match unit {
+            MILLISECOND => "millis",
+            MICROSECOND => "micros",
+            _ => "nanos",
+        };
+        match *self {
+            Logical::Date => f.write_str("date"),
+            Logical::Time { unit } => write!(f, "time-{}", suffix(unit)),
+            Logical::Timestamp { unit } => write!(f, "timestamp-{}", suffix(unit)),
+            Logical::LocalTimestamp { unit } => write!(f, "local-timestamp-{}", suffix(unit)),
+            Logical::Decimal { precision, scale } => write!(f, "decimal({precision},{scale})"),
+            Logical::BigDecimal => f.write_str("big-decimal"),
+            Logical::Duration => f.write_str("duration"),
+            Logical::Uuid => f.write_str("uuid"),
+        }
     }
 }
 
-fn digits(value: i128) -> u32 {
-    value.unsigned_abs().checked_ilog10().map_or(1, |log| log + 1)
+/// True if a person could have typed `text` for an amount, an id or a duration.
+pub(super) fn is_like_text(text: &str) -> bool {
+    text.chars().all(|it| it.is_ascii_graphic() || it.is_whitespace() || "¢£¤¥°±¼½¾".contains(it))
 }
 
-fn from_twos_complement(bytes: &[u8]) -> Option<i128> {
-    let (first, rest) = bytes.split_first()?;
-    rest.iter()
-        .try_fold(i128::from(first.cast_signed()), |value, byte| Some(value.checked_mul(256)? | i128::from(*byte)))
+/// A UUID with hyphens, which is the only form that Java's reader takes.
+pub(super) fn hyphenated_uuid(text: &str) -> Option<String> {
+    let usual = Uuid::try_parse(text).ok()?.to_string();
+    Some(if usual.eq_ignore_ascii_case(text) { text.to_owned() } else { usual })
 }
 
-fn to_twos_complement(value: i128, size: Option<usize>) -> Option<Vec<u8>> {
-    let sign_bits = if value < 0 { value.leading_ones() } else { value.leading_zeros() };
-    let significant = &value.to_be_bytes()[(sign_bits as usize - 1) / 8..];
-    let padding = size.map_or(Some(0), |size| size.checked_sub(significant.len()))?;
-    Some([&vec![if value < 0 { 0xff } else { 0 }; padding], significant].concat())
+fn big_decimal(number: &str) -> Option<Vec<u8>> {
+    let scale = decimal::scale_of(number)?;
+    let unscaled = decimal::unscaled(number, decimal::DIGITS_MAX, scale)?;
+
+    let mut bytes = Vec::new();
+    put_bytes(&decimal::to_bytes(&unscaled, None)?, &mut bytes);
+    put_long(scale, &mut bytes);
+    Some(bytes)
+}
+
+/// Months, days and milliseconds, from ISO 8601.
+fn duration(text: &str) -> Option<Vec<u8>> {
+    let span: Span = Some(text).filter(|text| text.starts_with('P'))?.parse().ok()?;
+    let months = i128::from(span.get_years()) * 12 + i128::from(span.get_months());
+    let days = i128::from(span.get_weeks()) * 7 + i128::from(span.get_days());
+    let time = SignedDuration::try_from(span.years(0).months(0).weeks(0).days(0)).ok()?;
+    if time.as_nanos() % i128::from(MILLISECOND) != 0 {
+        return None;
+    }
+
+    let mut bytes = Vec::new();
+    for count in [months, days, time.as_millis()] {
+        bytes.extend(u32::try_from(count).ok()?.to_le_bytes());
+    }
+    Some(bytes)
 }

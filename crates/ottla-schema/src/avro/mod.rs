@@ -1,7 +1,7 @@
 //! Apache Avro.
 //!
 //! - `parse.rs` turns a schema's JSON into the graph of `types.rs`; `spelling.rs` decides which spellings are equal.
-//! - `compatibility.rs` compares a reader with a writer.
+//! - `compatibility.rs` compares a reader with a writer, and `warnings.rs` has what Avro's rules overlook.
 //! - `decode.rs` and `encode.rs` convert records, and `logical.rs` the dates, decimals and UUIDs in them.
 //!
 //! The crate apache-avro (0.23) is not used, because a guard against users' input would have to parse and decode it
@@ -10,16 +10,20 @@
 //! allocates a tree of values, which is too slow for a produce request, and its limits are global to the process.
 
 mod compatibility;
+mod decimal;
 mod decode;
 mod encode;
 #[cfg(test)]
 mod generator;
 mod logical;
 mod parse;
+#[cfg(test)]
+mod round_trip;
 mod spelling;
 #[cfg(test)]
 mod tests;
 mod types;
+mod warnings;
 
 use self::parse::Parser;
 use self::types::{TypeId, Types};
@@ -74,6 +78,10 @@ impl Schema {
         compatibility::check(self, writer)
     }
 
+    pub(crate) fn warnings(&self, writer: &Schema) -> Vec<Incompatibility> {
+        compatibility::warn(self, writer)
+    }
+
     pub(crate) fn decode(&self, payload: &[u8]) -> Result<String, Error> {
         decode::to_json(self, payload)
     }
@@ -90,6 +98,15 @@ impl Schema {
     fn root_name(&self) -> &str {
         self.types[self.root].named().map_or("", |named| &named.name.simple)
     }
+}
+
+fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
+    put_long(bytes.len() as i64, out);
+    out.extend_from_slice(bytes);
+}
+
+fn put_long(value: i64, out: &mut Vec<u8>) {
+    prost::encoding::encode_varint(((value << 1) ^ (value >> 63)).cast_unsigned(), out);
 }
 
 /// The beginning of a user's text, for a message.

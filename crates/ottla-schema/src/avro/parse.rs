@@ -173,7 +173,7 @@ fn primitive(name: &str, logical: Option<Logical>) -> Option<Type> {
         "float" => Type::Float,
         "double" => Type::Double,
         "bytes" => Type::Bytes(logical),
-        "string" => Type::String,
+        "string" => Type::String(logical),
         _ => return None,
     })
 }

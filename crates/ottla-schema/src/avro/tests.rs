@@ -1,7 +1,5 @@
-use serde_json::json;
+use super::generator;
 
-use super::generator::{self, hash};
-use super::types::{Type, TypeId};
 use super::*;
 use crate::limits::{DEPTH_MAX, INCOMPATIBILITIES_MAX};
 
@@ -174,6 +172,10 @@ fn values_have_readable_json() {
         ("'double'", &f64::NEG_INFINITY.to_le_bytes(), "'-Infinity'"),
         ("'bytes'", b"\x06a\0\xff", "'a\\u0000ÿ'"),
         ("['null','string']", b"\x02\x02x", "'x'"),
+        ("['int','long']", b"\x02\x02", "{'long':1}"),
+        ("['string','bytes']", b"\x02\x02x", "{'bytes':'x'}"),
+        ("['string','bytes']", b"\0\x02x", "'x'"),
+        ("['null',{'type':'map','values':'null'}]", b"\x02\x02\x08null\0", "{'map':{'null':null}}"),
         ("['float','long']", b"\x02\x02", "1"),
         ("{'type':'map','values':'boolean'}", b"\x04\x02z\x01\x02a\0\0", "{'z':true,'a':false}"),
         (&record("{'name':'z','type':'int'},{'name':'a','type':'null'}"), b"\x01", "{'z':-1,'a':null}"),
@@ -184,7 +186,7 @@ fn values_have_readable_json() {
         (&logical("long", "local-timestamp-millis"), b"\0", "'1970-01-01T00:00:00'"),
         (decimal, b"\x02\xfb", "-0.05"),
         (decimal, b"\x04\0\x82", "1.30"),
-        (decimal, b"\x06abc", "'abc'"),
+        (decimal, b"\x06abc", "{'@bytes':'abc'}"),
         ("{'type':'fixed','name':'F','size':3,'logicalType':'decimal','precision':4}", b"\xff\xff\xfe", "-2"),
         (
             "{'type':'fixed','name':'F','size':16,'logicalType':'uuid'}",
@@ -304,34 +306,6 @@ fn encoding_is_bounded() {
     assert_fails(huge.encode("1"), "too large");
 }
 
-/// A random value in Avro's JSON encoding. `None` if it gets too deep.
-fn sample(types: &Types, id: TypeId, seed: u64, depth: usize) -> Option<serde_json::Value> {
-    let inner = |id, position: usize| sample(types, id, hash((seed, position)), depth.checked_sub(1)?);
-    let pick = |count: usize| seed as usize % count;
-    Some(match &types[id] {
-        Type::Null => json!(null),
-        Type::Boolean => json!(pick(2) == 0),
-        Type::Int(_) => json!(seed as i32 >> pick(32)),
-        Type::Long(_) => json!(seed as i64 >> pick(64)),
-        Type::Float | Type::Double => json!(f64::from(seed as i16) / 8.0),
-        Type::Bytes(_) | Type::String => json!("é\"\u{1}x".chars().take(pick(5)).collect::<String>()),
-        Type::Fixed(fixed) => json!("ÿ".repeat(fixed.size)),
-        Type::Enum(enumeration) => json!(enumeration.symbols[pick(enumeration.symbols.len())]),
-        Type::Array(items) => (0..pick(3)).filter_map(|position| inner(*items, position)).collect(),
-        Type::Map(values) => (0..pick(2)).filter_map(|position| Some(("key", inner(*values, position)?))).collect(),
-        Type::Record(record) => {
-            let fields = record.fields.iter().enumerate();
-            fields
-                .map(|(position, field)| Some((&*field.name, inner(field.type_id, position)?)))
-                .collect::<Option<_>>()?
-        }
-        Type::Union(union) => {
-            let branch = union.branches[pick(union.branches.len())];
-            json!({types[branch].name().to_string(): inner(branch, 0)?})
-        }
-    })
-}
-
 #[test]
 fn returned_texts_keep_their_identity() {
     for seed in 0..200 {
@@ -346,17 +320,58 @@ fn returned_texts_keep_their_identity() {
 }
 
 #[test]
-fn records_round_trip() {
-    let mut checked = 0;
-    for seed in 0..300 {
-        let schema = Schema::parse(&generator::schema(seed, 0), &[]).unwrap();
-        let Some(value) = sample(&schema.types, schema.root, hash(seed), 8) else { continue };
-        let payload = schema.encode(&value.to_string()).unwrap();
-        let json = schema.decode(&payload).unwrap();
-        assert_eq!(schema.decode(&schema.encode(&json).unwrap()).unwrap(), json, "seed {seed}: {}", schema.text());
-        assert_eq!(schema.validate(&payload), Ok(()), "seed {seed}");
-        assert!((0..payload.len()).all(|end| schema.validate(&payload[..end]).is_err()), "seed {seed}");
-        checked += 1;
+fn logical_types_take_their_usual_spellings_and_no_other_text() {
+    let decimal = "{'type':'bytes','logicalType':'decimal','precision':18,'scale':2}";
+    let wide = "{'type':'fixed','name':'F','size':32,'logicalType':'decimal','precision':76,'scale':38}";
+    let uuid = "{'type':'string','logicalType':'uuid'}";
+    let fixed_uuid = "{'type':'fixed','name':'F','size':16,'logicalType':'uuid'}";
+    let duration = "{'type':'fixed','name':'F','size':12,'logicalType':'duration'}";
+    let big = "{'type':'bytes','logicalType':'big-decimal'}";
+
+    for (text, json, shown) in [
+        (decimal, "'12.30'", "12.30"),
+        (decimal, "'+1E+2'", "100.00"),
+        (decimal, "'\\u0004Î'", "12.30"),
+        (decimal, "{'@bytes':'09'}", "123.45"),
+        (&format!("['null',{decimal}]"), "{'bytes':'d'}", "1.00"),
+        (&record(&format!("{{'name':'a','type':{decimal},'default':'0'}}")), "{}", "{'a':0.48}"),
+        (wide, "-12.5", &format!("-12.5{}", "0".repeat(37))),
+        (uuid, &format!("'{}'", "ab".repeat(16)), "'abababab-abab-abab-abab-abababababab'"),
+        (big, "'12.30'", "'\\u0004\\u0004Î\\u0004'"),
+    ] {
+        let schema = parse(text);
+        assert_eq!(schema.decode(&schema.encode(&quoted(json)).unwrap()).unwrap(), quoted(shown));
     }
-    assert!(checked > 150, "{checked}");
+    assert_eq!(parse(duration).encode("\"P1Y2M1WT0.005S\"").unwrap(), [14, 0, 0, 0, 7, 0, 0, 0, 5, 0, 0, 0]);
+
+    for text in [decimal, uuid, fixed_uuid, duration, big] {
+        for typed in ["", "nope", "12,30", "£12", "12.30\\n", "09", "NaN", "twelve hours", "not-a-valid-uuid"] {
+            assert_fails(parse(text).encode(&format!("\"{typed}\"")), "expected a");
+        }
+    }
+}
+
+#[test]
+fn compatible_changes_that_break_readers_are_warned_of() {
+    let field = |rest: &str| record(&format!("{{'name':'a','type':{rest}}}"));
+    let decimal = |digits: u8, scale: u8| {
+        format!("{{'type':'bytes','logicalType':'decimal','precision':{digits},'scale':{scale}}}")
+    };
+    let time = |unit: &str| field(&format!("['null',{{'type':'long','logicalType':'timestamp-{unit}'}}]"));
+
+    for (reader, writer, expected) in [
+        (field("'string','default':null"), record(""), "R.a INVALID_DEFAULT"),
+        (field("['string','null'],'default':null"), record(""), "R.a INVALID_DEFAULT"),
+        (field(&(decimal(9, 2) + ",'default':'0'")), record(""), "R.a INVALID_DEFAULT"),
+        (field("['null','string'],'default':null"), record(""), ""),
+        (field("'string','default':null"), field("'string'"), ""),
+        (field(&decimal(9, 4)), field(&decimal(9, 2)), "R.a LOGICAL_TYPE_CHANGED"),
+        (field(&decimal(12, 2)), field(&decimal(9, 2)), ""),
+        (time("micros"), time("millis"), "R.a LOGICAL_TYPE_CHANGED"),
+    ] {
+        let (reader, writer) = (parse(&reader), parse(&writer));
+        assert_eq!(reader.check_reads(&writer), []);
+        let found = String::from_iter(reader.warnings(&writer).iter().map(|it| format!("{} {}", it.path, it.rule)));
+        assert_eq!(found, expected, "{}", reader.text());
+    }
 }

@@ -25,7 +25,7 @@ pub(super) enum Type {
     Float,
     Double,
     Bytes(Option<Logical>),
-    String,
+    String(Option<Logical>),
     Array(TypeId),
     Map(TypeId),
     Union(Box<Union>),
@@ -122,13 +122,21 @@ impl Type {
             Type::Float => "float",
             Type::Double => "double",
             Type::Bytes(_) => "bytes",
-            Type::String => "string",
+            Type::String(_) => "string",
             Type::Array(_) => "array",
             Type::Map(_) => "map",
             Type::Union(_) => "union",
             Type::Record(_) => "record",
             Type::Enum(_) => "enum",
             Type::Fixed(_) => "fixed",
+        }
+    }
+
+    pub(super) fn logical(&self) -> Option<Logical> {
+        match self {
+            Type::Int(logical) | Type::Long(logical) | Type::Bytes(logical) | Type::String(logical) => *logical,
+            Type::Fixed(fixed) => fixed.logical,
+            _ => None,
         }
     }
 
@@ -144,6 +152,13 @@ impl Type {
     /// The name that tells it from the other branches of a union: its full name, or else its keyword.
     pub(super) fn name(&self) -> Name {
         self.named().map_or_else(|| Name::new(self.keyword(), &Arc::default()), |named| named.name.clone())
+    }
+}
+
+impl Union {
+    /// The position of the branch with the full name `name`.
+    pub(super) fn position_of(&self, name: &str) -> Option<usize> {
+        self.positions.get(&Name::new(name, &Arc::default())).copied()
     }
 }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Index;
 
 use super::number::Number;
+use super::patterns::Patterns;
 use super::types::Types;
 use crate::json_value::Json;
 use crate::limits::STEPS_MAX;
@@ -72,8 +73,19 @@ pub(super) struct Bound {
     pub(super) limit: Number,
 }
 
-/// The steps that a check has left.
-pub(super) struct Budget(usize);
+/// The steps that a check has left, and the patterns that it has paid for.
+pub(super) struct Budget {
+    steps: usize,
+    patterns: Patterns,
+}
+
+/// The `patternProperties` of an object for one name.
+pub(super) struct Matching {
+    /// The subschemas of the patterns that match.
+    pub(super) nodes: Vec<NodeId>,
+    /// True if further patterns may match.
+    pub(super) is_undecided: bool,
+}
 
 /// A check has exceeded its steps or its depth.
 pub(super) struct Exhausted;
@@ -120,15 +132,26 @@ impl Node {
         self.prefix_items().get(position).copied().or_else(rest)
     }
 
-    /// True if one of its `patternProperties` may match `name`.
-    pub(super) fn may_match(&self, name: &str, budget: &mut Budget) -> Result<bool, Exhausted> {
-        for pattern in self.patterns().into_iter().flat_map(BTreeMap::keys) {
-            budget.spend(text_steps(pattern))?;
-            if may_match(pattern, name) {
-                return Ok(true);
+    pub(super) fn matching(&self, name: &str, budget: &mut Budget) -> Result<Matching, Exhausted> {
+        let mut matching = Matching { nodes: Vec::new(), is_undecided: false };
+        for (pattern, node) in self.patterns().into_iter().flatten() {
+            match budget.is_match(pattern, name)? {
+                Some(true) => matching.nodes.push(*node),
+                Some(false) => {}
+                None => matching.is_undecided = true,
             }
         }
-        Ok(false)
+        Ok(matching)
+    }
+
+    /// The subschemas that certainly apply to the property `name`.
+    pub(super) fn applying_to(&self, name: &str, budget: &mut Budget) -> Result<Vec<NodeId>, Exhausted> {
+        let Matching { mut nodes, is_undecided } = self.matching(name, budget)?;
+        nodes.extend(self.property(name));
+        if nodes.is_empty() && !is_undecided {
+            nodes.extend(self.additional_properties());
+        }
+        Ok(nodes)
     }
 }
 
@@ -201,22 +224,19 @@ impl Bound {
 
 impl Budget {
     pub(super) fn new() -> Budget {
-        Budget(STEPS_MAX)
+        Budget { steps: STEPS_MAX, patterns: Patterns::default() }
     }
 
     pub(super) fn spend(&mut self, steps: usize) -> Result<(), Exhausted> {
-        self.0 = self.0.saturating_sub(steps);
-        if self.0 == 0 { Err(Exhausted) } else { Ok(()) }
+        self.steps = self.steps.saturating_sub(steps);
+        if self.steps == 0 { Err(Exhausted) } else { Ok(()) }
     }
-}
 
-/// False only if `pattern` is anchored, and begins with plain characters that `name` does not begin with.
-pub(super) fn may_match(pattern: &str, name: &str) -> bool {
-    let Some(anchored) = pattern.strip_prefix('^').filter(|rest| !rest.contains('|')) else { return true };
-    let rest = anchored.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "-_".contains(c));
-    // A quantifier can make the character before it optional.
-    let plain = (anchored.len() - rest.len()).saturating_sub(usize::from(rest.starts_with(['?', '*', '{'])));
-    name.starts_with(&anchored[..plain])
+    /// See [`Patterns::is_match`].
+    pub(super) fn is_match(&mut self, pattern: &str, text: &str) -> Result<Option<bool>, Exhausted> {
+        self.spend(text_steps(pattern))?;
+        Ok(self.patterns.is_match(pattern, text))
+    }
 }
 
 pub(super) fn text_steps(text: &str) -> usize {

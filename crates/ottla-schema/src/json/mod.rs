@@ -1,10 +1,9 @@
 //! JSON Schema, drafts 4 to 2020-12.
 //!
 //! - `parse.rs` turns the documents into a [`Graph`] (`graph.rs`), with the help of `keywords.rs` and `uri.rs`.
-//! - `compatibility/` compares two graphs, and `instance.rs` compares a value with one.
+//! - `compatibility/` compares two graphs, with the help of `instance.rs` and `patterns.rs`.
+//! - `validator.rs` checks records.
 //! - `types.rs` and `number.rs` have the arithmetic of types and numbers.
-//!
-//! No regular expression is ever run, and `format` is only an annotation.
 
 mod compatibility;
 mod graph;
@@ -12,14 +11,19 @@ mod instance;
 mod keywords;
 mod number;
 mod parse;
+mod patterns;
 #[cfg(test)]
 mod tests;
 mod types;
 mod uri;
+mod validator;
+
+use std::sync::OnceLock;
 
 use serde::de::IgnoredAny;
 
 use self::graph::Graph;
+use self::validator::Validator;
 use crate::json_value::Json;
 use crate::limits::JSON_BYTES_MAX;
 use crate::{Error, Incompatibility};
@@ -30,7 +34,11 @@ const EXCERPT_CHARS_MAX: usize = 200;
 #[derive(Debug)]
 pub(crate) struct Schema {
     document: Json,
+    /// In their canonical form.
+    imports: Vec<(String, Json)>,
     graph: Graph,
+    /// Built at its first use, because most schemas are only compared.
+    validator: OnceLock<Result<Box<Validator>, Error>>,
 }
 
 impl Schema {
@@ -40,10 +48,10 @@ impl Schema {
         for (name, text) in imports {
             let import = Json::parse(text.trim_start_matches('\u{feff}'));
             let import = import.map_err(|error| Error(format!("{}: {error}", excerpt(name))))?;
-            parsed.push((name.as_str(), import.canonical()));
+            parsed.push((name.clone(), import.canonical()));
         }
         let graph = parse::graph(&document.canonical(), &parsed)?;
-        Ok(Schema { document, graph })
+        Ok(Schema { document, imports: parsed, graph, validator: OnceLock::new() })
     }
 
     pub(crate) fn text(&self) -> String {
@@ -63,9 +71,7 @@ impl Schema {
     }
 
     pub(crate) fn decode(&self, payload: &[u8]) -> Result<String, Error> {
-        if payload.len() > JSON_BYTES_MAX {
-            return Err(Error(format!("the JSON has {} bytes, and the limit is {JSON_BYTES_MAX}", payload.len())));
-        }
+        check_size(payload)?;
         json_text(payload).map(without_whitespace)
     }
 
@@ -73,11 +79,31 @@ impl Schema {
         json_text(payload).map(drop)
     }
 
-    /// Rejects `json` only if it certainly violates the schema.
+    pub(crate) fn enforce(&self, payload: &[u8]) -> Result<(), Error> {
+        check_size(payload)?;
+        self.validator()?.check(&Json::parse(json_text(payload)?)?)
+    }
+
     pub(crate) fn encode(&self, json: &str) -> Result<Vec<u8>, Error> {
-        instance::check_plainly(&self.graph, &Json::parse(json)?.canonical())?;
+        self.validator()?.check(&Json::parse(json)?)?;
         Ok(without_whitespace(json).into_bytes())
     }
+
+    pub(crate) fn check_usable(&self) -> Result<(), Error> {
+        self.validator().map(drop)
+    }
+
+    fn validator(&self) -> Result<&Validator, Error> {
+        let build = || Validator::new(&self.document.canonical(), &self.imports, &self.graph).map(Box::new);
+        self.validator.get_or_init(build).as_deref().map_err(Error::clone)
+    }
+}
+
+fn check_size(payload: &[u8]) -> Result<(), Error> {
+    if payload.len() > JSON_BYTES_MAX {
+        return Err(Error(format!("the JSON has {} bytes, and the limit is {JSON_BYTES_MAX}", payload.len())));
+    }
+    Ok(())
 }
 
 /// Checks that `payload` is JSON. serde_json skips a value without recursion, so any depth is safe.

@@ -21,15 +21,9 @@ const RULE_STEPS_MAX: usize = 2_000_000;
 const URI_BYTES_MAX: usize = 1024;
 
 /// Builds the graph. All values are canonical.
-pub(super) fn graph(document: &Json, imports: &[(&str, Json)]) -> Result<Graph, Error> {
+pub(super) fn graph(document: &Json, imports: &[(String, Json)]) -> Result<Graph, Error> {
     let mut parser = Parser::default();
-    let mut root = 0;
-    let imports = imports.iter().map(|(name, import)| (*name, import));
-    for (position, (name, value)) in imports.chain([("", document)]).enumerate() {
-        let resource = parser.add_resource(uri::join("", name), value, position, Draft::Unknown)?;
-        parser.resources_by_uri.insert((name.to_owned(), position), resource);
-        root = parser.subschema(value, resource, &Place { parent: None, token: &format!("{name}#") })?;
-    }
+    let root = parser.documents(document, imports)?;
     let links = parser.link()?;
     let mut nodes = parser.nodes;
     let Err(mut cycle) = narrow_types(&mut nodes) else { return Ok(Graph { nodes, root }) };
@@ -37,6 +31,26 @@ pub(super) fn graph(document: &Json, imports: &[(&str, Json)]) -> Result<Graph, 
     let link = links.iter().find(|link| cycle.binary_search(&link.node).is_ok());
     let target = excerpt(link.map_or("", |link| link.target));
     Err(Error(format!("the $ref \"{target}\" leads back to itself without entering a property or an item")))
+}
+
+/// The position of the import that each reference to one means, by the address of the reference's text.
+pub(super) fn imported_targets(
+    document: &Json,
+    imports: &[(String, Json)],
+) -> Result<BTreeMap<*const str, usize>, Error> {
+    let mut parser = Parser::default();
+    parser.documents(document, imports)?;
+
+    let mut targets = BTreeMap::new();
+    for link in parser.link()? {
+        let name = link.target.split('#').next().filter(|name| !name.is_empty());
+        let Some(resource) = name.and_then(|name| parser.resource_named(name, link.resource)) else { continue };
+        let Resource { root, document, .. } = parser.resources[resource];
+        if imports.get(document).is_some_and(|(_, import)| std::ptr::eq(import, root)) {
+            targets.insert(std::ptr::from_ref(link.target), document);
+        }
+    }
+    Ok(targets)
 }
 
 #[derive(Default)]
@@ -78,6 +92,18 @@ pub(super) struct Place<'p> {
 }
 
 impl<'a> Parser<'a> {
+    /// Reads the imports and then `document`, whose node it returns.
+    fn documents(&mut self, document: &'a Json, imports: &'a [(String, Json)]) -> Result<NodeId, Error> {
+        let mut root = 0;
+        let imports = imports.iter().map(|(name, import)| (name.as_str(), import));
+        for (position, (name, value)) in imports.chain([("", document)]).enumerate() {
+            let resource = self.add_resource(uri::join("", name), value, position, Draft::Unknown)?;
+            self.resources_by_uri.insert((name.to_owned(), position), resource);
+            root = self.subschema(value, resource, &Place { parent: None, token: &format!("{name}#") })?;
+        }
+        Ok(root)
+    }
+
     /// Reads `value` and the subschemas in it. [`Json::parse`] has bounded the depth.
     pub(super) fn subschema(&mut self, value: &'a Json, outer: ResourceId, place: &Place<'_>) -> Result<NodeId, Error> {
         if let Some((node, _)) = self.read.get(&std::ptr::from_ref(value)) {

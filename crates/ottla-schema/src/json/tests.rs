@@ -121,7 +121,7 @@ fn records_keep_their_numbers_and_order() {
 }
 
 #[test]
-fn encode_rejects_plain_violations() {
+fn encode_names_the_place_of_a_violation() {
     let tags = json!({"items": {"anyOf": [{"enum": [1]}, {"type": "string", "maxLength": 1, "pattern": "x"}]}});
     let schema = json!({
         "properties": {"id": {"type": "integer", "minimum": 1}, "tags": tags},
@@ -130,15 +130,56 @@ fn encode_rejects_plain_violations() {
         "additionalProperties": false,
     });
     let schema = parse(&schema, &[]).unwrap();
-    assert!(schema.encode(r#"{"id": 1.0, "tags": [1e0, "é"], "x-a": 1}"#).is_ok());
+    assert!(schema.encode(r#"{"id": 1.0, "tags": [1e0, "x"], "x-a": 1}"#).is_ok());
     for (json, expected) in [
-        (r#"{}"#, "$: the required property id is missing"),
-        (r#"{"id": 1.5}"#, "$.id: expected integer, found number"),
-        (r#"{"id": 0}"#, "$.id: minimum is 1, found 0"),
-        (r#"{"id": 1, "other": 1}"#, "$: the property other is not allowed"),
-        (r#"{"id": 1, "tags": [1, "ab"]}"#, "$.tags[1]: the value matches no branch of anyOf or oneOf"),
+        (r#"{}"#, "$: \"id\" is a required property"),
+        (r#"{"id": 1.5}"#, "$.id: the value is not of type"),
+        (r#"{"id": 0}"#, "$.id: the value is less than the minimum"),
+        (r#"{"id": 1, "other": 1}"#, "'other' was unexpected"),
+        (r#"{"id": 1, "tags": [1, "a"]}"#, "$.tags[1]: the value is not valid under any"),
     ] {
-        assert_eq!(schema.encode(json).unwrap_err().0, expected);
+        let error = schema.encode(json).unwrap_err().0;
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn every_keyword_counts_in_the_spelling_of_its_draft() {
+    let four = "http://json-schema.org/draft-04/schema#";
+    for (schema, valid, invalid) in [
+        (json!({"pattern": "^(?!x)\\d+$", "format": "email"}), json!("1"), json!("a")),
+        (json!({"multipleOf": 0.01}), json!(19.99), json!(0.001)),
+        (json!({"oneOf": [{"minimum": 1}, {"maximum": 2}]}), json!(0), json!(1)),
+        (json!({"items": [{"not": {"const": 1}}]}), json!([2, 1]), json!([1])),
+        (json!({"minimum": 1, "exclusiveMinimum": true}), json!(2), json!(1)),
+        (json!({"dependencies": {"a": ["b"]}}), json!({}), json!({"a": 1})),
+        (json!({"$schema": four, "required": [], "uniqueItems": true}), json!([1]), json!([1, 1])),
+        (json!({"$schema": "urn:own", "examples": 1, "const": 1}), json!(1), json!(2)),
+        (json!({"$id": "My Order", "const": 1}), json!(1), json!(2)),
+        (json!({"$ref": "#/$defs/Map<a, b>", "$defs": {"Map<a, b>": {"const": 1}}}), json!(1), json!(2)),
+    ] {
+        let parsed = parse(&schema, &[]).unwrap();
+        assert_eq!(parsed.enforce(valid.to_string().as_bytes()), Ok(()), "{schema}");
+        assert!(parsed.enforce(invalid.to_string().as_bytes()).is_err(), "{schema}");
+        assert_eq!(parsed.validate(invalid.to_string().as_bytes()), Ok(()));
+    }
+}
+
+#[test]
+fn the_check_of_a_record_is_bounded() {
+    let chain = |length: usize, copies: usize| {
+        let link = |n: usize| json!({"anyOf": vec![json!({"$ref": format!("#/links/{}", n + 1)}); copies]});
+        let links: Vec<Value> = (0..length).map(link).chain([json!({"type": "null"})]).collect();
+        parse(&json!({"$ref": "#/links/0", "links": links}), &[]).unwrap()
+    };
+    assert!(chain(20_000, 1).encode("null").unwrap_err().0.contains("nested subschemas"));
+    for schema in [chain(490, 1), chain(60, 2)] {
+        assert!(schema.encode("null").is_ok() && schema.encode("1").is_err());
+    }
+
+    for pattern in ["^(a+)+$", "^(a+)+\\1$"] {
+        let schema = parse(&json!({"pattern": pattern}), &[]).unwrap();
+        assert!(schema.encode(&format!("\"{}!\"", "a".repeat(100))).is_err());
     }
 }
 

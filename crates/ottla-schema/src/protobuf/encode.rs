@@ -7,37 +7,22 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use prost::Message as _;
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::{DescriptorPool, DynamicMessage};
-use serde_json::{Map, Number, Value};
+use serde_json::{Map, Value};
 
 use super::encoding::Raw;
 use super::literal::keyword;
 use super::types::{Field, Label, Message, Types};
 use crate::fault::Fault;
-use crate::json_value::Json;
 
 /// Encodes `json`, whose parser has bounded its depth.
 pub(super) fn encode(types: &Types, message: &Message, json: &Value) -> Result<Vec<u8>, Fault> {
-    if message.has_own_json() {
+    // One that is out of range is decoded as an object of its fields.
+    let has_fields = json.is_object() && matches!(message.name.as_str(), "Timestamp" | "Duration" | "FieldMask");
+    if message.has_own_json() && !has_fields {
         return well_known(message, json);
     }
     let object = json.as_object().ok_or_else(|| expected("an object", json))?;
     if message.is_any() { any(types, object) } else { fields(types, message, object.iter()) }
-}
-
-/// Converts parsed JSON. The parser of `Value` may round a float to its neighbour, and has no bound on depth: under
-/// the key `$serde_json::private::RawValue` it parses a string as JSON again.
-pub(super) fn value_of(json: Json) -> Value {
-    match json {
-        Json::Null => Value::Null,
-        Json::Bool(value) => Value::Bool(value),
-        Json::Number(text) => match text.parse::<Number>() {
-            Ok(number) if !number.is_f64() => Value::Number(number),
-            _ => text.parse::<f64>().map_or(Value::Null, Value::from),
-        },
-        Json::String(text) => Value::String(text),
-        Json::Array(items) => Value::Array(items.into_iter().map(value_of).collect()),
-        Json::Object(all) => Value::Object(all.into_iter().map(|(key, value)| (key, value_of(value))).collect()),
-    }
 }
 
 fn well_known(message: &Message, json: &Value) -> Result<Vec<u8>, Fault> {
@@ -163,8 +148,10 @@ fn scalar(kind: Type, json: &Value) -> Option<Raw<'_>> {
     Some(match kind {
         Type::Double => Raw::Fixed64(float(json)?.to_bits()),
         Type::Float => {
-            let narrow = float(json).filter(|wide| (*wide as f32).is_finite() == wide.is_finite())? as f32;
-            Raw::Fixed32(narrow.to_bits())
+            // By way of its digits, because a cast would round a second time.
+            let wide = float(json)?;
+            let narrow: f32 = format!("{wide:e}").parse().ok()?;
+            (narrow.is_finite() == wide.is_finite()).then(|| Raw::Fixed32(narrow.to_bits()))?
         }
         Type::Int32 => Raw::Varint(i64::from(integer::<i32>(json)?).cast_unsigned()),
         Type::Int64 => Raw::Varint(integer::<i64>(json)?.cast_unsigned()),
@@ -194,7 +181,8 @@ fn integer<T: TryFrom<i128>>(json: &Value) -> Option<T> {
 }
 
 fn float(json: &Value) -> Option<f64> {
-    json.as_f64().or_else(|| json.as_str()?.parse().ok())
+    let Some(text) = json.as_str() else { return json.as_f64() };
+    text.parse().ok().filter(|value: &f64| value.is_finite() || !text.contains(|it: char| it.is_ascii_digit()))
 }
 
 /// Base64 in either alphabet, with or without padding.

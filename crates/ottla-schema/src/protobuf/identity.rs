@@ -7,9 +7,7 @@
 
 use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
-use prost_reflect::{
-    DynamicMessage, EnumDescriptor, ExtensionDescriptor, MessageDescriptor, ServiceDescriptor, Syntax, Value,
-};
+use prost_reflect::{DynamicMessage, EnumDescriptor, ExtensionDescriptor, MessageDescriptor, ServiceDescriptor, Value};
 
 use super::link::File;
 use super::literal;
@@ -18,7 +16,7 @@ use crate::Error;
 pub(super) fn identity(file: &File) -> Result<String, Error> {
     let descriptor = &file.descriptor;
     let mut lines = Lines::default();
-    let syntax = if descriptor.syntax() == Syntax::Proto3 { "proto3" } else { "proto2" };
+    let syntax = if file.is_proto3() { "proto3" } else { "proto2" };
     lines.push(format!("{syntax} package {}", descriptor.package_name()), &descriptor.options())?;
     lines.all.extend(sorted(file.imports.iter(), |import| import.name.clone()).iter().map(|import| import.statement()));
     lines.scope(descriptor.messages(), descriptor.enums(), descriptor.extensions())?;

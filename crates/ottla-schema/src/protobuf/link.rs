@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use prost_reflect::{DescriptorPool, FileDescriptor};
+use prost_reflect::{DescriptorPool, FileDescriptor, Syntax};
 
 use super::guard::{Totals, at_most};
 use super::source::{self, Import, ImportKind, Source};
@@ -25,6 +25,7 @@ pub(super) struct Linker<'a> {
     pool: DescriptorPool,
     /// For each of them, the files that it passes on with `import public`, also indirectly.
     exports: BTreeMap<String, BTreeSet<String>>,
+    proto3_files: BTreeSet<String>,
     visible: usize,
     totals: Totals,
 }
@@ -36,6 +37,8 @@ pub(super) struct File {
     pub(super) imports: Vec<Import>,
     /// See [`Source::declares_entries`].
     pub(super) declares_entries: bool,
+    /// The names of the pool's files that are proto3. The pool takes some of them for proto2.
+    pub(super) proto3_files: BTreeSet<String>,
 }
 
 /// A file whose imports before `next` are in the pool.
@@ -51,6 +54,7 @@ impl<'a> Linker<'a> {
             references: references.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect(),
             pool: DescriptorPool::new(),
             exports: BTreeMap::new(),
+            proto3_files: BTreeSet::new(),
             visible: 0,
             totals: Totals::default(),
         }
@@ -67,7 +71,12 @@ impl<'a> Linker<'a> {
         let mut pool = self.pool.clone();
         pool.decode_file_descriptor_proto(encoded.as_slice()).map_err(|error| source.explain(&error))?;
         let descriptor = pool.get_file_by_name(ROOT).expect("the file was just added");
-        Ok(File { descriptor, imports: source.imports, declares_entries: source.declares_entries })
+        Ok(File {
+            descriptor,
+            imports: source.imports,
+            declares_entries: source.declares_entries,
+            proto3_files: self.proto3_files.clone(),
+        })
     }
 
     /// Adds the file `name` to the pool, after all that it imports.
@@ -115,6 +124,10 @@ impl<'a> Linker<'a> {
     /// Encodes a file with a plain import of each file that it sees. prost-reflect misses files at the end of a chain
     /// of public imports, and takes exponential time on a lattice of them.
     fn encode(&mut self, name: &str, source: &Source) -> Result<Vec<u8>, Error> {
+        if source.is_proto3 {
+            self.proto3_files.insert(name.to_owned());
+        }
+
         let visible = self.with_exports(source.imports.iter());
         self.visible += visible.len();
         at_most("the schema", self.visible, VISIBLE_MAX, "imports in all of its files")?;
@@ -135,9 +148,17 @@ impl<'a> Linker<'a> {
 }
 
 impl File {
+    pub(super) fn is_proto3(&self) -> bool {
+        self.proto3_files.contains(ROOT)
+    }
+
     /// Its FileDescriptorProto.
     pub(super) fn encode(&self) -> Result<Vec<u8>, Error> {
-        Ok(source::join(RETURNED_NAME, &self.imports, &source::body_of(&self.descriptor.encode_to_vec())?))
+        let mut body = source::body_of(&self.descriptor.encode_to_vec())?;
+        if self.is_proto3() && self.descriptor.syntax() != Syntax::Proto3 {
+            body.extend(source::syntax_field("proto3"));
+        }
+        Ok(source::join(RETURNED_NAME, &self.imports, &body))
     }
 }
 

@@ -45,6 +45,12 @@ pub(crate) struct Schema {
     types: Types,
 }
 
+/// The paths that the file `text` imports, except those that are built in.
+pub fn protobuf_imports(text: &str) -> Result<Vec<String>, Error> {
+    let names = source::Source::parse(text)?.imports.into_iter().map(|import| import.name);
+    Ok(names.filter(|name| source::Source::built_in(name).is_err()).collect())
+}
+
 impl Schema {
     pub(crate) fn parse(text: &str, imports: &[(String, String)]) -> Result<Schema, Error> {
         let mut linker = Linker::new(imports);
@@ -65,7 +71,7 @@ impl Schema {
 
     fn new(file: &File, text: String, identity: String) -> Result<Schema, Error> {
         let normalized_text = print::print(file, Order::Sorted)?;
-        Ok(Schema { text, normalized_text, identity, descriptor: file.encode()?, types: Types::of(&file.descriptor) })
+        Ok(Schema { text, normalized_text, identity, descriptor: file.encode()?, types: Types::of(file) })
     }
 
     pub(crate) fn text(&self) -> String {
@@ -100,7 +106,7 @@ impl Schema {
 
     pub(crate) fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, Error> {
         let (indexes, message) = self.types.find(message)?;
-        let json = encode::value_of(Json::parse(json)?);
+        let json = Json::parse(json)?.to_value(&str::to_owned);
         let payload = encode::encode(&self.types, message, &json).map_err(|fault| fault.into_error(&message.name))?;
         self.validate(&indexes, &payload)?;
         let mut bytes = Vec::new();

@@ -10,7 +10,7 @@ use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::{
     DynamicMessage, EnumDescriptor, ExtensionDescriptor, FieldDescriptor, MessageDescriptor, OneofDescriptor,
-    ServiceDescriptor, Syntax, Value,
+    ServiceDescriptor, Value,
 };
 
 use super::link::File;
@@ -65,7 +65,7 @@ impl Printer<'_> {
     fn file(&mut self) -> Result<(), Error> {
         let file = &self.file.descriptor;
         let package = file.package_name();
-        self.line(if file.syntax() == Syntax::Proto3 { "syntax = \"proto3\";" } else { "syntax = \"proto2\";" });
+        self.line(if self.file.is_proto3() { "syntax = \"proto3\";" } else { "syntax = \"proto2\";" });
         if !package.is_empty() {
             self.line(&format!("package {package};"));
         }
@@ -157,7 +157,7 @@ impl Printer<'_> {
         let mut options = literal::pseudo_options(proto, &member.default)?;
         options.extend(self.options(scope, &member.options)?);
         let tail = format!("= {}{}", proto.number(), bracketed(&options));
-        let is_proto2 = self.file.descriptor.syntax() == Syntax::Proto2;
+        let is_proto2 = !self.file.is_proto3();
         let label = match proto.label() {
             Label::Repeated => "repeated ",
             Label::Required => "required ",

@@ -1,12 +1,14 @@
 //! [`Source`]: one file of either form, parsed but not linked to its imports.
 
+use std::collections::BTreeSet;
+
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use prost::Message;
 use prost_reflect::DescriptorError;
 use prost_reflect::prost_types::source_code_info::Location;
-use prost_reflect::prost_types::{FileDescriptorProto, SourceCodeInfo};
+use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto, SourceCodeInfo};
 
 use super::guard::{self, Survey, Totals};
 use super::{builtin, encoding};
@@ -32,6 +34,7 @@ pub(super) struct Source {
     /// The text declares the entry types of its maps, as the Java client prints them.
     pub(super) declares_entries: bool,
     pub(super) totals: Totals,
+    pub(super) is_proto3: bool,
     /// Kept from prost-reflect, which would search all of them for each option and each error.
     locations: Vec<Location>,
 }
@@ -97,9 +100,16 @@ impl Source {
                 import.ok_or_else(|| Error(format!("the descriptor has no import {index}")))?.kind = kind;
             }
         }
-        let body = body_of(&encoded.unwrap_or_else(|| file.encode_to_vec()))?;
+
+        let is_proto3 = file.syntax() == "proto3";
+        let mut body = body_of(&encoded.unwrap_or_else(|| file.encode_to_vec()))?;
+        // In proto3, prost-reflect rejects such names, which protoc accepts. So the pool does not know a file's syntax.
+        if is_proto3 && file.message_type.iter().any(has_similar_field_names) {
+            body.extend(syntax_field("proto2"));
+        }
+
         let locations = info.unwrap_or_default().location;
-        Ok(Source { imports, body, declares_entries: false, totals: Totals::default(), locations })
+        Ok(Source { imports, body, declares_entries: false, totals: Totals::default(), is_proto3, locations })
     }
 
     /// An error of the linker, with its line and column.
@@ -160,6 +170,18 @@ pub(super) fn join(name: &str, imports: &[Import], body: &[u8]) -> Vec<u8> {
     [&header.encode_to_vec(), body].concat()
 }
 
+/// The field that sets a descriptor's syntax. The last value of a field counts.
+pub(super) fn syntax_field(syntax: &str) -> Vec<u8> {
+    FileDescriptorProto { syntax: Some(syntax.to_owned()), ..FileDescriptorProto::default() }.encode_to_vec()
+}
+
+/// True if two fields differ only in case and underscores.
+fn has_similar_field_names(message: &DescriptorProto) -> bool {
+    let mut seen = BTreeSet::new();
+    message.field.iter().any(|field| !seen.insert(field.name().replace('_', "").to_ascii_lowercase()))
+        || message.nested_type.iter().any(has_similar_field_names)
+}
+
 /// Every declaration in a text has a brace or a semicolon, so the two forms cannot be confused.
 fn is_base64(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte))
@@ -178,11 +200,8 @@ fn parse_descriptor(base64: &str) -> Result<(FileDescriptorProto, Vec<u8>), Erro
     match file.syntax.as_deref() {
         None | Some("proto2" | "proto3") => Ok((file, bytes)),
         Some("editions") => Err(Error(EDITIONS.to_owned())),
-        // An encoder may write the default, which prost-reflect does not expect. The last value of a field counts.
-        Some("") => {
-            let syntax = FileDescriptorProto { syntax: Some("proto2".to_owned()), ..FileDescriptorProto::default() };
-            Ok((file, [bytes, syntax.encode_to_vec()].concat()))
-        }
+        // An encoder may write the default, which prost-reflect does not expect.
+        Some("") => Ok((file, [bytes, syntax_field("proto2")].concat())),
         Some(other) => Err(Error(format!("the syntax '{other}' is unknown"))),
     }
 }

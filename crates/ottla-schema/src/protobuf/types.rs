@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 use prost::encoding::WireType;
 use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::prost_types::field_descriptor_proto::{self, Type};
-use prost_reflect::{EnumDescriptor, FileDescriptor, MessageDescriptor, Syntax};
+use prost_reflect::{EnumDescriptor, MessageDescriptor};
 
 use super::encoding::{Raw, take_value};
+use super::link::File;
 use crate::Error;
 use crate::fault::Fault;
 
@@ -71,15 +72,15 @@ pub(super) struct Enum {
 }
 
 impl Types {
-    pub(super) fn of(file: &FileDescriptor) -> Types {
-        let pool = file.parent_pool();
+    pub(super) fn of(file: &File) -> Types {
+        let pool = file.descriptor.parent_pool();
         let messages = pool.all_messages().map(|message| message.full_name().to_owned()).zip(0..);
         let enums = pool.all_enums().map(|enumeration| enumeration.full_name().to_owned()).zip(0..);
         let positions: BTreeMap<String, usize> = messages.chain(enums).collect();
         Types {
-            messages: pool.all_messages().map(|message| Message::new(&message, &positions)).collect(),
+            messages: pool.all_messages().map(|message| Message::new(&message, file, &positions)).collect(),
             enums: pool.all_enums().map(|enumeration| Enum::new(&enumeration)).collect(),
-            roots: file.messages().map(|message| positions[message.full_name()]).collect(),
+            roots: file.descriptor.messages().map(|message| positions[message.full_name()]).collect(),
             positions,
         }
     }
@@ -148,11 +149,14 @@ impl Types {
 }
 
 impl Message {
-    fn new(message: &MessageDescriptor, positions: &BTreeMap<String, usize>) -> Message {
+    fn new(message: &MessageDescriptor, file: &File, positions: &BTreeMap<String, usize>) -> Message {
+        let is_proto3 = file.proto3_files.contains(message.parent_file().name());
+
         let mut fields = Vec::new();
         let mut numbers = BTreeMap::new();
         for it in message.fields() {
-            let field = Field::new(it.field_descriptor_proto(), it.supports_presence(), it.is_packed(), positions);
+            let has_presence = !is_proto3 || it.containing_oneof().is_some() || it.kind().as_message().is_some();
+            let field = Field::new(it.field_descriptor_proto(), has_presence, is_proto3, positions);
             numbers.insert(it.json_name().to_owned(), it.number());
             fields.push(field);
         }
@@ -170,7 +174,7 @@ impl Message {
             numbers,
             oneofs: message.oneofs().map(|oneof| oneof.name().to_owned()).collect(),
             is_map_entry: message.is_map_entry(),
-            is_proto3: message.parent_file().syntax() == Syntax::Proto3,
+            is_proto3,
             nested: message.child_messages().map(|child| positions[child.full_name()]).collect(),
         }
     }
@@ -200,7 +204,7 @@ impl Field {
     fn new(
         proto: &FieldDescriptorProto,
         has_presence: bool,
-        is_packed: bool,
+        is_packed_by_default: bool,
         positions: &BTreeMap<String, usize>,
     ) -> Field {
         let label = match proto.label() {
@@ -215,13 +219,12 @@ impl Field {
             kind: proto.r#type(),
             target: positions.get(proto.type_name().trim_start_matches('.')).copied().unwrap_or_default(),
             label,
-            is_packed,
+            is_packed: false,
             oneof: proto.oneof_index.filter(|_| !proto.proto3_optional()).and_then(|index| index.try_into().ok()),
         };
-        // prost-reflect decides this before it has read the options of a text.
-        if let Some(packed) = proto.options.as_ref().and_then(|options| options.packed) {
-            field.is_packed = packed && label == Label::Repeated && field.is_numeric();
-        }
+
+        let packed = proto.options.as_ref().and_then(|options| options.packed).unwrap_or(is_packed_by_default);
+        field.is_packed = packed && label == Label::Repeated && field.is_numeric();
         field
     }
 

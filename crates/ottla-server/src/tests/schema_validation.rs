@@ -20,14 +20,15 @@ use ottla_protocol::messages::{
 use ottla_protocol::registry::{Call, Candidate, Config, Definition, Format, Imported, Level, Reply, Stored};
 use ottla_protocol::{ErrorCode, ResourceType};
 use ottla_records::{BatchBuilder, Compression};
-use ottla_replica::{PartitionConfig, SchemaValidation};
+use ottla_replica::{PartitionConfig, PayloadCheck, SchemaValidation};
 use ottla_stream::{Outcome, Parsed, Protocol, parse};
 
 use crate::testing::{LedPartition, TestBroker, connection_to, run};
 
 const NOW: Timestamp = Timestamp(5);
-const VALUES: SchemaValidation = SchemaValidation { checks_keys: false, checks_values: true, checks_payloads: false };
-const PAYLOADS: SchemaValidation = SchemaValidation { checks_payloads: true, ..VALUES };
+const VALUES: SchemaValidation =
+    SchemaValidation { checks_keys: false, checks_values: true, payloads: PayloadCheck::None };
+const PAYLOADS: SchemaValidation = SchemaValidation { payloads: PayloadCheck::Decodes, ..VALUES };
 
 /// A value of the first schema, which is Avro's string.
 const VALID: &[u8] = b"\0\0\0\0\x01\x02a";

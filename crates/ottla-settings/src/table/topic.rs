@@ -132,6 +132,9 @@ settings! {
         /// does not decode under its Avro or Protobuf schema. With a JSON Schema, it only has to be JSON.
         payload_schema_validation: bool =
             Setting::boolean("schema.payload.validation").default("false").of_topic(&[]).ours();
+
+        /// Like `schema.payload.validation`, but JSON also has to satisfy its JSON Schema.
+        json_schema_validation: bool = Setting::boolean("schema.json.validation").default("false").of_topic(&[]).ours();
     }
 
     names {

@@ -32,6 +32,8 @@ pub struct ImportReport {
     pub deleted: usize,
     /// The things that could not be copied. The import has continued after each.
     pub problems: Vec<Problem>,
+    /// The result of [`Admin::unusable_schemas`], if the caller has asked for it.
+    pub unusable: Vec<Problem>,
     /// The registry's settings, if they differ from the archive's and were kept, because other subjects inherit them.
     pub kept_config: Option<Config>,
     /// The reason that the import has ended early.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::writer::Writer;
 use super::{Check, Goal, Outcome};
 use crate::json::excerpt;
-use crate::json::graph::{Exhausted, Node, NodeId, Rule, may_match, text_steps};
+use crate::json::graph::{Exhausted, Node, NodeId, Rule, text_steps};
 use crate::json::types::Types;
 
 impl<'a> Check<'a> {
@@ -43,6 +43,15 @@ impl<'a> Check<'a> {
         if self.holds(reader, &written)? {
             return Ok(());
         }
+
+        for part in writer.parts(self.writers) {
+            let matching = part.matching(name, &mut self.budget)?;
+            if matching.is_undecided || !matching.nodes.is_empty() {
+                let problem = "the writer's patternProperties allow this name, with values that the reader rejects";
+                let remedy = "choose another name, or let the reader accept those values";
+                return self.report(&child(path, name), "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", problem, remedy);
+            }
+        }
         self.report(
             &child(path, name),
             "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL",
@@ -61,8 +70,7 @@ impl<'a> Check<'a> {
             return self.push_part(reader, same, pattern_path);
         }
         for name in self.declared(writer)? {
-            self.budget.spend(text_steps(pattern))?;
-            if may_match(pattern, name) {
+            if self.budget.is_match(pattern, name)? != Some(false) {
                 let written = self.written_property(name, writer)?;
                 self.push(reader, written, child(path, name))?;
             }
@@ -78,6 +86,9 @@ impl<'a> Check<'a> {
             return self.rest(reader, same, &format!("{path}.*"));
         }
         for name in self.declared(&goal.writer)?.into_iter().filter(|name| object.property(name).is_none()) {
+            if !object.matching(name, &mut self.budget)?.nodes.is_empty() {
+                continue;
+            }
             let written = self.written_property(name, &goal.writer)?;
             if self.readers[reader].types == Types::NONE && written.types != Types::NONE {
                 let problem = "the writer may write the property, and the reader's object is closed and lacks it";
@@ -141,10 +152,7 @@ impl<'a> Check<'a> {
         self.budget.spend(writer.size() * text_steps(name))?;
         let mut nodes = Vec::new();
         for part in writer.parts(self.writers) {
-            nodes.extend(match part.property(name) {
-                None if !part.may_match(name, &mut self.budget)? => part.additional_properties(),
-                declared => declared,
-            });
+            nodes.extend(part.applying_to(name, &mut self.budget)?);
         }
         self.writer_of(nodes)
     }

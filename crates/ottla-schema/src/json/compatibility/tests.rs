@@ -83,6 +83,20 @@ fn property_that_a_pattern_may_match_is_not_new() {
 }
 
 #[test]
+fn patterns_are_matched_against_names_and_listed_values() {
+    let with = |properties: Value| json!({"properties": properties, "patternProperties": {"^\\$|_at$": {"type": "string"}}, "additionalProperties": false});
+    let (none, stamp) = (with(json!({})), with(json!({"sent_at": {"type": "string"}})));
+    for (reader, writer) in [
+        (&with(json!({"note": {"type": "integer"}})), &none),
+        (&stamp, &none),
+        (&none, &stamp),
+        (&json!({"pattern": "^[A-Z]{3}$"}), &json!({"enum": ["EUR", "USD"]})),
+    ] {
+        assert_eq!(check(reader, writer), [""; 0], "{reader}");
+    }
+}
+
+#[test]
 fn items_are_compared_by_position() {
     let of = |name: &str| json!({"type": name});
     loosens(json!({"items": of("integer")}), json!({"items": of("number")}), "$[*] TYPE_NARROWED");

@@ -106,7 +106,12 @@ proptest! {
         for edits in edits.chunks(2) {
             let payload = mutate(payload.clone(), edits);
             match schema.decode(&[0], &payload) {
-                Ok(json) => assert!(serde_json::from_str::<serde_json::Value>(&json).is_ok(), "{json}"),
+                Ok(json) => {
+                    assert!(serde_json::from_str::<serde_json::Value>(&json).is_ok(), "{json}");
+                    // Encoding leaves out zeros that the damage has made.
+                    let again = schema.encode(&json, None).unwrap_or_else(|error| panic!("{error}: {json}"));
+                    assert_eq!(schema.encode(&schema.decode(&[0], &again[1..]).unwrap(), None), Ok(again));
+                }
                 Err(_) => assert!(schema.validate(&[0], &payload).is_err()),
             }
         }

@@ -141,3 +141,27 @@ fn packed_option_decides_the_encoding() {
     let unpacked = parse(&proto3("message M { repeated int32 a = 1 [packed = false]; }"));
     assert_eq!(unpacked.encode(r#"{"a":[1,2]}"#, None).unwrap(), [0, 8, 1, 8, 2]);
 }
+
+#[test]
+fn fields_with_similar_names_stay_apart_and_keep_the_rules_of_proto3() {
+    let schema = parse(&proto3(
+        "message M { string _id = 1; string id = 2; repeated int32 n = 3; optional int32 o = 4; int32 z = 5; }",
+    ));
+    assert_found_when_posted_back(&schema, &[]);
+    assert_eq!(descriptor(&schema).syntax(), "proto3");
+
+    let bytes = schema.encode(r#"{"_id":"a","id":"b","n":[1,2],"o":0,"z":0}"#, None).unwrap();
+    assert_eq!(bytes, b"\0\x0a\x01a\x12\x01b\x1a\x02\x01\x02\x20\0");
+    assert!(Schema::parse(&proto3("message M { string a_b = 1; string aB = 2; }"), &[]).is_err());
+}
+
+#[test]
+fn values_at_the_edge_of_their_type_round_trip() {
+    let schema = parse(&proto3(
+        "import 'google/protobuf/timestamp.proto'; message M { float f = 1; google.protobuf.Timestamp t = 2; }",
+    ));
+    for json in [r#"{"f":7.038531e-26}"#, r#"{"f":-0.0}"#, r#"{"f":"NaN"}"#, r#"{"t":{"seconds":"1700000000000"}}"#] {
+        assert_eq!(schema.decode(&[0], &schema.encode(json, None).unwrap()[1..]).unwrap(), json);
+    }
+    assert!(schema.encode(r#"{"f":"1e999"}"#, None).is_err());
+}

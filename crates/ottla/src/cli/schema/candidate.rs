@@ -1,12 +1,15 @@
 //! [`CandidateArgs`]: the arguments that name a schema file and its subject.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
 use clap::ValueEnum;
+use ottla_admin::Admin;
 use ottla_protocol::registry::{Candidate, Definition, Format, Reference, VersionSelector};
 
+use super::imports::Imports;
 use super::{file, version};
+use crate::cli::terminal::output::note;
 
 /// The largest file that is read, in bytes. The registry's limit is lower, and applies after the conversion to UTF-8.
 const FILE_BYTES_MAX: u64 = 4 << 20;
@@ -28,6 +31,10 @@ pub(super) struct CandidateArgs {
     #[arg(short, long, value_name = "NAME=SUBJECT[:VERSION]", value_parser = parse_reference)]
     reference: Vec<Reference>,
 
+    /// A folder with the files that a .proto imports, whose paths are their subjects; can be repeated
+    #[arg(short = 'I', long, visible_alias = "proto_path", value_name = "FOLDER")]
+    proto_path: Vec<PathBuf>,
+
     /// Normalize the schema, whatever the subject's settings
     #[arg(long)]
     normalize: bool,
@@ -42,13 +49,17 @@ enum Language {
 }
 
 impl CandidateArgs {
-    /// Reads the file.
-    pub(super) fn read(&self) -> anyhow::Result<Candidate> {
-        // A checkout with CRLF has the same schema.
-        let text = file::read(&self.file, FILE_BYTES_MAX)?.replace("\r\n", "\n");
+    /// Reads the file and its imports.
+    pub(super) fn read(&self) -> anyhow::Result<(Candidate, Imports)> {
+        let text = read_schema(&self.file)?;
         let format = self.format(&text)?;
         let definition = Definition { format, text, references: self.reference.clone(), ..Definition::default() };
-        Ok(Candidate { subject: self.subject.clone(), definition, normalize: self.normalize.then_some(true) })
+        let candidate =
+            Candidate { subject: self.subject.clone(), definition, normalize: self.normalize.then_some(true) };
+
+        let imports =
+            if self.proto_path.is_empty() { Imports::default() } else { Imports::read(&candidate, &self.proto_path)? };
+        Ok((candidate, imports))
     }
 
     fn format(&self, text: &str) -> anyhow::Result<Format> {
@@ -64,6 +75,20 @@ impl CandidateArgs {
             (None, _) => bail!("{name} does not end in .avsc, .proto or .json: add --format avro, protobuf or json"),
         })
     }
+}
+
+/// Reads a schema's file. A checkout with CRLF has the same schema.
+pub(super) fn read_schema(path: &Path) -> anyhow::Result<String> {
+    Ok(file::read(path, FILE_BYTES_MAX)?.replace("\r\n", "\n"))
+}
+
+/// Prints and returns the warnings about `candidate`. A failure to find them is one, so that it changes no verdict.
+pub(super) async fn warn(admin: &Admin, candidate: &Candidate, against: Option<VersionSelector>) -> Vec<String> {
+    let warnings = admin.schema_warnings(candidate, against).await;
+    let warnings =
+        warnings.unwrap_or_else(|error| vec![format!("defaults and logical types were not checked: {error}")]);
+    warnings.iter().for_each(|warning| note(format_args!("warning: {warning}")));
+    warnings
 }
 
 fn is_avro_record(text: &str) -> bool {

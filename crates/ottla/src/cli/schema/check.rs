@@ -2,12 +2,12 @@
 
 use std::fmt::{self, Write as _};
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use ottla_admin::text::counted;
 use ottla_protocol::registry::{ErrorKind, VersionSelector};
 use serde::Serialize;
 
-use super::candidate::CandidateArgs;
+use super::candidate::{CandidateArgs, warn};
 use super::{version, with_registry};
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::Output;
@@ -16,6 +16,7 @@ use crate::cli::terminal::output::Output;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Applies the subject's compatibility level, as a registration would. A new subject accepts any valid schema.
+An Avro change that the registry accepts, but that breaks readers, gets a warning.
 
 Exit codes:
     0  the schema is compatible
@@ -33,6 +34,10 @@ pub(super) struct Check {
     #[arg(long, allow_negative_numbers = true, value_parser = version::parse)]
     version: Option<VersionSelector>,
 
+    /// Count warnings as problems
+    #[arg(long)]
+    strict: bool,
+
     #[command(flatten)]
     connect: Connect,
 
@@ -49,7 +54,9 @@ pub(in crate::cli) struct NotChecked;
 struct Verdict<'a> {
     subject: &'a str,
     compatible: bool,
-    problems: &'a [String],
+    problems: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 impl fmt::Display for NotChecked {
@@ -59,23 +66,41 @@ impl fmt::Display for NotChecked {
 }
 
 pub(super) fn run(check: &Check) -> anyhow::Result<()> {
-    let problems = find_problems(check).map_err(|error| error.context(NotChecked))?;
-    let (subject, file) = (&check.candidate.subject, check.candidate.file.display());
+    let verdict = judge(check).map_err(|error| error.context(NotChecked))?;
+    let (Verdict { subject, problems, .. }, file) = (&verdict, check.candidate.file.display());
     let mut human = String::new();
     problems.iter().try_for_each(|problem| writeln!(human, "{problem}"))?;
     if problems.is_empty() {
         writeln!(human, "{file} is compatible with {subject}")?;
     }
-    let shown = check.output.show(&Verdict { subject, compatible: problems.is_empty(), problems: &problems }, &human);
+    let shown = check.output.show(&verdict, &human);
     // The verdict comes first: a closed pipe counts as a success.
     ensure!(problems.is_empty(), "{subject} would reject {file}: {}", counted(problems.len(), "problem", "problems"));
     shown
 }
 
-fn find_problems(check: &Check) -> anyhow::Result<Vec<String>> {
-    let candidate = check.candidate.read()?;
-    with_registry(&check.connect, async |admin| match admin.check_schema(candidate, check.version).await {
-        Err(error) if matches!(error.kind, ErrorKind::InvalidSchema | ErrorKind::TooLarge) => Ok(vec![error.message]),
-        outcome => Ok(outcome?),
+fn judge(check: &Check) -> anyhow::Result<Verdict<'_>> {
+    let (mut candidate, imports) = check.candidate.read()?;
+    with_registry(&check.connect, async |admin| {
+        let find_import = async |import| {
+            Ok(admin
+                .find_schema(import)
+                .await?
+                .context("it is new or has changed: check and register it first")?
+                .version)
+        };
+        imports.resolve(&mut candidate, find_import).await?;
+
+        let mut problems = match admin.check_schema(candidate.clone(), check.version).await {
+            Err(error) if matches!(error.kind, ErrorKind::InvalidSchema | ErrorKind::TooLarge) => vec![error.message],
+            outcome => outcome?,
+        };
+        let mut warnings = Vec::new();
+        if check.strict {
+            problems.extend(admin.schema_warnings(&candidate, check.version).await?);
+        } else {
+            warnings = warn(admin, &candidate, check.version).await;
+        }
+        Ok(Verdict { subject: &check.candidate.subject, compatible: problems.is_empty(), problems, warnings })
     })
 }

@@ -66,7 +66,13 @@ pub(super) fn run(import: &Import) -> anyhow::Result<()> {
             None => (import.read_file()?, Dropped::new()),
         };
         let mut stop = StopSignal::listen()?;
-        let report = admin.import_schemas(&archive, stop.received()).await;
+        let mut report = admin.import_schemas(&archive, stop.received()).await;
+        if report.stopped.is_none() {
+            match admin.unusable_schemas(&archive).await {
+                Ok(unusable) => report.unusable = unusable,
+                Err(error) => report.stopped = Some(error.message),
+            }
+        }
         Ok((archive, dropped, report))
     })?;
     let shown = import.output.show(&report, &summary(&archive, &report));
@@ -124,6 +130,9 @@ fn describe(Problem { subject, version, message }: &Problem) -> String {
 }
 
 fn warn(archive: &Archive, dropped: &Dropped, report: &ImportReport) {
+    for problem in &report.unusable {
+        note(format_args!("warning: served as text, but its producers may fail: {}", describe(problem).trim_end()));
+    }
     for (setting, places) in dropped {
         let places = first_few(places).replace(char::is_control, " ");
         note(format_args!("warning: Ottla has no setting {setting}, so it is not copied from: {places}"));

@@ -8,6 +8,7 @@ mod export;
 mod file;
 mod get;
 mod import;
+mod imports;
 mod list;
 mod register;
 mod source;

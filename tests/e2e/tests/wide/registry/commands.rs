@@ -113,3 +113,59 @@ fn another_registry_is_imported_again_and_again() {
     assert_eq!(new.run("schema get clash", ""), "\"bytes\"\n");
     assert!(new.run("schema config clash", "").contains("READWRITE"));
 }
+
+#[test]
+fn a_topic_can_opt_in_to_the_check_of_json_payloads() {
+    let broker = Broker::start_default().unwrap();
+    let shell = Shell::of(&broker);
+    shell.run(
+        "topic create t --config confluent.value.schema.validation=true --config schema.payload.validation=true",
+        "",
+    );
+    shell.run("schema register t-value - --format json", r#"{"pattern": "^a"}"#);
+    shell.run("produce t", "\0\0\0\0\x01\"b\"\n");
+
+    shell.run("config alter --topic t --set schema.json.validation=true", "");
+
+    shell.run("produce t", "\0\0\0\0\x01\"a\"\n");
+    shell.fail("produce t", "\0\0\0\0\x01\"b\"\n", 1, "does not match");
+}
+
+#[test]
+fn flaws_that_the_registry_accepts_are_warned_of() {
+    let (source, target) = (Broker::start_default().unwrap(), Broker::start_default().unwrap());
+    let shell = Shell::of(&source);
+    shell.run("schema register users - --format avro", USER);
+    let flawed = WITH_AGE.replace("\"int\"", "\"int\",\"default\":null");
+
+    shell.fail("schema check users - --format avro", &flawed, 0, "User.age");
+    shell.fail("schema check users - --format avro --strict", &flawed, 1, "User.age");
+    shell.fail("schema register users - --format avro", &flawed, 0, "User.age");
+
+    let unusable = shell.run("schema export -", "").replace("string", "text");
+    Shell::of(&target).fail("schema import -", &unusable, 0, "may fail: users version 2");
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "writes a user's files")]
+fn a_proto_file_is_registered_with_its_imports() {
+    let (broker, folder) = (Broker::start_default().unwrap(), tempfile::tempdir().unwrap());
+    let shell = Shell::of(&broker);
+    let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
+    let arguments = format!("orders-value - --format protobuf -I {}", folder.path().display());
+    write("money.proto", "import public 'base.proto'; import 'google/protobuf/any.proto';");
+
+    shell.fail(&format!("schema register {arguments}"), ORDER, 1, "base.proto was not found");
+    write("base.proto", "import 'money.proto';");
+    shell.fail(&format!("schema register {arguments}"), ORDER, 1, "circular");
+    assert_eq!(shell.run("schema list --json", ""), "[]\n");
+
+    write("base.proto", MONEY);
+    shell.fail(&format!("schema check {arguments}"), ORDER, 2, "register it first");
+    for _ in 0..2 {
+        assert!(
+            shell.run(&format!("schema register {arguments}"), ORDER).contains("version 1 of orders-value, with id 3")
+        );
+    }
+    shell.run(&format!("schema check {arguments}"), ORDER);
+}

@@ -1,0 +1,148 @@
+//! [`Validator`]: checks records, with the library `jsonschema`. It is built without access to files and the network.
+
+use jsonschema::paths::LocationSegment;
+use jsonschema::{Draft, PatternOptions, Registry, ValidationError, ValidationOptions};
+use serde_json::{Value, json};
+
+use super::graph::{Graph, Rule};
+use super::{excerpt, parse};
+use crate::Error;
+use crate::json_value::Json;
+use crate::limits::DEPTH_MAX;
+
+/// The most steps back in one match of a pattern with lookaround or backreferences. Other patterns take linear time.
+const BACKTRACKS_MAX: usize = 100_000;
+
+/// The most subschemas that may apply within each other. The library follows them by recursion.
+const RECURSION_MAX: usize = 1000;
+
+/// The drafts by a part of their `$schema`. For a schema that names none, the first that it is valid in counts.
+const DRAFTS: [(&str, Draft); 5] = [
+    ("/2020-12/", Draft::Draft202012),
+    ("/2019-09/", Draft::Draft201909),
+    ("draft-07", Draft::Draft7),
+    ("draft-06", Draft::Draft6),
+    ("draft-04", Draft::Draft4),
+];
+
+#[derive(Debug)]
+pub(super) struct Validator {
+    compiled: jsonschema::Validator,
+    /// The most subschemas that apply within each other to one value.
+    chain_length: usize,
+}
+
+impl Validator {
+    /// Compiles the canonical `document`, which has `graph`.
+    pub(super) fn new(document: &Json, imports: &[(String, Json)], graph: &Graph) -> Result<Validator, Error> {
+        let documents = linked(document, imports)?;
+        let declared = document.get("$schema").and_then(Json::as_str).unwrap_or_default();
+        let declared = DRAFTS.into_iter().find(|(name, _)| declared.contains(name));
+        let drafts = if declared.is_some() { declared.as_slice() } else { &DRAFTS };
+
+        // Behind a `$ref`, a schema is not held to its meta-schema. Registries have many with a harmless flaw.
+        let indirect = json!({"$ref": uri_of(imports.len())});
+        let mut first_error = None;
+        for root in [&documents[imports.len()], &indirect] {
+            for (_, draft) in drafts {
+                match compile(root, &documents, *draft) {
+                    Ok(compiled) => return Ok(Validator { compiled, chain_length: chain_length(graph) }),
+                    Err(error) => first_error.get_or_insert(error),
+                };
+            }
+        }
+        Err(Error(format!("the schema cannot check records: {}", excerpt(&first_error.unwrap_or_default()))))
+    }
+
+    pub(super) fn check(&self, value: &Json) -> Result<(), Error> {
+        if (value.depth() + 1) * self.chain_length > RECURSION_MAX {
+            return Err(Error(format!("the check could go through more than {RECURSION_MAX} nested subschemas")));
+        }
+
+        let value = value.to_value(&str::to_owned);
+        if self.compiled.is_valid(&value) {
+            return Ok(());
+        }
+        self.compiled.validate(&value).map_err(|error| describe(&error))
+    }
+}
+
+/// The options of every use of the library. `format` and the keywords for content are only annotations.
+pub(super) fn options<'a>(backtracks_max: usize) -> ValidationOptions<'a> {
+    jsonschema::options()
+        .offline()
+        .should_validate_formats(false)
+        .without_content_encoding_support("base64")
+        .without_content_media_type_support("application/json")
+        .with_pattern_options(PatternOptions::fancy_regex().backtrack_limit(backtracks_max))
+}
+
+fn compile(root: &Value, documents: &[Value], draft: Draft) -> Result<jsonschema::Validator, String> {
+    let resources = documents.iter().enumerate().map(|(position, document)| (uri_of(position), document));
+    let registry = Registry::new().draft(draft).extend(resources).and_then(|builder| builder.prepare());
+    let registry = registry.map_err(|error| error.to_string())?;
+    options(BACKTRACKS_MAX).with_draft(draft).with_registry(&registry).build(root).map_err(|error| error.to_string())
+}
+
+/// The imports and then the document, which refer to each other by [`uri_of`]. Names of references need not be URIs, nor unique.
+fn linked(document: &Json, imports: &[(String, Json)]) -> Result<Vec<Value>, Error> {
+    let targets = parse::imported_targets(document, imports)?;
+    let relink = |text: &str| match targets.get(&std::ptr::from_ref(text)) {
+        Some(position) => format!("{}#{}", uri_of(*position), text.split_once('#').unwrap_or_default().1),
+        None => text.to_owned(),
+    };
+
+    let mut documents = Vec::new();
+    for document in imports.iter().map(|(_, import)| import).chain([document]) {
+        let mut document = document.to_value(&relink);
+        // The library would want to fetch a meta-schema that it does not know.
+        if Draft::default().detect(&document) == Draft::Unknown
+            && let Some(members) = document.as_object_mut()
+        {
+            members.remove("$schema");
+        }
+        documents.push(document);
+    }
+    Ok(documents)
+}
+
+fn uri_of(position: usize) -> String {
+    format!("json-schema:///document-{position}")
+}
+
+/// An upper bound for [`Validator::chain_length`].
+fn chain_length(graph: &Graph) -> usize {
+    let mut edges = Vec::new();
+    let mut dynamic_references = 0;
+    for (id, node) in graph.nodes.iter().enumerate().rev() {
+        for rule in &node.rules {
+            edges.extend(rule.operands().iter().map(|operand| (id, *operand)));
+            if let Rule::Opaque(keyword, nodes) = rule
+                && !matches!(*keyword, "contains" | "unevaluatedItems" | "unevaluatedProperties")
+            {
+                edges.extend(nodes.values().map(|operand| (id, *operand)));
+                dynamic_references += usize::from(keyword.starts_with('$'));
+            }
+        }
+    }
+
+    let mut lengths = vec![1; graph.nodes.len()];
+    for _ in 0..DEPTH_MAX {
+        let before = lengths.clone();
+        edges.iter().for_each(|(id, operand)| lengths[*id] = lengths[*id].max(lengths[*operand] + 1));
+        if lengths == before {
+            // A dynamic reference can lead to the start of any chain.
+            return graph.nodes.len().min(lengths.into_iter().max().unwrap_or(1) * (dynamic_references + 1));
+        }
+    }
+    graph.nodes.len()
+}
+
+/// The message leaves the value out: it may be large, and brokers log rejections.
+fn describe(error: &ValidationError<'_>) -> Error {
+    let path = String::from_iter(error.instance_path().iter().map(|segment| match segment {
+        LocationSegment::Property(name) => format!(".{name}"),
+        LocationSegment::Index(position) => format!("[{position}]"),
+    }));
+    Error(format!("${}: {}", excerpt(&path), excerpt(&error.masked_with("the value").to_string())))
+}

@@ -12,6 +12,8 @@ pub mod queue_headers {
     pub const UNIQUE: &str = "ottla-unique";
     /// The only group whose queue delivers the record.
     pub const ONLY_GROUP: &str = "ottla-only-group";
+    /// The topic that a dead letter comes from (KIP-1191).
+    pub const LETTER_TOPIC: &str = "__dlq.errors.topic";
     /// The job's attempts, from 1 to [`ATTEMPTS_MAX`], in place of the group's.
     pub const ATTEMPTS: &str = "ottla-attempts";
     /// The job's first backoff in milliseconds, in place of the group's.

@@ -1,5 +1,8 @@
 //! [`Authorization`]: gives each request its rights, by the ACLs that this broker has applied.
 
+use std::net::IpAddr;
+
+use ottla_base::Principal;
 use ottla_net::ConnectionInfo;
 use ottla_protocol::ApiKey;
 use ottla_security::acl::{Authorizer, Rights};
@@ -45,6 +48,17 @@ impl Authorization {
     /// The current rights of a request that has waited; `None` if the ACLs have not changed since it got `rights`.
     pub fn renew(&self, rights: &Rights) -> Option<Rights> {
         rights.renewed(|| self.published.get().acls.clone())
+    }
+
+    /// True if `principal` may now do from `address` what it has arranged earlier.
+    pub(crate) fn allows(
+        &self,
+        principal: &Principal,
+        address: IpAddr,
+        operation: AclOperation,
+        resource: Resource<'_>,
+    ) -> bool {
+        self.authorizer.allows(&self.published.get().acls, principal, address, operation, resource)
     }
 
     /// The audit log.

@@ -148,12 +148,13 @@ impl Broker {
         ));
         let appender =
             InternalAppender { streams: streams.clone(), clock: parts.clock.clone(), workers: parts.workers.clone() };
-        let queues = Arc::new(Queues::new(&parts, &inter_broker, state_store.clone(), appender.clone()));
+        let queues =
+            Arc::new(Queues::new(&parts, &inter_broker, state_store.clone(), appender.clone(), quotas.clone()));
         let times = RequestTimes::new(parts.served_apis.clone());
         let request_metrics = Arc::new(RequestMetrics { times, errors: RequestErrors::default() });
         let reports = Reports::new(&parts, &inter_broker, queues.clone(), streams.clone(), request_metrics.clone());
         Broker {
-            config_manager: ConfigManager::new(&parts),
+            config_manager: ConfigManager::new(&parts, state_store.clone()),
             strays: Arc::new(Strays::new(&parts)),
             fetch: Arc::new(FetchState::new(&parts)),
             transactions: Arc::new(Transactions::new(&parts, &inter_broker)),

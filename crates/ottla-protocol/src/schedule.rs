@@ -1,7 +1,9 @@
 //! [`Schedule`]: a job that the cluster adds to a queue at each tick. Schedules travel in [`queue`](crate::queue)
 //! commands. **The names of fields are on the wire.**
 
-use ottla_base::{Offset, PartitionIndex, Timestamp};
+use std::net::IpAddr;
+
+use ottla_base::{Offset, PartitionIndex, Principal, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// The partition whose leader runs the schedules of a topic, and which gets their jobs.
@@ -56,6 +58,17 @@ pub enum ScheduleAction {
     },
 }
 
+/// The user who has last set a schedule, and with whose rights and quota its jobs are added.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Owner {
+    /// The user.
+    pub principal: Principal,
+    /// The user's address at that time, for ACLs with a host.
+    pub address: IpAddr,
+    /// True if the user had SCRAM credentials, so that the cluster knows of its deletion.
+    pub is_scram_user: bool,
+}
+
 /// A schedule with its progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleStatus {
@@ -65,4 +78,8 @@ pub struct ScheduleStatus {
     pub next_tick: Option<Timestamp>,
     /// The last tick that has a job, and that job's offset.
     pub last_job: Option<(Timestamp, Offset)>,
+    /// `None` if an older version has set it.
+    pub owner: Option<Owner>,
+    /// The reason why the owner may not add jobs, so that ticks are skipped.
+    pub denial: Option<String>,
 }

@@ -43,4 +43,4 @@ pub use queue::{
 };
 pub use rate::RateLimit;
 pub use schedule::{CheckedSchedule, IntendedJob, Intent, InvalidSchedule, ScheduleId, Schedules};
-pub use stored::{Change, Malformed};
+pub use stored::{Change, Malformed, head_key};

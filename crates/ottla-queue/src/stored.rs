@@ -155,6 +155,11 @@ impl<'a> Key<'a> {
     }
 }
 
+/// The key that the state of a partition has if the group has a queue in it.
+pub fn head_key(group_id: &str) -> Vec<u8> {
+    Key { group_id, part: Part::Head }.encode()
+}
+
 pub(crate) fn encode_head(head: &Head, leader_epoch: LeaderEpoch) -> Vec<u8> {
     let stored = StoredHead {
         floor: head.floor.0,

@@ -61,4 +61,6 @@ pub struct QueueConfig {
     pub retains_until_finished: bool,
     /// `errors.deadletterqueue.group.enable`.
     pub takes_dead_letters: bool,
+    /// True if the topic takes dead letters, or has a name with which it could later.
+    pub may_have_dead_letters: bool,
 }

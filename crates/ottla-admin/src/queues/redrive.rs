@@ -32,6 +32,8 @@ pub struct Redriven {
     pub copied: u64,
     /// Jobs whose records were gone, and that could not be added again. Their letters stay in the dead-letter topic.
     pub gone: u64,
+    /// Letters that name a topic in which the group has no queue. They stay in the dead-letter topic.
+    pub foreign: u64,
 }
 
 /// A letter, with the place of its job.
@@ -83,7 +85,7 @@ impl Admin {
                 let next = page.records.last().map(|last| last.offset + 1);
                 let records = page.records.into_iter().filter(|record| !place.contains(record.offset));
                 let letters = records.filter_map(|record| Letter::of_group(record, group)).collect();
-                self.redrive(group, letters, now, &mut redriven).await?;
+                self.redrive(name, letters, now, &mut redriven).await?;
                 if let Some(next) = next {
                     place.advance(next);
                     self.commit_place(group, &topic, partition, &place).await?;
@@ -113,12 +115,19 @@ impl Admin {
         }
         let record = self.reader(&topic, limits).whole_record(id.partition, id.offset).await.map_err(about(&topic))?;
         let mut redriven = Redriven::default();
-        self.redrive(group, vec![Letter::of_group(record, group).ok_or_else(unknown)?], now, &mut redriven).await?;
+        self.redrive(name, vec![Letter::of_group(record, group).ok_or_else(unknown)?], now, &mut redriven).await?;
         self.commit_place(group, &topic, id.partition, &place).await?;
         Ok(redriven)
     }
 
-    async fn redrive(&self, group: &str, letters: Vec<Letter>, now: Timestamp, redriven: &mut Redriven) -> Result<()> {
+    async fn redrive(
+        &self,
+        queue: &QueueName,
+        letters: Vec<Letter>,
+        now: Timestamp,
+        redriven: &mut Redriven,
+    ) -> Result<()> {
+        let group = &queue.group;
         let mut by_topic: BTreeMap<String, Vec<Letter>> = BTreeMap::new();
         let mut seen = BTreeSet::new();
         // A leader that crashes may write a letter twice.
@@ -138,6 +147,14 @@ impl Admin {
             let (missing, copied) = match self.topic(&topic).await {
                 Err(Error::UnknownTopic(_)) => (count, 0),
                 Err(error) => return Err(error),
+                // Anybody who may write to the dead-letter topic could have chosen the name.
+                Ok(topic) if !self.has_queue(group, &topic).await? => {
+                    if topic.name == queue.topic {
+                        return Err(queues::Error::UnknownQueue(queue.clone()).into());
+                    }
+                    redriven.foreign += count;
+                    continue;
+                }
                 Ok(topic) => {
                     let missing = self.reopen(group, &topic, letters).await?;
                     (missing.len() as u64, self.add_copies(group, &topic, &missing, now).await?)
@@ -165,6 +182,16 @@ impl Admin {
             Some(failure) => Err(Error::from(failure.error).about(format!("topic {}", topic.name))),
             None => Ok(report.written),
         }
+    }
+
+    async fn has_queue(&self, group: &str, topic: &Topic) -> Result<bool> {
+        let actions =
+            topic.partition_numbers().into_iter().map(|partition| (partition, QueueAction::Describe)).collect_map();
+        let replies = self.try_commands(group, topic, actions).await?;
+        if replies.values().flatten().any(|reply| *reply != QueueReply::NoQueue) {
+            return Ok(true);
+        }
+        if replies.values().any(Option::is_none) { Err(about(&topic.name)(Error::no_leader())) } else { Ok(false) }
     }
 
     async fn is_compacted(&self, topic: &str) -> Result<bool> {

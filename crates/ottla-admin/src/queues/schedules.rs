@@ -38,6 +38,10 @@ pub struct ScheduleDescription {
     pub last_tick: Option<i64>,
     /// The id of that job.
     pub last_job: Option<String>,
+    /// The user who has last set it, with whose rights it runs; null if an older version has set it.
+    pub owner: Option<String>,
+    /// The reason why it skips its ticks; null unless its owner has lost the right to add jobs.
+    pub denial: Option<String>,
 }
 
 /// A header of the jobs of a schedule.
@@ -47,6 +51,17 @@ pub struct ScheduleHeader {
     pub key: String,
     /// The value.
     pub value: String,
+}
+
+impl ScheduleDescription {
+    /// The owner, for a table.
+    pub fn owner_in_words(&self) -> String {
+        match (&self.owner, &self.denial) {
+            (None, _) => "none".to_owned(),
+            (Some(owner), None) => owner.clone(),
+            (Some(owner), Some(_)) => format!("{owner} (denied)"),
+        }
+    }
 }
 
 /// Makes the checks of `schedule` that need no topic, and returns its first tick after `now`. Errors:
@@ -140,6 +155,8 @@ fn describe(queue: &QueueName, status: ScheduleStatus) -> ScheduleDescription {
         every_ms,
         value,
         headers: headers.into_iter().map(|(key, value)| ScheduleHeader { key, value }).collect(),
+        owner: status.owner.map(|owner| owner.principal.to_string()),
+        denial: status.denial,
         next_tick: status.next_tick.map(|tick| tick.0),
         last_tick: status.last_job.map(|(tick, _)| tick.0),
         last_job: status.last_job.map(|(_, offset)| format!("{}:{}:{offset}", queue.topic, SCHEDULE_PARTITION.0)),

@@ -72,7 +72,7 @@ pub async fn alter(
         for (request, outcome) in requests.iter().zip(&mut outcomes).filter(|(_, outcome)| outcome.is_none()) {
             let allowed = authorize(rights, AclOperation::AlterConfigs, request.type_code, &request.name);
             let begun = match allowed {
-                Ok(()) => begin(manager, actor, request, mode, validate_only).await,
+                Ok(()) => begin(manager, rights, actor, request, mode, validate_only).await,
                 Err(failure) => Err(failure),
             };
             match begun {
@@ -87,7 +87,7 @@ pub async fn alter(
         match manager.controller.decide(AlterConfigs { resources, validate_only }, left).await {
             Ok(results) => {
                 for ((plan, outcome), result) in plans.into_iter().zip(results) {
-                    *outcome = plan.outcome(result, validate_only);
+                    *outcome = plan.outcome(actor, result, validate_only);
                 }
             }
             Err(failure) => {
@@ -114,6 +114,7 @@ fn reject_repeated(requests: &[ResourceRequest]) -> Vec<Option<Result<(), Failur
 /// Does this broker's part, and returns what is left for the controller.
 async fn begin(
     manager: &ConfigManager,
+    rights: &Rights,
     actor: &Actor,
     request: &ResourceRequest,
     mode: Mode,
@@ -133,7 +134,7 @@ async fn begin(
             Ok(None)
         }
         Target::Metadata(resource) => {
-            let plan = Plan::new(manager, resource, operations, mode).await?;
+            let plan = Plan::new(manager, rights, resource, operations, mode).await?;
             Ok(Some(Plan { attempt: attempt(in_words(&plan.resource), plan.alteration.summary.clone()), ..plan }))
         }
     }
@@ -142,6 +143,7 @@ async fn begin(
 impl Plan {
     async fn new(
         manager: &ConfigManager,
+        rights: &Rights,
         resource: ConfigResource,
         mut operations: Operations,
         mode: Mode,
@@ -160,6 +162,9 @@ impl Plan {
             return Err(Error::UpgradeRequired { level, required: 3 }.into());
         }
         check_way_back(&image, &alteration)?;
+        if let ConfigResource::Group(group_id) = &resource {
+            dead_letters::authorize(manager, rights, group_id, &based_on, &alteration).await?;
+        }
         dead_letters::check(&image, &alteration)?;
         queue_settings::check(&image, &alteration)?;
         check_queue_state_stays_compacted(&resource, &based_on, &alteration)?;
@@ -185,10 +190,15 @@ impl Plan {
     }
 
     /// The outcome after the controller's decision; `None` if the plan has to be made again.
-    fn outcome(self, decided: Result<(), Error>, validate_only: bool) -> Option<Result<(), Failure>> {
+    fn outcome(self, actor: &Actor, decided: Result<(), Error>, validate_only: bool) -> Option<Result<(), Failure>> {
         if decided.is_ok() && !validate_only && !self.alteration.changes.is_empty() {
             let resource = in_words(&self.resource);
-            tracing::info!(resource, changes = self.alteration.summary, "altered configs");
+            tracing::info!(
+                resource,
+                changes = self.alteration.summary,
+                principal = actor.principal(),
+                "altered configs"
+            );
             for warning in &self.alteration.warnings {
                 tracing::warn!(code = "config-warning", resource, "{warning}");
             }

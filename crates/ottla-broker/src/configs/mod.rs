@@ -29,6 +29,7 @@ pub use loggers::describe_loggers;
 pub use request::{Mode, ResourceRequest, SET, code_and_message};
 
 use crate::error::Failure;
+use crate::state_store::StateStore;
 use crate::{Authorization, BrokerParts, ClusterView, ControllerChannel};
 
 /// The service that [alters](alter()) dynamic settings.
@@ -37,17 +38,19 @@ pub struct ConfigManager {
     cluster: ClusterView,
     controller: ControllerChannel,
     authorization: Arc<Authorization>,
+    state_store: Arc<StateStore>,
     clock: Arc<dyn Clock>,
     workers: Arc<dyn Workers>,
 }
 
 impl ConfigManager {
-    pub(crate) fn new(parts: &BrokerParts) -> ConfigManager {
+    pub(crate) fn new(parts: &BrokerParts, state_store: Arc<StateStore>) -> ConfigManager {
         ConfigManager {
             config: parts.config.clone(),
             cluster: parts.cluster.clone(),
             controller: parts.controller.clone(),
             authorization: parts.authorization.clone(),
+            state_store,
             clock: parts.clock.clone(),
             workers: parts.workers.clone(),
         }

@@ -6,22 +6,25 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use ottla_base::queue_headers::LETTER_TOPIC;
 use ottla_base::{DueKey, Lane, Mark, Offset, Timestamp};
 use ottla_metadata::{AclOperation, Image, QUEUE_FEATURE};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use ottla_protocol::queue::{self, COMMANDS_MAX, QueueAction, QueueCommand, QueueReply, QueueResult, RECORDS_MAX};
-use ottla_protocol::schedule::ScheduleAction;
+use ottla_protocol::schedule::{Owner, ScheduleAction};
 use ottla_queue::{PartitionQueues, Queue};
 use ottla_records::batches;
 use ottla_replica::{Isolation, OffsetLookup, Partition};
 use ottla_security::acl::{Resource, Rights};
 
+use super::forged_letters::authorize_letter;
 use super::leader::LeaderQueues;
 use super::measure::measure;
-use super::{Queues, check_group, check_topic, jobs, open, policy_of, schedules, settings_of, wait_max};
+use super::{Queues, change_of, check_group, check_topic, jobs, open, policy_of, schedules, settings_of, wait_max};
 use crate::ClusterView;
+use crate::audit::Attempts;
 use crate::cluster::inter_broker::INTERNAL_CALL_VERSION;
 use crate::cluster::links::BatchedRequest;
 use crate::error::Failure;
@@ -39,22 +42,46 @@ pub(crate) fn run_commands(
 }
 
 /// Serves the encoded commands of a client with `rights`, or of another broker if there are none.
-pub async fn serve_commands(host: Arc<Queues>, rights: Option<Rights>, body: Bytes) -> Result<Bytes, ErrorCode> {
+pub async fn serve_commands(
+    host: Arc<Queues>,
+    client: ConnectionInfo,
+    rights: Option<Rights>,
+    body: Bytes,
+) -> Result<Bytes, ErrorCode> {
     let commands = queue::decode_commands(&body).and_then(bounded).ok_or(ErrorCode::InvalidRequest)?;
     drop(body);
-    let serve = async |command: QueueCommand| {
-        let id = (command.topic_id, command.partition);
-        rights.iter().try_for_each(|rights| authorize(&host.cluster.image(), rights, &command))?;
-        let mut reply = run(&host, command).await?;
-        if let Some(rights) = &rights {
-            redact(&mut reply, || check_topic(&host.cluster.image(), rights, AclOperation::Read, id).is_ok());
-        }
-        Ok::<_, Failure>(reply)
+    let serve = async |command: QueueCommand| match &rights {
+        Some(rights) => serve_client(&host, &client, rights, command).await,
+        None => run(&host, command, None).await,
     };
     let results = join_all(commands.into_iter().map(serve)).await;
     Ok(queue::encode_results(
         &results.into_iter().map(|result| result.map_err(|it| it.code.code())).collect::<Vec<_>>(),
     ))
+}
+
+async fn serve_client(
+    host: &Arc<Queues>,
+    client: &ConnectionInfo,
+    rights: &Rights,
+    command: QueueCommand,
+) -> Result<QueueReply, Failure> {
+    let (image, id) = (host.cluster.image(), (command.topic_id, command.partition));
+    authorize(&image, rights, &command)?;
+    let mut attempts = Attempts::new(&host.authorization, client);
+    change_of(&image, &command).into_iter().for_each(|change| attempts.add((), change));
+
+    let outcome = run(host, command, Some(schedules::owner::of(&image, client))).await;
+    let code = match &outcome {
+        Ok(QueueReply::NoQueue | QueueReply::Invalid(_)) => ErrorCode::InvalidRequest,
+        Ok(_) => ErrorCode::None,
+        Err(failure) => failure.code,
+    };
+    attempts.settle(vec![((), code.code())]).await;
+
+    let mut reply = outcome?;
+    redact(&mut reply, || check_topic(&image, rights, AclOperation::Read, id).is_ok());
+    Ok(reply)
 }
 
 /// Removes the data of jobs from `reply`, unless the client `may_read` their topic. Reasons and results may quote it.
@@ -98,7 +125,7 @@ async fn route(host: Arc<Queues>, command: QueueCommand) -> QueueResult {
     host.cluster.image().topics.by_id(command.topic_id).ok_or(ErrorCode::UnknownTopicId.code())?;
     let to = host.cluster.leader_of(id).ok_or(ErrorCode::NotLeaderOrFollower.code())?;
     if to == host.cluster.broker_id() {
-        return run(&host, command).await.map_err(|failure| failure.code.code());
+        return run(&host, command, None).await.map_err(|failure| failure.code.code());
     }
     let result = tokio::select! {
         biased;
@@ -129,6 +156,10 @@ fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(
             return Err(ErrorCode::ClusterAuthorizationFailed.into());
         }
     };
+    if let QueueAction::Schedules(ScheduleAction::Set(schedule)) = &command.action {
+        let mut letters = schedule.headers.iter().filter(|(name, _)| name == LETTER_TOPIC);
+        letters.try_for_each(|(_, topic)| authorize_letter(rights, topic.as_bytes()))?;
+    }
     rights.check(on_group, Resource::group(&command.group_id))?;
     check_topic(image, rights, on_topic, id)
 }
@@ -144,7 +175,8 @@ fn changes_jobs(action: &QueueAction) -> bool {
     matches!(action, Reopen(_) | RetryNow | Purge | Cancel(_) | Promote(_) | Schedules(ScheduleAction::Set(_)))
 }
 
-async fn run(host: &Arc<Queues>, command: QueueCommand) -> Result<QueueReply, Failure> {
+/// A schedule that `command` sets belongs to `owner`.
+async fn run(host: &Arc<Queues>, command: QueueCommand, owner: Option<Owner>) -> Result<QueueReply, Failure> {
     let QueueCommand { group_id, topic_id, partition, action } = command;
     check_group(&host.cluster.image(), &group_id)?;
     if needs_queue_feature(&action) && host.cluster.image().feature_level(QUEUE_FEATURE) == 0 {
@@ -166,15 +198,22 @@ async fn run(host: &Arc<Queues>, command: QueueCommand) -> Result<QueueReply, Fa
     let leader = open(host, &partition)?;
     let deadline = timer::now() + wait_max(host);
     leader.loaded(deadline).await?;
-    let reply =
-        host.offload(Lane::ColdRead, &leader, move |host, leader| apply(host, leader, &group_id, action)).await?;
+    let reply = host
+        .offload(Lane::ColdRead, &leader, move |host, leader| apply(host, leader, &group_id, action, owner))
+        .await?;
     // This also fails if the queues have ended meanwhile, and only seemed to be missing.
     leader.write().confirmed(deadline).await?;
     Ok(reply)
 }
 
 /// Blocks.
-fn apply(host: &Queues, leader: &LeaderQueues, group_id: &str, action: QueueAction) -> Result<QueueReply, Failure> {
+fn apply(
+    host: &Queues,
+    leader: &LeaderQueues,
+    group_id: &str,
+    action: QueueAction,
+    owner: Option<Owner>,
+) -> Result<QueueReply, Failure> {
     // An idle queue may not have its latest settings yet.
     let policy = policy_of(host, &settings_of(host, group_id), &leader.partition);
     leader.with_queue(group_id, |queue, _| queue.set_policy(policy));
@@ -199,7 +238,7 @@ fn apply(host: &Queues, leader: &LeaderQueues, group_id: &str, action: QueueActi
         QueueAction::DescribeJob(offset) => jobs::change(leader, group_id, offset, |_, _, _, _| Ok(()))?,
         QueueAction::Cancel(offset) => jobs::change(leader, group_id, offset, Queue::cancel)?,
         QueueAction::Promote(offset) => jobs::change(leader, group_id, offset, Queue::promote)?,
-        QueueAction::Schedules(action) => Some(schedules::apply(leader, group_id, action)?),
+        QueueAction::Schedules(action) => Some(schedules::apply(host, leader, group_id, action, owner)?),
         QueueAction::Reopen(offsets) => reopen(leader, group_id, offsets)?,
         QueueAction::RetryNow => change(&Queue::retry_now),
         QueueAction::Purge => {

@@ -8,16 +8,18 @@
 //! - `sessions.rs`: share sessions. `acknowledge.rs`: applies a request's acknowledgements.
 //! - `fetch.rs`: the long poll of ShareFetch. `claim.rs`: reserves and reads records for it, if possible from
 //!   `read_ahead.rs`. `keys.rs`: reads the keys of an ordered queue.
-//! - `dead_letters.rs`: writes dead letters. `commands.rs`: the commands of operators.
+//! - `dead_letters.rs`: writes dead letters, and `forged_letters.rs` checks those of clients. `commands.rs`: the commands of operators.
 //! - `jobs.rs`: those on single jobs. `schedules`: adds the jobs of schedules.
 //! - `measure.rs`: counts the records of a queue. `status.rs`: publishes the counts, and holds retention back.
 
 mod acknowledge;
+mod audit;
 mod claim;
 mod commands;
 mod dead_letters;
 mod driver;
 mod fetch;
+mod forged_letters;
 mod jobs;
 mod keys;
 mod leader;
@@ -46,10 +48,12 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
 pub use acknowledge::{Acknowledged, PartitionAcks, acknowledge};
+pub use audit::change_of;
 pub(crate) use commands::run_commands;
 pub use commands::serve_commands;
 pub use dead_letters::serve_dead_letters;
 pub use fetch::{FetchTerms, Fetched, fetch};
+pub use forged_letters::authorize_letters;
 pub use sessions::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
 
 use self::dead_letters::DeadLetters;
@@ -60,6 +64,7 @@ use crate::cluster::inter_broker::InterBroker;
 use crate::cluster::links::Links;
 use crate::error::Failure;
 use crate::internal_append::InternalAppender;
+use crate::quotas::Quotas;
 use crate::state_store::{StateStore, check_enabled};
 use crate::{Authorization, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, Partitions};
 
@@ -88,6 +93,7 @@ pub struct Queues {
     authorization: Arc<Authorization>,
     store: Arc<StateStore>,
     appender: InternalAppender,
+    quotas: Arc<Quotas>,
     clock: Arc<dyn Clock>,
     workers: Arc<dyn Workers>,
     leaders: Mutex<BTreeMap<PartitionId, Arc<LeaderQueues>>>,
@@ -110,6 +116,7 @@ impl Queues {
         brokers: &InterBroker,
         store: Arc<StateStore>,
         appender: InternalAppender,
+        quotas: Arc<Quotas>,
     ) -> Queues {
         Queues {
             config: parts.config.clone(),
@@ -122,6 +129,7 @@ impl Queues {
             workers: parts.workers.clone(),
             store,
             appender,
+            quotas,
             leaders: Mutex::default(),
             queue_count: AtomicU64::new(0),
             open_records: AtomicU64::new(0),

@@ -82,7 +82,11 @@ impl Quotas {
         if session.is_mirror() {
             return None;
         }
-        let user = session.principal().name();
+        self.account_of_user(kind, session.principal().name(), client_id)
+    }
+
+    /// The same for a user who is not connected.
+    pub(crate) fn account_of_user(&self, kind: QuotaKind, user: &str, client_id: &str) -> Option<Arc<Account>> {
         Some(self.rules.load().of_client(kind, user, client_id)?.account(user, client_id, timer::now()))
     }
 }

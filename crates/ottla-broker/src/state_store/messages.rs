@@ -15,7 +15,7 @@ use crate::cluster::links::BatchedRequest;
 /// The most bytes of changes in a request, which is well below the limit of a frame without records.
 const PART_BYTES_MAX: usize = 1 << 20;
 
-/// A load, or a part of a write. [`ottla_coordinator::QueueStateShard`] explains the fields.
+/// A load, a peek, or a part of a write. [`ottla_coordinator::QueueStateShard`] explains the fields.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct StateCall {
     #[prost(bytes = "vec", tag = "1")]
@@ -37,6 +37,9 @@ pub(super) struct StateCall {
     pub(super) preceding: u64,
     #[prost(bool, tag = "9")]
     pub(super) is_partial: bool,
+    /// Makes it a peek at the keys with this prefix. Version 0.4 would take that for a load.
+    #[prost(bytes = "bytes", optional, tag = "10")]
+    pub(super) peeked: Option<Bytes>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -50,6 +53,18 @@ pub(super) struct StateReply {
     /// True if the shard's log has a loss that no operator has acknowledged.
     #[prost(bool, tag = "4")]
     pub(super) has_losses: bool,
+    /// After a peek, the version of the state, if there is any.
+    #[prost(message, optional, tag = "5")]
+    pub(super) version: Option<StateVersion>,
+}
+
+/// Changes whenever the state of a partition does.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct StateVersion {
+    #[prost(int64, tag = "1")]
+    pub(super) token: i64,
+    #[prost(int64, tag = "2")]
+    pub(super) sequence: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -131,7 +146,8 @@ impl BatchedRequest for StateCall {
 
     /// Few loads share a request, because their replies may be large.
     fn weight(&self) -> usize {
-        if self.token.is_some() { self.encoded_len() } else { PART_BYTES_MAX / 8 }
+        let has_small_reply = self.token.is_some() || self.peeked.as_ref().is_some_and(|prefix| !prefix.is_empty());
+        if has_small_reply { self.encoded_len() } else { PART_BYTES_MAX / 8 }
     }
 
     fn request(items: &[StateCall], cluster: &ClusterView, _: u64) -> Option<ShareAcknowledgeRequest> {

@@ -13,7 +13,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_base::{Clock, Instant, LeaderEpoch, Now, Offset};
-use ottla_coordinator::{DeletedPartition, LoadError, LoadReport, QueueStateShard};
+use ottla_coordinator::{DeletedPartition, LoadError, LoadReport, PartitionId, QueueStateShard};
 use ottla_metadata::{Image, SHARE_FEATURE};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
@@ -21,7 +21,7 @@ use prost::Message;
 
 pub(crate) use lease::{StateLease, StoredState, leadership_ends};
 
-use self::messages::{StateCall, StateCalls, StateReplies, StateReply};
+use self::messages::{Entry, StateCall, StateCalls, StateReplies, StateReply, StateVersion};
 use crate::cluster::inter_broker::InterBroker;
 use crate::cluster::links::Links;
 use crate::coordinators::{Coordinator, Leadership, ReplicaWriter, partition_of};
@@ -83,6 +83,23 @@ impl StateStore {
         Ok(StateReplies { replies }.encode_to_vec().into())
     }
 
+    /// True if the state of `id` has `key`. Errors: those of [`StateStore::peek`].
+    pub(crate) async fn contains(&self, id: PartitionId, key: &[u8]) -> Result<bool, ErrorCode> {
+        Ok(self.peek(id, key).await?.entries.iter().any(|entry| entry.key == key))
+    }
+
+    /// Reads the entries whose keys begin with `prefix`, and fences nobody. Errors: UNSUPPORTED_VERSION before the upgrade.
+    async fn peek(&self, id: PartitionId, prefix: &[u8]) -> Result<StateReply, ErrorCode> {
+        let image = self.cluster.image();
+        if image.may_have_version_0_4() {
+            return Err(ErrorCode::UnsupportedVersion);
+        }
+        if image.topics.by_name(QUEUE_STATE).is_none() {
+            return Ok(StateReply::default());
+        }
+        self.call(StateCall { peeked: Some(Bytes::copy_from_slice(prefix)), ..StateCall::about(id) }).await
+    }
+
     async fn call(&self, call: StateCall) -> Result<StateReply, ErrorCode> {
         let shard = partition_of(QUEUE_STATE, &call.shard_key()?, &self.cluster.image());
         let leader = move |image: &Image| image.topics.by_name(QUEUE_STATE)?.partition(shard?)?.leader;
@@ -108,6 +125,16 @@ impl StateStore {
         let image = self.cluster.image();
         let hosted = self.coordinators.queue_states.of_key(&self.cluster, &call.shard_key()?)?;
         let (reply, wait_for) = hosted.operate(|QueueStore(shard), now| {
+            if let Some(prefix) = &call.peeked {
+                let entries =
+                    shard.peek(id, prefix).map(|(key, value)| Entry { key: key.clone(), value: Some(value.clone()) });
+                let version = shard.version(id).map(|(token, sequence)| StateVersion { token, sequence });
+                return (
+                    Ok(StateReply { entries: entries.collect(), version, ..StateReply::default() }),
+                    shard.end_offset(),
+                );
+            }
+
             let reply = match call.token {
                 Some(token) => shard.write(id, call.into_write(token), now.wall).map(|()| StateReply::default()),
                 None => {

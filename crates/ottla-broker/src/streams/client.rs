@@ -9,15 +9,19 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, select_all, try_join_all};
+use ottla_base::TopicId;
 use ottla_metadata::{AclOperation, QuotaKind};
 use ottla_net::{Backoff, ConnectionInfo, timer};
 use ottla_security::acl::{Resource, Rights};
+use ottla_security::audit::Change;
 use ottla_stream::{Command, EntryId, Error, Kind, Outcome, Protocol};
 use parking_lot::Mutex;
 
+use super::deletions::Deletions;
 use super::keys::{self, Key};
 use super::leader::{Done, Fault, Work};
 use super::{Streams, errors, rights, route};
+use crate::audit::Attempts;
 use crate::quotas::percent_seconds;
 
 /// The time for which a command waits for an election.
@@ -46,6 +50,7 @@ pub struct StreamClient {
     streams: Arc<Streams>,
     connection: ConnectionInfo,
     client_id: String,
+    deletions: Deletions,
     /// The watches of the last blocked read that have not fired, by their arguments. A client's next read is usually
     /// the same, and a watch that is dropped costs the connection to its leader. The lock is never taken: it only makes
     /// the client `Sync`.
@@ -55,7 +60,13 @@ pub struct StreamClient {
 impl StreamClient {
     /// The client of `connection`, whose session names its principal and is muted by quotas.
     pub fn new(streams: Arc<Streams>, connection: ConnectionInfo) -> StreamClient {
-        StreamClient { streams, connection, client_id: String::new(), watches: Mutex::default() }
+        StreamClient {
+            streams,
+            connection,
+            client_id: String::new(),
+            deletions: Deletions::default(),
+            watches: Mutex::default(),
+        }
     }
 
     /// Sets the name by which quotas find the client.
@@ -145,7 +156,7 @@ impl StreamClient {
         key.catch_up(&self.streams).await;
         let Some(topic_id) = key.whole_topic(&self.streams.cluster.image())? else { return Ok(false) };
         self.charge(QuotaKind::ControllerMutationRate, || 1.0);
-        Ok(keys::delete(&self.streams, &[topic_id]).await? > 0)
+        Ok(self.delete_topics(&[topic_id]).await? > 0)
     }
 
     /// Deletes the topics with `redis.stream=true` that the client may describe, or none if it may not delete them all.
@@ -161,9 +172,21 @@ impl StreamClient {
         }
         self.charge(QuotaKind::ControllerMutationRate, || topics.len() as f64);
         for topics in topics.chunks(DELETIONS_MAX) {
-            keys::delete(&self.streams, topics).await?;
+            self.delete_topics(topics).await?;
         }
         Ok(())
+    }
+
+    async fn delete_topics(&self, topics: &[TopicId]) -> Result<usize, Error> {
+        let mut attempts = Attempts::new(&self.streams.authorization, &self.connection);
+        let image = self.streams.cluster.image();
+        for topic in topics.iter().filter_map(|id| image.topics.by_id(*id)) {
+            attempts.add(topic.topic_id, Change::TopicDeleted { topic: topic.name.to_string() });
+        }
+
+        let deleted = keys::delete(&self.streams, topics).await?;
+        attempts.settle(topics.iter().map(|id| (*id, 0)).collect()).await;
+        Ok(deleted)
     }
 
     /// Runs the `commands` that the client may run, and tries again while the stream has no leader.
@@ -180,6 +203,7 @@ impl StreamClient {
             Ok(count) => &commands[..count],
             Err(outcomes) => return Ok(Done::at_once(outcomes)),
         };
+        let attempts = self.deletions.begin(&self.streams.authorization, &self.connection, &key.topic, commands);
         let mut backoff = None;
         let mut before = Vec::new();
         loop {
@@ -190,6 +214,9 @@ impl StreamClient {
                 Ok(_) | Err(Fault::Rejected(_)) => false,
             };
             if !may_repeat {
+                if let (Some(attempts), Ok(done)) = (attempts, &attempt) {
+                    Box::pin(Deletions::end(attempts, &done.outcomes)).await;
+                }
                 return attempt;
             }
             let backoff = backoff.get_or_insert_with(Backoff::default);

@@ -15,6 +15,7 @@
 //! - `groups.rs`: the groups of a stream, for reports. `schemas.rs`: the schema validation of XADD.
 
 mod client;
+mod deletions;
 mod driver;
 mod errors;
 pub(crate) mod groups;

@@ -1,5 +1,6 @@
 //! The rights that stream commands need, and the part of a client's commands that may run.
 
+use ottla_base::queue_headers::LETTER_TOPIC;
 use ottla_metadata::AclOperation;
 use ottla_security::acl::{Resource, Rights};
 use ottla_stream::{Command, Error, Kind, Outcome};
@@ -35,6 +36,12 @@ pub(super) fn check(rights: &Rights, topic: &str, command: &Command) -> Result<(
         Kind::DestroyGroup => (&[Read], Delete),
     };
     on_topic.iter().try_for_each(|operation| check_topic(rights, *operation, topic))?;
+    // A field can become a header: see `queues/forged_letters.rs`.
+    if !rights.is_unlimited() && matches!(command.kind(), Kind::Add | Kind::AddAndTrim) {
+        let mut letters = command.args().windows(2).filter(|pair| pair[0].ends_with(LETTER_TOPIC.as_bytes()));
+        letters.try_for_each(|pair| check_topic(rights, Write, &String::from_utf8_lossy(&pair[1])))?;
+    }
+
     let Some(group) = command.group().map(|group| String::from_utf8_lossy(group)) else { return Ok(()) };
     rights.check(on_group, Resource::group(&group)).map_err(|_| denial(on_group, "group", &group))
 }

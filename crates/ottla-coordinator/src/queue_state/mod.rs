@@ -94,6 +94,17 @@ impl<W: PartitionWriter> QueueStateShard<W> {
         })
     }
 
+    /// The token and the last write of the lease of `partition`. They change whenever its state does.
+    pub fn version(&self, partition: PartitionId) -> Option<(i64, i64)> {
+        self.lease_of(partition).map(|lease| (lease.token, lease.sequence))
+    }
+
+    /// The entries of `partition` whose keys begin with `prefix`. Its lease stays.
+    pub fn peek(&self, partition: PartitionId, prefix: &Bytes) -> impl Iterator<Item = (&Bytes, &Bytes)> {
+        let entries = self.partitions.0.get(&partition).map(|stored| stored.entries.range(prefix.clone()..));
+        entries.into_iter().flatten().take_while(|(key, _)| key.starts_with(prefix))
+    }
+
     /// Hands the state of `partition` to its leader in `leader_epoch`, which has the metadata up to `metadata_offset`.
     pub fn lease(
         &mut self,

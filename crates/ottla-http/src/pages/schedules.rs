@@ -15,7 +15,7 @@ use crate::error::Result;
 use crate::html::list::{Column, Listed, highest_first};
 use crate::html::{empty, exact_span, or_dash, text, tile, timestamp, value};
 
-const COLUMNS: [Column<ScheduleDescription>; 6] = [
+const COLUMNS: [Column<ScheduleDescription>; 7] = [
     Column {
         key: "name",
         label: "Schedule",
@@ -36,6 +36,13 @@ const COLUMNS: [Column<ScheduleDescription>; 6] = [
         class: "name wide",
         order: |one, other| one.value.cmp(&other.value),
         cell: |schedule, _| html! { span.mono { (value::preview(Some(&part(&schedule.value)), None)) } },
+    },
+    Column {
+        key: "owner",
+        label: "Owner",
+        class: "name wide",
+        order: |one, other| one.owner.cmp(&other.owner),
+        cell: |schedule, _| text::name(&schedule.owner_in_words()),
     },
     Column {
         key: "next",

@@ -25,6 +25,9 @@ impl ReplicaStore {
             );
         }
         let mut config = partition_config(&resolved, &self.settings.get());
+        let prefix = &self.settings.get().share_groups.dead_letter_prefix;
+        // Without a prefix, every batch of the cluster would have to be searched for letters.
+        config.queue.may_have_dead_letters |= !prefix.is_empty() && topic.name.as_str().starts_with(prefix);
         // While brokers disagree about the cleanup policy, nothing may be compacted. Records still need keys, or a later
         // compaction would drop them.
         let layers = self.settings.layers();
@@ -67,6 +70,7 @@ pub(super) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -
             unique_window_ms: millis(topic.queue_unique_window),
             retains_until_finished: topic.retention_until_finished,
             takes_dead_letters: topic.errors_deadletterqueue_group_enable,
+            may_have_dead_letters: topic.errors_deadletterqueue_group_enable,
         },
         is_stream: topic.redis_stream,
         schema_validation: SchemaValidation {

@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_base::{Now, Offset, Timestamp};
-use ottla_protocol::schedule::{Schedule, ScheduleStatus};
+use ottla_protocol::schedule::{Owner, Schedule, ScheduleStatus};
 
 pub use checked::{CheckedSchedule, InvalidSchedule};
 
@@ -78,6 +78,8 @@ pub struct IntendedJob {
     pub id: ScheduleId,
     /// The schedule.
     pub schedule: Arc<Schedule>,
+    /// Its owner.
+    pub owner: Option<Owner>,
     /// The intent.
     pub intent: Intent,
 }
@@ -85,6 +87,9 @@ pub struct IntendedJob {
 #[derive(Debug)]
 struct Entry {
     schedule: Arc<Schedule>,
+    owner: Option<Owner>,
+    /// The time until which its owner's quota holds it back.
+    throttled_until: Timestamp,
     /// `None` if a newer version has stored a zone that this one lacks. That must not stop the partition's queues.
     ticks: Option<Ticks>,
     progress: Progress,
@@ -122,10 +127,10 @@ impl Schedules {
         }
         let mut schedules = Schedules::default();
         for (id, definition) in definitions {
-            let schedule = stored::decode_definition(&id.name, definition)?;
+            let (schedule, owner) = stored::decode_definition(&id.name, definition)?;
             let ticks = Ticks::parse(&schedule.timing).ok();
             let progress = progresses.remove(&id).unwrap_or(Progress::new(now.wall));
-            let entry = Entry::new(schedule, ticks, progress, stored_bytes(&id, definition));
+            let entry = Entry::new(schedule, owner, ticks, progress, stored_bytes(&id, definition));
             schedules.insert(id, entry);
         }
         Ok(schedules)
@@ -144,14 +149,15 @@ impl Schedules {
         &mut self,
         group_id: &str,
         checked: CheckedSchedule,
+        owner: Option<Owner>,
         now: Timestamp,
     ) -> Result<ScheduleStatus, InvalidSchedule> {
         let CheckedSchedule { schedule, ticks, .. } = checked;
         let id = ScheduleId::new(group_id, &schedule.name);
-        let definition = stored::encode_definition(&schedule);
+        let definition = stored::encode_definition(&schedule, owner.as_ref());
         let bytes = stored_bytes(&id, &definition);
         let (progress, freed_bytes) = match self.entries.get(&id) {
-            Some(old) if *old.schedule == schedule => return Ok(old.status()),
+            Some(old) if *old.schedule == schedule && old.owner == owner => return Ok(old.status()),
             Some(old) if old.schedule.timing == schedule.timing => (old.progress, old.stored_bytes),
             Some(old) => (Progress { reached: old.progress.reached.max(now), ..old.progress }, old.stored_bytes),
             None if self.entries.len() >= SCHEDULES_MAX => return Err(InvalidSchedule::TopicFull),
@@ -162,7 +168,7 @@ impl Schedules {
         }
         self.changes.insert(stored::encode_key(DEFINITION, &id), Some(definition));
         self.changes.insert(stored::encode_key(PROGRESS, &id), Some(stored::encode_progress(&progress)));
-        let entry = Entry::new(schedule, Some(ticks), progress, bytes);
+        let entry = Entry::new(schedule, owner, Some(ticks), progress, bytes);
         let status = entry.status();
         self.remove(&id);
         self.insert(id, entry);
@@ -220,7 +226,12 @@ impl Schedules {
     pub fn intents(&self) -> Vec<IntendedJob> {
         let job = |(_, id): &(Timestamp, ScheduleId)| {
             let entry = self.entries.get(id)?;
-            Some(IntendedJob { id: id.clone(), schedule: entry.schedule.clone(), intent: entry.progress.intent? })
+            Some(IntendedJob {
+                id: id.clone(),
+                schedule: entry.schedule.clone(),
+                owner: entry.owner.clone(),
+                intent: entry.progress.intent?,
+            })
         };
         self.due.iter().map_while(job).collect()
     }
@@ -233,6 +244,11 @@ impl Schedules {
     /// Ends the intent of `job`, which the topic does not accept.
     pub fn on_rejected(&mut self, job: &IntendedJob) {
         self.end_intent(job, None);
+    }
+
+    /// Claims no tick of a schedule before `until`. One job then stands for all that it has missed.
+    pub fn throttle(&mut self, id: &ScheduleId, until: Timestamp) {
+        self.update(id, |entry| entry.throttled_until = until);
     }
 
     fn end_intent(&mut self, job: &IntendedJob, added: Option<(Timestamp, Offset)>) {
@@ -284,13 +300,31 @@ impl ScheduleId {
 }
 
 impl Entry {
-    fn new(schedule: Schedule, ticks: Option<Ticks>, progress: Progress, stored_bytes: usize) -> Entry {
+    fn new(
+        schedule: Schedule,
+        owner: Option<Owner>,
+        ticks: Option<Ticks>,
+        progress: Progress,
+        stored_bytes: usize,
+    ) -> Entry {
         let next_tick = ticks.as_ref().and_then(|ticks| ticks.after(progress.reached));
-        Entry { schedule: Arc::new(schedule), ticks, progress, next_tick, stored_bytes }
+        Entry {
+            schedule: Arc::new(schedule),
+            owner,
+            throttled_until: AT_ONCE,
+            ticks,
+            progress,
+            next_tick,
+            stored_bytes,
+        }
     }
 
     fn due_at(&self) -> Option<Timestamp> {
-        if self.progress.intent.is_some() { Some(AT_ONCE) } else { self.next_tick }
+        if self.progress.intent.is_some() {
+            Some(AT_ONCE)
+        } else {
+            self.next_tick.map(|tick| tick.max(self.throttled_until))
+        }
     }
 
     fn claim(&mut self, now: Timestamp, from: Offset) {
@@ -313,6 +347,8 @@ impl Entry {
             schedule: Schedule::clone(&self.schedule),
             next_tick: self.progress.intent.map(|intent| intent.tick).or(self.next_tick),
             last_job: self.progress.last_job,
+            owner: self.owner.clone(),
+            denial: None,
         }
     }
 }

@@ -9,7 +9,7 @@
 //! must be one that older versions can ignore.
 
 use ottla_base::{Offset, Timestamp};
-use ottla_protocol::schedule::{Schedule, Timing};
+use ottla_protocol::schedule::{Owner, Schedule, Timing};
 use prost::Message;
 
 use super::{Intent, Progress, ScheduleId};
@@ -32,6 +32,18 @@ struct StoredDefinition {
     value: String,
     #[prost(message, repeated, tag = "5")]
     headers: Vec<StoredHeader>,
+    #[prost(message, optional, tag = "6")]
+    owner: Option<StoredOwner>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StoredOwner {
+    #[prost(string, tag = "1")]
+    principal: String,
+    #[prost(string, tag = "2")]
+    address: String,
+    #[prost(bool, tag = "3")]
+    is_scram_user: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -72,21 +84,34 @@ pub(super) fn decode_key(bytes: &[u8]) -> Result<(u8, ScheduleId), Malformed> {
     Ok((kind, ScheduleId::new(text(group_id)?, text(name)?)))
 }
 
-pub(super) fn encode_definition(schedule: &Schedule) -> Vec<u8> {
+pub(super) fn encode_definition(schedule: &Schedule, owner: Option<&Owner>) -> Vec<u8> {
     let (every_ms, expression, zone) = match schedule.timing.clone() {
         Timing::Cron { expression, zone } => (None, expression, zone),
         Timing::Every { millis } => (Some(millis), String::new(), String::new()),
     };
     let headers = schedule.headers.iter().cloned().map(|(name, value)| StoredHeader { name, value }).collect();
-    StoredDefinition { every_ms, expression, zone, value: schedule.value.clone(), headers }.encode_to_vec()
+    let owner = owner.map(|it| StoredOwner {
+        principal: it.principal.to_string(),
+        address: it.address.to_string(),
+        is_scram_user: it.is_scram_user,
+    });
+    StoredDefinition { every_ms, expression, zone, value: schedule.value.clone(), headers, owner }.encode_to_vec()
 }
 
-pub(super) fn decode_definition(name: &str, bytes: &[u8]) -> Result<Schedule, Malformed> {
-    let StoredDefinition { every_ms, expression, zone, value, headers } =
+pub(super) fn decode_definition(name: &str, bytes: &[u8]) -> Result<(Schedule, Option<Owner>), Malformed> {
+    let StoredDefinition { every_ms, expression, zone, value, headers, owner } =
         StoredDefinition::decode(bytes).map_err(|_| Malformed)?;
     let timing = every_ms.map_or(Timing::Cron { expression, zone }, |millis| Timing::Every { millis });
     let headers = headers.into_iter().map(|header| (header.name, header.value)).collect();
-    Ok(Schedule { name: name.to_owned(), timing, value, headers })
+    Ok((Schedule { name: name.to_owned(), timing, value, headers }, owner.map(decode_owner).transpose()?))
+}
+
+fn decode_owner(StoredOwner { principal, address, is_scram_user }: StoredOwner) -> Result<Owner, Malformed> {
+    Ok(Owner {
+        principal: principal.parse().map_err(|_| Malformed)?,
+        address: address.parse().map_err(|_| Malformed)?,
+        is_scram_user,
+    })
 }
 
 pub(super) fn encode_progress(progress: &Progress) -> Vec<u8> {

@@ -12,7 +12,7 @@ struct Story {
 
 impl Story {
     fn try_set(&mut self, group_id: &str, schedule: Schedule, now: i64) -> Result<ScheduleStatus, InvalidSchedule> {
-        self.schedules.set(group_id, CheckedSchedule::new(schedule, Timestamp(now))?, Timestamp(now))
+        self.schedules.set(group_id, CheckedSchedule::new(schedule, Timestamp(now))?, None, Timestamp(now))
     }
 
     fn set(&mut self, schedule: Schedule, now: i64) -> ScheduleStatus {

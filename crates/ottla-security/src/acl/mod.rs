@@ -6,6 +6,7 @@ mod rights;
 mod rules;
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use ottla_base::Principal;
@@ -42,6 +43,22 @@ impl Authorizer {
             audit,
         };
         Authorizer(settings.has_authorizer().then(|| Arc::new(policy)))
+    }
+
+    /// Like [`Rights::allows`], for a user who is not connected.
+    pub fn allows(
+        &self,
+        acls: &Acls,
+        principal: &Principal,
+        address: IpAddr,
+        operation: AclOperation,
+        resource: Resource<'_>,
+    ) -> bool {
+        let Some(policy) = self.0.as_ref().filter(|policy| !policy.super_users.contains(principal)) else {
+            return true;
+        };
+        rules::Rules { acls, principal, address, allows_without_acls: policy.allows_without_acls }
+            .allow(operation, resource)
     }
 
     /// The rights of the client of `connection` in one request of `api`. `acls` is called only if they matter. It returns `None` while the

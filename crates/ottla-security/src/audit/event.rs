@@ -1,5 +1,6 @@
 //! The events of the audit log. **The names of variants and fields are those in its JSON**, which programs read.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::net::{IpAddr, SocketAddr};
 
@@ -28,6 +29,11 @@ impl Actor {
             by_token: connection.session.get().is_some_and(|it: &Authenticated| it.by_token),
             ..Actor::stranger(&connection.listener, connection.peer_address)
         }
+    }
+
+    /// The client's principal.
+    pub fn principal(&self) -> &str {
+        &self.principal
     }
 
     /// A client that has not got as far as a connection.
@@ -74,7 +80,7 @@ impl Refusal {
     }
 }
 
-/// A change to users, tokens, ACLs, settings, schemas or mirrors. It never has a secret.
+/// A change to users, tokens, ACLs, settings, schemas or mirrors, or a deletion. It never has a secret.
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 #[expect(missing_docs, reason = "docs/operating/audit-log.md describes the events and their fields")]
@@ -136,9 +142,67 @@ pub enum Change {
         action: &'static str,
         options: String,
     },
+    TopicDeleted {
+        topic: String,
+    },
+    /// The first offset that stays, by partition; -1 stands for the high watermark.
+    RecordsDeleted {
+        topic: String,
+        before: BTreeMap<i32, i64>,
+    },
+    GroupDeleted {
+        group: String,
+    },
+    OffsetsDeleted {
+        group: String,
+        topics: Vec<String>,
+    },
+    QueueAltered {
+        group: String,
+        topic: String,
+        partition: i32,
+        action: &'static str,
+        target: Option<String>,
+    },
+    StreamAltered {
+        topic: String,
+        command: String,
+        group: Option<String>,
+    },
+    /// It has no topics if it is for all.
+    UncleanElection {
+        topics: Option<Vec<String>>,
+    },
 }
 
 impl Change {
+    /// True if the node's log has the change too, with or without an audit log.
+    pub(super) fn is_destructive(&self) -> bool {
+        match self {
+            Change::AclDeleted { .. }
+            | Change::AclsDeleted { .. }
+            | Change::UserDeleted { .. }
+            | Change::SchemasDeleted { .. }
+            | Change::MirrorAltered { .. }
+            | Change::TopicDeleted { .. }
+            | Change::RecordsDeleted { .. }
+            | Change::GroupDeleted { .. }
+            | Change::OffsetsDeleted { .. }
+            | Change::QueueAltered { .. }
+            | Change::StreamAltered { .. }
+            | Change::UncleanElection { .. } => true,
+            // Settings have a line of their own.
+            Change::SettingsAltered { .. }
+            | Change::AclCreated { .. }
+            | Change::QuotasAltered { .. }
+            | Change::UserAltered { .. }
+            | Change::TokenCreated { .. }
+            | Change::TokenRenewed { .. }
+            | Change::TokenExpired { .. }
+            | Change::SchemaRegistered { .. } => false,
+        }
+    }
+
     /// The `changes` of an event: `name=value` for each new value, and `name deleted` for the others.
     pub fn summary<N: Display, V: Display>(changes: impl Iterator<Item = (N, Option<V>)>) -> String {
         let words = changes.map(|(name, value)| match value {

@@ -118,7 +118,7 @@ impl Audit {
 
     /// Reports a change before it is submitted.
     pub fn attempt(&self, actor: &Actor, change: Change) -> Attempt {
-        Attempt(self.0.clone().map(|shared| (shared, actor.clone(), change)))
+        Attempt((self.0.is_some() || change.is_destructive()).then(|| (self.clone(), actor.clone(), change)))
     }
 
     /// Waits until the changes that were reported so far are on disk, but at most two seconds. Handlers call it before they respond.
@@ -231,7 +231,7 @@ fn rfc_3339(Timestamp(millis): Timestamp) -> String {
 /// A change that is under way. If it is dropped, its line has the outcome `unknown`: a client cannot hide a change by hanging up.
 #[derive(Debug)]
 #[must_use]
-pub struct Attempt(Option<(Arc<Shared>, Actor, Change)>);
+pub struct Attempt(Option<(Audit, Actor, Change)>);
 
 impl Attempt {
     /// Reports that the change is made.
@@ -245,7 +245,13 @@ impl Attempt {
     }
 
     fn report(&mut self, outcome: &'static str) {
-        if let Some((shared, actor, change)) = self.0.take() {
+        let Some((audit, actor, change)) = self.0.take() else { return };
+        if change.is_destructive() {
+            let json = serde_json::to_string(&change).expect("all keys are strings or numbers");
+            let change = &json[..json.floor_char_boundary(CUT_TEXT_BYTES)];
+            tracing::info!(principal = actor.principal(), %change, outcome, "changed on request");
+        }
+        if let Some(shared) = audit.0 {
             shared.push(Stream::Changes, Some(&actor), change, End::Outcome(outcome));
         }
     }

@@ -35,7 +35,9 @@ const CALLS: &[InternalCall] = &[
         tag: tags::QUEUE_COMMANDS,
         permission: Permission::BrokerOrAcls,
         schedule: Outcome::LaterAlone,
-        serve: |broker, _, rights, body| queues::serve_commands(broker.queues.clone(), rights, body).boxed(),
+        serve: |broker, client, rights, body| {
+            queues::serve_commands(broker.queues.clone(), client.clone(), rights, body).boxed()
+        },
     },
     InternalCall {
         tag: tags::REGISTRY_CALL,

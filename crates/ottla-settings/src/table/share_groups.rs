@@ -69,12 +69,12 @@ settings! {
         /// Maximum time that a write to `__queue_state` waits for replication.
         share_coordinator_write_timeout: Duration =
             Setting::int("share.coordinator.write.timeout.ms").default("5000").at_least(1);
+
+        /// Prefix that a group's new `errors.deadletterqueue.topic.name` must have. If it is empty, any name is allowed.
+        dead_letter_prefix: String = Setting::string("errors.deadletterqueue.topic.name.prefix").default("dlq.").cluster_wide().ours();
     }
 
     names {
-        /// Prefix that a group's new `errors.deadletterqueue.topic.name` must have. If it is empty, any name is allowed.
-        _ = Setting::string("errors.deadletterqueue.topic.name.prefix").default("dlq.").cluster_wide().ours();
-
         /// Minimum value of a group's `share.session.timeout.ms`.
         _ = Setting::int("group.share.min.session.timeout.ms").default("45000").at_least(1);
 

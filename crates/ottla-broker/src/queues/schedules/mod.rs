@@ -1,27 +1,36 @@
 //! Repeating jobs. The rules, and the steps by which a tick gets exactly one job, are in [`ottla_queue::Schedules`].
 //!
 //! - `ticker.rs`: the task that adds the jobs. `records.rs`: a job as a record, and the search for it in the log.
+//! - `owner.rs`: the rights and the quota with which they are added.
 
+pub(super) mod owner;
 mod records;
 mod ticker;
 
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::QueueReply;
-use ottla_protocol::schedule::{SCHEDULE_PARTITION, Schedule, ScheduleAction, ScheduleStatus};
+use ottla_protocol::schedule::{Owner, SCHEDULE_PARTITION, Schedule, ScheduleAction, ScheduleStatus};
 use ottla_queue::{CheckedSchedule, Schedules};
 
 pub(super) use ticker::run_schedules;
 
+use super::Queues;
 use super::leader::LeaderQueues;
 use crate::error::Failure;
 
 /// Runs `action` on the schedules of a group's queue. The caller waits for the write. Blocks.
-pub(super) fn apply(leader: &LeaderQueues, group_id: &str, action: ScheduleAction) -> Result<QueueReply, Failure> {
+pub(super) fn apply(
+    host: &Queues,
+    leader: &LeaderQueues,
+    group_id: &str,
+    action: ScheduleAction,
+    owner: Option<Owner>,
+) -> Result<QueueReply, Failure> {
     if leader.id().1 != SCHEDULE_PARTITION {
         return Err(ErrorCode::InvalidRequest.into());
     }
-    let outcome = match action {
-        ScheduleAction::Set(schedule) => set(leader, group_id, *schedule),
+    let mut outcome = match action {
+        ScheduleAction::Set(schedule) => set(leader, group_id, *schedule, owner),
         ScheduleAction::Delete(name) => {
             with_schedules(leader, group_id, |schedules| Ok(Vec::from_iter(schedules.delete(group_id, &name))))
         }
@@ -29,16 +38,21 @@ pub(super) fn apply(leader: &LeaderQueues, group_id: &str, action: ScheduleActio
             with_schedules(leader, group_id, |schedules| Ok(schedules.list(group_id, &from, count)))
         }
     };
+
+    let topic = leader.partition.topic_partition().topic.as_str();
+    for status in outcome.iter_mut().flatten().flatten() {
+        status.denial = owner::denial(host, status.owner.as_ref(), topic);
+    }
     Ok(outcome.map_or(QueueReply::NoQueue, |outcome| outcome.map_or_else(QueueReply::Invalid, QueueReply::Schedules)))
 }
 
 /// Schedules or the reason of a rejection; `None` if the group has no queue.
 type Outcome = Option<Result<Vec<ScheduleStatus>, String>>;
 
-fn set(leader: &LeaderQueues, group_id: &str, schedule: Schedule) -> Outcome {
+fn set(leader: &LeaderQueues, group_id: &str, schedule: Schedule, owner: Option<Owner>) -> Outcome {
     let checked = check(leader, group_id, schedule);
     let outcome = with_schedules(leader, group_id, |schedules| {
-        let status = schedules.set(group_id, checked?, leader.now().wall).map_err(|error| error.to_string())?;
+        let status = schedules.set(group_id, checked?, owner, leader.now().wall).map_err(|error| error.to_string())?;
         Ok(vec![status])
     });
     leader.schedule_notify.notify_one();

@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ottla_base::{Instant, Lane, Offset};
+use ottla_base::{Instant, Lane, Offset, Timestamp};
 use ottla_net::{Backoff, timer};
 use ottla_protocol::ErrorCode;
 use ottla_queue::IntendedJob;
 
+use super::owner;
 use super::records::{Composed, Search, compose};
 use crate::error::Failure;
 use crate::queues::leader::LeaderQueues;
@@ -86,8 +87,10 @@ impl Ticker<'_> {
 
         streams::await_load(&self.host.appender.streams, &leader.partition).await;
         let has_ended = self.has_ended.clone();
-        let appended = self.host.offload(Lane::Append, leader, move |_, leader| append(leader, &has_ended)).await;
+        let appended =
+            self.host.offload(Lane::Append, leader, move |host, leader| append(host, leader, &has_ended)).await;
         self.skip(&appended.rejected);
+        self.charge(&appended.jobs);
         if let Some((_, last)) = appended.jobs.last() {
             self.wait_for_high_watermark(*last + 1).await?;
             self.confirm(&appended.jobs)?;
@@ -135,6 +138,15 @@ impl Ticker<'_> {
         Ok(())
     }
 
+    fn charge(&self, jobs: &[(IntendedJob, Offset)]) {
+        for (job, _) in jobs {
+            let Some(pause) = owner::charge(self.host, job.owner.as_ref(), &job.schedule) else { continue };
+            self.leader.with_queues(|queues, now| {
+                queues.schedules.throttle(&job.id, Timestamp(now.wall.0 + pause.as_millis() as i64))
+            });
+        }
+    }
+
     fn skip(&mut self, rejected: &[(IntendedJob, String)]) {
         let Some((first, cause)) = rejected.first() else { return };
         let leader = self.leader;
@@ -166,11 +178,21 @@ fn intents(leader: &LeaderQueues) -> Vec<IntendedJob> {
 }
 
 /// Appends the jobs of all intents, which are durable. Blocks.
-fn append(leader: &LeaderQueues, has_ended: &AtomicBool) -> Appended {
+fn append(host: &Queues, leader: &LeaderQueues, has_ended: &AtomicBool) -> Appended {
     let partition = &leader.partition;
     let now = leader.now().wall;
-    let Composed { batches, rejected } = compose(partition, intents(leader), now);
-    let mut appended = Appended { rejected, ..Appended::default() };
+    let mut appended = Appended::default();
+
+    let mut allowed = Vec::new();
+    for job in intents(leader) {
+        match owner::denial(host, job.owner.as_ref(), partition.topic_partition().topic.as_str()) {
+            Some(denial) => appended.rejected.push((job, denial)),
+            None => allowed.push(job),
+        }
+    }
+
+    let Composed { batches, rejected } = compose(partition, allowed, now);
+    appended.rejected.extend(rejected);
     for (batch, jobs) in batches {
         match partition.append_scheduled(batch.build().bytes(), leader.leader_epoch, has_ended, now) {
             Ok(result) => appended.jobs.extend(jobs.into_iter().zip((result.base_offset.0..).map(Offset))),

@@ -70,6 +70,7 @@ pub(crate) async fn redrive(call: Call) -> Result<Response> {
             @if let Some(redriven) = redriven {
                 (jobs(redriven.reopened + redriven.copied)) " went back to the queue."
                 @if redriven.gone > 0 { " For " (jobs(redriven.gone)) ", the record was gone and could not be added again." }
+                @if redriven.foreign > 0 { " Skipped " (jobs(redriven.foreign)) " from topics in which the group has no queue." }
             } @else {
                 (jobs(chosen)) " will go back to the queue with all attempts. No other group gets a duplicate."
             }

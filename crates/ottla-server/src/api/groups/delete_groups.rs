@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
 use ottla_base::TopicId;
+use ottla_broker::audit::Attempts;
 use ottla_broker::coordinators::Query;
 use ottla_broker::error::Failure;
 use ottla_broker::groups::queues_deleted;
@@ -16,6 +17,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_groups_response::DeletableGroupResult;
 use ottla_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
 use ottla_security::acl::Resource;
+use ottla_security::audit::Change;
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
@@ -34,8 +36,10 @@ impl Handler for DeleteGroups {
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteGroupsRequest) -> Outcome<DeleteGroupsResponse> {
     let group_ids = wire::distinct(request.groups_names.iter().map(|group_id| group_id.to_string()));
+    let mut attempts = Attempts::new(&broker.authorization, call.connection);
     let query = |group_id: &String| match call.rights.check(AclOperation::Delete, Resource::group(group_id)) {
         Ok(()) => broker.query_group(group_id, |shard, now| {
+            attempts.add(group_id.clone(), Change::GroupDeleted { group: group_id.clone() });
             let outcome = shard.delete_group(group_id, now);
             outcome.map(|deleted| deleted.map(|()| shard.deleting_queue_topics(group_id).response))
         }),
@@ -44,7 +48,10 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteGroupsRequest) ->
     let (queries, broker) = (Vec::from_iter(group_ids.iter().map(query)), broker.clone());
     Outcome::begun(async move {
         let results = group_ids.into_iter().zip(queries).map(|(group_id, query)| result(&broker, group_id, query));
-        DeleteGroupsResponse::default().with_results(stream::iter(results).buffered(GROUPS_AT_ONCE).collect().await)
+        let results: Vec<DeletableGroupResult> = stream::iter(results).buffered(GROUPS_AT_ONCE).collect().await;
+
+        attempts.settle(results.iter().map(|it| (it.group_id.to_string(), it.error_code)).collect()).await;
+        DeleteGroupsResponse::default().with_results(results)
     })
 }
 

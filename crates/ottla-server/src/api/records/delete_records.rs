@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{CollectMap as _, Lane, Offset, PartitionIndex, Wait, Wake};
+use ottla_broker::audit::Attempts;
 use ottla_broker::error::Failure;
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_broker::{Broker, wire};
@@ -17,6 +18,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use ottla_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, TopicName};
 use ottla_security::acl::Resource;
+use ottla_security::audit::Change;
 
 use crate::api::access::Access;
 use crate::api::common::sync_wait::{SyncWait, synced};
@@ -56,6 +58,12 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteRecordsRequest) -
     let is_refused =
         |topic: &TopicName, _: &mut _| call.rights.check(AclOperation::Delete, Resource::topic(topic)).is_err();
     let refused: ByPartition<i64> = offsets.extract_if(.., is_refused).collect_map();
+
+    let mut attempts = Attempts::new(&broker.authorization, call.connection);
+    for (topic, before) in &offsets {
+        attempts.add(topic.to_string(), Change::RecordsDeleted { topic: topic.to_string(), before: before.clone() });
+    }
+
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::LaterAlone(Box::pin(async move {
         let (_memory, workers) = (memory, broker.workers().clone());
@@ -65,8 +73,19 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteRecordsRequest) -
             let errors = offsets.into_keys().map(|index| (index, Err(ErrorCode::TopicAuthorizationFailed)));
             deletions.insert(topic, errors.collect_map());
         }
-        response(deletions, deadline).await
+
+        let response = response(deletions, deadline).await;
+        attempts
+            .settle(response.topics.iter().map(|topic| (topic.name.to_string(), outcome_of(topic))).collect())
+            .await;
+        response
     }))
+}
+
+/// The error code for the audit log. If only some partitions have failed, it is that of an unknown outcome.
+fn outcome_of(topic: &DeleteRecordsTopicResult) -> i16 {
+    let codes = topic.partitions.iter().map(|partition| partition.error_code);
+    codes.reduce(|one, other| if one == other { one } else { ErrorCode::RequestTimedOut.code() }).unwrap_or(0)
 }
 
 /// The waits for records that were acknowledged with `acks=1` and are not below the high watermark yet. They can be deleted too.

@@ -9,9 +9,10 @@
 use std::sync::Arc;
 
 use ottla_base::{Offset, PartitionIndex};
+use ottla_broker::audit::Attempts;
 use ottla_broker::error::Failure;
 use ottla_broker::groups::{CHANGE_WAIT_MAX, command_leaders};
-use ottla_broker::queues::check_group;
+use ottla_broker::queues::{change_of, check_group};
 use ottla_broker::{Broker, wire};
 use ottla_coordinator::GroupState;
 use ottla_metadata::{AclOperation, Image};
@@ -66,6 +67,15 @@ fn handle(
     if plan.commands.is_empty() {
         return Outcome::Done(AlterShareGroupOffsetsResponse::default().with_responses(plan.topics));
     }
+
+    let mut attempts = Attempts::new(&broker.authorization, call.connection);
+    // A mirror does this every few seconds.
+    if !call.connection.session.is_mirror() {
+        for (position, command) in plan.commands.iter().enumerate() {
+            change_of(&image, command).into_iter().for_each(|change| attempts.add(position, change));
+        }
+    }
+
     let query = broker.query_group(&group_id, |shard, now| match plan.disturbs_no_member(&image) {
         true => shard.admit_new_queues(&group_id, &plan.names, now),
         false => shard.admit_queue_reset(&group_id, &plan.names, now),
@@ -74,8 +84,13 @@ fn handle(
     Outcome::later(async move {
         let _memory = memory;
         match result_of(&group_id, query.acknowledged().await) {
-            Ok(()) => plan.carry_out(&broker, &group_id).await,
-            Err(failure) => refusal(failure),
+            Ok(()) => plan.carry_out(&broker, &group_id, attempts).await,
+            Err(failure) => {
+                attempts
+                    .settle((0..plan.commands.len()).map(|position| (position, failure.code.code())).collect())
+                    .await;
+                refusal(failure)
+            }
         }
     })
 }
@@ -112,7 +127,12 @@ impl Plan {
         self.only_missing || self.names.iter().all(is_mirrored)
     }
 
-    async fn carry_out(mut self, broker: &Arc<Broker>, group_id: &str) -> AlterShareGroupOffsetsResponse {
+    async fn carry_out(
+        mut self,
+        broker: &Arc<Broker>,
+        group_id: &str,
+        attempts: Attempts<usize>,
+    ) -> AlterShareGroupOffsetsResponse {
         let commands = std::mem::take(&mut self.commands);
         let is_wanted = || match state_of(broker, group_id) {
             Some(GroupState::Empty) => true,
@@ -120,6 +140,8 @@ impl Plan {
             Some(_) => self.disturbs_no_member(&broker.image()),
         };
         let results = command_leaders(&broker.queues, commands, CHANGE_WAIT_MAX, is_wanted).await;
+        attempts.settle(results.iter().map(|it| it.as_ref().err().copied().unwrap_or(0)).enumerate().collect()).await;
+
         let commanded = self.topics.iter_mut().flat_map(|topic| &mut topic.partitions).filter(|it| it.error_code == 0);
         for (partition, result) in commanded.zip(results) {
             partition.error_code = result.err().unwrap_or_default();

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use ottla_base::TopicId;
+use ottla_broker::audit::Attempts;
 use ottla_broker::error::Failure;
 use ottla_broker::groups::queues_deleted;
 use ottla_broker::queues::check_group;
@@ -14,6 +15,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic as Topic;
 use ottla_protocol::messages::{DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse};
 use ottla_security::acl::Resource;
+use ottla_security::audit::Change;
 
 use super::refusals::result_of;
 use crate::api::access::Access;
@@ -52,6 +54,12 @@ fn handle(
     if topic_ids.is_empty() {
         return Outcome::Done(response(named, &[]));
     }
+
+    let mut attempts = Attempts::new(&broker.authorization, call.connection);
+    for (name, _) in named.iter().filter(|(_, found)| found.is_ok()) {
+        attempts.add(name.clone(), Change::OffsetsDeleted { group: group_id.clone(), topics: vec![name.clone()] });
+    }
+
     let query = broker.query_group(&group_id, |shard, now| shard.delete_queues(&group_id, &topic_ids, now));
     let (broker, memory) = (broker.clone(), call.memory);
     Outcome::later(async move {
@@ -61,7 +69,13 @@ fn handle(
             queues_deleted(&broker.share_groups, &group_id, &topic_ids).await?;
             Ok(topic_ids)
         };
-        deleted.await.map_or_else(refusal, |topic_ids| response(named, &topic_ids))
+        let names = Vec::from_iter(named.iter().map(|(name, _)| name.clone()));
+        let response = deleted.await.map_or_else(refusal, |topic_ids| response(named, &topic_ids));
+
+        let codes = response.responses.iter().map(|it| it.error_code).chain(std::iter::repeat(response.error_code));
+        let codes = names.into_iter().zip(codes).collect();
+        attempts.settle(codes).await;
+        response
     })
 }
 

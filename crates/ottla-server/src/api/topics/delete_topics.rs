@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_base::{TopicId, TopicName};
+use ottla_broker::audit::Attempts;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
 use ottla_metadata::{AclOperation, DeleteTopics as DeleteTopicsDecision, DeletedTopic, Error, Image, TopicReference};
@@ -17,6 +18,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_topics_response::DeletableTopicResult;
 use ottla_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, Uuid};
 use ottla_security::acl::{Resource, Rights};
+use ottla_security::audit::Change;
 
 use crate::api::access::Access;
 use crate::api::common::by_topic::{TopicChange, outcomes, valid_changes};
@@ -60,6 +62,12 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteTopicsRequest) ->
         mutations.settle::<()>(&[]);
         return Outcome::Done(response(changes, Ok(Vec::new())));
     }
+
+    let mut attempts = Attempts::new(&broker.authorization, call.connection);
+    for (position, TopicChange { topic: key, .. }) in changes.iter().enumerate().filter(|(_, it)| it.change.is_ok()) {
+        attempts.add(position, Change::TopicDeleted { topic: name_of(&image, key) });
+    }
+
     let broker = broker.clone();
     let (timeout, memory) = (wire::millis(request.timeout_ms), call.memory);
     Outcome::later(async move {
@@ -67,7 +75,10 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteTopicsRequest) ->
         let _memory = memory;
         let decided = broker.controller.decide(DeleteTopicsDecision { topics }, timeout).await;
         mutations.settle(decided.as_deref().unwrap_or_default());
-        response(changes, decided)
+
+        let response = response(changes, decided);
+        attempts.settle(response.responses.iter().map(|it| it.error_code).enumerate().collect()).await;
+        response
     })
 }
 
@@ -158,6 +169,12 @@ fn name_refused(
     {
         key.name = Some(topic.name.to_string());
     }
+}
+
+/// The topic's name, or its id if this broker does not know it.
+fn name_of(image: &Image, key: &TopicKey) -> String {
+    let by_id = |id| image.topics.by_id(id).map_or_else(|| id.to_string(), |topic| topic.name.to_string());
+    key.name.clone().or(key.topic_id.map(by_id)).unwrap_or_default()
 }
 
 fn id_of(image: &Image, key: &TopicKey) -> Option<TopicId> {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{CollectMap as _, PartitionIndex, TopicId};
+use ottla_broker::audit::Attempts;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
 use ottla_metadata::{
@@ -15,6 +16,7 @@ use ottla_metadata::{
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use ottla_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
+use ottla_security::audit::Change;
 
 use crate::api::access::Access;
 use crate::api::common::named_partitions::{NamedPartitions, by_topic};
@@ -47,6 +49,13 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ElectLeadersRequest) ->
         let named = topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| (topic.topic.as_str(), *index)));
         NamedPartitions::find(&broker.image(), named.map(|partition| (partition, ())))
     });
+
+    let mut attempts = Attempts::new(&broker.authorization, call.connection);
+    if request.election_type == UNCLEAN {
+        let topics = request.topic_partitions.as_ref().map(|all| all.iter().map(|it| it.topic.to_string()).collect());
+        attempts.add((), Change::UncleanElection { topics });
+    }
+
     let (version, memory) = (call.version, call.memory);
     let (broker, timeout) = (broker.clone(), wire::millis(request.timeout_ms));
     Outcome::later(async move {
@@ -60,6 +69,16 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ElectLeadersRequest) ->
                 return response(refused).with_error_code(failure.code.code());
             }
         };
+
+        let code = match &elected {
+            Ok(results) if results.iter().any(|(_, result)| result.is_ok()) => ErrorCode::None,
+            Ok(results) => {
+                results.iter().find_map(|(_, it)| Some(it.as_ref().err()?.code)).unwrap_or(ErrorCode::ElectionNotNeeded)
+            }
+            Err(failure) => failure.code,
+        };
+        attempts.settle(vec![((), code.code())]).await;
+
         match elected {
             Ok(results) => response(results),
             // Version 0 has no place for the error.

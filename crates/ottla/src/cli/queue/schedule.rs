@@ -130,7 +130,7 @@ fn show_all(queue: &QueueName, schedules: &[ScheduleDescription], output: Output
 }
 
 fn table(schedules: &[ScheduleDescription]) -> Table {
-    let mut table = Table::new(["schedule", "timing", "zone", "next tick", "last tick", "last job", "data"]);
+    let mut table = Table::new(["schedule", "timing", "zone", "next tick", "last tick", "last job", "owner", "data"]);
     for schedule in schedules {
         table.row([
             printable(&schedule.name),
@@ -139,6 +139,7 @@ fn table(schedules: &[ScheduleDescription]) -> Table {
             or_dash(schedule.next_tick.map(tick)),
             or_dash(schedule.last_tick.map(tick)),
             or_dash(schedule.last_job.as_ref()),
+            printable(&schedule.owner_in_words()),
             beginning(schedule.value.as_bytes()),
         ]);
     }

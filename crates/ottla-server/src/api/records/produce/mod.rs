@@ -102,6 +102,7 @@ struct ProduceProgress {
     terms: Result<ProduceOptions, Failure>,
     transaction: Option<Transaction>,
     schemas: Schemas,
+    rights: Rights,
     topics: Vec<TopicOutcome>,
     client_id: Option<StrBytes>,
     /// The memory of the request, until its batches are appended.
@@ -163,10 +164,20 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outc
     };
     let (zstd_is_allowed, now) = (call.version >= 7, broker.clock().wall());
     let terms = required_acks.map(|acks| ProduceOptions { acks, zstd_is_allowed, may_block: false, now });
-    let Call { connection, client_id, memory, .. } = call;
+    let Call { connection, client_id, memory, rights, .. } = call;
     let schemas = Schemas::new(connection.id);
-    let mut progress =
-        ProduceProgress { acks, timeout_ms, terms, transaction, schemas, topics, client_id, memory, loading: None };
+    let mut progress = ProduceProgress {
+        acks,
+        timeout_ms,
+        terms,
+        transaction,
+        schemas,
+        rights,
+        topics,
+        client_id,
+        memory,
+        loading: None,
+    };
     let Some(transaction) = progress.transaction.take_if(|transaction| transaction.needs_coordinator()) else {
         return progress.finish(broker, connection);
     };
@@ -248,6 +259,16 @@ impl ProduceProgress {
                     self.terms.as_ref().map_err(|failure| Halt::Rejected(failure.clone())).and_then(|terms| {
                         let partition = topic.partition(broker, index)?;
                         let guard = self.transaction.as_ref().map_or(Ok(None), |it| it.guard(&partition, batch))?;
+                        if !self.rights.is_unlimited() && partition.config().queue.may_have_dead_letters {
+                            if !terms.may_block {
+                                return Err(Halt::WouldBlock);
+                            }
+                            queues::authorize_letters(
+                                &self.rights,
+                                &partition,
+                                batch.records.clone().unwrap_or_default(),
+                            )?;
+                        }
                         if partition.validates_schemas() {
                             let records = batch.records.clone().unwrap_or_default();
                             self.schemas.check(broker, &partition, records, terms.may_block)?;

@@ -119,7 +119,9 @@ impl ReplicaStore {
         let now = self.clock.wall();
         let mut history = prepare_claim(logs, name, topic_id, expected)?;
         let mut found = logs.claim(name, topic_id, &config.log)?;
-        while found.log.correct_gaps(&found.recovered, history.redundancy).inspect_err(give_up)? {
+        let is_queue =
+            config.queue.obeys_headers || config.queue.retains_until_finished || config.queue.takes_dead_letters;
+        while found.log.correct_gaps(&found.recovered, history.redundancy, is_queue).inspect_err(give_up)? {
             drop(found);
             logs.leave_unopened(name);
             found = logs.claim(name, topic_id, &config.log)?;
@@ -134,7 +136,7 @@ impl ReplicaStore {
         if expected.is_old {
             history = allow_for_old_copy(logs, &found.log, history).inspect_err(give_up)?;
         }
-        if config.queue.obeys_headers || config.queue.retains_until_finished || config.queue.takes_dead_letters {
+        if is_queue {
             found.log.report_filled_gaps().inspect_err(give_up)?;
         }
         found.log.find_losses(&mut found.recovered, history, now).inspect_err(give_up)?;

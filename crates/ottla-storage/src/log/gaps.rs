@@ -16,7 +16,7 @@ use crate::{RecoveryReport, SetAsideReason};
 impl Log {
     /// Returns true if files have changed, so that the log must be opened again. The owner calls this before
     /// [`Log::find_losses`]. Errors: `Disk`, `Sync`.
-    pub fn correct_gaps(&mut self, recovered: &RecoveryReport, redundancy: Redundancy) -> Result<bool> {
+    pub fn correct_gaps(&mut self, recovered: &RecoveryReport, redundancy: Redundancy, is_queue: bool) -> Result<bool> {
         if self.remove_overlapped_markers()?
             || self.set_late_segments_aside()?
             || self.set_covered_segments_aside(&recovered.covered)?
@@ -28,7 +28,10 @@ impl Log {
             return Ok(false);
         }
 
-        self.withdraw_doubts()?;
+        // A queue has skipped the jobs that were in doubt, so they stay in the report.
+        if !is_queue {
+            self.withdraw_doubts()?;
+        }
         self.end_transactions_in_gaps()?;
         self.correct_snapshots(&recovered.missing)
     }

@@ -30,14 +30,18 @@ impl Recovery<'_> {
             }
         }
 
+        let lost_end =
+            segments.last().map(|last| last.published().end_offset..recovery_point).filter(|_| report.ends_early);
         for (at, end) in overlaps {
             let segment = &segments[at];
             let later = Vec::from_iter(segments[at + 1..].iter().map(|it| it.base_offset()));
             let has_successor = later.contains(&end);
             let fills_gap = report.missing.iter().any(|gap| segment.base_offset() < gap.start && gap.end <= end);
+            let ends_in_gap = report.missing.iter().chain(&lost_end).any(|gap| gap.start < end && end <= gap.end);
 
             // No CRC covers a base offset, so a flipped bit looks like an overlap too. That is left to a repair.
-            let is_real = (has_successor && fills_gap) || self.has_every_offset(segment).unwrap_or(false);
+            let is_real =
+                (has_successor && fills_gap) || ends_in_gap || self.has_every_offset(segment).unwrap_or(false);
             if !is_real || report.covered.contains(&segment.base_offset()) {
                 continue;
             }

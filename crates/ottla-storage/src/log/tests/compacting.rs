@@ -464,3 +464,18 @@ fn a_replica_that_knows_no_loss_keeps_the_records_of_a_restored_abort() {
         assert_eq!(data.map(|batch| batch.header().record_count).sum::<i32>(), kept);
     }
 }
+
+#[test]
+fn segments_from_before_a_compaction_hide_no_records_when_the_end_is_lost_too() {
+    let table = Table::with(EAGER);
+    ["a=1", "c=1", "d=1 c=2 e=1"].into_iter().for_each(|records| table.segment(0, records));
+    table.append(0, "f=1");
+    let backup = table.fixture.read_file("00000000000000000001.log");
+    assert_eq!(table.compacted(0), "a=1 d=1 c=2 e=1 f=1");
+    table.log.lock().close().unwrap();
+
+    remove_if_there(&*table.fixture.disk, &table.fixture.path("00000000000000000005.log")).unwrap();
+    atomic_write(&*table.fixture.disk, &table.fixture.path("00000000000000000001.log"), &backup).unwrap();
+    let (_, recovered) = table.fixture.open_with(table.fixture.open_options(6));
+    assert_eq!(recovered.covered, [Offset(1)]);
+}

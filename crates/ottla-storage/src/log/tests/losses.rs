@@ -24,7 +24,7 @@ pub(super) fn open(fixture: &Fixture, recovery_point: i64, history: LogHistory) 
     let (was_clean, log_start_offset) = (history.was_clean, history.log_start_offset.unwrap_or_default());
     let options = LogOpenOptions { was_clean, log_start_offset, ..fixture.open_options(recovery_point) };
     let (mut log, mut recovered) = fixture.open_with(options);
-    if log.correct_gaps(&recovered, history.redundancy).unwrap() {
+    if log.correct_gaps(&recovered, history.redundancy, false).unwrap() {
         return open(fixture, recovery_point, history);
     }
     log.find_losses(&mut recovered, history, NOW).unwrap();

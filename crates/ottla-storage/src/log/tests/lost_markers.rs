@@ -320,3 +320,22 @@ fn records_in_doubt_are_compacted_only_after_the_acknowledgement() {
     log.lock().acknowledge_losses().unwrap()().unwrap();
     assert!(compact(&log, options(NOW)).unwrap());
 }
+
+#[test]
+fn a_queue_keeps_reporting_the_jobs_that_were_in_doubt_when_its_files_are_back() {
+    for seed in 0..SEEDS {
+        let mut story = Story::write(seed);
+        let removed = story.lose_segments();
+        let mut log = open(&story.fixture, story.bounds[5], history(Redundancy::None));
+        let (reported, end) = (log.losses(), log.log_end_offset().0);
+        log.close().unwrap();
+        for (name, bytes) in removed {
+            atomic_write(&*story.fixture.disk, &story.fixture.path(&name), &bytes).unwrap();
+        }
+
+        let (mut log, recovered) =
+            story.fixture.open_with(LogOpenOptions { was_clean: true, ..story.fixture.open_options(end) });
+        log.correct_gaps(&recovered, Redundancy::None, true).unwrap();
+        assert!(reported.iter().all(|lost| log.losses().contains(lost)), "seed {seed}");
+    }
+}

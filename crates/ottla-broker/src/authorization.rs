@@ -3,9 +3,10 @@
 use std::net::IpAddr;
 
 use ottla_base::Principal;
+use ottla_metadata::AclOperation;
 use ottla_net::ConnectionInfo;
 use ottla_protocol::ApiKey;
-use ottla_security::acl::{Authorizer, Rights};
+use ottla_security::acl::{Authorizer, Resource, Rights};
 use ottla_security::audit::Audit;
 
 use crate::{ClusterView, PublishedImage};

@@ -27,6 +27,7 @@ use crate::metrics::request_errors::RequestErrors;
 use crate::metrics::request_times::RequestTimes;
 use crate::queues::Queues;
 use crate::registry::Registry;
+use crate::state_copy::StateCopy;
 use crate::state_store::StateStore;
 use crate::strays::Strays;
 use crate::streams::Streams;
@@ -82,6 +83,8 @@ pub struct Broker {
     pub mirrors: MirrorHook,
     /// The batches that producers must retry first, after the registry was unavailable.
     pub held_sequences: HeldSequences,
+    /// The export and import of the state of queues and streams, for mirrors.
+    pub state_copy: Arc<StateCopy>,
     /// The quotas of clients.
     pub quotas: Arc<Quotas>,
     /// The metrics that clients have pushed.
@@ -154,6 +157,12 @@ impl Broker {
         let request_metrics = Arc::new(RequestMetrics { times, errors: RequestErrors::default() });
         let reports = Reports::new(&parts, &inter_broker, queues.clone(), streams.clone(), request_metrics.clone());
         Broker {
+            state_copy: Arc::new(StateCopy {
+                cluster: parts.cluster.clone(),
+                store: state_store.clone(),
+                queues: queues.clone(),
+                streams: streams.clone(),
+            }),
             config_manager: ConfigManager::new(&parts, state_store.clone()),
             strays: Arc::new(Strays::new(&parts)),
             fetch: Arc::new(FetchState::new(&parts)),

@@ -49,6 +49,7 @@ pub mod queues;
 pub mod quotas;
 pub mod registry;
 pub mod reports;
+pub mod state_copy;
 pub mod state_store;
 pub mod strays;
 pub mod streams;

@@ -8,6 +8,7 @@ use serde_json::json;
 pub(crate) fn change_of(call: &Call) -> Option<Change> {
     let (name, action, options) = match call {
         Call::Create { name, spec } => (name, "create", json!(spec)),
+        Call::Alter { name, alteration } => (name, "alter", json!(alteration)),
         Call::Pause { name } => (name, "pause", json!({})),
         Call::Resume { name, skips_gaps } => (name, "resume", json!({ "skips_gaps": skips_gaps })),
         Call::Promote { name, topics, ignores_active_groups } => {

@@ -80,6 +80,7 @@ async fn dispatch(context: &Arc<Context>, call: Call) -> Result<Reply, CallError
     match call {
         Call::Plan { name, spec } => topics::plan(context, name, spec).await,
         Call::Create { name, spec } => topics::create(context, name, spec).await,
+        Call::Alter { name, alteration } => topics::alter(context, &name, alteration).await,
         Call::Status { name: None } => Ok(Reply::Status(status::of_all(context))),
         Call::Status { name: Some(name) } => Ok(Reply::Status(vec![status::of_one(context, &name)?])),
         Call::Pause { name } => alter(context, &name, MirrorChange::Pause).await,

@@ -8,6 +8,7 @@ use std::time::Duration;
 use ottla_admin::mirrors::CallError;
 use ottla_admin::{Admin, Options};
 use ottla_base::{Clock, Entropy, Principal, Workers};
+use ottla_broker::state_copy::StateCopy;
 use ottla_broker::{BrokerConfig, ClusterView, ControllerChannel, Forwarder, Partitions};
 use ottla_metadata::{Image, MIRROR_FEATURE, Mirror, MirrorError, RequestType, Topic};
 use ottla_net::{Forwarded, TaskScope};
@@ -34,6 +35,7 @@ pub(crate) struct Context {
     pub(crate) sources: Sources,
     pub(crate) progress: ProgressTable,
     pub(crate) health: Health,
+    pub(crate) state_copy: Arc<StateCopy>,
     /// The scope of the mirrors' tasks, on their thread.
     pub(crate) scope: TaskScope,
     forwarder: Forwarder,
@@ -51,9 +53,10 @@ impl Context {
             clock: parts.seams.clock.clone(),
             entropy: parts.seams.entropy.clone(),
             workers: parts.seams.workers.clone(),
-            sources: Sources::new(&parts.sources, &parts.seams, scope.clone()),
+            sources: Sources::new(&parts.sources, parts.configuration_reader.as_ref(), &parts.seams, scope.clone()),
             progress: ProgressTable::default(),
             health: Health::new(parts.cluster.published().clone()),
+            state_copy: parts.state_copy.clone(),
             scope,
             forwarder: parts.forwarder.clone(),
             locals: Mutex::default(),

@@ -26,6 +26,8 @@ pub(crate) enum Subject {
     Settings,
     Groups,
     ShareGroups,
+    /// The state of queues and streams.
+    State,
     Acls,
     Schemas,
     /// The watch for records that the source gets after a promotion.

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, Uuid};
-use ottla_metadata::{Image, MirrorState};
+use ottla_metadata::{Image, MirrorState, Mirrors};
 use ottla_net::TaskScope;
 use tokio::task::JoinHandle;
 
 use crate::context::Context;
 use crate::health::Subject;
-use crate::{copy, ending, groups, topics};
+use crate::{copy, ending, groups, state, topics};
 
 /// A task that runs until it is dropped. All but the first belong to one mirror.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +19,7 @@ enum Job {
     Copy(Uuid),
     Topics(Uuid),
     Groups(Uuid),
+    State(Uuid),
     Ending(Uuid),
 }
 
@@ -29,12 +30,15 @@ pub(crate) struct Task<T>(JoinHandle<T>);
 pub(crate) async fn follow_metadata(context: Arc<Context>) {
     let mut images = context.cluster.published().clone();
     let mut tasks: BTreeMap<Job, Task<()>> = BTreeMap::new();
+    let mut mirrors = Mirrors::default();
     loop {
         let image = images.get();
         let jobs = jobs_of(&image, context.cluster.broker_id());
-        tasks.retain(|job, _| jobs.contains(job));
+        tasks.retain(|job, _| jobs.contains(job) && !has_old_options(*job, &mirrors, &image));
+        mirrors = image.mirrors.clone();
         context.health.retain(|mirror_id, subject| match subject {
             Subject::Records | Subject::FirstCopies => jobs.contains(&Job::Copy(mirror_id)),
+            Subject::State => jobs.contains(&Job::State(mirror_id)),
             _ => jobs.contains(&Job::Topics(mirror_id)),
         });
         context.drop_unused_clients(&image);
@@ -49,6 +53,12 @@ pub(crate) async fn follow_metadata(context: Arc<Context>) {
     }
 }
 
+/// True if the mirror of `job` was altered since it was among `before`.
+fn has_old_options(job: Job, before: &Mirrors, image: &Image) -> bool {
+    let (Job::Copy(mirror_id) | Job::State(mirror_id) | Job::Topics(mirror_id)) = job else { return false };
+    image.mirror_by_id(mirror_id).is_some_and(|now| before.get(&now.name).is_some_and(|then| then.spec != now.spec))
+}
+
 fn jobs_of(image: &Image, broker_id: BrokerId) -> BTreeSet<Job> {
     let is_coordinator = coordinator(image) == Some(broker_id);
     let mut jobs = BTreeSet::new();
@@ -56,6 +66,7 @@ fn jobs_of(image: &Image, broker_id: BrokerId) -> BTreeSet<Job> {
         jobs.insert(Job::EndPartitions);
         if mirror.state == MirrorState::Mirroring {
             jobs.insert(Job::Copy(mirror.mirror_id));
+            jobs.extend(is_coordinator.then_some(Job::State(mirror.mirror_id)));
         }
         if is_coordinator {
             let mirror_id = mirror.mirror_id;
@@ -74,12 +85,11 @@ fn coordinator(image: &Image) -> Option<BrokerId> {
 
 fn start(context: &Arc<Context>, image: &Image, job: Job) -> Task<()> {
     let scope = &context.scope;
+    let mirror = |mirror_id| image.mirror_by_id(mirror_id).expect("the job is one of this image").clone();
     match job {
         Job::EndPartitions => Task::spawn(scope, copy::promote_partitions(context.clone())),
-        Job::Copy(mirror_id) => {
-            let mirror = image.mirror_by_id(mirror_id).expect("the job is one of this image");
-            Task::spawn(scope, copy::run(context.clone(), mirror.clone()))
-        }
+        Job::Copy(mirror_id) => Task::spawn(scope, copy::run(context.clone(), mirror(mirror_id))),
+        Job::State(mirror_id) => Task::spawn(scope, state::run(context.clone(), mirror(mirror_id))),
         Job::Topics(mirror_id) => Task::spawn(scope, topics::run(context.clone(), mirror_id)),
         Job::Groups(mirror_id) => Task::spawn(scope, groups::run(context.clone(), mirror_id)),
         Job::Ending(mirror_id) => Task::spawn(scope, ending::watch(context.clone(), mirror_id)),

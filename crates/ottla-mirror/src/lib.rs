@@ -5,6 +5,7 @@
 //! - `context.rs`: the parts that all tasks share. `sources.rs`: the clients of the sources.
 //! - `copy/`: each leader fetches the records of its partitions.
 //! - `topics/`, `selection.rs`, `groups/`: one broker chooses and follows the source's topics and groups.
+//! - `state/`: the same broker copies queues, schedules and Redis groups.
 //! - `ending/`: promotion and failover. `verify`: the comparison of both sides.
 //! - `queries.rs`: the offsets and epochs that a leader knows. `divergence.rs`: the check for a truncated source.
 //! - `problem.rs`, `health.rs`: the causes that hold a mirror up. `status.rs`, `metrics.rs`: its state, for operators.
@@ -27,6 +28,7 @@ mod queries;
 mod selection;
 mod service;
 mod sources;
+mod state;
 mod status;
 mod topics;
 mod verify;

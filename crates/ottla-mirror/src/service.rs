@@ -8,11 +8,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ottla_admin::mirrors::{Call, CallError, Reply};
+use ottla_broker::state_copy::StateCopy;
 use ottla_broker::{Authorization, BrokerConfig, ClusterView, ControllerChannel, Forwarder, MirrorService, Partitions};
 use ottla_net::{ConnectionInfo, TaskScope, timer};
 use ottla_security::audit::Actor;
 use ottla_security::sasl::Seams;
-use ottla_settings::MirrorSource;
+use ottla_settings::{ConfigurationReader, MirrorSource};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
@@ -41,6 +42,10 @@ pub struct Parts {
     pub authorization: Arc<Authorization>,
     /// Carries the mirrors' requests to the brokers of this cluster.
     pub forwarder: Forwarder,
+    /// Stores the copied state of queues and streams.
+    pub state_copy: Arc<StateCopy>,
+    /// Reads the node's settings again, for the credentials of the sources.
+    pub configuration_reader: Option<ConfigurationReader>,
     /// The sources that the node's settings define.
     pub sources: BTreeMap<String, MirrorSource>,
     /// The node's clock, entropy, workers and network.

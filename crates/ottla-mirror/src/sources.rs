@@ -15,7 +15,7 @@ use ottla_net::transport::{BoxFuture, Endpoint, Listener, Stream, Transport};
 use ottla_net::{ClientOptions, TaskScope, offload};
 use ottla_security::client::ClientSecurity;
 use ottla_security::sasl::Seams;
-use ottla_settings::MirrorSource;
+use ottla_settings::{ConfigurationReader, MirrorSource};
 use parking_lot::Mutex;
 
 /// The `client.id` of mirrors, by which the source's quotas can apply.
@@ -44,11 +44,17 @@ pub(crate) struct Unusable {
 
 impl Sources {
     /// Reads no file and opens no connection yet. Tasks of `scope` drive the connections.
-    pub(crate) fn new(settings: &BTreeMap<String, MirrorSource>, seams: &Seams, scope: TaskScope) -> Sources {
+    pub(crate) fn new(
+        settings: &BTreeMap<String, MirrorSource>,
+        reader: Option<&ConfigurationReader>,
+        seams: &Seams,
+        scope: TaskScope,
+    ) -> Sources {
         let transport = |(name, settings): (&String, &MirrorSource)| {
             let source = Source {
                 name: name.clone(),
                 settings: settings.clone(),
+                reader: reader.cloned(),
                 seams: seams.clone(),
                 loaded: Mutex::default(),
             };
@@ -93,13 +99,14 @@ impl Sources {
 }
 
 /// Connects to a source with its TLS and SASL. Their files are read for the first connection, and again after a
-/// failure, so that a missing or renewed certificate needs no restart. Clones share them.
+/// failure, so that a changed password or certificate needs no restart. Clones share them.
 #[derive(Clone)]
 struct SourceTransport(Arc<Source>);
 
 struct Source {
     name: String,
     settings: MirrorSource,
+    reader: Option<ConfigurationReader>,
     seams: Seams,
     loaded: Mutex<Option<Loaded>>,
 }
@@ -140,7 +147,16 @@ impl Source {
 
     /// Waits for the disk.
     fn load(&self) -> Result<Arc<dyn Transport>, Unusable> {
-        match ClientSecurity::of_client_with(&self.settings.properties, || self.seams.clone()) {
+        // Credentials for another address must not go to this one.
+        let is_same = |it: &MirrorSource| {
+            (&it.bootstrap_servers, it.protocol) == (&self.settings.bootstrap_servers, self.settings.protocol)
+        };
+        let reader = self.reader.as_ref().filter(|_| self.loaded.lock().is_some());
+        let current = reader.and_then(|reader| reader.0()?.broker.mirror_sources.remove(&self.name)).filter(is_same);
+
+        match ClientSecurity::of_client_with(&current.as_ref().unwrap_or(&self.settings).properties, || {
+            self.seams.clone()
+        }) {
             Ok(security) => Ok(security.wrap(self.seams.transport.clone())),
             Err(error) => Err(Unusable { name: self.name.clone(), reason: error.to_string() }),
         }
@@ -192,7 +208,7 @@ mod tests {
         let overrides = Vec::from_iter(settings.iter().map(|setting| format!("mirror.source.{setting}")));
         let settings = ottla_settings::load(None, &overrides).unwrap().broker.mirror_sources;
         let seams = Seams::of_system();
-        Sources::new(&settings, &seams, TaskScope::new("test", Handle::current(), seams.entropy.clone()))
+        Sources::new(&settings, None, &seams, TaskScope::new("test", Handle::current(), seams.entropy.clone()))
     }
 
     #[tokio::test]

@@ -20,6 +20,8 @@ pub(crate) fn start(context: &NodeContext, listeners: &Listeners, broker: &Broke
         config: broker.config.clone(),
         authorization: broker.authorization.clone(),
         forwarder: Forwarder::new(&broker.inter_broker, broker.settings(), listeners.acceptor.clone(), address),
+        state_copy: broker.state_copy.clone(),
+        configuration_reader: context.environment.configuration_reader.clone(),
         sources: context.settings.mirror_sources.clone(),
         seams: sasl_seams(&context.environment),
         start_thread: Box::new(move || on_demand.start("ottla-mirror").map_err(|error| format!("{error:#}"))),

@@ -22,6 +22,7 @@ pub(crate) fn environment(disk: &Arc<SimDisk>) -> Environment {
         disk: disk.clone(),
         open_files_max: 100,
         loggers: None,
+        configuration_reader: None,
         transport: Arc::new(network.host("node", IpAddr::V4(Ipv4Addr::LOCALHOST))),
         data: Arc::new([runtime.handle().clone()]),
         on_demand: RuntimeStarter::of(runtime.handle().clone()),

@@ -195,6 +195,9 @@ pub struct Lag {
     pub retention_used: Option<f32>,
     /// The offsets that were deleted before the group read them.
     pub lost_records: i64,
+    /// The unread offsets that are not among `records`, because the markers of a promotion have them.
+    #[serde(default)]
+    pub markers: i64,
     /// True if a leader has not responded, so that the lag may be higher.
     pub is_partial: bool,
 }
@@ -245,6 +248,9 @@ pub struct Position {
     pub unread: Option<(i64, u64)>,
     /// The number of offsets from the committed one on that are known to have had only markers and aborted records.
     pub void_offsets: i64,
+    /// The number of unread offsets that the markers of a promotion have.
+    #[serde(default)]
+    pub markers: i64,
     /// The timestamp of the record at [`Probe::processed`].
     pub processed_at: Option<i64>,
     /// The end offset of [`Probe::leader_epoch`].
@@ -295,8 +301,15 @@ impl Report {
 
 impl Lag {
     /// The lag in partitions whose leaders have not responded.
-    pub const UNKNOWN: Lag =
-        Lag { records: 0, age_ms: None, processing_ms: None, retention_used: None, lost_records: 0, is_partial: true };
+    pub const UNKNOWN: Lag = Lag {
+        records: 0,
+        age_ms: None,
+        processing_ms: None,
+        retention_used: None,
+        lost_records: 0,
+        markers: 0,
+        is_partial: true,
+    };
 
     /// The lag in records. If it is partial, it is a lower bound, and `None` instead of 0, which would mean that all is
     /// read.
@@ -318,6 +331,7 @@ impl Lag {
             processing_ms: self.processing_ms.max(other.processing_ms),
             retention_used: self.retention_used.into_iter().chain(other.retention_used).reduce(f32::max),
             lost_records: self.lost_records.saturating_add(other.lost_records),
+            markers: self.markers.saturating_add(other.markers),
             is_partial: self.is_partial || other.is_partial,
         }
     }

@@ -67,6 +67,8 @@ registry! {
     REGISTRY_LEADER_CALL = 10_006 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// A call about mirrors, and its reply, as JSON.
     MIRROR_CALL = 10_007 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
+    /// A mirror's request for the state of queues and streams, and the reply.
+    STATE_EXPORT = 10_008 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// A step of the adoption of set-aside records, and its reply: [`strays`](crate::strays).
     STRAY_CALL = 10_020 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// The 16 bytes of the id that a mirrored topic has at the beginning of its chain of mirrors.

@@ -21,6 +21,7 @@
 //! **Architecture invariant:** this crate knows no log and no request, reads no clock and waits for nothing. Its caller tells no client of
 //! a change before [`PartitionQueues::take_changes`] has returned it and it is durable.
 
+pub mod copy;
 mod history;
 mod key_order;
 mod open_set;

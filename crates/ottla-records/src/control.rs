@@ -9,7 +9,7 @@
 use ottla_base::{ProducerEpoch, ProducerId, Timestamp};
 use thiserror::Error;
 
-use crate::{Batch, BatchBuilder, Compression, NO_SEQUENCE, Record};
+use crate::{Batch, BatchBuilder, Compression, Header, NO_SEQUENCE, Record};
 
 const VERSION: i16 = 0;
 
@@ -74,8 +74,14 @@ pub struct EndTxnMarker {
 
 impl EndTxnMarker {
     /// The producer id of a *producer reset*: an abort marker after which a log knows no earlier producer. It ends the
-    /// records of a mirror, whose producer ids are another cluster's. Clients skip it like any marker.
+    /// records of a mirror, whose producer ids are another cluster's. It counts with or without its record, and consumers
+    /// get it without: librdkafka commits past a control record that it has prefetched, and so skips the records before it.
     pub const PRODUCER_RESET: ProducerId = ProducerId(i64::MAX);
+
+    /// True if `header` is that of a [producer reset](EndTxnMarker::PRODUCER_RESET).
+    pub fn is_producer_reset(header: &Header) -> bool {
+        header.producer_id == EndTxnMarker::PRODUCER_RESET && header.attributes.is_control()
+    }
 
     /// The batch that ends the transaction of (`producer_id`, `producer_epoch`).
     pub fn to_batch(self, producer_id: ProducerId, producer_epoch: ProducerEpoch, timestamp: Timestamp) -> Batch {

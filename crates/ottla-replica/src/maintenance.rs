@@ -63,10 +63,11 @@ impl Partition {
     ) -> Result<Deletion, Error> {
         // This takes the lock of the due index, which comes before the others.
         let unique_window_from = self.queue.unique_window_from(self, now);
+        let kept_by_age = self.kept_after_promotion(now).unwrap_or(Offset::MAX).min(unique_window_from);
         let _folder = self.lock_folder()?;
         let high_watermark = self.high_watermark();
         let mut state = self.lock();
-        let kept_from = self.queue.kept_from(self).min(unique_window_from).min(state.kept_for_mirror());
+        let kept_from = self.queue.kept_from(self).min(kept_by_age).min(state.kept_for_mirror());
         let end = high_watermark.min(kept_from.max(state.log.log_start_offset()));
         let deleted = roll_if_all_deleted(&mut state.log, now).and_then(|()| match state.replica_role {
             ReplicaRole::Lead(_) => as_leader(&mut state.log, end),
@@ -129,6 +130,9 @@ impl Partition {
 
     /// Returns the compaction that is due, if there is one. Blocks. Errors: as for [`Partition::roll_for_compaction`].
     pub fn plan_compaction(&self, options: CompactionOptions) -> Result<Option<Compaction>, Error> {
+        if self.kept_after_promotion(options.now).is_some() {
+            return Ok(None);
+        }
         if let Some(config) = self.config().log.compaction.filter(|config| config.lag_ms_min > 0) {
             self.log().check_time_indexes(config.lag_ms_min, options.now);
         }

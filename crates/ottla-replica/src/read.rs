@@ -8,6 +8,7 @@ use ottla_base::{LeaderEpoch, Offset};
 use ottla_storage::{AbortedTxn, Access, ActiveProducer, Condition, ReadRequest as LogReadRequest};
 
 use crate::leader::replication::find_divergence;
+use crate::mirror::promoted::with_empty_resets;
 use crate::partition::compare_epochs;
 use crate::{Error, Partition};
 
@@ -137,7 +138,7 @@ impl Partition {
             return Ok(result);
         }
         let ReadRequest { bytes_max, at_least_one_batch, access, .. } = *request;
-        let read_from = |from| {
+        let read_log = |from, access| {
             let of_log = LogReadRequest { from, up_to, bytes_max, at_least_one_batch, access };
             let read = match request.isolation {
                 Isolation::ReadUncommitted => self.log().read(of_log).map(|read| (read, Vec::new())),
@@ -145,6 +146,16 @@ impl Partition {
             };
             read.map_err(|error| self.on_read_error(from, error))
         };
+        let read_from = |from| -> Result<_, Error> {
+            let (mut read, mut aborted) = read_log(from, access)?;
+            if !read.bytes.is_empty() && self.promotion.may_have_reset_in(read.base_offset..read.end_offset) {
+                (read, aborted) = read_log(from, Access::Copy)?;
+                let (bytes, has_records) = with_empty_resets(read.bytes);
+                (read.is_hollow, read.bytes) = (!has_records && !bytes.is_empty(), bytes);
+            }
+            Ok((read, aborted))
+        };
+
         let (mut read, mut aborted) = read_from(request.from)?;
         // Some clients ask for the same offset again and again if a response has batches and no records.
         while read.end_offset < up_to && read.is_hollow {

@@ -88,7 +88,7 @@ pub use group::GroupTimes;
 pub use layers::{Layers, Source};
 pub use listeners::{DEFAULT_ADMIN_HOST, DEFAULT_ADMIN_PORT, DEFAULT_REGISTRY_PORT};
 pub use live::{DynamicConfigs, LiveSettings};
-pub use load::{Configuration, PropertiesFile, load, load_with_environment};
+pub use load::{Configuration, ConfigurationReader, PropertiesFile, load, load_with_environment};
 pub use mirror_source::MirrorSource;
 pub use pattern::Pattern;
 pub use properties::{Property, SyntaxError, parse_properties};

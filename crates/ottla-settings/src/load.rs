@@ -1,6 +1,8 @@
 //! Loading of the static configuration from a properties file, the environment and `--override`s.
 
 use std::ffi::OsString;
+use std::fmt;
+use std::sync::Arc;
 
 use crate::broker::BrokerSettings;
 use crate::error::Errors;
@@ -26,6 +28,16 @@ pub struct Configuration {
     pub broker: BrokerSettings,
     /// The configured settings that have no effect, or another one than their operator may expect.
     pub warnings: Vec<Warning>,
+}
+
+/// Reads a running node's configuration again, from the files that it was started with.
+#[derive(Clone)]
+pub struct ConfigurationReader(pub Arc<dyn Fn() -> Option<Configuration> + Send + Sync>);
+
+impl fmt::Debug for ConfigurationReader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ConfigurationReader")
+    }
 }
 
 /// [`load_with_environment`] without an environment, for tests. Errors: the same.

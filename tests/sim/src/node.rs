@@ -206,6 +206,7 @@ impl SimNode {
             disk: self.disk.clone(),
             open_files_max: OPEN_FILES_MAX,
             loggers: None,
+            configuration_reader: None,
             transport: Arc::new(self.transport.clone()),
             data: Arc::new([Handle::current(), Handle::current()]),
             on_demand: RuntimeStarter::of(Handle::current()),

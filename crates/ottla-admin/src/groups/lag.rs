@@ -79,6 +79,7 @@ impl Admin {
         for partition in &mut partitions {
             let Some(lag) = measured.get(&partition.name) else { continue };
             partition.delay = Delay::from(*lag);
+            partition.lag = partition.lag.map(|offsets| offsets - lag.markers.min(offsets.max(0)));
             // Without a leader, the coordinator may still have a replica.
             partition.lag = partition.lag.or(lag.known_records().filter(|_| partition.committed_offset.is_some()));
         }

@@ -6,6 +6,7 @@
 use ottla_metadata::{MirrorError, MirrorSpec};
 use serde::{Deserialize, Serialize};
 
+use super::Alteration;
 use super::ending::Obstacle;
 use super::plan::Plan;
 use super::status::{MirrorStatus, Problem};
@@ -27,6 +28,13 @@ pub enum Call {
         name: String,
         /// Its options.
         spec: MirrorSpec,
+    },
+    /// Changes options of a mirror.
+    Alter {
+        /// The mirror.
+        name: String,
+        /// The changes.
+        alteration: Alteration,
     },
     /// Returns what this broker knows. It never waits for a source.
     Status {

@@ -7,6 +7,7 @@
 //! - `promotion.rs`: promotes a mirror or fails it over, and reports the outcome.
 //! - `verify.rs`: compares a mirror with its source.
 
+mod alteration;
 mod call;
 mod description;
 mod ending;
@@ -20,6 +21,7 @@ mod status;
 mod tests;
 mod verify;
 
+pub use alteration::Alteration;
 pub use call::{Call, CallError, Reply};
 pub use description::{
     CopyState, MirrorDescription, MirrorProblem, MirrorProblemKind, MirrorSummary, PartitionCopy, TopicCopy,

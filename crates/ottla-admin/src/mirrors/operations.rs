@@ -11,7 +11,7 @@ use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse
 use ottla_protocol::{ApiKey, tags};
 
 use super::merge::describe;
-use super::{Call, CallError, CopyState, MirrorDescription, MirrorStatus, MirrorSummary, Plan, Reply};
+use super::{Alteration, Call, CallError, CopyState, MirrorDescription, MirrorStatus, MirrorSummary, Plan, Reply};
 use crate::admin::Gathered;
 use crate::reports::Listing;
 use crate::{Admin, Error, Result};
@@ -91,6 +91,11 @@ impl Admin {
     /// Stops copying until [`Admin::resume_mirror`].
     pub async fn pause_mirror(&self, name: &str) -> Result<()> {
         self.change_mirror(Call::Pause { name: name.to_owned() }).await
+    }
+
+    /// Changes the selection, the rate or the connections. Topics that stay selected are not copied again.
+    pub async fn alter_mirror(&self, name: &str, alteration: Alteration) -> Result<()> {
+        self.change_mirror(Call::Alter { name: name.to_owned(), alteration }).await
     }
 
     /// Copies again. If it `skips_gaps`, each partition that has failed at records that cannot be copied drops its

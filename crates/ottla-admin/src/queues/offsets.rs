@@ -75,7 +75,7 @@ impl Admin {
     }
 
     /// Makes `group` begin at `offsets` in those partitions in which it has not begun, even if it has members.
-    pub(super) async fn begin_share_offsets(&self, group: &str, offsets: &ByPartition<i64>) -> Result<()> {
+    pub async fn begin_share_offsets(&self, group: &str, offsets: &ByPartition<i64>) -> Result<()> {
         let request = alteration(group, offsets).with_unknown_tagged_field(tags::ONLY_MISSING_OFFSETS, Bytes::new());
         self.send_alteration(group, &request).await
     }

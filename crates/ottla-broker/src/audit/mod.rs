@@ -4,8 +4,9 @@ pub(crate) mod topic;
 
 use std::collections::BTreeMap;
 
+use ottla_net::ConnectionInfo;
 use ottla_protocol::ErrorCode;
-use ottla_security::audit::{Attempt, Change};
+use ottla_security::audit::{Actor, Attempt, Audit, Change};
 
 use crate::authorization::Authorization;
 use crate::error::Failure;

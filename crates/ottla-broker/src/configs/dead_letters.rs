@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_coordinator::PartitionId;
-use ottla_metadata::Image;
+use ottla_metadata::{AclOperation, Image};
+use ottla_net::Backoff;
 use ottla_protocol::ErrorCode;
 use ottla_queue::head_key;
+use ottla_security::acl::{Resource, Rights};
 use ottla_settings::Alteration;
 
 use super::ConfigManager;

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use ottla_base::queue_headers::LETTER_TOPIC;
 use ottla_base::{DueKey, Lane, Mark, Offset, Timestamp};
 use ottla_metadata::{AclOperation, Image, QUEUE_FEATURE};
-use ottla_net::timer;
+use ottla_net::{ConnectionInfo, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use ottla_protocol::queue::{self, COMMANDS_MAX, QueueAction, QueueCommand, QueueReply, QueueResult, RECORDS_MAX};

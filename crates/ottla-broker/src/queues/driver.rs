@@ -46,13 +46,13 @@ fn spawn_moving(scope: TaskScope, mut thread: watch::Receiver<Handle>, mut task:
 async fn run(host: Arc<Queues>, leader: Arc<LeaderQueues>) {
     let serve = async {
         let lease = load(&host, &leader).await;
+        let replacement = lease.replacement(&leader.partition);
         tokio::select! {
             biased;
             () = write_changes(&leader, lease) => (),
             () = keep_alarms(&leader) => (),
-            () = wake_at_promotion(&host, &leader) => (),
-            () = dead_letters::write_dead_letters(&host, &leader) => (),
-            () = schedules::run_schedules(&host, &leader) => (),
+            () = replacement => (),
+            () = add_records(&host, &leader) => (),
             () = status::publish_statuses(&host, &leader) => (),
         }
     };
@@ -122,14 +122,16 @@ async fn write_changes(leader: &LeaderQueues, mut lease: StateLease) {
     }
 }
 
-/// The end of a promotion begins no leader epoch, so nothing else would wake the fetches. Never returns.
-async fn wake_at_promotion(host: &Queues, leader: &LeaderQueues) {
+/// Writes dead letters and the jobs of schedules. In a mirrored partition, that is up to the source. Never returns.
+async fn add_records(host: &Arc<Queues>, leader: &Arc<LeaderQueues>) {
     let topic_id = leader.partition.topic_id();
     let is_promoted = move |image: &Image| image.topics.by_id(topic_id).is_some_and(|topic| !topic.is_mirrored());
     // The partition has its new writer before the image is published.
     host.cluster.published().satisfies(is_promoted).await;
+    // The end of a promotion begins no leader epoch, so nothing else would wake the fetches.
     leader.on_promoted();
-    pending().await
+
+    tokio::join!(biased; dead_letters::write_dead_letters(host, leader), schedules::run_schedules(host, leader));
 }
 
 async fn keep_alarms(leader: &LeaderQueues) {

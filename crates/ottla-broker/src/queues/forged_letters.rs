@@ -3,8 +3,10 @@
 
 use bytes::Bytes;
 use ottla_base::queue_headers::LETTER_TOPIC;
+use ottla_metadata::AclOperation;
 use ottla_records::{Batch, ValidationError, scan_records};
 use ottla_replica::Partition;
+use ottla_security::acl::{Resource, Rights};
 
 use crate::error::Failure;
 

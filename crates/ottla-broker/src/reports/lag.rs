@@ -150,7 +150,8 @@ fn lag(progress: &PartitionProgress, position: Position, now: Timestamp) -> Lag 
     // loss.
     let deleted = position.start.saturating_sub(committed);
     Lag {
-        records: position.end.saturating_sub(committed).max(0),
+        records: position.end.saturating_sub(committed).saturating_sub(position.markers).max(0),
+        markers: position.markers,
         age_ms,
         processing_ms: position.processed_at.zip(progress.advance).and_then(|(timestamp, it)| since(timestamp, it.at)),
         retention_used: by_time.into_iter().chain(by_size).reduce(f32::max),

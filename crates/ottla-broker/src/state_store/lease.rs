@@ -1,10 +1,11 @@
 //! [`StateLease`]: a leader's exclusive right to write the state of one partition's queues, or of its stream.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_base::{LeaderEpoch, Offset, TopicPartition};
 use ottla_coordinator::PartitionId;
-use ottla_net::Backoff;
+use ottla_net::{Backoff, timer};
 use ottla_protocol::ErrorCode;
 use ottla_queue::Change;
 use ottla_replica::Partition;
@@ -13,6 +14,9 @@ use super::StateStore;
 use super::messages::{Entry, StateCall, StateReply, parts_of_write};
 use crate::coordinators::create_topic;
 use crate::topics::internal::QUEUE_STATE;
+
+/// The interval at which the leader of a mirrored partition looks for newly copied state.
+const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Lasts until the state is loaded again, by any broker. Loads and writes are retried: the caller sets the deadline.
 pub(crate) struct StateLease {
@@ -27,7 +31,7 @@ pub(crate) struct StateLease {
 }
 
 /// The state at the start of a lease.
-pub(crate) struct StoredState(Vec<Entry>);
+pub(crate) struct StoredState(pub(super) Vec<Entry>);
 
 /// A later load has ended the lease.
 pub(crate) struct Fenced;
@@ -42,13 +46,46 @@ impl StateLease {
     ) -> (StateLease, StoredState) {
         let partition = partition.topic_partition().clone();
         let mut backoff = Backoff::default();
-        let StateReply { token, entries, has_losses, .. } = loop {
-            match try_load(store, id, epoch).await {
-                Ok(reply) => break reply,
+        loop {
+            match StateLease::load_once(store, id, partition.clone(), epoch).await {
+                Ok(loaded) => return loaded,
                 Err(code) => back_off(&mut backoff, &partition, code).await,
             }
-        };
-        (StateLease { store: store.clone(), id, partition, token, sequence: 0, has_losses }, StoredState(entries))
+        }
+    }
+
+    /// Like [`StateLease::load`], with one attempt.
+    pub(crate) async fn load_once(
+        store: &Arc<StateStore>,
+        id: PartitionId,
+        partition: TopicPartition,
+        epoch: LeaderEpoch,
+    ) -> Result<(StateLease, StoredState), ErrorCode> {
+        let StateReply { token, entries, has_losses, .. } = try_load(store, id, epoch).await?;
+        Ok((StateLease { store: store.clone(), id, partition, token, sequence: 0, has_losses }, StoredState(entries)))
+    }
+
+    /// True if there has been no later load.
+    pub(crate) async fn is_current(&self) -> Result<bool, ErrorCode> {
+        Ok(self.store.version(self.id).await?.is_some_and(|version| version.token == self.token))
+    }
+
+    /// Waits until a mirror has replaced the state of `partition`. A holder that writes nothing would not notice that.
+    pub(crate) fn replacement<'a>(&self, partition: &'a Partition) -> impl Future<Output = ()> + use<'a> {
+        let (store, id, token) = (self.store.clone(), self.id, self.token);
+        async move {
+            while partition.is_mirrored() {
+                timer::sleep(REPLACEMENT_INTERVAL).await;
+                // A load before the mirror's write would fence that.
+                if let Ok(Some(version)) = Box::pin(store.version(id)).await
+                    && version.token != token
+                    && version.sequence > 0
+                {
+                    return;
+                }
+            }
+            std::future::pending().await
+        }
     }
 
     /// True if a part of the state may be lost, and no operator had acknowledged that at the last load or write.

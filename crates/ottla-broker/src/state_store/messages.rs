@@ -172,6 +172,7 @@ mod tests {
             partition: 2,
             leader_epoch: 3,
             metadata_offset: 4,
+            peeked: None,
             token: Some(5),
             sequence: 6,
             changes: entries.clone(),

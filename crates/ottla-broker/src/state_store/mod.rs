@@ -20,8 +20,9 @@ use ottla_protocol::ErrorCode;
 use prost::Message;
 
 pub(crate) use lease::{StateLease, StoredState, leadership_ends};
+pub use messages::StateVersion;
 
-use self::messages::{Entry, StateCall, StateCalls, StateReplies, StateReply, StateVersion};
+use self::messages::{Entry, StateCall, StateCalls, StateReplies, StateReply};
 use crate::cluster::inter_broker::InterBroker;
 use crate::cluster::links::Links;
 use crate::coordinators::{Coordinator, Leadership, ReplicaWriter, partition_of};
@@ -86,6 +87,18 @@ impl StateStore {
     /// True if the state of `id` has `key`. Errors: those of [`StateStore::peek`].
     pub(crate) async fn contains(&self, id: PartitionId, key: &[u8]) -> Result<bool, ErrorCode> {
         Ok(self.peek(id, key).await?.entries.iter().any(|entry| entry.key == key))
+    }
+
+    /// The version of the state of `id`, if it has any. Errors: those of [`StateStore::peek`].
+    pub(crate) async fn version(&self, id: PartitionId) -> Result<Option<StateVersion>, ErrorCode> {
+        // No key begins like this.
+        Ok(self.peek(id, &[u8::MAX]).await?.version)
+    }
+
+    /// The state of `id` at one moment. Errors: those of [`StateStore::peek`].
+    pub(crate) async fn snapshot(&self, id: PartitionId) -> Result<(Option<StateVersion>, StoredState), ErrorCode> {
+        let reply = self.peek(id, &[]).await?;
+        Ok((reply.version, StoredState(reply.entries)))
     }
 
     /// Reads the entries whose keys begin with `prefix`, and fences nobody. Errors: UNSUPPORTED_VERSION before the upgrade.

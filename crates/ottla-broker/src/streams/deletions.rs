@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use ottla_net::ConnectionInfo;
 use ottla_protocol::ErrorCode;
 use ottla_security::audit::Change;
 use ottla_stream::{Command, Kind, Outcome};

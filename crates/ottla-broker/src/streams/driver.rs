@@ -70,6 +70,7 @@ pub(super) async fn run(streams: Arc<Streams>, leader: Arc<LeaderStream>) {
             Err(_) => return stalled(&leader),
         };
         leader.on_loaded();
+        let replacement = lease.replacement(&leader.partition);
         let driver = Driver {
             streams: streams.clone(),
             leader: leader.clone(),
@@ -78,7 +79,7 @@ pub(super) async fn run(streams: Arc<Streams>, leader: Arc<LeaderStream>) {
             next_trim_at: timer::now(),
             has_dollar_readers: false,
         };
-        driver.serve(stream).await
+        driver.serve(stream, replacement).await
     };
     let fault = tokio::select! {
         biased;
@@ -92,14 +93,13 @@ pub(super) async fn run(streams: Arc<Streams>, leader: Arc<LeaderStream>) {
 
 /// The place of a stream's state in `__queue_state`: a partition that cannot exist, so that it is leased apart from the
 /// queues of the real one. **It must never change**, or the stored state is not found.
-fn state_id(leader: &LeaderStream) -> PartitionId {
-    let (topic_id, PartitionIndex(index)) = leader.id();
+pub(crate) fn state_id((topic_id, PartitionIndex(index)): PartitionId) -> PartitionId {
     (topic_id, PartitionIndex(-1 - index))
 }
 
 async fn load(streams: &Arc<Streams>, leader: &Arc<LeaderStream>) -> Result<(Stream, StateLease), Fault> {
     let (lease, state) =
-        StateLease::load(&streams.store, state_id(leader), &leader.partition, leader.leader_epoch).await;
+        StateLease::load(&streams.store, state_id(leader.id()), &leader.partition, leader.leader_epoch).await;
     // An earlier task or leader may have left entries above the high watermark, which have the last ID and which the
     // state may name.
     let end = leader.partition.log().log_end_offset();
@@ -132,7 +132,8 @@ fn stalled(leader: &LeaderStream) -> Fault {
 
 impl Driver {
     /// Returns the fault of the work that is left.
-    async fn serve(mut self, mut stream: Stream) -> Fault {
+    async fn serve(mut self, mut stream: Stream, replacement: impl Future<Output = ()>) -> Fault {
+        let mut replacement = pin!(replacement);
         let mut idle = pin!(timer::rare_sleep(CACHE_IDLE_MAX));
         let mut has_cache = true;
         let mut was_used = false;
@@ -159,6 +160,7 @@ impl Driver {
             let produced = async { self.leader.partition.wait_for_high_watermark(high_watermark + 1).await };
             tokio::select! {
                 biased;
+                () = &mut replacement => return Fault::Unavailable,
                 () = self.leader.inbox_notify.notified() => (),
                 _ = produced, if !self.watchers.is_empty() => (),
                 () = is_due => (),

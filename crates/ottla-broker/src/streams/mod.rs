@@ -36,6 +36,7 @@ use ottla_coordinator::PartitionId;
 use parking_lot::Mutex;
 
 pub use client::{StreamClient, UnknownOutcome};
+pub(crate) use driver::state_id;
 pub use keys::is_marked;
 pub use leader::await_load;
 pub use remote::serve_call;
@@ -90,4 +91,9 @@ impl Streams {
             leaders: Mutex::default(),
         }
     }
+}
+
+/// Has the leader of a stream load it, and store what that has changed. Returns false if the leader is unavailable.
+pub(crate) async fn settle(streams: &Arc<Streams>, id: PartitionId) -> bool {
+    route::run(streams, id, leader::Work::none()).await.is_ok()
 }

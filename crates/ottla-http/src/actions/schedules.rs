@@ -95,6 +95,8 @@ fn preview(schedule: Schedule, now: Timestamp) -> Result<ScheduleDescription> {
         next_tick: Some(first_tick.0),
         last_tick: None,
         last_job: None,
+        owner: None,
+        denial: None,
     })
 }
 

@@ -241,6 +241,23 @@ impl Cursor {
         self.advance(Step::Report(CopyEvent::Failed(failure)));
     }
 
+    /// The source has deleted the records from `position` to `log_start`. Like a follower, the copy drops its own and goes on
+    /// there, unless it is meant to keep what the source deletes.
+    pub(super) fn on_overtaken(&mut self, position: Offset, log_start: Offset, image: &Image) {
+        if self.keeps_records || image.is_deletion_paused() || image.may_have_version_0_4() {
+            return self.fail(CopyFailure::Overtaken { position, log_start });
+        }
+
+        tracing::warn!(
+        code = "mirror-records-skipped",
+        partition = %self.replica.topic_partition(),
+        from = position.0,
+        to = log_start.0,
+        "the source has deleted records before they were copied; continuing at its log start"
+        );
+        self.advance(Step::Probe(log_start));
+    }
+
     /// Fails if the source has given cause for that during [`CONFIRMATION_TIME`], and retries until then.
     pub(super) fn suspect(&mut self, failure: CopyFailure) {
         let (_, since) = *self.suspicion.get_or_insert((failure, timer::now()));

@@ -120,7 +120,7 @@ fn first_intact(records: Bytes) -> Option<Header> {
 }
 
 /// True if `found`, the source's first batch from the last offset of `copied` on, cannot have the same origin.
-fn contradicts(copied: &Header, found: &Header) -> bool {
+pub(crate) fn contradicts(copied: &Header, found: &Header) -> bool {
     if found.crc == copied.crc || found.record_count == 0 || found.base_offset > last_offset(copied) {
         return false;
     }

@@ -1,13 +1,17 @@
 //! [`Link`]: the parts that the fetchers of one mirror share on a broker.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_client::ClusterClient;
 use ottla_metadata::{CopyReport, Mirror, ReportCopies};
 use ottla_net::timer::{self, Instant};
+use ottla_net::transport::Endpoint;
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 
+use super::quota::Pace;
 use crate::context::Context;
 
 /// The most bytes in the responses of all fetchers together, and the bounds on the share of each.
@@ -28,11 +32,18 @@ pub(super) struct Link {
     pub(super) source: ClusterClient,
     /// The time by which the rate limit allows all that was fetched so far.
     paid_until: Mutex<Instant>,
+    /// See [`Pace`].
+    turns: Mutex<BTreeMap<Endpoint, Arc<Semaphore>>>,
 }
 
 impl Link {
     pub(super) fn new(context: Arc<Context>, mirror: Arc<Mirror>, source: ClusterClient) -> Link {
-        Link { context, mirror, source, paid_until: Mutex::new(timer::now()) }
+        Link { context, mirror, source, paid_until: Mutex::new(timer::now()), turns: Mutex::default() }
+    }
+
+    /// The pace of a new fetcher from `broker`.
+    pub(super) fn pace(&self, broker: &Endpoint) -> Pace {
+        Pace::new(self.turns.lock().entry(broker.clone()).or_insert_with(|| Arc::new(Semaphore::new(1))).clone())
     }
 
     /// The size of a response, if so many `fetchers` are at work. Under a rate limit they get a second's worth together.

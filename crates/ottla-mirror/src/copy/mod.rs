@@ -14,6 +14,7 @@
 //!   for a first copy from several of its replicas.
 //! - `last_batch.rs`: the check that the source has not written other records at the offsets of the copy.
 //! - `link.rs`: the parts that all fetchers share. `progress.rs`: the progress, for operators.
+//! - `quota.rs`: a fetcher under the source's quota.
 //! - `ending.rs`: a leader's part in a promotion.
 
 mod cursor;
@@ -24,6 +25,7 @@ mod last_batch;
 mod link;
 mod peek;
 mod progress;
+mod quota;
 mod routes;
 mod scan;
 mod session;
@@ -45,12 +47,14 @@ use ottla_replica::Partition;
 use self::cursor::Cursor;
 pub(crate) use self::ending::promote_partitions;
 use self::fetcher::{Fetcher, FetcherId};
+pub(crate) use self::last_batch::contradicts;
 use self::link::Link;
 pub(crate) use self::progress::ProgressTable;
 use self::routes::Routes;
 use crate::context::Context;
 use crate::health::Subject;
 use crate::jobs::Task;
+use crate::selection::Matcher;
 
 /// The interval between look-ups of the source's leaders while all is well, and its minimum.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
@@ -87,6 +91,8 @@ pub(crate) async fn run(context: Arc<Context>, mirror: Arc<Mirror>) {
 /// Hands each partition to the fetcher of its leader in the source.
 struct Copier {
     link: Arc<Link>,
+    /// The selected topics. An alteration may have left others behind.
+    selected: Option<Matcher>,
     /// The names of the topics of the partitions that have a cursor.
     adopted: BTreeMap<PartitionId, String>,
     routes: Routes,
@@ -106,6 +112,7 @@ struct Copier {
 impl Copier {
     fn new(link: Arc<Link>) -> Copier {
         Copier {
+            selected: Matcher::new(&link.mirror.spec.topics).ok(),
             link,
             adopted: BTreeMap::new(),
             routes: Routes::default(),
@@ -165,6 +172,7 @@ impl Copier {
                     && partition.leader == Some(context.cluster.broker_id())
                     && copy.partition(index).failure.is_none()
                     && !self.adopted.contains_key(&PartitionId { topic_id: topic.topic_id, partition: index })
+                    && self.selected.as_ref().is_none_or(|selected| selected.matches(topic.name.as_str()))
                     && let Ok(replica) = context.partitions.get_by_id(topic.topic_id, index)
                 {
                     cursors.push(Cursor::new(replica, partition.leader_epoch, copy, &context.progress));

@@ -97,6 +97,10 @@ impl Observations {
         self.0.lock().source_end.map(|(end, _)| end)
     }
 
+    pub(super) fn forget_source_end(&self) {
+        self.0.lock().source_end = None;
+    }
+
     pub(super) fn origin(&self) -> Origin {
         self.0.lock().origin
     }

@@ -4,6 +4,9 @@ use ottla_base::{LeaderEpoch, Offset, Timestamp};
 use ottla_metadata::SourceEpoch;
 use ottla_records::{Header, Malformed};
 
+/// The place of the format's version, in all formats.
+const MAGIC_POSITION: usize = 16;
+
 /// The complete batches at the start of a partition's records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Scan {
@@ -25,6 +28,10 @@ impl Scan {
     /// Scans the `records` that were fetched from `offset`. `None` if they have no complete batch. Errors: the first is
     /// malformed. A later one that is only ends the scan, so that all before it are copied.
     pub(super) fn of(records: &[u8], offset: Offset) -> Result<Option<Scan>, Malformed> {
+        // Such a message can be shorter than the header of a batch.
+        if let Some(&magic @ (0 | 1)) = records.get(MAGIC_POSITION) {
+            return Err(Malformed::Magic(magic.cast_signed()));
+        }
         let first = match Header::read(records) {
             Ok(first) if first.size_in_bytes() <= records.len() => first,
             Ok(_) | Err(Malformed::Truncated { .. }) => return Ok(None),
@@ -110,5 +117,13 @@ mod tests {
         let scan = Scan::of(&[batch(10, 1), old.clone()].concat(), Offset(10)).unwrap().unwrap();
         assert_eq!(scan.len, old.len());
         assert_eq!(Scan::of(&old, Offset(12)), Err(Malformed::Magic(1)));
+    }
+
+    #[test]
+    fn a_short_message_of_format_1_is_no_damage() {
+        let message = [&[0; 11][..], &[23, 1, 2, 3, 4, 1], &[0; 18]].concat();
+        for count in [1, 5] {
+            assert_eq!(Scan::of(&message.repeat(count), Offset::ZERO), Err(Malformed::Magic(1)));
+        }
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures_util::future::join;
 use ottla_admin::mirrors::{GroupObstacle, Obstacle, Problem};
 use ottla_metadata::{Mirror, MirrorState};
 use ottla_net::timer;
@@ -10,9 +11,9 @@ use ottla_net::timer;
 use super::round::Round;
 use super::{members, renewal, settings};
 use crate::context::Context;
-use crate::problem;
+use crate::{problem, state};
 
-/// The time for each of the two steps of [`salvage`].
+/// The time for each of the steps of [`salvage`].
 const SALVAGE_MAX: Duration = Duration::from_secs(2);
 
 /// The result of [`sync_finally`].
@@ -50,7 +51,9 @@ pub(crate) async fn sync_finally(
 pub(crate) async fn salvage(context: &Context, mirror: &Mirror, topics: &BTreeSet<String>) {
     // A paused mirror leaves its source alone.
     if mirror.state == MirrorState::Mirroring {
-        let _ = timer::timeout(SALVAGE_MAX, sync_finally(context, mirror, topics, true)).await;
+        let mut states = state::Copier::default();
+        let both = join(sync_finally(context, mirror, topics, true), states.round(context, mirror, topics));
+        let _ = timer::timeout(SALVAGE_MAX, Box::pin(both)).await;
     }
     let _ = timer::timeout(SALVAGE_MAX, renewal::raise(context, mirror, topics)).await;
 }

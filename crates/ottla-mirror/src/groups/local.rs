@@ -45,10 +45,28 @@ pub(crate) struct Local<'a> {
 #[derive(Debug)]
 pub(super) struct Write {
     pub(super) group: String,
-    pub(super) is_share_group: bool,
-    /// True if no coordinator has listed the group.
-    pub(super) is_new: bool,
+    pub(super) method: Method,
+    pub(super) presence: Presence,
     pub(super) positions: ByPartition<Position>,
+}
+
+/// The request that stores a group's positions.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Method {
+    Commit,
+    ResetQueues,
+    /// Leaves the queues that exist as they are.
+    CreateQueues,
+}
+
+/// The state in which a group was found here.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Presence {
+    Listed,
+    /// No coordinator has listed it.
+    Unlisted,
+    /// It has had members, and has neither members nor offsets now. It is deleted first, or it would seem to be in use again.
+    Leftover,
 }
 
 impl<'a> Local<'a> {
@@ -105,10 +123,10 @@ impl<'a> Local<'a> {
     }
 
     async fn write(&self, write: Write) -> Result<(), Error> {
-        let Write { group, is_share_group, is_new, mut positions } = write;
+        let Write { group, method, presence, mut positions } = write;
 
         // A group that was in use is not listed either while its coordinator is down or moves.
-        if is_new && !self.admin.group_membership(&group).await?.is_dead() {
+        if presence == Presence::Unlisted && !self.admin.group_membership(&group).await?.is_dead() {
             return Err(Rejection::from(ErrorCode::CoordinatorLoadInProgress).into());
         }
 
@@ -117,12 +135,23 @@ impl<'a> Local<'a> {
             return Ok(());
         }
 
-        if is_share_group {
-            let offsets: ByPartition<i64> = positions.into_iter().map(|(name, it)| (name, it.offset)).collect_map();
-            self.admin.alter_share_offsets(&group, &offsets).await
-        } else {
-            self.commit(&group, positions).await
+        if presence == Presence::Leftover {
+            self.delete_leftover(&group).await?;
         }
+
+        let offsets = positions.iter().map(|(name, it)| (name.clone(), it.offset)).collect_map();
+        match method {
+            Method::Commit => self.commit(&group, positions).await,
+            Method::ResetQueues => self.admin.alter_share_offsets(&group, &offsets).await,
+            Method::CreateQueues => self.admin.begin_share_offsets(&group, &offsets).await,
+        }
+    }
+
+    async fn delete_leftover(&self, group: &str) -> Result<(), Error> {
+        if !self.admin.committed_offsets(group).await?.is_empty() {
+            return Err(Rejection::from(ErrorCode::NonEmptyGroup).into());
+        }
+        self.admin.delete_group(group).await?.map_or(Ok(()), |rejection| Err(rejection.into()))
     }
 
     fn is_still_mirroring(&self, name: &str) -> bool {

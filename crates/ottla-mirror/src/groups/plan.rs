@@ -24,7 +24,12 @@ pub(crate) struct GroupPlan {
 }
 
 /// Finds the groups of `spec` that have offsets in `topics`.
-pub(crate) async fn plan(source: &Admin, spec: &MirrorSpec, topics: &BTreeSet<String>) -> Result<GroupPlan, Problem> {
+pub(crate) async fn plan(
+    source: &Admin,
+    spec: &MirrorSpec,
+    topics: &BTreeSet<String>,
+    copies_state: bool,
+) -> Result<GroupPlan, Problem> {
     let groups = matcher(&spec.groups)?;
     let brokers = source.client().metadata(Topics::None).await.map_err(|error| problem::of_cluster(&error))?;
     let listed =
@@ -52,7 +57,8 @@ pub(crate) async fn plan(source: &Admin, spec: &MirrorSpec, topics: &BTreeSet<St
         caveat(
             "these share groups resume at their lowest unfinished offset, and get the later records again",
             &plan.share_groups,
-        ),
+        )
+        .filter(|_| !copies_state),
     ];
     Ok(GroupPlan { caveats: caveats.into_iter().flatten().collect(), ..plan })
 }

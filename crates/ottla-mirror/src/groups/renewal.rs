@@ -8,7 +8,7 @@ use ottla_base::CollectMap as _;
 use ottla_metadata::Mirror;
 
 use super::listing::{Kind, Query};
-use super::local::{Local, Write, failure};
+use super::local::{Local, Method, Presence, Write, failure};
 use super::round::partitions_of;
 use super::{matcher, rules};
 use crate::context::Context;
@@ -53,8 +53,8 @@ async fn rewrite(
                 });
                 writes.push(Write {
                     group: id,
-                    is_share_group: false,
-                    is_new: false,
+                    method: Method::Commit,
+                    presence: Presence::Listed,
                     positions: renewed.collect_map(),
                 });
             }

@@ -17,13 +17,13 @@ use ottla_protocol::messages::MetadataResponse;
 
 use super::fetch::{Offsets, Position};
 use super::listing::{Group, Kind, ListedGroups, Query};
-use super::local::{Local, Write, failure};
+use super::local::{Local, Method, Presence, Write, failure};
 use super::rules::{self, Bounds, Changes, Logs};
 use super::{about, matcher};
 use crate::context::Context;
 use crate::divergence::{self, Agreement};
-use crate::problem;
 use crate::selection::Matcher;
+use crate::{problem, state};
 
 /// The copy of the offsets in some topics of a mirror.
 pub(super) struct Round<'a> {
@@ -61,6 +61,8 @@ struct Pass<'a> {
     context: &'a Context,
     logs: Logs,
     may_rewind: bool,
+    /// True if `state` copies the queues, which then only have to exist.
+    copies_queues: bool,
     writes: Vec<Write>,
     outcome: Outcome,
 }
@@ -98,8 +100,16 @@ impl<'a> Round<'a> {
         let present = if is_needless { ListedGroups::default() } else { local.list_groups(query).await };
         let logs = self.logs(&local, partitions, &topic_ids).await;
 
-        let mut pass =
-            Pass { context: self.context, logs, may_rewind, writes: Vec::new(), outcome: Outcome::default() };
+        let has_queues = source.groups.values().any(|group| group.listing.kind == Kind::Share);
+        let copies_queues = has_queues && state::is_copied(self.context, &self.source).await?;
+        let mut pass = Pass {
+            context: self.context,
+            logs,
+            may_rewind,
+            copies_queues,
+            writes: Vec::new(),
+            outcome: Outcome::default(),
+        };
         source.groups.iter().for_each(|(id, group)| pass.decide(id, group, present.groups.get(id)));
         let Pass { writes, mut outcome, .. } = pass;
         if source.failures.is_empty() {
@@ -167,7 +177,11 @@ impl Pass<'_> {
     }
 
     fn compare(&mut self, id: &str, (kind, wanted): (Kind, &Offsets), (local, present): (Option<&Group>, &Offsets)) {
-        let changes = rules::changes(kind, &wanted.positions, &present.positions, &self.logs);
+        let mut changes = rules::changes(kind, &wanted.positions, &present.positions, &self.logs);
+        if kind == Kind::Share && self.copies_queues {
+            changes.advances.retain(|partition, _| !present.positions.contains_key(partition));
+            changes.rewinds.clear();
+        }
         if let Some(partition) = &changes.unknown {
             let action = format!("store the offsets of group {id}");
             self.outcome.problems.push(failure(&action, format!("the leader of {partition} is unavailable")));
@@ -178,6 +192,12 @@ impl Pass<'_> {
         }
         match local.filter(|group| rules::is_in_use(kind, group.listing.kind, present)) {
             Some(_) if changes.advances.is_empty() && changes.rewinds.is_empty() => {}
+            // The deletion of its topics has left only its name, as on the way back from a failover.
+            Some(group)
+                if group.listing.is_empty && present.positions.is_empty() && present.other_topics.is_empty() =>
+            {
+                self.follow(id, kind, Presence::Leftover, changes);
+            }
             Some(group) => {
                 let behind = behind(&changes.advances, wanted, present, !group.listing.is_empty);
                 // A group that is running here has moved already, and knows what it has read.
@@ -190,12 +210,12 @@ impl Pass<'_> {
                 if kind == Kind::Share && self.are_mirrored(&present.other_topics) {
                     self.outcome.share_groups.insert(id.to_owned());
                 }
-                self.follow(id, kind, local.is_none(), changes);
+                self.follow(id, kind, if local.is_some() { Presence::Listed } else { Presence::Unlisted }, changes);
             }
         }
     }
 
-    fn follow(&mut self, id: &str, kind: Kind, is_new: bool, changes: Changes) {
+    fn follow(&mut self, id: &str, kind: Kind, presence: Presence, changes: Changes) {
         let mut positions = changes.advances;
         match self.may_rewind {
             true => positions.extend(changes.rewinds),
@@ -204,7 +224,12 @@ impl Pass<'_> {
         self.outcome.followed += 1;
         if !positions.is_empty() {
             self.outcome.changed.insert(id.to_owned());
-            self.writes.push(Write { group: id.to_owned(), is_share_group: kind == Kind::Share, is_new, positions });
+            let method = match kind {
+                Kind::Share if self.copies_queues => Method::CreateQueues,
+                Kind::Share => Method::ResetQueues,
+                _ => Method::Commit,
+            };
+            self.writes.push(Write { group: id.to_owned(), method, presence, positions });
         }
     }
 

@@ -18,6 +18,8 @@ pub(super) struct Facts<'a> {
     pub(super) spec: &'a MirrorSpec,
     /// True if the source runs Ottla.
     pub(super) is_ottla: bool,
+    /// True if the state of queues and streams is copied.
+    pub(super) copies_state: bool,
     /// The number of replicas of new topics here, if it is known.
     pub(super) replication_factor: Option<usize>,
     pub(super) topics: &'a [TopicFacts],
@@ -61,7 +63,7 @@ impl Facts<'_> {
         let bytes = self.topics.iter().filter_map(|topic| topic.planned.bytes).fold(0, u64::saturating_add);
         let rate = self.spec.rate_max.unwrap_or(ASSUMED_RATE).clamp(1, ASSUMED_RATE);
         let short = SHORT_RETENTION.max(Duration::from_secs(bytes / rate));
-        let retention = "the source's retention may delete records before they are copied, which fails the partition: \
+        let retention = "the source's retention may delete records before they are copied: \
                          raise retention.ms and retention.bytes there until the copy has caught up";
         let compaction = "the source may remove tombstones before they are copied, which fails the partition: raise \
                           delete.retention.ms there until the copy has caught up";
@@ -78,6 +80,10 @@ impl Facts<'_> {
 
     /// The state that Ottla keeps in `__queue_state`.
     fn of_state(&self) -> Vec<Caveat> {
+        if self.copies_state {
+            return Vec::new();
+        }
+
         let streams = "Redis consumer groups and their pending entries are not copied, and entries that XDEL has \
                        deleted come back";
         let queues = "the attempts of jobs start at 0, and jobs that were finished or cancelled after the oldest \
@@ -158,7 +164,7 @@ mod tests {
 
     /// The caveats that name topics.
     fn named(spec: &MirrorSpec, topics: &[TopicFacts]) -> Vec<String> {
-        let caveats = find(&Facts { spec, is_ottla: true, replication_factor: Some(1), topics });
+        let caveats = find(&Facts { spec, is_ottla: true, copies_state: false, replication_factor: Some(1), topics });
         let named = caveats.into_iter().filter(|caveat| !caveat.topics.is_empty());
         named.map(|caveat| format!("{:?}: {}", caveat.kind, caveat.topics.join(" "))).collect()
     }

@@ -42,6 +42,8 @@ pub(super) struct Described<'a> {
     pub(super) origin_id: Option<TopicId>,
     /// True if it stores new records in message format 0 or 1.
     pub(super) has_old_format: bool,
+    /// True if the source keeps older records in tiered storage.
+    pub(super) is_tiered: bool,
     /// True if the source does not apply its retention and compaction for now.
     pub(super) is_deletion_paused: bool,
 }
@@ -108,6 +110,8 @@ impl<'a> Described<'a> {
         }));
         let format = settings.get("message.format.version");
         let has_old_format = format.is_some_and(|format| OLD_FORMATS.iter().any(|old| format.text.starts_with(old)));
+        let is_on = |name: &&str| settings.get(name).is_some_and(|value| value.text.eq_ignore_ascii_case("true"));
+        let is_tiered = ["remote.storage.enable", "confluent.tier.enable"].iter().any(is_on);
         let origin = result.unknown_tagged_fields.get(&tags::ORIGIN_TOPIC_ID);
         let origin_id = origin.and_then(|bytes| Some(TopicId(Uuid(bytes[..].try_into().ok()?)))).or(topic.topic_id);
 
@@ -116,7 +120,7 @@ impl<'a> Described<'a> {
         if is_deletion_paused {
             translation.configs = rollback::keeping_all(&translation.configs);
         }
-        Described { topic, current, translation, origin_id, has_old_format, is_deletion_paused }
+        Described { topic, current, translation, origin_id, has_old_format, is_tiered, is_deletion_paused }
     }
 
     /// The configs that its copy is to have.

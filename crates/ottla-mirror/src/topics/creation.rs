@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_admin::Admin;
-use ottla_admin::mirrors::{CallError, Problem, ProblemKind, Reply};
-use ottla_metadata::{CreateMirror, METADATA_FEATURE, MirrorError, MirrorSpec};
+use ottla_admin::mirrors::{Alteration, CallError, Problem, ProblemKind, Reply};
+use ottla_metadata::{AlterMirror, CreateMirror, METADATA_FEATURE, MirrorChange, MirrorError, MirrorSpec};
 use ottla_net::timer;
 
 use super::changes;
@@ -40,6 +40,23 @@ pub(crate) async fn create(context: &Arc<Context>, name: String, spec: MirrorSpe
             timer::timeout(deadline.duration_since(timer::now()), changes::extend(context, &mirror, &source_topics))
                 .await;
     }
+    Ok(Reply::Done)
+}
+
+/// Changes the options of a mirror. It needs no source, whose overload may be the reason.
+pub(crate) async fn alter(context: &Context, name: &str, alteration: Alteration) -> Result<Reply, CallError> {
+    let mirror = context.mirror(name)?;
+    if context.cluster.image().may_have_version_0_4() {
+        return Err(
+            MirrorError::Invalid("a mirror can be altered only after `ottla cluster upgrade`".to_owned()).into()
+        );
+    }
+
+    let spec = alteration.applied_to(mirror.spec.clone());
+    Matcher::new(&spec.topics)?;
+    Matcher::new(&spec.groups)?;
+
+    context.decide(AlterMirror { mirror_id: mirror.mirror_id, change: MirrorChange::Options(Box::new(spec)) }).await?;
     Ok(Reply::Done)
 }
 
@@ -96,7 +113,7 @@ impl Proposal {
 }
 
 /// True if `source` runs Ottla.
-pub(super) async fn is_ottla(source: &Admin) -> Result<bool, Problem> {
+pub(crate) async fn is_ottla(source: &Admin) -> Result<bool, Problem> {
     let features = source.describe_features().await.map_err(|error| problem::of_admin(&error))?;
     Ok(features.iter().any(|feature| feature.name == METADATA_FEATURE))
 }

@@ -21,7 +21,7 @@ use super::settings::Configs;
 use super::source_topics::{SourceTopic, SourceTopics};
 use super::{acls, changes, schemas};
 use crate::context::Context;
-use crate::{groups, selection};
+use crate::{groups, selection, state};
 
 /// The longest wait for offsets, sizes and the controller, so that one broker that hangs does not fail the call.
 const WAIT_MAX: Duration = Duration::from_secs(10);
@@ -51,10 +51,11 @@ pub(crate) async fn plan(context: &Arc<Context>, name: String, spec: MirrorSpec)
     };
     let spec = &request.spec;
     let names = BTreeSet::from_iter(source_topics.topics().map(|topic| topic.name.to_string()));
+    let copies_state = state::is_copied(context, &source).await.map_err(CallError::Source)?;
     let (topics, groups, acls, subjects) = tokio::join!(
         biased;
-        plan_topics(context, &source, spec, &source_topics, &mut plan),
-        groups::plan(&source, spec, &names),
+        plan_topics(context, &source, spec, &source_topics, copies_state, &mut plan),
+        groups::plan(&source, spec, &names, copies_state),
         OptionFuture::from(spec.copies_acls.then(|| acls::read(context, &source, spec))),
         OptionFuture::from(spec.copies_schemas.then(|| schemas::subjects(&source))),
     );
@@ -100,6 +101,7 @@ async fn plan_topics(
     source: &Admin,
     spec: &MirrorSpec,
     source_topics: &SourceTopics,
+    copies_state: bool,
     plan: &mut Plan,
 ) -> Result<(), Problem> {
     let mut problems = TopicProblems::default();
@@ -113,7 +115,7 @@ async fn plan_topics(
     );
     let layers = context.config.layers();
     let facts = |described: Described<'_>| TopicFacts {
-        planned: extents.of(described.topic),
+        planned: extents.of(described.topic, described.is_tiered),
         replication_factor: described.topic.replication_factor,
         settings: TopicSettings::of_existing(&layers, described.configs()).0,
         has_old_format: described.has_old_format,
@@ -124,7 +126,8 @@ async fn plan_topics(
     topics.sort_by(|one, other| one.planned.name.cmp(&other.planned.name));
     plan.problems = problems.summary();
     let replication_factor = tolerate(plan, replicas);
-    plan.caveats = caveats::find(&Facts { spec, is_ottla: is_ottla?, replication_factor, topics: &topics });
+    plan.caveats =
+        caveats::find(&Facts { spec, is_ottla: is_ottla?, copies_state, replication_factor, topics: &topics });
     plan.topics = topics.into_iter().map(|topic| topic.planned).collect();
     Ok(())
 }
@@ -168,7 +171,8 @@ impl Extents {
         topic.leaders.iter().any(|(index, _)| start(index).is_some_and(|start| *start > 0))
     }
 
-    fn of(&self, topic: &SourceTopic) -> PlannedTopic {
+    /// Brokers tell only the size of the local part of a tiered topic.
+    fn of(&self, topic: &SourceTopic, is_tiered: bool) -> PlannedTopic {
         let partitions =
             topic.leaders.iter().map(|(it, leader)| (TopicPartition::new(topic.name.as_str(), *it), leader));
         let offsets = partitions.clone().try_fold(0, |sum: u64, (partition, _)| {
@@ -178,7 +182,12 @@ impl Extents {
         let bytes = partitions.clone().try_fold(0, |sum: u64, (partition, leader)| {
             Some(sum.saturating_add(*self.bytes.get(leader)?.get(&partition)?))
         });
-        PlannedTopic { name: topic.name.to_string(), partitions: topic.leaders.len(), offsets, bytes }
+        PlannedTopic {
+            name: topic.name.to_string(),
+            partitions: topic.leaders.len(),
+            offsets,
+            bytes: bytes.filter(|_| !is_tiered),
+        }
     }
 }
 
@@ -210,7 +219,8 @@ mod tests {
             ends: [(first.clone(), 15), (second.clone(), 2)].into(),
             bytes: [(1, [(first.clone(), 100), (second.clone(), 7)].into()), (2, [(second, 20)].into())].into(),
         };
-        let size = |extents: &Extents| (extents.of(&topic).offsets, extents.of(&topic).bytes);
+        let size = |extents: &Extents| (extents.of(&topic, false).offsets, extents.of(&topic, false).bytes);
+        assert_eq!(extents.of(&topic, true).bytes, None, "a tiered topic");
         assert_eq!(size(&extents), (Some(7), Some(120)));
         extents.starts.remove(&first);
         extents.bytes.remove(&2);

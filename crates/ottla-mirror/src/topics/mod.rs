@@ -31,7 +31,7 @@ use ottla_client::Topics;
 use ottla_metadata::{AlterMirror, Image, Mirror, MirrorChange, MirrorState};
 use ottla_net::timer;
 
-pub(crate) use self::creation::create;
+pub(crate) use self::creation::{alter, create, is_ottla};
 pub(crate) use self::dry_run::plan;
 pub(crate) use self::schemas::release_registry;
 use self::source_topics::SourceTopics;

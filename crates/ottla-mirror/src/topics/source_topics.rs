@@ -25,6 +25,9 @@ const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
 /// The longest cluster id of a source. Kafka's have 22 characters.
 const CLUSTER_ID_BYTES_MAX: usize = 255;
 
+const DESELECTED: &str =
+    "it is no longer selected, so its copy stands still: delete it here, fail it over, or select it again";
+
 /// The selected topics at one moment.
 #[derive(Debug, Default)]
 pub(super) struct SourceTopics {
@@ -106,6 +109,12 @@ impl SourceTopics {
             };
             if let Err(cause) = added {
                 source_topics.problems.add(name, cause);
+            }
+        }
+
+        for (topic, copy) in mirror.iter().flat_map(|mirror| image.topics_of_mirror(mirror.mirror_id)) {
+            if copy.topic.state == TopicState::Mirroring && !scope.matcher.matches(topic.name.as_str()) {
+                source_topics.problems.add(topic.name.as_str(), other(DESELECTED));
             }
         }
         source_topics

@@ -31,10 +31,10 @@ use crate::context::Context;
 use crate::problem;
 
 /// The most losses that are checked at a time. A log directory that loses its journal has one in every partition.
-const CHECKS_MAX: usize = 32;
+pub(super) const CHECKS_MAX: usize = 32;
 
 /// The size of a read, which needs one header.
-const PROBE_BYTES: i32 = 16 << 10;
+pub(super) const PROBE_BYTES: i32 = 16 << 10;
 
 /// The time for the comparison of a compacted partition. All checks of a promotion have twice as much.
 const COMPARISON_TIME_MAX: Duration = Duration::from_secs(10);

@@ -11,6 +11,7 @@ mod holes;
 mod keys;
 mod losses;
 mod reader;
+mod splices;
 #[cfg(test)]
 mod tests;
 mod window;
@@ -37,6 +38,7 @@ use ottla_protocol::messages::metadata_response::MetadataResponseTopic;
 use self::comparison::{Comparison, Stage};
 pub(crate) use self::losses::check_losses;
 use self::reader::{Reader, WINDOW_BYTES};
+pub(crate) use self::splices::check_beginnings;
 use self::window::Side;
 use crate::context::Context;
 use crate::{problem, topics};
@@ -188,6 +190,12 @@ impl<'a> Clusters<'a> {
         let mut findings = StepFindings::default();
         let outcome = timer::timeout(STEP_TIME_MAX, self.advance(step, topic, &mut findings)).await;
         match outcome.unwrap_or_else(|_| Err("timed out waiting for its leader, here or in the source".to_owned())) {
+            // The rest of such a partition will never be copied.
+            Ok(None) => {
+                let copy = topic.filter(|topic| topic.is_mirrored()).and_then(|topic| topic.mirror.as_ref());
+                let failure = copy.and_then(|copy| copy.partition(PartitionIndex(step.partition)).failure);
+                StepFindings { failure: failure.map(|failure| failure.to_string()), ..findings }
+            }
             Ok(state) => StepFindings { state, ..findings },
             Err(fault) => StepFindings { failure: Some(fault), ..findings },
         }

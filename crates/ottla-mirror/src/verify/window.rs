@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use ottla_client::AbortedTransactions;
 use ottla_protocol::messages::fetch_response::PartitionData;
-use ottla_records::{Batch, Header, Record, Records, batches};
+use ottla_records::{Batch, EndTxnMarker, Header, Record, Records, batches};
 use serde::{Deserialize, Serialize};
 
 use super::Fault;
@@ -69,7 +69,10 @@ impl Window {
                 false => Outcome::Unknown,
             };
             window.offsets.end = header.next_offset().0;
-            window.batches.push_back((batch, outcome));
+            // One side may serve it with its record, and the other without.
+            if !EndTxnMarker::is_producer_reset(header) {
+                window.batches.push_back((batch, outcome));
+            }
         }
         if window.offsets.is_empty() { Err(format!("no batch that reaches offset {offset}")) } else { Ok(window) }
     }

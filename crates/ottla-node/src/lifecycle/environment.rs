@@ -5,6 +5,7 @@ use std::sync::Arc;
 use ottla_base::{Clock, Entropy, Workers};
 use ottla_broker::Loggers;
 use ottla_net::transport::Transport;
+use ottla_settings::ConfigurationReader;
 use ottla_storage::disk::Disk;
 use tokio::runtime;
 
@@ -25,6 +26,8 @@ pub struct Environment {
     pub open_files_max: u64,
     /// The log levels of the process; `None` if the node is not alone in its process.
     pub loggers: Option<Arc<dyn Loggers>>,
+    /// The way to changed credentials, if the configuration is in files.
+    pub configuration_reader: Option<ConfigurationReader>,
     /// Sockets.
     pub transport: Arc<dyn Transport>,
     /// Runtimes for connections; each connection stays on one of them. They are apart from `control`, so that a disk that stalls a

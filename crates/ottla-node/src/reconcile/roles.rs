@@ -138,9 +138,12 @@ fn writer(topic: &Topic, index: PartitionIndex) -> Writer {
     let copy = mirror.partition(index);
     match (mirror.topic.state, copy.stop_epoch, &copy.end) {
         (TopicState::Mirroring, ..) => Writer::Mirror,
-        (TopicState::Promoted(_), Some(stop_epoch), Some(end)) => {
-            Writer::Promoted { stop_epoch, writable_from: end.writable_from }
-        }
+        (TopicState::Promoted(_), Some(stop_epoch), Some(end)) => Writer::Promoted {
+            stop_epoch,
+            mirrored_end: end.mirrored_end,
+            writable_from: end.writable_from,
+            keep_ms: mirror.topic.keep_ms,
+        },
         (_, Some(stop_epoch), _) => Writer::Promotion { stop_epoch },
         // The partition was added after the promotion.
         (_, None, _) => Writer::Clients,

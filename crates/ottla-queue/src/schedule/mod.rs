@@ -112,6 +112,10 @@ impl Schedules {
         matches!(key.first(), Some(&(DEFINITION | PROGRESS)))
     }
 
+    pub(crate) fn group_of(key: &[u8]) -> Result<String, Malformed> {
+        Ok(stored::decode_key(key)?.1.group_id.to_string())
+    }
+
     /// Loads the schedules from those of the stored `entries` that they own.
     pub(crate) fn load<'a>(
         entries: impl Iterator<Item = (&'a [u8], &'a [u8])>,

@@ -160,7 +160,7 @@ fn schedules_are_stored_listed_and_deleted_by_group() {
 fn a_stored_zone_that_this_version_lacks_stops_only_its_schedule() {
     let mut story = Story::default();
     let key = stored::encode_key(DEFINITION, &ScheduleId::new("g", "cron"));
-    story.stored.insert(key, stored::encode_definition(&cron("@daily", "Mars/Olympus")));
+    story.stored.insert(key, stored::encode_definition(&cron("@daily", "Mars/Olympus"), None));
     story.write_and_load();
     assert_eq!((story.list()[0].next_tick, story.schedules.next_due()), (None, None));
 }
@@ -182,4 +182,24 @@ fn schedules_beyond_the_limits_are_rejected() {
     assert_eq!((fitting, story.list().len()), (255, 4));
     story.set(every("0", 1000), 0);
     assert!(story.try_set("g", large(fitting), 0).is_ok(), "a smaller value frees bytes");
+}
+
+#[test]
+fn setting_a_schedule_again_gives_it_an_owner_and_keeps_its_ticks() {
+    let mut story = Story::default();
+    story.set(every("a", 1000), 0);
+    let owner = Owner { principal: "User:shop".parse().unwrap(), address: [10, 0, 0, 1].into(), is_scram_user: true };
+    let checked = CheckedSchedule::new(every("a", 1000), Timestamp(1100)).unwrap();
+    story.schedules.set("g", checked, Some(owner.clone()), Timestamp(1100)).unwrap();
+    story.write_and_load();
+    assert_eq!(story.claim(1200), [1000]);
+    assert_eq!(story.schedules.intents()[0].owner, Some(owner));
+}
+
+#[test]
+fn a_throttled_schedule_adds_one_job_for_the_ticks_that_it_has_missed() {
+    let mut story = Story::default();
+    story.set(every("a", 1000), 0);
+    story.schedules.throttle(&ScheduleId::new("g", "a"), Timestamp(3500));
+    assert_eq!([1000, 3000, 3500, 4000].map(|now| story.run(now)).concat(), [3000, 4000]);
 }

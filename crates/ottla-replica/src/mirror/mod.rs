@@ -5,10 +5,11 @@
 //!                                                      ▲ stop epoch                     ▲ writable from
 //! ```
 //!
-//! `append.rs` copies, and `ending.rs` writes the markers. Followers need to know nothing of either.
+//! `append.rs` copies, and `ending.rs` writes the markers. Followers need to know nothing of either. `promoted.rs` has what remains.
 
 mod append;
 mod ending;
+pub(crate) mod promoted;
 #[cfg(test)]
 mod tests;
 
@@ -40,8 +41,12 @@ pub enum Writer {
     Promoted {
         /// The first leader epoch without mirrored records.
         stop_epoch: LeaderEpoch,
+        /// The offset after the last mirrored record.
+        mirrored_end: Offset,
         /// The offset after the producer reset.
         writable_from: Offset,
+        /// The mirror's `--keep`.
+        keep_ms: Option<u64>,
     },
 }
 
@@ -60,7 +65,7 @@ impl Writer {
     /// cut with `write.caching`, has then taken that away.
     #[inline]
     pub(crate) fn lacks_producer_reset(self, log: &Log) -> bool {
-        let Writer::Promoted { stop_epoch, writable_from } = self else { return false };
+        let Writer::Promoted { stop_epoch, writable_from, .. } = self else { return false };
         let end = log.log_end_offset();
         end < writable_from || log.epoch_at(end + -1).is_some_and(|epoch| epoch < stop_epoch)
     }

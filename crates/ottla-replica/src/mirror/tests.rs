@@ -19,7 +19,12 @@ fn mirrored() -> Fixture {
 }
 
 fn promoted(writable_from: i64) -> Writer {
-    Writer::Promoted { stop_epoch: LeaderEpoch(3), writable_from: Offset(writable_from) }
+    Writer::Promoted {
+        stop_epoch: LeaderEpoch(3),
+        writable_from: Offset(writable_from),
+        mirrored_end: Offset(writable_from),
+        keep_ms: None,
+    }
 }
 
 /// The first two records of `producer_id`, at `base_offset` in the source's epoch 70.

@@ -31,6 +31,7 @@ use crate::follower::durable_and_whole;
 use crate::future_replica::Moving;
 use crate::leader::follower_state::LogProgress;
 use crate::log_dir_binding::{Durability, LogDirBinding};
+use crate::mirror::promoted::Promotion;
 use crate::queue::QueueState;
 use crate::set_aside::UnverifiedRecords;
 use crate::traffic::{Traffic, TrafficCounters};
@@ -124,6 +125,7 @@ pub struct Partition {
     pub(crate) is_in_sync: AtomicBool,
     /// See [`Partition::is_mirrored`].
     pub(crate) is_mirrored: AtomicBool,
+    pub(crate) promotion: Promotion,
     state: Mutex<State>,
     /// Held while the partition's files are moved or deleted without the lock of `state`. If both are needed, this one is taken first.
     folder: Mutex<()>,
@@ -164,6 +166,7 @@ impl Partition {
             losses: Mutex::new(log.losses()),
             is_in_sync: AtomicBool::new(false),
             is_mirrored: AtomicBool::new(false),
+            promotion: Promotion::default(),
             state: Mutex::new(State {
                 log,
                 replica_role: ReplicaRole::None,

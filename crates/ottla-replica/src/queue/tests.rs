@@ -18,6 +18,7 @@ const HEADERS: QueueConfig = QueueConfig {
     unique_window_ms: 100,
     retains_until_finished: false,
     takes_dead_letters: false,
+    may_have_dead_letters: false,
 };
 
 const UNTIL_FINISHED: QueueConfig = QueueConfig { obeys_headers: false, retains_until_finished: true, ..HEADERS };

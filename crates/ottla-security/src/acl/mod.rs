@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use ottla_base::Principal;
-use ottla_metadata::Acls;
+use ottla_metadata::{AclOperation, Acls};
 use ottla_net::ConnectionInfo;
 use ottla_settings::Authorization;
 

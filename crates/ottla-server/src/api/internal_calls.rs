@@ -58,6 +58,14 @@ const CALLS: &[InternalCall] = &[
         serve: |broker, client, _, body| broker.mirrors.serve(client, body),
     },
     InternalCall {
+        tag: tags::STATE_EXPORT,
+        permission: Permission::BrokerOrAcls,
+        schedule: Outcome::LaterAlone,
+        serve: |broker, _, rights, body| {
+            broker.state_copy.clone().export(rights.unwrap_or(Rights::UNLIMITED), body).boxed()
+        },
+    },
+    InternalCall {
         tag: tags::STRAY_CALL,
         permission: Permission::BrokerOrAcls,
         schedule: Outcome::LaterAlone,
@@ -156,6 +164,7 @@ mod tests {
         (10_005, br#""IsInUse""#, br#"{"Ok":{"IsInUse":false}}"#),
         (10_006, br#"{"Schemas":[1]}"#, NOT_LEADER),
         (10_007, b"echo", b"echo"),
+        (10_008, b"", b""),
         (
             10_020,
             br#"{"List":{"source":"t","target":"__schemas"}}"#,
@@ -194,8 +203,14 @@ mod tests {
             let mirrors = Arc::new(Echo);
             broker.broker().mirrors.attach(mirrors.clone());
             for (tag, body, released) in RELEASED {
-                let is_for_clients =
-                    matches!(tag, tags::QUEUE_COMMANDS | tags::REGISTRY_CALL | tags::MIRROR_CALL | tags::STRAY_CALL);
+                let is_for_clients = matches!(
+                    tag,
+                    tags::QUEUE_COMMANDS
+                        | tags::REGISTRY_CALL
+                        | tags::MIRROR_CALL
+                        | tags::STRAY_CALL
+                        | tags::STATE_EXPORT
+                );
                 let cases = [
                     (&broker, Some(&proof), Ok(released)),
                     (&broker, None, if is_for_clients { Ok(released) } else { DENIED }),

@@ -102,7 +102,10 @@ impl Story {
         let ended = self.led.partition.end_mirror(NOW).unwrap();
         self.pass(Duration::from_millis(10)).await;
         let writable_from = ended.writable_from;
-        self.led.lead_for(Writer::Promoted { stop_epoch: STOP_EPOCH, writable_from }, STOP_EPOCH);
+        self.led.lead_for(
+            Writer::Promoted { stop_epoch: STOP_EPOCH, writable_from, mirrored_end: ended.mirrored_end, keep_ms: None },
+            STOP_EPOCH,
+        );
         let end = CopyEnd { mirrored_end: ended.mirrored_end, writable_from, source_end: None, aborted: Vec::new() };
         let topic_id = self.led.partition.topic_id();
         let report =
@@ -173,7 +176,9 @@ impl Story {
         let mut request =
             queue::request_of(&[QueueCommand { group_id: "g".into(), topic_id, partition: PARTITION, action }]);
         let body = request.unknown_tagged_fields.remove(&tags::QUEUE_COMMANDS).unwrap();
-        let results = self.syncing(queues::serve_commands(self.broker.broker().queues.clone(), None, body)).await;
+        let client = connection_to("127.0.0.1:9092");
+        let results =
+            self.syncing(queues::serve_commands(self.broker.broker().queues.clone(), client, None, body)).await;
         let fields = [(tags::QUEUE_COMMANDS, results.unwrap())].into();
         let response = ShareAcknowledgeResponse::default().with_unknown_tagged_fields(fields);
         queue::results_of(&response).unwrap().remove(0).unwrap()

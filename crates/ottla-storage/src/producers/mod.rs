@@ -181,7 +181,7 @@ impl Producers {
     /// Updates the state after a batch was appended. `marker` is the content of a control batch that ends a transaction.
     pub(crate) fn on_appended(&mut self, header: &Header, marker: Option<EndTxnMarker>) {
         match marker {
-            Some(_) if header.producer_id == EndTxnMarker::PRODUCER_RESET => self.reset(),
+            _ if EndTxnMarker::is_producer_reset(header) => self.reset(),
             Some(marker) => self.on_marker(header, &marker),
             None if header.attributes.is_control() => {}
             None => self.on_batch(header),

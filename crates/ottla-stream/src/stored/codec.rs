@@ -79,6 +79,9 @@ struct StoredProgress {
     entries_read: i64,
     #[prost(int64, optional, tag = "4")]
     next_offset: Option<i64>,
+    /// True if a mirror has written it. A command that moves the group clears it.
+    #[prost(bool, tag = "5")]
+    is_copied: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -203,12 +206,21 @@ pub(super) fn decode_deleted(page: i64, bytes: &[u8]) -> Result<Vec<Range<Offset
 
 pub(super) fn encode_progress(progress: Progress) -> Vec<u8> {
     let stored = StoredProgress {
+        is_copied: false,
         last_delivered_ms: progress.last_delivered_id.ms,
         last_delivered_seq: progress.last_delivered_id.seq,
         entries_read: progress.entries_read.unwrap_or(-1),
         next_offset: progress.next_offset.map(|offset| offset.0),
     };
     stored.encode_to_vec()
+}
+
+pub(super) fn is_copied(progress: &[u8]) -> Result<bool, LoadError> {
+    Ok(StoredProgress::decode(progress).map_err(|_| Malformed)?.is_copied)
+}
+
+pub(super) fn as_copied(progress: &[u8]) -> Result<Vec<u8>, LoadError> {
+    Ok(StoredProgress { is_copied: true, ..StoredProgress::decode(progress).map_err(|_| Malformed)? }.encode_to_vec())
 }
 
 pub(super) fn decode_progress(bytes: &[u8]) -> Result<Progress, LoadError> {

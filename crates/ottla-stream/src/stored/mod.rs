@@ -4,6 +4,7 @@
 //! group's pending entries before its progress; and loading mends what refers to a missing group or consumer.
 
 mod codec;
+pub mod copy;
 
 use std::collections::{BTreeMap, BTreeSet};
 

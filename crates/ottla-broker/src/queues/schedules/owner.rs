@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use ottla_metadata::Image;
-use ottla_net::timer;
+use ottla_metadata::{AclOperation, Image, QuotaKind};
+use ottla_net::{ConnectionInfo, timer};
 use ottla_protocol::schedule::{Owner, Schedule};
+use ottla_security::acl::Resource;
 
 use crate::queues::Queues;
 

@@ -45,6 +45,8 @@ pub struct AlterMirror {
 /// See [`AlterMirror`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MirrorChange {
+    /// Takes the selections, the rate and the connections of this spec. The caller has checked the patterns.
+    Options(Box<MirrorSpec>),
     /// Stops copying for now.
     Pause,
     /// Copies again.
@@ -87,19 +89,15 @@ impl CreateMirror {
 
     fn flaw(&self, image: &Image) -> Option<String> {
         let spec = &self.spec;
-        let lists = [&spec.topics, &spec.groups].into_iter().flat_map(|it| [&it.names, &it.patterns, &it.excluded]);
+
         if TopicName::new(&self.name).is_err() {
             Some("a mirror's name has 1 to 249 letters, digits, '.', '_' and '-'".to_owned())
         } else if image.cluster_id.is_some_and(|own| own.to_string() == self.source_cluster_id) {
             Some(format!("the source '{}' is this cluster, or has its cluster id", spec.source))
         } else if image.mirrors.len() >= MIRRORS_MAX {
             Some(format!("a cluster has at most {MIRRORS_MAX} mirrors"))
-        } else if lists.flatten().map(|text| text.len() + 1).sum::<usize>() > SELECTION_BYTES_MAX {
-            Some(format!("the names and patterns of a mirror have at most {SELECTION_BYTES_MAX} bytes"))
-        } else if !(1..=CONNECTIONS_MAX).contains(&spec.connections) {
-            Some(format!("a mirror has 1 to {CONNECTIONS_MAX} connections to each broker"))
-        } else if spec.rate_max == Some(0) {
-            Some("the rate limit must be above 0".to_owned())
+        } else if let Some(flaw) = flaw_of_options(spec) {
+            Some(flaw)
         } else {
             let brokers = image.expected_brokers();
             let is_possible = |factor: i16| usize::try_from(factor).is_ok_and(|it| (1..=brokers).contains(&it));
@@ -132,7 +130,10 @@ impl Decide for AlterMirror {
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
         let image = context.image;
         decision(find(image, self.mirror_id).and_then(|mirror| match &self.change {
-            MirrorChange::Pause | MirrorChange::Resume { .. } if !mirror.state.is_open() => Err(MirrorError::Ended),
+            MirrorChange::Options(_) | MirrorChange::Pause | MirrorChange::Resume { .. } if !mirror.state.is_open() => {
+                Err(MirrorError::Ended)
+            }
+            MirrorChange::Options(spec) => set_options(mirror, spec),
             MirrorChange::Pause => Ok(enter(mirror, MirrorState::Paused)),
             MirrorChange::Resume { skips_gaps } => Ok(resume(image, mirror, *skips_gaps)),
             MirrorChange::Stop { topics, ending } => stop(image, mirror, topics, *ending),
@@ -148,6 +149,26 @@ impl Decide for AlterMirror {
 /// The record that gives `mirror` its `state`, unless it has that.
 fn enter(mirror: &Mirror, state: MirrorState) -> Vec<Record> {
     Vec::from_iter((mirror.state != state).then(|| Record::Mirror(Arc::new(Mirror { state, ..mirror.clone() }))))
+}
+
+fn set_options(mirror: &Mirror, wanted: &MirrorSpec) -> Result<Vec<Record>, MirrorError> {
+    let MirrorSpec { topics, groups, rate_max, connections, .. } = wanted.clone();
+    let spec = MirrorSpec { topics, groups, rate_max, connections, ..mirror.spec.clone() };
+    if let Some(flaw) = flaw_of_options(&spec) {
+        return Err(MirrorError::Invalid(flaw));
+    }
+    Ok(Vec::from_iter((spec != mirror.spec).then(|| Record::Mirror(Arc::new(Mirror { spec, ..mirror.clone() })))))
+}
+
+fn flaw_of_options(spec: &MirrorSpec) -> Option<String> {
+    let lists = [&spec.topics, &spec.groups].into_iter().flat_map(|it| [&it.names, &it.patterns, &it.excluded]);
+    if lists.flatten().map(|text| text.len() + 1).sum::<usize>() > SELECTION_BYTES_MAX {
+        return Some(format!("the names and patterns of a mirror have at most {SELECTION_BYTES_MAX} bytes"));
+    }
+    if !(1..=CONNECTIONS_MAX).contains(&spec.connections) {
+        return Some(format!("a mirror has 1 to {CONNECTIONS_MAX} connections to each broker"));
+    }
+    (spec.rate_max == Some(0)).then(|| "the rate limit must be above 0".to_owned())
 }
 
 fn resume(image: &Image, mirror: &Mirror, skips_gaps: bool) -> Vec<Record> {

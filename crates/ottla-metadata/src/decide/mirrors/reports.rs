@@ -36,7 +36,7 @@ pub struct CopyReport {
 /// See [`CopyReport`]. Each sets a field of [`MirroredPartition`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CopyEvent {
-    /// The copy begins, at this time. Until it has fetched records, it may begin again at a higher offset.
+    /// The copy begins, at this time. It may begin again at a higher offset, but with `--keep` only until it has fetched records.
     Began(CopyStart, Timestamp),
     /// Records of a newer epoch are about to be appended.
     SawEpoch(SourceEpoch),
@@ -78,7 +78,7 @@ impl CopyReport {
         match &self.event {
             CopyEvent::Ended(end) if state.stop_epoch.is_some() && state.end.is_none() => state.end = Some(end.clone()),
             _ if !is_copying => return None,
-            CopyEvent::Began(start, time) if may_begin(&state, *start) => {
+            CopyEvent::Began(start, time) if may_begin(&state, *start, copy.topic.keep_ms.is_some()) => {
                 state = MirroredPartition { start: Some(*start), synced_at: Some(*time), ..Default::default() };
             }
             CopyEvent::Failed(failure) => state.failure = Some(*failure),
@@ -95,8 +95,8 @@ impl CopyReport {
     }
 }
 
-fn may_begin(state: &MirroredPartition, start: CopyStart) -> bool {
-    state.source_epoch.is_none() && state.start.is_none_or(|before| before.offset < start.offset)
+fn may_begin(state: &MirroredPartition, start: CopyStart, keeps_records: bool) -> bool {
+    (state.source_epoch.is_none() || !keeps_records) && state.start.is_none_or(|before| before.offset < start.offset)
 }
 
 /// The record that promotes a stopping topic, if all its partitions have ended after `changes`.

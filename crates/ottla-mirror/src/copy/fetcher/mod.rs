@@ -19,6 +19,7 @@ use ottla_replica::MirrorPosition;
 use super::PartitionId;
 use super::cursor::{Cursor, Step};
 use super::link::Link;
+use super::quota::Pace;
 use super::session::{Naming, Session};
 use super::{last_batch, peek};
 use crate::problem;
@@ -40,6 +41,7 @@ pub(super) struct Fetcher {
     link: Arc<Link>,
     connection: Option<BrokerClient>,
     session: Session,
+    pace: Pace,
     /// The metadata offset that the cursors have followed; `None` if some may not have.
     followed: Option<Offset>,
     backoff: Backoff,
@@ -56,6 +58,7 @@ impl FetcherId {
 impl Fetcher {
     pub(super) fn new(id: FetcherId, link: Arc<Link>) -> Fetcher {
         Fetcher {
+            pace: link.pace(&id.broker),
             id,
             cursors: Vec::new(),
             has_stale_routes: false,
@@ -79,6 +82,7 @@ impl Fetcher {
             Err(problem) => {
                 (self.connection, self.session, self.has_stale_routes) = (None, Session::default(), true);
                 self.cursors.iter_mut().for_each(|cursor| cursor.retry(Some(problem.clone())));
+                self.pace.end_turn();
                 self.backoff.wait().await;
             }
         }
@@ -138,6 +142,7 @@ impl Fetcher {
         }
         let starts = queries::offsets(broker, &targets(&cursors), LogEnd::Start).await?;
         let ends = queries::offsets(broker, &targets(&cursors), LogEnd::HighWatermark).await?;
+        let image = self.link.context.cluster.image();
         for (cursor, offsets) in cursors.into_iter().zip(starts.into_iter().zip(ends)) {
             let Step::Diagnose(local) = cursor.step else { continue };
             let position = cursor.fetch_offset(local);
@@ -145,9 +150,7 @@ impl Fetcher {
                 (Ok(log_start), _) if log_start > position && cursor.is_untouched => {
                     cursor.advance(Step::Probe(log_start))
                 }
-                (Ok(log_start), _) if log_start > position => {
-                    cursor.fail(CopyFailure::Overtaken { position, log_start })
-                }
+                (Ok(log_start), _) if log_start > position => cursor.on_overtaken(position, log_start, &image),
                 (_, Ok(end)) if end < position => cursor.fail(CopyFailure::Truncated { end }),
                 (Err(code), _) | (_, Err(code)) => on_error(cursor, code, &mut self.has_stale_routes),
                 (Ok(_), Ok(_)) => cursor.retry(None),

@@ -22,6 +22,7 @@ use crate::copy::scan::Scan;
 use crate::copy::session::{self, Key, Naming, Session, Wanted};
 use crate::copy::tombstones;
 use crate::problem;
+use crate::sources::CLIENT_ID;
 
 /// The time for which the source holds a Fetch that finds no records, and the least if other partitions have work.
 const WAIT_MAX: Duration = Duration::from_millis(500);
@@ -48,6 +49,7 @@ struct Fetched {
 
 impl Fetcher {
     pub(super) async fn copy(&mut self, broker: &BrokerClient, bytes_max: usize) -> Result<(), Problem> {
+        let bytes_max = bytes_max.min(self.pace.wait_for_turn().await);
         self.await_followers().await;
         let (began, asked_at) = (timer::now(), self.link.context.clock.wall());
         let naming = Naming::choose(broker, &self.cursors);
@@ -56,6 +58,7 @@ impl Fetcher {
             .unzip();
         let wait = self.wait(began);
         if wanted.is_empty() {
+            self.pace.end_turn();
             timer::sleep(wait).await;
             return Ok(());
         }
@@ -66,6 +69,7 @@ impl Fetcher {
             timer::now() + Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
         let mut partitions = session::partitions_of(response);
         let bytes = partitions.values().filter_map(|data| data.records.as_ref()).map(Bytes::len).sum();
+        self.note_quota(bytes, !is_complete && partitions.is_empty());
         let mut fetched = Vec::new();
         for (index, (key, _)) in indexes.into_iter().zip(&wanted) {
             match partitions.remove(key) {
@@ -81,6 +85,18 @@ impl Fetcher {
         let paced_until = if bytes < bytes_max / 2 { began + ROUND_MIN } else { began };
         self.rest_until(self.link.throttle(bytes).max(throttled_until).max(paced_until)).await;
         Ok(())
+    }
+
+    fn note_quota(&mut self, bytes: usize, may_be_emptied: bool) {
+        if !may_be_emptied {
+            self.pace.on_served(bytes);
+        } else if self.pace.on_emptied() {
+            let problem = Problem::new(
+                ProblemKind::Other,
+                format!("the source's quota lets no records through: raise it for {CLIENT_ID}"),
+            );
+            self.cursors.iter().for_each(|cursor| cursor.show(Some(problem.clone())));
+        }
     }
 
     async fn rest_until(&mut self, until: Instant) {
@@ -161,6 +177,12 @@ impl Fetcher {
             }
         }
         let source_end = data.as_ref().map(|data| Offset(data.high_watermark));
+        // Without an id, that is the only sign of a topic that was created again.
+        if cursor.source_topic_id.is_none() && source_end.is_some() && source_end < cursor.observations.source_end() {
+            cursor.observations.forget_source_end();
+            cursor.retry(None);
+            return None;
+        }
         if let Some(data) = &data {
             cursor.source_log_start = Offset(data.log_start_offset.max(0));
         }

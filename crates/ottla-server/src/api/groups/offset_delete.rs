@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use ottla_base::PartitionIndex;
 use ottla_broker::audit::Attempts;
+use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
 use ottla_coordinator::DeleteOffsets;
 use ottla_metadata::AclOperation;

@@ -11,7 +11,7 @@ use ottla_storage::disk::{OsDisk, read_file};
 const PROPERTIES_LEN_MAX: u64 = 1 << 20;
 
 /// The arguments that give a node its settings, beside the environment.
-#[derive(Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 pub(in crate::cli) struct Sources {
     /// Settings in the format of Kafka's server.properties
     #[arg(value_name = "FILE.properties")]

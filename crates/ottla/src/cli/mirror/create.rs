@@ -6,15 +6,13 @@ use anyhow::ensure;
 use ottla_admin::Admin;
 use ottla_admin::mirrors::MirrorProblemKind;
 use ottla_admin::text::counted;
-use ottla_metadata::{MirrorSpec, Selection};
+use ottla_metadata::MirrorSpec;
 use serde::Serialize;
 
+use super::selection::SelectionArgs;
 use super::{Target, advise, plan, problem_lines};
 use crate::cli::args::duration;
 use crate::cli::moves::parse_rate;
-
-/// The pattern that excludes all groups, even one with a line break in its name.
-pub(super) const ALL_NAMES: &str = "(?s).*";
 
 /// The default timeout. A broker sends many requests to the source, which may be distant, and creates the topics.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -39,33 +37,8 @@ pub(super) struct Create {
     #[arg(long, value_name = "NAME")]
     source: Option<String>,
 
-    /// Copy this topic; may be repeated
-    #[arg(long = "topic", value_name = "TOPIC")]
-    topics: Vec<String>,
-
-    /// Copy the topics that match; may be repeated
-    #[arg(long = "topic-pattern", value_name = "PATTERN")]
-    topic_patterns: Vec<String>,
-
-    /// Leave out the topics that match; may be repeated
-    #[arg(long = "exclude-topic", value_name = "PATTERN")]
-    excluded_topics: Vec<String>,
-
-    /// Copy the offsets of this group; may be repeated [default: all groups]
-    #[arg(long = "group", value_name = "GROUP")]
-    groups: Vec<String>,
-
-    /// Copy the offsets of the groups that match; may be repeated
-    #[arg(long = "group-pattern", value_name = "PATTERN")]
-    group_patterns: Vec<String>,
-
-    /// Leave out the groups that match; may be repeated
-    #[arg(long = "exclude-group", value_name = "PATTERN")]
-    excluded_groups: Vec<String>,
-
-    /// Copy no group offsets
-    #[arg(long, conflicts_with_all = ["groups", "group_patterns", "excluded_groups"])]
-    no_groups: bool,
+    #[command(flatten)]
+    selection: SelectionArgs,
 
     /// Copy ACLs too
     #[arg(long)]
@@ -150,20 +123,10 @@ async fn begin(admin: &Admin, Target { name, output, .. }: &Target, spec: &Mirro
 
 impl Create {
     fn spec(&self) -> MirrorSpec {
-        let topics = Selection {
-            names: self.topics.clone(),
-            patterns: self.topic_patterns.clone(),
-            excluded: self.excluded_topics.clone(),
-        };
-
-        // `--no-groups` conflicts with the other options for groups, so those are empty.
-        let excluded = if self.no_groups { vec![ALL_NAMES.to_owned()] } else { self.excluded_groups.clone() };
-        let groups = Selection { names: self.groups.clone(), patterns: self.group_patterns.clone(), excluded };
-
         MirrorSpec {
             source: self.source.as_ref().unwrap_or(&self.mirror.name).clone(),
-            topics,
-            groups,
+            topics: self.selection.topics(),
+            groups: self.selection.groups(),
             copies_acls: self.acls,
             copies_schemas: self.schemas,
             keep_ms: self.keep.map(|keep| u64::try_from(keep.as_millis()).unwrap_or(u64::MAX)),
@@ -197,7 +160,7 @@ mod tests {
 
     #[test]
     fn no_groups_excludes_all_and_allows_no_choice() {
-        assert_eq!(spec("create old --no-groups").unwrap().groups.excluded, [ALL_NAMES]);
+        assert_eq!(spec("create old --no-groups").unwrap().groups.excluded, ["(?s).*"]);
         assert!(spec("create old --no-groups --group billing").is_err());
     }
 }

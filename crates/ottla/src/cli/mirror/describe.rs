@@ -4,7 +4,7 @@ use ottla_admin::mirrors::{CopyState, MirrorDescription, MirrorSummary};
 use ottla_admin::text::{counted, first_few, list};
 use ottla_metadata::{MirrorSpec, Selection};
 
-use super::create::ALL_NAMES;
+use super::selection::ALL_NAMES;
 use super::{Target, millis, printable, problem_lines};
 use crate::cli::terminal::table::{Table, or_dash};
 

@@ -1,5 +1,6 @@
 //! `ottla mirror`: copies topics from another cluster with their offsets, and ends the copy.
 
+mod alter;
 mod create;
 mod delete;
 mod describe;
@@ -9,6 +10,7 @@ mod outcome;
 mod pause;
 mod plan;
 mod promote;
+mod selection;
 mod verify;
 
 use anyhow::anyhow;
@@ -35,6 +37,8 @@ enum Action {
     List(list::List),
     /// Show a mirror's progress, lag and problems
     Describe(describe::Describe),
+    /// Change the rate, or the selection of topics and groups
+    Alter(alter::Alter),
     /// Stop copying for now
     Pause(pause::Pause),
     /// Continue to copy
@@ -67,6 +71,7 @@ pub(super) fn run(mirror: Mirror) -> anyhow::Result<()> {
         Action::Create(create) => create::run(&create),
         Action::List(list) => list::run(&list),
         Action::Describe(describe) => describe::run(&describe),
+        Action::Alter(alter) => alter::run(&alter),
         Action::Pause(pause) => pause::pause(&pause),
         Action::Resume(resume) => pause::resume(&resume),
         Action::Verify(verify) => verify::run(&verify),
@@ -110,7 +115,7 @@ fn advise(error: anyhow::Error, name: &str, source: &str) -> anyhow::Error {
             CallError::Rejected(MirrorError::NotPromoted(_)) => {
                 format!("keep the topics with `ottla mirror promote {name}` or `failover`, or add --delete-topics")
             }
-            CallError::Rejected(MirrorError::Exists(_)) => "options cannot be changed, so choose another name".into(),
+            CallError::Rejected(MirrorError::Exists(_)) => "use `ottla mirror alter`, or another name".into(),
             CallError::Source(problem) if problem.kind != ProblemKind::Other => problem.with_remedy(source).remedy,
             CallError::Unavailable(_) => "see `ottla cluster describe`, and run the command again".to_owned(),
             CallError::Source(_) | CallError::Rejected(_) => return anyhow!(printable(&error.to_string())),

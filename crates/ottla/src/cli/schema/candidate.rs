@@ -112,7 +112,14 @@ mod tests {
     use super::*;
 
     fn arguments(file: impl Into<PathBuf>, format: Option<Language>) -> CandidateArgs {
-        CandidateArgs { subject: "s".to_owned(), file: file.into(), format, reference: Vec::new(), normalize: false }
+        CandidateArgs {
+            proto_path: Default::default(),
+            subject: "s".to_owned(),
+            file: file.into(),
+            format,
+            reference: Vec::new(),
+            normalize: false,
+        }
     }
 
     #[test]
@@ -131,7 +138,7 @@ mod tests {
         let mut file = tempfile::NamedTempFile::with_suffix(".proto").unwrap();
         let utf16 = Vec::from_iter("\u{feff}// größe\r\n".encode_utf16().flat_map(u16::to_le_bytes));
         std::io::Write::write_all(&mut file, &utf16).unwrap();
-        let Definition { format, text, .. } = arguments(file.path(), None).read().unwrap().definition;
+        let Definition { format, text, .. } = arguments(file.path(), None).read().unwrap().0.definition;
         assert_eq!((format, text.as_str()), (Format::Protobuf, "// größe\n"));
     }
 

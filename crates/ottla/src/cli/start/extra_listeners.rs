@@ -7,7 +7,7 @@ use ottla_settings::{Endpoint, Examination, HttpEndpoint};
 use crate::cli::config::sources::Sources;
 
 /// The listeners that options ask for.
-#[derive(Debug, Default, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 pub(super) struct ExtraListeners {
     /// Also serve Redis Streams: on localhost:6379, or with --redis=ADDRESS on another PORT or HOST:PORT
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, require_equals = true)]

@@ -14,7 +14,7 @@ use ottla_base::{OsEntropy, SystemClock, ThreadWorkers};
 use ottla_net::timer;
 use ottla_net::transport::TcpTransport;
 use ottla_node::{DataThreads, Environment, ListenError, Node};
-use ottla_settings::{Configuration, MirrorSource, SecurityProtocol, Warning};
+use ottla_settings::{Configuration, ConfigurationReader, MirrorSource, SecurityProtocol, Warning};
 use ottla_storage::OpenError;
 use ottla_storage::disk::{LockError, OsDisk, raise_open_files_limit, survive_file_length_limit};
 use tokio::runtime::{Builder, Runtime};
@@ -81,8 +81,15 @@ fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
     Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!(code = "config-warning", "{line}"));
     let mut loaded = examination.into_configuration()?;
     identity::adopt_cluster_id(&OsDisk, &mut loaded.broker)?;
+
+    let (listeners, sources) = (start.extra_listeners.clone(), start.sources.clone());
+    let read_again = move || listeners.examine(&sources, &overrides).ok()?.into_configuration().ok();
+    let configuration_reader = Some(ConfigurationReader(Arc::new(read_again)));
     in_environment(&loaded, |environment, control| {
-        let outcome = control.block_on(run_node(Environment { loggers: Some(loggers), ..environment }, loaded.clone()));
+        let outcome = control.block_on(run_node(
+            Environment { loggers: Some(loggers), configuration_reader, ..environment },
+            loaded.clone(),
+        ));
         outcome.map_err(|error| start.extra_listeners.blame_option(error))
     })
 }
@@ -107,6 +114,7 @@ pub(super) fn in_environment<T>(
         disk: Arc::new(OsDisk),
         open_files_max,
         loggers: None,
+        configuration_reader: None,
         transport: Arc::new(TcpTransport),
         data: data.handles(),
         on_demand: data.starter(),

@@ -4,6 +4,7 @@ mod cleanup;
 pub(crate) mod history;
 mod logs;
 mod losses;
+mod marker;
 mod omissions;
 pub(crate) mod operator;
 

@@ -34,7 +34,7 @@ use ottla_protocol::messages::produce_response::{
 use ottla_protocol::messages::{self, ProduceRequest, ProduceResponse, StrBytes};
 use ottla_protocol::{ErrorCode, tags};
 use ottla_replica::{AppendResult, Partition, ProduceOptions, RequiredAcks};
-use ottla_security::acl::Resource;
+use ottla_security::acl::{Resource, Rights};
 
 use self::schemas::Schemas;
 use self::transaction::Transaction;

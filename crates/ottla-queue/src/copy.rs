@@ -1,0 +1,35 @@
+//! The stored queues of a partition on their way to its mirror. Offsets are the same there, and leader epochs are not.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ottla_base::LeaderEpoch;
+
+use crate::Schedules;
+use crate::stored::{self, Key, Malformed, Part};
+
+/// The keys and values of a partition.
+pub type Entries = BTreeMap<Vec<u8>, Vec<u8>>;
+
+/// The group whose queue or schedule has the stored `key`.
+pub fn group_of(key: &[u8]) -> Result<String, Malformed> {
+    if Schedules::owns(key) { Schedules::group_of(key) } else { Ok(Key::decode(key)?.group_id.to_owned()) }
+}
+
+/// The entries of a mirror that has `own` and copies `source` in `leader_epoch`. Its log has all that `source` refers to. Queues
+/// that the source lacks stay, without their schedules.
+pub fn merge(own: &Entries, mut source: Entries, leader_epoch: LeaderEpoch) -> Result<Entries, Malformed> {
+    let mut copied = BTreeSet::new();
+    for (key, value) in source.iter_mut().filter(|(key, _)| !Schedules::owns(key)) {
+        if let Key { group_id, part: Part::Head } = Key::decode(key)? {
+            *value = stored::encode_head(&stored::decode_head(value)?.0, leader_epoch);
+            copied.insert(group_id.to_owned());
+        }
+    }
+
+    for (key, value) in own.iter().filter(|(key, _)| !Schedules::owns(key)) {
+        if !copied.contains(Key::decode(key)?.group_id) {
+            source.insert(key.clone(), value.clone());
+        }
+    }
+    Ok(source)
+}

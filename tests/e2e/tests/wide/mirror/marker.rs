@@ -1,0 +1,1 @@
+//! Every client reads across the producer reset of a promotion.

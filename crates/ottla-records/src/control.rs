@@ -80,7 +80,15 @@ impl EndTxnMarker {
 
     /// True if `header` is that of a [producer reset](EndTxnMarker::PRODUCER_RESET).
     pub fn is_producer_reset(header: &Header) -> bool {
-        header.producer_id == EndTxnMarker::PRODUCER_RESET && header.attributes.is_control()
+        header.producer_id == EndTxnMarker::PRODUCER_RESET
+            && (header.attributes.is_control() || header.record_count == 0)
+    }
+
+    /// The producer reset of `header` without its record. It is no control batch: with `read_committed`, aiokafka and
+    /// kafka-python fail at an empty one.
+    pub fn empty_reset(header: &Header) -> Batch {
+        let attributes = header.attributes.with_control(false).with_transactional(false);
+        Batch::without_records(&Header { attributes, ..*header })
     }
 
     /// The batch that ends the transaction of (`producer_id`, `producer_epoch`).

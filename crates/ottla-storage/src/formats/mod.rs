@@ -2,6 +2,7 @@
 
 pub mod checkpoint_file;
 pub(crate) mod clean_shutdown;
+pub(crate) mod compaction_marker;
 pub(crate) mod file_names;
 pub(crate) mod log_start_marker;
 pub(crate) mod loss_marker;

@@ -8,6 +8,7 @@ use crate::directory::links::OWNER_FILE;
 use crate::directory::lock::LOCK_FILE;
 use crate::directory::spare_topic_id;
 use crate::disk::TEMPORARY_SUFFIX;
+use crate::formats::compaction_marker::{CompactionMarker, TOMBSTONES_EXPIRED};
 use crate::journal::marker::Marker;
 use crate::log::flush_marker::FlushMarkers;
 use crate::reader::known_damage;
@@ -17,10 +18,11 @@ use crate::segment::fingerprint::Fingerprint;
 const IN_TRANSIT: [&str; 5] = [TEMPORARY_SUFFIX, DELETED, STAGED, ".cleaned", ".swap"];
 
 /// The names without a number, in a partition's directory or a stray one.
-const FIXED_NAMES: [&str; 13] = [
+const FIXED_NAMES: [&str; 14] = [
     EPOCHS,
     LOCK_FILE,
     OWNER_FILE,
+    TOMBSTONES_EXPIRED,
     TRUNCATION,
     partition_metadata::FILE_NAME,
     "adoption",
@@ -41,7 +43,7 @@ pub(crate) fn is_of_partition(name: &str) -> bool {
         || OF_SEGMENT.iter().chain(&[SNAPSHOT, REBUILDING, CUT]).any(has_offset)
         || is_of_offset_range(name)
         || Marker::parse(name).is_some()
-        || Fingerprint::parse(name).is_some()
+        || Fingerprint::parse(name).is_some() || CompactionMarker::parse(name).is_some()
         || known_damage::parse(name).is_some()
         || FlushMarkers::parse(name).is_some()
         || Loss::parse(name).is_some()

@@ -20,6 +20,7 @@ impl Log {
         if self.remove_overlapped_markers()?
             || self.set_late_segments_aside()?
             || self.set_covered_segments_aside(&recovered.covered)?
+            || self.set_outdated_segments_aside()?
         {
             return Ok(true);
         }

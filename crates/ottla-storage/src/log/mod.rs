@@ -36,6 +36,7 @@ mod losses;
 mod lost_end;
 mod lost_markers;
 mod missing;
+mod outdated_segments;
 mod outline;
 mod preserve;
 mod reasons;

@@ -172,6 +172,7 @@ impl Log {
                 SetAsideReason::Refetched => true,
                 SetAsideReason::BehindLoss
                 | SetAsideReason::Overlapping
+                | SetAsideReason::Outdated
                 | SetAsideReason::ReturnedLate
                 | SetAsideReason::DeletedByLeader
                 | SetAsideReason::BelowLogStart => false,

@@ -64,6 +64,7 @@ impl Log {
         self.persist_condition()?;
         self.void_recovery_point(cut.end_offset)?;
         self.forget_compaction_above(last.base_offset())?;
+        self.remove_compaction_markers_above(last.base_offset())?;
         self.log_truncation(cut.end_offset, reason);
         let _token = FileToken::seize(self);
         let before = self.hide_from_readers(&segments[..kept], &cut);
@@ -116,6 +117,7 @@ impl Log {
         // makes recovery treat none of them as durable.
         self.void_recovery_point(offset.min(segments[0].base_offset()))?;
         self.forget_compaction_above(Offset::ZERO)?;
+        self.remove_compaction_markers_above(Offset::ZERO)?;
         // Any of the segments may be the first one after a crash.
         if log_start_marker::begin_deletion(self.disk(), &self.directory, offset.max(self.active.base_offset()))? {
             self.disk().sync_dir(&self.directory)?;

@@ -50,6 +50,8 @@ pub enum SetAsideReason {
     BehindLoss,
     /// Their segments lie within the offsets of another one.
     Overlapping,
+    /// Their segments are copies from before a compaction, whose tombstones may have expired.
+    Outdated,
     /// Their files were put back after the log start had passed them.
     ReturnedLate,
     /// They are below the log start of a leader that may have had outdated settings, or other records.
@@ -65,6 +67,7 @@ impl fmt::Display for SetAsideReason {
             SetAsideReason::Refetched => "records of a corrupt or incomplete replica that are not re-replicated yet",
             SetAsideReason::BehindLoss => "records that log recovery found behind missing or corrupt ones",
             SetAsideReason::Overlapping => "segments that overlap another one, such as copies from before a compaction",
+            SetAsideReason::Outdated => "segments from before a compaction, which may hold deleted or aborted records",
             SetAsideReason::ReturnedLate => "missing segments that were put back below the log start offset",
             SetAsideReason::DeletedByLeader => "records below the log start of a restored or unclean leader",
             SetAsideReason::BelowLogStart => "a log that ends below its checkpointed log start offset",

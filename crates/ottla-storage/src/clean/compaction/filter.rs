@@ -34,6 +34,7 @@ pub(crate) struct Filter {
     in_transaction: BTreeSet<ProducerId>,
     leader_epoch: Option<LeaderEpoch>,
     next_horizon: Option<Timestamp>,
+    has_passed_horizon: bool,
 }
 
 impl Filter {
@@ -53,12 +54,18 @@ impl Filter {
             in_transaction: BTreeSet::new(),
             leader_epoch: None,
             next_horizon: None,
+            has_passed_horizon: false,
         }
     }
 
     /// The earliest horizon of the tombstones that were kept.
     pub(super) fn next_horizon(&self) -> Option<Timestamp> {
         self.next_horizon
+    }
+
+    /// True if a tombstone or a marker may have expired.
+    pub(super) fn has_passed_horizon(&self) -> bool {
+        self.has_passed_horizon
     }
 
     /// Returns the part of `batch` that stays. Errors: `CorruptBatch`.
@@ -72,9 +79,10 @@ impl Filter {
         let header = batch.header();
         let begins_epoch = self.leader_epoch.replace(header.leader_epoch) != Some(header.leader_epoch);
         let is_needed = begins_epoch || ends_segment || self.remembered_batches.contains(&header.last_offset());
-        if header.base_offset >= keys.end_offset() {
+        if header.base_offset >= keys.end_offset() || EndTxnMarker::is_producer_reset(header) {
             return Ok(Some(batch.clone()));
         }
+        self.has_passed_horizon |= self.is_past_horizon(header);
         if header.attributes.is_control() {
             return self.filter_marker(batch, is_needed);
         }
@@ -91,7 +99,6 @@ impl Filter {
         let ends_kept_batches = self.in_transaction.remove(&header.producer_id);
         if ends_kept_batches
             || is_needed
-            || header.producer_id == EndTxnMarker::PRODUCER_RESET
             || self.known_by_markers.contains(&(header.producer_id, header.producer_epoch))
         {
             return Ok(Some(batch.clone()));

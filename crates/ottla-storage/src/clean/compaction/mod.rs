@@ -36,7 +36,9 @@ use self::scan::{Chunk, decode, has_restored_marker, unreadable};
 use self::staged::StagedSegment;
 pub use self::swap::SwapError;
 pub(crate) use self::swap::recover;
+use crate::disk::{self, Open};
 use crate::error::{Error, Result};
+use crate::formats::compaction_marker::{CompactionMarker, TOMBSTONES_EXPIRED};
 use crate::segment::Segment;
 use crate::{CompactionReason, FileToken, Log, LogConfig, LogEnvironment, LogReader};
 
@@ -202,10 +204,19 @@ impl Compaction {
         let (directory, from) = (self.token.directory().display(), staged.segment().base_offset().0);
         tracing::debug!(%directory, from, reason = ?self.reason, "replacing segments with a compacted one");
         let disk = &*self.environment.disk;
+        if let Err(error) = self.prepare_markers(staged) {
+            self.abandon();
+            return Err(SwapError::Harmless(error));
+        }
         let swapped = swap::swap(&self.environment, &self.token, staged, || lock().swap_in(staged.segment().clone()));
         if let Err(error) = swapped {
             self.phase = Phase::Done;
             return Err(error);
+        }
+        if self.filter.is_some()
+            && let Err(error) = staged.marker().create(disk, self.token.directory())
+        {
+            tracing::debug!(%directory, %error, "failed to mark a compacted segment");
         }
         self.report.bytes_before += staged.replaced().iter().map(|segment| segment.published().size).sum::<u64>();
         self.report.bytes_after += staged.size();
@@ -217,6 +228,18 @@ impl Compaction {
             progress.write(disk, self.token.directory()).map_err(SwapError::Harmless)?;
         }
         Ok(())
+    }
+
+    /// Removes the markers of the segments that `staged` replaces and of deleted ones, and notes an expiry.
+    fn prepare_markers(&self, staged: &StagedSegment) -> disk::Result<()> {
+        let (disk, directory) = (&*self.environment.disk, self.token.directory());
+        if self.filter.as_ref().is_some_and(Filter::has_passed_horizon) {
+            disk.open(&directory.join(TOMBSTONES_EXPIRED), Open::CreateIfMissing)?;
+        }
+        let (replaced, log_start) = (staged.marker().offsets, self.reader.log_start_offset());
+        CompactionMarker::remove(disk, directory, |it| {
+            it.end <= log_start || (it.start < replaced.end && replaced.start < it.end)
+        })
     }
 
     /// Ends the compaction, and removes the files of a segment that was not swapped in. Blocks.

@@ -10,6 +10,7 @@ use ottla_records::Batch;
 use crate::clean::is_older;
 use crate::disk::{self, Cause, Open, file_len, remove_if_there};
 use crate::error::{Error, Result};
+use crate::formats::compaction_marker::CompactionMarker;
 use crate::formats::file_names;
 use crate::formats::file_names::{LOG, OF_SEGMENT, STAGED, TXN_INDEX};
 use crate::segment::{Published, Segment};
@@ -27,6 +28,8 @@ pub(super) struct StagedSegment {
     unwritten: Vec<u8>,
     /// The timestamp of the first batch that has one.
     first_timestamp: Option<Timestamp>,
+    /// The number of records that were added, without control records.
+    records: u64,
     is_sealed: bool,
 }
 
@@ -46,6 +49,7 @@ impl StagedSegment {
             replaced: Vec::new(),
             unwritten: Vec::new(),
             first_timestamp: None,
+            records: 0,
             is_sealed: false,
         })
     }
@@ -62,6 +66,11 @@ impl StagedSegment {
     /// The bytes of the batches that were added.
     pub(super) fn size(&self) -> u64 {
         self.segment.published().size + self.unwritten.len() as u64
+    }
+
+    pub(super) fn marker(&self) -> CompactionMarker {
+        let offsets = self.segment.base_offset()..self.segment.published().end_offset;
+        CompactionMarker { offsets, size: self.size(), records: self.records }
     }
 
     pub(super) fn is_sealed(&self) -> bool {
@@ -103,6 +112,9 @@ impl StagedSegment {
         self.segment.index_batch(disk, &self.config, self.size(), header);
         self.first_timestamp = self.first_timestamp.or(Some(header.max_record_timestamp()).filter(|time| time.0 >= 0));
         self.unwritten.extend_from_slice(&batch.bytes());
+        if !header.attributes.is_control() {
+            self.records += u64::from(header.record_count.unsigned_abs());
+        }
         Ok(())
     }
 

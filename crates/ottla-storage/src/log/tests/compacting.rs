@@ -479,3 +479,31 @@ fn segments_from_before_a_compaction_hide_no_records_when_the_end_is_lost_too() 
     let (_, recovered) = table.fixture.open_with(table.fixture.open_options(6));
     assert_eq!(recovered.covered, [Offset(1)]);
 }
+
+#[test]
+fn a_segment_from_before_a_compaction_never_brings_a_deleted_key_back() {
+    const FIRST: &str = "00000000000000000000.log";
+    for (has_expired, was_missing) in [(false, true), (true, true), (true, false)] {
+        let mut table = Table::with(EAGER);
+        let reopen = |fixture: &Fixture| losses::open(fixture, 5, losses::history(Redundancy::None));
+        table.segment(0, "a=1 gone=1 gone=2");
+        let backup = table.fixture.read_file(FIRST);
+        table.segment(0, "gone b=1");
+        assert_eq!(table.compacted(0), "a=1 gone b=1");
+        if has_expired {
+            assert_eq!(table.compacted(2000), "a=1 b=1");
+        }
+        table.log.lock().close().unwrap();
+
+        if was_missing {
+            atomic_write(&*table.fixture.disk, &table.fixture.path(FIRST), b"").unwrap();
+            reopen(&table.fixture).close().unwrap();
+        }
+        atomic_write(&*table.fixture.disk, &table.fixture.path(FIRST), &backup).unwrap();
+        table.log = Mutex::new(reopen(&table.fixture));
+
+        let is_back = table.fixture.names().iter().any(|it| it == FIRST) && table.fixture.read_file(FIRST) == backup;
+        assert_eq!(is_back, !has_expired, "{was_missing}");
+        assert!(!table.log.lock().losses().is_empty(), "{has_expired}, {was_missing}");
+    }
+}

@@ -2,28 +2,41 @@
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
-use std::process::{Child, Stdio};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
+use ottla_protocol::messages::MetadataRequest;
 use tempfile::TempDir;
 
 use crate::broker::free_port;
 use crate::kafka_tools::{QUICK, run, write_file};
-use crate::{Client, KafkaTools, wait};
+use crate::{Client, KafkaApplication, KafkaTools, wait};
 
 /// The JVM options of Kafka's own start script.
 const SERVER: [&str; 6] =
     ["-Xms1g", "-Xmx1g", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"];
 
+const SETTINGS_FILE: &str = "server.properties";
+
 /// An arbitrary cluster id.
 const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
+
+/// A single node cannot hold more replicas.
+const ONE_REPLICA: &str = "
+    offsets.topic.replication.factor=1
+    transaction.state.log.replication.factor=1
+    transaction.state.log.min.isr=1";
+
+/// The default does not fit into a small JVM.
+const SMALL_CLEANER: &str = "log.cleaner.dedupe.buffer.size=4194304";
 
 /// A node, broker and controller, with Kafka's defaults and a folder of its own. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Kafka {
     child: Child,
     address: SocketAddr,
+    zookeeper: Option<KafkaApplication>,
     folder: TempDir,
 }
 
@@ -36,7 +49,35 @@ impl Kafka {
 
     /// Starts a cluster for questions instead of measurements: its JVMs are small, and each node also has the lines of `properties`.
     pub fn start_small_cluster(tools: &KafkaTools, nodes: u8, properties: &str) -> Result<Vec<Kafka>> {
-        Kafka::launch(tools, nodes, &QUICK, &format!("log.cleaner.dedupe.buffer.size=4194304\n{properties}"))
+        Kafka::launch(tools, nodes, &QUICK, &format!("{SMALL_CLEANER}\n{properties}"))
+    }
+
+    /// Starts one small broker of Kafka 3.9, which also has the lines of `properties`, with a ZooKeeper of its own.
+    pub fn start_with_zookeeper(properties: &str) -> Result<Kafka> {
+        let tools = KafkaTools::with_zookeeper()?;
+        let folder = tempfile::tempdir().context("make a folder for Kafka")?;
+        let (port, zookeeper_port) = (free_port()?, free_port()?);
+        let zookeeper = start_zookeeper(&tools, &folder.path().join("zookeeper"), zookeeper_port)?;
+        let lines = [
+            "broker.id=1",
+            &format!("listeners=PLAINTEXT://127.0.0.1:{port}"),
+            &format!("zookeeper.connect=127.0.0.1:{zookeeper_port}"),
+            &format!("log.dirs={}", folder.path().join("data").display()),
+            ONE_REPLICA,
+            SMALL_CLEANER,
+            properties,
+        ];
+        write_file(&folder.path().join(SETTINGS_FILE), &lines.join("\n"))?;
+        let mut kafka = Kafka::run_in(folder, tools.java(), port)?;
+        kafka.zookeeper = Some(zookeeper);
+
+        // The broker responds before its controller has sent it any metadata.
+        let is_listed = || {
+            let metadata = Client::connect(kafka.address).ok()?.call(9, &MetadataRequest::default()).ok()?;
+            (!metadata.brokers.is_empty()).then_some(())
+        };
+        wait::for_up_to(wait::TIMEOUT * 3, is_listed).context("Kafka does not answer")?;
+        Ok(kafka)
     }
 
     fn launch(tools: &KafkaTools, nodes: u8, jvm: &[&str], properties: &str) -> Result<Vec<Kafka>> {
@@ -64,7 +105,7 @@ impl Kafka {
         let voters: Vec<String> = controllers.iter().map(voter).collect();
         let folder = tempfile::tempdir().context("make a folder for Kafka")?;
         let (port, controller_port) = (free_port()?, controllers[&node_id]);
-        let settings = folder.path().join("server.properties");
+        let settings = folder.path().join(SETTINGS_FILE);
         let listeners = format!("listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller_port}");
         let lines = [
             "process.roles=broker,controller".to_owned(),
@@ -73,10 +114,7 @@ impl Kafka {
             "controller.listener.names=CONTROLLER".to_owned(),
             format!("controller.quorum.bootstrap.servers={}", servers.join(",")),
             format!("log.dirs={}", folder.path().join("data").display()),
-            // A single node cannot hold more replicas.
-            "offsets.topic.replication.factor=1".to_owned(),
-            "transaction.state.log.replication.factor=1".to_owned(),
-            "transaction.state.log.min.isr=1".to_owned(),
+            ONE_REPLICA.to_owned(),
             properties.replace("listeners+=", &format!("{listeners},")).replace("{node}", &node_id.to_string()),
         ];
         write_file(&settings, &lines.join("\n"))?;
@@ -89,11 +127,14 @@ impl Kafka {
             &voters.join(","),
         ];
         run(tools.jvm(&QUICK).args(format).arg("--config").arg(&settings)).context("format Kafka's folder")?;
-        let mut server = tools.jvm(jvm);
-        server.arg("kafka.Kafka").arg(&settings).current_dir(folder.path());
+        Kafka::run_in(folder, tools.jvm(jvm), port)
+    }
+
+    fn run_in(folder: TempDir, mut server: Command, port: u16) -> Result<Kafka> {
+        server.args(["kafka.Kafka", SETTINGS_FILE]).current_dir(folder.path());
         let child = server.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
         let child = child.context("start Kafka")?;
-        Ok(Kafka { child, address: (Ipv4Addr::LOCALHOST, port).into(), folder })
+        Ok(Kafka { child, address: (Ipv4Addr::LOCALHOST, port).into(), zookeeper: None, folder })
     }
 
     /// The address for clients.
@@ -115,6 +156,16 @@ impl Kafka {
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
+}
+
+fn start_zookeeper(tools: &KafkaTools, data_dir: &Path, port: u16) -> Result<KafkaApplication> {
+    let data_dir = data_dir.display();
+    let settings =
+        format!("dataDir={data_dir}\nclientPortAddress=127.0.0.1\nclientPort={port}\nadmin.enableServer=false");
+    let zookeeper = KafkaApplication::start(tools, "org.apache.zookeeper.server.ZooKeeperServerMain", &settings)?;
+    let connection = wait::for_up_to(wait::TIMEOUT, || Client::connect((Ipv4Addr::LOCALHOST, port).into()).ok());
+    ensure!(connection.is_some(), "ZooKeeper does not listen:\n{}", zookeeper.log());
+    Ok(zookeeper)
 }
 
 impl Drop for Kafka {

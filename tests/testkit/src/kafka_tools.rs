@@ -13,6 +13,8 @@ use crate::build::target_dir;
 use crate::home::{Home, text_files};
 
 const VERSION: &str = "4.3.1";
+/// The last line of releases that runs with ZooKeeper.
+const ZOOKEEPER_KAFKA_VERSION: &str = "3.9.1";
 /// Artifacts of `org.apache.kafka`; Maven adds their dependencies.
 const ARTIFACTS: [&str; 2] = ["kafka-tools", "kafka_2.13"];
 const APPLICATIONS: [&str; 3] = ["connect-file", "connect-mirror", "kafka-streams"];
@@ -42,6 +44,11 @@ impl KafkaTools {
             &format!("{VERSION}-applications"),
             &(kafkas + &dependency("org.slf4j", "slf4j-simple", "1.7.36")),
         )
+    }
+
+    /// The broker of Kafka 3.9, and ZooKeeper.
+    pub(crate) fn with_zookeeper() -> Result<Self> {
+        Self::download(ZOOKEEPER_KAFKA_VERSION, &dependency("org.apache.kafka", "kafka_2.13", ZOOKEEPER_KAFKA_VERSION))
     }
 
     /// Apache Avro's library in place of Kafka's classes, for [`KafkaTools::program`].

@@ -119,6 +119,9 @@ fn view(data: &PartitionData) -> View {
 pub(crate) fn batch_view(batch: &Batch) -> Result<BatchView, String> {
     let header = batch.header();
     let (marker, records) = match header.attributes.is_control() {
+        _ if EndTxnMarker::is_producer_reset(header) && header.record_count == 0 => {
+            (Some(TransactionResult::Abort), Vec::new())
+        }
         true => (Some(EndTxnMarker::of(batch).map_err(|error| error.to_string())?.result), Vec::new()),
         false => (None, records(batch)?),
     };

@@ -10,7 +10,7 @@ use ottla_net::timer;
 use ottla_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_protocol::messages::{GroupId, OffsetCommitRequest, ProduceRequest, StrBytes};
 use ottla_protocol::{ErrorCode, Request};
-use ottla_records::{Batch, BatchBuilder, Compression, batches};
+use ottla_records::{Batch, BatchBuilder, Compression, EndTxnMarker, batches};
 use parking_lot::Mutex;
 use testkit::requests::topic_name;
 
@@ -28,7 +28,7 @@ use crate::options::one_of;
 pub(super) const BATCH_RECORDS: i32 = 3;
 
 /// Time limit for a response. It allows for the slowest climate.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
+pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 const PRODUCE_TIMEOUT_MS: i32 = 3000;
 
 const OFFSET_COMMIT: i16 = 8;
@@ -206,18 +206,23 @@ impl Client {
     ) -> Option<(View, Vec<Batch>)> {
         let topic = self.context.topic_of(partition).to_owned();
         let leader = self.context.cluster.leader(&topic, partition.partition).await.ok()??;
-        let from = Position { offset, leader_epoch: leader.epoch };
+        let mut from = Position { offset, leader_epoch: leader.epoch };
         let is_read_committed = isolation == Isolation::Committed;
         let terms = FetchTerms { wait_ms: 0, bytes_min: 0, bytes_max: 1 << 16, is_read_committed };
         let request = messages::fetch(&[(&topic, partition.partition, from)], terms);
         let before = self.context.monitor.known_offsets();
         let response = self.context.cluster.call_node(leader.node, messages::FETCH, &request, RESPONSE_TIMEOUT).await;
-        let response = response.unwrap_or_default();
+        let mut response = response.unwrap_or_default();
+        for data in response.responses.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            data.records = data.records.take().map(|records| without_padding(records, offset));
+        }
         let Some(view) = views(&response).pop().filter(|view| view.error == ErrorCode::None) else {
             self.context.doubt_leader(partition);
             return None;
         };
         if partition != COMPACTED {
+            from.offset = view.batches.first().map_or(offset, |first| first.base_offset.max(offset));
+            self.ledger.lock().omitted.extend((offset..from.offset).map(|offset| (partition, offset)));
             self.context.monitor.check_fetch(partition, from, &view, &before);
         } else if let Some(what) = view.damage.clone().or(epochs::check(&view.batches).err()) {
             self.context.journal.violation(format_args!("{partition}, read at {from:?}: {what}"));
@@ -236,6 +241,9 @@ impl Client {
         ledger.polled += view.records_from(0).count();
         let known = ledger.batches.entry(partition).or_default();
         for batch in batches {
+            if EndTxnMarker::is_producer_reset(batch.header()) && batch.header().record_count > 0 {
+                self.context.journal.violation(format_args!("{name} gets the record of the reset in {partition}"));
+            }
             known.entry(batch.header().base_offset.0).or_insert_with(|| batch.clone());
         }
     }
@@ -246,6 +254,15 @@ impl Client {
             self.context.journal.violation(format_args!("{}: {what}", self.context.name));
         }
     }
+}
+
+/// Drops the marker below `position` that older clients get in front of a response without records.
+fn without_padding(records: Bytes, position: i64) -> Bytes {
+    let batches = Vec::from_iter(batches(records.clone()).map_while(Result::ok));
+    let Some((first, rest)) = batches.split_first() else { return records };
+    let is_below = EndTxnMarker::is_producer_reset(first.header()) && first.header().last_offset().0 < position;
+    let is_needed = !rest.is_empty() && rest.iter().all(|batch| batch.header().record_count == 0);
+    if is_below && is_needed { records.slice(first.size_in_bytes()..) } else { records }
 }
 
 pub(super) fn code_of(error_code: i16) -> ErrorCode {

@@ -7,10 +7,10 @@ use ottla_base::PartitionIndex;
 use ottla_metadata::{MirroredPartition, TopicState};
 use ottla_records::{Batch, EndTxnMarker};
 
-use super::Run;
 use super::client::{Contents, Isolation};
-use super::plan::{COMPACTED, Course, FRAGILE, MISLED_GROUP};
+use super::plan::{COMPACTED, Course, FRAGILE, MISLED_GROUP, TABLE};
 use super::verdict::Judge;
+use super::{Run, tombstones};
 use crate::journal::PartitionId;
 use crate::run::judge_disks;
 use crate::stored::read_replica;
@@ -29,7 +29,8 @@ impl Run {
     pub(super) async fn close_source(&mut self) -> SourceEnd {
         self.source.abort_clients();
         let mut high_watermarks = BTreeMap::new();
-        for partition in self.source.partitions() {
+        tombstones::read(&mut self.operator.source).await;
+        for partition in self.source.partitions().into_iter().filter(|it| *it != TABLE) {
             let end = match partition == FRAGILE && self.plan.has_lasting_failure() {
                 true => self.operator.source.ledger.lock().end(FRAGILE),
                 false => self.operator.source.read(partition, 0, Isolation::Uncommitted).await.high_watermark,
@@ -49,8 +50,12 @@ impl Run {
 
     /// Reads the destination through a consumer, stops it, and reads its disks.
     pub(super) async fn judge(&mut self, source_end: &SourceEnd) {
+        let verdicts = [self.judge_table().await, self.judge_jobs().await, self.judge_schemas().await];
+        for what in verdicts.into_iter().filter_map(Result::err) {
+            self.operator.journal.violation(format_args!("in the destination, {what}"));
+        }
         let mut served = BTreeMap::new();
-        for partition in self.destination.partitions() {
+        for partition in self.destination.partitions().into_iter().filter(|it| *it != TABLE) {
             // The last commit is acknowledged before its markers are written. The first read waits for them.
             self.operator.copy.read(partition, 0, Isolation::Committed).await;
             let contents = self.operator.copy.read(partition, 0, Isolation::Committed).await;
@@ -85,6 +90,15 @@ impl Run {
         Some((copy.topic.state, copy.partition(PartitionIndex(partition.partition)).clone()))
     }
 
+    /// The mirrored end of `partition`; `None` if a failover came before its topic. Errors: it has not ended well.
+    pub(super) fn mirrored_end(&self, partition: PartitionId) -> Result<Option<i64>, String> {
+        match self.copy_of(partition) {
+            Some((_, MirroredPartition { end: Some(end), failure: None, .. })) => Ok(Some(end.mirrored_end.0)),
+            None if self.plan.course == Course::EarlyFailover => Ok(None),
+            copy => Err(format!("{partition} has ended as {copy:?}")),
+        }
+    }
+
     fn judge_partition(
         &mut self,
         look: &LastLook<'_>,
@@ -107,7 +121,9 @@ impl Run {
         judge.check_served(look.contents)?;
         for node in look.stopped {
             let batches = self.stored_batches(*node, partition)?;
-            judge.check_log(&batches, look.contents.log_start_offset).map_err(|what| format!("node {node}: {what}"))?;
+            judge
+                .check_stored(&batches, look.contents.log_start_offset)
+                .map_err(|what| format!("node {node}: {what}"))?;
         }
         for (key, attempts) in source.commits.iter().filter(|((_, of), _)| *of == partition) {
             // A failover raises an offset to the log start, where the group would go on anyway.
@@ -144,7 +160,8 @@ impl Run {
         let context = &self.operator.source.context;
         let ledger = self.source.client.ledger.lock();
         let planned = context.topics.iter().map(|topic| topic.name.as_str());
-        let names = Vec::from_iter(planned.chain(["__consumer_offsets", "__transaction_state"]));
+        let names =
+            Vec::from_iter(planned.chain(["__consumer_offsets", "__transaction_state", "__queue_state", "__schemas"]));
         if let Some(topic) = self.source.image().topics.iter().find(|topic| !names.contains(&topic.name.as_str())) {
             return Err(format!("the topic {}", topic.name));
         }
@@ -152,6 +169,9 @@ impl Run {
             if let Some(record) = ledger.records(partition).find(|(_, it)| ledger.fate(partition, *it).is_none()) {
                 return Err(format!("the foreign record {record:?} in {partition}"));
             }
+        }
+        if let Some((partition, offset)) = ledger.omitted.first() {
+            return Err(format!("a gap at {partition}@{offset}"));
         }
         let mut batches = ledger.batches.values().flat_map(BTreeMap::values);
         if batches.any(|batch| batch.header().producer_id == EndTxnMarker::PRODUCER_RESET) {

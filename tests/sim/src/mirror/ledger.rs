@@ -2,8 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ottla_protocol::registry::Stored;
 use ottla_records::Batch;
 
+use super::jobs::Progress;
+use super::tombstones::Table;
 use crate::journal::PartitionId;
 
 /// The knowledge of one cluster's clients. Each record has a number of its own in the whole run.
@@ -15,10 +18,17 @@ pub(super) struct Ledger {
     records: BTreeMap<PartitionId, BTreeMap<i64, u64>>,
     /// The batches as they were first read, by their base offsets.
     pub(super) batches: BTreeMap<PartitionId, BTreeMap<i64, Batch>>,
+    /// The offsets that a Fetch has left out before its first batch. It may do so only with producer resets.
+    pub(super) omitted: BTreeSet<(PartitionId, i64)>,
     /// The highest offset that a DeleteRecords has named.
     pub(super) deleted: BTreeMap<PartitionId, i64>,
     /// The offsets that each group has tried to commit.
     pub(super) commits: BTreeMap<(&'static str, PartitionId), BTreeSet<i64>>,
+    /// The jobs that were delivered, by their offsets.
+    pub(super) jobs: BTreeMap<i64, Progress>,
+    pub(super) table: Table,
+    /// The schemas whose registration was confirmed.
+    pub(super) schemas: Vec<Stored>,
     pub(super) acknowledged: usize,
     pub(super) polled: usize,
     pub(super) transactions: usize,

@@ -6,18 +6,22 @@
 //!       ► faults: promote or fail over ► restart the destination ► verdict
 //! ```
 //!
-//! - `plan.rs`: the choices of the seed. `site.rs`: a cluster. `incident.rs`: the events that must make a copy fail.
+//! - `plan.rs`: the choices of the seed. `site.rs`: a cluster. `incident.rs`: the events that interrupt a copy.
 //! - `client.rs`: requests, and `ledger.rs`: their outcomes. `workload.rs`: producers, consumers and groups.
 //!   `operator.rs`: the commands.
+//! - `tombstones.rs`, `jobs.rs` and `schemas.rs`: a table, a queue and the registry, each with its client and its check.
 //! - `finale.rs`: the last look at each cluster. `verdict.rs`: the properties of a promoted partition.
 
 mod client;
 mod finale;
 mod incident;
+mod jobs;
 mod ledger;
 mod operator;
 mod plan;
+mod schemas;
 mod site;
+mod tombstones;
 mod verdict;
 mod workload;
 
@@ -40,7 +44,7 @@ use crate::world::World;
 use client::Isolation;
 use finale::SourceEnd;
 use operator::Operator;
-use plan::{COMPACTED, Course, FIRST, FRAGILE, Incident, MIRROR, PRUNED, Plan, SOUND};
+use plan::{COMPACTED, Course, FIRST, FRAGILE, Incident, JOBS, MIRROR, PRUNED, Plan, SOUND, TABLE};
 use site::{INTERVAL, Site, addresses, heal_links};
 use workload::Transactor;
 
@@ -60,6 +64,20 @@ const ABORTS: &str = "transactions aborted by a failover";
 const PROMOTIONS: &str = "promotions among faults";
 const FAILOVERS: &str = "failovers among faults";
 const FAILURES: &str = "failed partitions";
+const SKIPS: &str = "overtaken partitions that went on";
+const FEATURES: [&str; 11] = [
+    COLLISIONS,
+    ABORTS,
+    PROMOTIONS,
+    FAILOVERS,
+    FAILURES,
+    SKIPS,
+    tombstones::DELETIONS,
+    tombstones::COMPACTIONS,
+    jobs::HOLES,
+    schemas::COPIED,
+    schemas::LOST,
+];
 
 /// Runs `seed` with clusters of up to `nodes` nodes.
 pub(crate) async fn run(seed: u64, nodes: u8, prints: bool) -> Outcome {
@@ -103,9 +121,9 @@ impl Run {
         let destination = Site::new(destination, "destination", &source_nodes);
         let clients = vec![source.client.context.address(), destination.client.context.address()];
         Run {
-            operator: Operator::new(&source, &destination),
+            operator: Operator::new(&source, &destination, plan.keep_ms),
             hosts: [source_nodes, destination_nodes, clients].concat(),
-            exercised: [COLLISIONS, ABORTS, PROMOTIONS, FAILOVERS, FAILURES].map(|feature| (feature, 0)).into(),
+            exercised: FEATURES.map(|feature| (feature, 0)).into(),
             fragile_end: 0,
             plan,
             source,
@@ -140,6 +158,10 @@ impl Run {
             self.operator.create_topic(partition).await;
             self.operator.source.write(partition, 2).await;
         }
+        self.operator.create_topic(TABLE).await;
+        self.operator.create_topic(JOBS).await;
+        self.operator.source.write(JOBS, 2).await;
+        self.create_queue(&self.operator.source_admin).await;
         // Inside a batch, between two, or at the end of the log.
         let log_start_offset = one_of(&self.source.world.entropy, &[1, 4, 5, 3, 6]);
         self.operator.delete_records(PRUNED, log_start_offset).await;
@@ -171,6 +193,9 @@ impl Run {
         source.spawn(workload::produce_plain(source.new_client("plain"), SOUND.into()));
         source.spawn(workload::commit_offsets(source.new_client("committer")));
         source.spawn(old.run());
+        source.spawn(tombstones::write(source.new_client("table")));
+        source.spawn(jobs::work(source.new_client("worker")));
+        source.spawn(schemas::register(source.new_client("registrar"), source.new_admin()));
 
         let destination = &mut self.destination;
         let all = Vec::from_iter(SOUND.into_iter().chain(self.plan.incident.map(|_| FRAGILE)));
@@ -207,14 +232,20 @@ impl Run {
         self.count(FAILOVERS, is_among_faults);
     }
 
-    /// Waits until the records and the offset 0 are copied, and deals with the incident.
+    /// Waits until the records, the queue and the offset 0 are copied, and deals with the incident.
     async fn catch_up(&mut self) {
         for partition in SOUND {
             self.operator.await_copy(partition).await;
         }
-        if let Some(incident) = self.plan.incident {
-            self.expect_failure(incident).await;
+        match self.plan.incident {
+            Some(Incident::Overtaken) if self.plan.keep_ms.is_none() => {
+                self.operator.await_copy(FRAGILE).await;
+                self.count(SKIPS, true);
+            }
+            Some(incident) => self.expect_failure(incident).await,
+            None => {}
         }
+        self.await_queue().await;
         while !self.group_offsets(&self.operator.admin).await.contains_key(&(IDLE_GROUP, COMPACTED)) {
             timer::sleep(5 * INTERVAL).await;
         }

@@ -21,6 +21,9 @@ use crate::options::one_of;
 /// The time for which one command waits for a promotion.
 const PROMOTION_WAIT: Duration = Duration::from_secs(3);
 
+/// Time limit for the checks of a promotion, which take dozens of round trips in the slowest climate too.
+const PROMOTION_TIMEOUT: Duration = Duration::from_secs(20);
+
 const RETRY_DELAY: Duration = Duration::from_millis(300);
 
 /// The operator of both clusters.
@@ -30,6 +33,7 @@ pub(super) struct Operator {
     pub(super) source_admin: Admin,
     pub(super) admin: Admin,
     pub(super) journal: Journal,
+    promoter: Admin,
     spec: MirrorSpec,
 }
 
@@ -43,7 +47,7 @@ enum Chore {
 }
 
 impl Operator {
-    pub(super) fn new(source: &Site, destination: &Site) -> Operator {
+    pub(super) fn new(source: &Site, destination: &Site, keep_ms: Option<u64>) -> Operator {
         let connections = one_of(&destination.world.entropy, &[1, 1, 2]);
         Operator {
             source: source.new_client("operator"),
@@ -51,7 +55,8 @@ impl Operator {
             source_admin: source.new_admin(),
             admin: destination.new_admin(),
             journal: source.world.journal.clone(),
-            spec: MirrorSpec { connections, ..MirrorSpec::of(MIRROR) },
+            promoter: destination.new_admin_within(PROMOTION_TIMEOUT),
+            spec: MirrorSpec { connections, keep_ms, copies_schemas: true, ..MirrorSpec::of(MIRROR) },
         }
     }
 
@@ -116,7 +121,9 @@ impl Operator {
 
     /// Waits until the copy of `partition` has all that the source has acknowledged, and has followed its deletions.
     pub(super) async fn await_copy(&mut self, partition: PartitionId) {
-        let log_start_offset = self.source.ledger.lock().deleted_below(partition);
+        // With `--keep`, a copy drops records only when it skips a gap.
+        let follows = self.spec.keep_ms.is_none() || partition == FRAGILE;
+        let log_start_offset = if follows { self.source.ledger.lock().deleted_below(partition) } else { 0 };
         let end = self.source.ledger.lock().end(partition);
         for attempt in 1u32.. {
             let copy = self.copy.try_read(partition, i64::MAX, Isolation::Uncommitted).await;
@@ -132,7 +139,7 @@ impl Operator {
 
     /// Makes one attempt at a promotion. Returns true if it has begun.
     pub(super) async fn try_promote(&self, wait: Duration) -> bool {
-        let promotion = self.admin.promote_mirror(MIRROR, &[], false, wait).await;
+        let promotion = self.promoter.promote_mirror(MIRROR, &[], false, wait).await;
         self.journal.trace(format_args!("promote: {promotion:?}"));
         matches!(promotion, Ok(Promotion::Begun(_)))
     }

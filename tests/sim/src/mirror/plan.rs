@@ -26,8 +26,12 @@ pub(super) const COMPACTED: PartitionId = PartitionId { topic: 1, partition: 0 }
 pub(super) const LATE: PartitionId = PartitionId { topic: 2, partition: 0 };
 /// It exists only for an [`Incident`].
 pub(super) const FRAGILE: PartitionId = PartitionId { topic: 3, partition: 0 };
+/// The partition of the queue.
+pub(super) const JOBS: PartitionId = PartitionId { topic: 4, partition: 0 };
+/// It has tombstones. They have no numbers, so only `tombstones.rs` reads it.
+pub(super) const TABLE: PartitionId = PartitionId { topic: 5, partition: 0 };
 
-/// The partitions that exist before the mirror does.
+/// The partitions that have records before the mirror exists, and that all producers write.
 pub(super) const FIRST: [PartitionId; 2] = [PRUNED, COMPACTED];
 /// The partitions whose copy must never fail.
 pub(super) const SOUND: [PartitionId; 4] = [PRUNED, ADDED, COMPACTED, LATE];
@@ -37,6 +41,8 @@ pub(super) const SOUND: [PartitionId; 4] = [PRUNED, ADDED, COMPACTED, LATE];
 pub(super) struct Plan {
     pub(super) course: Course,
     pub(super) incident: Option<Incident>,
+    /// The mirror's `--keep`.
+    pub(super) keep_ms: Option<u64>,
     pub(super) source: Options,
     pub(super) destination: Options,
 }
@@ -54,10 +60,10 @@ pub(super) enum Course {
     EarlyFailover,
 }
 
-/// An event in the source after which the copy of [`FRAGILE`] must fail.
+/// An event in the source after which the copy of [`FRAGILE`] cannot go on where it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Incident {
-    /// Records are deleted while the mirror is paused.
+    /// Records are deleted while the mirror is paused. The copy fails with `--keep`, and skips them without.
     Overtaken,
     /// An unclean election loses records that were copied.
     Truncated,
@@ -84,6 +90,7 @@ impl Plan {
             2 => Some(Incident::Recreated),
             _ => None,
         };
+        let keep_ms = (seed % 9 == 4).then_some(86_400_000);
         let climate = Climate::draw(seed, entropy);
         let mut source = draw_cluster(entropy, source_nodes, climate);
         let mut destination = draw_cluster(entropy, destination_nodes, climate);
@@ -95,7 +102,7 @@ impl Plan {
         }
         let servers = Vec::from_iter((1..=source_nodes).map(|number| format!("10.0.0.{number}:{PORT}")));
         destination.node.settings.push(format!("mirror.source.{MIRROR}.bootstrap.servers={}", servers.join(",")));
-        Plan { course, incident, source, destination }
+        Plan { course, incident, keep_ms, source, destination }
     }
 
     /// The way in which the topic of `partition` must end.
@@ -129,6 +136,12 @@ fn draw_cluster(entropy: &SeededEntropy, nodes: u8, climate: Climate) -> Options
         format!("transaction.state.log.min.isr={}", replicas.min(2)),
         "offsets.topic.num.partitions=1".to_owned(),
         format!("offsets.topic.replication.factor={replicas}"),
+        "share.coordinator.state.topic.num.partitions=1".to_owned(),
+        format!("share.coordinator.state.topic.replication.factor={replicas}"),
+        format!("share.coordinator.state.topic.min.isr={}", replicas.min(2)),
+        "group.share.delivery.count.limit=10".to_owned(),
+        "group.share.min.record.lock.duration.ms=5000".to_owned(),
+        "group.share.record.lock.duration.ms=5000".to_owned(),
         "log.cleaner.backoff.ms=2000".to_owned(),
     ]);
     // On slower workers, hardly a promotion would fit between two faults.
@@ -156,5 +169,7 @@ fn topics(nodes: u8) -> Vec<TopicPlan> {
         topic("compacted", 1, Promise::Compacted, &compacted),
         topic("late", 1, Promise::Durable, &[("message.timestamp.type", "LogAppendTime")]),
         topic("fragile", 1, Promise::Trimmed, &[]),
+        topic("jobs", 1, Promise::Durable, &[]),
+        topic("table", 1, Promise::Compacted, &compacted),
     ]
 }

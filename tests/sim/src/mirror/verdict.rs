@@ -37,8 +37,25 @@ impl Judge<'_> {
         self.check_transactions(contents)
     }
 
+    /// Checks the log of a replica. Its producer resets, one of each leader that began the promotion, are whole.
+    pub(super) fn check_stored(&self, batches: &[Batch], log_start_offset: i64) -> Result<(), String> {
+        let resets = Vec::from_iter(batches.iter().filter(|batch| EndTxnMarker::is_producer_reset(batch.header())));
+        if resets.iter().any(|reset| EndTxnMarker::of(reset).is_err()) {
+            return Err("a producer reset is stored without its record".to_owned());
+        }
+        let is_reset = |offset| resets.iter().any(|reset| reset.header().base_offset.0 == offset);
+        if !is_reset(self.reset_offset()) {
+            return Err(format!("there is no producer reset before {}", self.end.writable_from));
+        }
+        let mut omitted = self.destination.omitted.iter().filter(|(partition, _)| *partition == self.partition);
+        if let Some((_, offset)) = omitted.find(|(_, offset)| !is_reset(*offset)) {
+            return Err(format!("a Fetch has left out offset {offset}, which is no producer reset"));
+        }
+        self.check_log(batches, log_start_offset)
+    }
+
     /// Checks a whole log. It has every record that must stay at its offset, and no new one twice.
-    pub(super) fn check_log(&self, batches: &[Batch], log_start_offset: i64) -> Result<(), String> {
+    fn check_log(&self, batches: &[Batch], log_start_offset: i64) -> Result<(), String> {
         let kept = Vec::from_iter(batches.iter().filter(|it| it.header().last_offset().0 >= log_start_offset));
         kept.iter().try_for_each(|batch| self.check_batch(batch))?;
         let views = kept.into_iter().map(batch_view).collect::<Result<Vec<_>, _>>()?;
@@ -55,9 +72,7 @@ impl Judge<'_> {
                 return Err(format!("record {number} was acknowledged or read at {offset}, and the log has {found:?}"));
             }
         }
-        let has_reset =
-            views.iter().any(|it| self.is_last_marker(it) && it.producer_id == EndTxnMarker::PRODUCER_RESET);
-        if has_reset { Ok(()) } else { Err(format!("there is no producer reset before {}", self.end.writable_from)) }
+        Ok(())
     }
 
     /// Checks the offset that a group has here. `original` is its last one in the source, where it never passed `highest`.
@@ -128,8 +143,8 @@ impl Judge<'_> {
             && view.records.iter().all(|(offset, value)| known(*offset).is_none_or(|number| number == value.0))
     }
 
-    fn is_last_marker(&self, view: &BatchView) -> bool {
-        view.last_offset + 1 == self.end.writable_from.0
+    fn reset_offset(&self) -> i64 {
+        self.end.writable_from.0 - 1
     }
 
     /// True if the record may be aborted, or a later one has its key.
@@ -157,12 +172,10 @@ impl Judge<'_> {
         let mut next_markers = BTreeMap::new();
         for batch in contents.batches.iter().rev() {
             let view = batch_view(batch)?;
-            if self.is_last_marker(&view) {
-                next_markers.clear();
-            }
-            next_markers.extend(view.marker.map(|marker| (view.producer_id, marker)));
+            let producer = (view.producer_id, view.base_offset > self.reset_offset());
+            next_markers.extend(view.marker.map(|marker| (producer, marker)));
             for (offset, value) in view.records.iter().filter(|(offset, _)| *offset >= contents.log_start_offset) {
-                let is_committed = match next_markers.get(&view.producer_id) {
+                let is_committed = match next_markers.get(&producer) {
                     _ if !batch.header().attributes.is_transactional() => true,
                     Some(marker) => *marker == TransactionResult::Commit,
                     None => return Err(format!("the transaction at offset {offset} has no marker")),

@@ -8,7 +8,7 @@ use ottla_base::{LeaderEpoch, Offset};
 use ottla_storage::{AbortedTxn, Access, ActiveProducer, Condition, ReadRequest as LogReadRequest};
 
 use crate::leader::replication::find_divergence;
-use crate::mirror::promoted::with_empty_resets;
+use crate::mirror::promoted::{has_reset, with_empty_resets};
 use crate::partition::compare_epochs;
 use crate::{Error, Partition};
 
@@ -50,6 +50,8 @@ pub struct ReadResult {
     pub record_count: u64,
     /// True if the reader then has everything that it may see now.
     pub reaches_end: bool,
+    /// True if `records` has a producer reset, and no record.
+    pub is_lone_reset: bool,
     /// The end of the records that `read_uncommitted` may see.
     pub high_watermark: Offset,
     /// The end of the records that `read_committed` may see.
@@ -128,6 +130,7 @@ impl Partition {
             records: Bytes::new(),
             record_count: 0,
             reaches_end: false,
+            is_lone_reset: false,
             high_watermark,
             last_stable_offset,
             log_start_offset: self.log().log_start_offset(),
@@ -162,6 +165,9 @@ impl Partition {
             (read, aborted) = read_from(read.end_offset)?;
         }
         result.aborted = aborted;
+        // An adoption and a mirror of a promoted topic store resets too. Mapped pages are not read here.
+        result.is_lone_reset =
+            read.is_hollow && has_reset(read_log(read.base_offset.max(request.from), Access::Copy)?.0.bytes);
         result.reaches_end = read.end_offset >= up_to;
         result.record_count = (read.end_offset - read.base_offset) as u64;
         result.records = read.bytes;

@@ -184,11 +184,18 @@ pub struct Terms {
     pub reads_from_followers: bool,
     /// The part of each partition's records that is sent, if not all.
     pub window: Option<FetchWindow>,
+    /// The version of the request.
+    pub version: i16,
 }
 
 impl Terms {
     fn read(&self, partition: &Partition, request: &ReadRequest) -> Result<ReadResult, ottla_replica::Error> {
-        if self.reads_from_followers { partition.read_from_replica(request) } else { partition.read(request) }
+        let mut read =
+            if self.reads_from_followers { partition.read_from_replica(request) } else { partition.read(request) }?;
+        if read.is_lone_reset {
+            read.pad_lone_reset(request.from, self.version);
+        }
+        Ok(read)
     }
 }
 

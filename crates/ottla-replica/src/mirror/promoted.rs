@@ -5,11 +5,17 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::{Bytes, BytesMut};
-use ottla_base::{Offset, Timestamp};
-use ottla_records::{Batch, EndTxnMarker, batches};
+use ottla_base::{Offset, ProducerEpoch, Timestamp};
+use ottla_records::{EndTxnMarker, Header, TransactionResult, batches};
 
 use super::Writer;
-use crate::Partition;
+use crate::{Partition, ReadResult};
+
+/// The version of Fetch that kafka-python 2.0.2 uses.
+const OLDEST_FETCH: i16 = 4;
+
+/// The first version of Fetch whose clients all pass a response that has batches and no records. Mirrors are among them.
+const PASSES_EMPTY_BATCHES_FROM: i16 = 12;
 
 /// A partition's promotion, for readers without its lock.
 #[derive(Debug, Default)]
@@ -64,6 +70,34 @@ impl Partition {
     }
 }
 
+impl ReadResult {
+    /// Lets an older client pass a [lone reset](ReadResult::is_lone_reset) that it has fetched at `from`.
+    ///
+    /// If a response has batches and no records, kafka-python 2.0.2 fails, and kafkajs repeats its request without a pause.
+    /// So a marker is put in front, below `from`: clients drop such records, as they do if they begin within a batch.
+    #[cold]
+    pub fn pad_lone_reset(&mut self, from: Offset, fetch_version: i16) {
+        if fetch_version >= PASSES_EMPTY_BATCHES_FROM {
+            return;
+        }
+        let Ok(first) = Header::read(&self.records) else { return };
+        // kafka-python 2.0.2 never passes an empty batch at offset 0, so it waits there for the first record.
+        if fetch_version == OLDEST_FETCH && self.high_watermark == Offset(1) {
+            (self.records, self.record_count) = (Bytes::new(), 0);
+            return;
+        }
+
+        let marker = EndTxnMarker { result: TransactionResult::Abort, coordinator_epoch: 0 };
+        let padding = marker.to_batch(EndTxnMarker::PRODUCER_RESET, ProducerEpoch(0), first.max_timestamp);
+        let padding = padding.with_position(from.min(first.base_offset) + -1, first.leader_epoch);
+        self.records = [&padding.bytes()[..], &self.records].concat().into();
+    }
+}
+
+pub(crate) fn has_reset(records: Bytes) -> bool {
+    batches(records).map_while(Result::ok).any(|batch| EndTxnMarker::is_producer_reset(batch.header()))
+}
+
 /// `records` as consumers get them, and true if they have any record left. Logs keep the record of a producer reset, because
 /// version 0.4 needs it.
 pub(crate) fn with_empty_resets(records: Bytes) -> (Bytes, bool) {
@@ -71,7 +105,7 @@ pub(crate) fn with_empty_resets(records: Bytes) -> (Bytes, bool) {
     for mut batch in batches(records.clone()).map_while(Result::ok) {
         rest = &rest[batch.size_in_bytes()..];
         if EndTxnMarker::is_producer_reset(batch.header()) {
-            batch = Batch::without_records(batch.header());
+            batch = EndTxnMarker::empty_reset(batch.header());
         }
         has_records |= batch.header().record_count > 0;
         served.extend_from_slice(&batch.bytes());

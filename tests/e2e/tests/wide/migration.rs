@@ -45,16 +45,34 @@ const STATE: &str = r#"
 
 #[test]
 #[ignore = "takes minutes: `cargo xtask soak migration`"]
-fn clients_move_in_and_back_and_read_each_record_once() {
+fn clients_move_from_kafka_4_and_back() {
     let tools = KafkaTools::with_applications().expect("Kafka's applications");
-    let settings = SETTINGS.iter().chain(&EAGER_CLEANER).map(|(name, value)| format!("{name}={value}\n"));
-    let kafka = Kafka::start_small_cluster(&tools, 1, &String::from_iter(settings)).expect("Kafka starts").remove(0);
+    let kafka = Kafka::start_small_cluster(&tools, 1, &kafka_settings()).expect("Kafka starts").remove(0);
+    assert_each_record_is_read_once(&kafka, &tools);
+}
+
+#[test]
+#[ignore = "takes minutes: `cargo xtask soak migration`"]
+fn clients_move_from_kafka_3_with_zookeeper_and_back() {
+    let tools = KafkaTools::with_applications().expect("Kafka's applications");
+    // The last line for a setting counts.
+    let settings = kafka_settings() + "authorizer.class.name=kafka.security.authorizer.AclAuthorizer";
+    assert_each_record_is_read_once(&Kafka::start_with_zookeeper(&settings).expect("Kafka starts"), &tools);
+}
+
+fn kafka_settings() -> String {
+    SETTINGS.iter().chain(&EAGER_CLEANER).map(|(name, value)| format!("{name}={value}\n")).collect()
+}
+
+/// Moves the clients from `kafka` to a new cluster, and back.
+fn assert_each_record_is_read_once(kafka: &Kafka, tools: &KafkaTools) {
     let plan = ClusterPlan::combined(3).setting("mirror.source.kafka.bootstrap.servers", kafka.bootstrap());
     let plan = SETTINGS.iter().fold(plan, |plan, (name, value)| plan.setting(name, value));
     let cluster = plan.setting("first.producer.id", 0).start().expect("the cluster starts");
     let (kafka, ottla) = (&kafka.bootstrap(), &cluster.bootstrap());
     let operator = Operator::new(kafka, ottla);
     history::write(kafka, &PROGRAMS);
+    history::write_backlog(kafka);
     operator.run(STATE);
     produce_and_consume(&operator, "original", 0..1000);
 
@@ -66,8 +84,10 @@ fn clients_move_in_and_back_and_read_each_record_once() {
     assert!(operator.run("copy user list").contains("billing"));
     assert!(operator.run("copy topic describe orders").contains("123456789"));
     operator.run(section::<2>("Cut over")[1]);
+    // The markers outlive the mirror, which is deleted by now.
+    history::assert_groups_stop_midway(ottla);
 
-    move_back(&operator, &tools);
+    move_back(&operator, tools);
     produce_and_consume(&operator, "original", 3000..4000);
     let all = |cluster| numbers(&operator.run(&format!("{cluster} consume orders --from beginning --exit")));
     assert_eq!(["original", "copy"].map(all), [0..4000, 0..3000].map(Vec::from_iter));

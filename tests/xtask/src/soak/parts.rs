@@ -34,6 +34,7 @@ pub(super) const SOAK: &[Part] = &[
     // Too long for `.ci/run`.
     part("upgrade", Once, Method::WithRelease { prefix: "cluster::upgrade::", build: released_binary }).cases(3, 1),
     part("downgrade", Once, Method::WithRelease { prefix: "journal::a_release_without", build: binary_before_journal }),
+    part("stored-marker", Once, Method::WithRelease { prefix: "mirror::marker::a_marker_of", build: released_binary }),
     wide("migration", Once, "migration::"),
     wide("moving-in", Once, "moving::applications::"),
     wide("streams", Once, "exactly_once::streams::"),

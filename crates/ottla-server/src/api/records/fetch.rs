@@ -143,7 +143,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: FetchRequest) -> Outcom
         }
     };
     let reads_from_followers = call.version >= RACKS_FROM;
-    let terms = Terms { isolation, bytes_min: bytes_min.min(bytes_possible), bytes_max, reads_from_followers, window };
+    let bytes_min = bytes_min.min(bytes_possible);
+    let terms = Terms { isolation, bytes_min, bytes_max, reads_from_followers, window, version: call.version };
     let selector = &broker.settings().replication.replica_selector_class;
     let rack = Some(request.rack_id).filter(|rack| !rack.is_empty() && selector.as_deref() == Some(RACK_AWARE));
     let unsynced = unsynced_ends(&queries);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use ottla_base::{Entropy, LeaderEpoch, Offset, ProducerEpoch, Timestamp, TopicId, TopicPartition};
-use ottla_records::{Batch, EndTxnMarker, TransactionResult};
+use ottla_records::{EndTxnMarker, TransactionResult};
 
 use super::{STEP_BYTES, StagedLog, StraySource};
 use crate::directory::removal::remove_log_folder;
@@ -108,7 +108,7 @@ impl Staging {
 
         let marker = EndTxnMarker { result: TransactionResult::Abort, coordinator_epoch: 0 };
         let reset =
-            Batch::without_records(marker.to_batch(EndTxnMarker::PRODUCER_RESET, ProducerEpoch(0), now).header());
+            EndTxnMarker::empty_reset(marker.to_batch(EndTxnMarker::PRODUCER_RESET, ProducerEpoch(0), now).header());
         self.log.append_replicated(reset.with_position(self.log.log_end_offset(), epoch).bytes(), now).map(drop)
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::process::Command;
 use std::thread;
 
 use bytes::Bytes;
@@ -12,7 +13,7 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use rdkafka::{Message as _, TopicPartitionList};
 use testkit::wait::{self, TIMEOUT};
-use testkit::{Client, ClientProgram, OttlaCli, requests};
+use testkit::{Client, ClientProgram, Kcat, OttlaCli, requests};
 
 use super::logs;
 
@@ -27,6 +28,14 @@ const CODECS: [&str; 5] = ["none", "gzip", "snappy", "lz4", "zstd"];
 
 /// The number of producer ids that a broker takes from the controller at a time.
 const PRODUCER_ID_BLOCK: i64 = 1000;
+
+/// A member that prints two offsets and stops. The rdkafka crate cannot do that: it consumes records while it closes.
+const READ_TWO: &str = "
+import sys, confluent_kafka
+it = confluent_kafka.Consumer({'bootstrap.servers': sys.argv[1], 'group.id': sys.argv[2], 'auto.offset.reset': 'earliest'})
+it.subscribe(['backlog'])
+print([it.poll(30).offset() for _ in range(2)])
+it.close()";
 
 /// Fills the `source`, which must have [`e2e::EAGER_CLEANER`]. Each of `programs` leaves a group that has records to read.
 pub(crate) fn write(source: &str, programs: &[ClientProgram]) {
@@ -46,7 +55,15 @@ pub(crate) fn write(source: &str, programs: &[ClientProgram]) {
     write_clicks(&mut client);
     programs.iter().for_each(|program| assert_group_reads(*program, source, 0..2));
     write_clicks(&mut client);
-    commit_offset_zero(source);
+    // A mirror that takes the offset 0 for a missing one makes this group skip everything (KAFKA-10048).
+    commit(source, "at-zero", "codecs", (0, 0));
+}
+
+/// Writes the topic of [`assert_groups_stop_midway`].
+pub(crate) fn write_backlog(source: &str) {
+    let mut client = Client::connect(source.parse().expect("one address")).expect("the source listens");
+    requests::make_topic(&mut client, "backlog", 1, &[("retention.ms", "-1")]);
+    append(&mut client, "backlog", 0, plain_batch(100));
 }
 
 /// Leaves gaps within batches and between them, and tombstones.
@@ -87,15 +104,15 @@ fn write_clicks(client: &mut Client) {
     (0..CLICKS).for_each(|partition| append(client, "clicks", partition, plain_batch(2)));
 }
 
-/// A mirror that takes the offset 0 for a missing one makes this group skip everything (KAFKA-10048).
-fn commit_offset_zero(source: &str) {
+/// Commits an offset for a `group` without members.
+pub(super) fn commit(cluster: &str, group: &str, topic: &str, (partition, offset): (i32, i64)) {
     let mut offsets = TopicPartitionList::new();
-    offsets.add_partition_offset("codecs", 0, rdkafka::Offset::Offset(0)).expect("an offset");
-    member_at_zero(source).commit(&offsets, CommitMode::Sync).expect("the offset is committed");
+    offsets.add_partition_offset(topic, partition, rdkafka::Offset::Offset(offset)).expect("an offset");
+    member_of(cluster, group).commit(&offsets, CommitMode::Sync).expect("the offset is committed");
 }
 
-fn member_at_zero(cluster: &str) -> BaseConsumer {
-    let settings = [("group.id", "at-zero"), ("enable.auto.commit", "false"), ("auto.offset.reset", "latest")];
+fn member_of(cluster: &str, group: &str) -> BaseConsumer {
+    let settings = [("group.id", group), ("enable.auto.commit", "false"), ("auto.offset.reset", "latest")];
     config(cluster, &settings).create().expect("a consumer")
 }
 
@@ -133,9 +150,36 @@ pub(crate) fn assert_groups_resume(copy: &str, programs: &[ClientProgram]) {
         assert_eq!(committed.matches("read by member").count(), CLICKS as usize, "{committed}");
         assert_group_reads(*program, copy, 2..4);
     }
-    let member = member_at_zero(copy);
+    let member = member_of(copy, "at-zero");
     member.subscribe(&["codecs"]).expect("it subscribes");
     assert_eq!(read_messages(&member, 1, |message| message.offset()), [0]);
+}
+
+/// Asserts that librdkafka's automatic commits skip nothing when a consumer stops after it has prefetched the marker of the
+/// promotion. That is a race in the client, so several groups try.
+pub(crate) fn assert_groups_stop_midway(copy: &str) {
+    let marker = logs::batches(copy, "backlog", 0).1.pop().expect("a batch");
+    assert_eq!(marker.header().record_count, 0, "consumers get the marker's record");
+
+    at_once(0..4, |number| {
+        let group = &format!("midway-{number}");
+        let read_with = |program| run_python(program, READ_TWO, &[copy, group]);
+        let kcat = Kcat::new(copy).with(["auto.offset.reset=earliest"]);
+        let read_with_kcat = || kcat.run_text(&["-G", group, "-e", "-c", "2", "-f", "%o ", "backlog"], b"");
+
+        assert_eq!(read_with(ClientProgram::ConfluentKafka), "[0, 1]");
+        assert_eq!(read_with_kcat().expect("kcat reads"), "2 3 ");
+        assert_eq!(read_with(ClientProgram::ConfluentKafkaOfDebian), "[4, 5]");
+        assert_eq!(read_with_kcat().expect("kcat reads"), "6 7 ");
+    });
+}
+
+/// Runs `script` with the library of `program`, and returns its output.
+pub(super) fn run_python(program: ClientProgram, script: &str, arguments: &[&str]) -> String {
+    let mut python = Command::new(program.interpreter().expect("the library is installed"));
+    let output = python.args(["-c", script]).args(arguments).output().expect("Python runs");
+    assert!(output.status.success(), "{}: {}", program.name(), String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
 /// Asserts that the group of `program` reads these `offsets` of each partition, once.
@@ -166,7 +210,7 @@ pub(crate) fn assert_new_producers_lose_nothing(copy: &str) {
     assert_eq!(read, expected);
 
     let (_, batches) = logs::batches(copy, "collisions", 0);
-    let with_data = batches.iter().map(Batch::header).filter(|header| !header.attributes.is_control());
+    let with_data = batches.iter().map(Batch::header).filter(|it| it.record_count > 0 && !it.attributes.is_control());
     let producer_ids = Vec::from_iter(with_data.map(|header| header.producer_id));
     let (mirrored, new) = producer_ids.split_at(mirrored_count);
     assert!(new.iter().all(|producer_id| mirrored.contains(producer_id)), "{new:?} do not collide");
@@ -210,7 +254,7 @@ fn partitions() -> impl Iterator<Item = (&'static str, i32)> {
 }
 
 /// Runs `work` on each item in a thread of its own, because a new client of librdkafka idles for half a second.
-fn at_once<T: Send>(items: impl IntoIterator<Item = T>, work: impl Fn(T) + Sync) {
+pub(super) fn at_once<T: Send>(items: impl IntoIterator<Item = T>, work: impl Fn(T) + Sync) {
     let work = &work;
     thread::scope(|scope| {
         for item in items {

@@ -112,7 +112,7 @@ fn references_supply_types_and_count_for_compatibility() {
     let event = |name| format!("{{'type':'record','name':'a.{name}','fields':[{{'name':'id','type':{id}}}]}}");
     let schema = parse_with("['a.Created', 'a.Deleted']", &[&event("Created"), &event("Deleted")]).unwrap();
     assert_eq!(schema.text(), quoted("['a.Created','a.Deleted']"));
-    assert_eq!(schema.decode(b"\x02x").unwrap(), quoted("{'id':'x'}"));
+    assert_eq!(schema.decode(b"\x02x").unwrap(), quoted("{'a.Deleted':{'id':'x'}}"));
 
     let wider = event("Created").replace('1', "2");
     assert_eq!(schema.check_reads(&parse_with("'a.Created'", &[&wider]).unwrap())[0].rule, "FIXED_SIZE_MISMATCH");

@@ -6,6 +6,7 @@
 //! - `types.rs` and `number.rs` have the arithmetic of types and numbers.
 
 mod compatibility;
+mod error_cost;
 mod graph;
 mod instance;
 mod keywords;
@@ -81,11 +82,11 @@ impl Schema {
 
     pub(crate) fn enforce(&self, payload: &[u8]) -> Result<(), Error> {
         check_size(payload)?;
-        self.validator()?.check(&Json::parse(json_text(payload)?)?)
+        self.validator()?.check(&Json::parse(json_text(payload)?)?, &self.graph)
     }
 
     pub(crate) fn encode(&self, json: &str) -> Result<Vec<u8>, Error> {
-        self.validator()?.check(&Json::parse(json)?)?;
+        self.validator()?.check(&Json::parse(json)?, &self.graph)?;
         Ok(without_whitespace(json).into_bytes())
     }
 

@@ -5,7 +5,7 @@ use jsonschema::{Draft, PatternOptions, Registry, ValidationError, ValidationOpt
 use serde_json::{Value, json};
 
 use super::graph::{Graph, Rule};
-use super::{excerpt, parse};
+use super::{error_cost, excerpt, parse};
 use crate::Error;
 use crate::json_value::Json;
 use crate::limits::DEPTH_MAX;
@@ -42,19 +42,23 @@ impl Validator {
 
         // Behind a `$ref`, a schema is not held to its meta-schema. Registries have many with a harmless flaw.
         let indirect = json!({"$ref": uri_of(imports.len())});
+        let roots = [&documents[imports.len()], &indirect];
+        let mut attempts =
+            Vec::from_iter(roots.iter().flat_map(|root| drafts.iter().map(move |(_, draft)| (root, *draft))));
+        // Draft 4 ignores keywords such as `const`, so it comes last.
+        attempts.sort_by_key(|(_, draft)| *draft == Draft::Draft4);
+
         let mut first_error = None;
-        for root in [&documents[imports.len()], &indirect] {
-            for (_, draft) in drafts {
-                match compile(root, &documents, *draft) {
-                    Ok(compiled) => return Ok(Validator { compiled, chain_length: chain_length(graph) }),
-                    Err(error) => first_error.get_or_insert(error),
-                };
-            }
+        for (root, draft) in attempts {
+            match compile(root, &documents, draft) {
+                Ok(compiled) => return Ok(Validator { compiled, chain_length: chain_length(graph) }),
+                Err(error) => first_error.get_or_insert(error),
+            };
         }
         Err(Error(format!("the schema cannot check records: {}", excerpt(&first_error.unwrap_or_default()))))
     }
 
-    pub(super) fn check(&self, value: &Json) -> Result<(), Error> {
+    pub(super) fn check(&self, value: &Json, graph: &Graph) -> Result<(), Error> {
         if (value.depth() + 1) * self.chain_length > RECURSION_MAX {
             return Err(Error(format!("the check could go through more than {RECURSION_MAX} nested subschemas")));
         }
@@ -62,6 +66,9 @@ impl Validator {
         let value = value.to_value(&str::to_owned);
         if self.compiled.is_valid(&value) {
             return Ok(());
+        }
+        if !error_cost::is_affordable(graph, &value) {
+            return Err(Error("$: the value does not match the schema".to_owned()));
         }
         self.compiled.validate(&value).map_err(|error| describe(&error))
     }
@@ -101,9 +108,26 @@ fn linked(document: &Json, imports: &[(String, Json)]) -> Result<Vec<Value>, Err
         {
             members.remove("$schema");
         }
+        escape_uris(&mut document);
         documents.push(document);
     }
     Ok(documents)
+}
+
+/// Generators write names such as `Map<a, b>` into ids and references, which the library takes only as valid URIs.
+fn escape_uris(schema: &mut Value) {
+    let escape = |byte: u8| match byte.is_ascii_graphic() && !br#""<>[]\^`{|}"#.contains(&byte) {
+        true => char::from(byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    schema.as_array_mut().into_iter().flatten().for_each(escape_uris);
+    for (keyword, value) in schema.as_object_mut().into_iter().flatten() {
+        match (keyword.as_str(), value) {
+            ("$id" | "$ref", Value::String(uri)) => *uri = uri.bytes().map(escape).collect(),
+            ("const" | "enum", _) => {}
+            (_, value) => escape_uris(value),
+        }
+    }
 }
 
 fn uri_of(position: usize) -> String {

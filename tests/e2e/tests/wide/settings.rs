@@ -124,6 +124,7 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "queue.unique.window.ms",
         "redis.stream",
         "retention.until.finished",
+        "schema.json.validation",
         "schema.payload.validation",
         "write.caching",
     ];

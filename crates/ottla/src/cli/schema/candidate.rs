@@ -31,7 +31,7 @@ pub(super) struct CandidateArgs {
     #[arg(short, long, value_name = "NAME=SUBJECT[:VERSION]", value_parser = parse_reference)]
     reference: Vec<Reference>,
 
-    /// A folder with the files that a .proto imports, whose paths are their subjects; can be repeated
+    /// A directory with the files that a .proto imports, whose paths are their subjects; can be repeated
     #[arg(short = 'I', long, visible_alias = "proto_path", value_name = "FOLDER")]
     proto_path: Vec<PathBuf>,
 

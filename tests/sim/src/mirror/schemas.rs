@@ -15,7 +15,7 @@ pub(super) const LOST: &str = "schemas lost by a failover";
 pub(super) async fn register(client: Client, admin: Admin) {
     loop {
         let was_healed = client.context.is_healed();
-        if let Ok(version) = admin.register_schema(new_schema(&client, "old")).await {
+        if let Ok(version) = admin.register_schema(new_schema(&client)).await {
             client.context.journal.trace(format_args!("{} has registered {version:?}", client.context.name));
             client.ledger.lock().schemas.push(version.schema);
             if was_healed {
@@ -31,7 +31,7 @@ impl Run {
     pub(super) async fn judge_schemas(&mut self) -> Result<(), String> {
         // The first ids after the copied ones may be of registrations that the source has not confirmed.
         for _ in 0..3 {
-            let candidate = new_schema(&self.operator.copy, "new");
+            let candidate = new_schema(&self.operator.copy);
             self.operator.retry("register a schema", || self.operator.admin.register_schema(candidate.clone())).await;
         }
         let originals = std::mem::take(&mut self.source.client.ledger.lock().schemas);
@@ -53,10 +53,10 @@ impl Run {
 }
 
 /// A new schema for one of two subjects with this `prefix`. It is compatible with all others.
-fn new_schema(client: &Client, prefix: &str) -> Candidate {
+fn new_schema(client: &Client) -> Candidate {
     let number = client.context.journal.new_number();
     let field = format!(r#"{{"name":"f{number}","type":"int","default":0}}"#);
     let text = format!(r#"{{"type":"record","name":"Event","fields":[{field}]}}"#);
     let definition = Definition { text, ..Definition::default() };
-    Candidate { subject: format!("{prefix}-{}", number % 2), definition, normalize: None }
+    Candidate { subject: format!("events-{}", number % 2), definition, normalize: None }
 }

@@ -59,6 +59,8 @@ struct Import<'a> {
     /// The versions that the registry lacks, or has with another schema.
     failed: BTreeSet<Place<'a>>,
     report: ImportReport,
+    /// True if the whole registry is in [`Mode::Import`], as under a mirror.
+    is_registry_open: bool,
 }
 
 /// The state of one subject during an import.
@@ -77,8 +79,14 @@ impl Admin {
     /// Copies the versions and settings of `archive` that the registry lacks, until `stop` is ready. It deletes nothing
     /// permanently, and leaves the registry's mode alone. A subject keeps its own mode, or else gets that of the archive.
     pub async fn import_schemas(&self, archive: &Archive, stop: impl Future<Output = ()>) -> ImportReport {
-        let mut import =
-            Import { admin: self, subjects: BTreeMap::new(), failed: BTreeSet::new(), report: ImportReport::default() };
+        let is_registry_open = self.schema_mode(None).await.is_ok_and(|mode| mode == Mode::Import);
+        let mut import = Import {
+            admin: self,
+            subjects: BTreeMap::new(),
+            failed: BTreeSet::new(),
+            report: ImportReport::default(),
+            is_registry_open,
+        };
         if let Err(error) = import.run(archive, stop).await {
             import.report.stopped = Some(error.message);
         }
@@ -214,6 +222,12 @@ impl<'a> Import<'a> {
     }
 
     async fn open(&mut self, subject: &'a str) -> Result<()> {
+        // A subject without versions is in no list, so nobody would find a mode that a dropped import has left on it.
+        let progress = &self.subjects[subject];
+        if self.is_registry_open && !progress.is_open && progress.final_mode().is_none() {
+            return Ok(());
+        }
+
         // It is marked first, because a call that fails may have taken effect.
         if !std::mem::replace(&mut self.progress(subject).is_open, true) {
             let call = Call::SetMode { subject: Some(subject.to_owned()), mode: Mode::Import, force: true };

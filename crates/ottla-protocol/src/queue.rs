@@ -62,6 +62,8 @@ pub enum QueueAction {
     /// Returns [`QueueReply::IsDuplicate`] for the record at this offset. It concerns no group, and needs WRITE on the
     /// topic.
     CheckDuplicate(Offset),
+    /// Returns [`QueueReply::Markers`] from this offset on. It concerns no group, and needs DESCRIBE on the topic.
+    CountMarkers(Offset),
     /// Returns [`QueueReply::Job`]. It needs DESCRIBE on group and topic.
     DescribeJob(Offset),
     /// Cancels a waiting, delayed or retrying job, and returns [`QueueReply::Job`] with its state afterwards. It needs
@@ -120,6 +122,8 @@ pub enum QueueReply {
     },
     /// True if queues skip the record, because it repeats a unique id.
     IsDuplicate(bool),
+    /// The number of offsets that the markers of a promotion have.
+    Markers(u64),
     /// One job.
     Job(JobStatus),
     /// A part of a list of jobs, which have no reasons. It may be empty although more are left.

@@ -124,6 +124,11 @@ pub fn place_group(share_group: &str) -> String {
     format!("{share_group}.redrive")
 }
 
+/// The inverse of [`place_group`].
+pub fn group_of_place(group: &str) -> Option<&str> {
+    group.strip_suffix(".redrive")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

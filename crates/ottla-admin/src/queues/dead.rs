@@ -6,8 +6,9 @@ use std::ops::Range;
 use std::str::FromStr;
 
 use futures_util::future::try_join3;
-use ottla_base::CollectMap as _;
+use ottla_base::{CollectMap as _, Offset};
 use ottla_client::offsets::{self, EpochOffset};
+use ottla_protocol::queue::{QueueAction, QueueReply};
 use ottla_protocol::redrive::{Place, TopicEpoch};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -105,21 +106,46 @@ impl Admin {
     /// Gives up the dead jobs of the queue's group for good, and returns their number. The letters stay in their topic.
     pub async fn purge_dead_jobs(&self, name: &QueueName) -> Result<u64> {
         let topic = self.dead_letter_topic(&name.group).await?;
-        let mut purged = 0;
-        for (partition, Letters { log, mut place }) in self.letters(&name.group, &topic).await? {
-            let count = place.count_left(&log);
-            if count > 0 {
+        self.check_not_mirrored(&name.group, &topic).await?;
+        let letters = self.letters(&name.group, &topic).await?;
+        let purged = self.count_letters(&name.group, &topic, &letters).await?;
+
+        for (partition, Letters { log, mut place }) in letters {
+            if place.count_left(&log) > 0 {
                 place.advance(log.end);
                 self.commit_place(&name.group, &topic, partition, &place).await?;
-                purged += count;
             }
         }
         Ok(purged)
     }
 
+    /// A commit succeeds in a mirrored topic too, so a command that changes nothing asks.
+    async fn check_not_mirrored(&self, group: &str, topic: &str) -> Result<()> {
+        let topic = self.topic(topic).await.map_err(about(topic))?;
+        let replies = self.try_listed_commands(group, &topic, &[(0, QueueAction::Reopen(Vec::new()))]).await;
+        match replies.as_deref() {
+            Ok([Some(QueueReply::Invalid(_))]) => Err(super::Error::Mirrored(topic.name).into()),
+            _ => Ok(()),
+        }
+    }
+
     /// Counts offsets, so the letters of other groups in the same `topic` are among them.
     pub(super) async fn count_dead_jobs(&self, group: &str, topic: &str) -> Result<u64> {
-        Ok(self.letters(group, topic).await?.values().map(|letters| letters.place.count_left(&letters.log)).sum())
+        self.count_letters(group, topic, &self.letters(group, topic).await?).await
+    }
+
+    async fn count_letters(&self, group: &str, topic: &str, letters: &BTreeMap<i32, Letters>) -> Result<u64> {
+        let offsets: u64 = letters.values().map(|it| it.place.count_left(&it.log)).sum();
+        if offsets == 0 {
+            return Ok(0);
+        }
+
+        let action = |it: &Letters| QueueAction::CountMarkers(Offset(it.place.rest(&it.log).start));
+        let actions = Vec::from_iter(letters.iter().map(|(partition, it)| (*partition, action(it))));
+        // Brokers before 0.5 reject the command.
+        let replies = self.try_listed_commands(group, &self.topic(topic).await?, &actions).await.unwrap_or_default();
+        let markers = replies.into_iter().map(|it| if let Some(QueueReply::Markers(count)) = it { count } else { 0 });
+        Ok(offsets.saturating_sub(markers.sum()))
     }
 
     /// The partitions of the dead-letter `topic` of `group`. Errors: one of them is offline.

@@ -85,7 +85,7 @@ impl Admin {
                 let next = page.records.last().map(|last| last.offset + 1);
                 let records = page.records.into_iter().filter(|record| !place.contains(record.offset));
                 let letters = records.filter_map(|record| Letter::of_group(record, group)).collect();
-                self.redrive(name, letters, now, &mut redriven).await?;
+                self.redrive(name, letters, limits, now, &mut redriven).await?;
                 if let Some(next) = next {
                     place.advance(next);
                     self.commit_place(group, &topic, partition, &place).await?;
@@ -115,7 +115,8 @@ impl Admin {
         }
         let record = self.reader(&topic, limits).whole_record(id.partition, id.offset).await.map_err(about(&topic))?;
         let mut redriven = Redriven::default();
-        self.redrive(name, vec![Letter::of_group(record, group).ok_or_else(unknown)?], now, &mut redriven).await?;
+        self.redrive(name, vec![Letter::of_group(record, group).ok_or_else(unknown)?], limits, now, &mut redriven)
+            .await?;
         self.commit_place(group, &topic, id.partition, &place).await?;
         Ok(redriven)
     }
@@ -124,6 +125,7 @@ impl Admin {
         &self,
         queue: &QueueName,
         letters: Vec<Letter>,
+        limits: &ReadLimits,
         now: Timestamp,
         redriven: &mut Redriven,
     ) -> Result<()> {
@@ -142,7 +144,7 @@ impl Admin {
                 by_topic.entry(letter.topic.clone()).or_default().push(letter);
             }
         }
-        for (topic, letters) in by_topic {
+        for (topic, mut letters) in by_topic {
             let count = letters.len() as u64;
             let (missing, copied) = match self.topic(&topic).await {
                 Err(Error::UnknownTopic(_)) => (count, 0),
@@ -156,6 +158,7 @@ impl Admin {
                     continue;
                 }
                 Ok(topic) => {
+                    self.find_mirrored_jobs(&topic, &mut letters, limits).await;
                     let missing = self.reopen(group, &topic, letters).await?;
                     (missing.len() as u64, self.add_copies(group, &topic, &missing, now).await?)
                 }
@@ -197,6 +200,16 @@ impl Admin {
     async fn is_compacted(&self, topic: &str) -> Result<bool> {
         let configs = self.describe_configs(&Resource::Topic(topic.to_owned())).await?;
         Ok(settings::is_compacted(&configs))
+    }
+
+    /// A letter that a mirror has copied has the source's topic id. It gets that of `topic` if its job is still at its offset.
+    async fn find_mirrored_jobs(&self, topic: &Topic, letters: &mut [Letter], limits: &ReadLimits) {
+        let reader = self.reader(&topic.name, limits);
+        for letter in letters.iter_mut().filter(|letter| letter.topic_id.is_some_and(|id| id != topic.id)) {
+            if reader.whole_record(letter.partition, letter.offset).await.is_ok_and(|job| letter.is_copy_of(&job)) {
+                (letter.topic_id, letter.leader_epoch) = (Some(topic.id), None);
+            }
+        }
     }
 
     /// Reopens the jobs of `letters` in `topic`, and returns those that it no longer has.
@@ -256,6 +269,12 @@ impl Letter {
 
     fn epoch(&self) -> Option<PartitionEpoch> {
         Some(PartitionEpoch { partition: self.partition, leader_epoch: self.leader_epoch? })
+    }
+
+    /// An equal job in a topic that was created again is newer than the letter.
+    fn is_copy_of(&self, job: &Record) -> bool {
+        let content = |it: &Record| [&it.key, &it.value].map(|part| part.as_ref().map(|part| part.bytes.clone()));
+        job.timestamp <= self.record.timestamp && job.value.is_some() && content(job) == content(&self.record)
     }
 
     /// Returns false if another record may have taken the job's offset.

@@ -22,6 +22,7 @@ pub fn change_of(image: &Image, command: &QueueCommand) -> Option<Change> {
         | QueueAction::ListDelayed { .. }
         | QueueAction::Schedules(ScheduleAction::List { .. })
         | QueueAction::CheckDuplicate(_)
+        | QueueAction::CountMarkers(_)
         | QueueAction::Reopen(_)
         | QueueAction::RetryNow
         | QueueAction::Promote(_)

@@ -152,6 +152,7 @@ fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(
         QueueAction::Schedules(ScheduleAction::List { .. }) => (Describe, Read),
         QueueAction::Schedules(ScheduleAction::Set(_) | ScheduleAction::Delete(_)) => (Read, Write),
         QueueAction::CheckDuplicate(_) => return check_topic(image, rights, Write, id),
+        QueueAction::CountMarkers(_) => return check_topic(image, rights, Describe, id),
         QueueAction::Create(_) | QueueAction::Reset(_) | QueueAction::Delete => {
             return Err(ErrorCode::ClusterAuthorizationFailed.into());
         }
@@ -244,6 +245,9 @@ fn apply(
         QueueAction::Purge => {
             let end = end_offset(leader)?;
             change(&|queue| queue.purge(end))
+        }
+        QueueAction::CountMarkers(from) => {
+            Some(QueueReply::Markers(leader.partition.promotion_markers_in(from..Offset::MAX).unsigned_abs()))
         }
         QueueAction::CheckDuplicate(offset) => {
             let is_indexed = leader.partition.config().queue.obeys_headers && offset >= Offset::ZERO;

@@ -39,7 +39,7 @@ fn count_left(mut place: Place, log: Position) -> u64 {
     if let Some(end) = log.epoch_end {
         place.truncate(end);
     }
-    place.count_left(&(log.start..log.end))
+    place.count_left(&(log.start..log.end)).saturating_sub(log.markers.unsigned_abs())
 }
 
 /// The place of a group in each partition of its dead-letter topic, with the probe for it; `None` if it has no such

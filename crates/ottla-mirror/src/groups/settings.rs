@@ -30,6 +30,9 @@ const PREFIXES: [&str; 2] = ["share.", "errors.deadletterqueue."];
 /// The settings whose defaults suit a cluster and do not change deliveries. They are copied only if the group has them.
 const TUNING: [&str; 3] = ["share.session.timeout.ms", "share.heartbeat.interval.ms", "share.assignment.interval.ms"];
 
+/// The end of the problem of a dead-letter topic that cannot be set here.
+const DROPS_DEAD_JOBS: &str = "; dead jobs would be dropped, so mirror that topic too";
+
 #[derive(Debug)]
 struct Value {
     text: String,
@@ -61,6 +64,11 @@ pub(super) async fn copy(
         }
     }
     unread.map_or(Ok(rejected), Err)
+}
+
+/// True if a `problem` of [`copy`] leaves a group without its dead-letter topic.
+pub(super) fn drops_dead_jobs(problem: &Problem) -> bool {
+    problem.message.ends_with(DROPS_DEAD_JOBS)
 }
 
 /// Returns a result for each of `groups`, in their order.
@@ -107,7 +115,9 @@ async fn alter(local: &Admin, group: &str, changes: Vec<(String, Operation)>) ->
     let mut problems = Vec::new();
     for change in changes.chunks(1) {
         if let Some(rejection) = try_alter(local, &resource, change).await? {
-            let message = format!("the setting {} of group {group} is not copied: {rejection}", change[0].0);
+            let name = &change[0].0;
+            let advice = if name == "errors.deadletterqueue.topic.name" { DROPS_DEAD_JOBS } else { "" };
+            let message = format!("the setting {name} of group {group} is not copied: {rejection}{advice}");
             problems.push(Problem::new(ProblemKind::Other, message));
         }
     }

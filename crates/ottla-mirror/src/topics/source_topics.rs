@@ -26,7 +26,7 @@ const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
 const CLUSTER_ID_BYTES_MAX: usize = 255;
 
 const DESELECTED: &str =
-    "it is no longer selected, so its copy stands still: delete it here, fail it over, or select it again";
+    "it is no longer selected, so its copy is paused: delete it here, fail it over, or select it again";
 
 /// The selected topics at one moment.
 #[derive(Debug, Default)]

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{Offset, PartitionIndex, TopicPartition};
+use ottla_broker::audit::Attempts;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
 use ottla_coordinator::{CommitOffsets, OffsetToCommit};
@@ -18,7 +19,9 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::offset_commit_request::OffsetCommitRequestPartition;
 use ottla_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use ottla_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, Uuid};
+use ottla_protocol::redrive::group_of_place;
 use ottla_security::acl::Resource;
+use ottla_security::audit::Change;
 
 use crate::api::access::Access;
 use crate::api::common::by_partition::RequestedPartitions;
@@ -71,7 +74,34 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetCommitRequest) ->
         offsets,
     };
     let query = broker.query_group(&commit.group_id, |shard, now| shard.commit_offsets(&commit, now));
-    respond(query, move |reply| response(partitions, topic_ids, reply.map_err(|failure| failure.code)))
+    let Some(queue) = group_of_place(&commit.group_id) else {
+        return respond(query, move |reply| response(partitions, topic_ids, reply.map_err(|failure| failure.code)));
+    };
+
+    // A purge and a redrive of dead jobs are such commits.
+    let mut attempts = Attempts::new(&broker.authorization, call.connection);
+    commit.offsets.iter().for_each(|it| {
+        attempts.add((it.topic_partition.topic.to_string(), it.topic_partition.partition.0), clearing(queue, it))
+    });
+    Outcome::begun(async move {
+        let reply = query.acknowledged().await.map_err(Failure::from).and_then(|reply| Ok(reply?));
+        let response = response(partitions, topic_ids, reply.map_err(|failure| failure.code));
+        let codes = Vec::from_iter(response.topics.iter().flat_map(|topic| {
+            topic.partitions.iter().map(|it| ((topic.name.to_string(), it.partition_index), it.error_code))
+        }));
+        attempts.settle(codes).await;
+        response
+    })
+}
+
+fn clearing(group: &str, place: &OffsetToCommit) -> Change {
+    Change::QueueAltered {
+        group: group.to_owned(),
+        topic: place.topic_partition.topic.to_string(),
+        partition: place.topic_partition.partition.0,
+        action: "clear_dead",
+        target: Some(place.offset.0.to_string()),
+    }
 }
 
 fn offset_to_commit(

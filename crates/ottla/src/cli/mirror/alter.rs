@@ -15,9 +15,9 @@ use crate::cli::moves::parse_rate;
 keeps its records and stays read-only, until you delete it, fail it over or select it again.
 
 Examples:
-  ottla mirror alter old --rate 200M
-  ottla mirror alter old --topic orders --topic payments
-  ottla mirror alter old --topic-pattern '.*' --no-rate"
+    ottla mirror alter old --rate 200M
+    ottla mirror alter old --topic orders --topic payments
+    ottla mirror alter old --topic-pattern '.*' --no-rate"
 )]
 pub(super) struct Alter {
     #[command(flatten)]

@@ -1,5 +1,6 @@
 //! Mirrors from one node of Ottla, which demands TLS and a password, to another. `migration.rs` has Apache Kafka as the source.
 
+mod changes;
 mod cleanup;
 pub(crate) mod history;
 mod logs;
@@ -7,6 +8,7 @@ mod losses;
 mod marker;
 mod omissions;
 pub(crate) mod operator;
+mod state;
 
 use anyhow::Result;
 use e2e::{eager_launcher, produce};

@@ -32,8 +32,13 @@ pub struct Redriven {
     pub copied: u64,
     /// Jobs whose records were gone, and that could not be added again. Their letters stay in the dead-letter topic.
     pub gone: u64,
-    /// Letters that name a topic in which the group has no queue. They stay in the dead-letter topic.
+    /// Letters that name a topic in which the group has no queue. They stay in the dead-letter topic. Absent if there are none.
+    #[serde(default, skip_serializing_if = "is_zero")]
     pub foreign: u64,
+}
+
+fn is_zero<T: Default + PartialEq>(count: &T) -> bool {
+    *count == T::default()
 }
 
 /// A letter, with the place of its job.

@@ -10,6 +10,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
+import java.util.UUID;
 import org.apache.avro.Schema;
 import org.apache.avro.SchemaCompatibility;
 import org.apache.avro.generic.GenericData;
@@ -70,9 +71,11 @@ public class AvroOracle {
             case LONG -> (Object) (random.nextLong() >> random.nextInt(64));
             case FLOAT -> (Object) (float) (random.nextGaussian() * 1e6);
             case DOUBLE -> (Object) (random.nextGaussian() * Math.pow(10, random.nextInt(-30, 30)));
-            case STRING -> "a\"\u00e9\n\u20ac".substring(random.nextInt(6));
-            case BYTES -> ByteBuffer.wrap(bytes(random, random.nextInt(5)));
-            case FIXED -> new GenericData.Fixed(schema, bytes(random, schema.getFixedSize()));
+            case STRING -> "uuid".equals(schema.getProp("logicalType"))
+                ? new UUID(random.nextLong(), random.nextLong()).toString()
+                : "a\"\u00e9\n\u20ac".substring(random.nextInt(6));
+            case BYTES -> ByteBuffer.wrap(bytes(schema, random, random.nextInt(5)));
+            case FIXED -> new GenericData.Fixed(schema, bytes(schema, random, schema.getFixedSize()));
             case ENUM -> new GenericData.EnumSymbol(schema, oneOf(schema.getEnumSymbols(), random));
             case UNION -> value(oneOf(schema.getTypes(), random), random, depth);
             case ARRAY -> {
@@ -103,9 +106,14 @@ public class AvroOracle {
         return choices.get(random.nextInt(choices.size()));
     }
 
-    private static byte[] bytes(Random random, int length) {
-        byte[] bytes = new byte[length];
+    /** Those of a logical type end in a control character: Ottla does not take them for bytes if they could be a typed amount. */
+    private static byte[] bytes(Schema schema, Random random, int length) {
+        boolean isLogical = schema.getProp("logicalType") != null;
+        byte[] bytes = new byte[isLogical ? Math.max(length, 1) : length];
         random.nextBytes(bytes);
+        if (isLogical) {
+            bytes[bytes.length - 1] &= 7;
+        }
         return bytes;
     }
 }

@@ -22,7 +22,8 @@ const FUNCTIONS: &str = r#"
 const SETUP: &str = r#"
     admin user add team --write secure/team
     admin acl add --user team --operation all --topic team --topic dlq.team --group team --group shared
-    for topic in payments dlq.foreign web; do admin topic create $topic --partitions 1; done
+    admin topic create payments; admin topic create web
+    admin topic create dlq.foreign --config errors.deadletterqueue.group.enable=true
     admin queue create team
     admin queue create ticks --group team
     admin acl add --user team --operation read --topic ticks

@@ -1,7 +1,7 @@
 //! Converts an encoded message to proto3's JSON, with the field names of the `.proto` file, in the order of the numbers.
 //!
-//! The JSON is for people, so it shows what the mapping would reject: an `Any` of an unknown type has its bytes in
-//! `@bytes`, and a well-known type with a value out of range is an object of its fields. Unknown fields are left out.
+//! The JSON is for people, so it shows what the mapping would reject: an `Any` of an unknown type and a `Value` with NaN have their
+//! bytes in `@bytes`, and a time that is out of range is an object of its fields. Unknown fields are left out.
 
 use std::collections::BTreeMap;
 
@@ -11,13 +11,14 @@ use prost::encoding::WireType;
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::{DescriptorPool, DynamicMessage};
 
+use super::encode::encoded_message;
 use super::encoding::{Raw, check_depth, take_field};
 use super::types::{Field, Label, Message, Types};
 use crate::fault::Fault;
 use crate::limits::JSON_BYTES_MAX;
 
 pub(super) fn decode(types: &Types, message: &Message, bytes: &[u8]) -> Result<String, Fault> {
-    let mut decoder = Decoder { types, out: String::new(), is_out_of_range: false };
+    let mut decoder = Decoder { types, out: String::new() };
     decoder.message(message, bytes, 0)?;
     decoder.check_size()?;
     Ok(decoder.out)
@@ -26,8 +27,6 @@ pub(super) fn decode(types: &Types, message: &Message, bytes: &[u8]) -> Result<S
 struct Decoder<'a> {
     types: &'a Types,
     out: String,
-    /// The value is within a well-known type that has no JSON. Trying again at each level would multiply the work.
-    is_out_of_range: bool,
 }
 
 /// The occurrences of the known fields of a message, by number.
@@ -36,20 +35,23 @@ type Occurrences<'a> = BTreeMap<u32, (&'a Field, Vec<Raw<'a>>)>;
 impl Decoder<'_> {
     fn message(&mut self, message: &Message, bytes: &[u8], depth: usize) -> Result<(), Fault> {
         check_depth(depth)?;
-        let was_out_of_range = self.is_out_of_range;
-        let own_json = if was_out_of_range { None } else { well_known(message, bytes) };
-        if let Some(json) = own_json {
+        if let Some(json) = well_known(message, bytes) {
             self.out.push_str(&json);
             return Ok(());
         }
         let fields = occurrences(message, bytes)?;
         self.out.push('{');
-        self.is_out_of_range |= message.has_own_json();
+
         let written = match (last_bytes(&fields, 1), last_bytes(&fields, 2)) {
+            // An object of its fields would be read back as a `Struct`.
+            _ if message.holds_json() => {
+                self.encoded(bytes);
+                Ok(())
+            }
             (url, value) if message.is_any() && !fields.is_empty() => self.any(url, value, depth),
             _ => self.fields(&fields, depth),
         };
-        self.is_out_of_range = was_out_of_range;
+
         self.out.push('}');
         written
     }
@@ -70,10 +72,14 @@ impl Decoder<'_> {
             // Going on after the limit would let each of many values write up to it again.
             self.check_size()?;
             self.out.truncate(start);
-            self.key("@bytes");
-            self.string(&STANDARD.encode(value));
+            self.encoded(value);
         }
         Ok(())
+    }
+
+    fn encoded(&mut self, message: &[u8]) {
+        self.key("@bytes");
+        self.string(&STANDARD.encode(message));
     }
 
     fn fields(&mut self, fields: &Occurrences<'_>, depth: usize) -> Result<(), Fault> {
@@ -185,7 +191,11 @@ impl Decoder<'_> {
 fn well_known(message: &Message, bytes: &[u8]) -> Option<String> {
     let descriptor =
         message.has_own_json().then(|| DescriptorPool::global().get_message_by_name(&message.full_name))?;
-    serde_json::to_string(&DynamicMessage::decode(descriptor?, bytes).ok()?).ok()
+    let json = serde_json::to_string(&DynamicMessage::decode(descriptor?, bytes).ok()?).ok()?;
+    // A `Struct` whose only key is this one would be read back as the bytes.
+    let is_ambiguous = json.starts_with(r#"{"@bytes":"#)
+        && serde_json::from_str(&json).is_ok_and(|json| encoded_message(&json).is_some());
+    (!is_ambiguous).then_some(json)
 }
 
 /// Groups the fields by number. Of the fields of a oneof, the last one stays.

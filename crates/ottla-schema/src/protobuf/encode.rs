@@ -16,6 +16,12 @@ use crate::fault::Fault;
 
 /// Encodes `json`, whose parser has bounded its depth.
 pub(super) fn encode(types: &Types, message: &Message, json: &Value) -> Result<Vec<u8>, Fault> {
+    if message.holds_json()
+        && let Some(encoded) = encoded_message(json)
+    {
+        return Ok(encoded);
+    }
+
     // One that is out of range is decoded as an object of its fields.
     let has_fields = json.is_object() && matches!(message.name.as_str(), "Timestamp" | "Duration" | "FieldMask");
     if message.has_own_json() && !has_fields {
@@ -23,6 +29,11 @@ pub(super) fn encode(types: &Types, message: &Message, json: &Value) -> Result<V
     }
     let object = json.as_object().ok_or_else(|| expected("an object", json))?;
     if message.is_any() { any(types, object) } else { fields(types, message, object.iter()) }
+}
+
+/// The bytes of an object whose only key is `@bytes`.
+pub(super) fn encoded_message(json: &Value) -> Option<Vec<u8>> {
+    bytes(json.as_object().filter(|object| object.len() == 1)?.get("@bytes")?)
 }
 
 fn well_known(message: &Message, json: &Value) -> Result<Vec<u8>, Fault> {

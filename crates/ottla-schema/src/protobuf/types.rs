@@ -149,6 +149,14 @@ impl Types {
 }
 
 impl Message {
+    /// True for the well-known types that stand for any JSON.
+    pub(super) fn holds_json(&self) -> bool {
+        matches!(
+            self.full_name.as_str(),
+            "google.protobuf.Value" | "google.protobuf.Struct" | "google.protobuf.ListValue"
+        )
+    }
+
     fn new(message: &MessageDescriptor, file: &File, positions: &BTreeMap<String, usize>) -> Message {
         let is_proto3 = file.proto3_files.contains(message.parent_file().name());
 

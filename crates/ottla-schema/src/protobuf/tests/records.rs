@@ -165,3 +165,14 @@ fn values_at_the_edge_of_their_type_round_trip() {
     }
     assert!(schema.encode(r#"{"f":"1e999"}"#, None).is_err());
 }
+
+#[test]
+fn a_value_without_its_own_json_round_trips() {
+    let schema = parse(&proto3("import 'google/protobuf/struct.proto'; message M { google.protobuf.Value v = 1; }"));
+    let nan = [&b"\x0a\x09\x11"[..], &f64::NAN.to_le_bytes()].concat();
+    let struct_with_the_key = b"\x0a\x14\x2a\x12\x0a\x10\x0a\x06@bytes\x12\x06\x1a\x04AAAA".to_vec();
+    for payload in [nan, struct_with_the_key] {
+        let json = schema.decode(&[0], &payload).unwrap();
+        assert_eq!(schema.encode(&json, None).unwrap()[1..], payload, "{json}");
+    }
+}

@@ -41,6 +41,10 @@ pub struct TopicDeletion {
     pub expired_records: Option<u64>,
     /// The bytes by which partitions exceed `retention_bytes`; `None` if a partition is offline.
     pub excess_bytes: Option<u64>,
+    /// True if retention keeps the jobs that a queue has not finished.
+    pub keeps_unfinished_jobs: bool,
+    /// The share groups for whose unfinished jobs the policy does not wait.
+    pub endangered_queues: Vec<String>,
 }
 
 impl Admin {
@@ -77,10 +81,27 @@ impl Admin {
                 preview.topics.push(deletion);
             }
         }
-        let groups = self.list_groups().await?.into_iter();
-        let empty = groups.filter(|listing| listing.state == "Empty" && !listing.is_share_group());
-        preview.empty_groups = empty.map(|listing| listing.group).collect();
+        for listing in self.list_groups().await? {
+            if listing.is_share_group() {
+                self.note_unfinished_jobs(&listing.group, &mut preview.topics).await?;
+            } else if listing.state == "Empty" {
+                preview.empty_groups.push(listing.group);
+            }
+        }
         Ok(preview)
+    }
+
+    async fn note_unfinished_jobs(&self, group: &str, topics: &mut [TopicDeletion]) -> Result<()> {
+        // The lag leaves out delayed jobs, so every queue counts.
+        let offsets = self.share_offsets(group).await?;
+        for deletion in
+            topics.iter_mut().filter(|it| it.mirror.is_none() && (it.compacted || !it.keeps_unfinished_jobs))
+        {
+            if offsets.iter().any(|offset| offset.name.topic == deletion.topic) {
+                deletion.endangered_queues.push(group.to_owned());
+            }
+        }
+        Ok(())
     }
 
     async fn largest_replica_sizes(&self) -> Result<ByPartition<u64>> {
@@ -122,6 +143,9 @@ impl TopicDeletion {
             retention_bytes: limit("retention.bytes"),
             expired_records: mirror.is_none().then_some(0),
             excess_bytes: Some(0),
+            keeps_unfinished_jobs: value(configs, "retention.until.finished")
+                .is_some_and(|it| it.eq_ignore_ascii_case("true")),
+            endangered_queues: Vec::new(),
             mirror,
         }
     }

@@ -92,6 +92,16 @@ impl fmt::Display for Report {
         if !empty_groups.is_empty() {
             writeln!(f, "the committed offsets of these empty groups may expire: {}", empty_groups.join(", "))?;
         }
+        for TopicDeletion { topic, endangered_queues, .. } in
+            topics.iter().filter(|it| !it.endangered_queues.is_empty())
+        {
+            writeln!(
+                f,
+                "warning: unfinished jobs of {} may be deleted: to keep them, run `ottla topic alter {topic} --set \
+                 retention.until.finished=true --set cleanup.policy=delete`",
+                endangered_queues.join(", ")
+            )?;
+        }
         if !self.unadopted_topics.is_empty() {
             writeln!(
                 f,
@@ -110,6 +120,7 @@ fn policy(topic: &TopicDeletion) -> String {
         topic.mirror.as_ref().map(|mirror| format!("follow the source of mirror {mirror}")),
         topic.retention_ms.map(|ms| format!("keep {}", span(ms as f64 / 1000.0))),
         topic.retention_bytes.map(|bytes| format!("keep {} per partition", size(bytes))),
+        topic.keeps_unfinished_jobs.then(|| "keep unfinished jobs".to_owned()),
     ];
     Vec::from_iter(rules.into_iter().flatten()).join(", ")
 }

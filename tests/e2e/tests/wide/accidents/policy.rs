@@ -57,6 +57,26 @@ fn only_users_delete_records_until_deletion_is_resumed() -> Result<()> {
 }
 
 #[test]
+fn the_preview_warns_of_a_queue_that_has_lost_its_protection() -> Result<()> {
+    let broker = Launcher::default().settings(EAGER).start()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    run(&cli, "config alter --cluster --set deletion.paused=true")?;
+    create_with_old_records(&cli, "mail", "")?;
+    run(&cli, "queue create mail")?;
+    run(&cli, "topic alter mail --set retention.until.finished=false")?;
+
+    let preview = run(&cli, "cluster resume-deletion --dry-run")?;
+    assert!(preview.contains("warning: unfinished jobs of mail may be deleted"), "{preview}");
+    let remedy = preview.split('`').find_map(|text| text.strip_prefix("ottla ")).expect("the warning has a command");
+    run(&cli, remedy)?;
+
+    let preview = run(&cli, "cluster resume-deletion --yes")?;
+    assert!(preview.contains("keep unfinished jobs") && !preview.contains("warning"), "{preview}");
+    assert_kept(&cli, &["mail"]);
+    Ok(())
+}
+
+#[test]
 fn a_retention_that_vanishes_from_the_configuration_applies_until_another_is_stated() -> Result<()> {
     let mut first = Launcher::default().settings(EAGER).setting("log.retention.hours", -1).start()?;
     let cli = OttlaCli::new(first.bootstrap());

@@ -505,5 +505,12 @@ fn a_segment_from_before_a_compaction_never_brings_a_deleted_key_back() {
         let is_back = table.fixture.names().iter().any(|it| it == FIRST) && table.fixture.read_file(FIRST) == backup;
         assert_eq!(is_back, !has_expired, "{was_missing}");
         assert!(!table.log.lock().losses().is_empty(), "{has_expired}, {was_missing}");
+
+        // The manual's remedy for an operator who prefers the old keys to the loss.
+        table.log.lock().close().unwrap();
+        remove_if_there(&*table.fixture.disk, &table.fixture.path("tombstones-expired")).unwrap();
+        atomic_write(&*table.fixture.disk, &table.fixture.path(FIRST), &backup).unwrap();
+        table.log = Mutex::new(reopen(&table.fixture));
+        assert_eq!(table.fixture.read_file(FIRST), backup, "{has_expired}, {was_missing}");
     }
 }

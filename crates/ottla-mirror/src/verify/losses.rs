@@ -36,7 +36,7 @@ pub(super) const CHECKS_MAX: usize = 32;
 /// The size of a read, which needs one header.
 pub(super) const PROBE_BYTES: i32 = 16 << 10;
 
-/// The time for the comparison of a compacted partition. All checks of a promotion have twice as much.
+/// The time for the comparison of a compacted partition. All checks of a promotion have at least twice as much.
 const COMPARISON_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The obstacles to a promotion of the topics with these `names`, whose copies have caught up.

@@ -18,6 +18,7 @@ mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join, try_join3};
@@ -39,7 +40,7 @@ use self::comparison::{Comparison, Stage};
 pub(crate) use self::losses::check_losses;
 use self::reader::{Reader, WINDOW_BYTES};
 pub(crate) use self::splices::check_beginnings;
-use self::window::Side;
+use self::window::{Side, Window};
 use crate::context::Context;
 use crate::{problem, topics};
 
@@ -48,6 +49,9 @@ const STEP_TIME: Duration = Duration::from_secs(2);
 
 /// The time after which a step fails. Clients wait for 30 s.
 const STEP_TIME_MAX: Duration = Duration::from_secs(15);
+
+/// The time beyond [`STEP_TIME`] for which a step waits for a quota. By default, Kafka forgets all use after 11 s.
+const THROTTLED_WAIT_MAX: Duration = Duration::from_secs(12);
 
 /// The reason why a topic or partition cannot be compared.
 type Fault = String;
@@ -144,6 +148,15 @@ struct Clusters<'a> {
     /// The source's metadata of the call's topics.
     source_topics: BTreeMap<String, MetadataResponseTopic>,
     terms: Option<Terms<'a>>,
+    /// See [`Reader::is_throttled`].
+    is_throttled: AtomicBool,
+}
+
+/// The outcome of the requests for a [`Stage`].
+enum Fetched {
+    Both { here: Window, source: Window },
+    End(Side, i64),
+    Window(Side, Window),
 }
 
 impl<'a> Clusters<'a> {
@@ -157,7 +170,14 @@ impl<'a> Clusters<'a> {
         problem::check_cluster_id(mirror, &response)?;
         here.client().refresh(&names).await;
         let named = response.topics.into_iter().filter_map(|topic| Some((topic.name.as_ref()?.to_string(), topic)));
-        Ok(Clusters { context, here, source, source_topics: named.collect_map(), terms: None })
+        Ok(Clusters {
+            context,
+            here,
+            source,
+            source_topics: named.collect_map(),
+            terms: None,
+            is_throttled: AtomicBool::new(false),
+        })
     }
 
     fn pair(&self, topic: &Topic) -> TopicPair {
@@ -216,7 +236,14 @@ impl<'a> Clusters<'a> {
             None => self.begin(topic, step.partition, findings).await?,
         };
         while let Some(stage) = comparison.next_stage(findings)? {
-            comparison = self.read(topic, comparison, stage, findings).await?;
+            let fetched = tokio::select! {
+                biased;
+                fetched = self.fetch(topic, &comparison, stage) => Some(fetched?),
+                () = self.stays_throttled(deadline) => None,
+            };
+            if let Some(fetched) = fetched {
+                comparison = self.apply(comparison, fetched, findings).await?;
+            }
             if timer::now() >= deadline {
                 return serde_json::to_string(&comparison).map(Some).map_err(|error| error.to_string());
             }
@@ -224,11 +251,20 @@ impl<'a> Clusters<'a> {
         Ok(None)
     }
 
+    /// Ends shortly before the step with this `deadline` would fail, if a quota is the cause. The next step then continues.
+    async fn stays_throttled(&self, deadline: Instant) {
+        timer::sleep_until(deadline + THROTTLED_WAIT_MAX).await;
+        if !self.is_throttled.load(Ordering::Relaxed) {
+            std::future::pending().await
+        }
+    }
+
     async fn run_to_end(&self, topic: &Topic, partition: PartitionIndex) -> Result<Vec<Difference>, Fault> {
         let mut findings = StepFindings::default();
         let mut comparison = self.begin(topic, partition.0, &mut findings).await?.held_in_memory();
         while let Some(stage) = comparison.next_stage(&mut findings)? {
-            comparison = self.read(topic, comparison, stage, &mut findings).await?;
+            let fetched = self.fetch(topic, &comparison, stage).await?;
+            comparison = self.apply(comparison, fetched, &mut findings).await?;
         }
         Ok(findings.differences)
     }
@@ -252,36 +288,46 @@ impl<'a> Clusters<'a> {
         Ok(Comparison::new(partition, start..end, source_start..source_end, self.context.is_compacted(topic), findings))
     }
 
-    /// Reads what `stage` needs next, and has a worker pass it to `comparison`.
-    async fn read(
-        &self,
-        topic: &Topic,
-        mut comparison: Comparison,
-        stage: Stage,
-        findings: &mut StepFindings,
-    ) -> Result<Comparison, Fault> {
+    /// Reads what `stage` needs next.
+    async fn fetch(&self, topic: &Topic, comparison: &Comparison, stage: Stage) -> Result<Fetched, Fault> {
         let partition = comparison.partition();
         let offset = comparison.next_offset();
         let is_compacted = comparison.is_compacted();
         let here = self.reader(Side::Here, topic, partition);
         let source = self.reader(Side::Source, topic, partition);
         let on = |side| if side == Side::Here { &here } else { &source };
-        let workers = &*self.context.workers;
-        match stage {
+        Ok(match stage {
             Stage::Compare => {
-                let windows = try_join(here.fetch(offset, is_compacted), source.fetch(offset, is_compacted)).await?;
+                let (here, source) =
+                    try_join(here.fetch(offset, is_compacted), source.fetch(offset, is_compacted)).await?;
+                Fetched::Both { here, source }
+            }
+            Stage::FindEnd(side) => Fetched::End(side, on(side).find(OffsetSpec::Latest).await?),
+            Stage::Search(side) => Fetched::Window(side, on(side).fetch(offset, is_compacted).await?),
+        })
+    }
+
+    /// Has a worker pass `fetched` to `comparison`.
+    async fn apply(
+        &self,
+        mut comparison: Comparison,
+        fetched: Fetched,
+        findings: &mut StepFindings,
+    ) -> Result<Comparison, Fault> {
+        let workers = &*self.context.workers;
+        match fetched {
+            Fetched::Both { here, source } => {
                 let mut found = findings.clone();
-                let job = move || (comparison.compare(windows.0, windows.1, &mut found).map(|()| comparison), found);
+                let job = move || (comparison.compare(here, source, &mut found).map(|()| comparison), found);
                 let (compared, found) = offload(workers, Lane::ColdRead, job).await;
                 *findings = found;
                 compared
             }
-            Stage::FindEnd(side) => {
-                comparison.begin_search(side, on(side).find(OffsetSpec::Latest).await?);
+            Fetched::End(side, end) => {
+                comparison.begin_search(side, end);
                 Ok(comparison)
             }
-            Stage::Search(side) => {
-                let window = on(side).fetch(offset, is_compacted).await?;
+            Fetched::Window(side, window) => {
                 offload(workers, Lane::ColdRead, move || comparison.search(side, window).map(|()| comparison)).await
             }
         }
@@ -289,7 +335,15 @@ impl<'a> Clusters<'a> {
 
     fn reader<'b>(&'b self, side: Side, topic: &'b Topic, partition: i32) -> Reader<'b> {
         let (admin, terms) = if side == Side::Here { (&self.here, None) } else { (&self.source, self.terms) };
-        Reader { side, admin, terms, topic: topic.name.as_str(), partition, window_bytes: WINDOW_BYTES }
+        Reader {
+            side,
+            admin,
+            terms,
+            topic: topic.name.as_str(),
+            partition,
+            window_bytes: WINDOW_BYTES,
+            is_throttled: &self.is_throttled,
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! [`Reader`]: reads one partition on one side, as a consumer without a group.
 
 use std::ops::RangeInclusive;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ottla_admin::offsets::OffsetSpec;
@@ -21,6 +22,10 @@ const VERSIONS: RangeInclusive<i16> = 10..=12;
 /// The usual [`Reader::window_bytes`].
 pub(super) const WINDOW_BYTES: i32 = 512 << 10;
 
+/// The least that is asked for under a quota, and the pause before each such request.
+const THROTTLED_BYTES_MIN: i32 = 16 << 10;
+const THROTTLED_PAUSE: Duration = Duration::from_millis(500);
+
 /// The wait for records. In a compacted topic a response without any counts as a gap.
 const WAIT_MAX: Duration = Duration::from_millis(500);
 
@@ -28,6 +33,7 @@ const WAIT_MAX: Duration = Duration::from_millis(500);
 const RETRY_TIME: Duration = Duration::from_secs(10);
 
 /// A partition on one side.
+#[derive(Clone, Copy)]
 pub(super) struct Reader<'a> {
     pub(super) side: Side,
     pub(super) admin: &'a Admin,
@@ -36,6 +42,8 @@ pub(super) struct Reader<'a> {
     pub(super) partition: i32,
     /// The size of a response, unless its first batch is larger.
     pub(super) window_bytes: i32,
+    /// Set once a quota has emptied a response.
+    pub(super) is_throttled: &'a AtomicBool,
 }
 
 impl Reader<'_> {
@@ -47,17 +55,25 @@ impl Reader<'_> {
     }
 
     /// The records from `offset` on, which is below the high watermark. Only if it `needs_outcomes` does the window
-    /// know which transactions are committed.
+    /// know which transactions are committed. It waits for a quota without limit: the caller sets the deadline.
     pub(super) async fn fetch(&self, offset: i64, needs_outcomes: bool) -> Result<Window, Fault> {
         let mut retry = Retry::within(RETRY_TIME);
+        let mut reader = *self;
         loop {
-            let error = match self.attempt(offset, needs_outcomes).await {
+            let error = match reader.attempt(offset, needs_outcomes).await {
                 Ok((data, is_stable)) => {
                     let window = Window::new(offset, data, is_stable);
                     return window.map_err(|cause| format!("{} has {cause}", self.side));
                 }
                 Err(error) => error,
             };
+
+            if error.code() == Some(ErrorCode::ThrottlingQuotaExceeded) {
+                self.is_throttled.store(true, Ordering::Relaxed);
+                reader.window_bytes = (reader.window_bytes / 2).max(THROTTLED_BYTES_MIN);
+                timer::sleep(THROTTLED_PAUSE).await;
+                continue;
+            }
             if error.code() == Some(ErrorCode::OffsetOutOfRange) {
                 let log_start = self.find(OffsetSpec::Earliest).await?;
                 return if log_start > offset { Ok(Window::deleted(log_start)) } else { Err(self.fault(&error)) };
@@ -98,8 +114,11 @@ impl Reader<'_> {
         let is_throttled = response.throttle_time_ms > 0;
         let data = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
         // A quota empties the response.
-        let is_whole = |data: &PartitionData| !is_throttled || data.records.as_ref().is_some_and(|it| !it.is_empty());
-        let data = data.filter(is_whole).ok_or_else(|| rejected(ErrorCode::ThrottlingQuotaExceeded))?;
+        let cause = if is_throttled { ErrorCode::ThrottlingQuotaExceeded } else { ErrorCode::OffsetNotAvailable };
+        let is_whole = |data: &PartitionData| {
+            !is_throttled || data.error_code != 0 || data.records.as_ref().is_some_and(|it| !it.is_empty())
+        };
+        let data = data.filter(is_whole).ok_or_else(|| rejected(cause))?;
         Rejection::check(data.error_code, None)?;
         if let Some((terms, records)) = self.terms.zip(data.records.as_ref()) {
             timer::sleep_until((terms.throttle)(records.len())).await;

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use e2e::EAGER_CLEANER;
-use testkit::{ClientProgram, ClusterPlan, Kafka, KafkaApplication, KafkaTools, wait};
+use testkit::{ClientProgram, ClusterPlan, Kafka, KafkaApplication, KafkaTools, Launcher, wait};
 
 use crate::mirror::history;
 use crate::mirror::operator::{Operator, section};
@@ -58,6 +58,25 @@ fn clients_move_from_kafka_3_with_zookeeper_and_back() {
     // The last line for a setting counts.
     let settings = kafka_settings() + "authorizer.class.name=kafka.security.authorizer.AclAuthorizer";
     assert_each_record_is_read_once(&Kafka::start_with_zookeeper(&settings).expect("Kafka starts"), &tools);
+}
+
+/// The quota empties every response of the usual size.
+#[test]
+#[ignore = "takes a minute: `cargo xtask soak migration`"]
+fn a_source_with_a_quota_is_copied_and_verified() -> anyhow::Result<()> {
+    let kafka = Kafka::start_small_cluster(&KafkaTools::with_applications()?, 1, "")?.remove(0);
+    let copy = Launcher::default().setting("mirror.source.kafka.bootstrap.servers", kafka.bootstrap()).start()?;
+    let operator = Operator::new(&kafka.bootstrap(), &copy.bootstrap());
+    operator.run("original quota set --client ottla-mirror consumer_byte_rate=40000; original topic create events --partitions 2");
+    operator
+        .run(r#"for p in 0 1; do seq -f %01000g 450 | kcat -b "$KAFKA" -P -t events -p $p -X batch.size=10000; done"#);
+
+    operator.run("copy mirror create kafka");
+    let has_caught_up = || (operator.json("copy mirror describe kafka")["lag"] == 0).then_some(());
+    assert!(wait::for_up_to(TIMEOUT, has_caught_up).is_some(), "{}", operator.run("copy mirror describe kafka"));
+
+    assert_eq!(operator.json("copy mirror verify kafka")["topics"][0]["compared"], 900);
+    Ok(())
 }
 
 fn kafka_settings() -> String {

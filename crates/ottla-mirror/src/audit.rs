@@ -11,7 +11,7 @@ pub(crate) fn change_of(call: &Call) -> Option<Change> {
         Call::Alter { name, alteration } => (name, "alter", json!(alteration)),
         Call::Pause { name } => (name, "pause", json!({})),
         Call::Resume { name, skips_gaps } => (name, "resume", json!({ "skips_gaps": skips_gaps })),
-        Call::Promote { name, topics, ignores_active_groups } => {
+        Call::Promote { name, topics, ignores_active_groups, .. } => {
             (name, "promote", json!({ "topics": topics, "ignores_active_groups": ignores_active_groups }))
         }
         Call::Failover { name, topics } => (name, "failover", json!({ "topics": topics })),

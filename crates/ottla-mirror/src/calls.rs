@@ -50,8 +50,9 @@ pub(crate) async fn serve(context: Arc<Context>, log: Audit, actor: Actor, call:
         _ => None,
     };
     let attempt = audit::change_of(&call).map(|change| log.attempt(&actor, change));
-    let result = timer::timeout(CALL_TIMEOUT, dispatch(&context, call)).await.unwrap_or_else(|_| {
-        let message = format!("timed out after {CALL_TIMEOUT:?} waiting for the source or for this cluster");
+    let time_max = CALL_TIMEOUT + call.extra_time();
+    let result = timer::timeout(time_max, dispatch(&context, call)).await.unwrap_or_else(|_| {
+        let message = format!("timed out after {time_max:?} waiting for the source or for this cluster");
         Err(CallError::Unavailable(message))
     });
     if let Some(attempt) = attempt {
@@ -77,6 +78,7 @@ pub(crate) fn encode(result: &Result<Reply, CallError>) -> Bytes {
 }
 
 async fn dispatch(context: &Arc<Context>, call: Call) -> Result<Reply, CallError> {
+    let extra_time = call.extra_time();
     match call {
         Call::Plan { name, spec } => topics::plan(context, name, spec).await,
         Call::Create { name, spec } => topics::create(context, name, spec).await,
@@ -85,8 +87,8 @@ async fn dispatch(context: &Arc<Context>, call: Call) -> Result<Reply, CallError
         Call::Status { name: Some(name) } => Ok(Reply::Status(vec![status::of_one(context, &name)?])),
         Call::Pause { name } => alter(context, &name, MirrorChange::Pause).await,
         Call::Resume { name, skips_gaps } => alter(context, &name, MirrorChange::Resume { skips_gaps }).await,
-        Call::Promote { name, topics, ignores_active_groups } => {
-            ending::promote(context, context.mirror(&name)?, topics, ignores_active_groups).await
+        Call::Promote { name, topics, ignores_active_groups, .. } => {
+            ending::promote(context, context.mirror(&name)?, topics, ignores_active_groups, extra_time).await
         }
         Call::Failover { name, topics } => ending::failover(context, context.mirror(&name)?, topics).await,
         Call::Verify(call) => verify::serve(context, call).await,

@@ -3,6 +3,8 @@
 //! A call goes to any broker, as JSON in a tagged field of a ShareAcknowledge that has no other content. The reply is a
 //! `Result<Reply, CallError>` in the same field. **The names of fields and variants are on the wire.**
 
+use std::time::Duration;
+
 use ottla_metadata::{MirrorError, MirrorSpec};
 use serde::{Deserialize, Serialize};
 
@@ -61,6 +63,9 @@ pub enum Call {
         topics: Vec<String>,
         /// True if groups may still have members in the source.
         ignores_active_groups: bool,
+        /// The time that the caller waits beyond its timeout. The checks take longer with distance, slow disks and many topics.
+        #[serde(default)]
+        wait: Duration,
     },
     /// Begins the promotion, whatever the source has.
     Failover {
@@ -113,4 +118,12 @@ pub enum CallError {
     /// This cluster could not carry out the call now. It may have taken effect, and can be repeated.
     #[error("{0}")]
     Unavailable(String),
+}
+
+impl Call {
+    /// The time that both sides add to their limits for the call.
+    pub fn extra_time(&self) -> Duration {
+        const EXTRA_TIME_MAX: Duration = Duration::from_secs(3600);
+        if let Call::Promote { wait, .. } = self { EXTRA_TIME_MAX.min(*wait) } else { Duration::ZERO }
+    }
 }

@@ -38,10 +38,9 @@ impl Admin {
     ///
     /// Errors: [`Error::Mirror`] with that of the call; [`Error::MirrorsUnsupported`].
     pub async fn call_mirror(&self, call: Call) -> Result<Reply> {
-        let request = request_of(&call);
         let mut retry = Retry::within(self.timeout());
         loop {
-            match self.retrying(|| self.attempt_mirror_call(&request)).await? {
+            match self.retrying(|| self.attempt_mirror_call(&call)).await? {
                 Err(CallError::Unavailable(_)) if retry.pause().await => {}
                 result => return Ok(result?),
             }
@@ -76,8 +75,7 @@ impl Admin {
 
     /// The topics that are read-only, each with the name of its mirror. It asks one broker, once.
     pub async fn mirrored_topics(&self) -> Result<BTreeMap<String, String>> {
-        let request = request_of(&Call::Status { name: None });
-        let result = timer::timeout(STATUS_TIME_MAX, self.attempt_mirror_call(&request)).await;
+        let result = timer::timeout(STATUS_TIME_MAX, self.attempt_mirror_call(&Call::Status { name: None })).await;
         let reply = result.map_err(|elapsed| CallError::Unavailable(elapsed.to_string()))??;
         let mut topics = BTreeMap::new();
         for status in statuses_in(reply)? {
@@ -152,9 +150,11 @@ impl Admin {
         }
     }
 
-    async fn attempt_mirror_call(&self, request: &ShareAcknowledgeRequest) -> Result<Result<Reply, CallError>> {
+    async fn attempt_mirror_call(&self, call: &Call) -> Result<Result<Reply, CallError>> {
         let broker = self.cluster.any().await?;
-        let response = broker.call(VERSIONS, request).await.map_err(|error| explain_unsupported(error.into()))?;
+        let response =
+            broker.call_within(self.timeout().saturating_add(call.extra_time()), VERSIONS, &request_of(call)).await;
+        let response = response.map_err(|error| explain_unsupported(error.into()))?;
         let result = result_in(&response)?;
         if matches!(result, Err(CallError::Unavailable(_))) {
             // It may be isolated from the controller.

@@ -78,7 +78,7 @@ impl Admin {
         ignores_active_groups: bool,
         wait: Duration,
     ) -> Result<Promotion> {
-        let call = Call::Promote { name: name.to_owned(), topics: topics.to_vec(), ignores_active_groups };
+        let call = Call::Promote { name: name.to_owned(), topics: topics.to_vec(), ignores_active_groups, wait };
         let mut retry = Retry::within(wait);
         loop {
             let (result, may_pass) = match self.call_mirror(call.clone()).await {

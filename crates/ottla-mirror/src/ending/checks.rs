@@ -32,29 +32,32 @@ impl Checks<'_> {
         let Checks { context, mirror, ignores_active_groups, .. } = *self;
         let (before, mut obstacles) = self.end_offsets().await?;
         let topics = BTreeSet::from_iter(before.topics.keys().cloned());
-        if obstacles.is_empty() {
-            let holes = Box::pin(verify::check_losses(context, mirror, &topics)).await?;
-            let splices = Box::pin(verify::check_beginnings(context, mirror, &topics)).await?;
-            obstacles.extend(holes.into_iter().chain(splices).map(Obstacle::Problem));
+        if !obstacles.is_empty() {
+            obstacles.extend(self.copy_groups(&topics).await);
+            return Ok(obstacles);
         }
-        match groups::sync_finally(context, mirror, &topics, ignores_active_groups).await {
-            Ok(final_sync) => obstacles.extend(final_sync.obstacles),
-            Err(problem) => obstacles.push(Obstacle::Problem(problem)),
-        }
-        if obstacles.is_empty() {
-            obstacles.extend(topics::copy_extras(context, mirror).await.into_iter().map(Obstacle::Problem));
-        }
+
+        // Each step takes many round trips, so those that are independent run together.
         let mut states = state::Copier::default();
-        if obstacles.is_empty() {
-            obstacles = self.copy_states(&mut states, &topics, false).await?;
-        }
+        let (holes, splices, extras, of_readers) = tokio::join!(
+            biased;
+            Box::pin(verify::check_losses(context, mirror, &topics)),
+            Box::pin(verify::check_beginnings(context, mirror, &topics)),
+            Box::pin(topics::copy_extras(context, mirror)),
+            Box::pin(self.copy_readers(&mut states, &topics)),
+        );
+        obstacles.extend([holes?, splices?, extras].into_iter().flatten().map(Obstacle::Problem));
+        obstacles.extend(of_readers?);
         if !obstacles.is_empty() {
             return Ok(obstacles);
         }
 
         timer::sleep(QUIET_MIN).await;
-        let final_sync = groups::sync_finally(context, mirror, &topics, ignores_active_groups).await?;
-        let of_states = self.copy_states(&mut states, &topics, true).await?;
+        let (final_sync, of_states) = tokio::try_join!(
+            biased;
+            groups::sync_finally(context, mirror, &topics, ignores_active_groups),
+            self.copy_states(&mut states, &topics, true),
+        )?;
         let (after, mut obstacles) = self.end_offsets().await?;
         obstacles.extend(of_states);
         obstacles.extend(rules::changes(&before, &after));
@@ -62,6 +65,26 @@ impl Checks<'_> {
         let committing = |group| Obstacle::Group { group, cause: GroupObstacle::Committing };
         obstacles.extend(final_sync.changed.into_iter().map(committing));
         Ok(obstacles)
+    }
+
+    /// Copies the groups, and then the state of their queues.
+    async fn copy_readers(
+        &self,
+        states: &mut state::Copier,
+        topics: &BTreeSet<String>,
+    ) -> Result<Vec<Obstacle>, Problem> {
+        let obstacles = self.copy_groups(topics).await;
+        if !obstacles.is_empty() {
+            return Ok(obstacles);
+        }
+        self.copy_states(states, topics, false).await
+    }
+
+    async fn copy_groups(&self, topics: &BTreeSet<String>) -> Vec<Obstacle> {
+        match groups::sync_finally(self.context, self.mirror, topics, self.ignores_active_groups).await {
+            Ok(final_sync) => final_sync.obstacles,
+            Err(problem) => vec![Obstacle::Problem(problem)],
+        }
     }
 
     /// Copies the state of queues and streams. The last time, it must not have changed.

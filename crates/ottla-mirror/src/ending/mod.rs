@@ -22,7 +22,7 @@ pub(crate) use self::watch::watch;
 use crate::context::Context;
 use crate::groups;
 
-/// The time for the checks of one attempt. The caller's request times out after 30 s.
+/// The time for the checks of one attempt, unless the caller waits longer. Its request times out after 30 s.
 const CHECKS_MAX: Duration = Duration::from_secs(20);
 
 /// Begins the promotion of `topics`, or of the whole mirror if there are none, unless that could lose or repeat records.
@@ -31,14 +31,19 @@ pub(crate) async fn promote(
     mirror: Arc<Mirror>,
     topics: Vec<String>,
     ignores_active_groups: bool,
+    wait: Duration,
 ) -> Result<Reply, CallError> {
     let Some(scope) = Scope::of(context, &mirror, &topics)? else { return Ok(Reply::Done) };
     if mirror.state == MirrorState::Paused {
         return Ok(Reply::NotReady(vec![Obstacle::Paused]));
     }
     let checks = Checks { context, mirror: &mirror, scope: &scope, ignores_active_groups };
-    let obstacles = timer::timeout(CHECKS_MAX, checks.run()).await.unwrap_or_else(|_| {
-        let message = format!("the checks of the source and this cluster take over {} s", CHECKS_MAX.as_secs());
+    let time_max = CHECKS_MAX.max(wait);
+    let obstacles = timer::timeout(time_max, checks.run()).await.unwrap_or_else(|_| {
+        let message = format!(
+            "the checks of the source and this cluster take over {} s; a longer --wait allows more",
+            time_max.as_secs()
+        );
         Err(Problem::new(ProblemKind::SourceUnreachable, message))
     });
     match obstacles {

@@ -245,6 +245,8 @@ impl Run {
             Some(incident) => self.expect_failure(incident).await,
             None => {}
         }
+        // The survivors may not have reported their replicas when the faults ended.
+        self.destination.elect_for_new_partitions().await;
         self.await_queue().await;
         while !self.group_offsets(&self.operator.admin).await.contains_key(&(IDLE_GROUP, COMPACTED)) {
             timer::sleep(5 * INTERVAL).await;

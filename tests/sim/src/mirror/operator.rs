@@ -18,11 +18,11 @@ use crate::client::topics;
 use crate::journal::{Journal, PartitionId};
 use crate::options::one_of;
 
-/// The time for which one command waits for a promotion.
-const PROMOTION_WAIT: Duration = Duration::from_secs(3);
+/// The time for which one command waits for a failover.
+const FAILOVER_WAIT: Duration = Duration::from_secs(3);
 
-/// Time limit for the checks of a promotion, which take dozens of round trips in the slowest climate too.
-const PROMOTION_TIMEOUT: Duration = Duration::from_secs(20);
+/// The default of `ottla mirror promote --wait`.
+const PROMOTION_WAIT: Duration = Duration::from_secs(60);
 
 const RETRY_DELAY: Duration = Duration::from_millis(300);
 
@@ -33,7 +33,7 @@ pub(super) struct Operator {
     pub(super) source_admin: Admin,
     pub(super) admin: Admin,
     pub(super) journal: Journal,
-    promoter: Admin,
+
     spec: MirrorSpec,
 }
 
@@ -55,7 +55,7 @@ impl Operator {
             source_admin: source.new_admin(),
             admin: destination.new_admin(),
             journal: source.world.journal.clone(),
-            promoter: destination.new_admin_within(PROMOTION_TIMEOUT),
+
             spec: MirrorSpec { connections, keep_ms, copies_schemas: true, ..MirrorSpec::of(MIRROR) },
         }
     }
@@ -139,7 +139,7 @@ impl Operator {
 
     /// Makes one attempt at a promotion. Returns true if it has begun.
     pub(super) async fn try_promote(&self, wait: Duration) -> bool {
-        let promotion = self.promoter.promote_mirror(MIRROR, &[], false, wait).await;
+        let promotion = self.admin.promote_mirror(MIRROR, &[], false, wait).await;
         self.journal.trace(format_args!("promote: {promotion:?}"));
         matches!(promotion, Ok(Promotion::Begun(_)))
     }
@@ -152,7 +152,7 @@ impl Operator {
         }
         if plan.has_lasting_failure() {
             let topics = [self.copy.context.topic_of(FRAGILE).to_owned()];
-            self.retry("failover of a topic", || self.admin.fail_over_mirror(MIRROR, &topics, PROMOTION_WAIT)).await;
+            self.retry("failover of a topic", || self.admin.fail_over_mirror(MIRROR, &topics, FAILOVER_WAIT)).await;
         }
         while !self.try_promote(PROMOTION_WAIT).await {
             self.undo_late_pause().await;
@@ -162,7 +162,7 @@ impl Operator {
 
     /// Fails the whole mirror over.
     pub(super) async fn fail_over(&self) {
-        self.retry("failover", || self.admin.fail_over_mirror(MIRROR, &[], PROMOTION_WAIT)).await;
+        self.retry("failover", || self.admin.fail_over_mirror(MIRROR, &[], FAILOVER_WAIT)).await;
     }
 
     /// Repeats `attempt` until it succeeds.

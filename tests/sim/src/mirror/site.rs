@@ -52,12 +52,8 @@ impl Site {
     }
 
     pub(super) fn new_admin(&self) -> Admin {
-        self.new_admin_within(ADMIN_TIMEOUT)
-    }
-
-    pub(super) fn new_admin_within(&self, timeout: Duration) -> Admin {
         let nodes = self.client.context.cluster.nodes();
-        let options = Options { timeout, ..Options::new(nodes.iter().map(Connection::peer).collect()) };
+        let options = Options { timeout: ADMIN_TIMEOUT, ..Options::new(nodes.iter().map(Connection::peer).collect()) };
         Admin::new(Arc::new(nodes[0].host().clone()), options, self.world.clients.clone())
     }
 

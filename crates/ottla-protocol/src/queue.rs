@@ -64,6 +64,8 @@ pub enum QueueAction {
     CheckDuplicate(Offset),
     /// Returns [`QueueReply::Markers`] from this offset on. It concerns no group, and needs DESCRIBE on the topic.
     CountMarkers(Offset),
+    /// Returns [`QueueReply::Groups`], as far as the client may describe them. It concerns no group, and needs DESCRIBE on the topic.
+    ListGroups,
     /// Returns [`QueueReply::Job`]. It needs DESCRIBE on group and topic.
     DescribeJob(Offset),
     /// Cancels a waiting, delayed or retrying job, and returns [`QueueReply::Job`] with its state afterwards. It needs
@@ -124,6 +126,8 @@ pub enum QueueReply {
     IsDuplicate(bool),
     /// The number of offsets that the markers of a promotion have.
     Markers(u64),
+    /// The groups that have a queue in the partition, even if their coordinators have lost them.
+    Groups(Vec<String>),
     /// One job.
     Job(JobStatus),
     /// A part of a list of jobs, which have no reasons. It may be empty although more are left.

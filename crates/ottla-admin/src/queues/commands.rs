@@ -75,7 +75,7 @@ impl Admin {
     }
 
     /// Returns the last outcome of each of `actions`.
-    async fn repeat_commands(
+    pub(super) async fn repeat_commands(
         &self,
         group: &str,
         topic: &Topic,

@@ -170,6 +170,9 @@ impl Admin {
 
         let topic = self.created_topic(&name.topic).await?;
         let begun = self.begin_queue(name, &topic).await?;
+        if begun == 0 {
+            self.relist_queue(name, &topic).await?;
+        }
         Ok(CreatedQueue {
             name: name.clone(),
             created: begun == topic.partitions.len(),
@@ -310,6 +313,22 @@ impl Admin {
             starts.map(|(index, start)| (TopicPartition::new(&name.topic, index), start)).collect_map();
         self.begin_share_offsets(&name.group, &starts).await?;
         Ok(partitions.len())
+    }
+
+    /// Makes a queue that only its leaders know, as after a loss in `__consumer_offsets`, known to its group. It keeps its progress.
+    pub(super) async fn relist_queue(&self, name: &QueueName, topic: &Topic) -> Result<()> {
+        if self.share_offsets(&name.group).await?.iter().any(|offset| offset.name.topic == name.topic) {
+            return Ok(());
+        }
+
+        let actions = topic.partition_numbers().into_iter().map(|partition| (partition, QueueAction::Describe));
+        for (partition, reply) in self.run_commands(&name.group, topic, actions.collect_map()).await? {
+            if let QueueReply::Status(status) = reply {
+                let start = ByPartition::from([(TopicPartition::new(&name.topic, partition), status.start_offset.0)]);
+                return self.begin_share_offsets(&name.group, &start).await;
+            }
+        }
+        Ok(())
     }
 }
 

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use ottla_client::Retry;
 use ottla_protocol::ErrorCode;
+use ottla_protocol::queue::{QueueAction, QueueReply};
 use ottla_protocol::redrive::place_group;
 use serde::Serialize;
 
@@ -75,9 +76,15 @@ impl Admin {
 
         let usages = stream::iter(listings).map(|listing| self.usage(listing));
         let mut others: BTreeMap<String, Usage> = usages.buffer_unordered(PARALLEL).try_collect().await?;
+
+        let QueueSettings { dead_letter_topic, .. } = self.queue_settings(&name.group).await?;
+        for topic in std::iter::once(&name.topic).chain(&dead_letter_topic) {
+            self.add_unlisted_queues(topic, &mut others).await?;
+        }
+
         let own = others.remove(&name.group);
         let has_redrive_group = others.remove(&place_group(&name.group)).is_some();
-        let QueueSettings { dead_letter_topic, .. } = self.queue_settings(&name.group).await?;
+
         let topic_configs = self.configs_if_exists(&name.topic).await?;
         let has_flag = |flag: &str| topic_configs.as_deref().and_then(|it| settings::value(it, flag)) == Some(true);
         let is_job_topic = TOPIC_FLAGS.into_iter().any(has_flag);
@@ -157,6 +164,44 @@ impl Admin {
         Ok(())
     }
 
+    /// Adds the queues of `topic` that only its leaders know, because `__consumer_offsets` has lost their groups.
+    async fn add_unlisted_queues(&self, topic: &str, usages: &mut BTreeMap<String, Usage>) -> Result<()> {
+        for group in self.groups_with_queues(topic).await? {
+            if usages.get(&group).is_some_and(|usage| usage.topics.contains(topic)) {
+                continue;
+            }
+
+            let dead_letter_topic = self.visible_settings(&group).await?.and_then(|it| it.dead_letter_topic);
+            let usage =
+                usages.entry(group).or_insert(Usage { is_share_group: true, dead_letter_topic, ..Usage::default() });
+            usage.topics.insert(topic.to_owned());
+        }
+        Ok(())
+    }
+
+    async fn groups_with_queues(&self, topic: &str) -> Result<BTreeSet<String>> {
+        let topic = match self.topic(topic).await {
+            Err(Error::UnknownTopic(_)) => return Ok(BTreeSet::new()),
+            topic => topic?,
+        };
+        let actions =
+            Vec::from_iter(topic.partition_numbers().into_iter().map(|partition| (partition, QueueAction::ListGroups)));
+
+        let outcomes = self.repeat_commands("", &topic, &actions, self.timeout()).await;
+        // Brokers before 0.5 do not know the command.
+        if outcomes.iter().any(|outcome| matches!(outcome, Err(Error::NotOttla))) {
+            return Ok(BTreeSet::new());
+        }
+
+        let mut groups = BTreeSet::new();
+        for outcome in outcomes {
+            if let QueueReply::Groups(found) = outcome.map_err(about(&topic.name))? {
+                groups.extend(found);
+            }
+        }
+        Ok(groups)
+    }
+
     async fn usage(&self, listing: GroupListing) -> Result<(String, Usage)> {
         let group = &listing.group;
         let members = self.group_membership(group).await?.members;
@@ -218,6 +263,9 @@ impl Admin {
     /// Removes the queue from a topic that stays.
     async fn leave_topic(&self, plan: &QueueDeletion) -> Result<()> {
         let QueueName { topic, group } = &plan.name;
+        // A group deletes only the queues that it knows.
+        self.relist_queue(&plan.name, &self.topic(topic).await?).await?;
+
         // Retention would otherwise keep all records for a queue that never comes.
         if plan.is_last_queue {
             let operations = TOPIC_FLAGS.map(|name| (name.to_owned(), Operation::Delete));

@@ -148,10 +148,24 @@ fn sole_replica_remedy(partitions: &[TopicPartition], broker: i32, is_running: b
 
 fn lost_records(broker: i32, losses: &[LostRecords]) -> String {
     let place = |it: &LostRecords| format!("{} at offsets {} to {}", it.partition, it.from, it.to.saturating_sub(1));
+    let has_lost = |topic| losses.iter().any(|it| it.partition.rsplit_once('-').is_some_and(|(name, _)| name == topic));
+    let further = [
+        (
+            "__transaction_state",
+            "; open transactions may hang, so also run `ottla transaction find-hanging --idle-since 1m`",
+        ),
+        (
+            "__consumer_offsets",
+            "; a queue that is not listed keeps its jobs, and returns with its workers or `ottla queue create`",
+        ),
+    ];
+    let further =
+        String::from_iter(further.into_iter().filter(|(topic, _)| has_lost(*topic)).map(|(_, advice)| advice));
+
     format!(
         "broker {broker} has lost records that no replica has supplied ({}): find out what removed their files, and \
          accept the loss with `ottla partition acknowledge-loss TOPIC`; if you have put back the files of a queue, \
-         first run its skipped jobs with `ottla group reset-offsets`",
+         first run its skipped jobs with `ottla group reset-offsets`{further}",
         first_few(&Vec::from_iter(losses.iter().map(place)))
     )
 }

@@ -31,7 +31,9 @@ impl Hazard {
     /// The consequence for `topic` in a sentence; `None` unless the topic is internal.
     pub fn consequence(self, topic: &str) -> Option<String> {
         let state = match topic {
-            "__consumer_offsets" => "the committed offsets of groups, so consumers repeat or skip records",
+            "__consumer_offsets" => {
+                "the committed offsets of groups, so consumers repeat or skip records, and idle queues are not listed"
+            }
             "__transaction_state" => "the state of transactions, so open ones hang and block read_committed consumers",
             "__queue_state" => {
                 "the progress of queues and the groups of Redis streams, so finished jobs run again or waiting ones \

@@ -23,6 +23,7 @@ pub fn change_of(image: &Image, command: &QueueCommand) -> Option<Change> {
         | QueueAction::Schedules(ScheduleAction::List { .. })
         | QueueAction::CheckDuplicate(_)
         | QueueAction::CountMarkers(_)
+        | QueueAction::ListGroups
         | QueueAction::Reopen(_)
         | QueueAction::RetryNow
         | QueueAction::Promote(_)

@@ -80,6 +80,9 @@ async fn serve_client(
     attempts.settle(vec![((), code.code())]).await;
 
     let mut reply = outcome?;
+    if let QueueReply::Groups(groups) = &mut reply {
+        groups.retain(|group| rights.allows(AclOperation::Describe, Resource::group(group)));
+    }
     redact(&mut reply, || check_topic(&image, rights, AclOperation::Read, id).is_ok());
     Ok(reply)
 }
@@ -152,7 +155,7 @@ fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(
         QueueAction::Schedules(ScheduleAction::List { .. }) => (Describe, Read),
         QueueAction::Schedules(ScheduleAction::Set(_) | ScheduleAction::Delete(_)) => (Read, Write),
         QueueAction::CheckDuplicate(_) => return check_topic(image, rights, Write, id),
-        QueueAction::CountMarkers(_) => return check_topic(image, rights, Describe, id),
+        QueueAction::CountMarkers(_) | QueueAction::ListGroups => return check_topic(image, rights, Describe, id),
         QueueAction::Create(_) | QueueAction::Reset(_) | QueueAction::Delete => {
             return Err(ErrorCode::ClusterAuthorizationFailed.into());
         }
@@ -246,6 +249,8 @@ fn apply(
             let end = end_offset(leader)?;
             change(&|queue| queue.purge(end))
         }
+        QueueAction::ListGroups => leader
+            .with_queues(|queues, _| QueueReply::Groups(queues.iter_mut().map(|(id, _)| id.to_string()).collect())),
         QueueAction::CountMarkers(from) => {
             Some(QueueReply::Markers(leader.partition.promotion_markers_in(from..Offset::MAX).unsigned_abs()))
         }

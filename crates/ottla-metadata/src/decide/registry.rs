@@ -2,7 +2,7 @@
 
 use super::levels::feature_level;
 use crate::feature::REGISTRY_TOPIC_FEATURE;
-use crate::{Error, Image, REGISTRY_FEATURE, REGISTRY_TOPIC, Record};
+use crate::{Error, Image, REGISTRY_FEATURE, REGISTRY_TOPIC, Record, Topic};
 
 /// The record that marks a new topic as the registry's. Brokers that have the registry do not let clients create a
 /// topic of this name, so once all have it, the creator is the registry.
@@ -14,6 +14,13 @@ pub(super) fn mark(image: &Image, topic: &str) -> Option<Record> {
 /// Rejects a change that could lose records, if `topic` is the registry's. Errors: `RegistryTopic`.
 pub(super) fn protect(image: &Image, topic: &str) -> Result<(), Error> {
     if topic == REGISTRY_TOPIC && image.registry_topic().is_some() { Err(Error::RegistryTopic) } else { Ok(()) }
+}
+
+/// True if the only replica of `topic` is offline although its broker runs. A single node has no remedy for that but to delete it.
+/// `schema.registry.id.min` keeps the lost ids from being issued again.
+pub(super) fn is_on_lost_disk(image: &Image, topic: &Topic) -> bool {
+    let is_running = |id| image.brokers.get(id).is_some_and(|broker| !broker.fenced && !broker.shutting_down);
+    topic.partitions.iter().all(|it| it.leader.is_none() && matches!(it.replicas[..], [only] if is_running(only)))
 }
 
 #[cfg(test)]
@@ -66,5 +73,8 @@ mod tests {
         assert!(cluster.image.registry_topic().is_some());
         assert_eq!(harm(&mut cluster), [const { Err(Error::RegistryTopic) }; 3]);
         assert_eq!(unset(&mut cluster, "min.insync.replicas"), Ok(()));
+
+        cluster.fence(cluster.partition(REGISTRY_TOPIC).leader.unwrap().0);
+        assert_eq!(harm(&mut cluster)[2], Err(Error::RegistryTopic), "its broker is only down");
     }
 }

@@ -261,7 +261,9 @@ impl Decide for DeleteTopics {
         let mut removed = BTreeSet::new();
         let mut delete = |reference: &TopicReference| {
             let topic = find(context.image, reference)?;
-            registry::protect(context.image, topic.name.as_str())?;
+            if !registry::is_on_lost_disk(context.image, topic) {
+                registry::protect(context.image, topic.name.as_str())?;
+            }
             if !removed.insert(topic.topic_id) {
                 return Err(Error::DuplicateTopic);
             }

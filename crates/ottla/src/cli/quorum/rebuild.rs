@@ -55,15 +55,22 @@ pub(super) fn run(rebuild: &Rebuild) -> anyhow::Result<()> {
         trusts_static_security: rebuild.trust_static_security,
         allows_empty_log_dirs: rebuild.allow_empty_log_dirs,
     };
-    in_environment(&loaded, |environment, _| rebuild_metadata(&environment, &loaded, options, |it| report(node, it)))
+    in_environment(&loaded, |environment, _| {
+        rebuild_metadata(&environment, &loaded, options, |it| report(node, it, rebuild.allow_empty_log_dirs))
+    })
 }
 
-fn report(node: impl Display, rebuilt: &Rebuilt) -> anyhow::Result<()> {
+fn report(node: impl Display, rebuilt: &Rebuilt, may_lack_disks: bool) -> anyhow::Result<()> {
     let mut lines = vec![format!("rebuilt the metadata of node {node} (topics: {}): start it now", rebuilt.topics)];
     for (directory, properties) in &rebuilt.identified {
         lines.push(format!("wrote meta.properties in {} (cluster {})", directory.display(), properties.cluster_id));
     }
     lines.extend(losses(rebuilt));
+    if may_lack_disks && !rebuilt.is_complete {
+        lines.push(
+            "a lost disk may have taken whole topics or their last partitions: check `ottla topic list`".to_owned(),
+        );
+    }
     lines.push(format!("the old files, if any, are kept as {}/*.damaged", rebuilt.directory.display()));
     lines.push("deletion is paused: run `ottla cluster resume-deletion` once the configs are right\n".to_owned());
     write_to_stdout(lines.join("\n- ").as_bytes())

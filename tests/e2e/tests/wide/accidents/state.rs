@@ -51,6 +51,52 @@ fn no_schema_id_is_issued_twice_however_often_the_registry_is_lost() -> Result<(
 }
 
 #[test]
+fn a_registry_on_a_lost_disk_is_deleted_and_imported_again() -> Result<()> {
+    let disks = tempfile::tempdir()?;
+    let mut broker = Launcher::default().setting("log.dirs", format!("{0}/a,{0}/b", disks.path().display())).start()?;
+    run(&broker, "topic create first --partitions 1", "")?;
+    assert_eq!(register(&broker, "credit")?, 1);
+    let export = run(&broker, "schema export", "")?;
+    broker.stop()?;
+    fs::remove_dir_all(disks.path().join("b"))?;
+    broker.start()?;
+
+    wait_for_description(&broker, 1, "(__schemas-0) is offline");
+    run(&broker, "topic delete __schemas --yes", "")?;
+
+    assert!(register(&broker, "other")? > 1);
+    run(&broker, "schema import -", &export)?;
+    assert_eq!(register(&broker, "credit")?, 1);
+    wait_for_description(&broker, 0, "cluster");
+    Ok(())
+}
+
+#[test]
+fn a_queue_whose_group_is_lost_keeps_its_topic_and_its_progress() -> Result<()> {
+    let mut broker = Launcher::default().setting("offsets.topic.num.partitions", 1).start()?;
+    run(&broker, "queue create t --partitions 1", "")?;
+    run(&broker, "queue create t --group audit", "")?;
+    run(&broker, "produce t", "first\nsecond\n")?;
+    run(&broker, "queue work t --group audit --max-jobs 1 -- cat", "")?;
+    broker.stop()?;
+    fs::remove_dir_all(broker.data_dir().join("__consumer_offsets-0"))?;
+    broker.start()?;
+    wait_for_description(&broker, 1, "`ottla queue create`");
+    run(&broker, "partition acknowledge-loss __consumer_offsets", "")?;
+
+    assert!(run(&broker, "queue delete t --yes", "")?.contains("group audit uses it"));
+
+    run(&broker, "queue create t --group audit", "")?;
+    assert!(run(&broker, "queue list", "")?.contains("audit"));
+    assert!(run(&broker, "queue work t --group audit --max-jobs 1 -- cat", "")?.contains("second"));
+    assert!(
+        run(&broker, "queue delete t --group audit --yes", "")?.contains("deleted topic t\n"),
+        "the first queue is gone"
+    );
+    Ok(())
+}
+
+#[test]
 fn lost_state_of_queues_pauses_deletion_until_an_operator_resumes_it() -> Result<()> {
     let mut broker = Launcher::default().setting("share.coordinator.state.topic.num.partitions", 1).start()?;
     run(&broker, "queue create t --partitions 1", "")?;

@@ -287,8 +287,13 @@ fn ahead(source: &Offsets, present: &Offsets, is_wanted: impl Fn(&TopicPartition
 fn orphaned(source: &ListedGroups, present: &ListedGroups) -> Vec<(String, GroupObstacle)> {
     let none = Offsets::default();
     let of_group = |(id, group): (&String, &Group)| {
-        let copied =
-            group.offsets.as_ref().ok().filter(|it| !rules::is_in_use(Kind::Simple, group.listing.kind, it))?;
+        // Only the mirror moves a queue in a mirrored topic, but workers that wait for it may have created it.
+        let is_idle_queue = group.listing.kind == Kind::Share && group.listing.is_empty;
+        let copied = group
+            .offsets
+            .as_ref()
+            .ok()
+            .filter(|it| is_idle_queue || !rules::is_in_use(Kind::Simple, group.listing.kind, it))?;
         let wanted = source.groups.get(id).map_or(Ok(&none), |group| group.offsets.as_ref()).ok()?;
         Some((id.clone(), ahead(wanted, copied, |name| !wanted.positions.contains_key(name))?))
     };

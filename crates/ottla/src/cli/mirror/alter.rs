@@ -7,6 +7,7 @@ use ottla_metadata::Selection;
 use super::Target;
 use super::selection::SelectionArgs;
 use crate::cli::moves::parse_rate;
+use crate::cli::terminal::output::note;
 
 /// The arguments of `ottla mirror alter`.
 #[derive(Debug, clap::Args)]
@@ -52,7 +53,11 @@ pub(super) fn run(alter: &Alter) -> anyhow::Result<()> {
 
     let Target { name, output, .. } = &alter.mirror;
     alter.mirror.run(async |admin| {
-        admin.alter_mirror(name, alteration).await?;
+        let changes_groups = alteration.groups.is_some();
+admin.alter_mirror(name, alteration).await?;
+if changes_groups {
+note(format_args!("groups that are no longer selected keep their last copied state: delete or reset them here before they start"));
+}
         output.show(&serde_json::json!({ "name": name }), &format_args!("altered mirror {name}\n"))
     })
 }

@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ottla_base::{LeaderEpoch, Offset, PartitionIndex, ProducerId, Timestamp, TopicId, TopicName, Uuid};
+use ottla_base::{LeaderEpoch, Markers, Offset, PartitionIndex, ProducerId, Timestamp, TopicId, TopicName, Uuid};
 use serde::{Deserialize, Serialize};
 
 use crate::{Image, Topic};
@@ -146,6 +146,10 @@ pub struct MirroredPartition {
     pub stop_epoch: Option<LeaderEpoch>,
     /// The end of the copy, once the partition is ready for clients.
     pub end: Option<CopyEnd>,
+    /// The offsets of the producer resets in the fetched records, which earlier promotions have left in the source. They are stored
+    /// before they are appended. At most the last [`MirroredPartition::COPIED_RESETS_MAX`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copied_resets: Vec<Offset>,
 }
 
 /// The beginning of a partition's copy.
@@ -240,6 +244,24 @@ impl MirrorState {
     }
 }
 
+impl MirroredPartition {
+    /// The most producer resets that are listed for a partition.
+    pub const COPIED_RESETS_MAX: usize = 100;
+
+    /// True if the producer reset at `offset` lies behind all that are listed.
+    pub fn is_new_reset(&self, offset: Offset) -> bool {
+        self.copied_resets.last().is_none_or(|last| *last < offset)
+    }
+
+    /// The offsets that promotions have taken, here and in the source.
+    pub fn markers(&self) -> Markers {
+        let own = self.end.as_ref().map(|end| end.mirrored_end..end.writable_from);
+        // A failover may come between the report of a reset and its append.
+        let copied = self.copied_resets.iter().filter(|offset| own.as_ref().is_none_or(|own| **offset < own.start));
+        copied.map(|offset| *offset..*offset + 1).chain(own.clone()).collect()
+    }
+}
+
 impl CopyFailure {
     /// True if the copy can begin anew at the source's log start, in the same topic.
     pub fn is_skippable(self) -> bool {
@@ -263,6 +285,7 @@ impl TopicMirror {
             failure: None,
             stop_epoch: None,
             end: None,
+            copied_resets: Vec::new(),
         };
         self.partitions.get(&partition).unwrap_or(UNTOUCHED)
     }

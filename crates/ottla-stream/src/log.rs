@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId};
+use ottla_base::{LeaderEpoch, Markers, Offset, Timestamp, TopicId};
 use ottla_records::Batch;
 
 use crate::Error;
@@ -21,7 +21,7 @@ pub trait Log {
     fn topic_id(&self) -> TopicId;
 
     /// The offsets of the markers that have ended a mirror's copy. No counter of the stream includes them.
-    fn promotion_markers(&self) -> Range<Offset>;
+    fn promotion_markers(&self) -> Markers;
 
     /// The epoch in which this broker leads.
     fn leader_epoch(&self) -> LeaderEpoch;

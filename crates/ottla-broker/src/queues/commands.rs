@@ -252,7 +252,7 @@ fn apply(
         QueueAction::ListGroups => leader
             .with_queues(|queues, _| QueueReply::Groups(queues.iter_mut().map(|(id, _)| id.to_string()).collect())),
         QueueAction::CountMarkers(from) => {
-            Some(QueueReply::Markers(leader.partition.promotion_markers_in(from..Offset::MAX).unsigned_abs()))
+            Some(QueueReply::Markers(leader.partition.promotion_markers().count_in(from..Offset::MAX).unsigned_abs()))
         }
         QueueAction::CheckDuplicate(offset) => {
             let is_indexed = leader.partition.config().queue.obeys_headers && offset >= Offset::ZERO;

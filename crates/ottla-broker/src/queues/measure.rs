@@ -147,7 +147,7 @@ pub(super) fn measure(leader: &LeaderQueues, group_id: &str) -> Result<Option<Me
 fn snapshot(leader: &LeaderQueues, queue: &Queue, now: Timestamp) -> Snapshot {
     let counts = queue.counts();
     let unread = queue.cursors().offset..leader.partition.visible_end(isolation_of(queue.policy()));
-    let unread = (unread.end - unread.start) - leader.partition.promotion_markers_in(unread);
+    let unread = (unread.end - unread.start) - leader.partition.promotion_markers().count_in(unread);
 
     Snapshot {
         status: QueueStatus {

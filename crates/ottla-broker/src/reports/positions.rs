@@ -124,7 +124,8 @@ fn bounds(partition: &Partition, probe: &Probe, tails: &VoidTails) -> Position {
         retention_bytes: config.log.retention_bytes.filter(|_| deletes),
         void_offsets: tails.skip(id_of(partition), committed) - committed,
         markers: partition
-            .promotion_markers_in(committed.max(partition.log().log_start_offset())..partition.high_watermark()),
+            .promotion_markers()
+            .count_in(committed.max(partition.log().log_start_offset())..partition.high_watermark()),
         is_shallow: true,
         is_stale: partition.leader_epoch().is_err(),
         ..Position::default()

@@ -1,7 +1,6 @@
 //! [`LeaderStream`]: the inbox of a stream that this broker leads, through which clients reach its task.
 
 use std::collections::VecDeque;
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +14,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::watchers::Watcher;
 use super::{Streams, driver, errors, rights, schemas};
-use crate::{ClusterView, state_store};
+use crate::state_store;
 
 /// Commands of one client for one stream.
 #[derive(Clone)]
@@ -59,8 +58,7 @@ pub(super) struct LeaderStream {
     pub(super) leader_epoch: LeaderEpoch,
     /// The topic id that the headers of its entries name.
     pub(super) origin_id: TopicId,
-    /// The metadata, if a mirror has created the topic.
-    mirror: Option<ClusterView>,
+
     /// `None` once the task has ended.
     inbox: Mutex<Option<Inbox>>,
     pub(super) inbox_notify: Notify,
@@ -108,7 +106,7 @@ impl LeaderStream {
             partition,
             leader_epoch,
             origin_id: topic.origin_id(),
-            mirror: topic.mirror.is_some().then(|| streams.cluster.clone()),
+
             inbox: Mutex::new(Some(Inbox::default())),
             inbox_notify: Notify::new(),
         });
@@ -158,14 +156,6 @@ impl LeaderStream {
 
     pub(super) fn id(&self) -> PartitionId {
         (self.partition.topic_id(), self.partition.topic_partition().partition)
-    }
-
-    /// See [`ottla_stream::Log::promotion_markers`].
-    pub(super) fn promotion_markers(&self) -> Option<Range<Offset>> {
-        let image = self.mirror.as_ref()?.image();
-        let (topic_id, index) = self.id();
-        let end = image.topics.by_id(topic_id)?.mirror.as_ref()?.partition(index).end.as_ref()?;
-        Some(end.mirrored_end..end.writable_from)
     }
 
     pub(super) fn is_current(&self) -> bool {

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId};
+use ottla_base::{LeaderEpoch, Markers, Offset, Timestamp, TopicId};
 use ottla_protocol::ErrorCode;
 use ottla_records::{Batch, TimestampType, batches};
 use ottla_replica::{AppendResult, ExplicitIds};
@@ -40,8 +40,8 @@ impl Log for PartitionLog<'_> {
         self.leader.origin_id
     }
 
-    fn promotion_markers(&self) -> Range<Offset> {
-        self.leader.promotion_markers().unwrap_or_default()
+    fn promotion_markers(&self) -> Markers {
+        self.leader.partition.promotion_markers()
     }
 
     fn leader_epoch(&self) -> LeaderEpoch {

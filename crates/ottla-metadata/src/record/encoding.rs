@@ -5,7 +5,7 @@
 //!
 //! Version 1 has the fields of version 0 and after them those of [level](crate::Image::metadata_level) 2. A record without any of these is
 //! written in version 0. So the bytes follow from the record alone, and at level 1 they are those of the first release.
-//! Version 2 of a broker's registration adds its [`DeletionDefaults`].
+//! Version 2 of a broker's registration adds its [`DeletionDefaults`], and version 1 of a mirrored partition its copied resets.
 
 use ottla_base::{
     BrokerEpoch, DirectoryId, Generation, Incarnation, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, Principal,
@@ -87,7 +87,7 @@ fn record_type(record: &Record) -> u64 {
 fn newest_version(record_type: u64) -> u64 {
     match record_type {
         3 | 7 => 2,
-        4 | 8 => 1,
+        4 | 8 | 26 => 1,
         _ => 0,
     }
 }
@@ -112,6 +112,7 @@ fn version(record: &Record) -> u64 {
                 || r.removing.is_some()
                 || r.candidates.is_some()
         }
+        Record::MirroredPartition(r) => !r.state.copied_resets.is_empty(),
         _ => false,
     };
     u64::from(has_more)
@@ -122,6 +123,7 @@ pub(crate) fn level_of(record: &Record) -> i16 {
     match record {
         Record::RegisterBroker(r) if r.deletion_defaults.is_some() => DeletionDefaults::LEVEL,
         Record::Partition(r) if r.state.unclean_epoch.is_some() => 4,
+        Record::MirroredPartition(r) if !r.state.copied_resets.is_empty() => 4,
         Record::ClientQuota(_)
         | Record::Acl(_)
         | Record::RemoveAcl(_)
@@ -267,7 +269,7 @@ fn decode_record(bytes: &[u8]) -> Result<Record, DecodeError> {
         23 => Record::Mirror(mirrors::decode_mirror(r)?.into()),
         24 => Record::RemoveMirror(RemoveMirrorRecord { name: r.string()? }),
         25 => Record::MirroredTopic(mirrors::decode_topic(r)?),
-        26 => Record::MirroredPartition(mirrors::decode_partition(r)?),
+        26 => Record::MirroredPartition(mirrors::decode_partition(r, has_more)?),
         27 => Record::Term(TermRecord { term_id: r.uuid()?, after: Offset(r.signed()?) }),
         _ => return Err(DecodeError::UnknownType { record_type }),
     };

@@ -117,9 +117,12 @@ pub(super) fn encode_partition(record: &MirroredPartitionRecord, w: &mut Writer<
     w.option(state.failure.as_ref(), encode_failure);
     w.option(state.stop_epoch.as_ref(), |w, epoch| w.signed(epoch.0.into()));
     w.option(state.end.as_ref(), encode_end);
+    if !state.copied_resets.is_empty() {
+        w.list(&state.copied_resets, |w, offset| w.signed(offset.0));
+    }
 }
 
-pub(super) fn decode_partition(r: &mut Reader<'_>) -> Result<MirroredPartitionRecord, DecodeError> {
+pub(super) fn decode_partition(r: &mut Reader<'_>, has_more: bool) -> Result<MirroredPartitionRecord, DecodeError> {
     let (topic_id, partition) = (decode_topic_id(r)?, PartitionIndex(r.signed()?));
     let state = MirroredPartition {
         start: r.option(|r| Ok(CopyStart { offset: decode_offset(r)?, base_offset: decode_offset(r)? }))?,
@@ -129,6 +132,7 @@ pub(super) fn decode_partition(r: &mut Reader<'_>) -> Result<MirroredPartitionRe
         failure: r.option(decode_failure)?,
         stop_epoch: r.option(Reader::signed)?.map(LeaderEpoch),
         end: r.option(decode_end)?,
+        copied_resets: if has_more { r.list(decode_offset)? } else { Vec::new() },
     };
     Ok(MirroredPartitionRecord { topic_id, partition, state: Box::new(state) })
 }

@@ -135,6 +135,7 @@ fn mirrored_partition() -> impl Strategy<Value = MirroredPartition> {
                 failure: failures.get(failure).copied(),
                 stop_epoch: has[3].then_some(LeaderEpoch(epochs[1])),
                 end: has[4].then_some(CopyEnd { mirrored_end: at[6], writable_from: at[7], source_end, aborted }),
+                copied_resets: at[..failure % 3].to_vec(),
             }
         },
     )

@@ -43,6 +43,9 @@ pub(super) enum Step {
     Locate,
     /// Fetch from that offset, to see if it lies inside a batch.
     Probe(Offset),
+    /// Ask if the source ends at that offset. A new leader serves nothing until its high watermark has caught up, and only
+    /// ListOffsets says so (KIP-207).
+    ConfirmEmpty(Offset),
     /// Tell the controller, until the image shows the effect.
     Report(CopyEvent),
     /// Find the end of the local log.
@@ -336,7 +339,7 @@ impl Cursor {
             Step::Report(CopyEvent::Began(start, _)) => {
                 debug_assert!(start.base_offset <= start.offset, "the log begins no later than the copy");
             }
-            Step::Locate | Step::Probe(_) | Step::Report(_) | Step::Align | Step::Gone => {}
+            Step::Locate | Step::Probe(_) | Step::ConfirmEmpty(_) | Step::Report(_) | Step::Align | Step::Gone => {}
         }
     }
 }

@@ -9,11 +9,11 @@ use ottla_base::Offset;
 use ottla_client::BrokerClient;
 use ottla_net::timer;
 use ottla_protocol::messages::fetch_response::PartitionData;
-use ottla_records::Header;
+use ottla_records::{Header, Malformed};
 
 use super::cursor::Cursor;
 use super::link::Link;
-use super::scan::headers;
+use super::scan::{Scan, headers};
 use super::session::{self, Key, Naming, Wanted};
 use crate::problem;
 
@@ -29,13 +29,29 @@ pub(super) async fn batches(
     offset: Offset,
     bytes_max: usize,
 ) -> Result<Vec<Header>, Problem> {
+    Ok(headers(&records(link, broker, cursor, offset, bytes_max).await?).collect())
+}
+
+/// True if the record at `offset` has message format 0 or 1.
+pub(super) async fn has_old_format(link: &Link, broker: &BrokerClient, cursor: &Cursor, offset: Offset) -> bool {
+    let records = records(link, broker, cursor, offset, 1).await.unwrap_or_default();
+    matches!(Scan::of(&records, offset), Err(Malformed::Magic(0 | 1)))
+}
+
+async fn records(
+    link: &Link,
+    broker: &BrokerClient,
+    cursor: &Cursor,
+    offset: Offset,
+    bytes_max: usize,
+) -> Result<Bytes, Problem> {
     let naming = Naming::choose(broker, std::slice::from_ref(cursor));
     let wanted = (naming.key(cursor), Wanted { offset, leader_epoch: cursor.source_leader_epoch, bytes_max });
     let data = fetch(link, broker, naming, std::slice::from_ref(&wanted)).await?.remove(&wanted.0).unwrap_or_default();
     if data.error_code != 0 {
         return Err(problem::of_code(data.error_code));
     }
-    Ok(headers(&data.records.unwrap_or_default()).collect())
+    Ok(data.records.unwrap_or_default())
 }
 
 /// The source's response for the `wanted` partitions, which lacks them if it stays throttled. It obeys rate limits.

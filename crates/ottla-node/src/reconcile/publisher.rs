@@ -280,7 +280,8 @@ impl MetadataPublisher {
         for assigned in self.assigned(topic) {
             let before = older.partition(assigned.name.partition);
             let is_unchanged = before.is_some_and(|before| std::ptr::eq(&**before, assigned.partition));
-            if is_unchanged && !is_reconfigured {
+            let markers = |topic: &Topic| Some(topic.mirror.as_ref()?.partition(assigned.name.partition).markers());
+            if is_unchanged && !is_reconfigured && markers(older) == markers(topic) {
                 continue;
             }
             if self.adopted(&assigned).is_some()

@@ -41,6 +41,7 @@ impl Roles {
         let is_elected = is_unclean && partition.leader == Some(self.broker_id);
         let has_recovered = is_elected && self.recover(replica, topic, partition);
 
+        set_markers(replica, topic);
         replica.apply_role(&assignment, self.clock.now());
         // Below level 4, only the recovery state tells a returning follower of the election.
         if has_recovered && partition.unclean_epoch == Some(partition.leader_epoch) {
@@ -130,6 +131,13 @@ fn assignment(
         allows_unclean_election: unclean_election(image, defaults, topic),
         is_recovering: partition.recovery_state == LeaderRecoveryState::Recovering,
         writer,
+    }
+}
+
+/// Tells `replica` the offsets that promotions have taken in it.
+fn set_markers(replica: &Partition, topic: &Topic) {
+    if let Some(mirror) = &topic.mirror {
+        replica.set_promotion_markers(mirror.partition(replica.topic_partition().partition).markers());
     }
 }
 

@@ -1,10 +1,10 @@
-//! The appends of a mirror. A batch keeps all but its leader epoch, which the CRC does not cover.
+//! The appends of a mirror. A batch keeps all but its leader epoch, which the CRC does not cover. Only a producer reset loses its record.
 
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use ottla_base::{LeaderEpoch, Offset, OffsetWatch, ProducerEpoch, ProducerId, Timestamp};
-use ottla_records::{Attributes, Batch, Header, NO_SEQUENCE, batches};
+use ottla_records::{Attributes, Batch, EndTxnMarker, Header, NO_SEQUENCE, batches};
 use ottla_storage::{Error as LogError, Log, LogStartReason, TruncationReason};
 
 use super::Writer;
@@ -195,7 +195,12 @@ impl Chunk {
         while found - self.end_offset > GAP_MAX {
             self.push(&bridge(self.end_offset + (GAP_MAX - 1), header));
         }
-        self.push(batch);
+        // Version 0.4 serves a reset with its record.
+        if EndTxnMarker::is_producer_reset(header) && batch.crc_is_valid() {
+            self.push(&EndTxnMarker::empty_reset(header));
+        } else {
+            self.push(batch);
+        }
         Ok(())
     }
 

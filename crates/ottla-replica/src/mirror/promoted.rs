@@ -5,8 +5,9 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::{Bytes, BytesMut};
-use ottla_base::{Offset, ProducerEpoch, Timestamp};
+use ottla_base::{Markers, Offset, ProducerEpoch, Timestamp};
 use ottla_records::{EndTxnMarker, Header, TransactionResult, batches};
+use parking_lot::Mutex;
 
 use super::Writer;
 use crate::{Partition, ReadResult};
@@ -22,6 +23,7 @@ const PASSES_EMPTY_BATCHES_FROM: i16 = 12;
 pub(crate) struct Promotion {
     has_begun: AtomicBool,
     outcome: OnceLock<Promoted>,
+    markers: Mutex<Markers>,
 }
 
 #[derive(Debug)]
@@ -52,10 +54,14 @@ impl Promotion {
 }
 
 impl Partition {
-    /// The number of `offsets` that the markers of a promotion have.
-    pub fn promotion_markers_in(&self, offsets: Range<Offset>) -> i64 {
-        let Some(Promoted { markers, .. }) = self.promotion.outcome.get() else { return 0 };
-        (markers.end.min(offsets.end).0.saturating_sub(markers.start.max(offsets.start).0)).max(0)
+    /// The offsets that promotions have taken, here and in the source of a mirror.
+    pub fn promotion_markers(&self) -> Markers {
+        self.promotion.markers.lock().clone()
+    }
+
+    /// Takes [`Partition::promotion_markers`] from the metadata.
+    pub fn set_promotion_markers(&self, markers: Markers) {
+        *self.promotion.markers.lock() = markers;
     }
 
     /// The first mirrored record that the mirror's `--keep` still protects from retention and compaction. The settings that a

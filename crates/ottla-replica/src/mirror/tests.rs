@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ottla_base::{Instant, ProducerEpoch, ProducerId};
-use ottla_records::{Batch, BatchBuilder, Compression, batches};
+use ottla_records::{Batch, BatchBuilder, Compression, EndTxnMarker, TransactionResult, batches};
 use ottla_storage::{Access, LogConfig};
 
 use super::*;
@@ -78,6 +78,17 @@ fn batches_keep_all_but_their_leader_epoch() {
     assert_eq!(fixture.partition.log().log_start_offset(), Offset(1000));
     let expected = source.map(|it| it.clone().with_position(it.header().base_offset, LeaderEpoch(2)).bytes());
     assert_eq!(Vec::from_iter(fixture.batches_from(1000).iter().map(Batch::bytes)), expected);
+}
+
+#[test]
+fn copied_producer_reset_has_no_record() {
+    let fixture = mirrored();
+    let marker = EndTxnMarker { result: TransactionResult::Abort, coordinator_epoch: 0 };
+    let reset =
+        marker.to_batch(EndTxnMarker::PRODUCER_RESET, ProducerEpoch(0), NOW).with_position(Offset(2), LeaderEpoch(70));
+    fixture.copy(0, &[source_batch(0, 0, false), reset, source_batch(3, 0, false)]).unwrap();
+
+    assert_eq!(Vec::from_iter(fixture.batches_from(0).iter().map(|batch| batch.header().record_count)), [2, 0, 2]);
 }
 
 #[test]

@@ -24,7 +24,7 @@ mod trim;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use ottla_base::{LeaderEpoch, Offset, Timestamp};
+use ottla_base::{LeaderEpoch, Markers, Offset, Timestamp};
 
 pub(crate) use self::add::Addition;
 use self::cache::Cache;
@@ -72,7 +72,7 @@ pub(crate) struct Entries {
     /// The visible offsets from the trim point on.
     offsets: Range<Offset>,
     /// See [`Log::promotion_markers`].
-    promotion_markers: Range<Offset>,
+    promotion_markers: Markers,
     /// `head` and `last` account for the records below this offset.
     seen_end: Offset,
     /// The end of the stream's last own append, which may not be visible yet.
@@ -193,8 +193,7 @@ impl Entries {
 
     /// The number of `offsets` that a promotion has taken.
     pub(crate) fn count_promotion_markers(&self, offsets: Range<Offset>) -> i64 {
-        let markers = &self.promotion_markers;
-        (offsets.end.min(markers.end) - offsets.start.max(markers.start)).max(0)
+        self.promotion_markers.count_in(offsets)
     }
 
     /// The number of entries ever added, unless XSETID has set another.

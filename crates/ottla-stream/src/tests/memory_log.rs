@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId, Uuid};
+use ottla_base::{LeaderEpoch, Markers, Offset, Timestamp, TopicId, Uuid};
 use ottla_records::{Batch, Header, TimestampType, check_queue_headers};
 
 use crate::{AppendError, Appended, Error, Explicit, IdKind, Log, Tail, Window};
@@ -18,7 +18,7 @@ pub(super) struct MemoryLog {
     pub(super) end: Offset,
     /// The start of an open transaction.
     pub(super) last_stable: Option<Offset>,
-    pub(super) promotion_markers: Range<Offset>,
+    pub(super) promotion_markers: Markers,
     pub(super) losses: Vec<Range<Offset>>,
     pub(super) append_time: Timestamp,
     pub(super) held_time: Timestamp,
@@ -40,7 +40,7 @@ impl MemoryLog {
             start: Offset::ZERO,
             end: Offset::ZERO,
             last_stable: None,
-            promotion_markers: Range::default(),
+            promotion_markers: Markers::default(),
             losses: Vec::new(),
             append_time: Timestamp::NONE,
             held_time: Timestamp::NONE,
@@ -83,7 +83,7 @@ impl Log for MemoryLog {
         TopicId(Uuid([7; 16]))
     }
 
-    fn promotion_markers(&self) -> Range<Offset> {
+    fn promotion_markers(&self) -> Markers {
         self.promotion_markers.clone()
     }
 

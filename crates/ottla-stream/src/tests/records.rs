@@ -303,7 +303,7 @@ fn maxlen_beyond_its_search_guesses_only_without_gaps() {
 fn markers_of_a_promotion_are_in_no_counter() {
     let mut leader = Leader::with_entries(2);
     leader.check("XGROUP CREATE s g 0 ENTRIESREAD 0 => +OK\n XREADGROUP GROUP g c STREAMS s > => [[1-0 ...");
-    leader.log.promotion_markers = Offset(2)..Offset(5);
+    leader.log.promotion_markers = [Offset(2)..Offset(3), Offset(3)..Offset(5)].into_iter().collect();
     leader.log.end = Offset(5);
     leader.check("XLEN s => :2\n XADD s 2-* n 3 => 2-1\n XADD s 2-* n 4 => 2-2\n XLEN s => :4");
     leader.check("XREADGROUP GROUP g c COUNT 1 STREAMS s > => [[2-1 ...");

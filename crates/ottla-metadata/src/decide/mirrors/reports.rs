@@ -40,6 +40,8 @@ pub enum CopyEvent {
     Began(CopyStart, Timestamp),
     /// Records of a newer epoch are about to be appended.
     SawEpoch(SourceEpoch),
+    /// A producer reset at this offset is about to be appended. Version 0.4 does not know this event.
+    SawReset(Offset),
     /// Below this offset, the copy has all records that the source had at this time.
     Synced(Timestamp, Offset),
     /// The copy cannot go on.
@@ -86,10 +88,20 @@ impl CopyReport {
             CopyEvent::SawEpoch(seen) if state.source_epoch.is_none_or(|known| known.epoch < seen.epoch) => {
                 state.source_epoch = Some(*seen);
             }
+            CopyEvent::SawReset(offset) if state.is_new_reset(*offset) && !image.may_have_version_0_4() => {
+                if state.copied_resets.len() == MirroredPartition::COPIED_RESETS_MAX {
+                    state.copied_resets.remove(0);
+                }
+                state.copied_resets.push(*offset);
+            }
             CopyEvent::Synced(time, end) if state.synced_end.is_none() || state.synced_at < Some(*time) => {
                 (state.synced_at, state.synced_end) = (Some(*time), Some(*end));
             }
-            CopyEvent::Began(..) | CopyEvent::SawEpoch(_) | CopyEvent::Synced(..) | CopyEvent::Ended(_) => return None,
+            CopyEvent::Began(..)
+            | CopyEvent::SawEpoch(_)
+            | CopyEvent::SawReset(_)
+            | CopyEvent::Synced(..)
+            | CopyEvent::Ended(_) => return None,
         }
         Some(state)
     }

@@ -17,10 +17,14 @@ fn creation() -> CreateMirror {
 
 /// A cluster with a mirror of the topics `a` and `b`, each with two partitions.
 fn mirroring() -> Cluster {
+    mirroring_with(creation())
+}
+
+fn mirroring_with(creation: CreateMirror) -> Cluster {
     let mut cluster = Cluster::of(3);
     let levels = [(crate::MIRROR_FEATURE.to_owned(), 1)].into();
     cluster.submit(&UpdateFeatures { levels, validate_only: false }).unwrap();
-    cluster.submit(&creation()).unwrap();
+    cluster.submit(&creation).unwrap();
     assert_eq!(cluster.add_mirrored(&["a", "b"]), Ok(vec![Ok(()); 2]));
     cluster
 }
@@ -120,6 +124,35 @@ fn late_reports_are_ignored() {
     cluster.report_copy(0, 0, CopyEvent::SawEpoch(seen(6)));
     cluster.report_copy(0, 0, CopyEvent::Failed(CopyFailure::Recreated));
     assert_eq!(*cluster.copy_of_a(), before);
+}
+
+#[test]
+fn copy_that_keeps_its_records_does_not_begin_again() {
+    let spec = MirrorSpec { keep_ms: Some(1000), ..creation().spec };
+    let mut cluster = mirroring_with(CreateMirror { spec, ..creation() });
+    cluster.report_copy(0, 0, CopyEvent::Began(START, Timestamp(1)));
+    cluster.report_copy(0, 0, CopyEvent::SawEpoch(seen(5)));
+
+    cluster.report_copy(
+        0,
+        0,
+        CopyEvent::Began(CopyStart { offset: Offset(99), base_offset: Offset(99) }, Timestamp(2)),
+    );
+    assert_eq!(cluster.copy_of_a().start, Some(START));
+}
+
+#[test]
+fn markers_are_the_copied_resets_and_those_of_the_promotion() {
+    let mut cluster = mirroring();
+    cluster.report_copy(0, 0, CopyEvent::Began(START, Timestamp(1)));
+    for offset in [15, 15, 12, 30] {
+        cluster.report_copy(0, 0, CopyEvent::SawReset(Offset(offset)));
+    }
+    assert_eq!(cluster.copy_of_a().copied_resets, [Offset(15), Offset(30)]);
+
+    let CopyEvent::Ended(end) = ended() else { unreachable!() };
+    let promoted = MirroredPartition { end: Some(end), ..cluster.copy_of_a().clone() };
+    assert_eq!(promoted.markers(), [Offset(15)..Offset(16), Offset(30)..Offset(31)].into_iter().collect());
 }
 
 #[test]

@@ -93,6 +93,7 @@ impl Fetcher {
         self.follow_image();
         let broker = self.connect().await?;
         self.locate(&broker).await?;
+        self.confirm_empty(&broker).await?;
         self.diagnose(&broker).await?;
         self.report_steps().await;
         self.align().await;
@@ -129,6 +130,25 @@ impl Fetcher {
             match start {
                 Ok(Offset::ZERO) => cursor.begin(CopyStart { offset: Offset::ZERO, base_offset: Offset::ZERO }, now),
                 Ok(offset) => cursor.advance(Step::Probe(offset)),
+                Err(error_code) => on_error(cursor, error_code, &mut self.has_stale_routes),
+            }
+        }
+        Ok(())
+    }
+
+    async fn confirm_empty(&mut self, broker: &BrokerClient) -> Result<(), Problem> {
+        let cursors = due(&mut self.cursors, |step| matches!(step, Step::ConfirmEmpty(_)));
+        if cursors.is_empty() {
+            return Ok(());
+        }
+
+        let now = self.link.context.clock.wall();
+        let ends = queries::offsets(broker, &targets(&cursors), LogEnd::HighWatermark).await?;
+        for (cursor, end) in cursors.into_iter().zip(ends) {
+            let Step::ConfirmEmpty(offset) = cursor.step else { continue };
+            match end {
+                Ok(end) if end == offset => cursor.begin(CopyStart { offset, base_offset: offset }, now),
+                Ok(_) => cursor.advance(Step::Probe(offset)),
                 Err(error_code) => on_error(cursor, error_code, &mut self.has_stale_routes),
             }
         }
@@ -211,7 +231,15 @@ impl Fetcher {
             let (Step::Verify(position), Some(seen)) = (cursor.step.clone(), cursor.stored.source_epoch) else {
                 continue;
             };
+            let offset = cursor.fetch_offset(position);
             match end {
+                // Kafka drops the epochs of a topic whose message format is lowered.
+                Ok(found)
+                    if found.epoch == LeaderEpoch::NONE
+                        && peek::has_old_format(&self.link, broker, cursor, offset).await =>
+                {
+                    cursor.fail(CopyFailure::OldFormat { position: offset })
+                }
                 Ok(found) if is_compacted_away(&self.link, broker, cursor, position, found).await => {
                     cursor.on_verified(position)
                 }

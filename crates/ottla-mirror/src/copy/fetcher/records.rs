@@ -7,18 +7,18 @@ use futures_util::future::join_all;
 use ottla_admin::mirrors::{Problem, ProblemKind};
 use ottla_base::{Lane, Offset, Timestamp};
 use ottla_client::BrokerClient;
-use ottla_metadata::{CopyEvent, CopyFailure, CopyStart};
+use ottla_metadata::{CopyEvent, CopyFailure, CopyStart, Image};
 use ottla_net::offload;
 use ottla_net::timer::{self, Instant};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::FetchResponse;
 use ottla_protocol::messages::fetch_response::PartitionData;
-use ottla_records::Malformed;
+use ottla_records::{EndTxnMarker, Malformed};
 
 use super::{Fetcher, on_error};
 use crate::copy::cursor::{Cursor, Step};
 use crate::copy::link::RESPONSE_BYTES_MAX;
-use crate::copy::scan::Scan;
+use crate::copy::scan::{Scan, headers};
 use crate::copy::session::{self, Key, Naming, Session, Wanted};
 use crate::copy::tombstones;
 use crate::problem;
@@ -80,7 +80,7 @@ impl Fetcher {
             }
         }
         self.check_tombstones(broker, &mut fetched, asked_at).await;
-        self.store_epochs(&mut fetched).await;
+        self.store_news(&mut fetched).await;
         self.append(fetched).await;
         let paced_until = if bytes < bytes_max / 2 { began + ROUND_MIN } else { began };
         self.rest_until(self.link.throttle(bytes).max(throttled_until).max(paced_until)).await;
@@ -190,9 +190,10 @@ impl Fetcher {
         let scan = scan(cursor, &records, source_end)?;
         match cursor.step {
             Step::Probe(offset) => {
-                let is_empty = source_end.is_some_and(|end| end <= offset);
-                if let Some(first) = scan.map(|scan| scan.base_offset).or(is_empty.then_some(offset)) {
-                    cursor.begin(CopyStart { offset, base_offset: first.min(offset) }, asked_at);
+                if let Some(scan) = scan {
+                    cursor.begin(CopyStart { offset, base_offset: scan.base_offset.min(offset) }, asked_at);
+                } else if source_end.is_some_and(|end| end <= offset) {
+                    cursor.advance(Step::ConfirmEmpty(offset));
                 }
                 None
             }
@@ -232,18 +233,19 @@ impl Fetcher {
         all.retain(|fetched| matches!(self.cursors[fetched.cursor].step, Step::Copy(_)));
     }
 
-    /// Stores new epochs of the source in the metadata, and drops the records of those that are not there afterwards.
-    async fn store_epochs(&mut self, all: &mut Vec<Fetched>) {
+    /// Stores new epochs and producer resets of the source in the metadata, and drops the records of those that are not there afterwards.
+    async fn store_news(&mut self, all: &mut Vec<Fetched>) {
+        let image = self.link.context.cluster.image();
         let mut reports = Vec::new();
         for fetched in &*all {
             let cursor = &self.cursors[fetched.cursor];
-            let events = [fetched.new_epoch(cursor), tombstones::due_report(cursor)];
-            reports.extend(events.into_iter().flatten().map(|event| cursor.report(event)));
+            let events = fetched.news(cursor, &image).into_iter().chain(tombstones::due_report(cursor));
+            reports.extend(events.map(|event| cursor.report(event)));
         }
         self.report(reports).await;
         all.retain(|fetched| {
             let cursor = &mut self.cursors[fetched.cursor];
-            if fetched.new_epoch(cursor).is_some() {
+            if !fetched.news(cursor, &image).is_empty() {
                 cursor.retry(Some(Problem::new(ProblemKind::Other, "the controller of this cluster does not respond")));
             }
             matches!(cursor.step, Step::Copy(_))
@@ -292,6 +294,17 @@ impl Fetcher {
 }
 
 impl Fetched {
+    /// The reports that must be stored before the records are appended.
+    fn news(&self, cursor: &Cursor, image: &Image) -> Vec<CopyEvent> {
+        let mut news = Vec::from_iter(self.new_epoch(cursor));
+        if !image.may_have_version_0_4() {
+            let resets =
+                headers(&self.records).filter(EndTxnMarker::is_producer_reset).map(|header| header.base_offset);
+            news.extend(resets.filter(|offset| cursor.stored.is_new_reset(*offset)).map(CopyEvent::SawReset));
+        }
+        news
+    }
+
     /// The report of the records' epoch, unless that is stored.
     fn new_epoch(&self, cursor: &Cursor) -> Option<CopyEvent> {
         let seen = self.scan?.epoch?;

@@ -89,6 +89,38 @@ fn a_failover_skips_no_job_and_the_groups_follow_back() -> Result<()> {
 }
 
 #[test]
+fn no_count_includes_the_markers_after_a_move_back() -> Result<()> {
+    let (source, copy, operator) = start()?;
+    source.redis_client()?.run("XADD sensor 1-1 state first")?;
+    operator.run("original queue create mail; original queue add mail first; copy mirror create other; copy mirror promote other");
+    copy.redis_client()?.run("XADD sensor 2-1 state second")?;
+    operator.run("copy queue add mail second");
+
+    operator.run("for topic in sensor mail dlq.mail; do original topic delete $topic --yes; done");
+    operator.run("original mirror create other; original mirror promote other");
+
+    assert_eq!(source.redis_client()?.run("XLEN sensor")?, copy.redis_client()?.run("XLEN sensor")?);
+    let queue = &operator.json("original queue list")[0];
+    assert_eq!([&queue["waiting"], &queue["dead"]], [2, 0]);
+    Ok(())
+}
+
+#[test]
+fn a_queue_that_the_source_has_deleted_holds_up_the_promotion() -> Result<()> {
+    let (_source, _copy, operator) = start()?;
+    operator.run("original queue create mail; original queue add mail finished");
+    operator.run(r#"ottla queue work mail --exit --bootstrap-server "$KAFKA" -- true; copy mirror create other"#);
+    wait::until("the queue is copied", || operator.attempt("copy queue list --json | jq -e '.[0].waiting == 0'").ok());
+
+    operator.run("original group delete mail");
+    let rejection = operator.attempt("copy mirror promote other").expect_err("the copy of the queue is outdated");
+    assert!(rejection.contains("group mail would skip records"), "{rejection}");
+
+    operator.run("copy group delete mail; copy mirror promote other");
+    Ok(())
+}
+
+#[test]
 fn dead_jobs_move_and_are_redriven_without_a_copy() -> Result<()> {
     let (_source, _copy, operator) = start()?;
     operator.run("original queue create mail; original queue add mail dead");

@@ -14,6 +14,8 @@
 //!   line of log.retention.ms        log.retention.ms=-1    the line that takes effect
 //!   over log.retention.hours=168    -1                     one for each line that it overrides
 //! ```
+//!
+//! The dynamic config of an unregistered broker stays with the others as `log.retention.ms of broker 3`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -145,7 +147,7 @@ impl LenientDefaults {
 
     fn add(&mut self, setting: &'static Setting, brokers: &[BrokerValue]) {
         let Some(value) = brokers.iter().map(|it| it.value.clone()).reduce(most_lenient) else { return };
-        if brokers.iter().all(|it| it.value == value && !it.is_dropped) {
+        if brokers.iter().all(|it| it.value == value && matches!(it.origin, Origin::Configured | Origin::Dynamic)) {
             return;
         }
         self.problems.push(describe(broker_name(setting), &value, brokers));
@@ -157,8 +159,20 @@ impl LenientDefaults {
 struct BrokerValue {
     broker_id: i32,
     value: Value,
-    /// True if the value is from an earlier configuration.
-    is_dropped: bool,
+    origin: Origin,
+}
+
+/// The source of a [`BrokerValue`].
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Origin {
+    /// The broker's present configuration, or the cluster's.
+    Configured,
+    /// The broker's own dynamic config, which overrides both.
+    Dynamic,
+    /// An earlier configuration.
+    Dropped,
+    /// The dynamic config of an unregistered broker. Only the cluster's replaces it.
+    Unregistered,
 }
 
 impl BrokerValue {
@@ -166,8 +180,10 @@ impl BrokerValue {
         let broker_id = broker.broker_id;
         let name = broker_name(setting);
         let read = |configs: &Configs, key: &str| setting.parse(configs.get(key)?).ok().map(normalized);
-        if let Some(value) = read(&broker.dynamic, name).or_else(|| read(cluster, name)) {
-            return BrokerValue { broker_id, value, is_dropped: false };
+        for (configs, origin) in [(&*broker.dynamic, Origin::Dynamic), (cluster, Origin::Configured)] {
+            if let Some(value) = read(configs, name) {
+                return BrokerValue { broker_id, value, origin };
+            }
         }
 
         let current = read(&broker.configured, name).unwrap_or_else(|| built_in.clone());
@@ -175,12 +191,16 @@ impl BrokerValue {
             Some(line) => read(&broker.dropped, &override_key(line)),
             None => read(&broker.dropped, name),
         };
-        match earlier {
-            Some(value) if most_lenient(value.clone(), current.clone()) != current => {
-                BrokerValue { broker_id, value, is_dropped: true }
-            }
-            _ => BrokerValue { broker_id, value: current, is_dropped: false },
-        }
+        let (own, origin) = match earlier {
+            Some(value) if most_lenient(value.clone(), current.clone()) != current => (value, Origin::Dropped),
+            _ => (current, Origin::Configured),
+        };
+
+        let prefix = format!("{name} of broker ");
+        let inherited =
+            broker.dropped.keys().filter(|key| key.starts_with(&prefix)).filter_map(|key| read(&broker.dropped, key));
+        let value = inherited.fold(own.clone(), most_lenient);
+        BrokerValue { broker_id, origin: if value == own { origin } else { Origin::Unregistered }, value }
     }
 }
 
@@ -230,25 +250,41 @@ fn most_lenient(one: Value, other: Value) -> Value {
 
 fn describe(name: &str, applied: &Value, brokers: &[BrokerValue]) -> String {
     let mut by_value = BTreeMap::<_, Vec<String>>::new();
-    for BrokerValue { broker_id, value, is_dropped } in brokers {
-        by_value.entry((shown(value), *is_dropped)).or_default().push(broker_id.to_string());
+    for BrokerValue { broker_id, value, origin } in brokers {
+        by_value.entry((shown(value), *origin)).or_default().push(broker_id.to_string());
     }
-    let values = Vec::from_iter(by_value.into_iter().map(|((value, is_dropped), ids)| {
-        let state = if is_dropped { "is no longer configured on" } else { "on" };
+    let values = Vec::from_iter(by_value.into_iter().map(|((value, origin), ids)| {
+        let state = match origin {
+            Origin::Configured => "on",
+            Origin::Dynamic => "as a dynamic config of",
+            Origin::Dropped => "is no longer configured on",
+            Origin::Unregistered => "from an unregistered broker on",
+        };
         let noun = if ids.len() == 1 { "broker" } else { "brokers" };
         format!("{value} {state} {noun} {}", ids.join(","))
     }));
     let is_different = brokers.iter().any(|it| it.value != *applied);
     let cause = if is_different { "differs between brokers" } else { "has vanished from a configuration" };
-    let mut remedy = "state the same value in the configuration of every broker".to_owned();
-    if name != OFFSETS_RETENTION {
-        remedy.push_str(&format!(", or run `ottla config alter --cluster --set {name}=VALUE`"));
-    }
+    let remedy = remedy(name, brokers);
     format!(
         "the default {name} {cause} ({}), so {} applies, which deletes the least: {remedy}",
         values.join("; "),
         shown(applied)
     )
+}
+
+fn remedy(name: &str, brokers: &[BrokerValue]) -> String {
+    let in_files = "state the same value in the configuration of every broker";
+    let for_cluster = format!("run `ottla config alter --cluster --set {name}=VALUE`");
+    let first_with = |origin| brokers.iter().find(|broker| broker.origin == origin);
+
+    if let Some(BrokerValue { broker_id, .. }) = first_with(Origin::Dynamic) {
+        return format!("{for_cluster}, and then `ottla config alter --broker {broker_id} --delete {name}`");
+    }
+    if first_with(Origin::Unregistered).is_some() {
+        return for_cluster;
+    }
+    if name == OFFSETS_RETENTION { in_files.to_owned() } else { format!("{in_files}, or {for_cluster}") }
 }
 
 fn shown(value: &Value) -> String {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_base::{BrokerEpoch, BrokerId};
+use ottla_base::{BrokerEpoch, BrokerId, CollectMap};
 use serde::{Deserialize, Serialize};
 
 use super::brokers::current;
@@ -71,15 +71,16 @@ pub(super) fn hand_over(image: &Image, leaving: BrokerId) -> Vec<Record> {
         return Vec::new();
     };
 
-    // Its own dynamic configs have overridden its file, and go with it too.
-    let mut dynamic = BTreeMap::clone(&image.configs(&ConfigResource::Broker(leaving)));
-    dynamic.retain(|name, _| name.starts_with("log."));
+    // A client has set these, so they count whatever the files of the others say. `ottla-settings` reads the keys.
+    let dynamic = image.configs(&ConfigResource::Broker(leaving));
+    let dynamic = dynamic.iter().filter(|(name, _)| name.starts_with("log."));
+    let dynamic = dynamic.map(|(name, value)| (format!("{name} of broker {leaving}"), value.clone())).collect_map();
 
     let mut records = Vec::new();
     for broker in image.brokers.iter().filter(|broker| broker.broker_id != leaving) {
         let Some(own) = &broker.deletion_defaults else { continue };
         let mut dropped = BTreeMap::new();
-        for values in [&*left.dropped, &*left.configured, &dynamic, &*own.dropped] {
+        for values in [&*left.dropped, &*left.configured, &*own.dropped, &dynamic] {
             dropped.extend(values.clone());
         }
         dropped.retain(|name, _| !own.configured.contains_key(name));
@@ -118,7 +119,7 @@ mod tests {
         for broker in cluster.image.brokers.iter() {
             let dropped = &broker.deletion_defaults.as_ref().unwrap().dropped;
             assert_eq!(dropped.get("n").map(String::as_str), (broker.broker_id != BrokerId(2)).then_some("-1"));
-            assert_eq!(dropped["log.retention.ms"], "-1");
+            assert_eq!(dropped["log.retention.ms of broker 1"], "-1");
         }
     }
 

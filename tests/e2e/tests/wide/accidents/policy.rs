@@ -114,6 +114,30 @@ fn the_shorter_retention_of_a_leader_deletes_nothing_until_the_cluster_has_a_val
     Ok(())
 }
 
+#[test]
+fn the_dynamic_retention_of_a_broker_outlasts_it_until_the_cluster_has_a_value() -> Result<()> {
+    let eager = EAGER.iter().filter_map(|line| line.split_once('='));
+    let plan = eager.fold(ClusterPlan::dedicated(2, 1), |plan, (name, value)| plan.setting(name, value));
+    let mut cluster = plan.setting("log.retention.hours", 1).start()?;
+    let cli = OttlaCli::new(cluster.bootstrap());
+    let [staying, leaving] = Vec::from_iter(cluster.broker_ids())[..] else { panic!("two brokers") };
+    run(&cli, &format!("config alter --broker {leaving} --set log.retention.ms=-1"))?;
+    wait_for_description(&cli, 1, &format!("`ottla config alter --broker {leaving} --delete log.retention.ms`"));
+    cluster.node(leaving).stop()?;
+    create_with_old_records(&cli, "t", "--replication-factor 1")?;
+
+    wait::until("the broker is unregistered", || run(&cli, &format!("broker unregister {leaving}")).ok());
+    wait_for_description(&cli, 1, "-1 from an unregistered broker");
+    assert_kept(&cli, &["t"]);
+
+    run(&cli, &format!("config alter --broker {staying} --set log.retention.ms=-1"))?;
+    run(&cli, "config alter --cluster --set log.retention.ms=3600000")?;
+    run(&cli, &format!("config alter --broker {staying} --delete log.retention.ms"))?;
+    wait_for_count(&cli, "t", 0);
+    wait_for_description(&cli, 0, "cluster");
+    Ok(())
+}
+
 /// Stops `broker`, and starts a process on its data that has another `log.retention.hours`, or none.
 fn restart_with_retention(broker: &mut Broker, hours: Option<i32>) -> Result<Broker> {
     broker.stop()?;

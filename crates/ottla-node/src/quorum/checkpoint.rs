@@ -4,10 +4,11 @@
 //! the metadata. It has a line of JSON, and a line with the CRC-32C of that in hexadecimal. It is written after each
 //! change, and nothing waits for it: a failover must not take another sync.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Lane, LeaderEpoch};
+use ottla_base::{Lane, LeaderEpoch, Offset};
 use ottla_metadata::{HistoryPosition, Image, SeenMetadata};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_storage::disk::{self, atomic_write, read_file};
@@ -15,6 +16,7 @@ use ottla_storage::{DirectoryFailure, LogDirectory};
 use serde::{Deserialize, Serialize};
 
 use super::Quorum;
+use super::witness::Witness;
 use crate::lifecycle::{DRAIN_MAX, NodeContext};
 use crate::logs::LogDirectories;
 
@@ -68,13 +70,15 @@ async fn keep_current(
     let mut images = quorum.images();
     let mut position = quorum.stored_position.clone().unwrap_or_else(|| quorum.image().position());
     let mut is_stopping = false;
+    let mut witness = Witness::default();
 
     while directory.health().failure().is_none() {
         let image = images.borrow_and_update().clone();
         position = position.advanced_to(&image);
         let (target, reached) = (directory.clone(), position.clone());
-        let written =
-            offload(&*context.environment.workers, Lane::Background, move || write(&target, reached, &image)).await;
+        let work = move || (write(&target, reached, &image, &mut witness), witness);
+        let written;
+        (written, witness) = offload(&*context.environment.workers, Lane::Background, work).await;
         if is_stopping {
             return;
         }
@@ -97,16 +101,24 @@ async fn keep_current(
     }
 }
 
-fn write(directory: &LogDirectory, position: HistoryPosition, image: &Image) -> disk::Result<()> {
+fn write(
+    directory: &LogDirectory,
+    position: HistoryPosition,
+    image: &Image,
+    witness: &mut Witness,
+) -> disk::Result<()> {
     let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
     let leader_epoch_max = partitions.map(|partition| partition.leader_epoch).max();
+    let offset = position.offset;
     let text = encode(&Checkpoint { position, leader_epoch_max });
+
     atomic_write(&**directory.disk(), &directory.path().join(FILE_NAME), text.as_bytes()).inspect_err(|error| {
         // It may have been a sync of the directory, whose error no other writer would see again.
         if !error.is_no_space() && !error.is_out_of_descriptors() {
             directory.health().fail(DirectoryFailure::Disk(error.clone()));
         }
-    })
+    })?;
+    witness.replace(directory, offset, &text)
 }
 
 /// The newest position in any directory. Blocks.
@@ -116,8 +128,18 @@ pub(super) fn read(directories: &LogDirectories) -> disk::Result<Option<HistoryP
 
 /// The position in one directory, if it can be read. Blocks.
 pub(super) fn read_in(directory: &LogDirectory) -> Option<HistoryPosition> {
-    let bytes = read_file(&**directory.disk(), &directory.path().join(FILE_NAME), FILE_BYTES_MAX).ok()??;
+    read_at(directory, &directory.path().join(FILE_NAME))
+}
+
+/// The position in the file at `path`, if it can be read. Blocks.
+pub(super) fn read_at(directory: &LogDirectory, path: &Path) -> Option<HistoryPosition> {
+    let bytes = read_file(&**directory.disk(), path, FILE_BYTES_MAX).ok()??;
     Some(decode(&bytes)?.position)
+}
+
+/// Orders the positions of one node.
+pub(super) fn progress(position: &HistoryPosition) -> (usize, Offset) {
+    (position.earlier.len(), position.offset)
 }
 
 /// The facts that a recovery has to continue beyond. Blocks.
@@ -141,7 +163,7 @@ fn read_newest(directories: &LogDirectories) -> disk::Result<Option<Checkpoint>>
             }
         }
     }
-    Ok(checkpoints.into_iter().max_by_key(|it| (it.position.earlier.len(), it.position.offset)))
+    Ok(checkpoints.into_iter().max_by_key(|it| progress(&it.position)))
 }
 
 /// Removes the files, so that the node accepts the metadata that it has. Blocks.

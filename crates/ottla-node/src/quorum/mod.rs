@@ -9,6 +9,7 @@
 //! - `auto_upgrade.rs`: upgrades a single node when the first broker joins. `recover.rs`: `ottla quorum recover`.
 //! - `rebuild/`: `ottla quorum rebuild`, and the errors of a start that name it.
 //! - `checkpoint.rs`: stores the position that this node has reached. `rollback.rs`: compares it at the next start.
+//! - `witness.rs`: notices a backup that has replaced it.
 
 mod auto_upgrade;
 mod checkpoint;
@@ -19,6 +20,7 @@ mod recover;
 mod rollback;
 mod start;
 mod tasks;
+mod witness;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,25 +3,33 @@
 use std::time::Duration;
 
 use anyhow::bail;
-use ottla_metadata::{HistoryPosition, Relation, RestoreCluster};
+use ottla_metadata::{AlterConfigs, HistoryPosition, Relation, RestoreCluster};
 use ottla_net::timer;
 use ottla_peer::ROLLBACK_REMEDY;
 use ottla_settings::BrokerSettings;
 use ottla_storage::LogDirectory;
+use ottla_storage::disk::read_file;
 
-use super::{MULTI_NODE_LEVEL, Quorum};
+use super::{MULTI_NODE_LEVEL, Quorum, witness};
 use crate::lifecycle::NodeContext;
 
 /// The interval at which a node that waits checks whether its own controller has been elected.
 const ELECTION_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The file that says that the quorum has yet to learn of a restore.
+/// The file that says that the quorum has yet to learn of a restore. If the operator has not declared that, the file has the
+/// position before it, as JSON.
 const RESTORED_FILE: &str = ".restored";
 
-/// Keeps `--restored` for the next start, in case this one does not reach the quorum. Blocks.
+const RESTORED_BYTES_MAX: u64 = 1 << 20;
+
+/// Keeps `--restored`, or the evidence of a restore, for the next start, in case this one does not reach the quorum. Blocks.
 pub(crate) fn note_restore(settings: &BrokerSettings, directory: &LogDirectory) -> anyhow::Result<()> {
     if settings.node.restored_from_backup {
         directory.replace_file(RESTORED_FILE, b"\n")?;
+    } else if let Some(position) = witness::overwritten_position(directory)?
+        && directory.disk().entry(&directory.path().join(RESTORED_FILE))?.is_none()
+    {
+        directory.replace_file(RESTORED_FILE, &serde_json::to_vec(&position)?)?;
     }
     Ok(())
 }
@@ -70,20 +78,31 @@ impl Quorum {
         self.stored_position.as_ref().is_some_and(|stored| !self.image().includes(stored))
     }
 
-    /// Pauses deletion and skips ids if the operator says that all disks were restored, which no node can detect.
+    /// Pauses deletion and skips ids if all disks were restored.
     pub(crate) async fn report_restore(&self, context: &NodeContext, directory: &LogDirectory) -> anyhow::Result<()> {
         let mark = directory.path().join(RESTORED_FILE);
-        if directory.disk().entry(&mark)?.is_none() {
-            return Ok(());
+        let Some(content) = read_file(&**directory.disk(), &mark, RESTORED_BYTES_MAX)? else { return Ok(()) };
+
+        let is_rolled_back = match serde_json::from_slice(&content) {
+            Ok(before) => self.has_lost(&before).await?,
+            Err(_) => true,
+        };
+        if is_rolled_back {
+            self.submit(RestoreCluster { now: context.environment.clock.wall() }).await?;
+            tracing::warn!(
+                code = "restored-from-backup",
+                "paused deletion after a restore: run `ottla cluster resume-deletion`, and leave out --restored at the next start"
+            );
         }
 
-        self.submit(RestoreCluster { now: context.environment.clock.wall() }).await?;
         directory.disk().remove_file(&mark)?;
-        directory.sync_names()?;
-        tracing::warn!(
-            code = "restored-from-backup",
-            "paused deletion after a restore: run `ottla cluster resume-deletion`, and leave out --restored at the next start"
-        );
-        Ok(())
+        Ok(directory.sync_names()?)
+    }
+
+    /// True if the quorum has gone back from `position` too, and not only this node.
+    async fn has_lost(&self, position: &HistoryPosition) -> anyhow::Result<bool> {
+        let newest = self.submit(AlterConfigs { resources: Vec::new(), validate_only: false }).await?.metadata_offset;
+        let image = self.images().wait_for(|image| image.metadata_offset >= newest).await?.clone();
+        Ok(!image.relation_of(position).is_acceptable())
     }
 }

@@ -290,7 +290,7 @@ pub(crate) fn file_len(disk: &dyn Disk, path: &Path) -> Result<Option<u64>> {
 }
 
 /// Removes the file at `path`, if there is one.
-pub(crate) fn remove_if_there(disk: &dyn Disk, path: &Path) -> Result<()> {
+pub fn remove_if_there(disk: &dyn Disk, path: &Path) -> Result<()> {
     match disk.remove_file(path) {
         Err(error) if !error.is_not_found() => Err(error),
         _ => Ok(()),

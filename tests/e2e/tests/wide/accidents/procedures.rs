@@ -67,7 +67,12 @@ fn segments_that_are_newer_than_the_metadata_count_as_a_restore() -> Result<()> 
     run(&node, "produce t", "new")?;
     assert_no_alarm(&node);
 
-    copy_while_stopped(&mut node, copy.path(), &data)?;
+    // Older releases write no spare of the position, which would show the restore too.
+    node.stop()?;
+    let overlay = r#"rm "$1"/.cluster_position-* && cp -aT --sparse=always "$0" "$1""#;
+    ensure!(Command::new("sh").args(["-c", overlay]).args([copy.path(), &data]).status()?.success());
+    node.start()?;
+
     resume_deletion(&node.bootstrap());
     assert_eq!(run(&node, CONSUME, "")?, "old\nnew\n");
     Ok(())

@@ -43,8 +43,8 @@ pub struct TopicDeletion {
     pub excess_bytes: Option<u64>,
     /// True if retention keeps the jobs that a queue has not finished.
     pub keeps_unfinished_jobs: bool,
-    /// The share groups for whose unfinished jobs the policy does not wait.
-    pub endangered_queues: Vec<String>,
+    /// The share groups that have a queue in it.
+    pub queues: Vec<String>,
 }
 
 impl Admin {
@@ -83,7 +83,7 @@ impl Admin {
         }
         for listing in self.list_groups().await? {
             if listing.is_share_group() {
-                self.note_unfinished_jobs(&listing.group, &mut preview.topics).await?;
+                self.note_queues(&listing.group, &mut preview.topics).await?;
             } else if listing.state == "Empty" {
                 preview.empty_groups.push(listing.group);
             }
@@ -91,14 +91,11 @@ impl Admin {
         Ok(preview)
     }
 
-    async fn note_unfinished_jobs(&self, group: &str, topics: &mut [TopicDeletion]) -> Result<()> {
-        // The lag leaves out delayed jobs, so every queue counts.
+    async fn note_queues(&self, group: &str, topics: &mut [TopicDeletion]) -> Result<()> {
         let offsets = self.share_offsets(group).await?;
-        for deletion in
-            topics.iter_mut().filter(|it| it.mirror.is_none() && (it.compacted || !it.keeps_unfinished_jobs))
-        {
+        for deletion in topics.iter_mut().filter(|it| it.mirror.is_none()) {
             if offsets.iter().any(|offset| offset.name.topic == deletion.topic) {
-                deletion.endangered_queues.push(group.to_owned());
+                deletion.queues.push(group.to_owned());
             }
         }
         Ok(())
@@ -145,7 +142,7 @@ impl TopicDeletion {
             excess_bytes: Some(0),
             keeps_unfinished_jobs: value(configs, "retention.until.finished")
                 .is_some_and(|it| it.eq_ignore_ascii_case("true")),
-            endangered_queues: Vec::new(),
+            queues: Vec::new(),
             mirror,
         }
     }

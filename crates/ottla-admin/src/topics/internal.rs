@@ -39,6 +39,7 @@ impl Hazard {
                 "the progress of queues and the groups of Redis streams, so finished jobs run again or waiting ones \
                  are skipped"
             }
+            "__schemas" if self == Hazard::Delete => "all schemas, so their records cannot be decoded",
             "__share_group_state" => "the progress of share groups, so consumers repeat or skip records",
             _ => return None,
         };

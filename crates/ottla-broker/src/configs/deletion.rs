@@ -6,7 +6,7 @@ use ottla_settings::{Alteration, BrokerDefaults};
 
 /// The health problem of a cluster with `deletion.paused=true`, and its remedy.
 pub const DELETION_IS_PAUSED: &str = "deletion is paused, as after a quorum recovery, a restore or a loss in \
-    __queue_state, so retention and compaction free no disk space: check the topics and their configs, then run \
+    __queue_state, so retention and compaction free no disk space: check the topics, their configs and their queues, then run \
     `ottla cluster resume-deletion`";
 
 /// Adds the time to a change of the cluster's settings that ends a pause, so that every later coordinator knows it.

@@ -92,15 +92,8 @@ impl fmt::Display for Report {
         if !empty_groups.is_empty() {
             writeln!(f, "the committed offsets of these empty groups may expire: {}", empty_groups.join(", "))?;
         }
-        for TopicDeletion { topic, endangered_queues, .. } in
-            topics.iter().filter(|it| !it.endangered_queues.is_empty())
-        {
-            writeln!(
-                f,
-                "warning: unfinished jobs of {} may be deleted: to keep them, run `ottla topic alter {topic} --set \
-                 retention.until.finished=true --set cleanup.policy=delete`",
-                endangered_queues.join(", ")
-            )?;
+        for warning in topics.iter().filter_map(warning_about_jobs) {
+            writeln!(f, "warning: {warning}")?;
         }
         if !self.unadopted_topics.is_empty() {
             writeln!(
@@ -112,6 +105,26 @@ impl fmt::Display for Report {
         }
         Ok(())
     }
+}
+
+fn warning_about_jobs(deletion: &TopicDeletion) -> Option<String> {
+    let (topic, groups) = (&deletion.topic, deletion.queues.join(", "));
+    if groups.is_empty() {
+        return None;
+    }
+
+    // The accident that has paused deletion may have lost queues, or the topic's settings.
+    Some(if deletion.keeps_unfinished_jobs && !deletion.compacted {
+        format!(
+            "topic {topic} keeps the unfinished jobs of only these groups: {groups}; if one is missing, first run `ottla queue \
+             create {topic} --group GROUP`"
+        )
+    } else {
+        format!(
+            "unfinished jobs of {groups} may be deleted: to keep them, run `ottla topic alter {topic} --set \
+             retention.until.finished=true --set cleanup.policy=delete`"
+        )
+    })
 }
 
 fn policy(topic: &TopicDeletion) -> String {

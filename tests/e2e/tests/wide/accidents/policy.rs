@@ -1,5 +1,7 @@
 //! A pause of deletion, and retention defaults that differ between brokers or vanish from a configuration.
 
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -71,8 +73,35 @@ fn the_preview_warns_of_a_queue_that_has_lost_its_protection() -> Result<()> {
     run(&cli, remedy)?;
 
     let preview = run(&cli, "cluster resume-deletion --yes")?;
-    assert!(preview.contains("keep unfinished jobs") && !preview.contains("warning"), "{preview}");
+    assert!(preview.contains("topic mail keeps the unfinished jobs of only these groups: mail;"), "{preview}");
     assert_kept(&cli, &["mail"]);
+    Ok(())
+}
+
+#[test]
+fn a_backup_that_is_laid_over_the_directory_pauses_deletion() -> Result<()> {
+    let mut broker = Launcher::default().settings(EAGER).start()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    let backup = tempfile::tempdir()?;
+    let copy = |from: &Path, to: &Path| Command::new("cp").arg("-a").arg(from.join(".")).arg(to).status();
+    run(&cli, "topic create t")?;
+    broker.stop()?;
+    assert!(copy(broker.data_dir(), backup.path())?.success());
+    broker.start()?;
+    run(&cli, "topic alter t --set retention.ms=-1")?;
+    cli.run(&["produce", "later"], b"kept\n")?;
+    broker.stop()?;
+
+    assert!(copy(backup.path(), broker.data_dir())?.success());
+    broker.start()?;
+    wait_for_description(&cli, 1, "`ottla cluster resume-deletion`");
+    wait_for_description(&cli, 1, "`ottla log stray adopt TOPIC` for later");
+
+    run(&cli, "log stray adopt later")?;
+    run(&cli, "cluster resume-deletion --yes")?;
+    broker.stop()?;
+    broker.start()?;
+    assert_eq!(run(&cli, "cluster resume-deletion")?, "deletion is not paused\n");
     Ok(())
 }
 

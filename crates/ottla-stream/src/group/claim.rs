@@ -137,6 +137,7 @@ impl Lookup {
             entries.offset_of(log, id, hint)?
         };
         match offset {
+            None if pending.is_some_and(|pending| pending.is_lost(log)) => {}
             None => self.deleted.push(id),
             Some(_) if !is_idle => {}
             Some(offset) => {

@@ -17,7 +17,7 @@ use ottla_base::{Offset, Timestamp};
 use self::size::{PENDING_BYTES_MAX, Size};
 use crate::entries::Position;
 use crate::limits::{CONSUMERS_MAX, PENDING_MAX, check_name, check_state};
-use crate::{EntryId, Error};
+use crate::{EntryId, Error, Log};
 
 /// Pending entries are stored together if they are in the same page of this many offsets.
 pub(crate) const PENDING_PAGE_OFFSETS: i64 = 64;
@@ -91,6 +91,11 @@ pub(crate) struct Changes {
 }
 
 impl Pending {
+    /// True if the record is in a loss that no operator has acknowledged. It may come back, so it does not count as deleted.
+    fn is_lost(&self, log: &dyn Log) -> bool {
+        log.losses().iter().any(|lost| lost.contains(&self.offset))
+    }
+
     pub(crate) fn idle_ms(&self, now: Timestamp) -> i64 {
         ms_since(self.delivery_time, now)
     }

@@ -86,6 +86,8 @@ impl Group {
         for id in ids {
             if entries.write_one(log, id, Some(self.pending[&id].offset), out)?.is_some() {
                 existing.push(id);
+            } else if self.pending[&id].is_lost(log) {
+                continue;
             } else {
                 out.array(2);
                 out.id(id);

@@ -1,4 +1,4 @@
-//! Trimming a stream whose log has lost entries.
+//! Trims and claims in a stream whose log has lost entries.
 
 use std::ops::Range;
 
@@ -48,4 +48,21 @@ fn a_trim_passes_lost_entries_that_are_surely_below_its_threshold() {
 #[test]
 fn a_trim_passes_an_acknowledged_loss() {
     assert_eq!(trim_point_after("XTRIM s MINID 50", 3..6, true), 6);
+}
+
+#[test]
+fn lost_entries_stay_pending_until_the_loss_is_acknowledged() {
+    let mut leader = Leader::with_entries(2);
+    leader.check("XGROUP CREATE s g 0 => +OK\n XREADGROUP GROUP g c STREAMS s > => [[1-0 ...");
+    leader.log.batches.clear();
+    leader.log.losses.push(Offset(0)..Offset(2));
+    leader.reload();
+
+    for command in ["XAUTOCLAIM s g d 0 0", "XCLAIM s g d 0 1-0", "XREADGROUP GROUP g c STREAMS s 0"] {
+        let reply = leader.run(command);
+        assert!(!reply.starts_with('-') && !reply.contains("1-0"), "{command}: {reply}");
+    }
+
+    leader.log.losses.clear();
+    assert!(leader.run("XAUTOCLAIM s g d 0 0").contains("1-0"));
 }

@@ -77,9 +77,7 @@ impl Admin {
             if let Some(retention_bytes) = deletion.retention_bytes {
                 deletion.excess_bytes = excess_bytes(&topic, &sizes, retention_bytes);
             }
-            if deletion.may_delete() {
-                preview.topics.push(deletion);
-            }
+            preview.topics.push(deletion);
         }
         for listing in self.list_groups().await? {
             if listing.is_share_group() {
@@ -88,6 +86,8 @@ impl Admin {
                 preview.empty_groups.push(listing.group);
             }
         }
+
+        preview.topics.retain(TopicDeletion::may_delete);
         Ok(preview)
     }
 
@@ -148,7 +148,9 @@ impl TopicDeletion {
     }
 
     fn may_delete(&self) -> bool {
-        self.compacted || self.expired_records != Some(0) || self.excess_bytes != Some(0)
+        // After a rebuild, a queue keeps its jobs only until the operator sets its retention again.
+        let has_unprotected_jobs = !self.queues.is_empty() && !self.keeps_unfinished_jobs;
+        has_unprotected_jobs || self.compacted || self.expired_records != Some(0) || self.excess_bytes != Some(0)
     }
 }
 

@@ -135,5 +135,6 @@ fn policy(topic: &TopicDeletion) -> String {
         topic.retention_bytes.map(|bytes| format!("keep {} per partition", size(bytes))),
         topic.keeps_unfinished_jobs.then(|| "keep unfinished jobs".to_owned()),
     ];
-    Vec::from_iter(rules.into_iter().flatten()).join(", ")
+    let rules = Vec::from_iter(rules.into_iter().flatten());
+    if rules.is_empty() { "keep all".to_owned() } else { rules.join(", ") }
 }

@@ -85,6 +85,8 @@ fn losses(rebuilt: &Rebuilt) -> Vec<String> {
         "gone: SCRAM users, delegation tokens, ALLOW ACLs and dynamic TLS settings".to_owned(),
         format!("{fate}: configs of topics, queues, groups and brokers, DENY ACLs, quotas and mirrors"),
         "topics keep all records until you set retention.ms, retention.bytes or cleanup.policy again".to_owned(),
+        "before that, run `ottla queue create` for each queue, or retention will not wait for its unfinished jobs"
+            .to_owned(),
     ];
     if rebuilt.denies_all {
         lines.push(

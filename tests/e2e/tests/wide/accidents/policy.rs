@@ -65,12 +65,13 @@ fn the_preview_warns_of_a_queue_that_has_lost_its_protection() -> Result<()> {
     run(&cli, "config alter --cluster --set deletion.paused=true")?;
     create_with_old_records(&cli, "mail", "")?;
     run(&cli, "queue create mail")?;
-    run(&cli, "topic alter mail --set retention.until.finished=false")?;
+    run(&cli, "topic alter mail --set retention.until.finished=false --set retention.ms=-1")?;
 
     let preview = run(&cli, "cluster resume-deletion --dry-run")?;
     assert!(preview.contains("warning: unfinished jobs of mail may be deleted"), "{preview}");
     let remedy = preview.split('`').find_map(|text| text.strip_prefix("ottla ")).expect("the warning has a command");
     run(&cli, remedy)?;
+    run(&cli, "topic alter mail --set retention.ms=1000")?;
 
     let preview = run(&cli, "cluster resume-deletion --yes")?;
     assert!(preview.contains("topic mail keeps the unfinished jobs of only these groups: mail;"), "{preview}");

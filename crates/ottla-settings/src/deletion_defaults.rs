@@ -191,8 +191,8 @@ impl BrokerValue {
             Some(line) => read(&broker.dropped, &override_key(line)),
             None => read(&broker.dropped, name),
         };
-        let (own, origin) = match earlier {
-            Some(value) if most_lenient(value.clone(), current.clone()) != current => (value, Origin::Dropped),
+        let (own, origin) = match earlier.map(|earlier| most_lenient(earlier, current.clone())) {
+            Some(value) if value != current => (value, Origin::Dropped),
             _ => (current, Origin::Configured),
         };
 
@@ -257,6 +257,7 @@ fn describe(name: &str, applied: &Value, brokers: &[BrokerValue]) -> String {
         let state = match origin {
             Origin::Configured => "on",
             Origin::Dynamic => "as a dynamic config of",
+            Origin::Dropped if value == "[]" => "in place of a policy that is no longer configured on",
             Origin::Dropped => "is no longer configured on",
             Origin::Unregistered => "from an unregistered broker on",
         };
@@ -419,7 +420,7 @@ mod tests {
             (FOREVER, "retention.ms", "-1", 1),
             ("log.retention.hours=168", "retention.ms", "604800000", 0),
             ("log.retention.hours=1", "retention.ms", "604800000", 0),
-            ("log.cleanup.policy=compact", "cleanup.policy", "compact", 1),
+            ("log.cleanup.policy=compact", "cleanup.policy", "", 1),
             ("log.cleanup.policy=compact,delete", "cleanup.policy", "delete", 0),
         ] {
             let live = first_of(&[""], |dynamic| dynamic.defaults[0].dropped = configs(dropped));

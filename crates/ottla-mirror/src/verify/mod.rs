@@ -154,7 +154,7 @@ struct Clusters<'a> {
 
 /// The outcome of the requests for a [`Stage`].
 enum Fetched {
-    Both { here: Window, source: Window },
+    Both { here: Window, source: Box<Window> },
     End(Side, i64),
     Window(Side, Window),
 }
@@ -300,7 +300,7 @@ impl<'a> Clusters<'a> {
             Stage::Compare => {
                 let (here, source) =
                     try_join(here.fetch(offset, is_compacted), source.fetch(offset, is_compacted)).await?;
-                Fetched::Both { here, source }
+                Fetched::Both { here, source: Box::new(source) }
             }
             Stage::FindEnd(side) => Fetched::End(side, on(side).find(OffsetSpec::Latest).await?),
             Stage::Search(side) => Fetched::Window(side, on(side).fetch(offset, is_compacted).await?),
@@ -318,7 +318,7 @@ impl<'a> Clusters<'a> {
         match fetched {
             Fetched::Both { here, source } => {
                 let mut found = findings.clone();
-                let job = move || (comparison.compare(here, source, &mut found).map(|()| comparison), found);
+                let job = move || (comparison.compare(here, *source, &mut found).map(|()| comparison), found);
                 let (compared, found) = offload(workers, Lane::ColdRead, job).await;
                 *findings = found;
                 compared

@@ -104,6 +104,41 @@ pub(super) fn allow_for_old_copy(
     Ok(LogHistory { durable_offset: history.durable_offset.max(known_end), was_clean: false, ..history })
 }
 
+/// Extends the `history` of a log on a disk that another one had replaced, as when a node has run on an empty mount point.
+/// The later disk is absent, and may have the only copy of any number of records.
+pub(super) fn allow_for_replaced_disk(
+    node_logs: &NodeLogs,
+    logs: &DirectoryLogs,
+    name: &TopicPartition,
+    log: &Log,
+    expected: Expected,
+    history: LogHistory,
+) -> LogHistory {
+    let has_assigned_directory = node_logs.all().iter().any(|it| it.directory().id() == expected.directory);
+    let was_moved_here = !logs.checkpoints().contains(Checkpoint::RecoveryPoint, name);
+    if has_assigned_directory
+        || was_moved_here
+        || log.is_placeholder()
+        || !expected.was_in_sync
+        || expected.may_be_elsewhere
+    {
+        return history;
+    }
+
+    let missing = match history.redundancy {
+        // It skips ahead by itself.
+        Redundancy::None => 1,
+        // The loss must outlast the election of a replica that has only some of the records.
+        Redundancy::Replicas => OFFSETS_SKIPPED,
+        Redundancy::MirrorSource => return history,
+    };
+    LogHistory {
+        durable_offset: history.durable_offset.max(log.log_end_offset() + missing),
+        was_clean: false,
+        ..history
+    }
+}
+
 /// True if the checkpoints may still have the entries of a deleted topic of the same name.
 fn has_deleted_namesake(logs: &DirectoryLogs, name: &TopicPartition, topic_id: TopicId) -> ottla_storage::Result<bool> {
     let name = name.to_string();

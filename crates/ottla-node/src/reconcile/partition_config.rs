@@ -35,11 +35,20 @@ impl ReplicaStore {
             let own = TopicSettings::resolve(&layers, &topic.configs);
             config.rules.is_compacted |= own.is_ok_and(|own| own.cleanup_policy.compact);
         }
+        // Compaction removes jobs. Only a change of the topic's own policy is rejected for that, and not one of the default.
+        if holds_jobs(&config) && !topic.configs.contains_key("cleanup.policy") {
+            (config.log.compaction, config.rules.is_compacted) = (None, false);
+        }
         if let Some(mirror) = topic.mirror.as_ref().filter(|_| topic.is_mirrored()) {
             apply_keep(&mut config.log, mirror.topic.keep_ms);
         }
         config
     }
+}
+
+/// True for the topic of a queue, or of its dead letters.
+pub(super) fn holds_jobs(config: &PartitionConfig) -> bool {
+    config.queue.obeys_headers || config.queue.retains_until_finished || config.queue.takes_dead_letters
 }
 
 /// Has a mirrored log keep its records for `keep_ms`, whatever settings it has copied. Without that, the source decides

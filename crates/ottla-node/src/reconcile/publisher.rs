@@ -346,6 +346,9 @@ impl MetadataPublisher {
                 directory: partition.directory_of(self.broker_id()).expect("a replica has its directory"),
                 is_replicated: partition.replicas.len() > 1,
                 others_have_it: partition.isr.iter().chain(&partition.elr).any(|id| *id != self.broker_id()),
+                was_in_sync: [&partition.isr, &partition.elr, &partition.last_known_elr]
+                    .iter()
+                    .any(|it| it.contains(&self.broker_id())),
                 is_old: is_startup || self.unreported.lock().contains(&key),
                 has_durable_acks: partition.durable_acks,
                 is_mirrored: topic.is_mirrored(),

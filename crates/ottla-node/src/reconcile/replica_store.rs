@@ -8,7 +8,8 @@ use ottla_settings::LiveSettings;
 use ottla_storage::{Checkpoint, Condition, RecoveryReport, ReplaceError, disk};
 use parking_lot::Mutex;
 
-use super::log_history::{allow_for_manual_move, allow_for_old_copy, prepare_claim};
+use super::log_history::{allow_for_manual_move, allow_for_old_copy, allow_for_replaced_disk, prepare_claim};
+use super::partition_config::holds_jobs;
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, NodeLogs, PlacementError, RecoveredLog, Storage};
 
@@ -30,6 +31,8 @@ pub(super) struct Expected {
     pub(super) is_replicated: bool,
     /// True if another broker is in the ISR or the ELR.
     pub(super) others_have_it: bool,
+    /// True if this broker is, or was the last to be.
+    pub(super) was_in_sync: bool,
     /// True if the replica is from before the restart, so that it may have had records.
     pub(super) is_old: bool,
     pub(super) has_durable_acks: bool,
@@ -119,8 +122,7 @@ impl ReplicaStore {
         let now = self.clock.wall();
         let mut history = prepare_claim(logs, name, topic_id, expected)?;
         let mut found = logs.claim(name, topic_id, &config.log)?;
-        let is_queue =
-            config.queue.obeys_headers || config.queue.retains_until_finished || config.queue.takes_dead_letters;
+        let is_queue = holds_jobs(config);
         while found.log.correct_gaps(&found.recovered, history.redundancy, is_queue).inspect_err(give_up)? {
             drop(found);
             logs.leave_unopened(name);
@@ -132,6 +134,7 @@ impl ReplicaStore {
         }
         if expected.is_old && !found.recovered.created {
             history = allow_for_manual_move(&self.logs, logs, name, expected.directory, history);
+            history = allow_for_replaced_disk(&self.logs, logs, name, &found.log, expected, history);
         }
         if expected.is_old {
             history = allow_for_old_copy(logs, &found.log, history).inspect_err(give_up)?;

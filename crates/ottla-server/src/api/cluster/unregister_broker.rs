@@ -41,7 +41,7 @@ fn handle(broker: &Arc<Broker>, _: Call<'_>, request: UnregisterBrokerRequest) -
 /// The warning about partitions that have lost their last replica with all records. It comes with a success.
 fn warning(lost: usize) -> Option<String> {
     let words = "have acknowledged records only on that broker: `ottla partition elect-leader TOPIC --unclean` elects a leader without \
-         them";
+         them; without another replica, first add one with `ottla partition reassign`";
     (lost > 0).then(|| format!("{lost} partition(s) {words}"))
 }
 

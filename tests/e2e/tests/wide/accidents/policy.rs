@@ -107,6 +107,21 @@ fn a_backup_that_is_laid_over_the_directory_pauses_deletion() -> Result<()> {
 }
 
 #[test]
+fn a_default_of_compaction_spares_the_jobs_of_a_queue() -> Result<()> {
+    let broker = Launcher::default().settings(EAGER).start()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    for topic in ["mail", "table"] {
+        create_with_old_records(&cli, topic, "--config retention.ms=-1 --config max.compaction.lag.ms=1")?;
+    }
+    run(&cli, "queue create mail")?;
+
+    run(&cli, "config alter --cluster --set log.cleanup.policy=compact")?;
+    wait_for_count(&cli, "table", 1);
+    assert_kept(&cli, &["mail"]);
+    Ok(())
+}
+
+#[test]
 fn a_retention_that_vanishes_from_the_configuration_applies_until_another_is_stated() -> Result<()> {
     let mut first = Launcher::default().settings(EAGER).setting("log.retention.hours", -1).start()?;
     let cli = OttlaCli::new(first.bootstrap());

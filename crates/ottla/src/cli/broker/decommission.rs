@@ -3,6 +3,8 @@
 use anyhow::bail;
 use ottla_admin::Admin;
 use ottla_admin::brokers::DecommissionPlan;
+use ottla_admin::cluster::Problem;
+use ottla_admin::text::problems;
 
 use super::drain::drain;
 use super::unregister::{show, unregister};
@@ -44,6 +46,8 @@ pub(super) fn run(command: &Decommission) -> anyhow::Result<()> {
         if plan.dry_run {
             return Ok(());
         }
+
+        check_strays(session, node).await?;
         if is_voter {
             session.remove_voter(node, None).await?;
             note(format_args!("removed controller {node} from the voters"));
@@ -53,6 +57,23 @@ pub(super) fn run(command: &Decommission) -> anyhow::Result<()> {
         }
         show(node, output)
     })
+}
+
+/// A drain does not move set-aside data, and nothing reports that once the broker is unregistered.
+async fn check_strays(admin: &Admin, node: i32) -> anyhow::Result<()> {
+    for disk in admin.health().await?.log_dirs.into_iter().filter(|disk| disk.broker == node) {
+        if disk.findings.strays.iter().any(|stray| stray.reason.is_some()) {
+            bail!("{}; then run the same command again", problems::describe(Problem::SetAsideRecords(disk)));
+        }
+        if !disk.findings.strays.is_empty() {
+            note(format_args!(
+                "warning: {} has stray directories that are not known to be complete elsewhere: keep that disk, or keep the \
+                 broker running until `ottla cluster describe` no longer notes them",
+                disk.path.display()
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Asks the operator to stop `node`, and waits for that. Returns true if the broker is still registered.

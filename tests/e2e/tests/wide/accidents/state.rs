@@ -51,20 +51,28 @@ fn no_schema_id_is_issued_twice_however_often_the_registry_is_lost() -> Result<(
 }
 
 #[test]
-fn a_registry_on_a_lost_disk_is_deleted_and_imported_again() -> Result<()> {
+fn a_registry_on_a_lost_disk_is_deleted_and_imported_when_the_disk_returns() -> Result<()> {
     let disks = tempfile::tempdir()?;
     let mut broker = Launcher::default().setting("log.dirs", format!("{0}/a,{0}/b", disks.path().display())).start()?;
     run(&broker, "topic create first --partitions 1", "")?;
     assert_eq!(register(&broker, "credit")?, 1);
-    let export = run(&broker, "schema export", "")?;
     broker.stop()?;
-    fs::remove_dir_all(disks.path().join("b"))?;
+    fs::rename(disks.path().join("b"), disks.path().join("lost"))?;
     broker.start()?;
 
     wait_for_description(&broker, 1, "(__schemas-0) is offline");
     run(&broker, "topic delete __schemas --yes", "")?;
 
     assert!(register(&broker, "other")? > 1);
+
+    let data = disks.path().join("temporary");
+    fs::create_dir(&data)?;
+    fs::write(data.join(".start_counter"), "1\n")?;
+    fs::rename(disks.path().join("lost/__schemas-0"), data.join("__schemas-0"))?;
+    let log_dirs = format!("log.dirs={}", data.display());
+    OttlaCli::offline().run(&["quorum", "rebuild", "--single-node", "--yes", "--override", &log_dirs], b"")?;
+    let export = run(&Launcher::default().data_dir(&data).start()?, "schema export", "")?;
+
     run(&broker, "schema import -", &export)?;
     assert_eq!(register(&broker, "credit")?, 1);
     wait_for_description(&broker, 0, "cluster");

@@ -6,6 +6,7 @@ use std::fs;
 use anyhow::Result;
 use testkit::{Broker, ClusterPlan, Launcher, OttlaCli, wait};
 
+use super::losses::wait_for_description;
 use super::rollback::{Backup, recover, resume_deletion, supervise};
 use crate::queues::support::ottla;
 
@@ -159,6 +160,26 @@ fn the_return_of_a_replaced_disk_is_a_loss_where_no_other_replica_was_in_sync() 
     for loss in ["sole-0 at offsets 1 to", "shared-0 at offsets 1 to"] {
         wait::until(loss, || describe().filter(|it| it.code == Some(1) && it.stdout.contains(loss)));
     }
+    Ok(())
+}
+
+#[test]
+fn a_broker_with_set_aside_records_is_not_decommissioned() -> Result<()> {
+    let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
+    let bootstrap = cluster.bootstrap();
+    ottla(&bootstrap, "topic create t --partitions 1 --replication-factor 1", "")?;
+    ottla(&bootstrap, "produce t", "a")?;
+    let leader = cluster.leader("t", 0);
+    let other = cluster.broker_ids().find(|id| *id != leader).expect("two brokers");
+    cluster.node(leader).stop()?;
+    ottla(&bootstrap, &format!("partition reassign t --partition 0 --to {other}"), "")?;
+    wait::until("the election", || ottla(&bootstrap, "partition elect-leader t --unclean", "").ok());
+    cluster.node(leader).start()?;
+    wait_for_description(&OttlaCli::new(&bootstrap), 1, "has set aside");
+
+    let rejection =
+        ottla(&bootstrap, &format!("broker decommission {leader} --yes"), "").expect_err("it has the only copy");
+    assert!(format!("{rejection:#}").contains("has set aside"), "{rejection:#}");
     Ok(())
 }
 

@@ -346,7 +346,7 @@ impl Housekeeping {
                 }
             }
         }
-        self.logs.save_held_partitions()
+        self.logs.save_traces(&self.partitions())
     }
 
     /// Writes the log start offsets if any has changed, and notifies the partitions. Returns those whose log start offset has moved.

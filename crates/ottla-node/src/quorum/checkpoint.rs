@@ -166,6 +166,19 @@ fn read_newest(directories: &LogDirectories) -> disk::Result<Option<Checkpoint>>
     Ok(checkpoints.into_iter().max_by_key(|it| progress(&it.position)))
 }
 
+/// Forgets the position if `rm -r data/*` has left only hidden files: such a node is new, like one on an empty disk. Blocks.
+pub(crate) fn forget_if_emptied(directories: &LogDirectories) -> disk::Result<()> {
+    if !directories.all().iter().all(|directory| directory.is_new()) || read(directories)?.is_none() {
+        return Ok(());
+    }
+
+    tracing::warn!(
+        code = "log-dirs-emptied",
+        "all log directories were emptied since the last run; starting as a new node"
+    );
+    remove(directories)
+}
+
 /// Removes the files, so that the node accepts the metadata that it has. Blocks.
 pub(super) fn remove(directories: &LogDirectories) -> disk::Result<()> {
     for directory in directories.all() {

@@ -48,8 +48,7 @@ impl Quorum {
 
             if !self.may_catch_up(stored, relation) {
                 let remedy = if image.metadata_level() < MULTI_NODE_LEVEL {
-                    "put the newest __cluster_metadata-0 back or, if it is lost, run `ottla quorum recover`; for a new cluster, \
-                     empty the log directories of their hidden files too"
+                    "put the newest __cluster_metadata-0 back or, if it is lost, run `ottla quorum recover`"
                 } else {
                     ROLLBACK_REMEDY
                 };

@@ -143,6 +143,9 @@ impl ReplicaStore {
             found.log.report_filled_gaps().inspect_err(give_up)?;
         }
         found.log.find_losses(&mut found.recovered, history, now).inspect_err(give_up)?;
+        if expected.is_old && found.recovered.created {
+            logs.recall_losses(name, &mut found.log).inspect_err(give_up)?;
+        }
         Ok(found)
     }
 

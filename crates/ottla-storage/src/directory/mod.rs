@@ -25,6 +25,7 @@ pub(crate) mod removal;
 mod revisions;
 mod scrub_checkpoint;
 pub(crate) mod space_guard;
+pub mod spare_losses;
 pub mod spare_recovery_points;
 pub(crate) mod spare_topic_id;
 mod start_counter;
@@ -306,7 +307,7 @@ impl LogDirectory {
         let is_new = existing.is_none();
         if is_new {
             // Hidden files survive `rm -r data/*`.
-            for name in [spare_recovery_points::FILE_NAME, held_partitions::FILE_NAME] {
+            for name in [spare_recovery_points::FILE_NAME, held_partitions::FILE_NAME, spare_losses::FILE_NAME] {
                 disk::remove_if_there(&*disk, &path.join(name))?;
             }
         }

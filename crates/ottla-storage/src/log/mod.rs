@@ -146,6 +146,8 @@ pub struct Log {
     head: Head,
     /// See [`Restored::named_end`].
     named_end: Offset,
+    /// The last run had removed all segments below this offset.
+    deleted_end: Offset,
     flush_markers: flush_marker::FlushMarkers,
     losses: Vec<Loss>,
     /// The number of truncations since the log was opened whose records were to be re-replicated.
@@ -261,6 +263,7 @@ impl Log {
             integrity: Integrity::new(&recovered, recovery_point, condition, on_file),
             head,
             named_end: restored.named_end,
+            deleted_end: restored.deleted_end,
             flush_markers: Default::default(),
             losses,
             refetch_count: 0,

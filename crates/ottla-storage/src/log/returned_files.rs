@@ -40,6 +40,18 @@ impl Log {
     /// Sets aside the segments that were put back below the log start: from a backup after a mistaken deletion, or into a
     /// gap whose age a deletion by time could not see. Returns true if there were any.
     pub(super) fn set_late_segments_aside(&self) -> Result<bool> {
+        // A directory that was replaced by its backup may have nothing else.
+        let Published { end_offset, .. } = self.active.published();
+        if self.active.base_offset() < end_offset.min(self.deleted_end)
+            && end_offset == self.log_start_offset()
+            && self.file_offsets(LOG)?.last() == Some(&self.active.base_offset())
+        {
+            self.write_snapshot_at(end_offset, &self.producers)?;
+            self.disk().open(&file_names::path(&self.directory, end_offset, LOG), Open::CreateNew)?;
+            self.disk().sync_dir(&self.directory)?;
+            return Ok(true);
+        }
+
         let mut late = self.segments().to_vec();
         late.pop();
         late.retain(|segment| {

@@ -201,6 +201,11 @@ impl LogReader {
         self.shared.log_start_offset.get()
     }
 
+    /// The base offset of the oldest segment, which may lie below the log start offset.
+    pub fn first_segment_offset(&self) -> Offset {
+        self.shared.segments.load()[0].base_offset()
+    }
+
     /// The offset of the next record to be appended.
     pub fn log_end_offset(&self) -> Offset {
         self.shared.log_end_offset.get()

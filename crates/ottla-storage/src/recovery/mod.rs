@@ -104,6 +104,8 @@ pub(crate) struct Restored {
     pub(crate) truncated_to: Option<Offset>,
     /// The highest offset in the name of a file, which the log has reached at some time.
     pub(crate) named_end: Offset,
+    /// See [`Recovery::deleted_end`].
+    pub(crate) deleted_end: Offset,
 }
 
 /// The producers' state after a replay of published segments.
@@ -259,6 +261,7 @@ impl Recovery<'_> {
             dirty_files: DirtyFiles::default(),
             truncated_to,
             named_end: start,
+            deleted_end: self.deleted_end,
         };
         Ok((restored, RecoveryReport { created: true, ..RecoveryReport::default() }))
     }
@@ -580,6 +583,7 @@ impl Recovery<'_> {
             dirty_files,
             truncated_to: None,
             named_end: end_offset,
+            deleted_end: self.deleted_end,
         }
     }
 }

@@ -262,6 +262,7 @@ impl DirectoryLogs {
             self.directory.mark_start_unconfirmed(name, offset)?;
         }
         self.directory.check_partition_number(name)?;
+        self.recall_deletions(name)?;
         self.finish_replay(name)?;
         let found = self.open_at_checkpoints(name)?;
 

@@ -1,10 +1,15 @@
 //! Compares what a start finds with what the previous run has left, to notice directories that were replaced or removed.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use ottla_base::{CollectMap as _, Offset, TopicId, TopicPartition};
+use ottla_replica::Partition;
 use ottla_storage::directory::held_partitions::HeldPartitions;
-use ottla_storage::{Checkpoint, LogDirectory, ReplaceError, StrayReason, disk, has_foreign_segment};
+use ottla_storage::directory::spare_losses::SpareLoss;
+use ottla_storage::{
+    Checkpoint, Log, LogDirectory, ReplaceError, StrayReason, disk, has_foreign_segment, read_topic_id,
+};
 use parking_lot::Mutex;
 
 use super::DirectoryLogs;
@@ -13,39 +18,97 @@ use crate::logs::checkpoints::{Checkpoints, Offsets};
 /// The traces of the previous run in a log directory.
 #[derive(Debug)]
 pub(super) struct PreviousRun {
-    held: HeldPartitions,
-    /// The partitions that this run has left for the next one.
-    saved: Mutex<HeldPartitions>,
+    found: Traces,
+    /// The traces that this run has left for the next one.
+    saved: Mutex<Traces>,
     /// The recovery points of the partitions that had records, and have no directory under any name.
     vanished: Offsets,
+}
+
+/// The spares of what the partitions' own directories say.
+#[derive(Clone, Debug, Default)]
+struct Traces {
+    held: HeldPartitions,
+    losses: Vec<SpareLoss>,
 }
 
 impl PreviousRun {
     /// Must come before the directories of deleted partitions are removed.
     pub(super) fn read(directory: &LogDirectory, checkpoints: &Checkpoints) -> PreviousRun {
-        let held = directory.read_held_partitions();
+        let found = Traces { held: directory.read_held_partitions(), losses: directory.read_spare_losses() };
         let vanished = find_vanished(directory, checkpoints.recovery_points()).unwrap_or_default();
-        PreviousRun { saved: Mutex::new(held.clone()), held, vanished }
+        PreviousRun { saved: Mutex::new(found.clone()), found, vanished }
     }
 }
 
 impl DirectoryLogs {
     /// True if the previous run had this partition here, so that the checkpoints under its name are its own.
     pub(crate) fn has_held(&self, name: &TopicPartition, topic_id: TopicId) -> bool {
-        self.previous_run.held.contains(&(topic_id, name.partition))
+        self.previous_run.found.held.contains_key(&(topic_id, name.partition))
     }
 
-    /// Tells the next start which partitions are here, durably.
-    pub(crate) fn save_held_partitions(&self) -> Result<(), ReplaceError> {
-        let mut held = HeldPartitions::from_iter(self.claimed.lock().iter().map(|(name, id)| (*id, name.partition)));
-        if !self.has_started.load(Ordering::Relaxed) || self.checkpoints.unopened_count() > 0 {
-            held.extend(&self.previous_run.held);
+    /// Tells the next start which `partitions` are here, what they have deleted, and what they have lost, durably.
+    pub(crate) fn save_traces(&self, partitions: &[Arc<Partition>]) -> Result<(), ReplaceError> {
+        let saved = self.previous_run.saved.lock().clone();
+        let traces = self.gather_traces(partitions, &saved);
+
+        if traces.held != saved.held {
+            self.directory.write_held_partitions(&traces.held)?;
+        }
+        if traces.losses != saved.losses {
+            self.directory.write_spare_losses(&traces.losses)?;
+        }
+        *self.previous_run.saved.lock() = traces;
+        Ok(())
+    }
+
+    fn gather_traces(&self, partitions: &[Arc<Partition>], saved: &Traces) -> Traces {
+        let is_complete = self.has_started.load(Ordering::Relaxed) && self.checkpoints.unopened_count() == 0;
+        let mut traces = if is_complete { Traces::default() } else { self.previous_run.found.clone() };
+        for (name, topic_id) in &*self.claimed.lock() {
+            let key = (*topic_id, name.partition);
+            traces.held.insert(key, saved.held.get(&key).copied().unwrap_or_default());
         }
 
-        let mut saved = self.previous_run.saved.lock();
-        if *saved != held {
-            self.directory.write_held_partitions(&held)?;
-            *saved = held;
+        for replica in partitions {
+            let (name, topic_id) = (replica.topic_partition(), replica.topic_id());
+            let partition = name.partition;
+            let deleted_end = traces.held.entry((topic_id, partition)).or_default();
+            if *deleted_end != replica.log().first_segment_offset() {
+                *deleted_end = self.directory.read_deleted_end(name).unwrap_or(*deleted_end);
+            }
+
+            traces.losses.retain(|loss| (loss.topic_id, loss.partition) != (topic_id, partition));
+            traces.losses.extend(replica.losses().into_iter().map(|offsets| SpareLoss {
+                topic_id,
+                partition,
+                offsets,
+            }));
+        }
+        traces
+    }
+
+    /// Tells the unopened log called `name` what the previous run had deleted of it. Its directory may be a backup by now.
+    pub(super) fn recall_deletions(&self, name: &TopicPartition) -> ottla_storage::Result<()> {
+        let log_start = self.checkpoints.get(Checkpoint::LogStartOffset, name);
+        if log_start == Offset::ZERO {
+            return Ok(());
+        }
+
+        let topic_id = read_topic_id(&**self.directory.disk(), &self.directory.partition_path(name)).ok().flatten();
+        let deleted_end = topic_id.and_then(|id| self.previous_run.found.held.get(&(id, name.partition)));
+        match deleted_end {
+            Some(end) if *end > Offset::ZERO => Ok(self.directory.restore_deleted_end(name, log_start.min(*end))?),
+            _ => Ok(()),
+        }
+    }
+
+    /// Gives `log`, which has lost all its files, the losses that the previous run has reported for it.
+    pub(crate) fn recall_losses(&self, name: &TopicPartition, log: &mut Log) -> ottla_storage::Result<()> {
+        for loss in &self.previous_run.found.losses {
+            if Some(loss.topic_id) == log.topic_id() && loss.partition == name.partition {
+                log.inherit_loss(loss.offsets.clone())?;
+            }
         }
         Ok(())
     }

@@ -38,6 +38,79 @@ fn a_vanished_directory_is_a_problem_until_it_is_acknowledged_and_a_group_skips_
 }
 
 #[test]
+fn a_backup_in_the_place_of_an_expired_partition_is_set_aside() -> Result<()> {
+    for has_newer_records in [false, true] {
+        let mut broker = Launcher::default().setting("log.retention.check.interval.ms", 100).start()?;
+        let cli = OttlaCli::new(broker.bootstrap());
+        cli.run(&PRODUCE, b"precious\n")?;
+        broker.stop()?;
+        let (live, backup) = (broker.data_dir().join("t-0"), broker.data_dir().join("backup"));
+        fs::create_dir(&backup)?;
+        for entry in fs::read_dir(&live)? {
+            let entry = entry?;
+            fs::copy(entry.path(), backup.join(entry.file_name()))?;
+        }
+        let records = fs::read(broker.data_dir().join(SEGMENT))?;
+
+        broker.start()?;
+        expire(&broker, &cli)?;
+        if has_newer_records {
+            cli.run(&PRODUCE, b"newer\n")?;
+        }
+        broker.stop()?;
+        fs::remove_dir_all(&live)?;
+        fs::rename(&backup, &live)?;
+
+        broker.start()?;
+        broker.wait_for_log("set aside segments that were put back");
+        let mut directories = fs::read_dir(broker.data_dir())?.flatten().map(|entry| entry.path());
+        let stray = directories.find(|path| path.to_string_lossy().ends_with("-stray")).expect("a stray directory");
+        assert_eq!(fs::read(stray.join("00000000000000000000.log"))?, records);
+    }
+    Ok(())
+}
+
+#[test]
+fn the_report_of_a_loss_outlives_its_offsets_and_its_directory() -> Result<()> {
+    let mut broker = Launcher::default().setting("log.retention.check.interval.ms", 100).start()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    cli.run(&PRODUCE, b"a\nb\n")?;
+    broker.stop()?;
+    fs::remove_file(broker.data_dir().join(SEGMENT))?;
+
+    broker.start()?;
+    expire(&broker, &cli)?;
+    broker.stop()?;
+    fs::remove_dir_all(broker.data_dir().join("t-0"))?;
+
+    broker.start()?;
+    wait_for_description(&cli, 1, "t-0 at offsets 0 to 1");
+    Ok(())
+}
+
+#[test]
+fn a_node_that_has_only_its_hidden_files_begins_a_new_cluster() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    cli.run(&PRODUCE, b"old\n")?;
+    broker.stop()?;
+    for entry in fs::read_dir(broker.data_dir())?.flatten() {
+        if !entry.file_name().to_string_lossy().starts_with('.') {
+            fs::remove_dir_all(entry.path()).or_else(|_| fs::remove_file(entry.path()))?;
+        }
+    }
+
+    broker.start()?;
+    broker.wait_for_log("log-dirs-emptied");
+    cli.run(&PRODUCE, b"new\n")?;
+    broker.kill()?;
+    broker.start()?;
+    assert_eq!(cli.run(&CONSUME, b"")?, "new\n");
+    wait_for_description(&cli, 0, "cluster");
+    Ok(())
+}
+
+#[test]
 fn the_log_start_of_another_partition_erases_no_whole_log() -> Result<()> {
     let mut broker = Broker::start_default()?;
     let cli = OttlaCli::new(broker.bootstrap());
@@ -257,4 +330,11 @@ fn a_partition_waits_while_the_disks_of_all_its_brokers_are_unmounted() -> Resul
 pub(super) fn wait_for_description(cli: &OttlaCli, code: i32, text: &str) {
     let describe = || cli.run_to_end(&["cluster", "describe"], b"").ok();
     wait::until(text, || describe().filter(|output| output.code == Some(code) && output.stdout.contains(text)));
+}
+
+/// Has retention delete the records of `t`, and no later ones.
+fn expire(broker: &Broker, cli: &OttlaCli) -> Result<()> {
+    cli.run(&["topic", "alter", "t", "--set", "retention.ms=1"], b"")?;
+    broker.wait_for_log("deleted log segments");
+    cli.run(&["topic", "alter", "t", "--set", "retention.ms=-1"], b"").map(drop)
 }

@@ -150,6 +150,13 @@ pub struct MirroredPartition {
     /// before they are appended. At most the last [`MirroredPartition::COPIED_RESETS_MAX`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub copied_resets: Vec<Offset>,
+    /// True if version 0.4, which copied producer resets with their record, has had no part in the copy.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_empty_resets: bool,
+    /// The last offset at which the copy has continued behind kept records that a source without topic ids could no longer show.
+    /// They may be of an earlier topic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seam: Option<Offset>,
 }
 
 /// The beginning of a partition's copy.
@@ -275,6 +282,16 @@ impl CopyEnd {
 }
 
 impl TopicMirror {
+    /// The end of the offsets at which version 0.4 may have copied a producer reset with its record.
+    pub fn unlisted_resets_end(&self, partition: PartitionIndex) -> Offset {
+        let copy = self.partition(partition);
+        // Only Ottla has resets, and it has topic ids.
+        if copy.has_empty_resets || self.topic.source_topic_id.is_none() {
+            return Offset::ZERO;
+        }
+        copy.end.as_ref().map_or(Offset::MAX, |end| end.mirrored_end)
+    }
+
     /// The state of one partition's copy.
     pub fn partition(&self, partition: PartitionIndex) -> &MirroredPartition {
         const UNTOUCHED: &MirroredPartition = &MirroredPartition {
@@ -286,6 +303,8 @@ impl TopicMirror {
             stop_epoch: None,
             end: None,
             copied_resets: Vec::new(),
+            has_empty_resets: false,
+            seam: None,
         };
         self.partitions.get(&partition).unwrap_or(UNTOUCHED)
     }

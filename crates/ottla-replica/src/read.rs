@@ -141,7 +141,7 @@ impl Partition {
             return Ok(result);
         }
         let ReadRequest { bytes_max, at_least_one_batch, access, .. } = *request;
-        let read_log = |from, access| {
+        let read_log = |from, access, bytes_max| {
             let of_log = LogReadRequest { from, up_to, bytes_max, at_least_one_batch, access };
             let read = match request.isolation {
                 Isolation::ReadUncommitted => self.log().read(of_log).map(|read| (read, Vec::new())),
@@ -149,12 +149,22 @@ impl Partition {
             };
             read.map_err(|error| self.on_read_error(from, error))
         };
+        // A copy of more than is in memory would block.
+        let copied_max = match access {
+            Access::Map { loaded_bytes, may_block: false } => bytes_max.min(loaded_bytes),
+            Access::Map { may_block: true, .. } | Access::Copy => bytes_max,
+        };
         let read_from = |from| -> Result<_, Error> {
-            let (mut read, mut aborted) = read_log(from, access)?;
+            let (mut read, mut aborted) = read_log(from, access, bytes_max)?;
             if !read.bytes.is_empty() && self.promotion.may_have_reset_in(read.base_offset..read.end_offset) {
-                (read, aborted) = read_log(from, Access::Copy)?;
-                let (bytes, has_records) = with_empty_resets(read.bytes);
-                (read.is_hollow, read.bytes) = (!has_records && !bytes.is_empty(), bytes);
+                (read, aborted) = read_log(from, Access::Copy, copied_max)?;
+                if read.bytes.is_empty() {
+                    (read, aborted) = read_log(from, Access::Copy, bytes_max)?;
+                }
+                if has_reset(read.bytes.clone()) {
+                    let (bytes, has_records) = with_empty_resets(read.bytes);
+                    (read.is_hollow, read.bytes) = (!has_records, bytes);
+                }
             }
             Ok((read, aborted))
         };
@@ -167,7 +177,7 @@ impl Partition {
         result.aborted = aborted;
         // An adoption and a mirror of a promoted topic store resets too. Mapped pages are not read here.
         result.is_lone_reset =
-            read.is_hollow && has_reset(read_log(read.base_offset.max(request.from), Access::Copy)?.0.bytes);
+            read.is_hollow && has_reset(read_log(read.base_offset.max(request.from), Access::Copy, bytes_max)?.0.bytes);
         result.reaches_end = read.end_offset >= up_to;
         result.record_count = (read.end_offset - read.base_offset) as u64;
         result.records = read.bytes;

@@ -86,8 +86,8 @@ fn record_type(record: &Record) -> u64 {
 /// The newest version of a record type.
 fn newest_version(record_type: u64) -> u64 {
     match record_type {
-        3 | 7 => 2,
-        4 | 8 | 26 => 1,
+        3 | 7 | 26 => 2,
+        4 | 8 => 1,
         _ => 0,
     }
 }
@@ -112,7 +112,7 @@ fn version(record: &Record) -> u64 {
                 || r.removing.is_some()
                 || r.candidates.is_some()
         }
-        Record::MirroredPartition(r) => !r.state.copied_resets.is_empty(),
+        Record::MirroredPartition(r) => return r.version(),
         _ => false,
     };
     u64::from(has_more)
@@ -123,7 +123,7 @@ pub(crate) fn level_of(record: &Record) -> i16 {
     match record {
         Record::RegisterBroker(r) if r.deletion_defaults.is_some() => DeletionDefaults::LEVEL,
         Record::Partition(r) if r.state.unclean_epoch.is_some() => 4,
-        Record::MirroredPartition(r) if !r.state.copied_resets.is_empty() => 4,
+        Record::MirroredPartition(r) if r.version() > 0 => 4,
         Record::ClientQuota(_)
         | Record::Acl(_)
         | Record::RemoveAcl(_)
@@ -269,7 +269,7 @@ fn decode_record(bytes: &[u8]) -> Result<Record, DecodeError> {
         23 => Record::Mirror(mirrors::decode_mirror(r)?.into()),
         24 => Record::RemoveMirror(RemoveMirrorRecord { name: r.string()? }),
         25 => Record::MirroredTopic(mirrors::decode_topic(r)?),
-        26 => Record::MirroredPartition(mirrors::decode_partition(r, has_more)?),
+        26 => Record::MirroredPartition(mirrors::decode_partition(r, version)?),
         27 => Record::Term(TermRecord { term_id: r.uuid()?, after: Offset(r.signed()?) }),
         _ => return Err(DecodeError::UnknownType { record_type }),
     };

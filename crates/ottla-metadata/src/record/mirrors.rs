@@ -35,6 +35,16 @@ pub struct MirroredPartitionRecord {
     pub state: Box<MirroredPartition>,
 }
 
+impl MirroredPartitionRecord {
+    /// The first version that has all its fields.
+    pub(super) fn version(&self) -> u64 {
+        if self.state.has_empty_resets || self.state.seam.is_some() {
+            return 2;
+        }
+        u64::from(!self.state.copied_resets.is_empty())
+    }
+}
+
 pub(super) fn encode_mirror(mirror: &Mirror, w: &mut Writer<'_>) {
     w.string(&mirror.name);
     w.uuid(mirror.mirror_id);
@@ -117,12 +127,16 @@ pub(super) fn encode_partition(record: &MirroredPartitionRecord, w: &mut Writer<
     w.option(state.failure.as_ref(), encode_failure);
     w.option(state.stop_epoch.as_ref(), |w, epoch| w.signed(epoch.0.into()));
     w.option(state.end.as_ref(), encode_end);
-    if !state.copied_resets.is_empty() {
+    if record.version() >= 1 {
         w.list(&state.copied_resets, |w, offset| w.signed(offset.0));
+    }
+    if record.version() >= 2 {
+        w.bool(state.has_empty_resets);
+        w.option(state.seam.as_ref(), |w, offset| w.signed(offset.0));
     }
 }
 
-pub(super) fn decode_partition(r: &mut Reader<'_>, has_more: bool) -> Result<MirroredPartitionRecord, DecodeError> {
+pub(super) fn decode_partition(r: &mut Reader<'_>, version: u64) -> Result<MirroredPartitionRecord, DecodeError> {
     let (topic_id, partition) = (decode_topic_id(r)?, PartitionIndex(r.signed()?));
     let state = MirroredPartition {
         start: r.option(|r| Ok(CopyStart { offset: decode_offset(r)?, base_offset: decode_offset(r)? }))?,
@@ -132,7 +146,9 @@ pub(super) fn decode_partition(r: &mut Reader<'_>, has_more: bool) -> Result<Mir
         failure: r.option(decode_failure)?,
         stop_epoch: r.option(Reader::signed)?.map(LeaderEpoch),
         end: r.option(decode_end)?,
-        copied_resets: if has_more { r.list(decode_offset)? } else { Vec::new() },
+        copied_resets: if version >= 1 { r.list(decode_offset)? } else { Vec::new() },
+        has_empty_resets: version >= 2 && r.bool()?,
+        seam: if version >= 2 { r.option(decode_offset)? } else { None },
     };
     Ok(MirroredPartitionRecord { topic_id, partition, state: Box::new(state) })
 }

@@ -136,6 +136,8 @@ fn mirrored_partition() -> impl Strategy<Value = MirroredPartition> {
                 stop_epoch: has[3].then_some(LeaderEpoch(epochs[1])),
                 end: has[4].then_some(CopyEnd { mirrored_end: at[6], writable_from: at[7], source_end, aborted }),
                 copied_resets: at[..failure % 3].to_vec(),
+                has_empty_resets: failure == 3,
+                seam: (failure == 4).then_some(at[0]),
             }
         },
     )

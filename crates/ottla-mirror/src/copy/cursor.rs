@@ -84,6 +84,8 @@ pub(super) struct Cursor {
     pub(super) is_untouched: bool,
     /// A time after which the source may have removed tombstones for the local records, and before which it has not.
     pub(super) intact_at: Option<Timestamp>,
+    /// The [seam](MirroredPartition::seam) that further records make.
+    pub(super) seam: Option<Offset>,
     retry_at: Option<Instant>,
     retry_delay: Duration,
     suspicion: Option<(CopyFailure, Instant)>,
@@ -112,6 +114,7 @@ impl Cursor {
             keeps_records: copy.topic.keep_ms.is_some(),
             is_untouched: false,
             intact_at: None,
+            seam: None,
             retry_at: None,
             retry_delay: RETRY_DELAY_MIN,
             suspicion: None,
@@ -296,6 +299,13 @@ impl Cursor {
     pub(super) fn on_verified(&mut self, position: MirrorPosition) {
         self.suspicion = None;
         self.advance(Step::Compare(position));
+    }
+
+    /// The source has deleted the last batch of the copy, which ends at `end`. Only a topic id could show that the topic is the same.
+    pub(super) fn on_last_batch_deleted(&mut self, end: Offset) {
+        if self.source_topic_id.is_none() && self.keeps_records {
+            self.seam = Some(end);
+        }
     }
 
     /// The replica has appended what there was, and knows `source_log_start`.

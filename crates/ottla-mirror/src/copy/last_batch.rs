@@ -102,6 +102,9 @@ fn judge(cursor: &mut Cursor, copied: &Header, data: PartitionData) {
     if data.error_code != 0 && GONE.iter().all(|gone| gone.code() != data.error_code) {
         return cursor.retry(Some(problem::of_code(data.error_code)));
     }
+    if data.error_code == ErrorCode::OffsetOutOfRange.code() {
+        cursor.on_last_batch_deleted(copied.next_offset());
+    }
     if data.records.and_then(first_intact).is_some_and(|found| contradicts(copied, &found)) {
         return cursor.fail(CopyFailure::Truncated { end: copied.base_offset });
     }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use futures_util::{StreamExt as _, stream};
 use ottla_admin::mirrors::{Problem, ProblemKind};
 use ottla_admin::offsets::OffsetSpec;
+use ottla_base::PartitionIndex;
 use ottla_metadata::{Mirror, Topic};
 
 use super::holes::Batches as _;
@@ -41,7 +42,17 @@ impl Clusters<'_> {
     async fn check_beginning(&self, topic: &Topic, partition: i32) -> Result<(), Fault> {
         let [here, source] = [Side::Here, Side::Source]
             .map(|side| Reader { window_bytes: PROBE_BYTES, ..self.reader(side, topic, partition) });
-        let start = here.find(OffsetSpec::Earliest).await?.max(source.find(OffsetSpec::Earliest).await?);
+        let own_start = here.find(OffsetSpec::Earliest).await?;
+        let seam = topic.mirror.as_ref().and_then(|copy| copy.partition(PartitionIndex(partition)).seam);
+        if let Some(seam) = seam.filter(|seam| own_start < seam.0) {
+            return Err(format!(
+                "partition {partition} of {} keeps records before offset {seam} that may be of an earlier topic of that name, because \
+                 the source has no topic ids: look at them, and then fail the topic over, or delete it here",
+                topic.name
+            ));
+        }
+
+        let start = own_start.max(source.find(OffsetSpec::Earliest).await?);
         let Some(copied) = here.first_in(start..here.find(OffsetSpec::Latest).await?).await? else { return Ok(()) };
 
         let end = copied.next_offset().0;

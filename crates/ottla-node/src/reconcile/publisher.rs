@@ -280,7 +280,10 @@ impl MetadataPublisher {
         for assigned in self.assigned(topic) {
             let before = older.partition(assigned.name.partition);
             let is_unchanged = before.is_some_and(|before| std::ptr::eq(&**before, assigned.partition));
-            let markers = |topic: &Topic| Some(topic.mirror.as_ref()?.partition(assigned.name.partition).markers());
+            let markers = |topic: &Topic| {
+                let copy = topic.mirror.as_ref()?.partition(assigned.name.partition);
+                Some((copy.markers(), copy.has_empty_resets))
+            };
             if is_unchanged && !is_reconfigured && markers(older) == markers(topic) {
                 continue;
             }

@@ -137,7 +137,8 @@ fn assignment(
 /// Tells `replica` the offsets that promotions have taken in it.
 fn set_markers(replica: &Partition, topic: &Topic) {
     if let Some(mirror) = &topic.mirror {
-        replica.set_promotion_markers(mirror.partition(replica.topic_partition().partition).markers());
+        let index = replica.topic_partition().partition;
+        replica.set_promotion_markers(mirror.partition(index).markers(), mirror.unlisted_resets_end(index));
     }
 }
 

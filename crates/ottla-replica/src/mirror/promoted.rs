@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use bytes::{Bytes, BytesMut};
 use ottla_base::{Markers, Offset, ProducerEpoch, Timestamp};
@@ -24,6 +24,8 @@ pub(crate) struct Promotion {
     has_begun: AtomicBool,
     outcome: OnceLock<Promoted>,
     markers: Mutex<Markers>,
+    /// Any offset below this one may have a reset that version 0.4 has copied.
+    unlisted_end: AtomicI64,
 }
 
 #[derive(Debug)]
@@ -46,6 +48,9 @@ impl Promotion {
     /// True if a producer reset may have one of `offsets`.
     #[inline]
     pub(crate) fn may_have_reset_in(&self, offsets: Range<Offset>) -> bool {
+        if offsets.start.0 < self.unlisted_end.load(Ordering::Acquire) {
+            return true;
+        }
         match self.outcome.get() {
             Some(Promoted { markers, .. }) => offsets.start < markers.end && markers.start < offsets.end,
             None => self.has_begun.load(Ordering::Acquire),
@@ -59,8 +64,9 @@ impl Partition {
         self.promotion.markers.lock().clone()
     }
 
-    /// Takes [`Partition::promotion_markers`] from the metadata.
-    pub fn set_promotion_markers(&self, markers: Markers) {
+    /// Takes [`Partition::promotion_markers`] from the metadata. There may be others below `unlisted_end`.
+    pub fn set_promotion_markers(&self, markers: Markers, unlisted_end: Offset) {
+        self.promotion.unlisted_end.store(unlisted_end.0, Ordering::Release);
         *self.promotion.markers.lock() = markers;
     }
 

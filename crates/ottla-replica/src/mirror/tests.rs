@@ -92,6 +92,21 @@ fn copied_producer_reset_has_no_record() {
 }
 
 #[test]
+fn producer_reset_that_was_copied_with_its_record_is_served_without() {
+    let fixture = mirrored();
+    let marker = EndTxnMarker { result: TransactionResult::Abort, coordinator_epoch: 0 };
+    let reset = marker.to_batch(EndTxnMarker::PRODUCER_RESET, ProducerEpoch(0), NOW);
+    fixture.copy(0, &[source_batch(0, 0, false)]).unwrap();
+    fixture.partition.with_log(|log| log.append(&reset, LeaderEpoch(2), NOW)).unwrap();
+    let position = MirrorPosition { leader_epoch: LeaderEpoch(2), offset: Offset(3) };
+    fixture.partition.append_mirrored(position, source_batch(3, 0, false).bytes(), NOW).unwrap();
+    fixture.workers.run_all();
+
+    fixture.partition.set_promotion_markers(Default::default(), Offset::MAX);
+    assert_eq!(Vec::from_iter(fixture.batches_from(0).iter().map(|batch| batch.header().record_count)), [2, 0, 2]);
+}
+
+#[test]
 fn log_start_may_lie_inside_a_batch() {
     let fixture = mirrored();
     fixture.copy(1000, &[source_batch(1000, 0, false)]).unwrap();

@@ -112,7 +112,9 @@ impl Story {
             CopyReport { topic_id, partition: PARTITION, leader_epoch: STOP_EPOCH, event: CopyEvent::Ended(end) };
         self.broker.decide(ReportCopies { reports: vec![report] }).await;
         self.broker.apply_metadata();
-        self.led.partition.set_promotion_markers(std::iter::once(ended.mirrored_end..writable_from).collect());
+        self.led
+            .partition
+            .set_promotion_markers(std::iter::once(ended.mirrored_end..writable_from).collect(), Offset::ZERO);
     }
 
     /// Waits for `future`, and makes all records durable as soon as they are written.

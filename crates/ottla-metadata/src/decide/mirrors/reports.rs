@@ -42,6 +42,8 @@ pub enum CopyEvent {
     SawEpoch(SourceEpoch),
     /// A producer reset at this offset is about to be appended. Version 0.4 does not know this event.
     SawReset(Offset),
+    /// Records are about to be appended at this [seam](MirroredPartition::seam). Version 0.4 does not know this event.
+    SawSeam(Offset),
     /// Below this offset, the copy has all records that the source had at this time.
     Synced(Timestamp, Offset),
     /// The copy cannot go on.
@@ -82,6 +84,7 @@ impl CopyReport {
             _ if !is_copying => return None,
             CopyEvent::Began(start, time) if may_begin(&state, *start, copy.topic.keep_ms.is_some()) => {
                 state = MirroredPartition { start: Some(*start), synced_at: Some(*time), ..Default::default() };
+                state.has_empty_resets = !image.may_have_version_0_4();
             }
             CopyEvent::Failed(failure) => state.failure = Some(*failure),
             _ if state.start.is_none() => return None,
@@ -94,12 +97,16 @@ impl CopyReport {
                 }
                 state.copied_resets.push(*offset);
             }
+            CopyEvent::SawSeam(offset) if state.seam < Some(*offset) && !image.may_have_version_0_4() => {
+                state.seam = Some(*offset)
+            }
             CopyEvent::Synced(time, end) if state.synced_end.is_none() || state.synced_at < Some(*time) => {
                 (state.synced_at, state.synced_end) = (Some(*time), Some(*end));
             }
             CopyEvent::Began(..)
             | CopyEvent::SawEpoch(_)
             | CopyEvent::SawReset(_)
+            | CopyEvent::SawSeam(_)
             | CopyEvent::Synced(..)
             | CopyEvent::Ended(_) => return None,
         }

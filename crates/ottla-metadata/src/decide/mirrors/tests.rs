@@ -156,6 +156,16 @@ fn markers_are_the_copied_resets_and_those_of_the_promotion() {
 }
 
 #[test]
+fn copy_remembers_its_last_seam() {
+    let mut cluster = mirroring();
+    cluster.report_copy(0, 0, CopyEvent::Began(START, Timestamp(1)));
+    for offset in [15, 30, 20] {
+        cluster.report_copy(0, 0, CopyEvent::SawSeam(Offset(offset)));
+    }
+    assert_eq!(cluster.copy_of_a().seam, Some(Offset(30)));
+}
+
+#[test]
 fn first_copy_is_confirmed_also_by_a_leader_whose_clock_is_behind() {
     let mut cluster = mirroring();
     cluster.report_copy(0, 0, CopyEvent::Began(START, Timestamp(9)));

@@ -301,6 +301,9 @@ impl Fetched {
             let resets =
                 headers(&self.records).filter(EndTxnMarker::is_producer_reset).map(|header| header.base_offset);
             news.extend(resets.filter(|offset| cursor.stored.is_new_reset(*offset)).map(CopyEvent::SawReset));
+            if self.scan.is_some() && cursor.seam > cursor.stored.seam {
+                news.extend(cursor.seam.map(CopyEvent::SawSeam));
+            }
         }
         news
     }

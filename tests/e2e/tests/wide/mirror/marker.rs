@@ -57,6 +57,21 @@ fn a_marker_of_the_last_release_is_read_across() -> Result<()> {
 }
 
 #[test]
+#[ignore = "builds the last release: cargo xtask soak stored-marker"]
+fn a_marker_of_the_source_that_the_last_release_has_copied_is_read_across() -> Result<()> {
+    let released = build::released_binary()?;
+    let (first, _) = promote(Launcher::default().binary(&released))?;
+    let (mut second, operator) = start_copy(Launcher::default().binary(&released), &first)?;
+    operator.run("copy mirror create main; copy mirror promote main");
+    second.stop()?;
+    second.upgrade();
+    second.start()?;
+
+    history::assert_groups_stop_midway(&second.bootstrap());
+    Ok(())
+}
+
+#[test]
 fn a_promoted_topic_is_mirrored_and_promoted_again() -> Result<()> {
     let (first, _) = promote(Launcher::default())?;
     let (second, operator) = start_copy(Launcher::default(), &first)?;

@@ -119,6 +119,14 @@ groups:
             `ottla group describe` shows the partitions. If one record blocks the group, use `ottla group skip`. If the group is no longer
             used, delete it.
 
+      - alert: OttlaGroupSlow
+        expr: max by (job, namespace, group, topic) (ottla_group_processing_latency_seconds) > 300
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of {{ $labels.topic }} take {{ $value | humanizeDuration }} until {{ $labels.group }} commits them."
+          description: The consumers work, but do not keep up. Add some, and partitions if each has only one.
+
       - alert: OttlaGroupNearRetention
         expr: max by (job, namespace, group, topic) (ottla_group_retention_used_ratio) >= 0.8
         for: 1m
@@ -166,6 +174,38 @@ groups:
           summary: "A job of {{ $labels.topic }} has waited {{ $value | humanizeDuration }} for {{ $labels.group }}: check or add workers."
           description: "`ottla queue describe` shows the workers and the rate limit. If the group is no longer used, delete it."
 
+      - alert: OttlaQueueSlow
+        expr: max by (job, namespace, group, topic) (ottla_queue_processing_latency_seconds) > 300
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Jobs of {{ $labels.topic }} take {{ $value | humanizeDuration }} until {{ $labels.group }} completes them."
+          description: "`ottla queue describe` shows whether they wait, run long or are retried."
+
+      - alert: OttlaQueueRetrying
+        expr: sum by (job, namespace, group, topic) (rate(ottla_queue_attempts_total{result=~"released|expired"}[5m])) / sum by (job, namespace, group, topic) (rate(ottla_queue_attempts_total[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the attempts of {{ $labels.group }} fail: look at the workers' logs."
+          description: If locks expire, the jobs run longer than share.record.lock.duration.ms, or their workers crash.
+
+      - alert: OttlaQueueDeadLettersWaiting
+        expr: max by (job, namespace, group) (ottla_queue_dead_jobs) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} dead jobs of {{ $labels.group }} wait for an operator: redrive or purge them."
+          description: The retention of their dead-letter topic deletes them in the end.
+
+      - alert: OttlaScheduleSkipping
+        expr: max by (job, namespace, group, topic) (ottla_queue_skipping_schedules) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} schedules of {{ $labels.topic }} skip ticks: run `ottla queue schedule`."
+          description: An owner has lost a right or is over a quota, the topic rejects the job, or it had no leader.
+
       - alert: OttlaQueueJobsFailed
         expr: sum by (job, namespace, group, topic) (increase(ottla_queue_failed_jobs_total{fate!="lost"}[15m])) > 0
         labels: {severity: warning}
@@ -188,6 +228,32 @@ groups:
           summary: "Group {{ $labels.group }} has lost unfinished jobs of {{ $labels.topic }}: check the topic's retention."
           description: Retention or DeleteRecords removed them. Set retention.until.finished=true, and no retention.bytes.
 
+  - name: ottla-redis
+    rules:
+      - alert: OttlaRedisGroupLagging
+        expr: max by (job, namespace, group, topic) (ottla_redis_group_lag_seconds) > 900
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Redis group {{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.topic }}: check its consumers."
+          description: If XPENDING shows old entries, their consumer is gone, and another must claim them with XAUTOCLAIM.
+
+      - alert: OttlaRedisGroupSlow
+        expr: max by (job, namespace, group, topic) (ottla_redis_group_processing_latency_seconds) > 300
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Entries of {{ $labels.topic }} take {{ $value | humanizeDuration }} until {{ $labels.group }} acknowledges them."
+          description: The consumers work, but do not keep up. Add some.
+
+      - alert: OttlaRedisGroupRetrying
+        expr: max by (job, namespace, group, topic) (ottla_redis_group_deliveries_max) >= 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "An entry of {{ $labels.topic }} was delivered to {{ $labels.group }} {{ $value }} times: find it with XPENDING."
+          description: Redis Streams have no dead letters, so it is retried until a consumer acknowledges it.
+
   - name: ottla-mirrors
     rules:
       - alert: OttlaMirrorFailed
@@ -196,6 +262,14 @@ groups:
         annotations:
           summary: "Mirror {{ $labels.mirror }} no longer copies all of {{ $labels.topic }}: run `ottla mirror describe`."
           description: The partition does not recover by itself. See mirror-partition-failed in docs/operating/troubleshooting.md.
+
+      - alert: OttlaMirrorSourceUnreachable
+        expr: sum by (job, namespace, mirror) (ottla_mirror_problems{kind=~"source_unreachable|source_not_configured|authentication_failed|wrong_cluster"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is without its source: run `ottla mirror describe`."
+          description: Nothing is copied. If the source is lost, `ottla mirror failover` makes the copy writable.
 
       - alert: OttlaMirrorLagging
         expr: max by (job, namespace, mirror) (ottla_mirror_lag_seconds) > 300

@@ -165,8 +165,35 @@ pub struct QueueStatus {
     pub dying: u64,
     /// The timestamp, or the due time, of the oldest waiting record.
     pub oldest_waiting: Option<Timestamp>,
+    /// A sample of the jobs that were accepted last.
+    pub completion: Option<Completion>,
+    /// The schedules whose last tick got no job, or stood for several.
+    pub skipping_schedules: u64,
     /// The counts since this leader loaded the queue.
     pub totals: QueueTotals,
+}
+
+/// The end of one job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Completion {
+    /// The job's timestamp, or its due time if that is later.
+    pub available_at: Timestamp,
+    /// The time at which it was accepted.
+    pub accepted_at: Timestamp,
+}
+
+impl QueueStatus {
+    /// The age of the oldest waiting job; 0 if none waits.
+    pub fn waiting_ms(&self, now: Timestamp) -> i64 {
+        self.oldest_waiting.map_or(0, |since| now.0.saturating_sub(since.0).max(0))
+    }
+
+    /// The time that a job has taken with all its waits and attempts; `None` if none was accepted in the last five minutes.
+    pub fn latency_ms(&self, now: Timestamp) -> Option<i64> {
+        const RECENT_MS: i64 = 300_000;
+        let Completion { available_at, accepted_at } = self.completion?;
+        (now.0.saturating_sub(accepted_at.0) <= RECENT_MS).then(|| accepted_at.0.saturating_sub(available_at.0).max(0))
+    }
 }
 
 /// The counts of a queue since its leader loaded it.

@@ -53,6 +53,8 @@ pub struct Report {
     pub queues: Vec<QueueReport>,
     /// The Redis groups.
     pub redis_groups: Vec<RedisGroupReport>,
+    /// The number of dead jobs of share groups, in a report on all groups.
+    pub dead_jobs: Vec<(String, u64)>,
     /// True if groups may be missing, because a coordinator is loading or waits for its disk.
     pub lacks_groups: bool,
     /// The reasons for which the cluster may not know all readers.
@@ -149,6 +151,10 @@ pub struct QueueReport {
     pub lag: Lag,
     /// The jobs that are not due yet.
     pub delayed: u64,
+    /// The jobs that wait for another attempt.
+    pub retrying: u64,
+    /// The schedules that skip ticks.
+    pub skipping_schedules: u64,
 }
 
 /// A group of a Redis stream. Its numbers are those of XINFO GROUPS, and `None` if the leader has not responded.
@@ -167,6 +173,14 @@ pub struct RedisGroupReport {
     pub pending: Option<i64>,
     /// The entries that were not delivered yet; also `None` if XINFO GROUPS has no number.
     pub lag: Option<i64>,
+    /// The age of the oldest entry that is not acknowledged.
+    pub age_ms: Option<i64>,
+    /// The time from XADD to a recent XACK.
+    pub latency_ms: Option<i64>,
+    /// The number of the oldest pending entries that were delivered more than once.
+    pub redelivered: Option<i64>,
+    /// Their highest delivery count.
+    pub deliveries_max: Option<i64>,
 }
 
 /// A group's lag in one topic.

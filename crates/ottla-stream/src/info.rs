@@ -46,11 +46,31 @@ pub(crate) fn write_groups(groups: &BTreeMap<Name, Group>, summary: &Summary, ou
     out.array(groups.len());
     for (name, group) in groups {
         out.map(6);
-        member(out, "name").bulk(name);
-        member(out, "consumers").count(group.consumers().len());
-        member(out, "pending").count(group.pending().len());
-        write_progress(group, summary, out);
+        write_group(name, group, summary, out);
     }
+}
+
+/// See [`Command::report`](crate::Command::report).
+pub(crate) fn write_report(
+    groups: &BTreeMap<Name, Group>,
+    entries: &mut Entries,
+    log: &mut dyn Log,
+    now: Timestamp,
+    out: &mut Writer,
+) -> Result<(), Error> {
+    let summary = entries.summary(log)?;
+    out.array(groups.len());
+    for (name, group) in groups {
+        out.map(10);
+        write_group(name, group, &summary, out);
+
+        let undelivered = entries.first_after(log, group.progress().last_delivered_id)?;
+        write_number("age-ms", group.age_ms(undelivered.map(|entry| entry.id), now), out);
+        write_number("latency-ms", group.latency_ms(now), out);
+        member(out, "redelivered").count(group.delivery_counts().filter(|count| *count > 1).count());
+        member(out, "deliveries-max").integer(group.delivery_counts().max().unwrap_or(0));
+    }
+    Ok(())
 }
 
 /// XINFO CONSUMERS.
@@ -124,15 +144,25 @@ fn write_full_consumer(name: &[u8], consumer: &Consumer, group: &Group, count: u
     }
 }
 
+fn write_group(name: &[u8], group: &Group, summary: &Summary, out: &mut Writer) {
+    member(out, "name").bulk(name);
+    member(out, "consumers").count(group.consumers().len());
+    member(out, "pending").count(group.pending().len());
+    write_progress(group, summary, out);
+}
+
 fn write_progress(group: &Group, summary: &Summary, out: &mut Writer) {
     let progress = group.progress();
     member(out, "last-delivered-id").id(progress.last_delivered_id);
     let lag = summary.lag(progress.last_delivered_id, progress.entries_read);
-    for (name, value) in [("entries-read", progress.entries_read), ("lag", lag)] {
-        match value {
-            Some(value) => member(out, name).integer(value),
-            None => member(out, name).null(),
-        }
+    write_number("entries-read", progress.entries_read, out);
+    write_number("lag", lag, out);
+}
+
+fn write_number(name: &str, value: Option<i64>, out: &mut Writer) {
+    match value {
+        Some(value) => member(out, name).integer(value),
+        None => member(out, name).null(),
     }
 }
 

@@ -211,6 +211,7 @@ impl Stream {
                 info::write_stream(entries, &self.groups, log, *checked(full_count)?, &mut out)?
             }
             Op::InfoGroups => info::write_groups(&self.groups, &entries.summary(log)?, &mut out),
+            Op::Report => info::write_report(&self.groups, entries, log, now, &mut out)?,
             Op::CreateGroup { start, .. } => {
                 let progress = progress_at(checked(start)?, entries, log)?;
                 self.create_group(command.group_name(), progress)?;
@@ -302,7 +303,7 @@ fn run_in_group(
     match op {
         GroupOp::Read(read) => group.read(entries, log, checked(read)?, others_bytes, now, out)?,
         GroupOp::Probe => {}
-        GroupOp::Ack(ids) => out.count(group.acknowledge(checked(ids)?)),
+        GroupOp::Ack(ids) => out.count(group.complete(checked(ids)?, now)),
         GroupOp::Pending(None) => group.write_pending_summary(out)?,
         GroupOp::Pending(Some(range)) => group.write_pending_range(range, now, out)?,
         GroupOp::Claim(claim) => group.claim(entries, log, checked(claim)?, others_bytes, now, out)?,

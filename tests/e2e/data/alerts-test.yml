@@ -122,6 +122,32 @@ tests:
           - {labels: '{alertname="OttlaQueueDeadLettersStuck", group="slow"}', value: 1}
           - {labels: '{alertname="OttlaQueueLostJobs", group="slow"}', value: 1}
 
+  - name: latency, dead letters and retries
+    interval: 1m
+    input_series:
+      - {series: 'ottla_group_processing_latency_seconds{instance="a", group="slow"}', values: 300x9 301x70}
+      - {series: 'ottla_queue_processing_latency_seconds{instance="a", group="slow"}', values: 300x9 301x70}
+      - {series: 'ottla_queue_dead_jobs{instance="a", group="slow"}', values: 0x9 1x70}
+      - {series: 'ottla_queue_skipping_schedules{instance="a", group="slow"}', values: 0x9 1x70}
+      - {series: 'ottla_redis_group_lag_seconds{instance="a", group="slow"}', values: 900x9 901x70}
+      - {series: 'ottla_redis_group_processing_latency_seconds{instance="a", group="slow"}', values: 300x9 301x70}
+      - {series: 'ottla_redis_group_deliveries_max{instance="a", group="slow"}', values: 4x9 5x70}
+      - {series: 'ottla_queue_attempts_total{instance="a", group="slow", result="accepted"}', values: 0+10x80}
+      - {series: 'ottla_queue_attempts_total{instance="a", group="slow", result="released"}', values: 0+3x9 31+4x70}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 9m, exp_samples: []}
+      - expr: *firing
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="OttlaGroupSlow", group="slow"}', value: 1}
+          - {labels: '{alertname="OttlaQueueSlow", group="slow"}', value: 1}
+          - {labels: '{alertname="OttlaQueueDeadLettersWaiting", group="slow"}', value: 1}
+          - {labels: '{alertname="OttlaScheduleSkipping", group="slow"}', value: 1}
+          - {labels: '{alertname="OttlaRedisGroupLagging", group="slow"}', value: 1}
+          - {labels: '{alertname="OttlaRedisGroupSlow", group="slow"}', value: 1}
+          - {labels: '{alertname="OttlaRedisGroupRetrying", group="slow"}', value: 1}
+          - {labels: '{alertname="OttlaQueueRetrying", group="slow"}', value: 1}
+
   - name: mirrors
     interval: 1m
     input_series:
@@ -129,6 +155,7 @@ tests:
       - {series: 'ottla_mirror_partitions{instance="a", mirror="old", topic="orders", state="failed"}', values: _x10 1x20}
       - {series: 'ottla_mirror_lag_seconds{instance="a", mirror="slow", topic="orders"}', values: 300x9 301x20}
       - {series: 'ottla_mirror_partitions{instance="a", mirror="far", topic="orders", state="unknown"}', values: _x10 1x20}
+      - {series: 'ottla_mirror_problems{instance="a", mirror="far", kind="source_unreachable"}', values: _x10 1x20}
       - {series: 'ottla_mirror_problems{instance="a", mirror="denied", kind="access_denied"}', values: _x10 1x20}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 9m, exp_samples: []}
@@ -136,6 +163,7 @@ tests:
         eval_time: 15m
         exp_samples:
           - {labels: '{alertname="OttlaMirrorFailed", mirror="old"}', value: 1}
+          - {labels: '{alertname="OttlaMirrorSourceUnreachable", mirror="far"}', value: 1}
           - {labels: '{alertname="OttlaMirrorLagging", mirror="slow"}', value: 1}
           - {labels: '{alertname="OttlaMirrorBlocked", mirror="far"}', value: 1}
           - {labels: '{alertname="OttlaMirrorBlocked", mirror="denied"}', value: 1}

@@ -13,13 +13,17 @@ use ottla_protocol::redrive::{Place, TopicEpoch};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::QueueName;
+use super::{JobId, QueueName};
 use crate::offsets::OffsetSpec;
 use crate::records::{Cursor, Isolation, Part, Query, ReadLimits, Record};
 use crate::{Admin, Error, Result};
 
 /// The beginning of the names of the headers that the broker adds to a letter (KIP-1191).
 pub(super) const HEADER_PREFIX: &str = "__dlq.errors.";
+
+/// The letters in one step of a search, and the bytes that are read of each at first.
+const SEARCH_LETTERS: usize = 500;
+const SEARCH_RECORD_BYTES: usize = 16 << 10;
 
 /// The place of a letter in its dead-letter topic. As a text it is `PARTITION:OFFSET`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
@@ -101,6 +105,30 @@ impl Admin {
         };
         let jobs = page.records.into_iter().filter(is_dead).map(DeadJob::new).collect();
         Ok(DeadPage { topic, jobs, cursor: page.cursor })
+    }
+
+    /// Searches the dead jobs of the queue's group, from the newest, for the letter of the job `id`.
+    pub async fn find_letter(&self, name: &QueueName, id: &JobId, limits: &ReadLimits) -> Result<Option<LetterId>> {
+        let mut cursor = None;
+        loop {
+            let page = self.dead_jobs(name, cursor, SEARCH_LETTERS, SEARCH_RECORD_BYTES, limits).await?;
+            for mut job in page.jobs {
+                let LetterId { partition, offset } = job.letter;
+                if job.offset.is_none() && job.record.is_truncated {
+                    job = DeadJob::new(self.reader(&page.topic, limits).whole_record(partition, offset).await?);
+                }
+                if job.topic.as_ref() == Some(&id.topic)
+                    && job.partition.zip(job.offset) == Some((id.partition, id.offset))
+                {
+                    return Ok(Some(job.letter));
+                }
+            }
+
+            if page.cursor.is_finished() {
+                return Ok(None);
+            }
+            cursor = Some(page.cursor);
+        }
     }
 
     /// Gives up the dead jobs of the queue's group for good, and returns their number. The letters stay in their topic.

@@ -123,7 +123,11 @@ impl GroupSummary {
 impl Delay {
     /// Only the age is measured for a queue.
     pub(super) fn of_queue(lag: Lag) -> Delay {
-        Delay { lag_seconds: lag.known_age_ms().map(seconds), ..Delay::default() }
+        Delay {
+            lag_seconds: lag.known_age_ms().map(seconds),
+            processing_latency_seconds: lag.processing_ms.map(seconds),
+            ..Delay::default()
+        }
     }
 
     /// A sentence for the operator if retention has deleted unread records, or is about to.

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use ottla_base::CollectMap as _;
 use ottla_protocol::report::{Lag, RedisGroupReport, Report, ReportRequest, Selection};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -30,9 +31,18 @@ pub struct Reader {
     /// The unfinished records that `lag` leaves out: the delayed jobs of a queue, or the pending entries of a Redis
     /// group.
     pub pending: Option<i64>,
-    /// The lag in time. A Redis group has none.
+    /// The lag in time.
     #[serde(flatten)]
     pub delay: Delay,
+    /// The jobs of a queue that wait for another attempt, or the pending entries of a Redis group that were delivered again.
+    #[serde(skip)]
+    pub retrying: Option<u64>,
+    /// The dead jobs of a queue's group. Only [`Admin::list_all_readers`] counts them.
+    #[serde(skip)]
+    pub dead_jobs: Option<u64>,
+    /// The schedules of a queue that skip ticks.
+    #[serde(skip)]
+    pub skipping_schedules: u64,
 }
 
 /// A way to read a topic.
@@ -55,6 +65,12 @@ impl Admin {
         let items = readers(&results).into_iter().filter(|reader| topics.contains(&reader.topic)).collect();
         Ok(Listing { items, unresponsive })
     }
+
+    /// Like [`Admin::list_readers`], for all topics.
+    pub async fn list_all_readers(&self) -> Result<Listing<Reader>> {
+        let Gathered { results, unresponsive } = self.reports(request(Selection::All)).await?;
+        Ok(Listing { items: readers(&results), unresponsive })
+    }
 }
 
 /// The request for the readers of at least `topics`. For one topic, brokers measure only its groups, and reuse nothing.
@@ -65,6 +81,7 @@ pub(super) fn request(topics: Selection) -> ReportRequest {
 
 /// The readers in `reports`, sorted. During a failover two brokers may report the same.
 pub(super) fn readers(reports: &[(i32, Report)]) -> Vec<Reader> {
+    let dead_jobs = reports.iter().flat_map(|(_, report)| report.dead_jobs.iter().cloned()).collect_map();
     let mut readers = Vec::new();
     for (_, report) in reports {
         for group in &report.groups {
@@ -75,6 +92,9 @@ pub(super) fn readers(reports: &[(i32, Report)]) -> Vec<Reader> {
             kind: ReaderKind::Queue,
             pending: queue.delayed.try_into().ok(),
             delay: Delay::of_queue(queue.lag),
+            retrying: Some(queue.retrying),
+            dead_jobs: dead_jobs.get(&queue.group).copied(),
+            skipping_schedules: queue.skipping_schedules,
             ..Reader::of_group(&queue.topic, &queue.group, queue.members, queue.lag)
         }));
         readers.extend(report.redis_groups.iter().cloned().map(Reader::of_redis_group));
@@ -106,22 +126,30 @@ impl Reader {
             lag: lag.known_records(),
             pending: None,
             delay: lag.into(),
+            retrying: None,
+            dead_jobs: None,
+            skipping_schedules: 0,
         }
     }
 
-    fn of_redis_group(
-        RedisGroupReport { group, topic, partition, consumers, pending, lag }: RedisGroupReport,
-    ) -> Reader {
-        let kind = ReaderKind::RedisGroup;
+    fn of_redis_group(report: RedisGroupReport) -> Reader {
+        let seconds = |ms: i64| ms as f64 / 1000.0;
         Reader {
-            topic,
-            kind,
-            group,
-            partition: Some(partition),
-            members: consumers,
-            lag,
-            pending,
-            delay: Delay::default(),
+            topic: report.topic,
+            kind: ReaderKind::RedisGroup,
+            group: report.group,
+            partition: Some(report.partition),
+            members: report.consumers,
+            lag: report.lag,
+            pending: report.pending,
+            delay: Delay {
+                lag_seconds: report.age_ms.map(seconds),
+                processing_latency_seconds: report.latency_ms.map(seconds),
+                ..Delay::default()
+            },
+            retrying: report.redelivered.map(i64::unsigned_abs),
+            dead_jobs: None,
+            skipping_schedules: 0,
         }
     }
 

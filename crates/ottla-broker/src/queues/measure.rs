@@ -18,8 +18,8 @@
 //!   waiting = open records that wait + offsets from the offset cursor on + skipped - not due
 //! ```
 
-use ottla_base::{DueKey, Lookahead, Offset, Timestamp};
-use ottla_protocol::queue::QueueStatus;
+use ottla_base::{DueKey, Lookahead, Mark, Offset, Timestamp};
+use ottla_protocol::queue::{Completion, QueueStatus};
 use ottla_queue::{Corrections, Cursors, Queue};
 use ottla_replica::Partition;
 
@@ -44,6 +44,7 @@ struct Snapshot {
     cursors: Cursors,
     delayed_from: Option<Offset>,
     first_waiting: Option<Offset>,
+    last_accepted: Option<(Offset, Timestamp)>,
     skipped_balance: i64,
     is_read_committed: bool,
     corrections: Corrections,
@@ -141,6 +142,9 @@ pub(super) fn measure(leader: &LeaderQueues, group_id: &str) -> Result<Option<Me
     queue.status.delayed = queue.status.delayed.saturating_add_signed(queue.corrections.delayed);
 
     queue.status.oldest_waiting = oldest_waiting(partition, &queue, now)?;
+    queue.status.completion = completion(partition, &queue);
+    queue.status.skipping_schedules =
+        leader.with_queues(|queues, _| queues.schedules.count_skipping(group_id)).unwrap_or(0);
     Ok(Some(Measurement { status: queue.status, skipped, tracked_jobs: queue.tracked_jobs }))
 }
 
@@ -164,6 +168,7 @@ fn snapshot(leader: &LeaderQueues, queue: &Queue, now: Timestamp) -> Snapshot {
         cursors: queue.cursors(),
         delayed_from: queue.delayed_from(),
         first_waiting: queue.open_waiting(Offset::ZERO).next(),
+        last_accepted: queue.last_accepted(),
         skipped_balance: queue.skipped_balance(),
         is_read_committed: queue.policy().is_read_committed,
         corrections: queue.corrections(now),
@@ -195,6 +200,22 @@ fn oldest_waiting(partition: &Partition, queue: &Snapshot, now: Timestamp) -> Re
     }
 
     Ok(times.into_iter().filter(|time| *time != Timestamp::NONE).min())
+}
+
+/// `None` too if the sampled record cannot be read any more.
+fn completion(partition: &Partition, queue: &Snapshot) -> Option<Completion> {
+    let (offset, accepted_at) = queue.last_accepted?;
+    let mut available_at = partition.log().locate(offset..offset + 1).ok()??.timestamp;
+
+    if queue.delayed_from.is_some() {
+        let ahead = partition.look_ahead(offset, 1, queue.cursors.time, 1).ok()?;
+        if let Some(&(marked, Mark::Due(due))) = ahead.marks.first()
+            && marked == offset
+        {
+            available_at = available_at.max(due);
+        }
+    }
+    (available_at != Timestamp::NONE).then_some(Completion { available_at, accepted_at })
 }
 
 /// The first record from `offset` on that has no mark; [`Offset::MAX`] if `ahead` shows none.

@@ -168,6 +168,8 @@ pub async fn add_to(
             let with_history = matches!(groups, Some(Selection::One(_)));
             report.groups = lags.groups.iter().filter_map(|it| visible(&reports, &rights, it, with_history)).collect();
             report.lacks_groups = !lags.is_complete;
+            report.dead_jobs.clone_from(&lags.dead_jobs);
+            report.dead_jobs.retain(|(group, _)| rights.allows(Describe, Resource::group(group)));
         }
         let is_visible = |group: &str, topic: &str| {
             rights.allows(Describe, Resource::group(group)) && rights.allows(Describe, Resource::topic(topic))

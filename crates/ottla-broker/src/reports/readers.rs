@@ -97,6 +97,8 @@ async fn measure_queues(reports: &Arc<Reports>, topics: &Selection) -> Readers<Q
             Some([Ok(QueueReply::Status(status))]) => {
                 queue.lag = queue.lag.merge(lag_of(status, now));
                 queue.delayed += status.delayed;
+                queue.retrying += status.retrying;
+                queue.skipping_schedules += status.skipping_schedules;
             }
             // The group has not begun in this partition.
             Some([Ok(_)]) => {}
@@ -111,7 +113,8 @@ async fn measure_queues(reports: &Arc<Reports>, topics: &Selection) -> Readers<Q
 fn lag_of(status: &QueueStatus, now: Timestamp) -> Lag {
     Lag {
         records: i64::try_from(status.waiting + status.active + status.retrying + status.dying).unwrap_or(i64::MAX),
-        age_ms: Some(status.oldest_waiting.map_or(0, |since| now.0.saturating_sub(since.0).max(0))),
+        age_ms: Some(status.waiting_ms(now)),
+        processing_ms: status.latency_ms(now),
         ..Lag::default()
     }
 }
@@ -135,16 +138,9 @@ async fn measure_redis_groups(reports: Arc<Reports>, topics: Selection) -> Reade
         let infos = reply.flatten().unwrap_or_default();
         for key in keys {
             let name = &key[GROUP_KEY_PREFIX.len()..];
-            let groups::GroupInfo { consumers, pending, lag } = infos.get(name).copied().unwrap_or_default();
+            let numbers = infos.get(name).cloned().unwrap_or_default();
             let group = String::from_utf8_lossy(name).into_owned();
-            items.push(RedisGroupReport {
-                group,
-                topic: topic.clone(),
-                partition: partition.0,
-                consumers,
-                pending,
-                lag,
-            });
+            items.push(RedisGroupReport { group, topic: topic.clone(), partition: partition.0, ..numbers });
         }
     }
     let key = |it: &RedisGroupReport| (it.group.clone(), it.topic.clone(), it.partition);

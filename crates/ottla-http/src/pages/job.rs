@@ -79,6 +79,9 @@ pub(super) fn actions(call: &Call, name: &QueueName, job: &Job, class: &str) -> 
         @for (_, label, rest) in all.into_iter().filter(|(change, ..)| change.affects(job.state)) {
             " " (call.action(class, label, call.links().job(name, job.id.partition, job.id.offset, rest)))
         }
+        @if job.state == JobState::Dead {
+            " " (call.action(class, "Retry", call.links().queue(name, "/redrive", &[("job", job.id.to_string())])))
+        }
     }
 }
 

@@ -20,6 +20,7 @@ pub(crate) mod records;
 pub(crate) mod schedules;
 pub(crate) mod schemas;
 pub(crate) mod security;
+mod signals;
 pub(crate) mod topic;
 pub(crate) mod topics;
 pub(crate) mod transactions;

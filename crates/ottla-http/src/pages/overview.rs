@@ -1,4 +1,4 @@
-//! The first page: health, traffic, brokers, controllers and disks.
+//! The first page: health, traffic, readers, brokers, controllers and disks.
 
 use axum::response::{IntoResponse, Redirect, Response};
 use hyper::StatusCode;
@@ -8,6 +8,7 @@ use ottla_admin::quorum::{Controller, Quorum};
 use ottla_admin::reports::Sample;
 use ottla_admin::text::{counted, size, span};
 
+use super::signals;
 use crate::api::views::{Cluster, describe_cluster};
 use crate::call::Call;
 use crate::error::Result;
@@ -19,21 +20,30 @@ use crate::html::{Tone, badge, byte_rate, count, notice, or_dash, rate, sentence
 const DISK_WARNING: f64 = 0.85;
 
 pub(crate) async fn page(call: Call) -> Result<Response> {
-    let (cluster, history) = tokio::join!(describe_cluster(&call), call.views().traffic_history());
+    let admin = call.views();
+    let (cluster, history, readers, mirrors) =
+        tokio::join!(describe_cluster(&call), admin.traffic_history(), admin.list_all_readers(), admin.list_mirrors());
     let (cluster, history) = match cluster.and_then(|cluster| Ok((cluster, history?))) {
         Err(error) if error.status == StatusCode::FORBIDDEN => {
             return Ok(Redirect::to(&call.links().to("/topics")).into_response());
         }
         both => both?,
     };
+
+    // A user may lack the rights for these.
+    let readers = readers.map(|listing| listing.items).unwrap_or_default();
+    let mirrors = mirrors.map(|listing| listing.items).unwrap_or_default();
+
     let health = &cluster.health;
     let rebalance =
         html! { @if health.brokers.len() > 1 { (call.action("", "Rebalance", call.links().to("/rebalance"))) } };
     Ok(call.layout("Overview", "Overview").with_tools(rebalance).render(live(html! {
         (verdict(&cluster))
         @for note in &cluster.notes { (notice(Tone::Warning, sentence(note))) }
+        (signals::notices(&call, &readers, &mirrors))
         (unresponsive(&history.unresponsive))
         div.charts { (charts(&call, &history.items)) }
+        (signals::worst_readers(&call, &readers))
         div.columns {
             section { h2 { "Brokers" } (brokers(&health.brokers)) }
             @if let Some(quorum) = &health.quorum { section { h2 { "Controllers" } (controllers(quorum)) } }

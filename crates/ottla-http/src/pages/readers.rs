@@ -45,7 +45,7 @@ pub(super) fn list(call: &Call, readers: &[Reader], partition_count: usize) -> M
     }
 }
 
-fn name(call: &Call, Reader { kind, topic, group, .. }: &Reader) -> Markup {
+pub(super) fn name(call: &Call, Reader { kind, topic, group, .. }: &Reader) -> Markup {
     let url = match kind {
         ReaderKind::Group => call.links().group(group, ""),
         ReaderKind::Queue => call.links().queue(&QueueName::new(topic, Some(group)), "", &[]),

@@ -123,6 +123,7 @@ impl Queue {
             AckKind::Gap => self.forget(offsets),
             AckKind::Accept => {
                 self.count_accepted(len(&offsets), held.count, since, now);
+                self.sample_accepted(offsets.start, now);
                 self.finish(offsets, held.count, Outcome::Completed, text);
             }
             AckKind::Release => {
@@ -201,6 +202,12 @@ impl Queue {
         } else {
             self.totals.archived += len(&offsets);
             self.finish(offsets, failed.count, Outcome::Dead, None);
+        }
+    }
+
+    fn sample_accepted(&mut self, offset: Offset, now: Now) {
+        if self.last_accepted.is_none_or(|(sampled, at)| offset < sampled || at.0 / 1000 != now.wall.0 / 1000) {
+            self.last_accepted = Some((offset, now.wall));
         }
     }
 

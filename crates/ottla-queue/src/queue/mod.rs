@@ -86,6 +86,7 @@ pub struct Queue {
     abandoned: BTreeSet<Offset>,
     rate: Rate,
     totals: QueueTotals,
+    last_accepted: Option<(Offset, Timestamp)>,
 }
 
 impl Head {
@@ -120,6 +121,7 @@ impl Queue {
             abandoned: BTreeSet::new(),
             rate: Rate::new(now.monotonic),
             totals: QueueTotals::default(),
+            last_accepted: None,
         }
     }
 
@@ -167,6 +169,11 @@ impl Queue {
     /// The counts since the queue was loaded.
     pub fn totals(&self) -> &QueueTotals {
         &self.totals
+    }
+
+    /// The oldest of the records that were accepted in the last second with any, and the time of that.
+    pub fn last_accepted(&self) -> Option<(Offset, Timestamp)> {
+        self.last_accepted
     }
 
     /// Asserts, in debug builds and without a scan, that the parts of the queue agree. Its owner calls this after

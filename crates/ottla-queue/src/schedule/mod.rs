@@ -49,6 +49,8 @@ pub struct Schedules {
     entries: BTreeMap<ScheduleId, Entry>,
     /// The entries that have a due time, in its order.
     due: BTreeSet<(Timestamp, ScheduleId)>,
+    /// The entries whose last tick got no job, or stood for several.
+    skipping: BTreeSet<ScheduleId>,
     total_bytes: usize,
     changes: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
 }
@@ -95,6 +97,10 @@ struct Entry {
     progress: Progress,
     /// The first tick after `progress.reached`.
     next_tick: Option<Timestamp>,
+    /// True if its last claim has passed over ticks.
+    has_missed_ticks: bool,
+    /// True if its last job was not accepted.
+    was_rejected: bool,
     stored_bytes: usize,
 }
 
@@ -209,6 +215,11 @@ impl Schedules {
         listed
     }
 
+    /// The number of a group's schedules whose last tick got no job, or stood for several.
+    pub fn count_skipping(&self, group_id: &str) -> u64 {
+        self.skipping.range(ScheduleId::new(group_id, "")..).take_while(|id| &*id.group_id == group_id).count() as u64
+    }
+
     /// The time from which on there is an intent or a tick to claim.
     pub fn next_due(&self) -> Option<Timestamp> {
         self.due.first().map(|(at, _)| *at)
@@ -256,10 +267,11 @@ impl Schedules {
     }
 
     fn end_intent(&mut self, job: &IntendedJob, added: Option<(Timestamp, Offset)>) {
-        self.update(&job.id, |Entry { progress, .. }| {
+        self.update(&job.id, |Entry { progress, was_rejected, .. }| {
             // The schedule may have been deleted and created again meanwhile.
             if progress.intent.take_if(|intent| *intent == job.intent).is_some() {
                 progress.last_job = added.or(progress.last_job);
+                *was_rejected = added.is_none();
             }
         });
     }
@@ -283,12 +295,16 @@ impl Schedules {
     fn insert(&mut self, id: ScheduleId, entry: Entry) {
         self.total_bytes += entry.stored_bytes;
         self.due.extend(entry.due_at().map(|at| (at, id.clone())));
+        if entry.has_missed_ticks || entry.was_rejected {
+            self.skipping.insert(id.clone());
+        }
         self.entries.insert(id, entry);
     }
 
     fn remove(&mut self, id: &ScheduleId) -> Option<Entry> {
         let entry = self.entries.remove(id)?;
         self.total_bytes -= entry.stored_bytes;
+        self.skipping.remove(id);
         if let Some(at) = entry.due_at() {
             self.due.remove(&(at, id.clone()));
         }
@@ -319,6 +335,8 @@ impl Entry {
             ticks,
             progress,
             next_tick,
+            has_missed_ticks: false,
+            was_rejected: false,
             stored_bytes,
         }
     }
@@ -341,6 +359,7 @@ impl Entry {
         let first = self.next_tick.filter(|tick| *tick <= now)?;
         let ticks = self.ticks.as_ref()?;
         let latest = ticks.until(now).unwrap_or(first).clamp(first, now);
+        self.has_missed_ticks = latest > first;
         self.progress.reached = latest;
         self.next_tick = ticks.after(latest);
         Some(latest)

@@ -203,3 +203,19 @@ fn a_throttled_schedule_adds_one_job_for_the_ticks_that_it_has_missed() {
     story.schedules.throttle(&ScheduleId::new("g", "a"), Timestamp(3500));
     assert_eq!([1000, 3000, 3500, 4000].map(|now| story.run(now)).concat(), [3000, 4000]);
 }
+
+#[test]
+fn a_schedule_counts_as_skipping_until_a_tick_gets_a_job_of_its_own() {
+    let mut story = Story::default();
+    story.set(every("a", 1000), 1000);
+    let counts = [2000, 5000, 6000].map(|now| {
+        story.run(now);
+        story.schedules.count_skipping("g")
+    });
+    assert_eq!(counts, [0, 1, 0]);
+
+    story.claim(7000);
+    story.schedules.on_rejected(&story.schedules.intents()[0]);
+    story.claim(8000);
+    assert_eq!(["f", "g"].map(|group| story.schedules.count_skipping(group)), [0, 1]);
+}

@@ -83,12 +83,23 @@ impl Command {
     /// The name of the command that [`Command::probe`] makes. Only nodes send it.
     const PROBE: &'static [u8] = b"XPROBE";
 
+    /// The name of the command that [`Command::report`] makes. Only nodes send it.
+    const REPORT: &'static [u8] = b"XREPORT";
+
+    /// XINFO GROUPS with further numbers for monitoring. Version 0.4 does not know it.
+    pub fn report() -> Command {
+        Command { args: [Bytes::from_static(Command::REPORT)].into(), key_index: 0, group_index: None, op: Op::Report }
+    }
+
     /// The command whose [`Command::args`] are `args`.
     pub fn from_args(args: &[Bytes]) -> Result<Command, Error> {
         if let [name, key, group] = args
             && name == Command::PROBE
         {
             return Ok(Command::probe_of(key, group));
+        }
+        if args == [Command::REPORT] {
+            return Ok(Command::report());
         }
         match parse(args).transpose()? {
             Some(Parsed::Command(command)) => Ok(command),
@@ -120,7 +131,9 @@ impl Command {
             Op::SetId(_) => Kind::SetId,
             Op::Delete(_) | Op::Trim(_) => Kind::Delete,
             Op::Range(_) | Op::Read { .. } | Op::InfoStream(_) => Kind::Read,
-            Op::Len | Op::InfoGroups | Op::Group(GroupOp::Pending(_) | GroupOp::InfoConsumers) => Kind::Describe,
+            Op::Len | Op::InfoGroups | Op::Report | Op::Group(GroupOp::Pending(_) | GroupOp::InfoConsumers) => {
+                Kind::Describe
+            }
             Op::CreateGroup { .. }
             | Op::Group(
                 GroupOp::Read(_)
@@ -167,7 +180,7 @@ impl Command {
             Op::Add(_) => out.null(),
             Op::Len | Op::Delete(_) | Op::Trim(_) => out.integer(0),
             Op::Range(_) => out.array(0),
-            Op::SetId(_) | Op::InfoStream(_) | Op::InfoGroups | Op::Group(GroupOp::InfoConsumers) => {
+            Op::SetId(_) | Op::InfoStream(_) | Op::InfoGroups | Op::Report | Op::Group(GroupOp::InfoConsumers) => {
                 out.error(&Error::NO_SUCH_KEY);
             }
             Op::CreateGroup { .. }

@@ -26,6 +26,8 @@ pub(crate) enum Op {
     /// With FULL, the most elements of each list.
     InfoStream(Deferred<Option<usize>>),
     InfoGroups,
+    /// See [`Command::report`](super::Command::report).
+    Report,
     CreateGroup {
         start: Deferred<GroupStart>,
         creates_stream: bool,
@@ -38,7 +40,7 @@ impl Op {
     /// Returns true if the reply can be much longer than the command.
     pub(crate) fn has_unbounded_reply(&self) -> bool {
         match self {
-            Op::Range(_) | Op::Read { .. } | Op::InfoStream(_) | Op::InfoGroups => true,
+            Op::Range(_) | Op::Read { .. } | Op::InfoStream(_) | Op::InfoGroups | Op::Report => true,
             Op::Add(_)
             | Op::Trim(_)
             | Op::Delete(_)

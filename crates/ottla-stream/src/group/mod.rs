@@ -6,6 +6,7 @@
 mod claim;
 mod pending;
 mod read;
+mod signals;
 mod size;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +38,8 @@ pub(crate) struct Group {
     pages: BTreeMap<i64, Page>,
     changes: Changes,
     size: Size,
+    /// The oldest of the entries that were acknowledged in the last second with any, and the time of that. It is not stored.
+    last_acknowledged: Option<(EntryId, Timestamp)>,
 }
 
 #[derive(Debug)]
@@ -166,7 +169,7 @@ impl Group {
         self.acknowledge(&consumer.pending)
     }
 
-    /// XACK. Returns the number of `ids` that were pending.
+    /// Removes `ids` from the pending entries, and returns the number that were there.
     pub(crate) fn acknowledge<'a>(&mut self, ids: impl IntoIterator<Item = &'a EntryId>) -> usize {
         let mut count = 0;
         for &id in ids {

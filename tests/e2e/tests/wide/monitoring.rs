@@ -177,3 +177,58 @@ fn a_node_exports_what_the_queries_use_and_passes_the_lint() {
         }
     }
 }
+
+#[test]
+fn metrics_and_the_overview_show_the_troubles_of_queues_streams_and_schedules() -> anyhow::Result<()> {
+    let launcher = Launcher::default().admin()?.redis()?.setting("console.access", "open");
+    let broker = launcher.start()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    let run = |line: &str| cli.run(&Vec::from_iter(line.split(' ')), b"");
+    let page = |path: &str| Page::get(broker.admin_address(), path).expect("the node responds").body;
+
+    run("queue create mail --attempts 1")?;
+    cli.run(&["queue", "add", "mail"], b"good\nbad\n")?;
+    run("queue work mail --exit -- grep good")?;
+
+    run("queue create ticks")?;
+    run("queue schedule ticks often --every 1s")?;
+    run("topic alter ticks --set max.message.bytes=10")?;
+
+    // The IDs are from 2001.
+    let mut redis = broker.redis_client()?;
+    for command in [
+        "XADD s 1000000000000-1 f v",
+        "XADD s 1000000000000-2 f v",
+        "XGROUP CREATE s g 0",
+        "XREADGROUP GROUP g c STREAMS s >",
+        "XACK s g 1000000000000-1",
+        "XCLAIM s g d 0 1000000000000-2",
+    ] {
+        redis.run(command)?;
+    }
+
+    for (name, expected) in [
+        ("queue_processing_latency_seconds", 0.001..300.0),
+        ("queue_skipping_schedules", 1.0..2.0),
+        ("redis_group_lag_seconds", 7e8..7e9),
+        ("redis_group_processing_latency_seconds", 7e8..7e9),
+        ("redis_group_redelivered_entries", 1.0..2.0),
+        ("redis_group_deliveries_max", 2.0..3.0),
+    ] {
+        let value =
+            |line: &str| line.strip_prefix("ottla_")?.strip_prefix(name)?.rsplit(' ').next()?.parse::<f64>().ok();
+        wait::until(name, || page("/metrics").lines().filter_map(value).find(|value| expected.contains(value)));
+    }
+
+    let overview = page("/");
+    assert!(
+        ["1 schedule skips ticks", "Most dead jobs", "Redis groups"].iter().all(|it| overview.contains(it)),
+        "{overview}"
+    );
+
+    let retry = wait::until("the dead job can be retried", || {
+        page("/queues/mail/job?id=0:1").split('"').find(|link| link.contains("/redrive")).map(str::to_owned)
+    });
+    assert!(page(&retry).contains("1 job will go back to the queue"));
+    Ok(())
+}

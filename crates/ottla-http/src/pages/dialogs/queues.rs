@@ -11,7 +11,7 @@ use serde::Deserialize;
 use super::{Dialog, Outcome, tense};
 use crate::actions::{JobChoice, Redrive, set_paused};
 use crate::call::Call;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::html::{Tone, count, notice};
 use crate::pages::{queue, record};
 
@@ -65,7 +65,8 @@ pub(crate) async fn retry(call: Call) -> Result<Response> {
 pub(crate) async fn redrive(call: Call) -> Result<Response> {
     let (call, name) = (&call, &call.queue()?);
     let run = |dry_run| async move {
-        let (letter, Redrive { jobs: chosen, outcome: redriven }) = choice(call)?.redrive(call, name, dry_run).await?;
+        let (letter, Redrive { jobs: chosen, outcome: redriven }) =
+            letter_choice(call, name).await?.redrive(call, name, dry_run).await?;
         let summary = html! {
             @if let Some(redriven) = redriven {
                 (jobs(redriven.reopened + redriven.copied)) " went back to the queue."
@@ -78,6 +79,21 @@ pub(crate) async fn redrive(call: Call) -> Result<Response> {
         Ok(outcome(call, name, summary, letter))
     };
     of_queue(call, name, "Retry dead jobs", "/dead").respond(run).await
+}
+
+/// The page of a dead job knows its id, and not its letter.
+async fn letter_choice(call: &Call, name: &QueueName) -> Result<JobChoice> {
+    #[derive(Deserialize)]
+    struct ById {
+        job: Option<String>,
+    }
+    let Some(id) = call.query::<ById>()?.job else { return choice(call) };
+
+    let id = id.parse().map_err(Error::invalid)?;
+    let letter = call.session().records.find_letter(name, &id, &call.console.read_limits).await?;
+    let letter = letter
+        .ok_or_else(|| Error::invalid(format_args!("the dead letter of job {id} was retried, purged or deleted")))?;
+    Ok(JobChoice { partition: Some(letter.partition), offset: Some(letter.offset) })
 }
 
 /// The query also names the group.

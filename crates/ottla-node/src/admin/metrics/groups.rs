@@ -3,7 +3,7 @@
 use ottla_http::monitoring::{Exposition, Kind};
 use ottla_protocol::report::{GroupReport, Lag};
 
-use super::SERIES_MAX;
+use super::cap::Cap;
 use crate::admin::NodeView;
 
 /// Kafka's names of a group's states.
@@ -37,26 +37,32 @@ const LAG: [LagFamily; 5] = [
     }),
 ];
 
-pub(super) fn write(text: &mut Exposition, node: &NodeView, groups: &[GroupReport]) {
+pub(super) fn write(text: &mut Exposition, cap: &mut Cap, node: &NodeView, groups: &[GroupReport]) {
     let states = node.server.coordinators.group_states();
     let mut family = text.family("ottla_groups", Kind::Gauge, "Groups that this node coordinates, by state.");
     for state in STATES {
         family.sample(&[("state", state)], states.iter().filter(|found| **found == state).count());
     }
-    write_lags(text, groups);
+    write_lags(text, cap, groups);
 }
 
-fn write_lags(text: &mut Exposition, groups: &[GroupReport]) {
+fn write_lags(text: &mut Exposition, cap: &mut Cap, groups: &[GroupReport]) {
     let all = groups.iter().flat_map(|group| group.topics.iter().map(move |topic| (group, topic)));
     // A lag of which no part is known is not 0.
-    let lags = Vec::from_iter(all.filter(|(_, topic)| topic.lag != Lag::UNKNOWN).take(SERIES_MAX));
+    let mut lags = Vec::from_iter(all.filter(|(_, topic)| topic.lag != Lag::UNKNOWN));
+    cap.keep_worst("group", &mut lags, |(_, topic)| signals(&topic.lag));
+
     for (name, help, value) in LAG {
-        let mut family =
-            text.family(name, Kind::Gauge, &format!("{help} For the first {SERIES_MAX} groups and topics by name."));
+        let mut family = text.family(name, Kind::Gauge, help);
         for (group, topic) in &lags {
             value(&topic.lag).map(|value| family.sample(&[("group", &group.group), ("topic", &topic.topic)], value));
         }
     }
+}
+
+fn signals(lag: &Lag) -> [f64; 5] {
+    let [age_ms, processing_ms] = [lag.age_ms, lag.processing_ms].map(|ms| ms.unwrap_or(0) as f64);
+    [lag.records as f64, age_ms, processing_ms, lag.retention_used.unwrap_or(0.0).into(), lag.lost_records as f64]
 }
 
 fn seconds(ms: i64) -> String {
@@ -75,7 +81,11 @@ mod tests {
         let known = topic("a", Lag { records: 10, age_ms: Some(1500), ..Lag::default() });
         let topics = vec![known, topic("b", Lag::UNKNOWN)];
         let mut text = Exposition::default();
-        write_lags(&mut text, &[GroupReport { group: "g".to_owned(), topics, ..GroupReport::default() }]);
+        write_lags(
+            &mut text,
+            &mut Cap::default(),
+            &[GroupReport { group: "g".to_owned(), topics, ..GroupReport::default() }],
+        );
         let expected = [
             r#"ottla_group_lag_records{group="g",topic="a"} 10"#,
             r#"ottla_group_lag_seconds{group="g",topic="a"} 1.5"#,

@@ -1,13 +1,11 @@
 //! Metrics of mirrors, which exist only while the cluster has one. A partition counts on its leader.
 
-use std::cmp::Reverse;
-
 use ottla_http::monitoring::{Exposition, Kind};
 use ottla_mirror::{MirrorMetrics, TopicMetrics};
 
-use super::SERIES_MAX;
+use super::cap::Cap;
 
-pub(super) fn write(text: &mut Exposition, mirrors: &[MirrorMetrics]) {
+pub(super) fn write(text: &mut Exposition, cap: &mut Cap, mirrors: &[MirrorMetrics]) {
     if mirrors.is_empty() {
         return;
     }
@@ -15,9 +13,7 @@ pub(super) fn write(text: &mut Exposition, mirrors: &[MirrorMetrics]) {
     for mirror in mirrors {
         topics.extend(mirror.topics.iter().map(|topic| (mirror.name.as_str(), topic)));
     }
-    // The topics that are left out must not be those that an alert is about.
-    topics.sort_by_key(|(_, topic)| Reverse((topic.is_in_trouble(), topic.lag_ms)));
-    topics.truncate(SERIES_MAX);
+    cap.keep_worst("mirrored_topic", &mut topics, |(_, it)| [it.is_in_trouble().into(), it.lag_ms.unwrap_or(0) as f64]);
     write_lags(text, &topics);
     let mut family =
         text.family("ottla_mirror_partitions", Kind::Gauge, "Mirrored partitions on this leader, by state.");

@@ -5,6 +5,7 @@
 //! A scrape takes no lock that a disk can hold up.
 
 mod audit;
+mod cap;
 mod clients;
 mod compaction;
 mod deletion;
@@ -27,13 +28,11 @@ use std::time::Duration;
 use hyper::header::HeaderValue;
 use ottla_http::monitoring::{Exposition, Kind};
 
+use self::cap::Cap;
 use super::NodeView;
 
 /// The content type of the text from [`render`].
 pub(super) const CONTENT_TYPE: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
-
-/// Largest number of topics, and of groups with a topic, that have series of their own: the first by name. Totals count the others too.
-const SERIES_MAX: usize = 1_000;
 
 /// The time that a scrape waits for the lag of groups, which needs disks and other brokers. After it, the last measurement is used.
 const LAG_TIME_MAX: Duration = Duration::from_secs(1);
@@ -45,27 +44,29 @@ pub(super) async fn render(node: &NodeView) -> String {
         ottla_broker::redis_groups_within(&node.server.reports, LAG_TIME_MAX)
     );
     let mut text = Exposition::default();
+    let mut cap = Cap::default();
     let (node_id, version) = (node.context.node_id.to_string(), env!("CARGO_PKG_VERSION"));
     let info = [("version", version), ("node_id", &node_id), ("cluster_id", &node.cluster_id)];
     text.family("ottla_info", Kind::Gauge, "Version, node id and cluster id of the node. Always 1.").sample(&info, 1);
     network::write(&mut text, node);
     sasl::write(&mut text, &node.security.sasl);
     tls::write(&mut text, &node.security);
-    partitions::write(&mut text, node);
+    partitions::write(&mut text, &mut cap, node);
     compaction::write(&mut text, &node.cleaner);
     deletion::write(&mut text, &node.context.live_settings);
     replication::write(&mut text, node);
-    groups::write(&mut text, node, &lags.groups);
-    queues::write(&mut text, node.server.queues.statuses(), node.context.environment.clock.wall());
-    queues::write_dead_jobs(&mut text, &lags.dead_jobs);
+    groups::write(&mut text, &mut cap, node, &lags.groups);
+    queues::write(&mut text, &mut cap, node.server.queues.statuses(), node.context.environment.clock.wall());
+    queues::write_dead_jobs(&mut text, &mut cap, &lags.dead_jobs);
     redis::write(&mut text, &node.redis.counts);
-    redis::write_groups(&mut text, &redis_groups.items);
+    redis::write_groups(&mut text, &mut cap, &redis_groups.items);
     transactions::write(&mut text, node.server.transactions.metrics());
     registry::write(&mut text, node.server.registry.usage());
-    mirrors::write(&mut text, &node.mirrors.as_ref().map(|mirrors| mirrors.metrics()).unwrap_or_default());
-    quotas::write(&mut text, node);
+    mirrors::write(&mut text, &mut cap, &node.mirrors.as_ref().map(|mirrors| mirrors.metrics()).unwrap_or_default());
+    quotas::write(&mut text, &mut cap, node);
     audit::write(&mut text, node);
     clients::write(&mut text, node);
     process::write(&mut text, node.context.environment.open_files_max);
+    cap.write(&mut text);
     text.finish()
 }

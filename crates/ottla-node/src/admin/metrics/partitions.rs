@@ -7,7 +7,7 @@ use ottla_http::monitoring::{Exposition, Kind};
 use ottla_metadata::Image;
 use ottla_replica::{Error, Partition, Traffic};
 
-use super::SERIES_MAX;
+use super::cap::Cap;
 use crate::admin::NodeView;
 use crate::logs::DirectoryLogs;
 
@@ -61,9 +61,12 @@ const TRAFFIC: [TrafficFamily; 4] = [
     ),
 ];
 
-pub(super) fn write(text: &mut Exposition, node: &NodeView) {
+pub(super) fn write(text: &mut Exposition, cap: &mut Cap, node: &NodeView) {
     let image = node.image();
-    let (topics, totals) = gather(node, &image);
+    let (mut topics, totals) = gather(node, &image);
+    cap.keep_worst("topic", &mut topics, |it| {
+        [it.log_bytes, it.traffic.appended_bytes, it.traffic.read_bytes].map(|bytes| bytes as f64)
+    });
     write_traffic(text, &node.storage.replicas.traffic(), &topics);
     write_logs(text, &topics, &totals, node.storage.logs.all());
     write_largest_topics(text, node);
@@ -129,21 +132,21 @@ fn write_traffic(text: &mut Exposition, total: &Traffic, topics: &[TopicMetrics]
     for (of_all, of_topic, help, value) in TRAFFIC {
         text.counter(of_all, help, value(total));
         let mut family = text.family(of_topic, Kind::Counter, &by_topic(help));
-        for metrics in topics.iter().take(SERIES_MAX) {
+        for metrics in topics {
             family.sample(&[("topic", metrics.topic.as_str())], value(&metrics.traffic));
         }
     }
 }
 
 fn by_topic(help: &str) -> String {
-    format!("{help} By topic, for the first {SERIES_MAX} by name.")
+    format!("{help} By topic.")
 }
 
 fn write_logs(text: &mut Exposition, topics: &[TopicMetrics], totals: &Totals, directories: &[Arc<DirectoryLogs>]) {
     text.gauge("ottla_log_size_bytes", "Bytes of all logs on this node.", totals.log_bytes);
     let help = by_topic("Bytes of logs on this node.");
     let mut family = text.family("ottla_topic_log_size_bytes", Kind::Gauge, &help);
-    for metrics in topics.iter().take(SERIES_MAX) {
+    for metrics in topics {
         family.sample(&[("topic", metrics.topic.as_str())], metrics.log_bytes);
     }
     text.gauge(

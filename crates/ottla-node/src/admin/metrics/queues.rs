@@ -9,7 +9,7 @@ use ottla_base::{DurationCounts, Timestamp, TopicPartition};
 use ottla_http::monitoring::{Exposition, Kind};
 use ottla_protocol::queue::{QueueStatus, QueueTotals};
 
-use super::SERIES_MAX;
+use super::cap::Cap;
 
 /// The values of the label `attempt`.
 const ATTEMPTS: [&str; 10] = ["1", "2", "3", "4", "5", "6", "7", "8", "9", "10+"];
@@ -53,57 +53,87 @@ const SPLIT: [SplitFamily; 4] = [
     ),
 ];
 
-pub(super) fn write(text: &mut Exposition, mut queues: Vec<(String, TopicPartition, QueueStatus)>, now: Timestamp) {
+pub(super) fn write(
+    text: &mut Exposition,
+    cap: &mut Cap,
+    mut queues: Vec<(String, TopicPartition, QueueStatus)>,
+    now: Timestamp,
+) {
     text.gauge(
         "ottla_queues",
         "Queues that this node leads and has loaded: one for each group and partition.",
         queues.len(),
     );
     queues.sort_unstable_by(|one, other| (&one.0, &one.1).cmp(&(&other.0, &other.1)));
-    queues.truncate(SERIES_MAX);
+    cap.keep_worst("queue", &mut queues, |(_, _, status)| signals(status, now));
     let partitions = Vec::from_iter(queues.iter().map(|(_, name, _)| name.partition.to_string()));
     let queues = Vec::from_iter(queues.iter().zip(&partitions).map(|((group, name, status), partition)| {
         ([("group", group.as_str()), ("topic", name.topic.as_str()), ("partition", partition.as_str())], status)
     }));
-    let limited = |help: &str| format!("{help} For the first {SERIES_MAX} groups and partitions by name.");
 
     for (name, kind, label, help, samples) in SPLIT {
-        let mut family = text.family(name, kind, &limited(help));
+        let mut family = text.family(name, kind, help);
         for (labels, status) in &queues {
             for (class, value) in samples(status) {
                 family.sample(&[&labels[..], &[(label, class)]].concat(), value);
             }
         }
     }
-    let mut family = text.family("ottla_queue_deliveries_total", Kind::Counter, &limited("Deliveries of jobs."));
+    let mut family = text.family("ottla_queue_deliveries_total", Kind::Counter, "Deliveries of jobs.");
     for (labels, status) in &queues {
         family.sample(labels, status.totals.delivered);
     }
-    let help = limited("Jobs that were skipped, because they repeat a unique id.");
-    let mut family = text.family("ottla_queue_duplicate_jobs_total", Kind::Counter, &help);
+    let help = "Jobs that were skipped, because they repeat a unique id.";
+    let mut family = text.family("ottla_queue_duplicate_jobs_total", Kind::Counter, help);
     for (labels, status) in &queues {
         family.sample(labels, status.totals.duplicates);
     }
-    let help = limited("Age of the oldest waiting job, from its timestamp or its due time; 0 if none waits.");
-    let mut family = text.family("ottla_queue_oldest_waiting_seconds", Kind::Gauge, &help);
+    let help = "Age of the oldest waiting job, from its timestamp or its due time; 0 if none waits.";
+    let mut family = text.family("ottla_queue_oldest_waiting_seconds", Kind::Gauge, help);
     for (labels, status) in &queues {
-        let age_ms = status.oldest_waiting.map_or(0, |since| now.0.saturating_sub(since.0).max(0));
-        family.sample(labels, age_ms as f64 / 1000.0);
+        family.sample(labels, status.waiting_ms(now) as f64 / 1000.0);
     }
-    let help = limited("Time from a job's last delivery until it was accepted.");
-    let mut family = text.family("ottla_queue_processing_duration_seconds", Kind::Histogram, &help);
+    let help = "Time from the timestamp or the due time of a job that was accepted recently, until then.";
+    let mut family = text.family("ottla_queue_processing_latency_seconds", Kind::Gauge, help);
+    for (labels, status) in &queues {
+        status.latency_ms(now).map(|ms| family.sample(labels, ms as f64 / 1000.0));
+    }
+    let help = "Schedules whose last tick got no job, or stood for several.";
+    let mut family = text.family("ottla_queue_skipping_schedules", Kind::Gauge, help);
+    for (labels, status) in &queues {
+        family.sample(labels, status.skipping_schedules);
+    }
+    let help = "Time from a job's last delivery until it was accepted.";
+    let mut family = text.family("ottla_queue_processing_duration_seconds", Kind::Histogram, help);
     for (labels, status) in &queues {
         family.durations(labels, &processing(&status.totals));
     }
 }
 
-pub(super) fn write_dead_jobs(text: &mut Exposition, groups: &[(String, u64)]) {
-    let help =
-        format!("Dead letters that were neither redriven nor purged. For the first {SERIES_MAX} groups by name.");
-    let mut family = text.family("ottla_queue_dead_jobs", Kind::Gauge, &help);
-    for (group, count) in groups.iter().take(SERIES_MAX) {
+pub(super) fn write_dead_jobs(text: &mut Exposition, cap: &mut Cap, groups: &[(String, u64)]) {
+    let mut groups = Vec::from_iter(groups);
+    cap.keep_worst("dead_jobs", &mut groups, |(_, count)| [*count as f64]);
+
+    let help = "Dead letters that were neither redriven nor purged.";
+    let mut family = text.family("ottla_queue_dead_jobs", Kind::Gauge, help);
+    for (group, count) in groups {
         family.sample(&[("group", group)], count);
     }
+}
+
+fn signals(status: &QueueStatus, now: Timestamp) -> [f64; 7] {
+    let QueueTotals { released, expired, dead_lettered, archived, lost, .. } = status.totals;
+    let [waiting_ms, latency_ms] = [status.waiting_ms(now), status.latency_ms(now).unwrap_or(0)].map(i64::unsigned_abs);
+    [
+        waiting_ms,
+        latency_ms,
+        released + expired,
+        status.dying,
+        dead_lettered + archived,
+        lost,
+        status.skipping_schedules,
+    ]
+    .map(|it| it as f64)
 }
 
 /// Always has the first attempt, so that a rate begins at 0.
@@ -124,6 +154,7 @@ fn processing(totals: &QueueTotals) -> DurationCounts {
 mod tests {
     use ottla_base::{PartitionIndex, TopicName};
 
+    use super::super::cap::SERIES_MAX;
     use super::*;
 
     fn written(count: i32, status: &QueueStatus) -> String {
@@ -131,7 +162,7 @@ mod tests {
             |partition| TopicPartition { topic: TopicName::new("t").unwrap(), partition: PartitionIndex(partition) };
         let queues = (0..count).rev().map(|partition| ("g".to_owned(), name(partition), status.clone()));
         let mut text = Exposition::default();
-        write(&mut text, queues.collect(), Timestamp(10_000));
+        write(&mut text, &mut Cap::default(), queues.collect(), Timestamp(10_000));
         text.finish()
     }
 
@@ -162,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_first_queues_have_series() {
+    fn of_idle_queues_only_the_first_have_series() {
         let text = written(SERIES_MAX as i32 + 1, &QueueStatus::default());
         assert!(text.contains("\nottla_queues 1001\n"));
         assert!(text.contains(r#"partition="999""#) && !text.contains(r#"partition="1000""#));

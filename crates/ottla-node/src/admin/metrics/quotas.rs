@@ -1,17 +1,14 @@
 //! Metrics of the quotas of clients.
 
-use std::cmp::Reverse;
-
 use ottla_broker::QuotaMetrics;
 use ottla_http::monitoring::{Exposition, Kind};
 
-use super::SERIES_MAX;
+use super::cap::Cap;
 use crate::admin::NodeView;
 
-pub(super) fn write(text: &mut Exposition, node: &NodeView) {
+pub(super) fn write(text: &mut Exposition, cap: &mut Cap, node: &NodeView) {
     let mut accounts = node.server.quotas.metrics();
-    accounts.sort_by_key(|account| Reverse(account.throttled));
-    accounts.truncate(SERIES_MAX);
+    cap.keep_worst("quota", &mut accounts, |account| [account.throttled.as_secs_f64()]);
     let mut write = |name, kind, help, value: fn(&QuotaMetrics) -> f64| {
         let mut family = text.family(name, kind, help);
         for account in &accounts {

@@ -25,6 +25,9 @@ impl Principal {
     /// The type of mirrors. Only a broker can act as one: authentication finds only users, and only they own tokens.
     const MIRROR: &str = "Mirror";
 
+    /// The type of the cluster's own services, as which likewise only a broker can act.
+    const CLUSTER: &str = "Cluster";
+
     /// The principal of a type and a name.
     pub fn new(kind: impl Into<String>, name: impl Into<String>) -> Principal {
         Principal { kind: Cow::Owned(kind.into()), name: Cow::Owned(name.into()) }
@@ -40,6 +43,11 @@ impl Principal {
         Principal { kind: Cow::Borrowed(Principal::MIRROR), name: Cow::Owned(name.into()) }
     }
 
+    /// Automatic balancing, in its requests to its own cluster. It has all rights.
+    pub fn balancer() -> Principal {
+        Principal { kind: Cow::Borrowed(Principal::CLUSTER), name: Cow::Borrowed("balancer") }
+    }
+
     /// A client that has not authenticated.
     pub fn anonymous() -> &'static Principal {
         const { &Principal { kind: Cow::Borrowed(Principal::USER), name: Cow::Borrowed("ANONYMOUS") } }
@@ -53,6 +61,11 @@ impl Principal {
     /// Returns true for a [mirror](Principal::mirror).
     pub fn is_mirror(&self) -> bool {
         self.kind == Principal::MIRROR
+    }
+
+    /// Returns true for a mirror, and for the [balancer](Principal::balancer).
+    pub fn is_internal(&self) -> bool {
+        self.is_mirror() || self.kind == Principal::CLUSTER
     }
 
     /// The type.

@@ -35,16 +35,17 @@ pub use credential::{DelegationToken, ScramCredential, ScramCredentials, ScramMe
 pub use decide::{
     AddInitialUsers, AddMissingReplicas, AdoptPartitions, AdoptedLog, AllocateProducerIds, AlterClientQuotas,
     AlterConfigs, AlterMirror, AlterMirroredTopics, AlterPartition, AlterPartitionReassignments,
-    AlterUserScramCredentials, AssignDirectories, Bootstrap, ConfigChange, Context, CopyEvent, CopyReport, CreateAcls,
-    CreateDelegationToken, CreateMirror, CreatePartitions, CreateTopics, CreatedTopic, Decide, Decision, Defaults,
-    DeleteAcls, DeleteTopics, DeletedTopic, ElectLeaders, ElectionReason, FenceBroker, IsrMember, MirrorChange,
-    MirrorError, NewMirroredTopic, NewPartitions, NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock,
-    QuotaAlteration, RECORDS_PER_REQUEST_MAX, RaiseStartCounter, Reassignment, Rebuild, RebuiltTopic, RecoverQuorum,
-    RegisterBroker, RegisterController, RegisterDeletionDefaults, RegisteredBroker, RemoveExpiredTokens,
-    ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport, ReportCopies, ReportReplicas, ResignReplicas,
-    Resignation, ResourceChange, RestoreCluster, SeenMetadata, SetTokenExpiry, SettleVote, ShutDownBroker,
-    TopicReference, TopicsChange, UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures,
-    effective_min_isr, internal_replication_factor, skip_epoch, skip_schema_id, unclean_election,
+    AlterUserScramCredentials, AssignDirectories, Balance, BalanceAction, BalancingMove, Bootstrap, ConfigChange,
+    Context, CopyEvent, CopyReport, CreateAcls, CreateDelegationToken, CreateMirror, CreatePartitions, CreateTopics,
+    CreatedTopic, Decide, Decision, Defaults, DeleteAcls, DeleteTopics, DeletedTopic, ElectLeaders, ElectionReason,
+    FenceBroker, IsrMember, MirrorChange, MirrorError, NewMirroredTopic, NewPartitions, NewTopic, OfflineDirectories,
+    PartitionAlteration, ProducerIdBlock, QuotaAlteration, RECORDS_PER_REQUEST_MAX, RaiseStartCounter, Reassignment,
+    Rebuild, RebuiltTopic, RecoverQuorum, RegisterBroker, RegisterController, RegisterDeletionDefaults,
+    RegisteredBroker, RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport,
+    ReportCopies, ReportReplicas, ResignReplicas, Resignation, ResourceChange, RestoreCluster, SeenMetadata,
+    SetTokenExpiry, SettleVote, ShutDownBroker, TopicReference, TopicsChange, UnfenceBroker, UnregisterBroker,
+    UnregisterController, UpdateFeatures, effective_min_isr, internal_replication_factor, skip_epoch, skip_schema_id,
+    unclean_election,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{

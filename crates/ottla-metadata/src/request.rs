@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     AddInitialUsers, AddMissingReplicas, AdoptPartitions, AllocateProducerIds, AlterClientQuotas, AlterConfigs,
     AlterMirror, AlterMirroredTopics, AlterPartition, AlterPartitionReassignments, AlterUserScramCredentials,
-    AssignDirectories, Bootstrap, Context, CreateAcls, CreateDelegationToken, CreateMirror, CreatePartitions,
+    AssignDirectories, Balance, Bootstrap, Context, CreateAcls, CreateDelegationToken, CreateMirror, CreatePartitions,
     CreateTopics, Decide, Decision, DeleteAcls, DeleteTopics, ElectLeaders, FenceBroker, OfflineDirectories,
     RaiseStartCounter, RecoverQuorum, RegisterBroker, RegisterController, RegisterDeletionDefaults,
     RemoveExpiredTokens, ReportCopies, ReportReplicas, ResignReplicas, RestoreCluster, SetTokenExpiry, ShutDownBroker,
@@ -78,6 +78,7 @@ requests! {
     AlterPartitionReassignments,
     AlterUserScramCredentials,
     AssignDirectories,
+    Balance,
     Bootstrap,
     CreateAcls,
     CreateDelegationToken,

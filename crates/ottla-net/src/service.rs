@@ -188,6 +188,11 @@ impl Session {
         self.get::<Forwarded>().is_some_and(|client| client.principal.is_mirror())
     }
 
+    /// True if a broker acts for a mirror or for a service of the cluster, to which no ACL applies.
+    pub fn is_internal(&self) -> bool {
+        self.get::<Forwarded>().is_some_and(|client| client.principal.is_internal())
+    }
+
     /// Notes that the client is known, which ends the [pre-authentication limits](crate::PreAuthLimits).
     pub fn admit(&self) {
         self.begin(Admitted);

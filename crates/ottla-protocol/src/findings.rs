@@ -50,6 +50,14 @@ pub struct CorruptReplica {
 }
 
 impl Findings {
+    /// The partitions with a loss, with corruption, or with records that were set aside, as in `orders-3`.
+    pub fn damaged_partitions(&self) -> impl Iterator<Item = &str> {
+        let set_aside = self.strays.iter().filter(|stray| stray.reason.is_some());
+        let set_aside = set_aside.filter_map(|stray| Some(stray.name.rsplit_once('.')?.0));
+        let corrupt = self.corrupt_replicas.iter().map(|replica| replica.partition.as_str());
+        self.losses.iter().map(|loss| loss.partition.as_str()).chain(corrupt).chain(set_aside)
+    }
+
     /// Makes `request` ask for findings.
     pub fn request(request: DescribeLogDirsRequest) -> DescribeLogDirsRequest {
         request.with_unknown_tagged_field(tags::LOG_DIR_FINDINGS, Bytes::new())

@@ -26,6 +26,8 @@ registry! {
     BROKER_PROBLEMS = 10_001 in DescribeClusterResponse;
     /// The request for a report, and the report: [`report`](crate::report).
     REPORT = 10_002 in DescribeClusterRequest, DescribeClusterResponse;
+    /// The status of automatic balancing, as text. Empty while it has nothing to do, and absent while it is off.
+    BALANCING = 10_003 in DescribeClusterResponse;
     /// The client that a broker's connection acts for, and the confirmation: [`ForwardedClient`](crate::ForwardedClient).
     FORWARDED_CLIENT = 10_001 in ApiVersionsRequest, ApiVersionsResponse;
     /// The metadata offset that the broker is to apply before it responds, as an int64.

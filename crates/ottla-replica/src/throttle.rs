@@ -114,6 +114,15 @@ pub enum PartitionSet {
 }
 
 impl PartitionSet {
+    /// Adds a partition.
+    pub fn insert(&mut self, index: PartitionIndex) {
+        match self {
+            PartitionSet::None => *self = PartitionSet::Some(Arc::new([index].into())),
+            PartitionSet::Some(indexes) => _ = Arc::make_mut(indexes).insert(index),
+            PartitionSet::All => {}
+        }
+    }
+
     pub(crate) fn contains(&self, partition: &Partition) -> bool {
         match self {
             PartitionSet::None => false,

@@ -18,6 +18,7 @@
 //! To see the events of a seed: `cargo run -p sim -- --seed N --trace`, with `--kind groups` for a world of groups.
 
 mod accidents;
+mod balancing_run;
 mod client;
 mod climate;
 mod clock;

@@ -38,7 +38,7 @@ use crate::storage::StorageRun;
 use crate::stream_run::StreamRun;
 use crate::transaction_run::TransactionRun;
 use crate::world::{World, simulate};
-use crate::{accidents, mirror, power_cut, stored, verdict};
+use crate::{accidents, balancing_run, mirror, power_cut, stored, verdict};
 
 /// Time after the last fault within which every client must have been served.
 const SERVED_WITHIN: Duration = Duration::from_secs(60);
@@ -97,6 +97,8 @@ pub enum Kind {
     Records,
     /// The same, while partitions move between nodes and disks, and records are deleted. It needs three nodes or more.
     Moves,
+    /// The same with automatic balancing, which has to end evenly. It needs four nodes or more.
+    Balancing,
     /// Groups and their committed offsets, with only a few records.
     Groups,
     /// Transactions in both generations of the protocol, whose requests also arrive late and twice.
@@ -140,6 +142,7 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
         let mut options = match workload.kind {
             Kind::Records | Kind::StorageRecords => Options::draw(&entropy, workload.nodes),
             Kind::Moves | Kind::StorageMoves => Operator::draw_options(&entropy, workload.nodes),
+            Kind::Balancing => balancing_run::draw_options(&entropy, workload.nodes),
             Kind::Groups => Options::draw_with_groups(&entropy, workload.nodes),
             Kind::Transactions | Kind::StorageTransactions => Options::draw_with_transactions(&entropy, workload.nodes),
             Kind::Queues => Options::draw_with_queues(&entropy, workload.nodes),
@@ -209,6 +212,7 @@ impl Run {
         match self.kind {
             Kind::Records
             | Kind::Moves
+            | Kind::Balancing
             | Kind::Groups
             | Kind::Transactions
             | Kind::Queues
@@ -258,8 +262,13 @@ impl Run {
             judge_disks(world, &stopped, ends.into_iter().flatten());
             return Some(report);
         }
+        let balance =
+            if self.kind == Kind::Balancing { Box::pin(balancing_run::finish(world)).await } else { BTreeMap::new() };
         self.drain(world).await?;
-        let report = self.judge_history(world);
+        let mut report = self.judge_history(world);
+        if let Some(report) = &mut report {
+            report.measures.exercised.extend(balance);
+        }
         Box::pin(nemesis.power_cycle(world)).await;
         self.drain(world).await?;
         self.judge_last_drain(world);
@@ -339,9 +348,13 @@ impl Run {
                 world.clients.spawn(keyed::produce(context, partition)),
             ));
         }
-        if matches!(self.kind, Kind::Moves | Kind::StorageMoves) {
+        let balances = self.kind == Kind::Balancing;
+        if matches!(self.kind, Kind::Moves | Kind::StorageMoves)
+            || (balances && balancing_run::has_operator(&world.options))
+        {
             let name = "operator".to_owned();
-            let operator = Operator::new(ClientContext::new(world, name.clone(), &self.monitor, phase.subscribe()));
+            let operator =
+                Operator::new(ClientContext::new(world, name.clone(), &self.monitor, phase.subscribe()), balances);
             clients.push((name, operator.address(), world.clients.spawn(operator.run())));
         }
         if let Some(groups) = &self.groups {

@@ -57,6 +57,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("registry-reply-before-high-watermark", REGISTRY),
     ("registry-highest-id-forgotten", REGISTRY),
     ("registry-not-found-unconfirmed", Judge::Unit { package: "ottla-server", module: "tests::registry" }),
+    ("balancing-awaits-no-restart", Judge::World { name: "cluster_balancing" }),
     ("mirror-keeps-producers", MIRROR),
     ("mirror-trusts-new-leader", MIRROR),
     ("mirror-group-ahead", MIRROR),

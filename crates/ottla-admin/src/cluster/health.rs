@@ -7,7 +7,7 @@ use ottla_base::{Clock as _, SystemClock};
 use ottla_client::{BrokerClient, BrokerError, Topics};
 use ottla_net::timer;
 use ottla_protocol::messages::{BrokerId, DescribeClusterRequest};
-use ottla_protocol::{BrokerClock, BrokerProblems, ErrorCode};
+use ottla_protocol::{BrokerClock, BrokerProblems, ErrorCode, tags};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -35,6 +35,9 @@ pub struct Health {
     /// Empty if the cluster is healthy. Not serialized: a front adds its own remedies.
     #[serde(skip)]
     pub problems: Vec<Problem>,
+    /// The work of automatic balancing, or else an imbalance.
+    #[serde(skip)]
+    pub(crate) balance: Option<String>,
 }
 
 /// A registered broker, and the result of probing it.
@@ -52,6 +55,9 @@ pub struct BrokerHealth {
     /// The problems that the broker has found in its own configuration.
     #[serde(skip)]
     pub(super) config_warnings: Vec<String>,
+    /// The status of automatic balancing, if that is on.
+    #[serde(skip)]
+    pub(super) balancing: Option<String>,
 }
 
 impl Admin {
@@ -90,11 +96,29 @@ impl Admin {
         problems.extend(problems::of_hosts(&brokers));
         problems.extend(log_dirs.iter().filter_map(problems::of_disk));
         problems.extend(log_dirs.iter().flat_map(problems::of_findings));
-        Ok(Health { cluster_id: cluster.id, controller: cluster.controller, brokers, log_dirs, quorum, problems })
+
+        let mut health = Health {
+            cluster_id: cluster.id,
+            controller: cluster.controller,
+            brokers,
+            log_dirs,
+            quorum,
+            problems,
+            balance: None,
+        };
+        // The first broker is the one that balances.
+        if let Some(status) = health.brokers.iter().find(|it| it.is_reachable).and_then(|it| it.balancing.as_ref()) {
+            health.balance = (!status.is_empty()).then(|| format!("automatic balancing {status}"));
+        } else if reassignments.is_empty() && health.brokers.iter().all(|it| it.is_reachable) {
+            let found = timer::timeout(PROBE_TIMEOUT, Box::pin(self.find_imbalance(&health, &topics))).await;
+            health.balance = found.ok().and_then(Result::ok).flatten();
+        }
+        Ok(health)
     }
 
     async fn probe(&self, broker: Broker, is_only: bool) -> BrokerHealth {
-        let mut health = BrokerHealth { broker, clock: None, is_reachable: false, config_warnings: Vec::new() };
+        let mut health =
+            BrokerHealth { broker, clock: None, is_reachable: false, config_warnings: Vec::new(), balancing: None };
         if !health.broker.fenced {
             let outcome = timer::timeout(PROBE_TIMEOUT, self.read_clock_and_warnings(&mut health, is_only)).await;
             health.is_reachable = matches!(outcome, Ok(Ok(())));
@@ -113,6 +137,8 @@ impl Admin {
         };
         health.clock = BrokerClock::of(&response).map(|BrokerClock(time)| ClockOffset::new(sent, time, local.wall()));
         health.config_warnings = BrokerProblems::of(&response).0;
+        health.balancing =
+            response.unknown_tagged_fields.get(&tags::BALANCING).map(|it| String::from_utf8_lossy(it).into_owned());
         Ok(())
     }
 

@@ -1,5 +1,6 @@
 //! The cluster as a whole: its id, its brokers and its health.
 
+mod balance;
 mod clocks;
 mod deletion;
 mod disks;

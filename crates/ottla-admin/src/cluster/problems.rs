@@ -202,7 +202,7 @@ mod tests {
 
     fn broker(id: i32) -> BrokerHealth {
         let broker = Broker { id, host: format!("b{id}"), port: 9092, rack: None, fenced: false };
-        BrokerHealth { broker, clock: None, is_reachable: true, config_warnings: Vec::new() }
+        BrokerHealth { broker, clock: None, is_reachable: true, config_warnings: Vec::new(), balancing: None }
     }
 
     /// The topic `t`, with partitions on brokers 1 and 3 that have these ISRs.

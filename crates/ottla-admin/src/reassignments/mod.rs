@@ -9,6 +9,7 @@
 //! The cluster receives all moves at once and completes them on its own, so a caller keeps no state and may stop at any point. A second
 //! plan for the same goal starts from the target replicas of the moves in progress. It finds nothing new to move, and resumes the first.
 
+pub mod balancing;
 mod cordon;
 mod execution;
 mod plan;

@@ -90,7 +90,7 @@ pub fn notes(health: &Health) -> Vec<String> {
             strays(disk, false)
         )
     };
-    disks.map(note).collect()
+    disks.map(note).chain(health.balance.clone()).collect()
 }
 
 /// The start of a sentence: `2 partitions (t-0, t-1) are`.

@@ -30,7 +30,9 @@ const TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The settings of all brokers that [`Mode::Replace`] leaves alone unless they are named. Kafka has them in each node's
 /// file, does not delete them, or does not know them, so no client means to.
-const KEPT: [&str; 8] = [
+const KEPT: [&str; 10] = [
+    "auto.balance.moves",
+    "auto.balance.status",
     "default.replication.factor",
     "deletion.paused",
     "deletion.resumed.at",

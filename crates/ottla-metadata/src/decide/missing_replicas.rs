@@ -70,8 +70,7 @@ fn next_factor(topic: &Topic, brokers: usize) -> usize {
 
 /// Returns true if a partition can get more replicas, up to `factor`. New ones need a leader to get their records from.
 fn can_grow(partition: &Partition, factor: usize) -> bool {
-    let is_settled = partition.adding.is_empty() && partition.removing.is_empty();
-    is_settled && partition.leader.is_some() && partition.replicas.len() < factor
+    !partition.is_moving() && partition.leader.is_some() && partition.replicas.len() < factor
 }
 
 /// The record that a topic shall have more replicas, or no longer.

@@ -6,6 +6,7 @@
 mod acls;
 mod adoption;
 mod alter_configs;
+mod balance;
 mod brokers;
 mod cordons;
 mod deletion_defaults;
@@ -40,6 +41,7 @@ use ottla_base::Entropy;
 pub use acls::{CreateAcls, DeleteAcls};
 pub use adoption::{AdoptPartitions, AdoptedLog};
 pub use alter_configs::{AlterConfigs, ConfigChange, ResourceChange};
+pub use balance::{Balance, BalanceAction, BalancingMove};
 pub use brokers::{
     RaiseStartCounter, RegisterBroker, RegisterController, RegisteredBroker, UnregisterBroker, UnregisterController,
 };

@@ -77,7 +77,7 @@ impl Reassignment {
                 check_assignment(context.image, replicas, None)?;
                 replicas
             }
-            None if partition.adding.is_empty() && partition.removing.is_empty() => {
+            None if !partition.is_moving() => {
                 return Err(Error::NoReassignmentInProgress);
             }
             None => &before,

@@ -146,7 +146,7 @@ impl Image {
         self.cluster_setting(SCHEMA_ID_MIN).and_then(|value| value.parse().ok()).unwrap_or(1)
     }
 
-    fn cluster_setting(&self, name: &str) -> Option<&str> {
+    pub(crate) fn cluster_setting(&self, name: &str) -> Option<&str> {
         Some(self.broker_configs.get(&None)?.get(name)?.trim())
     }
 

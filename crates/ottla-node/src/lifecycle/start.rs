@@ -27,7 +27,7 @@ use crate::redis::RedisListeners;
 use crate::registry::{self, RegistryListeners};
 use crate::replication::{IsrProposer, ReplicationService};
 use crate::security::{Security, credentials};
-use crate::{Environment, coordinators, mirrors, server};
+use crate::{Environment, balancer, coordinators, mirrors, server};
 
 /// Starts the units of a node.
 pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
@@ -101,6 +101,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         None => Vec::new(),
     };
     server::start_reports(&context, &server, &listeners);
+    balancer::start(&context, &listeners, &server);
     admin.show(NodeView {
         context: context.clone(),
         cluster_id: cluster_id.clone(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ottla_base::PartitionIndex;
-use ottla_metadata::Topic;
+use ottla_metadata::{BalancingMove, Topic};
 use ottla_records::{Compression, Origin, Rules, TimestampType};
 use ottla_replica::{PartitionConfig, PartitionSet, PayloadCheck, QueueConfig, SchemaValidation, Throttled};
 use ottla_settings::{BrokerSettings, CompressionType, TopicSettings};
@@ -41,6 +41,15 @@ impl ReplicaStore {
         }
         if let Some(mirror) = topic.mirror.as_ref().filter(|_| topic.is_mirrored()) {
             apply_keep(&mut config.log, mirror.topic.keep_ms);
+        }
+
+        for entry in &self.settings.get().replication.auto_balance_moves {
+            if let Some((name, index)) = BalancingMove::partition_in(entry)
+                && name == topic.name.as_str()
+            {
+                config.throttled.as_leader.insert(index);
+                config.throttled.as_follower.insert(index);
+            }
         }
         config
     }

@@ -312,8 +312,18 @@ impl MetadataPublisher {
     fn set_throttles(&self) {
         let (settings, throttles) = (self.store.settings.get(), self.store.replicas.throttles());
         let now = self.roles.clock.now();
-        throttles.leader.set_rate(settings.replication.leader_replication_throttled_rate, now);
-        throttles.follower.set_rate(settings.replication.follower_replication_throttled_rate, now);
+        let settings = &settings.replication;
+        let or_of_balancing = |rate: u64| {
+            let is_unset = rate == i64::MAX.unsigned_abs();
+            if is_unset && !settings.auto_balance_moves.is_empty() {
+                settings.auto_balance_throttled_rate
+            } else {
+                rate
+            }
+        };
+
+        throttles.leader.set_rate(or_of_balancing(settings.leader_replication_throttled_rate), now);
+        throttles.follower.set_rate(or_of_balancing(settings.follower_replication_throttled_rate), now);
     }
 
     /// Reconfigures all open replicas, because the broker's settings are the defaults of topic configs.

@@ -71,7 +71,7 @@ impl Authorizer {
     ) -> Rights {
         let session = &connection.session;
         match &self.0 {
-            Some(policy) if !policy.super_users.contains(session.principal()) && !session.is_mirror() => {
+            Some(policy) if !policy.super_users.contains(session.principal()) && !session.is_internal() => {
                 Rights::limited(policy.clone(), connection.clone(), api, acls())
             }
             _ => Rights::UNLIMITED,

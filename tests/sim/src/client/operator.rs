@@ -41,11 +41,13 @@ const BROKER: i8 = 4;
 /// A client that administers the topics of the others.
 pub(crate) struct Operator {
     context: ClientContext,
+    /// True if it reassigns so rarely that automatic balancing has time in between.
+    is_reserved: bool,
 }
 
 impl Operator {
-    pub(crate) fn new(context: ClientContext) -> Operator {
-        Operator { context }
+    pub(crate) fn new(context: ClientContext, is_reserved: bool) -> Operator {
+        Operator { context, is_reserved }
     }
 
     /// Draws the options of a world with an operator.
@@ -53,6 +55,11 @@ impl Operator {
         let mut options = Options::draw(entropy, nodes);
         // A move to a node that never returns would never end.
         options.faults.retain(|fault| *fault != Fault::LoseMachine);
+        Operator::with_moves(options)
+    }
+
+    /// Adds the disks, the topic and the settings that an operator works with.
+    pub(crate) fn with_moves(mut options: Options) -> Options {
         options.node.settings.retain(|setting| !setting.starts_with("log.dirs="));
         options.node.settings.push(format!("log.dirs={}", DIRECTORIES.join(",")));
         let (name, promise) = (PRUNED.to_owned(), Promise::Trimmed);
@@ -71,6 +78,7 @@ impl Operator {
     pub(crate) async fn run(mut self) {
         while !self.context.is_healed() {
             match self.context.entropy.below(10) {
+                0..4 if self.is_reserved && !self.context.entropy.one_in(10) => {}
                 0..3 => _ = self.reassign(Some(self.draw_replicas())).await,
                 3 => _ = self.reassign(None).await,
                 4..6 => self.relocate().await,

@@ -73,6 +73,7 @@ pub(super) const SOAK: &[Part] = &[
     world("world-cluster", "cluster_records").cases(300, 4),
     world("world-cluster-groups", "cluster_groups").cases(300, 4),
     world("world-moves", "cluster_moves").cases(300, 4),
+    world("world-balancing", "cluster_balancing").cases(300, 4),
     world("world-transactions", "cluster_transactions").cases(300, 4),
     world("world-storage-records", "storage_records").cases(300, 4),
     world("world-storage-moves", "storage_moves").cases(300, 4),

@@ -12,7 +12,9 @@ use super::{Draft, Goal};
 pub(super) fn balance(drafts: &mut [Draft<'_>], eligible: &[i32], goal: &Goal) {
     let mut leaders = Leaders { eligible, tally: Tally::default() };
     drafts.iter().for_each(|draft| leaders.tally.add(draft.topic, draft.replicas[0], 1));
-    let may_change = |draft: &&mut Draft<'_>| goal.is_rebalance() || draft.replicas != draft.before.replicas;
+    let may_change = |draft: &&mut Draft<'_>| {
+        (goal.is_rebalance() && !draft.before.is_pinned) || draft.replicas != draft.before.replicas
+    };
     let mut drafts: Vec<_> = drafts.iter_mut().filter(may_change).collect();
     for topic in drafts.chunk_by_mut(|one, other| one.topic == other.topic) {
         leaders.balance(Scope::Topic(topic[0].topic), topic);

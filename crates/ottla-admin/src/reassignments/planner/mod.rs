@@ -9,9 +9,11 @@
 //!
 //! It starts from the current assignment and takes single steps, each of which improves one objective. So it terminates, moves little data,
 //! and finds nothing to change in its own result. Sizes only break ties: they change all the time, and must not be a reason to move.
+//! Automatic balancing (`steps.rs`) does weigh them, with a tolerance.
 
 mod leaders;
 mod replicas;
+pub(super) mod steps;
 mod tally;
 #[cfg(test)]
 mod tests;
@@ -50,6 +52,8 @@ pub(super) struct Placement {
     in_sync: Vec<i32>,
     /// The size of one replica.
     bytes: u64,
+    /// True if balancing must leave it as it is.
+    is_pinned: bool,
 }
 
 /// A partition during planning.
@@ -69,13 +73,18 @@ pub(super) fn assign(
     let eligible = brokers.iter().filter(|(id, broker)| broker.is_eligible() && !goal.drains(**id));
     let eligible: Vec<i32> = eligible.map(|(id, _)| *id).collect();
     partitions.iter().try_for_each(|partition| goal.check(partition, brokers, &eligible))?;
+    let mut drafts = drafts_of(partitions);
+    Layout::new(brokers, &eligible, goal, &drafts).place(&mut drafts);
+    leaders::balance(&mut drafts, &eligible, goal);
+    Ok(drafts.into_iter().map(|draft| draft.replicas).collect())
+}
+
+fn drafts_of(partitions: &[Placement]) -> Vec<Draft<'_>> {
     let mut drafts = Vec::new();
     for (topic, partitions) in partitions.chunk_by(|one, other| one.name.topic == other.name.topic).enumerate() {
         drafts.extend(partitions.iter().map(|before| Draft { before, topic, replicas: before.replicas.clone() }));
     }
-    Layout::new(brokers, &eligible, goal, &drafts).place(&mut drafts);
-    leaders::balance(&mut drafts, &eligible, goal);
-    Ok(drafts.into_iter().map(|draft| draft.replicas).collect())
+    drafts
 }
 
 impl Placement {
@@ -85,6 +94,7 @@ impl Placement {
             replicas: state.target().to_vec(),
             in_sync: state.in_sync_replicas.clone(),
             bytes,
+            is_pinned: false,
         }
     }
 }

@@ -11,10 +11,10 @@ use super::{Broker, Draft, Goal, Placement};
 pub(super) struct Layout<'a> {
     brokers: &'a BTreeMap<i32, Broker>,
     /// The brokers that may get replicas.
-    eligible: &'a [i32],
+    pub(super) eligible: &'a [i32],
     goal: &'a Goal,
-    replicas: Tally,
-    bytes: BTreeMap<i32, i128>,
+    pub(super) replicas: Tally,
+    pub(super) bytes: BTreeMap<i32, i128>,
 }
 
 impl<'a> Layout<'a> {
@@ -78,7 +78,7 @@ impl<'a> Layout<'a> {
     }
 
     /// Orders brokers from the best place for a replica of `draft` to the worst.
-    fn placement_cost(&self, draft: &Draft<'_>, broker: i32) -> (usize, (i64, i64), i128) {
+    pub(super) fn placement_cost(&self, draft: &Draft<'_>, broker: i32) -> (usize, (i64, i64), i128) {
         (self.in_rack_of(draft, broker), self.replicas.load(Scope::Topic(draft.topic), broker), self.bytes[&broker])
     }
 
@@ -92,7 +92,7 @@ impl<'a> Layout<'a> {
                 pairs.take_while(|&(from, to)| self.replicas.surplus(scope, from, to) > 1)
             });
             let Some((from, to)) = pairs.find(|pair| !tried.contains(pair)) else { return has_moved };
-            if let Some(at) = self.best_to_move(drafts, from, to) {
+            if let Some(at) = self.best_to_move(drafts, from, to, &|_| true) {
                 self.remove(&mut drafts[at], from);
                 self.add(&mut drafts[at], to);
                 has_moved = true;
@@ -103,14 +103,22 @@ impl<'a> Layout<'a> {
     }
 
     /// The partition whose move costs the fewest further copies, and then the one whose size balances the two brokers best.
-    fn best_to_move(&self, drafts: &[Draft<'_>], from: i32, to: i32) -> Option<usize> {
+    pub(super) fn best_to_move(
+        &self,
+        drafts: &[Draft<'_>],
+        from: i32,
+        to: i32,
+        is_allowed: &dyn Fn(&Draft<'_>) -> bool,
+    ) -> Option<usize> {
         let surplus = self.replicas.surplus(Scope::Cluster, from, to).max(2);
         let best_bytes = (self.bytes[&from] - self.bytes[&to]) / i128::from(surplus);
         let cost = |Draft { before, replicas, .. }: &Draft<'_>| {
             let copies = i8::from(before.replicas.contains(&from)) - i8::from(before.replicas.contains(&to));
             (copies, best_bytes.abs_diff(before.bytes.into()), replicas[0] == from)
         };
-        (0..drafts.len()).filter(|at| self.may_move(&drafts[*at], from, to)).min_by_key(|at| cost(&drafts[*at]))
+        (0..drafts.len())
+            .filter(|at| self.may_move(&drafts[*at], from, to) && is_allowed(&drafts[*at]))
+            .min_by_key(|at| cost(&drafts[*at]))
     }
 
     fn may_move(&self, draft: &Draft<'_>, from: i32, to: i32) -> bool {
@@ -121,11 +129,16 @@ impl<'a> Layout<'a> {
             && !draft.replicas.contains(&to)
             && (self.goal.is_rebalance() || is_free())
             && self.replicas.surplus(Scope::Topic(draft.topic), from, to) > 0
-            && (self.rack(from) == self.rack(to) || self.in_rack_of(draft, from) > self.in_rack_of(draft, to))
+            && self.keeps_racks(draft, from, to)
+    }
+
+    /// True if `draft` is spread over the racks no worse after the move.
+    pub(super) fn keeps_racks(&self, draft: &Draft<'_>, from: i32, to: i32) -> bool {
+        self.rack(from) == self.rack(to) || self.in_rack_of(draft, from) > self.in_rack_of(draft, to)
     }
 
     /// The number of replicas that `draft` has in the rack of `broker`.
-    fn in_rack_of(&self, draft: &Draft<'_>, broker: i32) -> usize {
+    pub(super) fn in_rack_of(&self, draft: &Draft<'_>, broker: i32) -> usize {
         draft.replicas.iter().filter(|id| self.rack(**id) == self.rack(broker)).count()
     }
 
@@ -133,12 +146,12 @@ impl<'a> Layout<'a> {
         self.brokers.get(&broker)?.rack.as_deref()
     }
 
-    fn add(&mut self, draft: &mut Draft<'_>, broker: i32) {
+    pub(super) fn add(&mut self, draft: &mut Draft<'_>, broker: i32) {
         draft.replicas.push(broker);
         self.count(draft, broker, 1);
     }
 
-    fn remove(&mut self, draft: &mut Draft<'_>, broker: i32) {
+    pub(super) fn remove(&mut self, draft: &mut Draft<'_>, broker: i32) {
         draft.replicas.retain(|id| *id != broker);
         self.count(draft, broker, -1);
     }

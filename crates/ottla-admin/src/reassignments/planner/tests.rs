@@ -27,6 +27,7 @@ impl Cluster {
                 in_sync: replicas.clone(),
                 replicas,
                 bytes,
+                is_pinned: false,
             })
         });
         Cluster { brokers: (0..).zip(brokers).collect(), partitions: partitions.collect() }

@@ -10,11 +10,11 @@ use ottla_broker::cluster::endpoints::EndpointResolver;
 use ottla_broker::configs::DELETION_IS_PAUSED;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, reports, wire};
-use ottla_metadata::AclOperation;
+use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use ottla_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
 use ottla_protocol::report::ReportRequest;
-use ottla_protocol::{BrokerClock, BrokerProblems, ErrorCode};
+use ottla_protocol::{BrokerClock, BrokerProblems, ErrorCode, tags};
 use ottla_security::acl::Resource;
 use ottla_security::problems;
 
@@ -74,7 +74,13 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest)
     if image.is_deletion_paused() && call.rights.allows(AclOperation::Describe, Resource::CLUSTER) {
         problems.0.push(DELETION_IS_PAUSED.to_owned());
     }
-    let response = problems.add_to(BrokerClock(broker.own_clock().wall()).add_to(response));
+    let mut response = problems.add_to(BrokerClock(broker.own_clock().wall()).add_to(response));
+    if let Some(status) = balancing_status(broker, &image)
+        && call.rights.allows(AclOperation::Describe, Resource::CLUSTER)
+    {
+        response.unknown_tagged_fields.insert(tags::BALANCING, status.into());
+    }
+
     let Some(wanted) = ReportRequest::of(&request) else { return Outcome::Done(response) };
     match reports::authorize(&broker.cluster, &call.rights, &call.connection.session, &wanted) {
         Ok(()) => Outcome::LaterAlone(Box::pin(reports::add_to(response, broker.reports.clone(), call.rights, wanted))),
@@ -92,6 +98,13 @@ fn check_endpoint_type(endpoint_type: i8) -> Result<(), Failure> {
         )),
         other => Err(Failure::new(ErrorCode::UnsupportedEndpointType, format!("Unsupported endpoint type {other}"))),
     }
+}
+
+/// `None` while automatic balancing is off.
+fn balancing_status(broker: &Broker, image: &Image) -> Option<String> {
+    let settings = &broker.config.current().replication;
+    let idle = if image.may_have_version_0_4() { "begins after `ottla cluster upgrade`" } else { "" };
+    settings.auto_balance_status.clone().or_else(|| settings.auto_balance_enable.then(|| idle.to_owned()))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Partitions that move between brokers, and applications that move in from Apache Kafka.
 
 mod applications;
+mod balancing;
 mod commands;
 mod partitions;
 mod support;

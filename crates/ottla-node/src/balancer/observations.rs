@@ -1,0 +1,102 @@
+//! [`Observations`]: what no single image tells. Every broker keeps them, so that it can take over.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use ottla_admin::text::{list, span};
+use ottla_base::{BrokerEpoch, BrokerId, PartitionIndex, TopicId};
+use ottla_metadata::{BalanceAction, Image};
+use ottla_net::timer::Instant;
+use ottla_settings::BrokerSettings;
+
+/// The intervals for which balancing rests after the reassignment of somebody else, who may have further ones in mind.
+const YIELDED_INTERVALS: u32 = 10;
+
+pub(super) struct Observations {
+    image: Arc<Image>,
+    /// The brokers that have replicas and do not run.
+    down: BTreeMap<BrokerId, Absence>,
+    /// The targets that this broker has given partitions since `image`.
+    own_targets: BTreeMap<(TopicId, PartitionIndex), Vec<BrokerId>>,
+    /// The last sign of the reassignment of somebody else.
+    yielded_at: Option<Instant>,
+}
+
+struct Absence {
+    since: Instant,
+    /// Another one shows that the broker has been back. `None` if it is not registered.
+    broker_epoch: Option<BrokerEpoch>,
+}
+
+impl Observations {
+    pub(super) fn new(image: Arc<Image>) -> Observations {
+        Observations { image, down: BTreeMap::new(), own_targets: BTreeMap::new(), yielded_at: None }
+    }
+
+    pub(super) fn on_image(&mut self, image: &Arc<Image>, now: Instant) {
+        if image.count_reassignments() > image.balancing_moves().count() || self.has_foreign_targets(image) {
+            self.yielded_at = Some(now);
+        }
+        self.own_targets.clear();
+        self.image = image.clone();
+
+        let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
+        let mut down = BTreeSet::from_iter(partitions.flat_map(|partition| &partition.replicas).copied());
+        down.retain(|id| image.brokers.get(*id).is_none_or(|broker| broker.fenced || broker.shutting_down));
+
+        let epoch_of = |id| image.brokers.get(id).map(|broker| broker.broker_epoch);
+        self.down.retain(|id, absence| down.contains(id) && epoch_of(*id) <= absence.broker_epoch);
+        for id in down {
+            self.down.entry(id).or_insert(Absence { since: now, broker_epoch: epoch_of(id) });
+        }
+    }
+
+    pub(super) fn on_own_action(&mut self, action: &BalanceAction) {
+        if let BalanceAction::Start(moves) = action {
+            self.own_targets.extend(moves.iter().map(|it| ((it.topic_id, it.partition), it.replicas.clone())));
+        }
+    }
+
+    /// The end of a sentence about balancing, if it must not start a move now.
+    pub(super) fn reason_to_rest(&self, settings: &BrokerSettings, now: Instant) -> Option<String> {
+        let down = list(&Vec::from_iter(self.down.keys().map(|id| id.0)));
+        if self.are_several_down() {
+            return Some(format!("rests while several brokers are down ({down})"));
+        }
+        if !self.down.is_empty() && self.gone(settings, now).is_none() {
+            let timeout = settings.replication.auto_balance_broker_timeout;
+            let sequel =
+                timeout.map(|it| format!(", and restores its replicas on others after {}", span(it.as_secs_f64())));
+            return Some(format!("waits for broker {down}{}", sequel.unwrap_or_default()));
+        }
+
+        let pause = settings.replication.auto_balance_interval * YIELDED_INTERVALS;
+        let yields = self.yielded_at.is_some_and(|at| now < at + pause);
+        yields.then(|| {
+            format!(
+                "rests during other reassignments and cancellations, and for {} afterwards",
+                span(pause.as_secs_f64())
+            )
+        })
+    }
+
+    pub(super) fn are_several_down(&self) -> bool {
+        self.down.len() > 1
+    }
+
+    /// The broker that has been down for longer than a restart takes.
+    pub(super) fn gone(&self, settings: &BrokerSettings, now: Instant) -> Option<i32> {
+        let timeout = settings.replication.auto_balance_broker_timeout?;
+        self.down.iter().find(|(_, absence)| now - absence.since >= timeout).map(|(id, _)| id.0)
+    }
+
+    /// A short reassignment may begin and end between two looks.
+    fn has_foreign_targets(&self, image: &Image) -> bool {
+        image.changed_topics(&self.image).changed.iter().any(|(older, topic)| {
+            older.indexed_partitions().zip(&topic.partitions).any(|((index, before), partition)| {
+                let own = self.own_targets.get(&(topic.topic_id, index)).cloned();
+                partition.target_replicas() != own.unwrap_or_else(|| before.target_replicas())
+            })
+        })
+    }
+}

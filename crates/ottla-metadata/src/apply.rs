@@ -45,8 +45,8 @@ impl Image {
                 mirror: None,
             }),
             Record::RemoveTopic(r) => {
-                let removed = self.topics.remove(r.topic_id);
-                assert!(removed.is_some(), "only a topic that exists is removed");
+                let removed = self.topics.remove(r.topic_id).expect("only a topic that exists is removed");
+                self.former_epochs.on_deleted(&removed);
             }
             Record::Partition(r) => self.put_partition(r),
             Record::PartitionChange(r) => self.change_partition(r),

@@ -176,4 +176,14 @@ mod tests {
     fn a_config_without_effect_is_accepted() {
         assert!(resolve(&[], &[("delete.retention.ms", "1"), ("remote.storage.enable", "false")]).is_ok());
     }
+
+    #[test]
+    fn the_settings_of_kafka_4_4_are_accepted() {
+        let own = [
+            ("max.decompressed.message.bytes", "10000000"),
+            ("remote.copy.lag.ms", "0"),
+            ("remote.copy.lag.bytes", "0"),
+        ];
+        assert!(resolve(&["log.remote.copy.lag.ms=5", "group.streams.assignors=sticky"], &own).is_ok());
+    }
 }

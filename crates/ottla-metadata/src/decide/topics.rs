@@ -179,8 +179,11 @@ fn create_topic(
     }));
     // A new log is empty, so all of it is on disk.
     let durable_acks = !write_caching(context.image, context.defaults, &topic.configs);
+    let leader_epoch = context.image.former_epochs.first_epoch(&topic.name);
     for (index, replicas) in (0..).map(PartitionIndex).zip(assignments) {
-        records.push(Record::Partition(placer.partition(topic_id, index, replicas, durable_acks)?));
+        let mut record = placer.partition(topic_id, index, replicas, durable_acks)?;
+        record.state.leader_epoch = leader_epoch;
+        records.push(Record::Partition(record));
     }
     Ok((created_topic, records))
 }

@@ -7,6 +7,7 @@ mod acls;
 mod brokers;
 mod checksums;
 mod credentials;
+mod former_epochs;
 mod history;
 mod shards;
 mod topics;
@@ -77,6 +78,8 @@ pub struct Image {
     pub client_quotas: ClientQuotas,
     /// The links from other clusters.
     pub mirrors: Mirrors,
+    /// The leader epochs of deleted topics.
+    pub former_epochs: former_epochs::FormerEpochs,
 }
 
 impl Image {
@@ -100,6 +103,7 @@ impl Image {
             credentials: Credentials::default(),
             client_quotas: Arc::default(),
             mirrors: Arc::default(),
+            former_epochs: Default::default(),
         }
     }
 

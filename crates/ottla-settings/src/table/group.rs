@@ -113,5 +113,13 @@ settings! {
         /// Time that a new streams group waits for more members.
         _ = Setting::int("streams.initial.rebalance.delay.ms").at_least(0).of_group(&[same("group.streams.initial.rebalance.delay.ms")])
             .without_effect(NO_STREAMS_GROUPS);
+
+        /// Assignor of the streams group's tasks.
+        _ = Setting::string("streams.assignor.name").of_group(&[]).hidden()
+            .without_effect(NO_STREAMS_GROUPS);
+
+        /// Client tags over which standby tasks are spread.
+        _ = Setting::list("streams.rack.aware.assignment.tags").default("").of_group(&[]).hidden()
+            .without_effect(NO_STREAMS_GROUPS);
     }
 }

@@ -99,5 +99,13 @@ settings! {
         /// Maximum time that a ListOffsets waits for remote offsets.
         _ = Setting::long("remote.list.offsets.request.timeout.ms").default("30000").at_least(1).cluster_wide()
             .without_effect(NOT_REMOTE);
+
+        /// Age of a segment before it is copied.
+        _ = Setting::long("log.remote.copy.lag.ms").default("0").at_least(-1).hidden()
+            .without_effect(NOT_REMOTE);
+
+        /// Bytes behind a segment before it is copied.
+        _ = Setting::long("log.remote.copy.lag.bytes").default("-1").at_least(-1).hidden()
+            .without_effect(NOT_REMOTE);
     }
 }

@@ -130,5 +130,9 @@ settings! {
         /// Maximum buffer that the coordinator keeps for its next batch.
         _ = Setting::int("share.coordinator.cached.buffer.max.bytes").default("1048588").at_least(524_288)
             .cluster_wide().without_effect(NO_GATHERING);
+
+        /// Creates a dead-letter topic that does not exist.
+        _ = Setting::boolean("errors.deadletterqueue.auto.create.topics.enable").default("false").hidden()
+            .without_effect("`ottla queue create` creates the topic, and jobs are kept until it exists");
     }
 }

@@ -56,5 +56,17 @@ settings! {
         /// Maximum value of a group's `streams.num.standby.replicas`.
         _ = Setting::int("group.streams.max.standby.replicas").default("2").at_least(0)
             .without_effect(NO_STREAMS_GROUPS);
+
+        /// Assignors of tasks.
+        _ = Setting::list("group.streams.assignors").default("sticky").hidden()
+            .without_effect(NO_STREAMS_GROUPS);
+
+        /// Client tags over which standby tasks are spread.
+        _ = Setting::list("group.streams.rack.aware.assignment.tags").default("").hidden()
+            .without_effect(NO_STREAMS_GROUPS);
+
+        /// Java class that stores the descriptions of topologies.
+        _ = Setting::class("group.streams.topology.description.plugin.class").hidden()
+            .without_effect(NO_STREAMS_GROUPS);
     }
 }

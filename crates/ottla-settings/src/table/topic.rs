@@ -200,5 +200,17 @@ settings! {
 
         /// Size of a segment, without the lower bound of `segment.bytes`.
         _ = Setting::int("internal.segment.bytes").of_topic(&[]).hidden().without_effect(INTERNAL);
+
+        /// Age of a segment before it is copied to the remote storage.
+        _ = Setting::long("remote.copy.lag.ms").at_least(-1).of_topic(&[same("log.remote.copy.lag.ms")]).hidden()
+            .without_effect(NOT_REMOTE);
+
+        /// Bytes behind a segment before it is copied to the remote storage.
+        _ = Setting::long("remote.copy.lag.bytes").at_least(-1).of_topic(&[same("log.remote.copy.lag.bytes")]).hidden()
+            .without_effect(NOT_REMOTE);
+
+        /// Maximum size of a record after decompression.
+        _ = Setting::int("max.decompressed.message.bytes").default("2147483639").at_least(1).of_topic(&[]).hidden()
+            .without_effect("the broker's setting of that name limits the batches of all topics");
     }
 }

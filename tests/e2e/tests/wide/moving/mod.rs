@@ -4,4 +4,5 @@ mod applications;
 mod balancing;
 mod commands;
 mod partitions;
+mod recreated;
 mod support;

@@ -13,6 +13,7 @@ mod hash;
 mod histogram;
 mod ids;
 mod markers;
+pub mod memory;
 mod offset;
 mod partition_map;
 mod principal;

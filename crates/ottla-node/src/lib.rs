@@ -20,8 +20,8 @@
 //! - `admin/`: `/metrics`, `/healthz` and `/readyz`.
 //! - `audit/`: the audit log.
 //!
-//! **Architecture invariant:** a node composes the crates below it. Nothing is global, so any number of nodes can run in one process, and a
-//! node reaches the outside world only through the seams of its environment.
+//! **Architecture invariant:** a node composes the crates below it. Nothing but the memory limit is global, so any number of nodes can run
+//! in one process, and a node reaches the outside world only through the seams of its environment.
 
 mod admin;
 mod audit;

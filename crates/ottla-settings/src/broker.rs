@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ottla_base::CollectMap as _;
+use ottla_base::memory;
 
 use crate::error::Error;
 use crate::layers::{Layers, View};
@@ -107,8 +108,22 @@ impl BrokerSettings {
         // Kafka reads 0 as no bound too.
         broker.network.queued_max_request_bytes = broker.network.queued_max_request_bytes.filter(|bytes| *bytes > 0);
         broker.raise_defaults(Values::of_broker(layers));
+        broker.fit_defaults_to_memory(Values::of_broker(layers));
         broker.resp_logins = broker.read_resp_logins(layers);
         Ok(broker)
+    }
+
+    /// Shrinks the buffers that are not set, if the process has little memory. A request that exceeds its buffer is served alone.
+    fn fit_defaults_to_memory(&mut self, values: Values<'_>) {
+        let fit = |name, bytes: usize| if values.configured(name).is_none() { memory::scaled(bytes) } else { bytes };
+        let (network, storage) = (&mut self.network, &mut self.storage);
+
+        network.queued_max_request_bytes =
+            network.queued_max_request_bytes.map(|bytes| fit("queued.max.request.bytes", bytes));
+
+        if let Ok(bytes) = storage.log_cleaner_dedupe_buffer_size.try_into() {
+            storage.log_cleaner_dedupe_buffer_size = fit("log.cleaner.dedupe.buffer.size", bytes) as i64;
+        }
     }
 
     /// Makes room for the largest request and the largest batch in limits that Kafka does not have by default, unless they are set.

@@ -7,6 +7,7 @@
 //!
 //! **Architecture invariant:** the command line talks to a cluster as any client would, and knows nothing of a node's inner workings.
 
+mod cgroup;
 pub mod cli;
 mod limits;
 mod logging;

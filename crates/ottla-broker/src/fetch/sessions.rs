@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Entropy, Instant, Principal};
+use ottla_base::{Entropy, Instant, Principal, memory};
 use ottla_metadata::{AclOperation, AclResourceType};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::FetchRequest;
@@ -155,7 +155,7 @@ impl Table {
     ) -> bool {
         loop {
             let has_slot = self.entries.len() < sessions_max;
-            if has_slot && self.memory + partition_count * PARTITION_BYTES <= MEMORY_MAX {
+            if has_slot && self.memory + partition_count * PARTITION_BYTES <= memory::scaled(MEMORY_MAX) {
                 return true;
             }
             let smaller = || self.smallest(now).filter(|(size, _)| !has_slot && *size < partition_count);
@@ -193,7 +193,7 @@ impl Table {
             self.memory = self.memory - entry.memory + memory;
             (entry.partition_count, entry.memory, entry.last_used_at) = (partition_count, memory, now);
         }
-        self.memory <= MEMORY_MAX
+        self.memory <= memory::scaled(MEMORY_MAX)
     }
 
     fn remove(&mut self, session_id: i32) -> Option<Arc<Mutex<Session>>> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Clock, Entropy, Instant, Offset, PartitionIndex};
+use ottla_base::{Clock, Entropy, Instant, Offset, PartitionIndex, memory};
 use ottla_coordinator::{
     Completion, Config, DeletedPartition, Error, GroupShard, LoadError, LoadReport, MemberMemory, Now, Outcome,
     ParkedReply, Ticket,
@@ -54,7 +54,7 @@ impl GroupSettings {
             session_timeout_min: groups.group_min_session_timeout,
             session_timeout_max: groups.group_max_session_timeout,
             members_max: groups.group_max_size,
-            member_memory: MemberMemory::new(MEMBER_MEMORY_BYTES),
+            member_memory: MemberMemory::new(memory::scaled(MEMBER_MEMORY_BYTES)),
             offset_metadata_max: groups.offset_metadata_max_bytes,
             offsets_retention_check_interval: groups.offsets_retention_check_interval,
             cluster: cluster.clone(),

@@ -34,7 +34,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ottla_base::{Clock, Lane, TopicPartition, Workers};
+use ottla_base::{Clock, Lane, TopicPartition, Workers, memory};
 use ottla_coordinator::PartitionId;
 use ottla_metadata::{AclOperation, Image, QUEUE_FEATURE};
 use ottla_net::{TaskScope, offload, timer};
@@ -73,10 +73,10 @@ const GROUP_ID_BYTES_MAX: usize = 512;
 
 /// The open records of a node from which its queues grow only to their limit on locks. That holds up none whose records
 /// succeed.
-const NODE_OPEN_RECORDS_MAX: u64 = 2_000_000;
+const NODE_OPEN_RECORDS_MAX: usize = 2_000_000;
 
 /// The memory for the histories of a node's queues, which share it equally, and the limits of one queue's share.
-const NODE_HISTORY_BYTES_MAX: u64 = 256 << 20;
+const NODE_HISTORY_BYTES_MAX: usize = 256 << 20;
 const HISTORY_BYTES_MIN: u64 = 64 << 10;
 const HISTORY_BYTES_MAX: u64 = 16 << 20;
 
@@ -241,13 +241,13 @@ fn open(host: &Arc<Queues>, partition: &Arc<Partition>) -> Result<Arc<LeaderQueu
 fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition) -> Policy {
     let image = host.cluster.image();
     let topic = partition.topic_partition().topic.as_str();
-    let history_bytes = NODE_HISTORY_BYTES_MAX / host.queue_count.load(Ordering::Relaxed).max(1);
+    let history_bytes = memory::scaled(NODE_HISTORY_BYTES_MAX) as u64 / host.queue_count.load(Ordering::Relaxed).max(1);
     let history_bytes = history_bytes.clamp(HISTORY_BYTES_MIN, HISTORY_BYTES_MAX) as usize;
     let partitions = || image.topics.by_id(partition.topic_id()).map_or(1, |topic| topic.partitions.len());
     let locks_max = settings.record_locks_max.into();
     let open_max = host.config.at_startup().share_groups.queue_max_open_records;
     let of_node = if settings.orders_by_key { &host.ordered_records } else { &host.open_records };
-    let is_node_full = of_node.load(Ordering::Relaxed) >= NODE_OPEN_RECORDS_MAX;
+    let is_node_full = of_node.load(Ordering::Relaxed) >= memory::scaled(NODE_OPEN_RECORDS_MAX) as u64;
     Policy {
         lock_duration: settings.lock_duration,
         delivery_count_limit: settings.delivery_count_limit,

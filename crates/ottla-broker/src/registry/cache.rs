@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_base::memory;
 use ottla_net::timer::{self, Instant};
 use ottla_protocol::registry::{Error, ErrorKind, Resolved, SchemaKey};
 use ottla_security::acl::Rights;
@@ -153,7 +154,9 @@ impl State {
 
     /// Adds an entry for a `key` that has none, and evicts others until it fits.
     fn put(&mut self, key: SchemaKey, entry: Entry) {
-        while self.bytes + entry.bytes > BYTES_MAX || self.parsed_bytes + entry.parsed_bytes > PARSED_BYTES_MAX {
+        while self.bytes + entry.bytes > memory::scaled(BYTES_MAX)
+            || self.parsed_bytes + entry.parsed_bytes > memory::scaled(PARSED_BYTES_MAX)
+        {
             // Evicting the successor keeps most entries useful, even if clients go through all ids in turn.
             let Some((&evicted, _)) = self.entries.range(key..).next().or(self.entries.first_key_value()) else {
                 break;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::Uuid;
+use ottla_base::{Uuid, memory};
 use ottla_net::timer::Instant;
 use ottla_protocol::ErrorCode;
 
@@ -86,7 +86,7 @@ impl Instances {
         self.dropped_values += report.dropped_values;
         if let Some(instance) = self.by_id.get_mut(&report.instance_id) {
             self.bytes -= instance.report.take().map_or(0, |earlier| earlier.bytes);
-            if self.bytes + report.bytes <= BYTES_MAX {
+            if self.bytes + report.bytes <= memory::scaled(BYTES_MAX) {
                 self.bytes += report.bytes;
                 instance.report = Some(Arc::new(report));
                 return;

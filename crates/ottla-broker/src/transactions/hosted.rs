@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Clock, Instant};
+use ottla_base::{Clock, Instant, memory};
 use ottla_coordinator::{
     DeletedPartition, LoadError, LoadReport, NewProducerId, Now, Reply, TransactionConfig, TransactionError,
     TransactionShard,
@@ -46,7 +46,7 @@ impl TransactionSettings {
             timeout_max: transactions.transaction_max_timeout,
             expiration: transactions.transactional_id_expiration,
             expiration_check_interval: transactions.transaction_remove_expired_transaction_cleanup_interval,
-            memory_bytes_max: MEMORY_BYTES,
+            memory_bytes_max: memory::scaled(MEMORY_BYTES),
             tally: Arc::default(),
         };
         let read_bytes_max = transactions.transaction_state_log_load_buffer_size;

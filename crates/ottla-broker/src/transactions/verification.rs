@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use ottla_base::{ProducerEpoch, ProducerId};
+use ottla_base::{ProducerEpoch, ProducerId, memory};
 use ottla_metadata::{Image, TRANSACTION_FEATURE};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
@@ -22,7 +22,7 @@ use crate::topics::internal::TRANSACTION_STATE;
 use crate::wire;
 
 /// The most bytes of records that wait for coordinators. A larger request may wait alone.
-const WAITING_BYTES_MAX: u32 = 64 << 20;
+const WAITING_BYTES_MAX: usize = 64 << 20;
 
 /// The memory of the requests that wait for a coordinator or the schema registry. They give back their part of
 /// `queued.max.request.bytes`: the answer depends on requests of other brokers, which need that memory.
@@ -31,14 +31,14 @@ pub struct VerificationMemory(Arc<Semaphore>);
 
 impl Default for VerificationMemory {
     fn default() -> VerificationMemory {
-        VerificationMemory(Arc::new(Semaphore::new(WAITING_BYTES_MAX as usize)))
+        VerificationMemory(Arc::new(Semaphore::new(memory::scaled(WAITING_BYTES_MAX))))
     }
 }
 
 impl VerificationMemory {
     /// Reserves `bytes`. Errors: NOT_ENOUGH_REPLICAS, after which producers retry.
     pub fn reserve(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Failure> {
-        let reserved = self.0.clone().try_acquire_many_owned(bytes.min(WAITING_BYTES_MAX as usize) as u32);
+        let reserved = self.0.clone().try_acquire_many_owned(bytes.min(memory::scaled(WAITING_BYTES_MAX)) as u32);
         reserved.map_err(|_| {
             Failure::new(
                 ErrorCode::NotEnoughReplicas,

@@ -17,6 +17,9 @@ use crate::error::{Error, Result};
 /// The most memory of all bodies that are larger than [`UNCHARGED_BYTES_MAX`].
 pub(super) const ALL_BYTES_MAX: usize = 32 << 20;
 
+/// The same under a tight memory limit. The largest body still fits.
+pub(super) const ALL_BYTES_MIN: usize = 12 << 20;
+
 /// A body up to this size waits for no memory, so that slow uploads hold up no small requests.
 const UNCHARGED_BYTES_MAX: usize = 16 << 10;
 

@@ -16,6 +16,7 @@ use bytes::Bytes;
 use hyper::header::{self, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
+use ottla_base::memory;
 use ottla_net::timer;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tower_service::Service;
@@ -58,7 +59,10 @@ struct Context(Arc<Console>, Arc<Peer>);
 
 impl Budgets {
     pub(crate) fn new() -> Budgets {
-        Budgets { views: Semaphore::new(VIEWS_MAX).into(), body_bytes: Semaphore::new(body::ALL_BYTES_MAX).into() }
+        Budgets {
+            views: Semaphore::new(VIEWS_MAX).into(),
+            body_bytes: Semaphore::new(memory::scaled(body::ALL_BYTES_MAX).max(body::ALL_BYTES_MIN)).into(),
+        }
     }
 
     /// Returns a body of at most `bytes_max`, and its share of the memory for all bodies.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_base::memory;
 use ottla_client::ClusterClient;
 use ottla_metadata::{CopyReport, Mirror, ReportCopies};
 use ottla_net::timer::{self, Instant};
@@ -48,7 +49,7 @@ impl Link {
 
     /// The size of a response, if so many `fetchers` are at work. Under a rate limit they get a second's worth together.
     pub(super) fn response_bytes_max(&self, fetchers: usize) -> usize {
-        let share = (RESPONSES_BYTES_MAX / fetchers).clamp(RESPONSE_BYTES_MIN, RESPONSE_BYTES_MAX);
+        let share = (memory::scaled(RESPONSES_BYTES_MAX) / fetchers).clamp(RESPONSE_BYTES_MIN, RESPONSE_BYTES_MAX);
         let rate = self.mirror.spec.rate_max.and_then(|rate| usize::try_from(rate).ok());
         rate.map_or(share, |rate| rate.div_ceil(fetchers).min(share))
     }

@@ -1,11 +1,15 @@
 //! The limits on client connections, from the settings and the limit on open files.
 
+use ottla_base::memory;
 use ottla_broker::PublishedImage;
 use ottla_net::{Acceptor, ExemptListener, Limits};
 use ottla_settings::{BrokerSettings, LiveSettings};
 
 use crate::descriptors::DescriptorShares;
 use crate::quorum::MULTI_NODE_LEVEL;
+
+/// The least memory for unsent responses, which must hold the largest one of ShareFetch with room to spare.
+const HELD_REPLY_BYTES_MIN: usize = 20 << 20;
 
 /// The limits on clients from the settings. Whatever number of connections the settings allow, the logs and the quorum keep their part
 /// of the `open_files_max` descriptors, so that clients cannot keep the node from writing.
@@ -18,6 +22,7 @@ pub(super) fn limits(settings: &BrokerSettings, open_files_max: u64) -> Limits {
         idle_max: network.connections_max_idle.unwrap_or(std::time::Duration::MAX),
         connections_max: network.max_connections.min(client_descriptors(settings, open_files_max)),
         connections_per_ip_max: network.max_connections_per_ip,
+        held_reply_bytes_max: memory::scaled(defaults.held_reply_bytes_max).max(HELD_REPLY_BYTES_MIN),
         ..defaults
     }
 }

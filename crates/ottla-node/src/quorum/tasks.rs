@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use ottla_base::BrokerId;
+use ottla_base::{BrokerId, memory};
 use ottla_metadata::{Image, RaiseStartCounter};
 use ottla_net::{Acceptor, RequestMemory};
 use ottla_peer::{PeerService, keep_registered};
@@ -40,7 +40,7 @@ impl Quorum {
             self.wait_until_joinable().await;
         }
         let service = sasl.guard(Arc::new(PeerService::new(node.clone(), authorizer)), self.images());
-        let memory = RequestMemory::new(MESSAGE_MEMORY);
+        let memory = RequestMemory::new(memory::scaled(MESSAGE_MEMORY));
         let acceptor = Acceptor::new(service, ottla_peer::limits(), memory, Arc::new([runtime::Handle::current()]));
         sockets.into_iter().for_each(|socket| socket.serve(&acceptor, &context.scope));
         acceptor.log_refusals().await;

@@ -31,7 +31,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{BrokerEpoch, BrokerId, Clock, CollectMap as _, Workers};
+use ottla_base::{BrokerEpoch, BrokerId, Clock, CollectMap as _, Workers, memory};
 use ottla_metadata::Image;
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{TaskScope, timer};
@@ -205,7 +205,7 @@ fn remove(pools: &mut Pools, key: Key, except: Option<&LeaderAddress>) {
 
 fn share_memory(pools: &Pools) {
     let fetchers = || pools.values().flat_map(FetcherPool::fetchers);
-    let share = (MEMORY_BYTES / fetchers().count().max(1)).max(MEMORY_SHARE_MIN);
+    let share = (memory::scaled(MEMORY_BYTES) / fetchers().count().max(1)).max(MEMORY_SHARE_MIN);
     fetchers().for_each(|fetcher| fetcher.set_memory(share));
 }
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ottla_base::{BrokerId, Clock, Timestamp};
+use ottla_base::{BrokerId, Clock, Timestamp, memory};
 use ottla_net::timer;
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -189,7 +189,7 @@ impl Shared {
     fn push(&self, stream: Stream, actor: Option<&Actor>, event: impl Serialize, end: End) {
         let (line, (queue, has_lines)) = (self.line(actor, event, end), &self.queues[stream as usize]);
         let mut queue = queue.lock();
-        if queue.bytes + line.len() <= QUEUE_BYTES_MAX {
+        if queue.bytes + line.len() <= memory::scaled(QUEUE_BYTES_MAX) {
             queue.bytes += line.len();
             queue.lines.push(line);
         } else {

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use ottla_base::memory;
+
 use super::values::Values;
 use crate::error::Origin;
 use crate::layers::Layers;
@@ -73,6 +75,9 @@ const OF_TOPIC: &[Row] = &[
 /// Kafka accepts this of a topic only.
 const NO_RETENTION: Row = ("retention.ms", 0..=0, "deletes every record; for no limit, set -1");
 
+/// The settings whose whole value a node may hold in memory.
+const BUFFERS: [&str; 3] = ["log.cleaner.dedupe.buffer.size", "message.max.bytes", "queued.max.request.bytes"];
+
 /// Warnings about the configured settings of a broker.
 pub(crate) fn broker_consequences(layers: &Layers) -> Vec<Warning> {
     let defaults = BTreeMap::new();
@@ -80,15 +85,17 @@ pub(crate) fn broker_consequences(layers: &Layers) -> Vec<Warning> {
     let of_broker = OF_BROKER.iter().filter_map(|row| consequence(broker, row));
     let of_topics = OF_TOPIC.iter().filter_map(|row| consequence(topic, row));
     let directories = ["log.dirs", "metadata.log.dir"].iter().filter_map(|name| literal_path(broker, name));
-    let others = [large_batches(broker, topic), no_cleanup(topic), unknown_selector(broker)];
-    of_broker.chain(of_topics).chain(directories).chain(others.into_iter().flatten()).collect()
+    let others = [large_batches(broker, topic), large_segments(topic), no_cleanup(topic), unknown_selector(broker)];
+    let buffers = BUFFERS.iter().filter_map(|name| large_buffer(broker, name, memory::limit()?));
+    of_broker.chain(of_topics).chain(directories).chain(others.into_iter().flatten()).chain(buffers).collect()
 }
 
 /// Warnings about the configs that a topic itself has.
 pub(crate) fn topic_consequences(layers: &Layers, configs: &BTreeMap<String, String>) -> Vec<Warning> {
     let (broker, topic) = (Values::of_broker(layers), Values::of_topic(layers, configs));
     let rows = OF_TOPIC.iter().chain([&NO_RETENTION]);
-    let consequences = rows.filter_map(|row| consequence(topic, row)).chain(large_batches(broker, topic));
+    let consequences =
+        rows.filter_map(|row| consequence(topic, row)).chain(large_batches(broker, topic)).chain(large_segments(topic));
     consequences.filter(|warning| warning.origin == Origin::Request).collect()
 }
 
@@ -124,6 +131,23 @@ fn large_batches(broker: Values<'_>, topic: Values<'_>) -> Option<Warning> {
     topic.warning(batch, &format!("is more than {}: {outcome}", broker.mention(request))).or_else(|| {
         broker.warning(request, &format!("is less than {}: {outcome}", broker.mention("message.max.bytes")))
     })
+}
+
+fn large_segments(topic: Values<'_>) -> Option<Warning> {
+    let is_smaller = (1..topic.number("segment.bytes")?).contains(&topic.number("retention.bytes")?);
+    let applies = is_smaller && topic.read::<CleanupPolicy>("cleanup.policy")?.delete;
+    let statement = format!(
+        "is less than {}: only whole segments are deleted, so a partition grows beyond it",
+        topic.mention("segment.bytes")
+    );
+    applies.then(|| topic.warning("retention.bytes", &statement))?
+}
+
+fn large_buffer(broker: Values<'_>, name: &str, memory_limit: u64) -> Option<Warning> {
+    let fits = u64::try_from(broker.number(name)?).ok()? <= memory_limit / 2;
+    let statement =
+        format!("allows more than half of the memory limit of {} MiB: the node may be killed", memory_limit >> 20);
+    (!fits).then(|| broker.warning(name, &statement))?
 }
 
 /// Other classes than Kafka's own are not known here.
@@ -226,5 +250,20 @@ mod tests {
         assert_eq!(of_topic("retention.ms", "0"), ["retention.ms (0) deletes every record; for no limit, set -1"]);
         let expected = "max.message.bytes (104857601) is more than socket.request.max.bytes (104857600 by default)";
         assert!(of_topic("max.message.bytes", "104857601")[0].starts_with(expected));
+    }
+
+    #[test]
+    fn a_retention_below_one_segment_warns() {
+        let expected = "--override: log.retention.bytes (5000000) is less than segment.bytes (1073741824 by default): only whole segments \
+            are deleted, so a partition grows beyond it";
+        check(&["log.retention.bytes=5000000"], &[expected]);
+        check(&["log.retention.bytes=5000000", "log.segment.bytes=2000000"], &[]);
+    }
+
+    #[test]
+    fn only_a_buffer_that_is_set_beyond_half_of_the_memory_warns() {
+        let layers = load(None, &["queued.max.request.bytes=100000000".to_owned()]).unwrap().layers;
+        let warns = |mib: u64| BUFFERS.map(|name| large_buffer(Values::of_broker(&layers), name, mib << 20).is_some());
+        assert_eq!([warns(128), warns(256)], [[false, false, true], [false; 3]]);
     }
 }

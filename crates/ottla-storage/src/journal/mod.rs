@@ -227,6 +227,7 @@ impl Journal {
             *state = created.map_or(State::Absent { retry_at: now + RETRY_INTERVAL }, State::Open);
         }
         let (Some(directory), State::Open(writer)) = (self.directory.upgrade(), &mut *state) else { return Ok(false) };
+        writer.grow_for(tails, &directory, now);
         let is_appended = writer.append(tails)?;
         if writer.is_in_place(&**directory.disk())? {
             return Ok(is_appended);

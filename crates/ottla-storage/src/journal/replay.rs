@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use ottla_base::{CollectMap as _, Offset, SeededEntropy, TopicPartition};
+use ottla_base::{CollectMap as _, Offset, SeededEntropy, TopicPartition, memory};
 
 use super::marker::LogId;
 use super::runs::{Checksum, Overlap, Runs};
@@ -123,7 +123,7 @@ impl<'a> Replay<'a> {
                 collected.entry((entry.log_id, entry.base_offset)).or_default().push(&entry);
             }
             collected_bytes += buffer.len();
-            if collected_bytes >= COLLECTED_MAX {
+            if collected_bytes >= memory::scaled(COLLECTED_MAX) {
                 self.place(std::mem::take(&mut collected))?;
                 collected_bytes = 0;
             }

@@ -3,6 +3,7 @@
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_base::{Instant, Job};
 
@@ -17,11 +18,20 @@ use crate::disk::{self, DirectBuffer, Disk, File, Open};
 /// takes one write less. Acknowledgements wait for the zeros.
 const GROWTH_MAX: u64 = 128 << 10;
 
+/// The capacity of each file at first.
+const FIRST_CAPACITY: u64 = 4 << 20;
+
+/// A file that fills sooner than this gets twice the capacity, so that segments are synced rarely.
+const FILL_TIME_MIN: Duration = Duration::from_secs(300);
+
 /// The open files of a journal.
 #[derive(Debug)]
 pub(super) struct Writer {
     id: JournalId,
-    file_len_max: u64,
+    file_capacity: u64,
+    file_capacity_max: u64,
+    /// The time of the first flush into the current file.
+    begun_at: Option<Instant>,
     current: JournalFile,
     previous: JournalFile,
     /// The end of the last group in the current file.
@@ -51,9 +61,10 @@ struct JournalFile {
 }
 
 impl Writer {
-    /// Creates the files of a journal of `bytes` in `directory`, durably, and reserves their disk space.
+    /// Creates the files of a journal of up to `bytes` in `directory`, durably, and reserves their first disk space.
     pub(super) fn create(directory: &LogDirectory, id: JournalId, bytes: u64) -> disk::Result<Writer> {
-        let file_len_max = bytes / 2 / PAGE * PAGE;
+        let file_capacity_max = bytes / 2 / PAGE * PAGE;
+        let file_capacity = file_capacity_max.min(FIRST_CAPACITY);
         let mut label = [0; PAGE as usize];
         group::encode(id, LABEL, &[], &mut label)?;
 
@@ -62,7 +73,7 @@ impl Writer {
             file.write_all_at(&[IoSlice::new(&label)], 0)?;
             file.sync_data()?;
             file.bypass_cache();
-            match file.allocate(file_len_max) {
+            match file.allocate(file_capacity) {
                 Err(error) if error.is_no_space() => Err(error),
                 // Not every file system can reserve space.
                 _ => Ok(JournalFile { len: file.len()?, path, file, first_sequence: 1, needs_erasure: false }),
@@ -72,7 +83,9 @@ impl Writer {
         directory.sync_names()?;
         Ok(Writer {
             id,
-            file_len_max,
+            file_capacity,
+            file_capacity_max,
+            begun_at: None,
             current,
             previous,
             position: PAGE,
@@ -86,10 +99,30 @@ impl Writer {
         })
     }
 
+    /// Raises the capacity if `tails` do not fit, the load asks for it, and `directory` has the disk space.
+    pub(super) fn grow_for(&mut self, tails: &[&Tail], directory: &LogDirectory, now: Instant) {
+        let is_busy = now.since(*self.begun_at.get_or_insert(now)) < FILL_TIME_MIN;
+        if !is_busy || self.is_full || self.file_capacity == self.file_capacity_max {
+            return;
+        }
+        let needed = self.position + group::len_of(tails) + PAGE;
+        if needed <= self.file_capacity {
+            return;
+        }
+
+        let capacity = needed.next_power_of_two().min(self.file_capacity_max);
+        let free_min = directory.health().room().kept_free().saturating_add(4 * capacity);
+        if directory.file_system().space().is_ok_and(|space| space.free >= free_min)
+            && !self.current.file.allocate(capacity).is_err_and(|error| error.is_no_space())
+        {
+            self.file_capacity = capacity;
+        }
+    }
+
     /// Writes and syncs a group of `tails`. Returns false if it cannot be written now.
     pub(super) fn append(&mut self, tails: &[&Tail]) -> disk::Result<bool> {
         // The last page of a file is kept for the group that `recycle` may need.
-        let (len, capacity) = (group::len_of(tails), self.file_len_max - PAGE);
+        let (len, capacity) = (group::len_of(tails), self.file_capacity - PAGE);
         if len > (capacity - PAGE).min(group::LEN_MAX) {
             return Ok(false);
         }
@@ -148,7 +181,7 @@ impl Writer {
 
     /// The share of the current file that its groups take.
     fn filled(&self) -> f64 {
-        (self.position - PAGE) as f64 / (self.file_len_max - PAGE) as f64
+        (self.position - PAGE) as f64 / (self.file_capacity - PAGE) as f64
     }
 
     pub(super) fn begin_erasure(&mut self) {
@@ -183,7 +216,7 @@ impl Writer {
             emptied => emptied?,
         }
         // Without the reservation, flushes sync the segments once the disk is full.
-        _ = self.previous.file.allocate(self.file_len_max);
+        _ = self.previous.file.allocate(self.file_capacity);
         self.previous.len = PAGE;
         self.previous.needs_erasure = false;
         Ok(true)
@@ -202,7 +235,10 @@ impl Writer {
         }
         std::mem::swap(&mut self.current, &mut self.previous);
         self.current.first_sequence = self.last.sequence + 1;
-        (self.position, self.is_full) = (PAGE, false);
+        (self.position, self.is_full, self.begun_at) = (PAGE, false, None);
+        if self.file_capacity > FIRST_CAPACITY.max(self.current.len) {
+            _ = self.current.file.allocate(self.file_capacity);
+        }
         self.write_back.begin(std::mem::take(&mut self.segments));
         Ok(true)
     }
@@ -232,7 +268,7 @@ impl Writer {
         let end = self.position + len;
         // Before large groups, the zeros would cost more than they save.
         let needs_zeros = end > self.current.len && len < GROWTH_MAX / 2;
-        let grown = if needs_zeros { (end + end.min(GROWTH_MAX)).min(self.file_len_max) } else { end };
+        let grown = if needs_zeros { (end + end.min(GROWTH_MAX)).min(self.file_capacity) } else { end };
         let Some(pages) = self.buffer.get((grown - self.position) as usize) else { return Ok(false) };
         if group::encode(self.id, header, tails, pages).is_err() {
             return Ok(false);

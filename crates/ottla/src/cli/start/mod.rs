@@ -73,6 +73,7 @@ pub(super) fn run(start: &Start) -> anyhow::Result<()> {
 fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
     let loggers = logging::init(format)?;
     tracing::info!("{}", screen::version());
+    limits::follow_memory_limit();
     let mut overrides = start.mirror_sources.clone();
     if start.restored {
         overrides.push("restored.from.backup=true".to_owned());

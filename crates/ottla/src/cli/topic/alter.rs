@@ -9,6 +9,7 @@ use ottla_admin::text::counted;
 use ottla_admin::topics::{AlteredTopic, GroupAtRisk, Growth, Hazard};
 use serde::Serialize;
 
+use super::retention::warn_of_large_segments;
 use crate::cli::config::alter::{Changes, VALIDATED, describe_change, warn_of_ignored};
 use crate::cli::connect::Connect;
 use crate::cli::moves::{self, PlanOptions};
@@ -91,6 +92,9 @@ pub(super) fn run(alter: &Alter) -> anyhow::Result<()> {
         let AlteredTopic { partitions, previous_partitions, configs } =
             admin.alter_topic(topic, alter.partitions, &operations, dry_run).await?;
         warn_of_ignored(&Resource::Topic(topic.to_owned()), &operations);
+        if !dry_run {
+            warn_of_large_segments(admin, topic, operations.iter().map(|(name, _)| name)).await;
+        }
         if let Some(growth) = growth.as_mut().filter(|_| !dry_run) {
             if starts_groups {
                 admin.start_groups(growth).await;

@@ -4,6 +4,7 @@ use ottla_admin::topics::{CreatedTopic, NewTopic};
 use ottla_protocol::ErrorCode;
 use serde::Serialize;
 
+use super::retention::warn_of_large_segments;
 use crate::cli::args::name_value;
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::Output;
@@ -61,6 +62,7 @@ pub(super) fn run(create: &Create) -> anyhow::Result<()> {
     };
     create.connect.run(async |admin| match admin.create_topic(&new_topic).await {
         Ok(CreatedTopic { partitions, replication_factor: factor }) => {
+            warn_of_large_segments(admin, topic, create.config.iter().map(|(name, _)| name)).await;
             let report =
                 Created { topic, created: true, partitions: Some(partitions), replication_factor: Some(factor) };
             let text = format!("created topic {topic}: partitions {partitions}, replication factor {factor}\n");

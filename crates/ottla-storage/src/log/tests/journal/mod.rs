@@ -77,6 +77,17 @@ fn small_appends_survive_a_power_cut_without_a_sync_of_their_segments() {
 }
 
 #[test]
+fn a_busy_journal_grows_and_is_replayed_whole() {
+    let disk = new_disk();
+    let node = Node::start(disk.clone(), &[LogConfig::default(), LogConfig::default()], 16 << 20, 1).unwrap();
+    write(&node, 2100);
+    assert!(len_of(&disk, JOURNAL_0).is_some_and(|len| (7 << 20..=8 << 20).contains(&len)));
+    assert!(len_of(&disk, "/data/journal-1") > Some(PAGE_SIZE));
+
+    assert_eq!(read_all(&start(&after_total_loss(&disk), 2).log(1).reader()), numbers(0..2100));
+}
+
+#[test]
 fn bulk_data_is_written_once() {
     for (logs, len) in [(1, 16_000), (3, 300_000)] {
         let disk = new_disk();

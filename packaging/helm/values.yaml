@@ -20,6 +20,10 @@ config: {}
 # Additional environment variables, such as `{name: OTTLA_LOG_FORMAT, value: json}`. `config` can refer to one as ${env:NAME}.
 extraEnv: []
 
+# Additional volumes of each pod and their mounts, as in a pod's spec: for example a Secret with the credentials of a mirror's source.
+extraVolumes: []
+extraVolumeMounts: []
+
 # The volume of each node. Its claim outlives the release. `helm upgrade` cannot change these: see docs/operating/kubernetes.md.
 persistence:
   size: 10Gi
@@ -64,6 +68,12 @@ registry:
   # With both tls and sasl, serializers log in over HTTPS. With neither, it is as open as the brokers.
   enabled: false
   # Permits it with only one of them. It then serves plain HTTP, and with sasl the passwords travel unencrypted.
+  allowUnencrypted: false
+
+# Redis Streams, on port 6379 of each pod and of the clients' Service. It has TLS and a login if the brokers have.
+redis:
+  enabled: false
+  # Permits it with sasl and without tls. AUTH then sends passwords unencrypted.
   allowUnencrypted: false
 
 # Needs the Prometheus Operator.

@@ -11,8 +11,4 @@ if [ ! -x /bin/busybox ] || ldd /bin/busybox >/dev/null 2>&1; then
     exit 1
 fi
 "$here/root.sh" "$ottla" /bin/busybox "$context/image"
-# The shipped binary is static. The one that the tests have built is not.
-for library in $(ldd "$ottla" 2>/dev/null | grep -o '/[^ ]*'); do
-    install -D -m 755 "$library" "$context/image$library"
-done
 sed -n 's|--from=build /image|image|; /^FROM scratch$/,$p' "$here/../../Dockerfile" >"$context/Dockerfile"

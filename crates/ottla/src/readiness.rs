@@ -1,4 +1,5 @@
-//! Tells systemd that the node serves clients, as a service of `Type=notify` does. Source: sd_notify(3).
+//! Tells systemd that the node serves clients, as a service of `Type=notify` does. Source: sd_notify(3). Also tells those who wait for a line
+//! in the log.
 
 use std::ffi::OsStr;
 use std::io;
@@ -9,8 +10,15 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 /// The environment variable in which systemd names its socket.
 const SOCKET_VARIABLE: &str = "NOTIFY_SOCKET";
 
-/// Reports that the node is ready, if systemd has started it.
+/// The environment variable with a line to log. The image sets it for Testcontainers.
+const MESSAGE_VARIABLE: &str = "OTTLA_READY_MESSAGE";
+
+/// Reports that the node is ready to whoever has started it and asked for that.
 pub(crate) fn notify() {
+    if let Ok(message) = std::env::var(MESSAGE_VARIABLE) {
+        tracing::info!("{message}");
+    }
+
     let socket = std::env::var_os(SOCKET_VARIABLE).unwrap_or_default();
     if !socket.is_empty()
         && let Err(error) = send(&socket)

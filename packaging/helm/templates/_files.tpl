@@ -16,6 +16,9 @@ if [ "$id" -lt {{ int .Values.voters }} ]; then
     listeners=$listeners,CONTROLLER://$bind:9093
     advertised=$advertised,CONTROLLER://$host:9093
 fi
+{{- if (.Values.redis).enabled }}
+listeners=$listeners,REDIS://$bind:6379
+{{- end }}
 {{- with .Values.external.addresses }}
 case $id in
 {{- range $id, $address := . }}
@@ -52,6 +55,7 @@ controller.quorum.voters={{ join "," $voters }}
 controller.listener.names=CONTROLLER
 inter.broker.listener.name=BROKERS
 listener.security.protocol.map=CLIENTS:{{ $protocol }},CONTROLLER:{{ $protocol }},BROKERS:{{ $protocol }},EXTERNAL:{{ $protocol }}
+{{- if (.Values.redis).enabled }},REDIS:RESP{{ if .Values.tls.existingSecret }}_SSL{{ end }}{{ end }}
 # A subdirectory, because the root of a volume may contain lost+found.
 log.dirs=/var/lib/kafka/data/log
 {{ include "ottla.providers" . }}

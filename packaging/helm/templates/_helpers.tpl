@@ -57,6 +57,9 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if and (.Values.registry).enabled (has $protocol (list "SSL" "SASL_PLAINTEXT")) (not (.Values.registry).allowUnencrypted) }}
   {{- fail "the registry's HTTPS needs TLS and SASL: set tls.existingSecret and sasl.existingSecret, or registry.allowUnencrypted" }}
 {{- end }}
+{{- if and (.Values.redis).enabled (eq $protocol "SASL_PLAINTEXT") (not (.Values.redis).allowUnencrypted) }}
+  {{- fail "Redis clients would send their passwords unencrypted: set tls.existingSecret, or redis.allowUnencrypted" }}
+{{- end }}
 {{- $listeners := list "listeners" "advertised.listeners" "admin.listeners" "listener.security.protocol.map" }}
 {{- $names := list "controller.listener.names" "inter.broker.listener.name" }}
 {{- $registry := list "registry.listeners" "registry.access" "registry.listener.name" }}

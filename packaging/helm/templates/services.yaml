@@ -11,6 +11,9 @@ spec:
     {{- include "ottla.selectorLabels" . | nindent 4 }}
   ports:
     - {name: tcp-clients, port: 9092, targetPort: clients}
+    {{- if (.Values.redis).enabled }}
+    - {name: tcp-redis, port: 6379, targetPort: redis}
+    {{- end }}
     {{- if (.Values.registry).enabled }}
     - {name: tcp-registry, port: 8081, targetPort: registry}
     {{- end }}

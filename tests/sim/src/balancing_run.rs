@@ -10,7 +10,7 @@ use ottla_net::timer;
 use ottla_protocol::findings::Findings;
 use ottla_protocol::messages::DescribeLogDirsRequest;
 
-use crate::client::operator::Operator;
+use crate::client::Operator;
 use crate::nemesis::Fault;
 use crate::options::{Options, one_of};
 use crate::world::World;

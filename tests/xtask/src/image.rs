@@ -79,7 +79,7 @@ mod tests {
                 assert_eq!(link, Path::new("/usr/bin/ottla"));
             }
         }
-        assert_eq!(image.join("bin/sh").read_link().unwrap(), Path::new("busybox"));
+        assert_eq!(image.join("bin/sh").read_link().unwrap(), Path::new("bash"));
         assert_eq!(image.join("tmp/kraft-combined-logs").read_link().unwrap(), Path::new("/var/lib/kafka/data"));
         assert!(image.join("var/lib/kafka/data").is_dir() && image.join("etc/kafka/docker/run").is_file());
         execute(&mut command("rm", &["-rf", &folder.to_string_lossy()])).unwrap();

@@ -27,7 +27,7 @@ impl BrokerConfig {
     }
 
     /// The settings that are in effect now.
-    pub(crate) fn live(&self) -> &LiveSettings {
+    pub fn live(&self) -> &LiveSettings {
         &self.live
     }
 

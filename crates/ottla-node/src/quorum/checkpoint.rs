@@ -168,7 +168,7 @@ fn read_newest(directories: &LogDirectories) -> disk::Result<Option<Checkpoint>>
 
 /// Forgets the position if `rm -r data/*` has left only hidden files: such a node is new, like one on an empty disk. Blocks.
 pub(crate) fn forget_if_emptied(directories: &LogDirectories) -> disk::Result<()> {
-    if !directories.all().iter().all(|directory| directory.is_new()) || read(directories)?.is_none() {
+    if !directories.all().all(|directory| directory.is_new()) || read(directories)?.is_none() {
         return Ok(());
     }
 

@@ -97,7 +97,8 @@ fn producer_reset_that_was_copied_with_its_record_is_served_without() {
     let marker = EndTxnMarker { result: TransactionResult::Abort, coordinator_epoch: 0 };
     let reset = marker.to_batch(EndTxnMarker::PRODUCER_RESET, ProducerEpoch(0), NOW);
     fixture.copy(0, &[source_batch(0, 0, false)]).unwrap();
-    fixture.partition.with_log(|log| log.append(&reset, LeaderEpoch(2), NOW)).unwrap();
+    let stored = reset.with_position(Offset(2), LeaderEpoch(2)).bytes();
+    fixture.partition.with_log(|log| log.append_replicated(stored, NOW)).unwrap();
     let position = MirrorPosition { leader_epoch: LeaderEpoch(2), offset: Offset(3) };
     fixture.partition.append_mirrored(position, source_batch(3, 0, false).bytes(), NOW).unwrap();
     fixture.workers.run_all();

@@ -76,10 +76,15 @@ pub(super) fn npm_install_and_check(folder: &Path) -> Result<()> {
     run(Command::new("npm").args(["run", "check", "--if-present"]).current_dir(folder))
 }
 
-/// A Go program. All of them belong to one module. Go itself is installed as a Python package, since Debian's version is too old for them.
+/// A Go program of the clients' module.
 pub(super) fn go(program: &str) -> Result<Program> {
-    let home = Home::new(KIND, "go");
-    let source = sources().join("go");
+    go_module("go", program)
+}
+
+/// A program of the Go module in `folder`. Go itself is installed as a Python package, since Debian's version is too old.
+pub(super) fn go_module(folder: &str, program: &str) -> Result<Program> {
+    let home = Home::new(KIND, folder);
+    let source = sources().join(folder);
     home.install(&text_files(&source, &["go", "mod", "sum", "txt"])?, || {
         home.python_packages(&source.join("requirements.txt"))?;
         let mut build = Command::new(home.path.join("venv/bin/go"));

@@ -6,6 +6,7 @@ mod install;
 mod node_package;
 mod redis;
 mod serializers;
+mod testcontainers;
 mod typed_python;
 
 use std::io::Write as _;
@@ -20,6 +21,7 @@ use install::{Program, beside_the_tests, debian_python, go, java, node, python};
 pub use node_package::NodePackage;
 pub use redis::RedisProgram;
 pub use serializers::{RunningSerializers, Serializers};
+pub use testcontainers::Testcontainers;
 pub use typed_python::typed_python;
 
 /// Time limit for a program. The slowest one reads the records of all other clients on a machine that is busy with other tests.

@@ -42,6 +42,7 @@ pub(super) const SOAK: &[Part] = &[
     wide("offsets-size", Once, "offsets_size::"),
     wide("helm", Once, "helm::"),
     wide("suites", Once, "suites::"),
+    wide("testcontainers", Once, "compose::testcontainers::"),
     // `.ci/run` runs these too, but cannot assert how soon a cluster recovers.
     wide("kill", Once, "kill::").cases(200, 20),
     wide("cluster-quorum", Once, "cluster::quorum::").cases(10, 5),
@@ -63,6 +64,7 @@ pub(super) const SOAK: &[Part] = &[
     wide("redis-oracle", Named, "redis::oracle::").cases(20_000, 2_000),
     wide("redis-faults", Named, "redis::faults::"),
     wide("redis-memory", Named, "redis::memory::"),
+    wide("small-container", Named, "compose::small_container::"),
     wide("outbox", Named, "outbox::proof::"),
     wide("slow-groups", Named, "slow_groups::"),
     wide("cluster-damage", Named, "cluster::damage::").cases(100, 50),

@@ -102,7 +102,7 @@ fn check_endpoint_type(endpoint_type: i8) -> Result<(), Failure> {
 
 /// `None` while automatic balancing is off.
 fn balancing_status(broker: &Broker, image: &Image) -> Option<String> {
-    let settings = &broker.config.current().replication;
+    let settings = &broker.config.live().get().replication;
     let idle = if image.may_have_version_0_4() { "begins after `ottla cluster upgrade`" } else { "" };
     settings.auto_balance_status.clone().or_else(|| settings.auto_balance_enable.then(|| idle.to_owned()))
 }

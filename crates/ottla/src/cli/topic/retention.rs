@@ -4,7 +4,7 @@ use ottla_admin::Admin;
 use ottla_admin::configs::Resource;
 use ottla_admin::text::size;
 
-use crate::cli::terminal::note;
+use crate::cli::terminal::output::note;
 
 /// Warns if the `changed` configs leave `topic` with segments that are larger than its retention.
 pub(super) async fn warn_of_large_segments(admin: &Admin, topic: &str, mut changed: impl Iterator<Item = &String>) {

@@ -49,6 +49,22 @@ impl Engine {
         Ok(engine)
     }
 
+    /// Starts an engine that has the image under the name `tag`.
+    pub(crate) fn with_image(tag: &str) -> Result<Self> {
+        let engine = Self::start()?;
+        run(engine
+            .command("docker")
+            .env("DOCKER_BUILDKIT", "0")
+            .args(["build", "--tag", tag])
+            .arg(engine.folder.path().join(CONTEXT)))?;
+        Ok(engine)
+    }
+
+    /// Runs a client of the engine, and returns its output.
+    pub(crate) fn run(&self, client: &mut Command) -> Result<String> {
+        run(client.env("DOCKER_HOST", socket(self.folder.path())))
+    }
+
     /// Runs `docker` and returns its output.
     pub(crate) fn docker(&self, arguments: &[&str]) -> Result<String> {
         run(self.command("docker").args(arguments))

@@ -3,7 +3,10 @@
 #![expect(clippy::disallowed_methods, reason = "talks to Docker's engine and its files, outside of any simulation")]
 
 mod engine;
+mod other_images;
+mod small_container;
 mod stream;
+mod testcontainers;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};

@@ -198,9 +198,14 @@ impl Partition {
 
     fn dispose_of(&self, mut future: FutureLog) -> ottla_storage::Result<()> {
         let copied = future.log().log_start_offset()..future.log().log_end_offset();
-        if copied.is_empty() || !self.may_have_lost_below(copied.end) {
-            return Ok(future.discard()?);
+        let is_needed = !copied.is_empty() && self.may_have_lost_below(copied.end);
+        if !is_needed {
+            if copied.is_empty() || future.has_taken_name() || !self.is_only_replica() {
+                return Ok(future.discard()?);
+            }
+            return future.hold(self.log().log_end_offset()).map(|held| self.add_set_aside(held));
         }
+
         let aside = future.set_aside()?;
         tracing::warn!(
             code = "replica-move-failed",
@@ -211,12 +216,19 @@ impl Partition {
         Ok(())
     }
 
+    /// True if this replica is in service and has no peer, so that damage that no read has found yet would be final.
+    pub fn is_only_replica(&self) -> bool {
+        self.has_role().is_ok() && !self.log().is_checked()
+    }
+
     /// True if records below `end` may be missing, corrupt or offline here, so that a copy of them must be kept.
     pub fn may_have_lost_below(&self, end: Offset) -> bool {
         match self.has_role() {
             Err(error) => !matches!(error, Error::Deleted),
             Ok(_) => {
-                self.log().damaged_from().is_some_and(|from| from < end) || !is_whole(&self.lock().log).unwrap_or(false)
+                self.log().damaged_from().is_some_and(|from| from < end)
+                    || self.losses().iter().any(|lost| lost.start < end)
+                    || !is_whole(&self.lock().log).unwrap_or(false)
             }
         }
     }

@@ -74,6 +74,13 @@ impl UnverifiedRecords {
 
 fn verify_one(replica: &Partition, aside: &mut SetAside) -> Result<Verification, Error> {
     let _folder = replica.lock_folder()?;
+    let is_only_replica = replica.is_only_replica();
+    if is_only_replica && replica.log().damaged_from().is_some() && aside.keep().is_ok() {
+        return Ok(Verification::Kept);
+    }
+
+    // Its reads are not checked otherwise, and a corrupt batch would pass for a compacted one.
+    let verifying = replica.log().verifying();
     let state = replica.lock();
     let has_caught_up = match &state.replica_role {
         ReplicaRole::Lead(_) => true,
@@ -81,7 +88,7 @@ fn verify_one(replica: &Partition, aside: &mut SetAside) -> Result<Verification,
         ReplicaRole::None => return Ok(Verification::Waiting),
     };
     let replacement = Replacement {
-        log: replica.log(),
+        log: if is_only_replica { &verifying } else { replica.log() },
         durable_offset: durable_and_whole(&state.log),
         is_complete: has_caught_up && replica.is_in_sync() && state.log.condition() == Condition::Sound,
         is_compacted: state.log.config().compaction.is_some() && !state.may_have_copied_gaps,

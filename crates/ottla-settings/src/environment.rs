@@ -127,7 +127,9 @@ const FILLED_LISTS: &[&str] = &["controller.listener.names", "log.dir"];
 /// variable may be meant for a client.
 pub(crate) fn reason_to_leave_out(table: &Table, setting: &Setting, text: &str) -> Option<&'static str> {
     let is_empty = text.trim().is_empty();
-    if table.check(setting, text).is_ok() && !(is_empty && FILLED_LISTS.contains(&setting.name)) {
+    if table.check(setting, text).is_ok()
+        && !(is_empty && (FILLED_LISTS.contains(&setting.name) || setting.is_dynamic_only))
+    {
         return None;
     }
     if is_empty {

@@ -33,6 +33,7 @@ pub(crate) fn draw_options(entropy: &SeededEntropy, nodes: u8) -> Options {
         "auto.balance.enable=true".to_owned(),
         "auto.balance.interval.ms=400".to_owned(),
         "auto.balance.tolerance.bytes=0".to_owned(),
+        "log.segment.delete.delay.ms=1000".to_owned(),
         format!("auto.balance.broker.timeout.ms={}", one_of(entropy, &[0, 2000, 8000])),
         format!("auto.balance.throttled.rate={}", one_of(entropy, &[100_000, 10_000_000])),
     ]);

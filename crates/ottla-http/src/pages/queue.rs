@@ -141,7 +141,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
                 (tile("Rejected", count(totals.rejected)))
                 (tile("Lock expired", count(totals.expired)))
                 (tile("Cancelled", count(totals.cancelled)))
-                (tile("Mean processing latency", seconds(totals.processing_seconds_mean())))
+                (tile("Mean run time", seconds(totals.processing_seconds_mean())))
             }
         }
         @if totals.accepted > 0 {

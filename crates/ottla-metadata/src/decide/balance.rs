@@ -34,6 +34,8 @@ pub enum BalanceAction {
     Start(Vec<BalancingMove>),
     /// Cancels its own moves.
     Cancel,
+    /// Has its moves replace this broker, which is gone. Those that cannot are cancelled, because they are less urgent.
+    Replace(BrokerId),
 }
 
 /// One partition of [`BalanceAction::Start`].
@@ -62,6 +64,7 @@ impl Decide for Balance {
             },
             _ if image.balancing_moves().next().is_none() => Vec::from_iter(set(image, MOVES, None)),
             BalanceAction::Cancel => cancel(context),
+            BalanceAction::Replace(gone) => replace(context, *gone),
             BalanceAction::Report => Vec::new(),
         };
 
@@ -99,6 +102,28 @@ fn cancel(context: &Context<'_>) -> Vec<Record> {
     let partitions =
         led.map(|(topic, partition, _)| Reassignment { topic_id: topic.topic_id, partition, replicas: None });
     AlterPartitionReassignments { partitions: partitions.collect() }.decide(context).records
+}
+
+/// A move that keeps the replica on `gone` may never have enough in-sync replicas to end.
+fn replace(context: &Context<'_>, gone: BrokerId) -> Vec<Record> {
+    let (mut partitions, mut copies) = (Vec::new(), Vec::new());
+    for (topic, index, partition) in context.image.balancing_moves() {
+        // Its old target stays listed, in case the change is rejected.
+        copies.push(entry(topic, index, &partition.target_replicas()));
+        if partition.leader.is_none() || partition.removing.contains(&gone) {
+            continue;
+        }
+
+        let is_kept = partition.replicas.contains(&gone) && !partition.adding.contains(&gone);
+        let others = Vec::from_iter(partition.replicas.iter().copied().filter(|id| *id != gone));
+        let replicas = (is_kept && partition.is_settled()).then_some(others);
+        copies.extend(replicas.iter().map(|replicas| entry(topic, index, replicas)));
+        partitions.push(Reassignment { topic_id: topic.topic_id, partition: index, replicas });
+    }
+
+    let mut records = AlterPartitionReassignments { partitions }.decide(context).records;
+    records.extend(set(context.image, MOVES, Some(copies.join(","))));
+    records
 }
 
 fn set(image: &Image, name: &str, value: Option<String>) -> Option<Record> {
@@ -179,9 +204,9 @@ mod tests {
     use super::*;
     use crate::testing::{Cluster, brokers};
 
-    /// Three brokers, and two topics on the first two.
+    /// Two topics on brokers 1 and 2.
     fn cluster() -> Cluster {
-        let mut cluster = Cluster::of(3);
+        let mut cluster = Cluster::of(4);
         ["a", "b"].into_iter().for_each(|topic| cluster.create_on(topic, &[1, 2], &[]));
         cluster
     }
@@ -220,6 +245,20 @@ mod tests {
 
             cluster.submit(&Balance { action: BalanceAction::Cancel, status: None });
             assert_eq!(["a", "b"].map(|topic| cluster.partition(topic).is_moving()), expected);
+        }
+    }
+
+    #[test]
+    fn a_move_replaces_a_broker_that_is_gone_or_makes_way() {
+        for (gone, target, is_moving) in [(0, [1, 2], false), (1, [3, 2], true), (2, [1, 3], true), (3, [1, 2], false)]
+        {
+            let mut cluster = cluster();
+            assert!(cluster.submit(&plan(&cluster, "a")));
+            cluster.fence(gone);
+
+            cluster.submit(&Balance { action: BalanceAction::Replace(BrokerId(gone)), status: None });
+            assert_eq!(cluster.partition("a").target_replicas(), brokers(&target));
+            assert_eq!(cluster.image.balancing_moves().count(), usize::from(is_moving));
         }
     }
 

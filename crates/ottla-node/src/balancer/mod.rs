@@ -13,14 +13,14 @@ mod survey;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use ottla_admin::reassignments::balancing::{Policy, Step};
+use ottla_admin::reassignments::balancing::{Policy, Reason, Step};
 use ottla_admin::text::first_few;
 use ottla_admin::{Admin, Options};
 use ottla_base::{BrokerId, Lane, PartitionIndex, Principal};
 use ottla_broker::{Broker, ControllerChannel, Forwarder, PublishedImage};
 use ottla_metadata::{Balance, BalanceAction, BalancingMove, Image};
 use ottla_net::{Forwarded, offload, timer};
-use ottla_settings::BrokerSettings;
+use ottla_settings::{BrokerSettings, TopicSettings};
 
 use self::observations::Observations;
 use crate::lifecycle::NodeContext;
@@ -101,7 +101,7 @@ impl Balancer {
         }
     }
 
-    async fn decide(&self, image: &Image, settings: &BrokerSettings) -> ottla_admin::Result<Balance> {
+    async fn decide(&mut self, image: &Image, settings: &BrokerSettings) -> ottla_admin::Result<Balance> {
         if !settings.replication.auto_balance_enable {
             return Ok(Balance { action: BalanceAction::Cancel, status: None });
         }
@@ -117,6 +117,7 @@ impl Balancer {
 
         let mut survey = survey::take(&self.admin, image).await?;
         survey.gone = self.observations.gone(settings, timer::now());
+        self.observations.planned_without = survey.gone;
         let policy = policy(settings);
         let plan = move || (survey.next_steps(&policy), survey.obstacle(&policy));
         let (steps, obstacle) = offload(&*self.context.environment.workers, Lane::Reports, plan).await;
@@ -124,8 +125,16 @@ impl Balancer {
             return Ok(Balance { action: BalanceAction::Report, status: obstacle });
         }
 
+        self.observations.relief_delay = steps.iter().filter_map(|step| self.relief_delay(image, step)).max();
         let moves = steps.iter().filter_map(|step| to_move(image, step)).collect();
         Ok(Balance { action: BalanceAction::Start(moves), status: Some(describe(&steps)) })
+    }
+
+    /// The time from the end of `step` until the disk space is free, if that is its purpose.
+    fn relief_delay(&self, image: &Image, step: &Step) -> Option<Duration> {
+        let topic =
+            image.topics.by_name(&step.partition.topic).filter(|_| matches!(step.reason, Reason::DiskFilling(_)))?;
+        Some(TopicSettings::of_existing(&self.context.live_settings.layers(), &topic.configs).0.file_delete_delay)
     }
 
     /// Cancels the moves in progress if one of them should not end.
@@ -136,12 +145,10 @@ impl Balancer {
 
         let (survey, gone) = (survey::take(&self.admin, image).await?, self.observations.gone(settings, timer::now()));
         for (topic, index, partition) in image.balancing_moves() {
-            let is_unfit = |id: &&BrokerId| {
-                gone == Some(id.0) || image.is_cordoned(**id) || survey.is_filling(id.0, &policy(settings))
-            };
+            let is_unfit = |id: &&BrokerId| image.is_cordoned(**id) || survey.is_filling(id.0, &policy(settings));
             if let Some(id) = partition.adding.iter().find(is_unfit) {
                 return Ok(cancel(format!(
-                    "has cancelled its moves, because broker {id} is gone, cordoned or short of disk space"
+                    "has cancelled its moves, because broker {id} is cordoned or short of disk space"
                 )));
             }
             if partition.leader.is_some() && survey.in_doubt.contains(&survey::name(topic, index)) {
@@ -151,6 +158,11 @@ impl Balancer {
                 )));
             }
         }
+
+        if let Some(id) = gone.filter(|_| gone != self.observations.planned_without) {
+            let status = Some(format!("has changed its moves {}", Reason::BrokerGone(id)));
+            return Ok(Balance { action: BalanceAction::Replace(BrokerId(id)), status });
+        }
         Ok(Balance { action: BalanceAction::Report, status: image.balancing_status().map(str::to_owned) })
     }
 
@@ -159,7 +171,7 @@ impl Balancer {
         let is_status_new = request.status.as_deref() != image.balancing_status();
         let has_moves = image.balancing_moves().next().is_some();
         let changes_moves = match request.action {
-            BalanceAction::Start(_) => true,
+            BalanceAction::Start(_) | BalanceAction::Replace(_) => true,
             BalanceAction::Cancel => image.lists_balancing_moves(),
             BalanceAction::Report => image.lists_balancing_moves() && !has_moves,
         };
@@ -169,8 +181,9 @@ impl Balancer {
 
         let Ok(true) = self.controller.decide(request.clone(), TIMEOUT).await else { return };
         self.observations.on_own_action(&request.action);
+        let idle = if request.action == BalanceAction::Cancel { "is off" } else { "has nothing more to do" };
         if is_status_new {
-            tracing::info!("automatic balancing {}", request.status.as_deref().unwrap_or("has nothing more to do"));
+            tracing::info!("automatic balancing {}", request.status.as_deref().unwrap_or(idle));
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_admin::text::{list, span};
 use ottla_base::{BrokerEpoch, BrokerId, PartitionIndex, TopicId};
@@ -12,12 +13,22 @@ use ottla_settings::BrokerSettings;
 /// The intervals for which balancing rests after the reassignment of somebody else, who may have further ones in mind.
 const YIELDED_INTERVALS: u32 = 10;
 
+const RELIEF_DELAY_MAX: Duration = Duration::from_secs(600);
+
 pub(super) struct Observations {
     image: Arc<Image>,
     /// The brokers that have replicas and do not run.
     down: BTreeMap<BrokerId, Absence>,
     /// The targets that this broker has given partitions since `image`.
     own_targets: BTreeMap<(TopicId, PartitionIndex), Vec<BrokerId>>,
+    /// True if this broker has changed its moves since `image`, in ways that only the controller knows.
+    has_replaced: bool,
+    /// The broker that was gone when the moves in progress were planned.
+    pub(super) planned_without: Option<i32>,
+    /// The time for which the moves in progress leave their files on a disk that they relieve.
+    pub(super) relief_delay: Option<Duration>,
+    /// The time until which a relieved disk still looks full.
+    relieved_at: Option<Instant>,
     /// The last sign of the reassignment of somebody else.
     yielded_at: Option<Instant>,
 }
@@ -30,19 +41,38 @@ struct Absence {
 
 impl Observations {
     pub(super) fn new(image: Arc<Image>) -> Observations {
-        Observations { image, down: BTreeMap::new(), own_targets: BTreeMap::new(), yielded_at: None }
+        Observations {
+            image,
+            down: BTreeMap::new(),
+            own_targets: BTreeMap::new(),
+            has_replaced: false,
+            planned_without: None,
+            relief_delay: None,
+            relieved_at: None,
+            yielded_at: None,
+        }
     }
 
     pub(super) fn on_image(&mut self, image: &Arc<Image>, now: Instant) {
-        if image.count_reassignments() > image.balancing_moves().count() || self.has_foreign_targets(image) {
+        if image.count_reassignments() > image.balancing_moves().count()
+            || (!self.has_replaced && self.has_foreign_targets(image))
+        {
             self.yielded_at = Some(now);
         }
+        if image.balancing_moves().next().is_none()
+            && let Some(delay) = self.relief_delay.take()
+        {
+            self.relieved_at = Some(now + delay.min(RELIEF_DELAY_MAX));
+        }
         self.own_targets.clear();
+        self.has_replaced = false;
         self.image = image.clone();
 
         let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
         let mut down = BTreeSet::from_iter(partitions.flat_map(|partition| &partition.replicas).copied());
         down.retain(|id| image.brokers.get(*id).is_none_or(|broker| broker.fenced || broker.shutting_down));
+
+        self.planned_without = self.planned_without.filter(|id| down.contains(&BrokerId(*id)));
 
         let epoch_of = |id| image.brokers.get(id).map(|broker| broker.broker_epoch);
         self.down.retain(|id, absence| down.contains(id) && epoch_of(*id) <= absence.broker_epoch);
@@ -52,8 +82,12 @@ impl Observations {
     }
 
     pub(super) fn on_own_action(&mut self, action: &BalanceAction) {
-        if let BalanceAction::Start(moves) = action {
-            self.own_targets.extend(moves.iter().map(|it| ((it.topic_id, it.partition), it.replicas.clone())));
+        match action {
+            BalanceAction::Start(moves) => {
+                self.own_targets.extend(moves.iter().map(|it| ((it.topic_id, it.partition), it.replicas.clone())));
+            }
+            BalanceAction::Replace(gone) => (self.has_replaced, self.planned_without) = (true, Some(gone.0)),
+            BalanceAction::Cancel | BalanceAction::Report => {}
         }
     }
 
@@ -68,6 +102,12 @@ impl Observations {
             let sequel =
                 timeout.map(|it| format!(", and restores its replicas on others after {}", span(it.as_secs_f64())));
             return Some(format!("waits for broker {down}{}", sequel.unwrap_or_default()));
+        }
+
+        if self.down.is_empty()
+            && self.relieved_at.is_some_and(|at| now < at + settings.replication.auto_balance_interval)
+        {
+            return Some("waits for the files of moved replicas to be deleted (file.delete.delay.ms)".to_owned());
         }
 
         let pause = settings.replication.auto_balance_interval * YIELDED_INTERVALS;

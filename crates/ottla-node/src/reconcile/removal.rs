@@ -106,7 +106,9 @@ impl ReplicaStore {
     fn keep_if_needed(&self, removed: &RemovedReplica) -> Option<DeletionReason> {
         let RemovedReplica { name, topic_id, replica, .. } = removed;
         // The report of a loss is in the replica's directory.
-        let has_losses = replica.as_ref().is_some_and(|replica| !replica.losses().is_empty());
+        let has_losses = replica
+            .as_ref()
+            .is_some_and(|replica| !replica.losses().is_empty() || replica.with_log(|log| log.has_pending_loss()));
         let is_empty = || !has_losses && !self.logs.all().iter().any(|logs| logs.may_have_records(name));
         match removed.disposal {
             Disposal::Delete(DeletionReason::Reassigned(_)) if has_losses => self.retire(removed, None),

@@ -49,7 +49,6 @@ pub(crate) struct ReplicaMonitor {
     repair_queue: Mutex<RepairQueue<(Key, PartitionEpoch)>>,
     repair_is_due: Notify,
     scrub: Scrub,
-    set_aside: SetAsideVerifier,
 }
 
 impl ReplicaMonitor {
@@ -79,12 +78,7 @@ impl ReplicaMonitor {
             repairs: replication.repairs(context, quorum, broker_epoch),
             repair_queue: Mutex::new(RepairQueue::new()),
             repair_is_due: Notify::new(),
-            set_aside: SetAsideVerifier {
-                settings: context.live_settings.clone(),
-                replicas: storage.replicas.clone(),
-                directories: storage.directories.data().to_vec(),
-                workers: context.environment.workers.clone(),
-            },
+
             scrub: Scrub {
                 replicas: storage.replicas.clone(),
                 directory: storage.directories.metadata().clone(),
@@ -92,6 +86,14 @@ impl ReplicaMonitor {
             },
         };
         context.scope.spawn(monitor.run(retired));
+
+        let set_aside = SetAsideVerifier {
+            settings: context.live_settings.clone(),
+            replicas: storage.replicas.clone(),
+            directories: storage.directories.data().to_vec(),
+            workers: context.environment.workers.clone(),
+        };
+        context.scope.spawn(set_aside.run(quorum.images()));
     }
 
     async fn run(self, retired: Option<RetiredVerifier>) {
@@ -103,7 +105,6 @@ impl ReplicaMonitor {
                 self.resign_faulty_replicas(),
                 self.repair_corrupt_replicas(),
                 self.age_records(),
-                self.set_aside.run(),
                 OptionFuture::from(retired.map(RetiredVerifier::run)),
                 OptionFuture::from(reports),
                 self.scrub.run()

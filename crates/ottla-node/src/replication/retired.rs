@@ -150,6 +150,9 @@ impl RetiredVerifier {
         if let Some(local) = self.remaining.local(pending.replica.retirement()) {
             local.add_repair_source(pending.replica.records());
         }
+        if !is_same_history(partition, &pending.replica) {
+            self.on_disk(pending, RetiredReplica::report_pending_losses).await?;
+        }
         if image.is_deletion_paused() || self.settings.get().storage.deletion_paused {
             return Ok(Step::Waiting);
         }
@@ -201,8 +204,7 @@ impl RetiredVerifier {
     ) -> Excuses {
         let (settings, _) = TopicSettings::of_existing(&self.settings.layers(), &topic.configs);
         let retirement = replica.retirement();
-        // The leader of an unclean election may never have had the records.
-        let is_same_history = partition.unclean_epoch.is_none_or(|epoch| epoch <= retirement.leader_epoch);
+        let is_same_history = is_same_history(partition, replica);
         let divergence = unclean_election(image, &self.defaults, topic) && !retirement.was_in_sync;
         Excuses {
             retention: is_same_history || divergence,
@@ -266,6 +268,11 @@ impl RetiredVerifier {
         let replica = pending.replica.clone();
         offload(&*self.workers, Lane::Background, move || job(&replica)).await
     }
+}
+
+/// False after an unclean election, whose leader may never have had the records of `replica`.
+fn is_same_history(partition: &PartitionImage, replica: &RetiredReplica) -> bool {
+    partition.unclean_epoch.is_none_or(|epoch| epoch <= replica.retirement().leader_epoch)
 }
 
 fn find<'a>(image: &'a Image, replica: &RetiredReplica) -> Option<(&'a Topic, &'a PartitionImage)> {

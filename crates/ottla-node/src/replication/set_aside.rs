@@ -6,10 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{Lane, Workers};
+use ottla_metadata::Image;
 use ottla_net::{offload, timer};
 use ottla_replica::Replicas;
 use ottla_settings::LiveSettings;
 use ottla_storage::{LogDirectory, PartitionFolder, SetAside, read_topic_id};
+use tokio::sync::watch;
 
 /// The pause while no replica can make progress.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -24,7 +26,12 @@ pub(super) struct SetAsideVerifier {
 }
 
 impl SetAsideVerifier {
-    pub(super) async fn run(&self) {
+    /// Rests until records can have a second copy, on another broker or in another log directory.
+    pub(super) async fn run(self, mut images: watch::Receiver<Arc<Image>>) {
+        if self.directories.len() == 1 && images.wait_for(|image| image.brokers.len() > 1).await.is_err() {
+            return;
+        }
+
         for directory in self.directories.clone() {
             let replicas = self.replicas.clone();
             let resume_all = move || {

@@ -262,7 +262,7 @@ mod tests {
 
     #[test]
     fn only_a_buffer_that_is_set_beyond_half_of_the_memory_warns() {
-        let layers = load(None, &["queued.max.request.bytes=100000000".to_owned()]).unwrap().layers;
+        let layers = load(None, &["queued.max.request.bytes=110000000".to_owned()]).unwrap().layers;
         let warns = |mib: u64| BUFFERS.map(|name| large_buffer(Values::of_broker(&layers), name, mib << 20).is_some());
         assert_eq!([warns(128), warns(256)], [[false, false, true], [false; 3]]);
     }

@@ -15,13 +15,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ottla_base::{DirectoryId, Entropy, TopicPartition};
+use ottla_base::{DirectoryId, Entropy, Offset, TopicPartition};
 
 use crate::directory::SMALL_FILE_LEN_MAX;
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::error::Result;
 use crate::formats::partition_metadata;
-use crate::set_aside::REASON;
+use crate::set_aside::{COPY_REASON, REASON, SetAside, UNVERIFIED};
 use crate::{LogDirectory, PartitionFolder, read_topic_id};
 
 const MARK: &str = "copy-of";
@@ -46,12 +46,20 @@ impl LogDirectory {
     pub fn set_copy_aside(&self, folder: &Path, has_original: bool, entropy: &dyn Entropy) -> disk::Result<PathBuf> {
         let name = folder.file_name().unwrap_or_default().to_string_lossy();
         let aside = self.path().join(PartitionFolder::stray_name_of_copy(&name, entropy));
-        let reason = b"the copy of an unfinished move, whose original may have lost records\n";
+
         if has_original {
-            self.ballast().with_room(|| atomic_write(&**self.disk(), &folder.join(REASON), reason))?;
+            self.ballast().with_room(|| atomic_write(&**self.disk(), &folder.join(REASON), COPY_REASON))?;
         }
         self.disk().rename(folder, &aside)?;
         self.sync_names().map(|()| aside)
+    }
+
+    /// Turns the unfinished copy in `folder` into a stray directory that is deleted once its original, which ends at `end`,
+    /// has been read and has the same records.
+    pub fn hold_copy(&self, folder: &Path, end: Offset, entropy: &dyn Entropy) -> disk::Result<SetAside> {
+        let line = format!("{end}\n");
+        self.ballast().with_room(|| atomic_write(&**self.disk(), &folder.join(UNVERIFIED), line.as_bytes()))?;
+        Ok(SetAside::new(self.disk().clone(), self.set_copy_aside(folder, false, entropy)?, end))
     }
 
     /// Makes the copy of `partition` an ordinary folder, durably. The original's deletion must be durable.

@@ -17,7 +17,7 @@ use crate::formats::log_start_marker;
 use crate::formats::loss_marker::Loss;
 use crate::journal::marker::Marker;
 use crate::producers::snapshot_file;
-use crate::set_aside::cut_files;
+use crate::set_aside::{SetAside, cut_files};
 use crate::{DirectoryFailure, FileToken, LogConfig, LogDirectory, LogReader, PartitionFolder, RecoveryReport};
 
 /// The copy of a log in another directory.
@@ -130,6 +130,16 @@ impl FutureLog {
     pub fn set_aside(mut self) -> Result<PathBuf> {
         self.log.sync_now()?;
         Ok(self.directory.set_copy_aside(&self.folder, true, &*self.log.environment.entropy)?)
+    }
+
+    /// True once the switch has begun to put the copy in the original's place.
+    pub fn has_taken_name(&self) -> bool {
+        self.folder == self.directory.partition_path(&self.partition)
+    }
+
+    /// See [`LogDirectory::hold_copy`].
+    pub fn hold(self, end: Offset) -> Result<SetAside> {
+        Ok(self.directory.hold_copy(&self.folder, end, &*self.log.environment.entropy)?)
     }
 
     /// Removes the copy, durably. If it cannot get rid of the partition's name, the directory goes offline, so the caller must not hold a

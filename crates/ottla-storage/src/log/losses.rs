@@ -57,6 +57,11 @@ impl Log {
         Ok(unreported)
     }
 
+    /// True if the log has lost records that it expects to replicate again.
+    pub fn has_pending_loss(&self) -> bool {
+        self.losses.iter().any(|loss| loss.state == LossState::Pending && !loss.offsets.is_empty())
+    }
+
     /// True if the log has a loss whose files an operator may still put back.
     pub fn has_reported_gap(&self) -> bool {
         self.losses.iter().any(|loss| loss.state == LossState::Gap)

@@ -313,7 +313,7 @@ impl LogReader {
     fn noting_damage<T>(&self, from: Offset, read: impl Fn(&[Arc<Segment>]) -> Result<T>) -> Result<T> {
         match self.consistently(&read) {
             // A replica gives up much for damage, so a disk that has failed once is asked again.
-            Err(error) if error.needs_new_copy() && (self.is_checked() || self.scrutiny != Scrutiny::Strict) => {
+            Err(error) if error.needs_new_copy() => {
                 let swaps = self.shared.swaps.load(Ordering::SeqCst);
                 self.consistently(&read).inspect_err(|error| {
                     let _noting = self.shared.checks.noting.lock();

@@ -38,6 +38,7 @@ pub use verify::{Replacement, Verification};
 
 pub(crate) const REASON: &str = "reason";
 pub(crate) const UNVERIFIED: &str = "unverified";
+pub(crate) const COPY_REASON: &[u8] = b"the copy of an unfinished move, whose original may have lost records\n";
 
 /// The reason for which records leave a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -26,6 +26,8 @@ pub enum StrayReason {
     Overwritten,
     /// It is gone, and the metadata has forgotten it. The directory only reports that.
     Vanished,
+    /// The replica has continued in another log directory, without some of these records.
+    Duplicate,
 }
 
 impl StrayReason {
@@ -35,6 +37,7 @@ impl StrayReason {
             StrayReason::Forgotten => "a replica that the recovered or restored metadata does not have",
             StrayReason::Reassigned => "a replica that was reassigned after a recovery, a restore or an adoption",
             StrayReason::Replaced => "a replica that an adoption has replaced",
+            StrayReason::Duplicate => "a replica with records that its successor in another log directory lacks",
             StrayReason::Overwritten => {
                 "a replica that files of another partition or of a deleted topic have overwritten"
             }

@@ -8,8 +8,8 @@ use std::ops::Range;
 use ottla_base::{CollectMap as _, Offset};
 use ottla_records::{Header, batches};
 
-use super::{SetAside, StrayDeletion, UNVERIFIED, cut_files, delete_stray};
-use crate::disk::remove_if_there;
+use super::{COPY_REASON, REASON, SetAside, StrayDeletion, UNVERIFIED, cut_files, delete_stray};
+use crate::disk::{atomic_write, remove_if_there};
 use crate::error::Result;
 use crate::formats::file_names::{self, LOG};
 use crate::{Access, LogReader, ReadRequest};
@@ -84,6 +84,10 @@ impl SetAside {
 
     /// Leaves the directory to the operator, durably. Errors: `Disk`.
     pub fn keep(&self) -> Result<()> {
+        // Only the copy of a move was no health problem so far.
+        if self.disk.entry(&self.path.join(REASON))?.is_none() {
+            atomic_write(&*self.disk, &self.path.join(REASON), COPY_REASON)?;
+        }
         remove_if_there(&*self.disk, &self.path.join(UNVERIFIED))?;
         Ok(self.disk.sync_dir(&self.path)?)
     }

@@ -55,6 +55,8 @@ fn waits_for(partition: &Partition, lost: BrokerId) -> bool {
 }
 
 fn is_torn(machine: &SimNode, topic: &Topic, index: PartitionIndex) -> bool {
-    let path = PathBuf::from(format!("/data/{}-{index}/partition.metadata", topic.name));
-    matches!(read_file(&**machine.disk(), &path, 4096), Ok(Some(text)) if text.ends_with(b"suspect: true"))
+    ["/data", "/more"].into_iter().any(|log_dir| {
+        let path = PathBuf::from(format!("{log_dir}/{}-{index}/partition.metadata", topic.name));
+        matches!(read_file(&**machine.disk(), &path, 4096), Ok(Some(text)) if text.ends_with(b"suspect: true"))
+    })
 }

@@ -139,6 +139,15 @@ fn topics_with_priorities_leave_only_a_broker_that_is_gone_and_partitions_in_dou
     assert!(model.survey().obstacle(&POLICY).unwrap().starts_with("cannot restore all replicas of broker 0"));
 }
 
+#[test]
+fn a_replica_is_restored_in_the_rack_that_has_lost_it() {
+    let brokers = [0, 1, 0, 1].map(|rack| (rack, LARGE)).into();
+    let mut model =
+        Model { brokers, gone: Some(1), prioritized: vec!["t0", "t1"], ..Model::new(4, vec![(vec![0, 1], 100); 4]) };
+    assert_eq!(model.balance(&POLICY), 4);
+    assert_eq!(model.sizes(), [400, 0, 0, 400]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 

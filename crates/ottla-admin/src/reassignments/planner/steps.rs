@@ -70,8 +70,9 @@ impl Planner<'_> {
         let Some(gone) = self.survey.gone else { return };
         for at in 0..self.drafts.len() {
             let draft = &self.drafts[at];
+            let keeps_racks = |to| self.layout.keeps_racks(draft, gone, to);
             if self.may_leave(draft, gone)
-                && let Some(to) = self.best_target(draft, &|_| true)
+                && let Some(to) = self.best_target(draft, &keeps_racks).or_else(|| self.best_target(draft, &|_| true))
             {
                 self.take(at, gone, to, Reason::BrokerGone(gone));
             }

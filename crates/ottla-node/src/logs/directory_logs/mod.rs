@@ -22,7 +22,8 @@ use ottla_settings::BrokerSettings;
 use ottla_storage::disk::{self, sync_each, sync_together};
 use ottla_storage::{
     Checkpoint, Condition, DirectoryFailure, FlushPlan, Flusher, FlusherSeams, Journal, Log, LogConfig, LogDirectory,
-    LogEnvironment, LogOpenOptions, LogReader, RecoveryReport, partition_created_at, read_topic_id, remove_log_folder,
+    LogEnvironment, LogOpenOptions, LogReader, RecoveryReport, StrayReason, partition_created_at, read_topic_id,
+    remove_log_folder,
 };
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -198,10 +199,10 @@ impl DirectoryLogs {
 
     /// Moves aside the unopened duplicate of a partition that is served from another log directory. If this one is offline, the next start
     /// does.
-    pub(super) fn set_duplicate_aside(&self, topic_partition: &TopicPartition) -> disk::Result<()> {
+    pub(super) fn set_duplicate_aside(&self, topic_partition: &TopicPartition, has_more: bool) -> disk::Result<()> {
         if self.directory.health().failure().is_none() {
             let start = self.checkpoints.get(Checkpoint::LogStartOffset, topic_partition);
-            let reason = self.reason_of_unknown();
+            let reason = self.reason_of_unknown().or(has_more.then_some(StrayReason::Duplicate));
             let aside = self.directory.set_replica_aside(topic_partition, start, reason, &*self.entropy)?;
             tracing::warn!(
                 code = "duplicate-partition",
@@ -378,6 +379,14 @@ impl DirectoryLogs {
             copy = %aside.as_deref().unwrap_or(folder).display(),
             "kept the copy of an unfinished move, because its original may have lost records"
         );
+    }
+
+    /// Holds the unfinished copy in `folder` until `original` is verified. After an error it stays for the next start.
+    pub(super) fn hold_copy(&self, folder: &Path, original: &Partition) {
+        match self.directory.hold_copy(folder, original.log().log_end_offset(), &*self.entropy) {
+            Ok(held) => original.add_set_aside(held),
+            Err(error) => tracing::debug!(%error, "failed to hold the copy of an unfinished move"),
+        }
     }
 
     /// Makes the copy of a retired directory the partition's own, durably.

@@ -49,7 +49,8 @@ impl DirectoryLogs {
 
     /// Tells the next start which `partitions` are here, what they have deleted, and what they have lost, durably.
     pub(crate) fn save_traces(&self, partitions: &[Arc<Partition>]) -> Result<(), ReplaceError> {
-        let saved = self.previous_run.saved.lock().clone();
+        // The lock only keeps two writers from sharing a temporary file.
+        let mut saved = self.previous_run.saved.lock();
         let traces = self.gather_traces(partitions, &saved);
 
         if traces.held != saved.held {
@@ -58,7 +59,7 @@ impl DirectoryLogs {
         if traces.losses != saved.losses {
             self.directory.write_spare_losses(&traces.losses)?;
         }
-        *self.previous_run.saved.lock() = traces;
+        *saved = traces;
         Ok(())
     }
 
@@ -95,7 +96,7 @@ impl DirectoryLogs {
             return Ok(());
         }
 
-        let topic_id = read_topic_id(&**self.directory.disk(), &self.directory.partition_path(name)).ok().flatten();
+        let topic_id = read_topic_id(&**self.directory.disk(), &self.directory.partition_path(name))?;
         let deleted_end = topic_id.and_then(|id| self.previous_run.found.held.get(&(id, name.partition)));
         match deleted_end {
             Some(end) if *end > Offset::ZERO => Ok(self.directory.restore_deleted_end(name, log_start.min(*end))?),

@@ -27,6 +27,16 @@ impl DirectoryLogs {
         logs.filter_map(|(name, log)| Some((name, log.topic_id()?, log.epoch_at(log.log_end_offset() + -1)?))).collect()
     }
 
+    /// True if the unclaimed log called `name` may have records that its namesake in `other` lacks.
+    pub(crate) fn has_more_than(&self, other: &DirectoryLogs, name: &TopicPartition) -> bool {
+        let end_of = |log: &Log| (log.log_end_offset(), log.epoch_at(log.log_end_offset() + -1));
+        let own = self.unclaimed.lock().get(name).map(|found| end_of(&found.log));
+        let Some((end, last_epoch)) = own else { return true };
+        let Some(LeaderEpoch(epoch)) = last_epoch else { return false };
+
+        other.unclaimed.lock().get(name).is_none_or(|found| found.log.end_offset_before(LeaderEpoch(epoch + 1)) < end)
+    }
+
     /// Moves aside the logs that the start found and no partition has claimed: data is never deleted because metadata is missing.
     pub(crate) fn set_strays_aside(&self) {
         self.has_started.store(true, Ordering::Relaxed);

@@ -60,7 +60,8 @@ impl NodeLogs {
     }
 
     /// Restarts the moves that were unfinished at shutdown. Their old copies are removed: the originals may have been truncated or
-    /// compacted since. A copy is set aside instead if its original is missing or may have lost records.
+    /// compacted since. A copy is set aside instead if its original is missing or may have lost records,
+    /// and until it is verified if the original is the only replica.
     pub(crate) fn resume_moves(&self, replicas: &Replicas, image: &Image, clock: &dyn Clock) {
         for logs in self.all() {
             for folder in logs.directory().folders().unwrap_or_default().future {
@@ -71,6 +72,8 @@ impl NodeLogs {
                 };
                 if may_be_needed {
                     logs.set_copy_aside(&folder, partition.is_some());
+                } else if let Some(original) = partition.as_ref().filter(|original| original.is_only_replica()) {
+                    logs.hold_copy(&folder, original);
                 } else {
                     Removal::Folder(folder, DeletionReason::OutdatedCopy).run(logs.directory());
                 }

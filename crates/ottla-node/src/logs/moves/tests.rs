@@ -366,6 +366,8 @@ fn an_unfinished_copy_is_kept_if_its_original_is_offline_or_gone() {
     let (_, story) = filled();
     story.copy_to(1);
     story.partition.cancel_move();
+    assert_eq!(strays(&story), 1);
+    while story.partition.verify_set_aside() {}
     assert_eq!(strays(&story), 0);
     story.copy_to(1);
     story.partition.go_offline(&DirectoryFailure::SyncOverdue(Default::default()));
@@ -389,6 +391,7 @@ fn a_corrupt_offset_ends_a_move() {
     disk.rot("/a/t-0/00000000000000000004.log".as_ref(), 7, 2).unwrap();
     story.partition.begin_move(story.logs.all()[1].directory(), NOW).unwrap();
     assert!((0..5).any(|_| story.partition.copy(1, NOW).is_err()));
+    assert!(story.partition.log().damaged_from().is_some(), "it is a health problem");
 }
 
 #[test]

@@ -97,10 +97,12 @@ impl NodeLogs {
                 paths.join(" and ")
             );
         };
-        holders.remove(kept);
+        let kept = holders.remove(kept);
+        let has_more = holders.iter().any(|logs| logs.has_more_than(kept, topic_partition));
+
         // All are closed first, so that none passes for the partition if a rename fails.
         holders.iter().for_each(|logs| logs.leave_unopened(topic_partition));
-        Ok(holders.iter().try_for_each(|logs| logs.set_duplicate_aside(topic_partition))?)
+        Ok(holders.iter().try_for_each(|logs| logs.set_duplicate_aside(topic_partition, has_more))?)
     }
 
     /// The logs of the directory that holds the partition's log. If none does, those of the directory where the log is to be created:

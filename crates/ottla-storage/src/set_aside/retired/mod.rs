@@ -130,6 +130,17 @@ impl RetiredReplica {
         Ok(self.loss_markers()?.into_iter().map(|loss| loss.offsets).collect())
     }
 
+    /// Reports the losses that the replica expected to replicate again, durably.
+    pub fn report_pending_losses(&self) -> Result<()> {
+        for loss in Loss::list(self.disk(), &self.path)? {
+            if loss.state == LossState::Pending && !loss.offsets.is_empty() {
+                loss.replace(self.disk(), &self.path, Some(&Loss { state: LossState::Truncated, ..loss.clone() }))?;
+                self.disk().sync_dir(&self.path)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Acknowledges [`RetiredReplica::losses`] durably, and returns them.
     pub fn acknowledge_losses(&self) -> Result<Vec<Range<Offset>>> {
         let losses = self.loss_markers()?;

@@ -9,6 +9,7 @@ use crate::cli::args::name_value;
 use crate::cli::connect::Connect;
 use crate::cli::terminal::confirm::confirm_hazard;
 use crate::cli::terminal::output::{Output, note};
+use crate::cli::topic::retention::warn_of_large_segments;
 
 /// The output of `--dry-run`.
 pub(in crate::cli) const VALIDATED: &str = "the change is valid; nothing was changed\n";
@@ -71,6 +72,12 @@ pub(super) fn run(alter: &Alter) -> anyhow::Result<()> {
         confirm_configs(&resource, &operations, alter.yes || alter.dry_run)?;
         let changes = admin.change_configs(&resource, &operations, alter.dry_run).await?;
         warn_of_ignored(&resource, &operations);
+        if let Resource::Topic(topic) = &resource
+            && !alter.dry_run
+        {
+            warn_of_large_segments(admin, topic, operations.iter().map(|(name, _)| name)).await;
+        }
+
         let lines: String = changes.iter().map(describe_change).collect();
         alter.output.show(&changes, &if alter.dry_run { VALIDATED } else { &lines })
     })

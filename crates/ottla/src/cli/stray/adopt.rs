@@ -91,6 +91,12 @@ fn show_notes(outcome: &AdoptedTopic) {
              `ottla topic alter`, and check its number of partitions and replicas"
         ));
     }
+    if !outcome.created && !outcome.partitions.is_empty() {
+        note(format!(
+            "a copy may be older than its partition was, as that of an unfinished move is: {topic} then reuses the later \
+             offsets, so reset the groups that had read further"
+        ));
+    }
     if !outcome.empty_partitions.is_empty() {
         note(format!(
             "no broker has a copy of these partitions, so they are empty: {}",

@@ -7,7 +7,7 @@ mod delete_records;
 mod describe;
 mod list;
 mod readers;
-mod retention;
+pub(super) mod retention;
 
 /// The arguments of `ottla topic`.
 #[derive(Debug, clap::Args)]

@@ -7,7 +7,11 @@ use ottla_admin::text::size;
 use crate::cli::terminal::output::note;
 
 /// Warns if the `changed` configs leave `topic` with segments that are larger than its retention.
-pub(super) async fn warn_of_large_segments(admin: &Admin, topic: &str, mut changed: impl Iterator<Item = &String>) {
+pub(in crate::cli) async fn warn_of_large_segments(
+    admin: &Admin,
+    topic: &str,
+    mut changed: impl Iterator<Item = &String>,
+) {
     if !changed.any(|name| name == "retention.bytes" || name == "segment.bytes") {
         return;
     }

@@ -79,6 +79,7 @@ fn the_report_of_a_loss_outlives_its_offsets_and_its_directory() -> Result<()> {
     fs::remove_file(broker.data_dir().join(SEGMENT))?;
 
     broker.start()?;
+    cli.run(&PRODUCE, b"c\n")?;
     expire(&broker, &cli)?;
     broker.stop()?;
     fs::remove_dir_all(broker.data_dir().join("t-0"))?;

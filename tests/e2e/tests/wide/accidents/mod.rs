@@ -10,5 +10,6 @@ mod state;
 mod strays;
 mod sync;
 mod transactions;
+mod unfinished_moves;
 
 pub(crate) use rollback::assert_no_alarm;

@@ -7,25 +7,25 @@ use testkit::network::in_own_network;
 use super::IMAGE;
 use super::engine::Engine;
 
-const START: &str = "start() { docker rm -f k; docker run -d --name k \"$@\" ottla; docker exec k cub kafka-ready -b localhost:9092 1 60; }";
+const START: &str = "start() { docker rm -f node; docker run -d --name node \"$@\" ottla; docker exec node cub kafka-ready -b localhost:9092 1 60; }";
 
 const SCRIPTS: [&str; 5] = [
     // Health checks pass, and can fail.
     r#"start -v data:/bitnami/kafka
     for check in 'nc -z localhost' 'timeout 5 nc -vz -w 2 localhost' 'f() { : >/dev/tcp/localhost/$1; }; f'; do
-        docker exec k sh -c "$check 9092"
-        if docker exec k sh -c "$check 9"; then exit 1; fi
+        docker exec node sh -c "$check 9092"
+        if docker exec node sh -c "$check 9"; then exit 1; fi
     done"#,
-    r#"docker exec k /usr/bin/env bash -ec 'tools=(/usr/bin/kafka-topics /opt/bitnami/kafka/bin/kafka-topics.sh)
+    r#"docker exec node /usr/bin/env bash -ec 'tools=(/usr/bin/kafka-topics /opt/bitnami/kafka/bin/kafka-topics.sh)
     for n in {0..1}; do ${tools[n]} --bootstrap-server localhost:9092 --create --topic t$n; done'"#,
     // The topics are in the volume, also beside a new one at the image's own path.
-    "start -v data:/bitnami/kafka -v empty:/var/lib/kafka/data; docker exec k ottla topic describe t1",
+    "start -v data:/bitnami/kafka -v empty:/var/lib/kafka/data; docker exec node ottla topic describe t1",
     // A node that has data stays with it.
-    "start -v own:/var/lib/kafka/data; docker exec k ottla topic create kept
-    start -v own:/var/lib/kafka/data -v data:/bitnami/kafka; docker exec k ottla topic describe kept
-    docker logs k 2>&1 | grep 'the volume at /bitnami/kafka is not used'",
+    "start -v own:/var/lib/kafka/data; docker exec node ottla topic create kept
+    start -v own:/var/lib/kafka/data -v data:/bitnami/kafka; docker exec node ottla topic describe kept
+    docker logs node 2>&1 | grep 'the volume at /bitnami/kafka is not used'",
     "docker run --rm -v old:/bitnami/kafka ottla touch /bitnami/kafka/data/meta.properties
-    start -v old:/bitnami/kafka; docker logs k 2>&1 | grep 'kept but not served'",
+    start -v old:/bitnami/kafka; docker logs node 2>&1 | grep 'kept but not served'",
 ];
 
 #[test]

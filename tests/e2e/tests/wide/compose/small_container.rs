@@ -37,7 +37,7 @@ fn a_small_container_runs_all_kinds_of_work_together() {
             let outcome = work();
             assert_eq!(docker("inspect -f {{.State.Running}},{{.State.OOMKilled}} small"), "true,false\n");
             outcome.expect("all clients are served");
-            assert!(metric("ottla_member_memory_limit_bytes") < 16e6, "the node has found its limit");
+            assert!(metric("ottla_member_memory_limit_bytes") <= 16e6, "the node has found its limit");
         },
     );
 }

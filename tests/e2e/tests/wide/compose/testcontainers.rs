@@ -7,9 +7,9 @@ use super::engine::Engine;
 
 const IMAGE: &str = "ottla:0.5.0";
 
-/// `$0` is the broker's address.
-const ROUND_TRIP: &str =
-    "echo hello | kcat -b $0 -P -t events && kcat -b $0 -G readers -o beginning -c 1 events | grep -x hello";
+/// `$0` is the broker's address. Node's module returns before any image listens, and only `kcat -L` retries.
+const ROUND_TRIP: &str = "kcat -b $0 -L -m 30 && echo hello | kcat -b $0 -P -t events \
+    && kcat -b $0 -G readers -o beginning -c 1 events | grep -x hello";
 
 #[test]
 fn the_module_for_python_starts_the_image() {

@@ -19,6 +19,7 @@ use parking_lot::Mutex;
 
 use super::cluster_clock::{ClusterClock, ExpiryTime};
 use super::pause::is_deletion_paused;
+use crate::broker::MetadataLease;
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, NodeLogs, Storage};
 
@@ -44,6 +45,7 @@ pub(crate) struct LogCleaner {
     logs: Arc<NodeLogs>,
     replicas: Arc<Replicas>,
     published: PublishedImage,
+    lease: MetadataLease,
     clock: Arc<dyn Clock>,
     cluster_clock: Arc<ClusterClock>,
     workers: Arc<dyn Workers>,
@@ -65,13 +67,19 @@ pub(crate) struct CleanerMetrics {
 
 impl LogCleaner {
     /// Starts a loop for each log directory, and returns their metrics.
-    pub(crate) fn start(context: &NodeContext, storage: &Storage, published: &PublishedImage) -> Arc<CleanerMetrics> {
+    pub(crate) fn start(
+        context: &NodeContext,
+        storage: &Storage,
+        published: &PublishedImage,
+        lease: &MetadataLease,
+    ) -> Arc<CleanerMetrics> {
         let NodeContext { environment, scope, .. } = context;
         let this = Arc::new(LogCleaner {
             settings: context.live_settings.clone(),
             logs: storage.logs.clone(),
             replicas: storage.replicas.clone(),
             published: published.clone(),
+            lease: lease.clone(),
             clock: environment.clock.clone(),
             cluster_clock: context.cluster_clock.clone(),
             workers: environment.workers.clone(),
@@ -109,7 +117,7 @@ impl LogCleaner {
         if is_internal_in(&self.published.get(), partition.topic_partition().topic.as_str()) {
             return Some(CompactionReason::CoordinatorState);
         }
-        (!is_deletion_paused(&self.settings, &self.published)).then_some(CompactionReason::CleanupPolicy)
+        (!is_deletion_paused(&self.settings, &self.published, &self.lease)).then_some(CompactionReason::CleanupPolicy)
     }
 
     async fn clean_directory(&self, logs: &DirectoryLogs) {

@@ -17,6 +17,7 @@ use ottla_storage::{Checkpoint, Deletion, DirectoryFailure, LogDirectory, Replac
 use super::ClusterClock;
 use super::journal_eraser::erase_after_deletions;
 use super::pause::is_deletion_paused;
+use crate::broker::MetadataLease;
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, Removal, Storage};
 
@@ -29,6 +30,7 @@ pub(crate) struct Housekeeping {
     cluster_clock: Arc<ClusterClock>,
     settings: LiveSettings,
     published: PublishedImage,
+    lease: MetadataLease,
     intervals: Intervals,
 }
 
@@ -111,6 +113,7 @@ impl Housekeeping {
         context: &NodeContext,
         storage: &Storage,
         published: &PublishedImage,
+        lease: &MetadataLease,
     ) -> Vec<Arc<Housekeeping>> {
         let start = |logs: &Arc<DirectoryLogs>| {
             let housekeeping = Housekeeping {
@@ -120,6 +123,7 @@ impl Housekeeping {
                 cluster_clock: context.cluster_clock.clone(),
                 settings: context.live_settings.clone(),
                 published: published.clone(),
+                lease: lease.clone(),
                 intervals: Intervals::of(&context.settings),
             };
             housekeeping.spawn(context.environment.workers.clone(), &context.scope)
@@ -275,7 +279,7 @@ impl Housekeeping {
 
     /// Applies retention to `partition` unless deletion is paused, and by age only if the clock can be trusted.
     fn retain(&self, partition: &Partition, now: Timestamp) -> Result<Deletion, ottla_replica::Error> {
-        if is_deletion_paused(&self.settings, &self.published) {
+        if is_deletion_paused(&self.settings, &self.published, &self.lease) {
             return partition.trim_to_log_start(now);
         }
         if !self.cluster_clock.is_own_trusted() {
@@ -413,7 +417,7 @@ impl Schedule {
         if self.housekeeping.logs.is_full() {
             self.remove_deleted(now);
         }
-        if now >= self.retention_at() {
+        if now >= self.retention_at() && self.housekeeping.lease.is_valid() {
             self.retained_at = now;
             self.housekeeping.delete_segments(
                 self.housekeeping.partitions(),

@@ -2,11 +2,13 @@
 //!
 //! - `registration.rs`: registers the broker, and has it unfenced.
 //! - `membership.rs`: keeps it in the cluster from then on, and performs the controlled shutdown.
+//! - `lease.rs`: tells retention and compaction if its metadata is current.
 //! - `deletion_policy.rs`: registers its retention defaults after an upgrade, and logs when deletion is held back.
 //! - `stored_defaults.rs`: keeps those defaults on its disks until the upgrade.
 
 mod deletion_policy;
 mod former_retention;
+mod lease;
 mod membership;
 mod registration;
 mod stored_defaults;
@@ -25,6 +27,7 @@ use crate::quorum::Quorum;
 use crate::reconcile::{MetadataPublisher, Reconciler};
 use crate::replication::{ReplicaMonitor, ReplicationService};
 
+pub(crate) use lease::MetadataLease;
 pub(crate) use membership::{Membership, UNREACHABLE_MIN};
 
 /// A registered and unfenced broker.
@@ -32,6 +35,7 @@ pub(crate) struct BrokerRole {
     epoch: BrokerEpoch,
     /// `None` on a node that no other node can reach.
     membership: Option<Membership>,
+    pub(crate) lease: MetadataLease,
 }
 
 impl BrokerRole {
@@ -58,13 +62,14 @@ impl BrokerRole {
         registration::unfence(quorum, published, &publisher, (context.node_id, epoch)).await?;
         registration::wait_for_high_watermarks(&storage.replicas, &published.get()).await;
 
+        let lease = heartbeats.as_ref().map(|it| MetadataLease::start(it, published.clone(), &context.scope));
         let membership = heartbeats.map(|heartbeats| Membership::start(context, quorum, &publisher, heartbeats, epoch));
         deletion_policy::start(context, quorum, publisher.published(), epoch, dropped_defaults);
         ReplicaMonitor::start(context, quorum, storage, replication, publisher, epoch);
         // Every log that the metadata knows has been claimed by now.
         storage.set_strays_aside(context).await;
         ReplicaMover::start(context, quorum, storage, epoch).await;
-        Ok((BrokerRole { epoch, membership }, reconciler))
+        Ok((BrokerRole { epoch, membership, lease: lease.unwrap_or_default() }, reconciler))
     }
 
     /// The epoch of the registration.

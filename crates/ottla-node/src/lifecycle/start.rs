@@ -77,13 +77,14 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
 
     // Start the background work.
     let metadata_checkpoints = MetadataCheckpoints::start(&context, &quorum, &storage.directories);
-    let housekeeping = Housekeeping::start(&context, &storage, published);
+    let lease = broker.as_ref().map(|broker| broker.lease.clone()).unwrap_or_default();
+    let housekeeping = Housekeeping::start(&context, &storage, published, &lease);
     if let Some(broker_epoch) = broker_epoch {
         IsrProposer::start(&context, &quorum, &storage, broker_epoch);
         // Expiry needs a checked clock, and only brokers compare theirs.
         credentials::start_token_expiry(&context, &quorum);
     }
-    let cleaner = LogCleaner::start(&context, &storage, published);
+    let cleaner = LogCleaner::start(&context, &storage, published, &lease);
     DueIndexer::start(&context, &storage);
     ClockMonitor::start(&context, &replication, published);
 

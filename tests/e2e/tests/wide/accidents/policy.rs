@@ -22,6 +22,30 @@ const OLD_RECORDS: &[u8] = br#"{"timestamp":5,"key":"k","value":"a"}
 "#;
 
 #[test]
+fn idle_for_six_seconds_a_broker_without_its_controller_deletes_nothing() -> Result<()> {
+    let mut cluster = EAGER
+        .iter()
+        .filter_map(|it| it.split_once('='))
+        .fold(ClusterPlan::dedicated(1, 1), |plan, (name, value)| plan.setting(name, value))
+        .start()?;
+    let cli = OttlaCli::new(cluster.bootstrap());
+    let broker = cluster.broker_ids().next().expect("there is one");
+    let controller = cluster.ids().find(|id| *id != broker).expect("there is one");
+    run(&cli, "topic create old --partitions 1")?;
+    cli.run(&["produce", "old"], b"first\n")?;
+    run(&cli, "topic alter old --set retention.ms=5000")?;
+    cli.run(&["produce", "old"], b"last\n")?;
+
+    cluster.node(controller).pause()?;
+    let has_deleted = || cluster.node(broker).stderr().contains("log_start_offset=2").then_some(());
+    assert_eq!(wait::for_up_to(Duration::from_secs(6), has_deleted), None);
+
+    cluster.node(controller).resume()?;
+    cluster.node(broker).wait_for_log("log_start_offset=2");
+    Ok(())
+}
+
+#[test]
 fn only_users_delete_records_until_deletion_is_resumed() -> Result<()> {
     let mut broker = Launcher::default().settings(EAGER).admin()?.start()?;
     let cli = OttlaCli::new(broker.bootstrap());

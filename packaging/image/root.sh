@@ -54,6 +54,12 @@ for program in "$root"/bin/*; do
 done
 mkdir -p "$root/opt/bitnami/kafka" "$root/usr/sbin" "$root/etc/confluent/docker"
 ln -s /opt/kafka/bin "$root/opt/bitnami/kafka/bin"
+mkdir -p "$root/opt/bitnami/scripts/kafka"
+for directory in "$root" "$root/opt/bitnami/scripts/kafka"; do
+    ln -s /etc/kafka/docker/run "$directory/run.sh"
+    ln -s /bin/env "$directory/entrypoint.sh"
+done
+ln -s /bin/env "$root/__cacert_entrypoint.sh"
 
 # Testcontainers edits the first two of Confluent's scripts before it runs them.
 confluent=$root/etc/confluent/docker

@@ -6,13 +6,9 @@ is_volume() {
     cut -d ' ' -f 5 /proc/self/mountinfo 2>/dev/null | grep -qxF "$1"
 }
 
-has_own_data() {
-    [ -e "$1/.start_counter" ]
-}
-
 has_foreign_data() {
     for directory in "$1" "$1"/*; do
-        [ -e "$directory/meta.properties" ] && ! has_own_data "$directory" && return
+        [ -e "$directory/meta.properties" ] && [ ! -e "$directory/.start_counter" ] && return
     done
     [ -e "$1/pid.lock" ]
 }
@@ -21,37 +17,56 @@ warn() {
     echo "WARN $*" >&2
 }
 
-# Prints the log directory in the volume $1, if that is the one to use.
-choose() {
-    for directory in "$1/ottla" "$1" "$1/data"; do
-        has_own_data "$directory" && echo "$directory" && return
-    done
-    # Kafka would not start again with a foreign directory among its partitions.
-    if ! is_volume $own && ! is_volume /var/lib/kafka && [ -w "$1" ] && [ ! -e "$1/meta.properties" ]; then
-        echo "$1/ottla"
+# Prints the log directories of earlier runs, whose volume may have had another path then.
+existing() {
+    for volume in $own /var/lib/kafka $others; do
+        for directory in "$volume" "$volume/ottla" "$volume/data"; do
+            [ ! -e "$directory/.start_counter" ] || echo "$directory"
+        done
+    done | awk '!seen[$0]++'
+}
+
+# Prints the candidates for the log directory, the best first.
+candidates() {
+    [ ! -e $own/meta.properties ] || echo $own
+    existing
+    if ! is_volume $own && ! is_volume /var/lib/kafka && [ -z "$(ls -A $own)" ]; then
+        for volume in $others; do
+            # Kafka would not start again with a foreign directory among its partitions.
+            if is_volume "$volume" && [ -w "$volume" ] && [ ! -e "$volume/meta.properties" ]; then
+                echo "$volume/ottla"
+            fi
+        done
     fi
+    echo $own
 }
 
 log_dirs=${KAFKA_LOG_DIRS:-${KAFKA_CFG_LOG_DIRS:-${KAFKA_LOG_DIR:-${KAFKA_CFG_LOG_DIR:-}}}}
 if [ -z "$log_dirs" ] && [ -e "$mounted_settings" ]; then
-    log_dirs=$(sed -n 's/^ *log\.dirs* *[=:] *//p' "$mounted_settings")
-    log_dirs=${log_dirs:-./data}
-elif [ -z "$log_dirs" ] && [ -n "$(ls -A $own 2>/dev/null | grep -vx 'lost+found')" ]; then
-    log_dirs=$own
-fi
-
-for volume in $others; do
-    is_volume "$volume" || continue
-    if [ -z "$log_dirs" ]; then
-        log_dirs=$(choose "$volume")
-        [ -z "$log_dirs" ] || export KAFKA_LOG_DIRS="$log_dirs"
+    log_dirs=$(tr -d '\000\r' <"$mounted_settings" | sed -n 's/^[^#!a-z]*log\.dirs*[[:space:]=:]\{1,\}//p')
+    if [ -w . ] || [ -e data ]; then
+        log_dirs=${log_dirs:-./data}
     fi
+fi
+if [ -z "$log_dirs" ]; then
+    log_dirs=$(candidates | sed -n 1p)
+    [ "$log_dirs" = $own ] && [ ! -e "$mounted_settings" ] || export KAFKA_LOG_DIRS="$log_dirs"
+fi
+used=$(for directory in $(echo "$log_dirs" | tr , ' '); do readlink -f "$directory" || echo "$directory"; done)
 
-    case ,$log_dirs in
-    *,"$volume"*) ;;
-    *) warn "the volume at $volume is not used: records go to ${log_dirs:-$own}. Mount a volume there that user $(id -u) may write to." ;;
-    esac
-    if has_foreign_data "$volume"; then
+for directory in $(existing); do
+    echo "$used" | grep -qxF "$directory" || warn "$directory has a node's data, which is not served: set KAFKA_LOG_DIRS to it."
+done
+for volume in $own $others; do
+    is_volume "$volume" || continue
+    echo "$used" | grep -Eq "^$volume(/|\$)" ||
+        warn "the volume at $volume is not used: records go to $log_dirs. Mount a volume there that user $(id -u) may write to."
+    if [ "$volume" != $own ] && has_foreign_data "$volume"; then
         warn "the volume at $volume has another broker's topics, which are kept but not served: copy them with \`ottla mirror\`."
     fi
 done
+
+for file in /bitnami/kafka/config/server.properties /opt/bitnami/kafka/config/server.properties; do
+    [ ! -e $file ] || warn "$file is not read: mount it at $mounted_settings."
+done
+[ ! -e /docker-entrypoint-initdb.d ] || warn "the scripts in /docker-entrypoint-initdb.d are not run: run them in an init container."

@@ -25,6 +25,11 @@ pub fn scaled(full_size: usize) -> usize {
     limit().map_or(full_size, |limit| scaled_to(full_size, limit))
 }
 
+/// The inverse of [`scaled`], for reading what a node with ample memory may have stored.
+pub fn unscaled(size: usize) -> usize {
+    size.saturating_mul((AMPLE_BYTES as usize).div_ceil(scaled(AMPLE_BYTES as usize)))
+}
+
 fn scaled_to(full_size: usize, limit: u64) -> usize {
     (full_size as u128 * u128::from(limit.clamp(LIMIT_BYTES_MIN, AMPLE_BYTES)) / u128::from(AMPLE_BYTES)) as usize
 }

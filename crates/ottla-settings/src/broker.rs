@@ -138,7 +138,7 @@ impl BrokerSettings {
             // A topic's own max.message.bytes does not count: a client can set it.
             let largest = values.read("message.max.bytes").unwrap_or(0);
             let decompressed = &mut self.storage.max_decompressed_message_bytes;
-            *decompressed = largest.max(*decompressed);
+            *decompressed = largest.max(memory::scaled(*decompressed));
         }
     }
 

@@ -1,15 +1,23 @@
 //! The limits of a stream. Redis has none of them, because only its memory limits it.
 
+use ottla_base::memory;
+
 use crate::Error;
 
 /// The size at which a reply that must be complete, such as that of XRANGE, becomes an error.
-pub(crate) const REPLY_BYTES_MAX: usize = 64 << 20;
+pub(crate) fn reply_bytes_max() -> usize {
+    memory::scaled(64 << 20)
+}
 
 /// The size at which XREAD, XREADGROUP and XAUTOCLAIM stop. Their clients continue where the reply ends.
-pub(crate) const READ_BYTES_MAX: usize = 32 << 20;
+pub(crate) fn read_bytes_max() -> usize {
+    memory::scaled(32 << 20)
+}
 
 /// The size of replies after which [`crate::Stream::run`] leaves the remaining commands to its next call.
-pub(crate) const RUN_BYTES_MAX: usize = 8 << 20;
+pub(crate) fn run_bytes_max() -> usize {
+    memory::scaled(8 << 20)
+}
 
 /// The pending entries of a group.
 pub(crate) const PENDING_MAX: usize = count_limit(1_000_000);
@@ -37,8 +45,8 @@ pub(crate) const NAME_BYTES_MAX: usize = 1024;
 
 /// Fails if a reply of `bytes` is too large.
 pub(crate) fn check_reply(bytes: usize) -> Result<(), Error> {
-    if bytes > REPLY_BYTES_MAX {
-        let mebibytes = REPLY_BYTES_MAX >> 20;
+    if bytes > reply_bytes_max() {
+        let mebibytes = reply_bytes_max() >> 20;
         return Err(Error::new(format!(
             "ERR the reply would exceed {mebibytes} MiB: use COUNT, or ask for fewer entries"
         )));

@@ -8,7 +8,7 @@ use ottla_base::{LeaderEpoch, Offset, Timestamp};
 use crate::command::op::{Deferred, GroupOp, GroupRead, GroupStart, Op};
 use crate::entries::{Addition, Entries, Position, check_group_id, last_usable_id};
 use crate::group::{Group, Name, Progress};
-use crate::limits::{GROUPS_MAX, REPLY_BYTES_MAX, RUN_BYTES_MAX, check_state};
+use crate::limits::{GROUPS_MAX, check_state, reply_bytes_max, run_bytes_max};
 use crate::stored::{self, Loaded, Writes};
 use crate::{Change, Command, EntryId, Error, LoadError, Log, Outcome, Protocol, Writer, info};
 
@@ -91,7 +91,7 @@ impl Stream {
             let bytes_before = run.reply_bytes;
             for (index, command) in job.commands.iter().enumerate() {
                 let is_joined = job.is_atomic && index > 0;
-                if run.reply_bytes > RUN_BYTES_MAX && !is_joined {
+                if run.reply_bytes > run_bytes_max() && !is_joined {
                     break 'jobs;
                 }
                 if let Op::Add(add) = &command.op {
@@ -100,8 +100,9 @@ impl Stream {
                     continue;
                 }
                 self.add(log, &mut run, now);
-                let outcome = if run.reply_bytes - bytes_before > REPLY_BYTES_MAX && command.op.has_unbounded_reply() {
-                    Err(Error::new(format!("ERR the replies of this MULTI exceed {} MiB", REPLY_BYTES_MAX >> 20)))
+                let outcome = if run.reply_bytes - bytes_before > reply_bytes_max() && command.op.has_unbounded_reply()
+                {
+                    Err(Error::new(format!("ERR the replies of this MULTI exceed {} MiB", reply_bytes_max() >> 20)))
                 } else {
                     self.run_one(log, command, job, now)
                 };

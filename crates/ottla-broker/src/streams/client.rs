@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, select_all, try_join_all};
-use ottla_base::TopicId;
+use ottla_base::{TopicId, memory};
 use ottla_metadata::{AclOperation, QuotaKind};
 use ottla_net::{Backoff, ConnectionInfo, timer};
 use ottla_security::acl::{Resource, Rights};
@@ -300,7 +300,7 @@ impl StreamClient {
         for some in commands.chunks(at_a_time) {
             let runs = some.iter().map(|command| self.run(slice::from_ref(command), protocol, false));
             outcomes.extend(try_join_all(runs).await?.into_iter().flatten());
-            if outcomes.iter().map(reply_bytes).sum::<usize>() >= READ_BYTES_MAX {
+            if outcomes.iter().map(reply_bytes).sum::<usize>() >= memory::scaled(READ_BYTES_MAX) {
                 break;
             }
         }

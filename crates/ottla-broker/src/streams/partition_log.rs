@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use ottla_base::{LeaderEpoch, Markers, Offset, Timestamp, TopicId};
+use ottla_base::{LeaderEpoch, Markers, Offset, Timestamp, TopicId, memory};
 use ottla_protocol::ErrorCode;
 use ottla_records::{Batch, TimestampType, batches};
 use ottla_replica::{AppendResult, ExplicitIds};
@@ -91,7 +91,7 @@ impl Log for PartitionLog<'_> {
     }
 
     fn decoded_bytes_max(&self) -> usize {
-        self.leader.partition.config().rules.decoded_bytes_max
+        memory::unscaled(self.leader.partition.config().rules.decoded_bytes_max)
     }
 
     fn batch_bytes_max(&self) -> usize {

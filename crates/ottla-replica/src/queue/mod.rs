@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
-use ottla_base::{Delayed, DueKey, LeaderEpoch, Lookahead, Offset, Timestamp};
+use ottla_base::{Delayed, DueKey, LeaderEpoch, Lookahead, Offset, Timestamp, memory};
 use ottla_records::{Rules, validate};
 use ottla_storage::{AbortedTxn, Access, ReadRequest};
 use parking_lot::Mutex;
@@ -69,7 +69,7 @@ impl Partition {
     pub fn append_dead_letters(self: &Arc<Self>, records: Bytes, now: Timestamp) -> Result<AppendResult, Error> {
         let rules = self.config().rules.clone();
         let max_message_bytes = rules.segment_bytes;
-        let decoded_bytes_max = rules.decoded_bytes_max.max(max_message_bytes);
+        let decoded_bytes_max = memory::unscaled(rules.decoded_bytes_max).max(max_message_bytes);
         let validated = validate(records, &Rules { max_message_bytes, decoded_bytes_max, ..rules }, now)?;
         self.leader_epoch()?;
         self.check_disk_space(validated.batch.size_in_bytes(), now)?;

@@ -76,7 +76,12 @@ const OF_TOPIC: &[Row] = &[
 const NO_RETENTION: Row = ("retention.ms", 0..=0, "deletes every record; for no limit, set -1");
 
 /// The settings whose whole value a node may hold in memory.
-const BUFFERS: [&str; 3] = ["log.cleaner.dedupe.buffer.size", "message.max.bytes", "queued.max.request.bytes"];
+const BUFFERS: [&str; 4] = [
+    "log.cleaner.dedupe.buffer.size",
+    "max.decompressed.message.bytes",
+    "message.max.bytes",
+    "queued.max.request.bytes",
+];
 
 /// Warnings about the configured settings of a broker.
 pub(crate) fn broker_consequences(layers: &Layers) -> Vec<Warning> {
@@ -264,6 +269,6 @@ mod tests {
     fn only_a_buffer_that_is_set_beyond_half_of_the_memory_warns() {
         let layers = load(None, &["queued.max.request.bytes=110000000".to_owned()]).unwrap().layers;
         let warns = |mib: u64| BUFFERS.map(|name| large_buffer(Values::of_broker(&layers), name, mib << 20).is_some());
-        assert_eq!([warns(128), warns(256)], [[false, false, true], [false; 3]]);
+        assert_eq!([warns(128), warns(256)], [[false, false, false, true], [false; 4]]);
     }
 }

@@ -5,7 +5,7 @@ use ottla_base::Offset;
 use super::cache::SCAN_BYTES;
 use super::{Entries, Position};
 use crate::command::op::Range;
-use crate::limits::{READ_BYTES_MAX, REPLY_BYTES_MAX, check_reply};
+use crate::limits::{check_reply, read_bytes_max, reply_bytes_max};
 use crate::{EntryId, Error, Log, Writer};
 
 impl Entries {
@@ -17,7 +17,7 @@ impl Entries {
             self.write_backward(log, range, out)?;
         } else {
             let from = self.seek(log, range.first)?.map_or(self.offsets.end, |first| first.offset);
-            let bounds = Bounds { last_id: range.last, count: range.count, bytes: REPLY_BYTES_MAX };
+            let bounds = Bounds { last_id: range.last, count: range.count, bytes: reply_bytes_max() };
             self.write_forward(log, from, &bounds, out, |_| ())?;
         }
         check_reply(out.len())
@@ -35,7 +35,7 @@ impl Entries {
         self.write_forward(
             log,
             first.offset,
-            &Bounds { last_id: EntryId::MAX, count, bytes: READ_BYTES_MAX },
+            &Bounds { last_id: EntryId::MAX, count, bytes: read_bytes_max() },
             out,
             on_entry,
         )
@@ -67,7 +67,7 @@ impl Entries {
         let mut end = self.first_after(log, range.last)?.map_or(self.offsets.end, |after| after.offset);
         let (array_start, mut count) = (out.len(), 0);
         while count < range.count
-            && out.len() <= REPLY_BYTES_MAX
+            && out.len() <= reply_bytes_max()
             && let Some(entry) = self.previous(log, self.offsets.start..end)?
             && entry.id >= range.first
         {

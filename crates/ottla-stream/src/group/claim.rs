@@ -5,7 +5,7 @@ use ottla_base::{Offset, Timestamp};
 use super::{Group, Pending, Progress, too_many_pending};
 use crate::command::op::{AutoClaim, Claim, DeliveryTime};
 use crate::entries::{Entries, check_group_id};
-use crate::limits::{PENDING_MAX, READ_BYTES_MAX, STATE_BYTES_MAX, check_reply, state_full};
+use crate::limits::{PENDING_MAX, STATE_BYTES_MAX, check_reply, read_bytes_max, state_full};
 use crate::{EntryId, Error, Log, Protocol, Writer};
 
 /// XAUTOCLAIM looks at this many pending entries for each one that it may claim.
@@ -93,7 +93,7 @@ impl Group {
         let mut rest = self.pending.range(claim.first..);
         for (&id, pending) in rest.by_ref().take(claim.count.saturating_mul(ATTEMPTS_PER_ENTRY)) {
             lookup.add(entries, log, id, Some(pending), pending.idle_ms(now) >= claim.idle_ms_min)?;
-            if lookup.claimable.len() + lookup.deleted.len() == count || lookup.replies.len() > READ_BYTES_MAX {
+            if lookup.claimable.len() + lookup.deleted.len() == count || lookup.replies.len() > read_bytes_max() {
                 break;
             }
         }

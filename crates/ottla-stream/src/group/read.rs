@@ -7,7 +7,7 @@ use ottla_base::Timestamp;
 use super::{Group, Name, Pending, Progress, too_many_pending};
 use crate::command::op::GroupRead;
 use crate::entries::{Entries, Position, Summary, check_ids_rise};
-use crate::limits::{DELIVERY_STATE_BYTES_MAX, PENDING_MAX, READ_BYTES_MAX};
+use crate::limits::{DELIVERY_STATE_BYTES_MAX, PENDING_MAX, read_bytes_max};
 use crate::{EntryId, Error, Log, Writer};
 
 impl Group {
@@ -94,7 +94,7 @@ impl Group {
                 out.null_array();
             }
             count += 1;
-            if out.len() > READ_BYTES_MAX {
+            if out.len() > read_bytes_max() {
                 break;
             }
         }

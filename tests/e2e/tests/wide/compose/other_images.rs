@@ -9,7 +9,7 @@ use super::engine::Engine;
 
 const START: &str = "start() { docker rm -f node; docker run -d --name node \"$@\" ottla; docker exec node cub kafka-ready -b localhost:9092 1 60; }";
 
-const SCRIPTS: [&str; 5] = [
+const SCRIPTS: [&str; 6] = [
     // Health checks pass, and can fail.
     r#"start -v data:/bitnami/kafka
     for check in 'nc -z localhost' 'timeout 5 nc -vz -w 2 localhost' 'f() { : >/dev/tcp/localhost/$1; }; f'; do
@@ -20,6 +20,10 @@ const SCRIPTS: [&str; 5] = [
     for n in {0..1}; do ${tools[n]} --bootstrap-server localhost:9092 --create --topic t$n; done'"#,
     // The topics are in the volume, also beside a new one at the image's own path.
     "start -v data:/bitnami/kafka -v empty:/var/lib/kafka/data; docker exec node ottla topic describe t1",
+    // They are found when the volume moves, and named when a setting leaves them behind.
+    "start -v data:/var/lib/kafka/data; docker exec node ottla topic describe t1
+    start -v data:/kafka -v empty:/bitnami/kafka; docker exec node ottla topic describe t1
+    start -v data:/kafka -e KAFKA_LOG_DIRS=/tmp/other; docker logs node 2>&1 | grep '/kafka/ottla has a node'",
     // A node that has data stays with it.
     "start -v own:/var/lib/kafka/data; docker exec node ottla topic create kept
     start -v own:/var/lib/kafka/data -v data:/bitnami/kafka; docker exec node ottla topic describe kept

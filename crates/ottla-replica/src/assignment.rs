@@ -31,7 +31,7 @@ pub struct Assignment {
     pub min_in_sync_replicas: usize,
     /// The step after which a record counts on a replica, from the partition's `durable_acks` flag.
     pub ack_level: AckLevel,
-    /// `unclean.leader.election.enable`: the operator accepts that followers truncate acknowledged records.
+    /// The topic's own `unclean.leader.election.enable`: the operator accepts that followers truncate acknowledged records.
     pub allows_unclean_election: bool,
     /// True from an election without a sound replica until the leader's next proposal of an ISR. The leader may have gaps.
     pub is_recovering: bool,

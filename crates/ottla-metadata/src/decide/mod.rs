@@ -66,7 +66,7 @@ pub use reassignments::{AlterPartitionReassignments, Reassignment};
 pub use rebuild::{Rebuild, RebuiltTopic};
 pub use recovery::{RecoverQuorum, RestoreCluster, SeenMetadata};
 pub use resignations::{ReplicaFault, ResignReplicas, Resignation};
-pub use settings::{Defaults, effective_min_isr, internal_replication_factor, unclean_election};
+pub use settings::{Defaults, accepts_unclean_losses, effective_min_isr, internal_replication_factor};
 pub use skipped_ids::{skip_epoch, skip_schema_id};
 pub use successors::{ReplaceController, SettleVote};
 pub use tokens::{CreateDelegationToken, RemoveExpiredTokens, SetTokenExpiry};

@@ -65,8 +65,14 @@ pub(super) fn write_caching(image: &Image, defaults: &Defaults, topic_configs: &
 }
 
 /// True if a replica without everything that was acknowledged may lead the topic when no other can.
-pub fn unclean_election(image: &Image, defaults: &Defaults, topic: &Topic) -> bool {
+pub(super) fn unclean_election(image: &Image, defaults: &Defaults, topic: &Topic) -> bool {
     resolve(image, defaults, &topic.configs, &UNCLEAN_ELECTION).unwrap_or(false)
+}
+
+/// True if a client has accepted that unclean elections lose records of `topic`. The cluster's default does not count,
+/// because it may stem from the file of the one node that has bootstrapped the cluster.
+pub fn accepts_unclean_losses(topic: &Topic) -> bool {
+    parsed(&topic.configs, UNCLEAN_ELECTION.topic).unwrap_or(false)
 }
 
 /// The number of partitions of a topic whose creator does not say it.

@@ -6,8 +6,8 @@ use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId, PartitionIndex, Topi
 use ottla_broker::Coordinators;
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_metadata::{
-    Defaults, Image, LeaderRecoveryState, Partition as PartitionImage, Topic, TopicState, effective_min_isr,
-    unclean_election,
+    Defaults, Image, LeaderRecoveryState, Partition as PartitionImage, Topic, TopicState, accepts_unclean_losses,
+    effective_min_isr,
 };
 use ottla_replica::{AckLevel, AssignedReplica, Assignment, Partition, Writer};
 
@@ -128,7 +128,7 @@ fn assignment(
         replicas: partition.replicas.iter().zip(&partition.directories).map(replica).collect(),
         min_in_sync_replicas: effective_min_isr(image, defaults, topic, partition),
         ack_level: if partition.durable_acks { AckLevel::Durable } else { AckLevel::Appended },
-        allows_unclean_election: unclean_election(image, defaults, topic),
+        allows_unclean_election: accepts_unclean_losses(topic),
         is_recovering: partition.recovery_state == LeaderRecoveryState::Recovering,
         writer,
     }

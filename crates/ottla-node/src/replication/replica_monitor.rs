@@ -65,7 +65,7 @@ impl ReplicaMonitor {
             logs: storage.logs.clone(),
             remaining: RemainingReplicas { broker_id: context.node_id, replicas: storage.replicas.clone(), repairs },
             published: publisher.published(),
-            defaults: quorum.defaults.clone(),
+
             settings: context.live_settings.clone(),
             workers: context.environment.workers.clone(),
         });

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerId, Lane, Workers};
-use ottla_metadata::{Defaults, Image, Partition as PartitionImage, Topic, unclean_election};
+use ottla_metadata::{Image, Partition as PartitionImage, Topic, accepts_unclean_losses};
 use ottla_net::{offload, timer};
 use ottla_settings::{LiveSettings, TopicSettings};
 use ottla_storage::{Coverage, Inventory, Result, RetiredCursor, RetiredReplica, StrayDeletion};
@@ -31,7 +31,7 @@ pub(super) struct RetiredVerifier {
     pub(super) remaining: RemainingReplicas,
     pub(super) published: watch::Receiver<Arc<Image>>,
     pub(super) settings: LiveSettings,
-    pub(super) defaults: Defaults,
+
     pub(super) workers: Arc<dyn Workers>,
 }
 
@@ -168,7 +168,7 @@ impl RetiredVerifier {
     ) -> Result<Step> {
         let Some(leader) = partition.leader else { return Ok(Step::Waiting) };
         let is_reported = self.on_disk(pending, RetiredReplica::is_reported).await?;
-        let excuses = self.excuses(image, topic, partition, &pending.replica, is_reported);
+        let excuses = self.excuses(topic, partition, &pending.replica, is_reported);
 
         // A broker that has left the ISR may return with another log.
         pending.cursors.retain(|source, _| partition.isr.contains(source));
@@ -196,7 +196,6 @@ impl RetiredVerifier {
 
     fn excuses(
         &self,
-        image: &Image,
         topic: &Topic,
         partition: &PartitionImage,
         replica: &RetiredReplica,
@@ -205,7 +204,7 @@ impl RetiredVerifier {
         let (settings, _) = TopicSettings::of_existing(&self.settings.layers(), &topic.configs);
         let retirement = replica.retirement();
         let is_same_history = is_same_history(partition, replica);
-        let divergence = unclean_election(image, &self.defaults, topic) && !retirement.was_in_sync;
+        let divergence = accepts_unclean_losses(topic) && !retirement.was_in_sync;
         Excuses {
             retention: is_same_history || divergence,
             // The gap that a salvage of the reported damage leaves would pass for compaction.

@@ -300,6 +300,27 @@ fn the_report_of_a_loss_outlives_the_broker_that_has_found_it() -> Result<()> {
 }
 
 #[test]
+fn a_default_that_permits_unclean_elections_does_not_accept_their_losses() -> Result<()> {
+    let mut cluster = ClusterPlan::dedicated(2, 1).setting("unclean.leader.election.enable", true).start()?;
+    let cli = OttlaCli::new(cluster.bootstrap());
+    cli.run(&["topic", "create", "t", "--partitions", "1", "--replication-factor", "2"], b"")?;
+    cli.run(&PRODUCE, b"on both\n")?;
+    let first = cluster.leader("t", 0);
+    let second = cluster.broker_ids().find(|id| *id != first).expect("there are two");
+    cluster.node(second).stop()?;
+    cli.run(&PRODUCE, b"only on the first\n")?;
+
+    cluster.node(first).stop()?;
+    cluster.node(second).start()?;
+    cluster.node(second).wait_for_log("unclean-election");
+    cli.run(&PRODUCE, b"at the same offset\n")?;
+
+    cluster.node(first).start()?;
+    wait_for_description(&cli, 1, "acknowledged records that the leader does not have");
+    Ok(())
+}
+
+#[test]
 fn a_partition_waits_while_the_disks_of_all_its_brokers_are_unmounted() -> Result<()> {
     let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
     let cli = OttlaCli::new(cluster.bootstrap());

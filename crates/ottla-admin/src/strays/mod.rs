@@ -65,7 +65,7 @@ pub struct AdoptedPartition {
     pub end_offset: i64,
     /// The bytes that were left out, because they are corrupt or repeat offsets.
     pub skipped_bytes: u64,
-    /// The number of transactions without a marker. A dry run does not count them.
+    /// The number of transactions that had no marker, and were aborted. A dry run does not count them.
     pub open_transactions: usize,
 }
 

@@ -165,7 +165,8 @@ fn lost_records(broker: i32, losses: &[LostRecords]) -> String {
     format!(
         "broker {broker} has lost records that no replica has supplied ({}): find out what removed their files, and \
          accept the loss with `ottla partition acknowledge-loss TOPIC`; if you have put back the files of a queue, \
-         first run its skipped jobs with `ottla group reset-offsets`{further}",
+         first run its skipped jobs with `ottla group reset-offsets`; the offsets include transactions whose outcome \
+         is lost, which `ottla consume --isolation read_uncommitted` still shows{further}",
         first_few(&Vec::from_iter(losses.iter().map(place)))
     )
 }

@@ -88,7 +88,7 @@ impl Strays {
             }
             Progress::Staging(staging) => {
                 let Some(staged) = staging.step(self.clock.wall())? else { return Ok(Reply::Unfinished) };
-                Ok(Reply::Staged { leader_epoch: staged.leader_epoch, open_transactions: staging.open_transactions() })
+                Ok(Reply::Staged { leader_epoch: staged.leader_epoch, open_transactions: staging.aborted_at_end() })
             }
             Progress::Releasing(source, target) => self.release(source, target),
         }

@@ -11,6 +11,7 @@ use ottla_metadata::{
 };
 use ottla_replica::{AckLevel, AssignedReplica, Assignment, Partition, Writer};
 
+use super::adoption::is_adoption;
 use crate::replication::Fetchers;
 
 /// Gives replicas of this node their roles.
@@ -77,13 +78,13 @@ impl Roles {
         partition.replicas.len() == 1 || replica.abort_open_transactions(epoch, now).is_ok()
     }
 
-    /// Tells the coordinators of the unclean elections between two versions of a topic.
+    /// Tells the coordinators of the unclean elections and adoptions between two versions of a topic.
     pub(super) fn announce_unclean_elections(&self, older: &Topic, newer: &Topic) {
         for (old, (index, new)) in older.partitions.iter().zip(newer.indexed_partitions()) {
             let is_election = new.leader.is_some() && new.leader_epoch != old.leader_epoch;
             let is_recovering = new.recovery_state == LeaderRecoveryState::Recovering;
             let is_unclean = (is_election && is_recovering) || new.unclean_epoch != old.unclean_epoch;
-            if is_unclean && new.replicas.len() > 1 {
+            if (is_unclean && new.replicas.len() > 1) || is_adoption(old, new) {
                 self.coordinators.on_unclean_election(TopicPartition::new(newer.name.clone(), index));
             }
         }

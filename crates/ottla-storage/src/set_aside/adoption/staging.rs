@@ -21,6 +21,7 @@ pub struct Staging {
     log: Log,
     unfinished: PathBuf,
     staged: StagedLog,
+    aborted_at_end: usize,
 }
 
 impl Staging {
@@ -56,7 +57,7 @@ impl Staging {
             leader_epoch,
             offsets: start..start,
         };
-        Ok(Staging { directory, source, log, unfinished, staged })
+        Ok(Staging { directory, source, log, unfinished, staged, aborted_at_end: 0 })
     }
 
     /// Copies some more batches. After the last one it returns the log, which is durable then. After an error, the
@@ -76,8 +77,12 @@ impl Staging {
         Ok(None)
     }
 
-    /// The number of transactions that the copied batches leave open.
-    pub fn open_transactions(&self) -> usize {
+    /// The number of transactions that the finished copy has aborted, because its batches left them open.
+    pub fn aborted_at_end(&self) -> usize {
+        self.aborted_at_end
+    }
+
+    fn open_transactions(&self) -> usize {
         self.log.active_producers().iter().filter(|producer| producer.transaction.is_some()).count()
     }
 
@@ -113,9 +118,14 @@ impl Staging {
     }
 
     fn finish(&mut self, now: Timestamp) -> Result<StagedLog> {
+        self.aborted_at_end = self.open_transactions();
         let StraySource { disk, path, .. } = &self.source;
         if is_cut_file(path) || read_topic_id(&**disk, path)? != Some(self.staged.topic_id) {
             self.forget_producers(now)?;
+        } else {
+            // The copy may end before their markers, and each would then end like its producer's next transaction. The new
+            // epoch tells a longer replica that returns where it diverges.
+            self.log.abort_open_transactions(self.staged.leader_epoch, now)?;
         }
 
         // A replay takes a directory without a marker for one that has lost it.

@@ -114,7 +114,9 @@ fn show_notes(outcome: &AdoptedTopic) {
             note(format!("{topic}-{partition} lacks {} of corrupt or overlapping batches", size(*skipped_bytes)));
         }
         if *open_transactions > 0 {
-            note(format!("{topic}-{partition} has open transactions, at which read_committed consumers wait"));
+            note(format!(
+                "{topic}-{partition} had open transactions, which may have committed; they are aborted and reported as a loss"
+            ));
         }
     }
     for kept in &outcome.kept {

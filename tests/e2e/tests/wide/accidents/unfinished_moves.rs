@@ -51,6 +51,8 @@ fn the_original_of_an_adopted_copy_is_a_problem_when_its_disk_returns() -> Resul
     broker.start()?;
     broker.wait_for_log("kept the copy of an unfinished move");
     cli.run(&["log", "stray", "adopt", "t"], b"")?;
+    // The copy ends before the marker of its transaction.
+    wait_for_description(&cli, 1, "t-0 at offsets 0 to");
     broker.stop()?;
     fs::remove_dir_all(&disk)?;
     fs::rename(&away, &disk)?;
@@ -65,7 +67,7 @@ fn a_reassignment_does_not_hide_the_loss_of_its_source() -> Result<()> {
     let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
     let cli = OttlaCli::new(cluster.bootstrap());
     cli.run(&["topic", "create", "t", "--partitions", "1", "--replication-factor", "1"], b"")?;
-    fill(&cluster.bootstrap())?;
+    fill(&cluster.bootstrap(), "acks=all")?;
     let source = cluster.leader("t", 0);
     let target = cluster.broker_ids().find(|id| *id != source).expect("there are two");
 
@@ -83,12 +85,13 @@ fn a_reassignment_does_not_hide_the_loss_of_its_source() -> Result<()> {
 /// A stopped node that has copied a part of `t-0` from `a` to `b`, where its metadata is.
 fn stopped_during_relocation(root: &Path) -> Result<(Broker, OttlaCli)> {
     let [a, b] = ["a", "b"].map(|disk| root.join(disk).display().to_string());
-    let launcher = Launcher::default().setting("log.dirs", format!("{b},{a}"));
+    let launcher =
+        Launcher::default().setting("transaction.state.log.num.partitions", 1).setting("log.dirs", format!("{b},{a}"));
     let mut broker = launcher.setting("replica.alter.log.dirs.io.max.bytes.per.second", 100_000).start()?;
     let cli = OttlaCli::new(broker.bootstrap());
     cli.run(&["topic", "create", "t", "--partitions", "1", "--config", "segment.bytes=1048576"], b"")?;
     cli.run(&["partition", "relocate", "t", "--broker", "1", "--to", &a], b"")?;
-    fill(&broker.bootstrap())?;
+    fill(&broker.bootstrap(), "transactional.id=filler")?;
 
     cli.run(&["partition", "relocate", "t", "--broker", "1", "--to", &b, "--no-wait"], b"")?;
     wait::until("the copy has records", || segment_in(&root.join("b"), "-future"));
@@ -96,9 +99,11 @@ fn stopped_during_relocation(root: &Path) -> Result<(Broker, OttlaCli)> {
     Ok((broker, cli))
 }
 
-fn fill(bootstrap: &str) -> Result<()> {
+fn fill(bootstrap: &str, setting: &str) -> Result<()> {
     let records = format!("{}\n", "x".repeat(999)).repeat(10_000);
-    Kcat::new(bootstrap).run(&["-P", "-t", "t", "-X", "batch.num.messages=20"], records.as_bytes()).map(drop)
+    Kcat::new(bootstrap)
+        .run(&["-P", "-t", "t", "-X", "batch.num.messages=20", "-X", setting], records.as_bytes())
+        .map(drop)
 }
 
 /// A first segment with records, in a directory whose name ends with `suffix`.

@@ -1,5 +1,5 @@
-//! Tells systemd that the node serves clients, as a service of `Type=notify` does. Source: sd_notify(3). Also tells those who wait for a line
-//! in the log.
+//! Tells systemd that the node serves clients, as a service of `Type=notify` does. Source: sd_notify(3). Also tells those who wait for
+//! a line in the log.
 
 use std::ffi::OsStr;
 use std::io;

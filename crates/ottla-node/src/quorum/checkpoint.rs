@@ -174,7 +174,7 @@ pub(crate) fn forget_if_emptied(directories: &LogDirectories) -> disk::Result<()
 
     tracing::warn!(
         code = "log-dirs-emptied",
-        "all log directories were emptied since the last run; starting as a new node"
+        "all log directories were emptied before this restart; starting as a new node"
     );
     remove(directories)
 }

@@ -65,7 +65,6 @@ impl ReplicaMonitor {
             logs: storage.logs.clone(),
             remaining: RemainingReplicas { broker_id: context.node_id, replicas: storage.replicas.clone(), repairs },
             published: publisher.published(),
-
             settings: context.live_settings.clone(),
             workers: context.environment.workers.clone(),
         });
@@ -78,7 +77,6 @@ impl ReplicaMonitor {
             repairs: replication.repairs(context, quorum, broker_epoch),
             repair_queue: Mutex::new(RepairQueue::new()),
             repair_is_due: Notify::new(),
-
             scrub: Scrub {
                 replicas: storage.replicas.clone(),
                 directory: storage.directories.metadata().clone(),

@@ -31,7 +31,6 @@ pub(super) struct RetiredVerifier {
     pub(super) remaining: RemainingReplicas,
     pub(super) published: watch::Receiver<Arc<Image>>,
     pub(super) settings: LiveSettings,
-
     pub(super) workers: Arc<dyn Workers>,
 }
 

@@ -15,8 +15,8 @@ settings! {
         /// Free disk space below which a log directory rejects records. The remainder is reserved for metadata, offset commits, deletion
         /// and retention. If unset, it is 1 % of the disk, up to 32 MiB; 0 lets records fill the disk.
         log_dir_min_free_bytes: Option<u64> = Setting::long("log.dir.min.free.bytes").at_least(0).cluster_wide().ours();
-        /// Maximum size of the journal in each log directory, which makes small writes to many partitions durable with one sync. It takes at most
-        /// 1/32 of the disk. 0 disables it.
+        /// Maximum size of the journal in each log directory, which makes small writes to many partitions durable with one sync. It takes
+        /// at most 1/32 of the disk. 0 disables it.
         log_journal_bytes: u64 = Setting::long("log.journal.bytes").default("268435456").at_least(0).ours();
         /// Maximum rate at which replicas move between log directories. Kafka accepts it only as a dynamic setting.
         replica_alter_log_dirs_io_max_bytes_per_second: u64 = Setting::long("replica.alter.log.dirs.io.max.bytes.per.second")

@@ -15,6 +15,8 @@ const UNSAFE: &[&str] = &[
 const STATICS: &[&str] = &[
     // Thread-local, and empty outside of one call.
     "crates/ottla-base/src/wakeups.rs",
+    // Set once by `main`, and a fact of the process like its allocator.
+    "crates/ottla-base/src/memory.rs",
     "crates/ottla/src/main.rs",
     "crates/ottla-net/src/tasks.rs",
     "crates/ottla-controller/src/raft",

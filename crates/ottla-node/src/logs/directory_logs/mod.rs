@@ -371,24 +371,6 @@ impl DirectoryLogs {
         }
     }
 
-    /// Keeps the unfinished copy in `folder` as a stray directory. After an error it stays as it is.
-    pub(super) fn set_copy_aside(&self, folder: &Path, has_original: bool) {
-        let aside = self.directory.set_copy_aside(folder, has_original, &*self.entropy);
-        tracing::warn!(
-            code = "replica-move-failed",
-            copy = %aside.as_deref().unwrap_or(folder).display(),
-            "kept the copy of an unfinished move, because its original may have lost records"
-        );
-    }
-
-    /// Holds the unfinished copy in `folder` until `original` is verified. After an error it stays for the next start.
-    pub(super) fn hold_copy(&self, folder: &Path, original: &Partition) {
-        match self.directory.hold_copy(folder, original.log().log_end_offset(), &*self.entropy) {
-            Ok(held) => original.add_set_aside(held),
-            Err(error) => tracing::debug!(%error, "failed to hold the copy of an unfinished move"),
-        }
-    }
-
     /// Makes the copy of a retired directory the partition's own, durably.
     pub(super) fn adopt(&self, partition: &Partition) -> disk::Result<()> {
         self.claimed.lock().insert(partition.topic_partition().clone(), partition.topic_id());

@@ -189,6 +189,24 @@ impl DirectoryLogs {
         Ok(())
     }
 
+    /// Keeps the unfinished copy in `folder` as a stray directory. After an error it stays as it is.
+    pub(crate) fn set_copy_aside(&self, folder: &Path, has_original: bool) {
+        let aside = self.directory.set_copy_aside(folder, has_original, &*self.entropy);
+        tracing::warn!(
+            code = "replica-move-failed",
+            copy = %aside.as_deref().unwrap_or(folder).display(),
+            "kept the copy of an unfinished move, because its original may have lost records"
+        );
+    }
+
+    /// Holds the unfinished copy in `folder` until `original` is verified. After an error it stays for the next start.
+    pub(crate) fn hold_copy(&self, folder: &Path, original: &Partition) {
+        match self.directory.hold_copy(folder, original.log().log_end_offset(), &*self.entropy) {
+            Ok(held) => original.add_set_aside(held),
+            Err(error) => tracing::debug!(%error, "failed to hold the copy of an unfinished move"),
+        }
+    }
+
     /// The reason for a directory that the metadata does not know. An ordinary leftover has none.
     pub(super) fn reason_of_unknown(&self) -> Option<StrayReason> {
         self.is_metadata_in_doubt.load(Ordering::Relaxed).then_some(StrayReason::Forgotten)

@@ -21,7 +21,7 @@ console: {enabled: true, allowUnauthenticated: false}
 registry: {enabled: true, allowUnencrypted: false}
 redis: {enabled: true, allowUnencrypted: false}
 extraVolumes: [{name: extra, configMap: {name: ottla}}]
-extraVolumeMounts: [{name: extra, mountPath: /mnt/shared, readOnly: true}]
+extraVolumeMounts: [{name: extra, mountPath: /extra, readOnly: true}]
 serviceMonitor: {enabled: true, interval: 10s, labels: {release: prometheus}}
 topologySpread: {zone: DoNotSchedule, host: DoNotSchedule}
 minReadySeconds: 5

@@ -99,10 +99,7 @@ fn the_chart_with_all_options_serves_authenticated_clients() {
 
         let listens = |target| testkit::RespClient::connect(target).is_ok();
         assert_eq!(Vec::from_iter(pods.endpoints("ottla", "tcp-redis").into_iter().map(listens)), [true; 4]);
-        assert!(
-            pods.exec("cat /mnt/shared/server.properties").contains("REDIS:RESP_SSL"),
-            "the extra volume is mounted"
-        );
+        assert!(pods.exec("cat /extra/server.properties").contains("REDIS:RESP_SSL"), "the extra volume is mounted");
         let monitored = api.select("services", &api.get("servicemonitor/ottla")["spec"]["selector"]["matchLabels"]);
         assert_eq!(monitored, ["ottla-nodes"]);
         let port = &api.get("servicemonitor/ottla")["spec"]["endpoints"][0]["port"];

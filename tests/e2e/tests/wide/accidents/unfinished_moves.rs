@@ -101,8 +101,9 @@ fn stopped_during_relocation(root: &Path) -> Result<(Broker, OttlaCli)> {
 
 fn fill(bootstrap: &str, setting: &str) -> Result<()> {
     let records = format!("{}\n", "x".repeat(999)).repeat(10_000);
+    // By default, kcat gives a commit five seconds, which must also suffice to send all records.
     Kcat::new(bootstrap)
-        .run(&["-P", "-t", "t", "-X", "batch.num.messages=20", "-X", setting], records.as_bytes())
+        .run(&["-P", "-t", "t", "-m", "60", "-X", "batch.num.messages=20", "-X", setting], records.as_bytes())
         .map(drop)
 }
 

@@ -32,7 +32,7 @@ pub struct Assignment {
     /// The step after which a record counts on a replica, from the partition's `durable_acks` flag.
     pub ack_level: AckLevel,
     /// The topic's own `unclean.leader.election.enable`: the operator accepts that followers truncate acknowledged records.
-    pub allows_unclean_election: bool,
+    pub accepts_unclean_losses: bool,
     /// True from an election without a sound replica until the leader's next proposal of an ISR. The leader may have gaps.
     pub is_recovering: bool,
     /// The one kind of writer that the leader accepts.

@@ -28,7 +28,7 @@ impl Partition {
         }
         state.partition_epoch = assignment.partition_epoch;
         state.assigned_ack_level = assignment.ack_level;
-        state.allows_unclean_election = assignment.allows_unclean_election;
+        state.accepts_unclean_losses = assignment.accepts_unclean_losses;
         self.promotion.follow(assignment.writer);
         self.is_mirrored.store(assignment.writer.admit_client().is_err(), Ordering::Release);
         let is_new_epoch = match &mut state.replica_role {

@@ -129,7 +129,7 @@ fn assignment(
         replicas: partition.replicas.iter().zip(&partition.directories).map(replica).collect(),
         min_in_sync_replicas: effective_min_isr(image, defaults, topic, partition),
         ack_level: if partition.durable_acks { AckLevel::Durable } else { AckLevel::Appended },
-        allows_unclean_election: accepts_unclean_losses(topic),
+        accepts_unclean_losses: accepts_unclean_losses(topic),
         is_recovering: partition.recovery_state == LeaderRecoveryState::Recovering,
         writer,
     }

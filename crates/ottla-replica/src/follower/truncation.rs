@@ -107,7 +107,7 @@ impl Partition {
         };
         let has_diverged = reason == SetAsideReason::Diverged;
         // A loss that the operator has accepted raises no alarm.
-        let is_accepted = has_diverged && state.allows_unclean_election;
+        let is_accepted = has_diverged && state.accepts_unclean_losses;
         let high_watermark = if is_accepted { Offset::ZERO } else { state.acknowledged_end() };
         let aside = state.log.preserving(from, high_watermark, reason, truncate)?;
         state.checkpointed_high_watermark = Offset::ZERO;
@@ -142,7 +142,7 @@ impl State {
     /// True if a leader was elected without this sound log, and no record has been replicated since.
     fn has_missed_unclean_election(&self) -> bool {
         let is_later = |epoch| self.log.end_offset_before(epoch) == self.log.log_end_offset();
-        !self.allows_unclean_election
+        !self.accepts_unclean_losses
             && self.log.condition() == Condition::Sound
             && self.unclean_epoch.is_some_and(is_later)
     }

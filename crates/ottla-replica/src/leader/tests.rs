@@ -38,7 +38,7 @@ fn assignment(partition_epoch: i32, isr: &[i32], min_in_sync_replicas: usize, ac
         replicas: [1, 2, 3].map(replica).to_vec(),
         min_in_sync_replicas,
         ack_level,
-        allows_unclean_election: false,
+        accepts_unclean_losses: false,
         is_recovering: false,
         writer: Default::default(),
     }

@@ -180,7 +180,7 @@ impl Partition {
                 first_epoch: None,
                 unclean_epoch: None,
                 may_have_copied_gaps: false,
-                allows_unclean_election: false,
+                accepts_unclean_losses: false,
                 partition_epoch: PartitionEpoch(0),
                 assigned_ack_level: AckLevel::Durable,
                 ack_level: AckLevel::Durable,

@@ -23,8 +23,8 @@ pub(crate) struct State {
     pub(crate) unclean_epoch: Option<LeaderEpoch>,
     /// True if set-aside records may have been fetched again from a leader with gaps.
     pub(crate) may_have_copied_gaps: bool,
-    /// `unclean.leader.election.enable`.
-    pub(crate) allows_unclean_election: bool,
+    /// The topic's own `unclean.leader.election.enable`.
+    pub(crate) accepts_unclean_losses: bool,
     /// The partition epoch of the metadata in force.
     pub(crate) partition_epoch: PartitionEpoch,
     /// The ack level in the metadata.

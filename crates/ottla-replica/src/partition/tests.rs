@@ -90,7 +90,7 @@ pub(crate) fn leadership(epoch: i32, ack_level: AckLevel) -> Assignment {
         replicas: vec![replica(1)],
         min_in_sync_replicas: 1,
         ack_level,
-        allows_unclean_election: false,
+        accepts_unclean_losses: false,
         is_recovering: false,
         writer: Default::default(),
     }

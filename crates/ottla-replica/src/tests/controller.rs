@@ -227,7 +227,7 @@ impl Controller {
             replicas: partition.replicas.iter().map(replica).collect(),
             min_in_sync_replicas: self.min_insync_replicas.min(partition.replicas.len()),
             ack_level: if partition.durable_acks { AckLevel::Durable } else { AckLevel::Appended },
-            allows_unclean_election: false,
+            accepts_unclean_losses: false,
             is_recovering: false,
             writer: Default::default(),
         })

@@ -46,7 +46,7 @@ impl Script {
             replicas: (0..3).map(replica).collect(),
             min_in_sync_replicas: 1,
             ack_level: AckLevel::Durable,
-            allows_unclean_election: false,
+            accepts_unclean_losses: false,
             is_recovering: false,
             writer: Default::default(),
         };
@@ -319,14 +319,14 @@ fn a_leader_that_has_crashed_hands_over_to_a_longer_log_and_acknowledges_nothing
 
 #[test]
 fn a_follower_sets_acknowledged_records_aside_if_it_is_too_late_for_a_handover() {
-    for allows_unclean_election in [false, true] {
+    for accepts_unclean_losses in [false, true] {
         let mut script = outdated_leader();
-        script.assignment.allows_unclean_election = allows_unclean_election;
+        script.assignment.accepts_unclean_losses = accepts_unclean_losses;
         script.apply(0);
         script.append("c=1").unwrap();
         script.catch_up(0);
         assert_eq!(script.keys(0), "ac");
-        assert_eq!(script.partition(0).has_set_aside(), !allows_unclean_election);
+        assert_eq!(script.partition(0).has_set_aside(), !accepts_unclean_losses);
     }
 }
 

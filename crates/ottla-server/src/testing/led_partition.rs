@@ -127,7 +127,7 @@ impl LedPartition {
             replicas: vec![replica],
             min_in_sync_replicas: 1,
             ack_level: AckLevel::Durable,
-            allows_unclean_election: false,
+            accepts_unclean_losses: false,
             is_recovering: false,
             writer,
         };

@@ -122,7 +122,7 @@ fn assign(broker: &Broker, broker_id: i32, clock: &SimClock) {
         replicas: [LEADER, FOLLOWER].map(replica).into(),
         min_in_sync_replicas: 2,
         ack_level: AckLevel::Durable,
-        allows_unclean_election: false,
+        accepts_unclean_losses: false,
         is_recovering: false,
         writer: Default::default(),
     };

@@ -329,7 +329,7 @@ impl World {
                 replicas: (0..BROKERS).map(replica).collect(),
                 min_in_sync_replicas: 1,
                 ack_level: AckLevel::Durable,
-                allows_unclean_election: false,
+                accepts_unclean_losses: false,
                 is_recovering: false,
                 writer: Default::default(),
             };

@@ -126,7 +126,7 @@ fn assignment(follower_epoch: BrokerEpoch) -> Assignment {
         replicas: vec![replica(LEADER, BrokerEpoch(0)), replica(FOLLOWER, follower_epoch)],
         min_in_sync_replicas: 1,
         ack_level: AckLevel::Durable,
-        allows_unclean_election: false,
+        accepts_unclean_losses: false,
         is_recovering: false,
         writer: Default::default(),
     }

@@ -59,6 +59,11 @@ pub struct AssignedReplica {
 }
 
 impl Assignment {
+    /// True if a reassignment in progress adds the replica on `broker_id`.
+    pub(crate) fn is_added(&self, broker_id: BrokerId) -> bool {
+        self.replicas.iter().any(|replica| replica.broker_id == broker_id && replica.is_added)
+    }
+
     /// The number of replicas in the ISR.
     pub(crate) fn in_sync_count(&self) -> usize {
         self.replicas.iter().filter(|replica| replica.is_in_sync).count()

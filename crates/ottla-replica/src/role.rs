@@ -45,7 +45,7 @@ impl Partition {
         state.set_ack_level(self.config().write_caching);
         self.log().set_checked(assignment.replicas.len() > 1);
         let own = assignment.own_replica();
-        state.is_added = own.is_added;
+        self.is_added.store(own.is_added, Ordering::Relaxed);
         self.is_in_sync.store(own.is_in_sync, Ordering::Relaxed);
         self.faults.set_spare(!own.is_in_sync && assignment.has_enough_in_sync());
         // The change that unfenced this broker has taken a replica with lost records out of the ISR. If it is a member now, it has joined.

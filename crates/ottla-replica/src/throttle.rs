@@ -99,6 +99,8 @@ pub struct Throttled {
     pub as_leader: PartitionSet,
     /// From `follower.replication.throttled.replicas`.
     pub as_follower: PartitionSet,
+    /// From `auto.balance.moves`. Only the replicas that a move adds are throttled, and not one that rejoins the ISR meanwhile.
+    pub when_added: PartitionSet,
 }
 
 /// Partitions of one topic.

@@ -43,16 +43,29 @@ impl ReplicaStore {
             apply_keep(&mut config.log, mirror.topic.keep_ms);
         }
 
-        for entry in &self.settings.get().replication.auto_balance_moves {
-            if let Some((name, index)) = BalancingMove::partition_in(entry)
-                && name == topic.name.as_str()
-            {
-                config.throttled.as_leader.insert(index);
-                config.throttled.as_follower.insert(index);
-            }
-        }
+        apply_balancing(&mut config.throttled, topic.name.as_str(), &self.settings.get());
         config
     }
+}
+
+/// The rate of automatic balancing, if it takes the place of the broker's `rate` because that is not set.
+pub(super) fn balancing_rate(rate: u64, settings: &BrokerSettings) -> Option<u64> {
+    let applies = rate == i64::MAX.unsigned_abs() && !settings.replication.auto_balance_moves.is_empty();
+    applies.then_some(settings.replication.auto_balance_throttled_rate)
+}
+
+/// Throttles the moves of automatic balancing in `topic`. Its rate slows no other replica, whatever the topic's lists say.
+fn apply_balancing(throttled: &mut Throttled, topic: &str, settings: &BrokerSettings) {
+    let replication = &settings.replication;
+    if balancing_rate(replication.leader_replication_throttled_rate, settings).is_some() {
+        throttled.as_leader = PartitionSet::None;
+    }
+    if balancing_rate(replication.follower_replication_throttled_rate, settings).is_some() {
+        throttled.as_follower = PartitionSet::None;
+    }
+
+    let moves = replication.auto_balance_moves.iter().filter_map(|entry| BalancingMove::partition_in(entry));
+    moves.filter(|(name, _)| *name == topic).for_each(|(_, index)| throttled.when_added.insert(index));
 }
 
 /// True for the topic of a queue, or of its dead letters.
@@ -81,6 +94,7 @@ pub(super) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -
         throttled: Throttled {
             as_leader: partitions_on(broker.node.node_id, &topic.leader_replication_throttled_replicas),
             as_follower: partitions_on(broker.node.node_id, &topic.follower_replication_throttled_replicas),
+            when_added: PartitionSet::None,
         },
         queue: QueueConfig {
             obeys_headers: topic.queue_headers,
@@ -177,6 +191,20 @@ fn millis(span: std::time::Duration) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_rate_of_balancing_throttles_only_its_own_moves() {
+        let mut settings = ottla_settings::load(None, &[]).unwrap().broker;
+        settings.replication.auto_balance_moves = vec!["t:3:1/2".to_owned(), "other:4:1/2".to_owned()];
+        settings.replication.leader_replication_throttled_rate = 1000;
+        let mut throttled =
+            Throttled { as_leader: PartitionSet::All, as_follower: PartitionSet::All, ..Throttled::default() };
+
+        apply_balancing(&mut throttled, "t", &settings);
+
+        let when_added = PartitionSet::Some(Arc::new([PartitionIndex(3)].into()));
+        assert_eq!(throttled, Throttled { as_leader: PartitionSet::All, as_follower: PartitionSet::None, when_added });
+    }
 
     #[test]
     fn a_mirror_compacts_nothing_that_it_is_to_keep() {

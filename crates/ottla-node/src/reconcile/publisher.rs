@@ -24,6 +24,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::adoption::Adopted;
+use super::partition_config::balancing_rate;
 use super::removal::{Disposal, RemovedReplica};
 use super::replica_store::{Expected, ReplicaStore, no_space};
 use super::roles::{Roles, may_change_roles, only_reserves_schema_id};
@@ -312,18 +313,10 @@ impl MetadataPublisher {
     fn set_throttles(&self) {
         let (settings, throttles) = (self.store.settings.get(), self.store.replicas.throttles());
         let now = self.roles.clock.now();
-        let settings = &settings.replication;
-        let or_of_balancing = |rate: u64| {
-            let is_unset = rate == i64::MAX.unsigned_abs();
-            if is_unset && !settings.auto_balance_moves.is_empty() {
-                settings.auto_balance_throttled_rate
-            } else {
-                rate
-            }
-        };
+        let in_force = |rate| balancing_rate(rate, &settings).unwrap_or(rate);
 
-        throttles.leader.set_rate(or_of_balancing(settings.leader_replication_throttled_rate), now);
-        throttles.follower.set_rate(or_of_balancing(settings.follower_replication_throttled_rate), now);
+        throttles.leader.set_rate(in_force(settings.replication.leader_replication_throttled_rate), now);
+        throttles.follower.set_rate(in_force(settings.replication.follower_replication_throttled_rate), now);
     }
 
     /// Reconfigures all open replicas, because the broker's settings are the defaults of topic configs.

@@ -21,8 +21,8 @@ pub(crate) enum Preparation {
 }
 
 impl State {
-    /// Decides what has to happen before `fetched` is appended at `position`.
-    pub(crate) fn preparation(&self, position: &FetchPosition, fetched: &Fetched) -> Preparation {
+    /// Decides what has to happen before `fetched` is appended at `position`. `is_added` is true while a reassignment adds the replica.
+    pub(crate) fn preparation(&self, position: &FetchPosition, fetched: &Fetched, is_added: bool) -> Preparation {
         // A replica that lacks records below the high watermark is neither in sync nor eligible to lead, so nobody counts on its log.
         let is_behind = position.offset < fetched.high_watermark && !fetched.records.is_empty();
         if !is_behind || self.log.config().compaction.is_none() {
@@ -33,7 +33,7 @@ impl State {
             _ if position.offset <= self.log.log_start_offset() => Preparation::NoteEpoch(position.leader_epoch),
             Some(_) => Preparation::BeginAnew,
             // The records are from a time before the replica was taken from this broker, and no tombstone has waited for it since.
-            None if self.is_added => Preparation::BeginAnew,
+            None if is_added => Preparation::BeginAnew,
             None => Preparation::Nothing,
         }
     }

@@ -180,6 +180,10 @@ impl Partition {
         self.is_in_sync.load(Ordering::Relaxed)
     }
 
+    fn is_added(&self) -> bool {
+        self.is_added.load(Ordering::Relaxed)
+    }
+
     /// The current position, and a wait until more of its records are durable, the log is cut, or the leader epoch ends. The leader should
     /// then hear of it at once, unless the report is [deferred](crate::DeferredReport). `None` if this node does not
     /// follow in `leader_epoch`.
@@ -196,7 +200,7 @@ impl Partition {
     pub fn takes_at_once(&self, position: &FetchPosition, fetched: &Fetched, now: Timestamp) -> bool {
         !self.is_folder_locked()
             && self.try_lock().is_some_and(|mut state| {
-                state.preparation(position, fetched) == Preparation::Nothing
+                state.preparation(position, fetched, self.is_added()) == Preparation::Nothing
                     && state.log.takes_without_sync(&fetched.records, now)
             })
     }
@@ -215,7 +219,7 @@ impl Partition {
         let room = room.or_else(|refusal| self.may_use_reserve(position, &fetched, now).then_some(()).ok_or(refusal));
         let folder = self.lock_folder()?;
         let mut state = self.lock();
-        let preparation = state.preparation(position, &fetched);
+        let preparation = state.preparation(position, &fetched, self.is_added());
         if preparation == Preparation::BeginAnew {
             drop((state, folder));
             return self.cut(position, Truncation::Restart(fetched.log_start_offset), SetAsideReason::Refetched, now);
@@ -302,7 +306,9 @@ impl Partition {
 
     /// True if the follower's throttle applies to this replica for as long as it is behind. Takes no lock.
     pub fn is_throttled_as_follower(&self) -> bool {
-        !self.is_in_sync() && self.config().throttled.as_follower.contains(self)
+        let throttled = &self.config().throttled;
+        let is_balanced = self.is_added() && throttled.when_added.contains(self);
+        !self.is_in_sync() && (is_balanced || throttled.as_follower.contains(self))
     }
 }
 

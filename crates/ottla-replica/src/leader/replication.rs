@@ -6,6 +6,7 @@ use bytes::Bytes;
 use ottla_base::{BrokerEpoch, BrokerId, Instant, LeaderEpoch, Offset, Wait};
 use ottla_storage::{Access, Log, ReadRequest};
 
+use crate::leader::Leader;
 use crate::leader::follower_state::LogProgress;
 use crate::partition::State;
 use crate::{AckLevel, Divergence, Error, FetchPosition, Fetched, IsrChange, Partition};
@@ -203,9 +204,15 @@ impl Partition {
     /// True if the leader's throttle applies to `fetch`: it finds records, and the high watermark does not wait for its
     /// sender.
     pub fn is_throttled_as_leader(&self, fetch: &FollowerFetch) -> bool {
-        self.config().throttled.as_leader.contains(self)
+        let throttled = &self.config().throttled;
+        let is_for_all = throttled.as_leader.contains(self);
+        let applies = |leader: &mut Leader| {
+            !leader.waits_for(fetch.broker_id) && (is_for_all || leader.assignment().is_added(fetch.broker_id))
+        };
+
+        (is_for_all || throttled.when_added.contains(self))
             && fetch.position.offset < self.log().log_end_offset()
-            && self.lock().leader().is_some_and(|leader| !leader.waits_for(fetch.broker_id))
+            && self.lock().leader().is_some_and(applies)
     }
 }
 

@@ -123,6 +123,8 @@ pub struct Partition {
     pub(crate) losses: Mutex<Vec<Range<Offset>>>,
     /// True if the metadata has this replica in the ISR.
     pub(crate) is_in_sync: AtomicBool,
+    /// True while a reassignment adds this replica.
+    pub(crate) is_added: AtomicBool,
     /// See [`Partition::is_mirrored`].
     pub(crate) is_mirrored: AtomicBool,
     pub(crate) promotion: Promotion,
@@ -165,12 +167,12 @@ impl Partition {
             set_aside: UnverifiedRecords::default(),
             losses: Mutex::new(log.losses()),
             is_in_sync: AtomicBool::new(false),
+            is_added: AtomicBool::new(false),
             is_mirrored: AtomicBool::new(false),
             promotion: Promotion::default(),
             state: Mutex::new(State {
                 log,
                 replica_role: ReplicaRole::None,
-                is_added: false,
                 is_switching: false,
                 source_log_start: Offset::ZERO,
                 refused: None,

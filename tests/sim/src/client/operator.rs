@@ -139,13 +139,16 @@ impl Operator {
         self.context.journal.trace(format_args!("{partition} of node {} is to move to {path}: {code:?}", node + 1));
     }
 
-    /// Sets the rates of all nodes. Returns true if that was accepted.
+    /// Sets the rates of all nodes. `i64::MAX` lifts them, and that of automatic balancing too, which would take their place.
+    /// Returns true if that was accepted.
     async fn throttle(&mut self, bytes_per_second: i64) -> bool {
         let value = Some(StrBytes::from_string(bytes_per_second.to_string()));
         let set =
             |name| AlterableConfig::default().with_name(StrBytes::from_static_str(name)).with_value(value.clone());
-        let rates = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"].map(set);
-        let resource = AlterConfigsResource::default().with_resource_type(BROKER).with_configs(rates.into());
+        let mut rates =
+            Vec::from(["leader.replication.throttled.rate", "follower.replication.throttled.rate"].map(set));
+        rates.extend((self.is_reserved && bytes_per_second == i64::MAX).then(|| set("auto.balance.throttled.rate")));
+        let resource = AlterConfigsResource::default().with_resource_type(BROKER).with_configs(rates);
         let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
         let response = self.context.cluster.call(VERSION, &request, RESPONSE_TIMEOUT).await.ok();
         let code = response.and_then(|response| Some(response.responses.first()?.error_code));

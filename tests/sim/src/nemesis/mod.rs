@@ -10,6 +10,7 @@ mod tests;
 mod torn_logs;
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -395,9 +396,7 @@ impl Nemesis {
             NodeEvent::NotStarted(error) => format!("{node} does not start: {error:#}"),
             NodeEvent::Failed(reason) => format!("{node} has ended by itself: {reason:#}"),
         };
-        // A lane stays held beyond its time while the nemesis waits for a stop, and a node then takes its disk for hung.
-        let was_held_too_long = self.is_held(index) && what.contains("a sync has not completed");
-        match self.disk_is_bad[index] || was_held_too_long {
+        match self.disk_is_bad[index] {
             true => world.journal.trace(format_args!("{what}")),
             false => world.journal.violation(format_args!("{what}")),
         }
@@ -429,7 +428,12 @@ impl Nemesis {
     }
 
     async fn stop(&mut self, world: &mut World, index: usize) {
-        let stopped = timer::timeout(STOP_MAX, Box::pin(world.nodes[index].stop())).await.is_ok();
+        let releases = self.release_lanes_on_time(world);
+        let stopped = tokio::select! {
+            biased;
+            stopped = timer::timeout(STOP_MAX, Box::pin(world.nodes[index].stop())) => stopped.is_ok(),
+            never = releases => match never {},
+        };
         if stopped {
             return;
         }
@@ -437,6 +441,23 @@ impl Nemesis {
             world.journal.violation(format_args!("a stop takes longer than {STOP_MAX:?}"));
         }
         Box::pin(world.nodes[index].kill()).await;
+    }
+
+    /// Stands in for the agenda during a stop. A lane that stayed held for longer than planned would pass for a hung disk.
+    fn release_lanes_on_time(&self, world: &World) -> impl Future<Output = Infallible> + use<> {
+        let releases = self.agenda.iter().filter_map(|((due, _), action)| match action {
+            PlannedAction::Release(node, lane) => Some((*due, world.nodes[*node].workers()?.clone(), *lane)),
+            _ => None,
+        });
+        let (releases, journal) = (Vec::from_iter(releases), world.journal.clone());
+
+        async move {
+            for (due, workers, lane) in releases {
+                timer::sleep(due.saturating_sub(journal.elapsed())).await;
+                workers.release(lane);
+            }
+            std::future::pending().await
+        }
     }
 
     fn is_held(&self, index: usize) -> bool {

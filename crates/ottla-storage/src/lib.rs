@@ -53,6 +53,7 @@ pub use error::{Error, Result};
 pub use flush::{FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSeams};
 pub use formats::checkpoint_file;
 pub use formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
+pub use formats::closed_marker::ClosedMarker;
 pub use formats::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties, MetaProperties};
 pub use formats::partition_metadata::{mark_lacking, partition_created_at, read_topic_id};
 pub use index::txn::AbortedTxn;

@@ -84,8 +84,9 @@ pub fn notes(health: &Health) -> Vec<String> {
     let disks = health.log_dirs.iter().filter(|disk| disk.findings.strays.iter().any(|stray| stray.reason.is_none()));
     let note = |disk: &DiskUsage| {
         format!(
-            "broker {} keeps replicas that are not assigned to it, {}; if their topics were deleted or are complete \
-             elsewhere, `ottla log stray delete` frees the disk space",
+            "broker {} keeps replicas that are not assigned to it, {}; if their partitions are offline or have lost records, \
+             `ottla log stray adopt` serves them; if their topics were deleted or are complete elsewhere, \
+             `ottla log stray delete` frees the disk space",
             disk.broker,
             strays(disk, false)
         )
@@ -165,8 +166,8 @@ fn lost_records(broker: i32, losses: &[LostRecords]) -> String {
     format!(
         "broker {broker} has lost records that no replica has supplied ({}): find out what removed their files, and \
          accept the loss with `ottla partition acknowledge-loss TOPIC`; if you have put back the files of a queue, \
-         first run its skipped jobs with `ottla group reset-offsets`; the offsets include transactions whose outcome \
-         is lost, which `ottla consume --isolation read_uncommitted` still shows{further}",
+         first run its skipped jobs with `ottla group reset-offsets`; if the topic has transactions, review those in doubt \
+         with `ottla consume --isolation read_uncommitted`{further}",
         first_few(&Vec::from_iter(losses.iter().map(place)))
     )
 }

@@ -59,7 +59,7 @@ impl Strays {
             Task::Release(target) => Ok(Progress::Releasing(source, target.clone())),
             Task::Stage(target, in_logs) => {
                 let name = TopicPartition::new(target.name.clone(), target.partition);
-                let staging = Staging::begin(
+                let mut staging = Staging::begin(
                     directory.clone(),
                     source,
                     (&name, target.topic_id),
@@ -67,9 +67,19 @@ impl Strays {
                     self.entropy.clone(),
                     self.clock.wall(),
                 )?;
+                if self.may_have_continued(target) {
+                    staging.expect_lost_end();
+                }
                 Ok(Progress::Staging(Box::new(staging)))
             }
         }
+    }
+
+    /// True if the partition waits for a replica that is newer than its strays. After a recovery it is the other way round.
+    fn may_have_continued(&self, target: &Target) -> bool {
+        let image = self.cluster.image();
+        let is_offline = image.partition(target.topic_id, target.partition).is_some_and(|it| it.leader.is_none());
+        is_offline && !image.is_deletion_paused()
     }
 
     fn next_epoch(&self, target: &Target, in_logs: LeaderEpoch) -> LeaderEpoch {

@@ -18,8 +18,8 @@ pub struct AssignDirectories {
     pub broker_id: BrokerId,
     /// The epoch of the broker's registration.
     pub broker_epoch: BrokerEpoch,
-    /// The replicas and their directories. Replicas that are not assigned to the broker or named before, and directories that it has not
-    /// registered, are ignored.
+    /// The replicas and their directories. Replicas that are not assigned to the broker or named before are ignored. One in a directory
+    /// that the broker has not registered is offline.
     pub replicas: Vec<(TopicId, PartitionIndex, DirectoryId)>,
 }
 
@@ -27,10 +27,9 @@ impl Decide for AssignDirectories {
     type Response = Result<(), Error>;
 
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
-        let broker = match current(context, self.broker_id, self.broker_epoch) {
-            Ok(broker) => broker,
-            Err(error) => return Decision::unchanged(Err(error)),
-        };
+        if let Err(error) = current(context, self.broker_id, self.broker_epoch) {
+            return Decision::unchanged(Err(error));
+        }
         let mut named = BTreeSet::new();
         let record = |(topic_id, index, directory): &(TopicId, PartitionIndex, DirectoryId)| {
             if !named.insert((*topic_id, *index)) {
@@ -39,7 +38,7 @@ impl Decide for AssignDirectories {
             let topic = context.image.topics.by_id(*topic_id)?;
             let partition = topic.partition(*index)?;
             let at = partition.replicas.iter().position(|replica| *replica == self.broker_id)?;
-            if partition.directories[at] == *directory || !broker.directories.contains(directory) {
+            if partition.directories[at] == *directory {
                 return None;
             }
             if context.image.metadata_level() >= 2 {

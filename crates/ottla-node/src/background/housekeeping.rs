@@ -240,6 +240,7 @@ impl Housekeeping {
         closed?;
         written?;
         self.logs.close_journal()?;
+        self.logs.mark_as_closed(&self.replicas);
         self.logs.check_all_are_whole(&self.replicas)
     }
 
@@ -389,8 +390,9 @@ impl Schedule {
     }
 
     fn remove_deleted(&self, now: Instant) {
-        self.housekeeping.logs.removals().run_due(self.housekeeping.logs.directory(), now);
-        self.housekeeping.logs.restore_ballast();
+        let Housekeeping { logs, replicas, published, .. } = &*self.housekeeping;
+        logs.remove_due(replicas, &published.get(), now);
+        logs.restore_ballast();
     }
 
     /// Saves open segments that another program has removed, before a crash closes their descriptors, and notes the new ones.
@@ -443,6 +445,7 @@ impl Schedule {
         if now >= self.presence_at {
             self.presence_at = now + PRESENCE_INTERVAL;
             self.is_written(self.housekeeping.logs.checkpoints().write_spare());
+            self.is_written(self.housekeeping.logs.forget_departures(&self.housekeeping.published.get()));
             self.check_presence();
             self.store_clock_jumps();
         }

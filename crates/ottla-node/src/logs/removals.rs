@@ -37,11 +37,10 @@ impl Removals {
         self.waiting.lock().is_empty()
     }
 
-    /// Removes the files that are due at `now`, or all if the disk is full. Blocks.
-    pub(crate) fn run_due(&self, directory: &LogDirectory, now: Instant) {
+    /// Takes the removals that are due at `now`, or all if the disk is full.
+    pub(super) fn take_due(&self, directory: &LogDirectory, now: Instant) -> Vec<Removal> {
         let is_full = directory.health().room().full.is_some();
-        let due = self.waiting.lock().extract_if(.., |(due, _)| is_full || *due <= now).collect::<Vec<_>>();
-        due.into_iter().for_each(|(_, removal)| removal.run(directory));
+        self.waiting.lock().extract_if(.., |(due, _)| is_full || *due <= now).map(|(_, removal)| removal).collect()
     }
 }
 

@@ -1,10 +1,13 @@
 //! Gathers what a log directory knows of a replica's log beyond the log's own files, to find those that are missing.
 
-use ottla_base::{DirectoryId, Offset, TopicId, TopicPartition};
-use ottla_storage::{Checkpoint, Log, LogHistory, OFFSETS_SKIPPED, Redundancy, read_topic_id};
+use ottla_base::{LeaderEpoch, Offset, TopicId, TopicPartition};
+use ottla_storage::{Checkpoint, ClosedMarker, Log, LogHistory, OFFSETS_SKIPPED, Redundancy, read_topic_id};
 
 use super::replica_store::Expected;
 use crate::logs::{DirectoryLogs, NodeLogs};
+
+/// Bounds the empty segments that fill a gap. Epochs jump ahead at a recovery.
+const MISSED_EPOCHS_MAX: i64 = 1000;
 
 /// The history of a log that is about to be claimed.
 ///
@@ -67,26 +70,6 @@ pub(super) fn prepare_claim(
     Ok(LogHistory { durable_offset: known_end + i64::from(!is_end_exact), was_clean: is_end_exact, ..history })
 }
 
-/// Extends the `history` of a sole replica that an operator has moved into `logs`, perhaps from an outdated copy. Only
-/// the log directory that it came from knows where it ended.
-pub(super) fn allow_for_manual_move(
-    node_logs: &NodeLogs,
-    logs: &DirectoryLogs,
-    name: &TopicPartition,
-    assigned: DirectoryId,
-    history: LogHistory,
-) -> LogHistory {
-    // A relocation and an adoption write their entries before the log arrives.
-    if history.redundancy != Redundancy::None || logs.checkpoints().contains(Checkpoint::RecoveryPoint, name) {
-        return history;
-    }
-    let source = node_logs.all().iter().find(|it| it.directory().id() == assigned);
-    // After a crash, the entry may be that of a deleted topic of the same name.
-    let Some(source) = source.filter(|it| it.directory().clean_shutdown().is_some()) else { return history };
-    let known_end = source.checkpoints().get(Checkpoint::RecoveryPoint, name);
-    LogHistory { durable_offset: history.durable_offset.max(known_end), ..history }
-}
-
 /// Extends the `history` of a sole replica in an old copy of a log directory. Its checkpoints are as old as its
 /// records, so nothing tells how many offsets it has issued since.
 pub(super) fn allow_for_old_copy(
@@ -104,39 +87,64 @@ pub(super) fn allow_for_old_copy(
     Ok(LogHistory { durable_offset: history.durable_offset.max(known_end), was_clean: false, ..history })
 }
 
-/// Extends the `history` of a log on a disk that another one had replaced, as when a node has run on an empty mount point.
-/// The later disk is absent, and may have the only copy of any number of records.
-pub(super) fn allow_for_replaced_disk(
+/// Extends the `history` of a log that is in another log directory than the metadata says. It may be a backup, or be on a
+/// disk that another one had replaced, as when a node has run on an empty mount point.
+pub(super) fn allow_for_other_directory(
     node_logs: &NodeLogs,
     logs: &DirectoryLogs,
     name: &TopicPartition,
     log: &Log,
     expected: Expected,
     history: LogHistory,
-) -> LogHistory {
-    let has_assigned_directory = node_logs.all().iter().any(|it| it.directory().id() == expected.directory);
-    let was_moved_here = !logs.checkpoints().contains(Checkpoint::RecoveryPoint, name);
-    if has_assigned_directory
-        || was_moved_here
-        || log.is_placeholder()
-        || !expected.was_in_sync
-        || expected.may_be_elsewhere
-    {
-        return history;
+) -> ottla_storage::Result<LogHistory> {
+    let has_entry = |logs: &DirectoryLogs| logs.checkpoints().contains(Checkpoint::RecoveryPoint, name);
+    let assigned = node_logs.all().iter().find(|it| it.directory().id() == expected.directory);
+    // A relocation and an adoption write their entries before the log arrives.
+    let is_manual_move = history.redundancy == Redundancy::None && !has_entry(logs);
+    if assigned.is_some_and(|source| !is_manual_move || !has_entry(source)) {
+        return Ok(history);
     }
 
+    if is_manual_move && let Some(end) = end_before_move(assigned.map(|it| &**it), name, log, expected)? {
+        return Ok(LogHistory { durable_offset: history.durable_offset.max(end), ..history });
+    }
+    if log.is_placeholder() || !expected.was_in_sync || expected.may_be_elsewhere {
+        return Ok(history);
+    }
+    Ok(with_unknown_end(log, expected, history))
+}
+
+/// The offset at which a sole replica ended when it last led, if its `source` directory or its own files prove that.
+fn end_before_move(
+    source: Option<&DirectoryLogs>,
+    name: &TopicPartition,
+    log: &Log,
+    expected: Expected,
+) -> ottla_storage::Result<Option<Offset>> {
+    if let Some(source) = source.filter(|it| it.directory().clean_shutdown().is_some()) {
+        return Ok(Some(source.checkpoints().get(Checkpoint::RecoveryPoint, name)));
+    }
+
+    // The loss of its leader has taken the partition one more epoch.
+    let is_current = |closed: &ClosedMarker| closed.leader_epoch.0.saturating_add(1) >= expected.leader_epoch.0;
+    Ok(log.last_closed()?.filter(is_current).map(|closed| closed.end_offset))
+}
+
+/// Extends the `history` of a log that may lack any number of records at its end. The gap grows with the leader epochs that
+/// the log has missed, or the second restore of one backup would skip to the same offsets as the first.
+pub(super) fn with_unknown_end(log: &Log, expected: Expected, history: LogHistory) -> LogHistory {
+    let own_epoch = log.latest_epoch().unwrap_or(LeaderEpoch(0));
+    let missed_epochs = (i64::from(expected.leader_epoch.0) - i64::from(own_epoch.0) - 1).clamp(0, MISSED_EPOCHS_MAX);
     let missing = match history.redundancy {
-        // It skips ahead by itself.
-        Redundancy::None => 1,
+        // It skips ahead once more by itself.
+        Redundancy::None => missed_epochs * OFFSETS_SKIPPED + 1,
         // The loss must outlast the election of a replica that has only some of the records.
-        Redundancy::Replicas => OFFSETS_SKIPPED,
+        Redundancy::Replicas => (missed_epochs + 1) * OFFSETS_SKIPPED,
         Redundancy::MirrorSource => return history,
     };
-    LogHistory {
-        durable_offset: history.durable_offset.max(log.log_end_offset() + missing),
-        was_clean: false,
-        ..history
-    }
+
+    let durable_offset = history.durable_offset.max(log.log_end_offset() + missing);
+    LogHistory { durable_offset, was_clean: false, ..history }
 }
 
 /// True if the checkpoints may still have the entries of a deleted topic of the same name.

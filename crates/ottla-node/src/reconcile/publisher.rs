@@ -350,6 +350,7 @@ impl MetadataPublisher {
             let key = (topic.topic_id, name.partition);
             let expected = Expected {
                 directory: partition.directory_of(self.broker_id()).expect("a replica has its directory"),
+                leader_epoch: partition.leader_epoch,
                 is_replicated: partition.replicas.len() > 1,
                 others_have_it: partition.isr.iter().chain(&partition.elr).any(|id| *id != self.broker_id()),
                 was_in_sync: [&partition.isr, &partition.elr, &partition.last_known_elr]
@@ -400,6 +401,7 @@ impl MetadataPublisher {
         let created = Vec::from_iter(opened.iter().filter(|(_, _, is_new)| *is_new).map(|(_, replica, _)| replica));
         self.store.logs.flush_new(created.iter().copied());
         self.store.logs.checkpoint_new(&created);
+        self.store.note_misplaced(image);
         for (assigned, replica, _) in &opened {
             self.take_role(replica, image, assigned);
         }
@@ -440,16 +442,18 @@ impl MetadataPublisher {
         assigned.filter(|assigned| is_reported(image, assigned.partition)).filter_map(report).collect()
     }
 
-    /// Replicas whose log lies in another log directory than the metadata says, with the id of the directory that it lies in.
+    /// Replicas whose log lies in another log directory than the metadata says, with the id of that directory. It may be missing.
     pub(crate) fn moved_replicas(&self, image: &Image) -> Vec<(TopicId, PartitionIndex, DirectoryId)> {
         let mut moved_replicas = Vec::new();
         for topic in image.topics.iter() {
             for (index, partition) in topic.indexed_partitions() {
                 let Some(assigned) = partition.directory_of(self.broker_id()) else { continue };
-                let found =
-                    self.store.logs.directory_of(&TopicPartition::new(topic.name.clone(), index), topic.topic_id);
-                let elsewhere = found.filter(|directory| *directory != assigned);
-                moved_replicas.extend(elsewhere.map(|directory| (topic.topic_id, index, directory)));
+                let (logs, name) = (&self.store.logs, TopicPartition::new(topic.name.clone(), index));
+                let found = logs.directory_of(&name, topic.topic_id);
+                let directory = found.unwrap_or_else(|| logs.last_directory(&name, topic.topic_id, assigned));
+                if directory != assigned {
+                    moved_replicas.push((topic.topic_id, index, directory));
+                }
             }
         }
         moved_replicas

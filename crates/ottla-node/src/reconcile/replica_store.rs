@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use ottla_base::{Clock, DirectoryId, Offset, PartitionIndex, TopicId, TopicPartition};
+use ottla_base::{Clock, DirectoryId, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
+use ottla_metadata::Image;
 use ottla_replica::{Partition, PartitionConfig, Replicas};
 use ottla_settings::LiveSettings;
 use ottla_storage::{Checkpoint, Condition, RecoveryReport, ReplaceError, disk};
 use parking_lot::Mutex;
 
-use super::log_history::{allow_for_manual_move, allow_for_old_copy, allow_for_replaced_disk, prepare_claim};
+use super::log_history::{allow_for_old_copy, allow_for_other_directory, prepare_claim, with_unknown_end};
 use super::partition_config::holds_jobs;
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, NodeLogs, PlacementError, RecoveredLog, Storage};
@@ -28,6 +29,7 @@ pub(super) struct ReplicaStore {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Expected {
     pub(super) directory: DirectoryId,
+    pub(super) leader_epoch: LeaderEpoch,
     pub(super) is_replicated: bool,
     /// True if another broker is in the ISR or the ELR.
     pub(super) others_have_it: bool,
@@ -65,7 +67,7 @@ impl ReplicaStore {
     ) -> anyhow::Result<(Arc<Partition>, bool)> {
         let Expected { directory: assigned, others_have_it, .. } = expected;
         self.logs.resolve_duplicates(name, topic_id, assigned)?;
-        let logs = match self.logs.place(name, topic_id, assigned) {
+        let logs = match self.logs.place(name, topic_id, self.logs.last_directory(name, topic_id, assigned)) {
             Err(error @ PlacementError::NotInLogDirs(_)) if others_have_it => {
                 tracing::warn!(
                     code = "log-dir-missing",
@@ -103,6 +105,19 @@ impl ReplicaStore {
         Ok((replica, recovered.created))
     }
 
+    /// Has the log directories that `image` names remember the misplaced replicas, before these take records.
+    pub(super) fn note_misplaced(&self, image: &Image) {
+        let misplaced = self.misplaced.lock().clone();
+        for logs in self.logs.all() {
+            let directory = logs.directory();
+            let assigned = |topic_id, index| image.partition(topic_id, index)?.directory_of(directory.node_id());
+            let departed = misplaced.iter().filter(|(id, index, _)| assigned(*id, *index) == Some(directory.id()));
+            if let Err(error) = logs.note_departures(departed.copied()) {
+                tracing::debug!(%error, "failed to note the replicas that were created in other log directories");
+            }
+        }
+    }
+
     /// Claims the log, and records its losses and doubts.
     fn claim(
         &self,
@@ -132,9 +147,13 @@ impl ReplicaStore {
         if expected.is_replicated {
             self.mark_doubts(logs, name, &mut found, expected).inspect_err(give_up)?;
         }
-        if expected.is_old && !found.recovered.created {
-            history = allow_for_manual_move(&self.logs, logs, name, expected.directory, history);
-            history = allow_for_replaced_disk(&self.logs, logs, name, &found.log, expected, history);
+        if expected.is_old && !found.recovered.created && logs.directory().id() != expected.directory {
+            let extended = allow_for_other_directory(&self.logs, logs, name, &found.log, expected, history);
+            history = extended.inspect_err(give_up)?;
+        }
+        if expected.is_old && found.log.log_end_offset() > Offset::ZERO && logs.had_placeholder(name, topic_id) {
+            // An operator has put these records here, perhaps from a backup.
+            history = with_unknown_end(&found.log, expected, history);
         }
         if expected.is_old {
             history = allow_for_old_copy(logs, &found.log, history).inspect_err(give_up)?;

@@ -22,7 +22,7 @@ use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::error::Result;
 use crate::formats::partition_metadata;
 use crate::set_aside::{COPY_REASON, REASON, SetAside, UNVERIFIED};
-use crate::{LogDirectory, PartitionFolder, read_topic_id};
+use crate::{LogDirectory, PartitionFolder, StrayReason, read_topic_id};
 
 const MARK: &str = "copy-of";
 
@@ -44,11 +44,21 @@ impl LogDirectory {
     /// Turns the unfinished copy in `folder` into a stray directory, durably, and returns its new path. One
     /// without an original gets no reason, because its replica was probably deleted while the node was down.
     pub fn set_copy_aside(&self, folder: &Path, has_original: bool, entropy: &dyn Entropy) -> disk::Result<PathBuf> {
+        self.set_folder_aside(folder, has_original.then_some(COPY_REASON), entropy)
+    }
+
+    /// Turns the deleted original of a move into a stray directory, durably, and returns its new path.
+    pub fn set_original_aside(&self, folder: &Path, entropy: &dyn Entropy) -> disk::Result<PathBuf> {
+        let reason = format!("{}\n", StrayReason::Duplicate.text());
+        self.set_folder_aside(folder, Some(reason.as_bytes()), entropy)
+    }
+
+    fn set_folder_aside(&self, folder: &Path, reason: Option<&[u8]>, entropy: &dyn Entropy) -> disk::Result<PathBuf> {
         let name = folder.file_name().unwrap_or_default().to_string_lossy();
         let aside = self.path().join(PartitionFolder::stray_name_of_copy(&name, entropy));
 
-        if has_original {
-            self.ballast().with_room(|| atomic_write(&**self.disk(), &folder.join(REASON), COPY_REASON))?;
+        if let Some(reason) = reason {
+            self.ballast().with_room(|| atomic_write(&**self.disk(), &folder.join(REASON), reason))?;
         }
         self.disk().rename(folder, &aside)?;
         self.sync_names().map(|()| aside)

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use ottla_base::{BrokerId, DirectoryId, Entropy};
 
 use crate::directory::{
-    LogDirectory, LogDirectoryOptions, OpenError, PartitionFolders, SMALL_FILE_LEN_MAX, START_COUNTER_FILE, links,
-    list_folders, start_counter,
+    LogDirectory, LogDirectoryOptions, OpenError, PartitionFolders, SMALL_FILE_LEN_MAX, START_COUNTER_FILE, hard_links,
+    links, list_folders, start_counter,
 };
 use crate::disk::{self, Disk, Lock, ensure_dir, read_file};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MetaProperties};
@@ -39,7 +39,9 @@ impl LockedDirectory {
     /// written, and nothing at all if the directory belongs to another node or to Apache Kafka.
     pub fn lock(disk: Arc<dyn Disk>, options: LogDirectoryOptions) -> Result<LockedDirectory, OpenError> {
         let LogDirectoryOptions { path, node_id, ballast_bytes } = options;
-        read_identity(&*disk, &path, node_id)?;
+        if read_identity(&*disk, &path, node_id)?.is_some() {
+            hard_links::check(&*disk, &path)?;
+        }
         ensure_dir(&*disk, &path)?;
         let locked = disk.lock(&path.join(LOCK_FILE));
         let lock = locked.map_err(|cause| OpenError::Locked { path: path.clone(), cause })?;

@@ -11,8 +11,10 @@
 
 pub(crate) mod anonymous;
 pub(crate) mod ballast;
+pub mod departures;
 pub(crate) mod disk_space;
 pub(crate) mod handover;
+mod hard_links;
 pub(crate) mod health;
 pub mod held_partitions;
 pub(crate) mod links;
@@ -98,6 +100,17 @@ pub enum OpenError {
         link: PathBuf,
         /// The link in the other one.
         original: PathBuf,
+    },
+    /// The directory's files are hard links to those of another one.
+    #[error(
+        "log directory {} is a copy made of hard links, and a node would overwrite the files of its original: start on a \
+         real copy of it, as from `cp -a`. If it is the original, remove its file {}",
+        path.display(),
+        hard_links::INODE_FILE
+    )]
+    HardLinked {
+        /// The directory.
+        path: PathBuf,
     },
     /// Two partitions are symbolic links with one target.
     #[error("{} and {} lead to the same files: correct or remove the wrong link", first.display(), second.display())]
@@ -304,6 +317,7 @@ impl LogDirectory {
         let (file_system, flusher_file_system) = (disk.file_system(&path)?, disk.file_system(&path)?);
         remove_temporary_files(&*disk, &path)?;
         links::claim_targets(&*disk, &path)?;
+        hard_links::claim(&*disk, &path)?;
         let is_new = existing.is_none();
         if is_new {
             // Hidden files survive `rm -r data/*`.
@@ -395,6 +409,11 @@ impl LogDirectory {
     /// cluster's id, and otherwise after [`LogDirectory::adopt_cluster`] or [`LogDirectory::keep_id`].
     pub fn id(&self) -> DirectoryId {
         self.directory_id
+    }
+
+    /// The node that the directory belongs to.
+    pub fn node_id(&self) -> BrokerId {
+        self.node_id
     }
 
     /// The cluster that the directory belongs to; `None` for a new directory whose cluster is not known yet.

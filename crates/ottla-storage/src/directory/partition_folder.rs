@@ -95,12 +95,12 @@ impl PartitionFolder {
         aside_name(partition, FUTURE_SUFFIX, entropy)
     }
 
-    /// Returns the stray name for the copy called `name`, which may have the partition's own name already.
+    /// Returns the stray name for either side of a move. The copy may have the partition's own name already.
     pub(crate) fn stray_name_of_copy(name: &str, entropy: &dyn Entropy) -> String {
         if let Some(PartitionFolder::Live(partition)) = PartitionFolder::parse(name) {
             return PartitionFolder::stray_name(&partition, entropy);
         }
-        [name.trim_end_matches(FUTURE_SUFFIX), STRAY_SUFFIX].concat()
+        [name.trim_end_matches(FUTURE_SUFFIX).trim_end_matches(DELETE_SUFFIX), STRAY_SUFFIX].concat()
     }
 
     /// True if the stray called `name` is named after a partition of `topic`.

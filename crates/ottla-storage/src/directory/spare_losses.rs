@@ -1,6 +1,7 @@
 //! The file `.losses`: the unacknowledged losses of a log directory, for partitions whose directory is removed with its markers.
 //!
-//! **This shapes bytes on disk.** Each line has a topic id, a partition, and the first and the end offset of a loss.
+//! **This shapes bytes on disk.** Each line has a topic id, a partition, and the first and the end offset of a loss. Both are 0
+//! for a [placeholder](crate::Log::mark_as_placeholder).
 
 use std::ops::Range;
 

@@ -108,6 +108,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
         false
     }
 
+    /// Returns the number of names that the file at `path` has.
+    fn link_count(&self, _path: &Path) -> Result<u64> {
+        Ok(1)
+    }
+
     /// Removes a file's name. Open handles keep working; the disk space is freed when the last one is closed.
     fn remove_file(&self, path: &Path) -> Result<()>;
 
@@ -143,6 +148,13 @@ pub enum EntryKind {
 pub struct FileId {
     device: u64,
     inode: u64,
+}
+
+impl FileId {
+    /// The part that outlasts a reboot.
+    pub(crate) fn inode(self) -> u64 {
+        self.inode
+    }
 }
 
 /// The file or folder that a name leads to.

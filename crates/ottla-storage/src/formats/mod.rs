@@ -2,6 +2,7 @@
 
 pub mod checkpoint_file;
 pub(crate) mod clean_shutdown;
+pub(crate) mod closed_marker;
 pub(crate) mod compaction_marker;
 pub(crate) mod file_names;
 pub(crate) mod log_start_marker;
@@ -10,3 +11,4 @@ pub(crate) mod meta_properties;
 pub(crate) mod own_files;
 pub(crate) mod partition_metadata;
 pub(crate) mod unconfirmed_start;
+pub(crate) mod unfinished_marker;

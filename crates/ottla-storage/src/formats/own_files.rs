@@ -1,9 +1,10 @@
 //! Tells the files that Ottla or Kafka writes from those of anybody else. Only the former are ever removed, so a new
 //! kind of file needs its name here.
 
+use super::closed_marker::ClosedMarker;
 use super::file_names::{CUT, DELETED, EPOCHS, OF_SEGMENT, REBUILDING, SNAPSHOT, STAGED, TRUNCATION, offset_of};
 use super::loss_marker::Loss;
-use super::{log_start_marker, partition_metadata, unconfirmed_start};
+use super::{log_start_marker, partition_metadata, unconfirmed_start, unfinished_marker};
 use crate::directory::links::OWNER_FILE;
 use crate::directory::lock::LOCK_FILE;
 use crate::directory::spare_topic_id;
@@ -43,13 +44,16 @@ pub(crate) fn is_of_partition(name: &str) -> bool {
         || OF_SEGMENT.iter().chain(&[SNAPSHOT, REBUILDING, CUT]).any(has_offset)
         || is_of_offset_range(name)
         || Marker::parse(name).is_some()
-        || Fingerprint::parse(name).is_some() || CompactionMarker::parse(name).is_some()
+        || Fingerprint::parse(name).is_some()
+        || CompactionMarker::parse(name).is_some()
+        || ClosedMarker::parse(name).is_some()
         || known_damage::parse(name).is_some()
         || FlushMarkers::parse(name).is_some()
         || Loss::parse(name).is_some()
         || name.starts_with("former-loss-")
         || log_start_marker::offset_of(name).is_some()
         || unconfirmed_start::offset_of(name).is_some()
+        || unfinished_marker::offset_of(name).is_some()
         || name.strip_prefix("partition-").is_some_and(|number| number.parse::<u32>().is_ok())
         || spare_topic_id::parse(name).is_some()
         // NFS gives such a name to a removed file that is still open.
@@ -91,7 +95,7 @@ mod tests {
 
         check("N.log N.timeindex.deleted N.log.staged N.index.cleaned N.log.swap N.snapshot.tmp N.cut", true);
         check("N-N.swap N-N.00000000000000ff.due N-00000000000000ff.journal loss-N-N.gap log-start-N", true);
-        check("partition-3 partition.metadata.tmp unconfirmed-start-N reason .lock", true);
+        check("partition-3 partition.metadata.tmp unconfirmed-start-N reason .lock closed-7-42 unfinished-42", true);
         check(
             "N.log.bak N.log.gz N 42.log server.log notes.tmp old.deleted bills.due partition-map topic-notes .tmp",
             false,

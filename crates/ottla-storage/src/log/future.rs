@@ -13,8 +13,8 @@ use crate::directory::handover;
 use crate::directory::removal::remove_log_folder;
 use crate::disk;
 use crate::error::{Error, Result};
-use crate::formats::log_start_marker;
 use crate::formats::loss_marker::Loss;
+use crate::formats::{log_start_marker, unfinished_marker};
 use crate::journal::marker::Marker;
 use crate::producers::snapshot_file;
 use crate::set_aside::{SetAside, cut_files};
@@ -52,8 +52,13 @@ impl FutureLog {
             was_clean: false,
             now,
         };
-        let created = Log::open(environment, &folder, options).and_then(|(mut log, _)| log.sync_now().map(|()| log));
-        let log = created.inspect_err(|_| _ = remove_log_folder(&*environment.disk, &folder))?;
+        let create = || -> Result<Log> {
+            let (mut log, _) = Log::open(environment, &folder, options)?;
+            unfinished_marker::create(log.disk(), &folder, original.log_end_offset())?;
+            log.dirty_files.mark_folder();
+            log.sync_now().map(|()| log)
+        };
+        let log = create().inspect_err(|_| _ = remove_log_folder(&*environment.disk, &folder))?;
         let source = original.shared.segments.load()[0].directory().to_owned();
         Ok(FutureLog { log, directory, partition: partition.clone(), folder, source })
     }
@@ -84,6 +89,7 @@ impl FutureLog {
     /// Closes the marked and complete copy, gives it the partition's name, durably, and opens it under that name. The directory's
     /// checkpoints must have its offsets. After an error it can only be discarded.
     pub fn take_name(&mut self, now: Timestamp) -> Result<Log> {
+        unfinished_marker::remove(self.log.disk(), &self.folder)?;
         cut_files::copy_all(self.log.disk(), &self.source, &self.folder)?;
         log_start_marker::create(self.log.disk(), &self.folder, self.log.segments()[0].base_offset())?;
         for loss in Loss::list(self.log.disk(), &self.source)? {

@@ -40,6 +40,16 @@ impl Log {
         self.sync_now()
     }
 
+    /// Continues the copy of a log that had reached `known_end` at least, and reports the offsets between as lost. The next
+    /// flush makes that durable. Errors: those of an append.
+    pub(crate) fn skip_uncopied_end(&mut self, known_end: Offset, epoch: LeaderEpoch, now: Timestamp) -> Result<()> {
+        let end = self.log_end_offset();
+        let skipped = end..known_end.clamp(end, end + GAP_MAX) + OFFSETS_SKIPPED;
+        self.inherit_loss(skipped.clone())?;
+        self.abort_open_transactions(epoch, now)?;
+        self.append_empty_batches(skipped.end, epoch, now)
+    }
+
     /// Continues behind all offsets that the log may have issued.
     pub(super) fn continue_alone(&mut self, history: LogHistory, now: Timestamp) -> Result<()> {
         let end = self.log_end_offset();

@@ -13,8 +13,8 @@ use super::{Condition, Log, TruncationReason};
 use crate::RecoveryReport;
 use crate::due::DueIndex;
 use crate::error::Result;
-use crate::formats::log_start_marker;
 use crate::formats::loss_marker::{Loss, LossState};
+use crate::formats::{log_start_marker, unfinished_marker};
 use crate::segment::{Published, Segment};
 
 /// The most offsets of one empty segment. Indexes hold offsets as 32-bit distances.
@@ -83,13 +83,19 @@ impl Log {
         let is_end_in_doubt = history.has_lost_recovery_point && !history.was_clean;
         let named_end = if is_end_in_doubt { self.named_end } else { Offset::ZERO };
         self.flush_markers = FlushMarkers::read(self.disk(), &self.directory)?;
-        let known_end = history.durable_offset.max(named_end).max(self.flush_markers.highest());
+        // An operator may have given the copy of an unfinished move the partition's name.
+        let original_end = unfinished_marker::read(self.disk(), &self.directory)?;
+        let marked_end = self.flush_markers.highest().max(original_end.unwrap_or_default());
+        let known_end = history.durable_offset.max(named_end).max(marked_end);
         let tail = self.log_end_offset().max(start)..known_end;
         if !tail.is_empty() && !is_corrupt {
             recovered.missing.retain(|gap| gap.start != tail.start || gap.end > tail.end);
             recovered.missing.push(tail);
         }
         recovered.missing.iter().try_for_each(|gap| self.add_loss(gap.clone(), LossState::Pending))?;
+        if original_end.is_some() {
+            unfinished_marker::remove(self.disk(), &self.directory)?;
+        }
         let is_acknowledged =
             |gap: &_| self.losses.iter().any(|it| it.state == LossState::Acknowledged && it.explains(gap));
         recovered.missing.retain(|gap| !is_acknowledged(gap));

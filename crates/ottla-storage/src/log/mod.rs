@@ -373,16 +373,15 @@ impl Log {
         self.epochs.assign(epoch, self.log_end_offset());
     }
 
+    /// The last leader epoch in which the log has led or got records.
+    pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
+        self.epochs.latest()
+    }
+
     /// Forgets the leader epochs that begin at the log end offset. A follower does this before it appends, because its leader may have
     /// records of earlier epochs there.
     pub fn forget_unused_epochs(&mut self) {
         self.epochs.truncate_from_end(self.log_end_offset());
-    }
-
-    /// The newest leader epoch in the log.
-    #[cfg(test)]
-    pub(crate) fn latest_epoch(&self) -> Option<LeaderEpoch> {
-        self.epochs.latest()
     }
 
     /// The leader epoch in which the record at `offset` was appended.

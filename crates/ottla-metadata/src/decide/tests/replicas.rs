@@ -55,8 +55,11 @@ fn moved_replica_leads_from_its_new_directory() {
         broker_epoch: cluster.broker_epoch(0),
         replicas: [0, 0, 5].map(|partition| (topic_id, PartitionIndex(partition), directory)).into(),
     };
-    cluster.submit(&assign(directory_of(7), &cluster)).expect("passed over: the broker has not registered it");
-    assert_eq!(cluster.partition("t").directories, before.directories);
+    cluster.submit(&assign(directory_of(7), &cluster)).expect("it may be on a disk that is missing");
+    assert_eq!(
+        (&cluster.partition("t").directories[..], cluster.partition("t").leader),
+        (&[directory_of(7)][..], None)
+    );
     cluster.submit(&assign(directory_of(9), &cluster)).expect("the broker has it");
     cluster.unfence(0, vec![]);
     let after = cluster.partition("t");

@@ -1,8 +1,9 @@
 //! [`DirectoryLogs`]: the logs of one log directory, opened and deleted.
 //!
 //! `journal.rs`: the life of its journal. `strays.rs`: sets logs aside, and installs adopted ones.
-//! `previous_run.rs`: notices logs that were replaced or removed since.
+//! `previous_run.rs`: notices logs that were replaced or removed since. `departures.rs`: remembers those that have moved away.
 
+mod departures;
 mod journal;
 mod previous_run;
 mod strays;
@@ -19,6 +20,7 @@ use ottla_base::{Clock, Entropy, Instant, Lane, Offset, Timestamp, TopicId, Topi
 use ottla_broker::is_internal;
 use ottla_replica::{Durability, Partition, Replicas};
 use ottla_settings::BrokerSettings;
+use ottla_storage::directory::departures::Departures;
 use ottla_storage::disk::{self, sync_each, sync_together};
 use ottla_storage::{
     Checkpoint, Condition, DirectoryFailure, FlushPlan, Flusher, FlusherSeams, Journal, Log, LogConfig, LogDirectory,
@@ -53,6 +55,7 @@ pub(crate) struct DirectoryLogs {
     entropy: Arc<dyn Entropy>,
     checkpoints: Checkpoints,
     previous_run: PreviousRun,
+    departures: Mutex<Departures>,
     log_starts: Arc<LogStartSignal>,
     removals: Removals,
     /// The configuration of a log whose topic is not known yet.
@@ -98,6 +101,7 @@ impl DirectoryLogs {
         let producer_id_expiration_ms = i64::MAX.unsigned_abs();
         DirectoryLogs {
             previous_run: PreviousRun::read(&directory, &checkpoints),
+            departures: Mutex::new(directory.read_departures()),
             directory,
             environment: log_environment,
             flusher,
@@ -454,6 +458,15 @@ impl DirectoryLogs {
                 Ok(flushed) => flushed,
                 Err(error) => return Err(failure.unwrap_or(error.into()).into()),
             };
+        }
+    }
+
+    /// Has the closed logs without another replica note their ends, in case that an operator moves them.
+    pub(crate) fn mark_as_closed(&self, replicas: &Replicas) {
+        for replica in self.partitions(replicas).iter().filter(|replica| !replica.log().is_checked()) {
+            if let Err(error) = replica.with_log(|log| log.mark_as_closed()) {
+                tracing::debug!(partition = %replica.topic_partition(), %error, "failed to mark log as closed");
+            }
         }
     }
 

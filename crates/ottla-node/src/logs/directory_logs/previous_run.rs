@@ -47,6 +47,12 @@ impl DirectoryLogs {
         self.previous_run.found.held.contains_key(&(topic_id, name.partition))
     }
 
+    /// True if the previous run had only an empty log in the place of this partition's, whose disk was missing.
+    pub(crate) fn had_placeholder(&self, name: &TopicPartition, topic_id: TopicId) -> bool {
+        let mut losses = self.previous_run.found.losses.iter();
+        losses.any(|loss| (loss.topic_id, loss.partition) == (topic_id, name.partition) && loss.offsets.is_empty())
+    }
+
     /// Tells the next start which `partitions` are here, what they have deleted, and what they have lost, durably.
     pub(crate) fn save_traces(&self, partitions: &[Arc<Partition>]) -> Result<(), ReplaceError> {
         // The lock only keeps two writers from sharing a temporary file.
@@ -80,11 +86,11 @@ impl DirectoryLogs {
             }
 
             traces.losses.retain(|loss| (loss.topic_id, loss.partition) != (topic_id, partition));
-            traces.losses.extend(replica.losses().into_iter().map(|offsets| SpareLoss {
-                topic_id,
-                partition,
-                offsets,
-            }));
+            let mut losses = replica.losses();
+            if replica.log().log_end_offset() == Offset::ZERO && replica.with_log(|log| log.is_placeholder()) {
+                losses.push(Offset::ZERO..Offset::ZERO);
+            }
+            traces.losses.extend(losses.into_iter().map(|offsets| SpareLoss { topic_id, partition, offsets }));
         }
         traces
     }

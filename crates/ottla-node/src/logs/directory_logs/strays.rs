@@ -199,6 +199,16 @@ impl DirectoryLogs {
         );
     }
 
+    /// Keeps the deleted original in `folder` as a stray directory. After an error it stays for the next start.
+    pub(crate) fn set_original_aside(&self, folder: &Path) {
+        let aside = self.directory.set_original_aside(folder, &*self.entropy);
+        tracing::warn!(
+            code = "replica-move-failed",
+            original = %aside.as_deref().unwrap_or(folder).display(),
+            "kept the original of a move, because its replica may have lost records since"
+        );
+    }
+
     /// Holds the unfinished copy in `folder` until `original` is verified. After an error it stays for the next start.
     pub(crate) fn hold_copy(&self, folder: &Path, original: &Partition) {
         match self.directory.hold_copy(folder, original.log().log_end_offset(), &*self.entropy) {

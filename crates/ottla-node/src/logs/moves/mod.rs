@@ -1,12 +1,12 @@
-//! The log directories' part in the move of a replica: the handover at its end, and its restart after a node's restart. Everything here
-//! blocks.
+//! The log directories' part in the move of a replica: the handover at its end, the removal of the original, and its restart after a
+//! node's restart. Everything here blocks.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
-use ottla_base::{Clock, DirectoryId, Offset};
-use ottla_metadata::Image;
+use ottla_base::{Clock, DirectoryId, Instant, Offset, PartitionIndex};
+use ottla_metadata::{Image, Topic};
 use ottla_replica::{Error, Partition, Replicas};
 use ottla_storage::directory::stray_listing;
 use ottla_storage::disk;
@@ -27,6 +27,7 @@ impl NodeLogs {
         let from = self.all().iter().find(|logs| partition.is_in(logs.directory())).context("find its directory")?;
         let to = self.all().iter().find(|logs| logs.directory().id() == target).context("find its new directory")?;
         ensure!(!to.checkpoints().is_unopened(name), "a directory of that name already exists");
+        from.note_departures([(partition.topic_id(), name.partition, target)])?;
         let Some(mut switch) = partition.begin_switch(from.directory(), &future, now)? else { return Ok(None) };
 
         let arriving = to.checkpoints().begin_arrival(partition).map_err(anyhow::Error::from);
@@ -65,7 +66,8 @@ impl NodeLogs {
     pub(crate) fn resume_moves(&self, replicas: &Replicas, image: &Image, clock: &dyn Clock) {
         for logs in self.all() {
             for folder in logs.directory().folders().unwrap_or_default().future {
-                let partition = original_of(logs, &folder, replicas, image);
+                let partition = partition_of(logs, &folder, image)
+                    .and_then(|(topic, index)| replicas.get(topic.name.as_str(), index));
                 let may_be_needed = match &partition {
                     Some(original) => original.may_have_lost_below(Offset::MAX),
                     None => stray_listing::has_records(&**logs.directory().disk(), &folder).unwrap_or(true),
@@ -92,10 +94,37 @@ impl NodeLogs {
     }
 }
 
-/// The replica of which `folder` is an unfinished copy.
-fn original_of(logs: &DirectoryLogs, folder: &Path, replicas: &Replicas, image: &Image) -> Option<Arc<Partition>> {
+impl DirectoryLogs {
+    /// Removes the deleted files that are due at `now`. The original of a move is set aside instead if the partition's only
+    /// replica has lost records since.
+    pub(crate) fn remove_due(&self, replicas: &Replicas, image: &Image, now: Instant) {
+        for removal in self.removals().take_due(self.directory(), now) {
+            match removal {
+                Removal::Folder(folder, DeletionReason::Moved | DeletionReason::Resumed)
+                    if may_be_last_copy(self, &folder, replicas, image) =>
+                {
+                    self.set_original_aside(&folder);
+                }
+                removal => removal.run(self.directory()),
+            }
+        }
+    }
+}
+
+/// True if `folder` has records of a partition whose only replica is on this broker, and is offline or incomplete.
+fn may_be_last_copy(logs: &DirectoryLogs, folder: &Path, replicas: &Replicas, image: &Image) -> bool {
+    let Some((topic, index)) = partition_of(logs, folder, image) else { return false };
+    let is_sole = topic.partition(index).is_some_and(|it| it.replicas == [logs.directory().node_id()]);
+
+    is_sole
+        && replicas.get(topic.name.as_str(), index).is_none_or(|replica| replica.may_have_lost_below(Offset::MAX))
+        && stray_listing::log_has_records(&**logs.directory().disk(), folder).unwrap_or(true)
+}
+
+/// The partition of either side of a move, if the metadata has its topic.
+fn partition_of<'a>(logs: &DirectoryLogs, folder: &Path, image: &'a Image) -> Option<(&'a Topic, PartitionIndex)> {
     let topic = image.topics.by_id(read_topic_id(&**logs.directory().disk(), folder).ok()??)?;
-    replicas.get(topic.name.as_str(), PartitionFolder::future_index(folder.file_name()?.to_str()?)?)
+    Some((topic, PartitionFolder::future_index(folder.file_name()?.to_str()?)?))
 }
 
 fn fail(logs: &DirectoryLogs, partition: &Partition, error: &disk::Error) {

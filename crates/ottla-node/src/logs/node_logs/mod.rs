@@ -126,6 +126,17 @@ impl NodeLogs {
         }
     }
 
+    /// The log directory in which a replica has last been: `assigned`, unless the controller has missed a move.
+    pub(crate) fn last_directory(
+        &self,
+        name: &TopicPartition,
+        topic_id: TopicId,
+        assigned: DirectoryId,
+    ) -> DirectoryId {
+        let source = self.directories.iter().find(|logs| logs.directory().id() == assigned);
+        source.and_then(|logs| logs.departed_to(name, topic_id)).unwrap_or(assigned)
+    }
+
     /// The logs of the directory with the most free space, for a replica whose directory is gone for good.
     pub(crate) fn emptiest_directory(&self) -> Option<&Arc<DirectoryLogs>> {
         let usable = self.directories.iter().filter_map(|logs| Some((free(logs)?, logs)));

@@ -124,6 +124,10 @@ impl Disk for OsDisk {
         mounts::check("link", to).is_ok() && fs::hard_link(from, to).is_ok()
     }
 
+    fn link_count(&self, path: &Path) -> Result<u64> {
+        Ok(call("stat", path, || fs::metadata(path))?.nlink())
+    }
+
     fn remove_file(&self, path: &Path) -> Result<()> {
         mounts::check("remove", path)?;
         call("remove", path, || fs::remove_file(path))

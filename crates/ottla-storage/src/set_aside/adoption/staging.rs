@@ -11,6 +11,7 @@ use super::{STEP_BYTES, StagedLog, StraySource};
 use crate::directory::removal::remove_log_folder;
 use crate::directory::stray_listing::is_cut_file;
 use crate::error::Result;
+use crate::formats::unfinished_marker;
 use crate::producers::interrupted::Evidence;
 use crate::{Log, LogConfig, LogDirectory, LogEnvironment, LogOpenOptions, PartitionFolder, read_topic_id};
 
@@ -22,6 +23,7 @@ pub struct Staging {
     unfinished: PathBuf,
     staged: StagedLog,
     aborted_at_end: usize,
+    may_be_outdated: bool,
 }
 
 impl Staging {
@@ -57,7 +59,12 @@ impl Staging {
             leader_epoch,
             offsets: start..start,
         };
-        Ok(Staging { directory, source, log, unfinished, staged, aborted_at_end: 0 })
+        Ok(Staging { directory, source, log, unfinished, staged, aborted_at_end: 0, may_be_outdated: false })
+    }
+
+    /// Has the copy end with a reported loss, because its partition has continued on a disk that is missing.
+    pub fn expect_lost_end(&mut self) {
+        self.may_be_outdated = true;
     }
 
     /// Copies some more batches. After the last one it returns the log, which is durable then. After an error, the
@@ -119,9 +126,13 @@ impl Staging {
 
     fn finish(&mut self, now: Timestamp) -> Result<StagedLog> {
         self.aborted_at_end = self.open_transactions();
+        let least_end = self.may_be_outdated.then(|| self.log.log_end_offset());
         let StraySource { disk, path, .. } = &self.source;
         if is_cut_file(path) || read_topic_id(&**disk, path)? != Some(self.staged.topic_id) {
             self.forget_producers(now)?;
+        } else if let Some(known_end) = unfinished_marker::read(&**disk, path)?.or(least_end) {
+            // Groups that have read further would skip new records at the same offsets.
+            self.log.skip_uncopied_end(known_end, self.staged.leader_epoch, now)?;
         } else {
             // The copy may end before their markers, and each would then end like its producer's next transaction. The new
             // epoch tells a longer replica that returns where it diverges.

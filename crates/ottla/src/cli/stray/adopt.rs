@@ -93,8 +93,8 @@ fn show_notes(outcome: &AdoptedTopic) {
     }
     if !outcome.created && !outcome.partitions.is_empty() {
         note(format!(
-            "a copy may be older than its partition was, as that of an unfinished move is: {topic} then reuses the later \
-             offsets, so reset the groups that had read further"
+            "a copy may be older than its partition was: unless `ottla cluster describe` reports a loss for {topic}, \
+             the later offsets are reused, so reset the groups that had read further"
         ));
     }
     if !outcome.empty_partitions.is_empty() {

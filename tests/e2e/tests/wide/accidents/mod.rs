@@ -2,6 +2,7 @@
 
 mod foreign_files;
 mod losses;
+mod manual_moves;
 mod policy;
 mod procedures;
 mod reassignments;

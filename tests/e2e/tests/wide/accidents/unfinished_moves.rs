@@ -53,12 +53,72 @@ fn the_original_of_an_adopted_copy_is_a_problem_when_its_disk_returns() -> Resul
     cli.run(&["log", "stray", "adopt", "t"], b"")?;
     // The copy ends before the marker of its transaction.
     wait_for_description(&cli, 1, "t-0 at offsets 0 to");
+    cli.run(&["produce", "t"], b"new\n")?;
+    assert_eq!(cli.run(&["consume", "t", "--partition", "0", "--from", "10001", "--exit"], b"")?, "new\n");
     broker.stop()?;
     fs::remove_dir_all(&disk)?;
     fs::rename(&away, &disk)?;
 
     broker.start()?;
     wait_for_description(&cli, 1, "records that its successor in another log directory lacks");
+    Ok(())
+}
+
+#[test]
+fn an_unfinished_copy_that_is_renamed_by_hand_reports_a_loss() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let (mut broker, cli) = stopped_during_relocation(root.path())?;
+    fs::remove_dir_all(root.path().join("a"))?;
+    let segment = segment_in(&root.path().join("b"), "-future").expect("a copy with records");
+    fs::rename(segment.parent().expect("it is in a directory"), root.path().join("b/t-0"))?;
+
+    broker.start()?;
+    wait_for_description(&cli, 1, "has lost records");
+    cli.run(&["produce", "t"], b"new\n")?;
+    assert_eq!(cli.run(&["consume", "t", "--partition", "0", "--from", "10001", "--exit"], b"")?, "new\n");
+    Ok(())
+}
+
+#[test]
+fn a_move_that_the_controller_has_missed_leaves_no_empty_log_behind() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let [a, b] = ["a", "b"].map(|disk| root.path().join(disk).display().to_string());
+    let mut cluster = ClusterPlan::dedicated(1, 1).data_dir(1, Path::new(&format!("{a},{b}"))).start()?;
+    let cli = OttlaCli::new(cluster.bootstrap());
+    cli.run(&["topic", "create", "t", "--partitions", "1"], b"")?;
+    cli.run(&["partition", "relocate", "t", "--broker", "1", "--to", &a], b"")?;
+    cli.run(&["produce", "t"], b"precious\n")?;
+
+    cluster.node(2).kill()?;
+    cli.run(&["partition", "relocate", "t", "--broker", "1", "--to", &b], b"")?;
+    cluster.node(1).stop()?;
+    fs::remove_dir_all(&b)?;
+
+    cluster.ids().try_for_each(|id| cluster.node(id).spawn())?;
+    cluster.node(1).wait_for_log("kept the original of a move");
+    wait_for_description(&cli, 1, "(t-0) is offline");
+    cli.run(&["log", "stray", "adopt", "t"], b"")?;
+    assert_eq!(cli.run(&["consume", "t", "--from", "beginning", "--exit"], b"")?, "precious\n");
+    wait_for_description(&cli, 1, "t-0 at offsets 1 to");
+    Ok(())
+}
+
+#[test]
+fn the_original_of_a_finished_move_stays_if_the_replica_is_lost() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let [a, b] = ["a", "b"].map(|disk| root.path().join(disk));
+    let mut broker = Launcher::default().setting("log.dirs", format!("{},{}", a.display(), b.display())).start()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    cli.run(&["produce", "t"], b"precious\n")?;
+    let target = if a.join("t-0").exists() { b } else { a };
+    cli.run(&["partition", "relocate", "t", "--broker", "1", "--to", &target.display().to_string()], b"")?;
+    broker.stop()?;
+    fs::remove_dir_all(target.join("t-0"))?;
+
+    broker.start()?;
+    broker.wait_for_log("kept the original of a move");
+    cli.run(&["log", "stray", "adopt", "t", "--as", "saved"], b"")?;
+    assert_eq!(cli.run(&["consume", "saved", "--from", "beginning", "--exit"], b"")?, "precious\n");
     Ok(())
 }
 

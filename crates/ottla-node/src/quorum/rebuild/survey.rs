@@ -11,6 +11,7 @@ use ottla_metadata::{Context, RebuiltTopic};
 use ottla_settings::BrokerSettings;
 use ottla_storage::{Checkpoint, Error, LogDirectory, read_topic_id};
 
+use super::committed_offsets::CommittedOffsets;
 use crate::logs::LogDirectories;
 
 /// The most partitions of a topic that may be missing. A name such as `backup-20250101` must not create millions.
@@ -25,6 +26,8 @@ pub(super) struct Survey {
     pub(super) topics: Vec<RebuiltTopic>,
     pub(super) missing_partitions: Vec<TopicPartition>,
     pub(super) dropped_topics: Vec<TopicName>,
+    /// The offsets that groups have reached.
+    committed: BTreeMap<TopicPartition, Offset>,
 }
 
 /// The traces of one topic.
@@ -83,6 +86,20 @@ impl Survey {
         Ok(survey)
     }
 
+    /// Adds the last partitions of each topic that only a commit still names.
+    pub(super) fn add_committed(&mut self, offsets: &CommittedOffsets, directories: &LogDirectories) {
+        for topic in &mut self.topics {
+            let partition = |index| TopicPartition::new(topic.name.clone(), index);
+            for (index, offset) in offsets.of(topic.topic_id) {
+                self.committed.insert(partition(index), offset);
+                for missing in topic.directories.len() as i32..=index.0 {
+                    self.missing_partitions.push(partition(PartitionIndex(missing)));
+                    topic.directories.push(directories.data()[0].id());
+                }
+            }
+        }
+    }
+
     /// Gives each missing partition a recovery point, so that the start reports its loss and continues behind it.
     pub(super) fn record_losses(&self, directories: &LogDirectories) -> anyhow::Result<()> {
         let assigned = self.topics.iter().map(|topic| (&topic.name, &topic.directories)).collect_map();
@@ -92,8 +109,8 @@ impl Survey {
             let reached = checkpointed(directory);
             for missing in &self.missing_partitions {
                 if assigned[&missing.topic][missing.partition.0 as usize] == directory.id() {
-                    let end = reached.get(missing).map_or(UNKNOWN_END, |offset| UNKNOWN_END.max(*offset));
-                    points.entry(missing.clone()).or_insert(end);
+                    let known_ends = reached.get(missing).into_iter().chain(self.committed.get(missing));
+                    points.entry(missing.clone()).or_insert(known_ends.copied().fold(UNKNOWN_END, Offset::max));
                 }
             }
             if points.len() > known {

@@ -70,6 +70,9 @@ fn report(node: impl Display, rebuilt: &Rebuilt, may_lack_disks: bool) -> anyhow
         lines.push(
             "a lost disk may have taken whole topics or their last partitions: check `ottla topic list`".to_owned(),
         );
+        lines.push(
+            "it may also leave transactions open: run `ottla transaction find-hanging --idle-since 1m`".to_owned(),
+        );
     }
     lines.push(format!("the old files, if any, are kept as {}/*.damaged", rebuilt.directory.display()));
     lines.push("deletion is paused: run `ottla cluster resume-deletion` once the configs are right\n".to_owned());

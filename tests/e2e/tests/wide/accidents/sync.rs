@@ -189,6 +189,31 @@ fn a_topic_that_only_a_checkpoint_names_is_a_loss_and_a_deleted_one_is_not() -> 
 }
 
 #[test]
+fn a_partition_that_only_a_commit_names_is_a_loss_and_its_group_skips_nothing() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let mut broker = on_two_disks(root.path())
+        .setting("group.initial.rebalance.delay.ms", 0)
+        .setting("log.segment.delete.delay.ms", 0)
+        .start()?;
+    let consume = "consume t --from beginning --exit --group g";
+    run(&broker, "topic create t --partitions 2", "")?;
+    run(&broker, "produce t --partition 1", "lost\n")?;
+    run(&broker, consume, "")?;
+    for (partitions, disk) in [("__consumer_offsets", "b"), ("t --partition 0", "b"), ("t --partition 1", "a")] {
+        run(&broker, &format!("partition relocate {partitions} --broker 1 --to {}/{disk}", root.path().display()), "")?;
+    }
+    broker.stop()?;
+    fs::remove_dir_all(root.path().join("a"))?;
+
+    let report = rebuild(&broker, &["--allow-empty-log-dirs"])?;
+    assert!(report.contains("are gone: t-1\n"), "{report}");
+    broker.start()?;
+    run(&broker, "produce t --partition 1", "new\n")?;
+    assert_eq!(run(&broker, consume, "")?, "new\n");
+    Ok(())
+}
+
+#[test]
 fn a_rebuild_asks_about_a_disk_that_may_not_be_mounted() -> Result<()> {
     let root = tempfile::tempdir()?;
     let mut broker = stopped_on_two_disks(root.path())?;

@@ -198,7 +198,9 @@ impl<'a> Change<'a> {
         let stays = |id: &BrokerId| !new.removing.contains(id);
         let staying: Vec<BrokerId> = new.isr.iter().copied().filter(stays).collect();
         let is_led = staying.iter().any(|id| self.is_sound(*id) && may_join(after, new, *id));
-        let is_enough = staying.len() >= self.min_isr(after).min(new.isr.len());
+        // A fenced broker stays in the ISR if all were down at once, and may never return.
+        let count_active = |isr: &[BrokerId]| isr.iter().filter(|id| is_active(after, new, **id)).count();
+        let is_enough = count_active(&staying) >= self.min_isr(after).min(count_active(&new.isr));
         if !is_led || !is_enough || !new.adding.iter().all(|id| new.isr.contains(id)) {
             return;
         }

@@ -557,6 +557,22 @@ fn reassignment_ends_when_the_new_replicas_are_in_sync() {
 }
 
 #[test]
+fn reassignment_does_not_count_on_a_fenced_member_of_the_isr() {
+    let mut cluster = Cluster::of(3);
+    cluster.create_on("t", &[0, 1], &MIN_ISR_2);
+    reassign(&mut cluster, "t", Some(&[1, 2])).expect("they are registered");
+    restart_all(&mut cluster, 1);
+    cluster.fence(1);
+    cluster.unfence(0, Vec::new());
+
+    cluster.alter(&cluster.isr_change("t", &[0, 1, 2])).expect("a valid change");
+    assert_eq!(cluster.partition("t").removing, brokers(&[0]));
+
+    cluster.start(1, 2, false);
+    assert_eq!(cluster.partition("t").replicas, brokers(&[1, 2]));
+}
+
+#[test]
 fn reassignment_is_cancelled_or_replaced() {
     let mut cluster = Cluster::of(4);
     cluster.create_on("t", &[0, 1], &[]);

@@ -148,6 +148,8 @@ impl DirectoryLogs {
             Err(_) => stray_listing::files(disk, &folder)
                 .and_then(|files| files.iter().try_for_each(|file| disk.open(file, disk::Open::Write)?.sync_data())),
         };
+        // Closing has made the log rely on its files again, and an earlier sync may still look for them after the rename.
+        replica.with_log(|log| log.release_files());
         if let Err(error) = synced {
             self.directory.health().fail(DirectoryFailure::SyncFailed(error));
         }

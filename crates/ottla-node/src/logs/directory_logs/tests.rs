@@ -348,6 +348,42 @@ fn a_failed_sync_at_a_stop_is_returned() {
 }
 
 #[test]
+fn a_sync_from_before_a_replica_was_set_aside_does_not_miss_its_files() {
+    let disk = SimDisk::new(SimOptions::default());
+    let logs = logs(&disk);
+    let mut log = claim(&logs, NEW).log;
+    append_only(&mut log, 1);
+    let pending = log.begin_flush().unwrap();
+    let replica = replica(&logs, partition(), log);
+
+    replica.delete();
+    logs.sync_stopped(&replica);
+    logs.set_aside(&partition(), NEW, StrayReason::Reassigned).unwrap();
+
+    pending.files[0].sync_data().unwrap();
+}
+
+#[test]
+fn only_an_unknown_log_that_no_checkpoint_names_counts_as_forgotten() {
+    for (was_brought_in, reason) in [(false, None), (true, Some(StrayReason::Forgotten.text()))] {
+        let disk = SimDisk::new(SimOptions::default());
+        let before = old_topic(&disk);
+        if was_brought_in {
+            before.checkpoints().replace(Checkpoint::RecoveryPoint, Default::default).unwrap();
+            before.checkpoints().write_spare().unwrap();
+        }
+
+        let disk = disk.kill();
+        let after = logs(&disk);
+        after.recover(&partition()).unwrap();
+        after.set_strays_aside();
+
+        let strays = stray_listing::directories(&*disk, after.directory.path()).unwrap();
+        assert_eq!(strays[0].reason.as_deref(), reason);
+    }
+}
+
+#[test]
 fn creation_continues_in_the_same_folder_after_a_crash() {
     for seed in 0..100 {
         let disk = SimDisk::new(SimOptions::default());

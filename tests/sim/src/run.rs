@@ -387,7 +387,10 @@ impl Run {
                 Some(())
             }
             Err(_) => {
-                world.journal.violation(format_args!("not everything can be read within {DRAINED_WITHIN:?}"));
+                let offline = offline_partitions(world);
+                world
+                    .journal
+                    .violation(format_args!("not everything can be read within {DRAINED_WITHIN:?}: {offline:?}"));
                 None
             }
         }
@@ -478,4 +481,15 @@ pub(crate) fn outcome(seed: u64, world: &World, report: Option<Report>, committe
         faults,
         exercised,
     })
+}
+
+/// The state of each partition without a leader, as a running node has it.
+fn offline_partitions(world: &World) -> Vec<String> {
+    let Some(image) = world.nodes.iter().find_map(|node| Some(node.running()?.image())) else { return Vec::new() };
+    let mut offline = Vec::new();
+    for topic in image.topics.iter() {
+        let leaderless = topic.indexed_partitions().filter(|(_, partition)| partition.leader.is_none());
+        offline.extend(leaderless.map(|(index, partition)| format!("{}-{index}: {partition:?}", topic.name)));
+    }
+    offline
 }

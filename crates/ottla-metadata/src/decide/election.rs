@@ -139,7 +139,9 @@ impl<'a> Change<'a> {
         if let Some(leaving) = self.leaving
             && self.new.isr.iter().any(|id| *id != leaving && self.is_sound(*id) && self.may_lead(after, *id))
         {
-            self.new.isr.retain(|member| *member != leaving);
+            // Fenced members go with it. They would fill the ISR, and so keep this one out of the ELR.
+            let stays = |id: &BrokerId| *id != leaving && is_active(after, &self.new, *id);
+            self.new.isr = self.new.isr.iter().copied().filter(stays).collect();
         }
         self.complete_reassignment(after);
         match self.elect(after) {

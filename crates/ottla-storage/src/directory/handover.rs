@@ -47,8 +47,10 @@ impl LogDirectory {
         self.set_folder_aside(folder, has_original.then_some(COPY_REASON), entropy)
     }
 
-    /// Turns the deleted original of a move into a stray directory, durably, and returns its new path.
+    /// Turns the deleted original of a move into a stray directory, durably, and returns its new path. A later start deletes it
+    /// if the replica has all its records after all.
     pub fn set_original_aside(&self, folder: &Path, entropy: &dyn Entropy) -> disk::Result<PathBuf> {
+        self.mark_unverified(folder, Offset::MAX)?;
         let reason = format!("{}\n", StrayReason::Duplicate.text());
         self.set_folder_aside(folder, Some(reason.as_bytes()), entropy)
     }
@@ -67,9 +69,13 @@ impl LogDirectory {
     /// Turns the unfinished copy in `folder` into a stray directory that is deleted once its original, which ends at `end`,
     /// has been read and has the same records.
     pub fn hold_copy(&self, folder: &Path, end: Offset, entropy: &dyn Entropy) -> disk::Result<SetAside> {
-        let line = format!("{end}\n");
-        self.ballast().with_room(|| atomic_write(&**self.disk(), &folder.join(UNVERIFIED), line.as_bytes()))?;
+        self.mark_unverified(folder, end)?;
         Ok(SetAside::new(self.disk().clone(), self.set_copy_aside(folder, false, entropy)?, end))
+    }
+
+    fn mark_unverified(&self, folder: &Path, acknowledged_end: Offset) -> disk::Result<()> {
+        let line = format!("{acknowledged_end}\n");
+        self.ballast().with_room(|| atomic_write(&**self.disk(), &folder.join(UNVERIFIED), line.as_bytes()))
     }
 
     /// Makes the copy of `partition` an ordinary folder, durably. The original's deletion must be durable.

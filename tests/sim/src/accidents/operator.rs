@@ -126,16 +126,22 @@ async fn delete_again(story: &mut Story) -> Result<bool, String> {
 
 /// Adopts a topic of which brokers have replicas that the metadata has forgotten. Returns false if there is none.
 async fn adopt(story: &mut Story, problems: &[Problem]) -> Result<bool, String> {
-    let mut strays = problems.iter().flat_map(|problem| match problem {
-        Problem::SetAsideRecords(disk) => &disk.findings.strays[..],
-        _ => &[],
+    let forgotten = problems.iter().find_map(|problem| match problem {
+        Problem::SetAsideRecords(disk) => Some((disk, disk.findings.strays.iter().find(|it| it.is_forgotten)?)),
+        _ => None,
     });
-    let Some(stray) = strays.find(|stray| stray.is_forgotten) else { return Ok(false) };
+    let Some((disk, stray)) = forgotten else { return Ok(false) };
     let topic = topic_of(&stray.name);
 
     let client = story.cluster.client(PATIENCE);
     let adopted = story.cluster.during(client.admin.adopt_strays(&Adoption::of(topic))).await?;
     story.journal.trace(format_args!("the operator adopts {topic}: {adopted:?}"));
+
+    // The partition has continued on another copy. Nothing is excused: it must have every record of this one.
+    if adopted.is_ok_and(|outcome| outcome.partitions.is_empty() && !outcome.occupied_partitions.is_empty()) {
+        let path = disk.path.join(&stray.name);
+        damage::durably(&story.cluster.disk(disk.broker as usize - 1), |disk| remove_tree(disk, &path));
+    }
     Ok(true)
 }
 

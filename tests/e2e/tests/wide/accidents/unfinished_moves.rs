@@ -123,6 +123,31 @@ fn the_original_of_a_finished_move_stays_if_the_replica_is_lost() -> Result<()> 
 }
 
 #[test]
+fn the_original_of_a_finished_move_goes_once_the_other_disk_is_back() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let [a, b, away] = ["a", "b", "away"].map(|disk| root.path().join(disk));
+    let mut broker = Launcher::default().setting("log.dirs", format!("{},{}", a.display(), b.display())).start()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    let relocate =
+        |to: &Path| cli.run(&["partition", "relocate", "t", "--broker", "1", "--to", &to.to_string_lossy()], b"");
+    cli.run(&["produce", "t"], b"precious\n")?;
+    [&a, &b].into_iter().try_for_each(|disk| relocate(disk).map(drop))?;
+    broker.stop()?;
+    fs::rename(&b, &away)?;
+
+    broker.start()?;
+    broker.wait_for_log("kept the original of a move");
+    broker.stop()?;
+    fs::remove_dir_all(&b)?;
+    fs::rename(&away, &b)?;
+
+    broker.start()?;
+    broker.wait_for_log("deleted set-aside records that the log has again");
+    wait_for_description(&cli, 0, "cluster");
+    Ok(())
+}
+
+#[test]
 fn a_reassignment_does_not_hide_the_loss_of_its_source() -> Result<()> {
     let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
     let cli = OttlaCli::new(cluster.bootstrap());

@@ -112,7 +112,11 @@ impl ReplicaStore {
             let directory = logs.directory();
             let assigned = |topic_id, index| image.partition(topic_id, index)?.directory_of(directory.node_id());
             let departed = misplaced.iter().filter(|(id, index, _)| assigned(*id, *index) == Some(directory.id()));
-            if let Err(error) = logs.note_departures(departed.copied()) {
+            let departed = Vec::from_iter(departed.copied());
+            // A disk that hangs must not delay the roles of replicas on the others.
+            if !departed.is_empty()
+                && let Err(error) = logs.note_departures(departed)
+            {
                 tracing::debug!(%error, "failed to note the replicas that were created in other log directories");
             }
         }

@@ -63,13 +63,21 @@ impl DirectoryLogs {
     fn set_unclaimed_aside(&self, name: &TopicPartition, log: Log) -> disk::Result<()> {
         let (topic_id, last_epoch) = (log.topic_id(), log.epoch_at(log.log_end_offset() + -1));
         drop(log);
-        let reason = self.reason_of_unknown();
+        let reason = self.reason_of_unknown().or(self.was_brought_in(name).then_some(StrayReason::Forgotten));
         let Some(topic_id) = topic_id.filter(|_| reason.is_none()) else { return self.move_to_stray(name, reason) };
         // It may have been reassigned while the broker was down.
         let retirement = self.checkpointed_retirement(name, topic_id, last_epoch);
         let path = self.move_retired(retirement, false)?;
         warn_of_stray(name, &path, None);
         Ok(())
+    }
+
+    /// True if an operator has put these records here, as from a cluster that has lost its metadata. The leftover of a
+    /// deleted or reassigned replica is in the checkpoints.
+    fn was_brought_in(&self, name: &TopicPartition) -> bool {
+        !self.checkpoints.were_lost()
+            && !self.checkpoints.contains(Checkpoint::RecoveryPoint, name)
+            && self.may_have_records(name)
     }
 
     /// The state of a replica that is not open.

@@ -2,10 +2,11 @@
 
 use ottla_base::{BrokerEpoch, PartitionIndex, SeededEntropy, TopicName};
 
+use super::open_error::IDENTITY_REMEDY;
 use super::*;
 use crate::disk::sim::judge::{Judge, Promises};
 use crate::disk::sim::{SimDisk, SimOptions, SyncFault};
-use crate::disk::{Open, ensure_dir};
+use crate::disk::{LockError, Open, ensure_dir};
 
 const PATH: &str = "/var/ottla/data";
 

@@ -15,7 +15,7 @@ use crate::{
     UpdateFeatures, effective_min_isr, encode_records, supported_features,
 };
 
-const MIN_ISR_2: [(&str, &str); 1] = [("min.insync.replicas", "2")];
+pub(super) const MIN_ISR_2: [(&str, &str); 1] = [("min.insync.replicas", "2")];
 const CACHED: [(&str, &str); 1] = [("write.caching", "true")];
 
 fn topic_id(cluster: &Cluster, topic: &str) -> TopicId {
@@ -51,7 +51,7 @@ fn controller(controller_id: i32, directory: u8, run: u8, start_counter: u64) ->
 }
 
 /// Restarts brokers 0 to `count`, as after a power cut.
-fn restart_all(cluster: &mut Cluster, count: i32) {
+pub(super) fn restart_all(cluster: &mut Cluster, count: i32) {
     for broker_id in 0..count {
         cluster.submit(&cluster.registration(broker_id, 2, false)).expect("restarted");
     }
@@ -554,35 +554,6 @@ fn reassignment_ends_when_the_new_replicas_are_in_sync() {
     let partition = cluster.partition("t").clone();
     assert_eq!((&partition.replicas, roles(&partition)), (&brokers(&[2, 3]), (Some(2), vec![2, 3], vec![])));
     assert!(partition.adding.is_empty() && partition.removing.is_empty());
-}
-
-#[test]
-fn fenced_member_of_the_isr_keeps_no_other_out_of_the_elr() {
-    let mut cluster = Cluster::of(3);
-    cluster.create_on("t", &[0, 1, 2], &MIN_ISR_2);
-    restart_all(&mut cluster, 2);
-    cluster.fence(2);
-    [0, 1].into_iter().for_each(|broker_id| cluster.unfence(broker_id, Vec::new()));
-    assert_eq!(roles(cluster.partition("t")), (Some(0), vec![0, 1, 2], vec![]));
-
-    cluster.fence(1);
-    assert_eq!(roles(cluster.partition("t")), (Some(0), vec![0], vec![1, 2]));
-}
-
-#[test]
-fn reassignment_does_not_count_on_a_fenced_member_of_the_isr() {
-    let mut cluster = Cluster::of(3);
-    cluster.create_on("t", &[0, 1], &MIN_ISR_2);
-    reassign(&mut cluster, "t", Some(&[1, 2])).expect("they are registered");
-    restart_all(&mut cluster, 1);
-    cluster.fence(1);
-    cluster.unfence(0, Vec::new());
-
-    cluster.alter(&cluster.isr_change("t", &[0, 1, 2])).expect("a valid change");
-    assert_eq!(cluster.partition("t").removing, brokers(&[0]));
-
-    cluster.start(1, 2, false);
-    assert_eq!(cluster.partition("t").replicas, brokers(&[1, 2]));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod credentials;
+mod fenced_members;
 mod outages;
 mod random;
 mod replicas;

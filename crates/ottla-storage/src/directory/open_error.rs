@@ -1,0 +1,136 @@
+//! [`OpenError`]: the reasons for which a node does not start on a log directory, each with its remedy.
+
+use std::path::PathBuf;
+
+use ottla_base::BrokerId;
+
+use super::{START_COUNTER_FILE, hard_links};
+use crate::disk::{self, LockError};
+use crate::formats::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties};
+
+pub(super) const IDENTITY_REMEDY: &str = "put it back; without a copy, run `ottla quorum rebuild` on a single node, or move the \
+    directory's content away on a node of a larger cluster";
+
+/// The reason that a log directory was not opened.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum OpenError {
+    /// Another process, or another node in this process, holds the lock.
+    #[error("log directory {} cannot be locked: {cause}", path.display())]
+    Locked {
+        /// The directory.
+        path: PathBuf,
+        /// The lock's error, which names its holder if that is known.
+        cause: LockError,
+    },
+    /// A partition is a symbolic link whose target another log directory uses.
+    #[error(
+        "{} leads to the same files as {}, and two nodes must not share them. If this log directory is a copy, replace \
+         its link by a copy of the files. If it takes the place of the other one, remove the link there",
+        link.display(),
+        original.display()
+    )]
+    SharedPartition {
+        /// The link in this log directory.
+        link: PathBuf,
+        /// The link in the other one.
+        original: PathBuf,
+    },
+    /// The directory's files are hard links to those of another one.
+    #[error(
+        "log directory {} is a copy made of hard links, and a node would overwrite the files of its original: start on a \
+         real copy of it, as from `cp -a`. If it is the original, remove its file {}",
+        path.display(),
+        hard_links::INODE_FILE
+    )]
+    HardLinked {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// Two partitions are symbolic links with one target.
+    #[error("{} and {} lead to the same files: correct or remove the wrong link", first.display(), second.display())]
+    LinkedTwice {
+        /// One link.
+        first: PathBuf,
+        /// The other one.
+        second: PathBuf,
+    },
+    /// The directory belongs to another node.
+    #[error("log directory {} belongs to node {found}, this is node {expected}", path.display())]
+    OtherNode {
+        /// The directory.
+        path: PathBuf,
+        /// `node.id` in its `meta.properties`.
+        found: BrokerId,
+        /// This node's id.
+        expected: BrokerId,
+    },
+    /// The directory belongs to another cluster.
+    #[error("log directory {} belongs to cluster {found}, this is cluster {expected}", path.display())]
+    OtherCluster {
+        /// The directory.
+        path: PathBuf,
+        /// `cluster.id` in its `meta.properties`.
+        found: String,
+        /// This node's cluster id.
+        expected: String,
+    },
+    /// The directory seems to belong to Apache Kafka: it has `meta.properties` and no start counter.
+    #[error(
+        "{} is a log directory of Apache Kafka: it holds {META_PROPERTIES_FILE} (node {node_id} of cluster {cluster_id}), {partitions} \
+         partitions and no {START_COUNTER_FILE}. Nothing in it was touched. Ottla cannot read Kafka's metadata: use another log \
+         directory, and copy the records with MirrorMaker 2. If Ottla wrote it, copy its hidden files too; if {START_COUNTER_FILE} \
+         was lost, recreate that file with a number larger than its last value",
+        path.display()
+    )]
+    Foreign {
+        /// The directory.
+        path: PathBuf,
+        /// `node.id` in its `meta.properties`.
+        node_id: BrokerId,
+        /// `cluster.id` in its `meta.properties`.
+        cluster_id: String,
+        /// The number of partitions in the directory.
+        partitions: usize,
+    },
+    /// The directory has a journal but no start counter, as after a copy that left out hidden files.
+    #[error(
+        "log directory {} has a journal but no {START_COUNTER_FILE}: restore that file, or recreate it with the text \"N{journal}\", where N \
+         is a number larger than its last value",
+        path.display()
+    )]
+    StartCounterLost {
+        /// The directory.
+        path: PathBuf,
+        /// The text that names the journal in the start counter.
+        journal: String,
+    },
+    /// The directory has partitions but no `meta.properties`, so their owner is unknown.
+    #[error(
+        "log directory {} holds partitions but no {META_PROPERTIES_FILE}: if it is new, move them back and start the \
+         node once with it empty; if it has lost the file, {IDENTITY_REMEDY}",
+        path.display()
+    )]
+    Anonymous {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// `meta.properties` is damaged.
+    #[error("read {}: {problem}; {IDENTITY_REMEDY}", path.display())]
+    MetaProperties {
+        /// The file.
+        path: PathBuf,
+        /// The damage.
+        problem: MalformedMetaProperties,
+    },
+    /// The start counter is not a number. Without it this start could be taken for an earlier one.
+    #[error("read {}: {found:?} is not a number", path.display())]
+    StartCounter {
+        /// The file.
+        path: PathBuf,
+        /// The beginning of its content.
+        found: String,
+    },
+    /// The disk failed.
+    #[error(transparent)]
+    Disk(#[from] disk::Error),
+}

@@ -18,6 +18,8 @@ pub enum Call {
         /// The topic that is to get the records.
         target: TopicName,
     },
+    /// Creates an empty stray for a partition without any copy, so that its adoption reports the loss.
+    CreateStandIn(Target),
     /// Works on one stray for a short time. The caller repeats it while the reply is [`Reply::Unfinished`].
     Work(Location, Task),
     /// Has the controller make the staged logs the leaders of their partitions.
@@ -36,8 +38,9 @@ pub enum Call {
 pub enum Task {
     /// Reads it.
     Measure,
-    /// Copies it into a log for this partition, which will lead in an epoch beyond the given one.
-    Stage(Target, LeaderEpoch),
+    /// Copies it into a log for this partition, which will lead in an epoch beyond the given one. The partition had reached
+    /// the offset, so a copy that ends before it has lost records.
+    Stage(Target, LeaderEpoch, #[serde(default)] Offset),
     /// Deletes it, if this broker's replica of the partition has all its batches.
     Release(Target),
 }
@@ -47,6 +50,8 @@ pub enum Task {
 pub enum Reply {
     /// To [`Call::List`].
     Listed(Listing),
+    /// To [`Call::CreateStandIn`].
+    Created(Location),
     /// The work has advanced.
     Unfinished,
     /// The work waits for replication.

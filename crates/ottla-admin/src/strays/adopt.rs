@@ -1,9 +1,10 @@
 //! The steps of an adoption: list, measure, stage, commit, release. Only the commit changes what clients see, and only
 //! the release deletes, so an adoption that was interrupted can be run again.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use ottla_base::{BrokerId, LeaderEpoch, PartitionIndex, TopicName};
+use ottla_base::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicName};
 use ottla_client::Retry;
 use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use ottla_protocol::strays::{Call, Location, Reply, StagedPartition, Task};
@@ -24,7 +25,12 @@ impl Admin {
     ///
     /// Errors: [`Error`].
     pub async fn adopt_strays(&self, adoption: &Adoption) -> Result<AdoptedTopic> {
-        let plan = self.plan_adoption(adoption).await?;
+        let mut plan = self.plan_adoption(adoption).await?;
+        let read_up_to = self.highest_commits(adoption).await;
+        if !adoption.dry_run {
+            self.add_stand_ins(&mut plan, &read_up_to).await?;
+        }
+
         let mut outcome =
             AdoptedTopic { topic: plan.name.to_string(), created: plan.creates_topic, ..AdoptedTopic::default() };
         let mut staged = Vec::new();
@@ -35,17 +41,19 @@ impl Admin {
                 outcome.occupied_partitions.push(partition.0);
                 continue;
             }
+            let reached = read_up_to.get(partition).copied().unwrap_or_default();
             let mut adopted = AdoptedPartition {
                 partition: partition.0,
                 leader: *broker,
                 outdated_replicas: plan.brokers_with_records(*partition),
                 start_offset: content.offsets.start.0,
                 end_offset: content.offsets.end.0,
+                committed_offset: reached.0,
                 skipped_bytes: content.skipped_bytes,
                 open_transactions: 0,
             };
             if !adoption.dry_run {
-                let (log, open_transactions) = self.stage_stray(&plan, *partition, &candidates).await?;
+                let (log, open_transactions) = self.stage_stray(&plan, *partition, &candidates, reached).await?;
                 adopted.open_transactions = open_transactions;
                 staged.push((log, content.clone()));
             }
@@ -87,6 +95,37 @@ impl Admin {
         Ok(Plan::new(adoption, name, &listings, gathered.unresponsive)?)
     }
 
+    /// The highest offset that a group has committed in each partition, as far as the coordinators tell. An adoption must not
+    /// depend on them: it may be the only way to bring them back.
+    async fn highest_commits(&self, adoption: &Adoption) -> BTreeMap<PartitionIndex, Offset> {
+        let mut highest = BTreeMap::<_, Offset>::new();
+        if adoption.new_name.is_some() || adoption.source.starts_with("__") {
+            return highest;
+        }
+        for listing in self.list_groups().await.unwrap_or_default().iter().filter(|it| !it.is_share_group()) {
+            let committed = self.committed_offsets(&listing.group).await.unwrap_or_default();
+            for (name, offset) in committed.iter().filter(|(name, _)| name.topic == adoption.source) {
+                let known = highest.entry(PartitionIndex(name.partition)).or_default();
+                *known = Offset(*offset).max(*known);
+            }
+        }
+        highest
+    }
+
+    /// Gives a stray to each partition of a forgotten topic that has none, although a group has read it. It would begin at offset 0.
+    async fn add_stand_ins(&self, plan: &mut Plan, read_up_to: &BTreeMap<PartitionIndex, Offset>) -> Result<()> {
+        let first = plan.strays.values().flatten().next().filter(|_| plan.creates_topic);
+        let Some(&(broker, _)) = first else { return Ok(()) };
+        for (partition, offset) in read_up_to {
+            if *offset > Offset::ZERO && !plan.strays.contains_key(partition) {
+                let reply = self.call_about_strays(broker, Call::CreateStandIn(plan.target(*partition))).await?;
+                let Reply::Created(location) = reply else { return Err(MISMATCH) };
+                plan.strays.insert(*partition, vec![(broker, location)]);
+            }
+        }
+        Ok(())
+    }
+
     /// Reads the strays of one partition, and returns them with the longest first.
     async fn measure_strays(&self, strays: &[(i32, Location)]) -> Result<Vec<Candidate>> {
         let mut candidates = Vec::new();
@@ -105,11 +144,14 @@ impl Admin {
         plan: &Plan,
         partition: PartitionIndex,
         candidates: &[Candidate],
+        reached: Offset,
     ) -> Result<(StagedPartition, usize)> {
         let target = plan.target(partition);
         let Candidate { broker, location, .. } = &candidates[0];
         let highest = candidates.iter().map(|it| it.content.leader_epoch).fold(LeaderEpoch(0), Ord::max);
-        let reply = self.call_about_strays(*broker, Call::Work(location.clone(), Task::Stage(target, highest))).await?;
+        let reply = self
+            .call_about_strays(*broker, Call::Work(location.clone(), Task::Stage(target, highest, reached)))
+            .await?;
         let Reply::Staged { leader_epoch, open_transactions } = reply else { return Err(MISMATCH) };
 
         // Outdated replicas follow the adopted log, and so set aside whatever they acknowledge until the commit.

@@ -63,6 +63,8 @@ pub struct AdoptedPartition {
     pub start_offset: i64,
     /// The log end offset.
     pub end_offset: i64,
+    /// The highest offset that a group has committed. If it is beyond the end, the partition reports a loss and skips offsets.
+    pub committed_offset: i64,
     /// The bytes that were left out, because they are corrupt or repeat offsets.
     pub skipped_bytes: u64,
     /// The number of transactions that had no marker, and were aborted. A dry run does not count them.

@@ -85,6 +85,9 @@ impl Strays {
             Call::List { source, target } => {
                 offload(&*workers, Lane::Background, move || self.list(&source, &target).map(Reply::Listed)).await
             }
+            Call::CreateStandIn(target) => {
+                offload(&*workers, Lane::Background, move || self.create_stand_in(&target).map(Reply::Created)).await
+            }
             Call::Work(location, task) => offload(&*workers, Lane::Background, move || self.work(location, task)).await,
             Call::Commit { name, topic_id, partitions } => {
                 let count = partitions.len();

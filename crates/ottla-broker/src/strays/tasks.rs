@@ -44,6 +44,14 @@ impl Strays {
         reply
     }
 
+    pub(super) fn create_stand_in(&self, target: &Target) -> Result<Location, Rejection> {
+        let directory = self.log_dirs.all().iter().find(|it| it.health().failure().is_none());
+        let directory = directory.ok_or("all log directories are offline")?;
+        let partition = TopicPartition::new(target.name.clone(), target.partition);
+        let name = directory.create_stand_in(&partition, target.topic_id, &*self.entropy)?;
+        Ok(Location { directory: directory.id(), name })
+    }
+
     fn begin(&self, location: &Location, task: &Task) -> Result<Progress, Rejection> {
         let directory = self.log_dirs.all().iter().find(|it| it.id() == location.directory);
         let directory = directory.filter(|it| it.health().failure().is_none()).ok_or("the log directory is offline")?;
@@ -57,7 +65,8 @@ impl Strays {
             // A link may lead to the replica's own files, which would match themselves.
             Task::Release(_) if directory.disk().is_link(&path)? => Err("it is a symbolic link".into()),
             Task::Release(target) => Ok(Progress::Releasing(source, target.clone())),
-            Task::Stage(target, in_logs) => {
+            Task::Stage(target, in_logs, reached) => {
+                let may_have_continued = self.may_have_continued(target, &source);
                 let name = TopicPartition::new(target.name.clone(), target.partition);
                 let mut staging = Staging::begin(
                     directory.clone(),
@@ -67,7 +76,8 @@ impl Strays {
                     self.entropy.clone(),
                     self.clock.wall(),
                 )?;
-                if self.may_have_continued(target) {
+                staging.expect_end(*reached);
+                if may_have_continued {
                     staging.expect_lost_end();
                 }
                 Ok(Progress::Staging(Box::new(staging)))
@@ -75,11 +85,12 @@ impl Strays {
         }
     }
 
-    /// True if the partition waits for a replica that is newer than its strays. After a recovery it is the other way round.
-    fn may_have_continued(&self, target: &Target) -> bool {
+    /// True if the partition waits for a replica that is newer than `stray`. With one that a recovery has forgotten, it is
+    /// the other way round.
+    fn may_have_continued(&self, target: &Target, stray: &StraySource) -> bool {
         let image = self.cluster.image();
         let is_offline = image.partition(target.topic_id, target.partition).is_some_and(|it| it.leader.is_none());
-        is_offline && !image.is_deletion_paused()
+        is_offline && !(image.is_deletion_paused() && stray.is_forgotten())
     }
 
     fn next_epoch(&self, target: &Target, in_logs: LeaderEpoch) -> LeaderEpoch {

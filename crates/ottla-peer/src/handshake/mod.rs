@@ -159,7 +159,7 @@ impl Pair<'_> {
             (false, true) => other_cluster_id((called_name, of_called), (caller_name, of_caller)),
             (false, false) => format!(
                 "{caller_name} belongs to the cluster {of_caller}, {called_name} to {of_called}: correct controller.quorum.voters, or, \
-                 if the controllers lost their disks, restore them; only if a node was started alone by mistake, \
+                 if the controllers lost their disks, restore them or see recovery.md; only if a node was started alone by mistake, \
                  start it with new log.dirs and keep the old ones"
             ),
         }))

@@ -51,7 +51,14 @@ pub(crate) async fn check_with_history(
 ) -> Result<i16, HandshakeRejection> {
     let checked = check(request, called);
     let (caller, own) = (&request.caller.identity, &called.identity);
-    if request.purpose.is_between_brokers() || caller.cluster_id != own.cluster_id {
+    if request.purpose.is_between_brokers() {
+        return checked;
+    }
+    if caller.cluster_id != own.cluster_id {
+        // A sole controller that has lost its disk bootstraps a cluster, which would issue the old one's ids again.
+        if caller.has_data() && node.image().cluster_id.is_some() && node.image().topics.is_empty() {
+            node.limit_rollback().await;
+        }
         return checked;
     }
     // A voter that has only missed a recovery is no sign of a rollback: it is about to discard its metadata.
@@ -86,19 +93,25 @@ impl LocalNode {
             return self.known_relation(caller);
         }
 
-        let witnesses = self.witnesses();
-        if witnesses.add(caller, position) {
+        if self.witnesses().add(caller, position) {
             tracing::error!(
                 code = "metadata-rolled-back",
                 node = %caller.node_id,
                 "the metadata lacks changes that another node has seen: {ROLLBACK_REMEDY}"
             );
         }
-        if controller.is_active() && !witnesses.has_paused_deletion.swap(true, Ordering::Relaxed) {
-            let is_paused = controller.limit_rollback().await.is_ok();
-            witnesses.has_paused_deletion.store(is_paused, Ordering::Relaxed);
-        }
+        self.limit_rollback().await;
         Relation::Forked
+    }
+
+    /// Pauses deletion and skips ids, once, if this node is the active controller.
+    async fn limit_rollback(&self) {
+        let has_paused = &self.witnesses().has_paused_deletion;
+        if let Some(controller) = self.controller().filter(|it| it.is_active())
+            && !has_paused.swap(true, Ordering::Relaxed)
+        {
+            has_paused.store(controller.limit_rollback().await.is_ok(), Ordering::Relaxed);
+        }
     }
 
     /// [`LocalNode::compare_history`] without asking the quorum.

@@ -97,7 +97,7 @@ fn a_node_that_is_too_old_is_named() {
 fn a_foreign_cluster_is_refused() {
     check_refusal(
         "node 1 belongs to the cluster MjIyMjIyMjIyMjIyMjIyMg, node 2 to MzMzMzMzMzMzMzMzMzMzMw: correct controller.quorum.voters, or, \
-         if the controllers lost their disks, restore them; only if a node was started alone by mistake, \
+         if the controllers lost their disks, restore them or see recovery.md; only if a node was started alone by mistake, \
          start it with new log.dirs and keep the old ones",
         |_, called| called.identity.cluster_id = Some(id(51)),
     );

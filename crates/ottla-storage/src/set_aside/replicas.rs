@@ -2,11 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use ottla_base::{Entropy, Offset, TopicPartition};
+use ottla_base::{Entropy, Offset, TopicId, TopicPartition};
 
 use super::REASON;
 use crate::disk::{self, Disk, atomic_write, read_file};
-use crate::{KeptFiles, LogDirectory, PartitionFolder, remove_log_folder};
+use crate::formats::partition_metadata::{self, PartitionMetadata};
+use crate::{Condition, KeptFiles, LogDirectory, PartitionFolder, remove_log_folder};
 
 /// The file with the log start offset of a set-aside replica, as text. The checkpoint only has live partitions.
 const LOG_START: &str = "stray-log-start";
@@ -103,19 +104,41 @@ impl LogDirectory {
         self.move_to_stray(partition, entropy)
     }
 
-    /// Creates a stray directory without records, durably, so that `reason` is a health problem until it is deleted.
+    /// Creates a stray directory without records, durably, so that `reason` is a health problem until it is deleted. Returns
+    /// its name.
     pub fn create_empty_stray(
         &self,
         partition: &TopicPartition,
         reason: StrayReason,
         entropy: &dyn Entropy,
-    ) -> disk::Result<()> {
-        let (disk, stray) = (&**self.disk(), self.path().join(PartitionFolder::stray_name(partition, entropy)));
+    ) -> disk::Result<String> {
+        let name = PartitionFolder::stray_name(partition, entropy);
+        let (disk, stray) = (&**self.disk(), self.path().join(&name));
         self.ballast().with_room(|| {
             disk::ensure_dir(disk, &stray)?;
             atomic_write(disk, &stray.join(REASON), format!("{}\n", reason.text()).as_bytes())
-        })
+        })?;
+        Ok(name)
     }
+
+    /// Creates an empty stray that can be adopted in place of a vanished replica of the topic with `topic_id`. Returns its name.
+    pub fn create_stand_in(
+        &self,
+        partition: &TopicPartition,
+        topic_id: TopicId,
+        entropy: &dyn Entropy,
+    ) -> crate::error::Result<String> {
+        let name = self.create_empty_stray(partition, StrayReason::Vanished, entropy)?;
+        let metadata = PartitionMetadata { topic_id, condition: Condition::Lacking };
+        partition_metadata::write(&**self.disk(), &self.path().join(&name), metadata)?;
+        Ok(name)
+    }
+}
+
+/// True if the stray at `path` was a live replica until the metadata went back, and so is newer than that.
+pub(super) fn is_forgotten(disk: &dyn Disk, path: &Path) -> bool {
+    let reason = read_file(disk, &path.join(REASON), 256).unwrap_or_default().unwrap_or_default();
+    [StrayReason::Forgotten, StrayReason::Reassigned].iter().any(|it| reason.trim_ascii() == it.text().as_bytes())
 }
 
 /// The log start offset of the set-aside replica at `path`; zero if it is not known.

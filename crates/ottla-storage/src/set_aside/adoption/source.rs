@@ -104,6 +104,11 @@ impl StraySource {
         Ok(None)
     }
 
+    /// True if it was a live replica until a recovery or a restore.
+    pub fn is_forgotten(&self) -> bool {
+        replicas::is_forgotten(&*self.disk, &self.path)
+    }
+
     pub(super) fn content(&self) -> &StrayContent {
         &self.content
     }

@@ -24,6 +24,8 @@ pub struct Staging {
     staged: StagedLog,
     aborted_at_end: usize,
     may_be_outdated: bool,
+    /// An offset that the partition is known to have reached.
+    reached: Offset,
 }
 
 impl Staging {
@@ -59,12 +61,26 @@ impl Staging {
             leader_epoch,
             offsets: start..start,
         };
-        Ok(Staging { directory, source, log, unfinished, staged, aborted_at_end: 0, may_be_outdated: false })
+        Ok(Staging {
+            directory,
+            source,
+            log,
+            unfinished,
+            staged,
+            aborted_at_end: 0,
+            may_be_outdated: false,
+            reached: Offset::ZERO,
+        })
     }
 
     /// Has the copy end with a reported loss, because its partition has continued on a disk that is missing.
     pub fn expect_lost_end(&mut self) {
         self.may_be_outdated = true;
+    }
+
+    /// Has the copy end with a reported loss if it ends before `offset`.
+    pub fn expect_end(&mut self, offset: Offset) {
+        self.reached = offset;
     }
 
     /// Copies some more batches. After the last one it returns the log, which is durable then. After an error, the
@@ -126,11 +142,12 @@ impl Staging {
 
     fn finish(&mut self, now: Timestamp) -> Result<StagedLog> {
         self.aborted_at_end = self.open_transactions();
-        let least_end = self.may_be_outdated.then(|| self.log.log_end_offset());
+        let end = self.log.log_end_offset();
+        let least_end = (self.may_be_outdated || self.reached > end).then_some(self.reached.max(end));
         let StraySource { disk, path, .. } = &self.source;
         if is_cut_file(path) || read_topic_id(&**disk, path)? != Some(self.staged.topic_id) {
             self.forget_producers(now)?;
-        } else if let Some(known_end) = unfinished_marker::read(&**disk, path)?.or(least_end) {
+        } else if let Some(known_end) = unfinished_marker::read(&**disk, path)?.max(least_end) {
             // Groups that have read further would skip new records at the same offsets.
             self.log.skip_uncopied_end(known_end, self.staged.leader_epoch, now)?;
         } else {

@@ -94,7 +94,7 @@ fn show_notes(outcome: &AdoptedTopic) {
     if !outcome.created && !outcome.partitions.is_empty() {
         note(format!(
             "a copy may be older than its partition was: unless `ottla cluster describe` reports a loss for {topic}, \
-             the later offsets are reused, so reset the groups that had read further"
+             any later offsets are reused, so restart the consumers"
         ));
     }
     if !outcome.empty_partitions.is_empty() {
@@ -109,7 +109,15 @@ fn show_notes(outcome: &AdoptedTopic) {
     if outcome.partitions.iter().any(|it| !it.outdated_replicas.is_empty()) {
         note(format!("outdated replicas stay and catch up, so {topic} may have more replicas than before"));
     }
-    for AdoptedPartition { partition, skipped_bytes, open_transactions, .. } in &outcome.partitions {
+    for AdoptedPartition { partition, end_offset, committed_offset, skipped_bytes, open_transactions, .. } in
+        &outcome.partitions
+    {
+        if committed_offset > end_offset {
+            note(format!(
+                "a group has read {topic}-{partition} up to offset {committed_offset}, beyond its longest copy: it reports a \
+                 loss, and skips offsets"
+            ));
+        }
         if *skipped_bytes > 0 {
             note(format!("{topic}-{partition} lacks {} of corrupt or overlapping batches", size(*skipped_bytes)));
         }

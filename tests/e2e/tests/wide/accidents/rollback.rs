@@ -10,6 +10,7 @@ use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use tempfile::TempDir;
 use testkit::{Broker, Cluster, ClusterPlan, Launcher, OttlaCli, wait};
 
+use super::state::register;
 use crate::queues::support::ottla;
 
 const METADATA: &str = "__cluster_metadata-0";
@@ -66,6 +67,25 @@ fn a_sole_controller_is_restored_twice_from_one_backup() -> Result<()> {
 
     ottla(&bootstrap, "produce t", "third")?;
     assert_eq!(consume(&bootstrap)?, "first\nsecond\nthird\n");
+    Ok(())
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
+fn the_successor_of_a_lost_sole_controller_issues_no_schema_id_again() -> Result<()> {
+    const CONTROLLER: u8 = 2;
+    let mut cluster = ClusterPlan::dedicated(1, 1).start()?;
+    let first = register(cluster.node(1), "before")?;
+    cluster.node(CONTROLLER).kill()?;
+    std::fs::remove_dir_all(cluster.node(CONTROLLER).data_dir())?;
+    cluster.node(CONTROLLER).start()?;
+    cluster.node(CONTROLLER).wait_for_log("see recovery.md");
+
+    cluster.node(1).kill()?;
+    std::fs::remove_dir_all(cluster.node(1).data_dir())?;
+    cluster.node(1).start()?;
+    assert!(register(cluster.node(1), "after")? > first);
+    resume_deletion(&cluster.bootstrap());
     Ok(())
 }
 

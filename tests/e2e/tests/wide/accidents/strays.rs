@@ -44,6 +44,46 @@ fn forgotten_topics_return_with_their_offsets_and_their_groups() -> Result<()> {
 }
 
 #[test]
+fn copies_that_end_before_a_committed_offset_report_a_loss() -> Result<()> {
+    let mut node = Broker::start_default()?;
+    let bootstrap = node.bootstrap();
+    ottla(&bootstrap, "produce other", "a")?;
+    ottla(&bootstrap, "consume other --group g --exit", "")?;
+    let metadata = Backup::of(&node, "__cluster_metadata-0")?;
+    ottla(&bootstrap, "topic create t --partitions 2", "")?;
+    ottla(&bootstrap, "produce t --partition 0", "a")?;
+    let short_copy = Backup::of(&node, "t-0")?;
+    ottla(&bootstrap, "produce t --partition 0", "b\nc")?;
+    ottla(&bootstrap, "produce t --partition 1", "d\ne")?;
+    ottla(&bootstrap, "consume t --group g --exit", "")?;
+    node.stop()?;
+
+    metadata.restore()?;
+    recover(&node)?;
+    node.start()?;
+    wait_for_advice(&bootstrap);
+    node.stop()?;
+    let stray_of = |prefix: &str| {
+        let mut paths = fs::read_dir(node.data_dir()).unwrap().map(|entry| entry.unwrap().path());
+        paths.find(|path| path.file_name().unwrap().to_string_lossy().starts_with(prefix)).unwrap()
+    };
+    let (first, second) = (stray_of("t-0."), stray_of("t-1."));
+    [&first, &second].into_iter().try_for_each(fs::remove_dir_all)?;
+    short_copy.restore()?;
+    fs::rename(node.data_dir().join("t-0"), first)?;
+    node.start()?;
+    ottla(&bootstrap, "log stray adopt t", "")?;
+
+    ottla(&bootstrap, "produce t --partition 0", "f")?;
+    ottla(&bootstrap, "produce t --partition 1", "g")?;
+    let read = ottla(&bootstrap, "consume t --group g --exit", "")?;
+    assert!(read == "f\ng\n" || read == "g\nf\n", "{read}");
+    let losses = ottla(&bootstrap, "partition acknowledge-loss t --dry-run", "")?;
+    assert!(losses.contains("t-0") && losses.contains("t-1"), "{losses}");
+    Ok(())
+}
+
+#[test]
 fn a_recovery_undoes_a_reassignment_and_forgets_a_replicated_topic() -> Result<()> {
     const CONTROLLER: u8 = 3;
     let mut cluster = ClusterPlan::dedicated(2, 1).start()?;

@@ -10,6 +10,12 @@ pub mod queue_headers {
     pub const DELAY_MS: &str = "ottla-delay-ms";
     /// An id. Queues skip the record if its partition has had the same id within `queue.unique.window.ms`.
     pub const UNIQUE: &str = "ottla-unique";
+    /// The id by which the job can be found. The latest job with an id has it.
+    pub const ID: &str = "ottla-id";
+    /// An offset, as decimal text. Queues skip the record if another one from there on has the same [`ID`].
+    pub const ID_UNUSED_FROM: &str = "ottla-id-unused-from";
+    /// The job's priority, from 0, which is the default and goes first, to 255.
+    pub const PRIORITY: &str = "ottla-priority";
     /// The only group whose queue delivers the record.
     pub const ONLY_GROUP: &str = "ottla-only-group";
     /// The topic that a dead letter comes from (KIP-1191).
@@ -59,6 +65,8 @@ pub enum Mark {
     Duplicate,
     /// The record is delivered at once, and only to the group with this [`Mark::group_hash`].
     OnlyFor(u64),
+    /// The record waits for all with a lower number, and for those without one. The number is not 0.
+    Priority(u8),
 }
 
 impl Mark {
@@ -99,4 +107,13 @@ pub struct Delayed {
     pub count: u64,
     /// The lowest of their offsets; `None` if there are none.
     pub first_offset: Option<Offset>,
+}
+
+/// The first records of one priority from some offset on.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Prioritized {
+    /// Their offsets, ascending.
+    pub offsets: Vec<Offset>,
+    /// The offset up to which `offsets` is complete.
+    pub end: Offset,
 }

@@ -27,7 +27,7 @@ mod workers;
 
 pub use clock::{Clock, Instant, Now, SystemClock, Timestamp};
 pub use collect_map::CollectMap;
-pub use due::{Delayed, DueKey, Lookahead, Mark, RetryOverride, queue_headers};
+pub use due::{Delayed, DueKey, Lookahead, Mark, Prioritized, RetryOverride, queue_headers};
 pub use entropy::{Entropy, OsEntropy, SeededEntropy};
 pub use hash::fnv1a;
 pub use histogram::{BUCKET_BOUNDS, DurationCounts, DurationHistogram};

@@ -6,7 +6,8 @@
 //!   `coordinator.rs` finds coordinators.
 //! - `producer/`: [`Producer`], which batches, retries and deduplicates, and [`TransactionalProducer`].
 //! - `consumer/`: [`Fetcher`], which reads chosen partitions, [`GroupConsumer`], which reads as a member of a group, and
-//!   [`ShareConsumer`], which takes and acknowledges single records in a share group. [`Election`] chooses one of several processes.
+//!   [`ShareConsumer`], which takes and acknowledges single records in a share group. [`JobClient`] does that without a
+//!   session, on Ottla only. [`Election`] chooses one of several processes.
 //! - [`offsets`] looks up offsets in partitions, [`group_offsets`] fetches and commits those of groups.
 //! - `error.rs` and `rejection.rs`: [`Error`], and [`Rejection`] for a broker's error code. `retry.rs`: [`Retry`], backoff with a deadline.
 //!
@@ -34,14 +35,15 @@ pub use broker_client::{BrokerClient, BrokerError};
 pub use cluster_client::{ClusterClient, ClusterClientOptions, ClusterError, Topics};
 pub use consumer::{
     AbortedTransactions, AcknowledgeType, Acknowledger, AcquiredRecord, ConsumerEvent, ConsumerOptions, Election,
-    Fetcher, GroupConsumer, Isolation, RecordId, SessionlessFetch, ShareConsumer, StartOffset,
+    Exchanged, Fetcher, GroupConsumer, Isolation, JobClient, JobVerdict, RecordId, SessionlessFetch, ShareConsumer,
+    StartOffset, Take,
 };
 pub use coordinator::CoordinatorError;
 pub use error::{Error, Result, with_causes};
 pub use names::{group_id, topic_name};
 pub use producer::{
     Acks, AfterRejection, Committed, DeliveryFailure, DeliveryReport, FailedBatch, Producer, ProducerOptions,
-    ProducerRecord, TopicRecords, TransactionalProducer, WrittenBatch,
+    ProducerRecord, TopicRecords, TransactionalProducer, WrittenBatch, partition_of_key,
 };
 pub use rejection::Rejection;
 pub use retry::Retry;

@@ -10,14 +10,14 @@ use hyper::Method;
 use ottla_admin::records::ReadLimits;
 use ottla_base::{Clock, Timestamp, Workers};
 use ottla_net::transport::{Endpoint, Stream, Transport};
-use ottla_net::{ClientName, Forwarded, Handshake, TaskScope};
+use ottla_net::{ClientName, Forwarded, Handshake, LentConnection, TaskScope};
 use ottla_security::sasl::HttpLogin;
 
 use crate::actions::Rebalancer;
 use crate::connection::{Peer, Site, Slots};
 use crate::gate::Budgets;
 use crate::sessions::{CONSOLE_SESSIONS_MAX, Session, Sessions};
-use crate::workers::Consumers;
+use crate::waits::Waits;
 use crate::{connection, gate, routes};
 
 /// The most bytes that are read of a batch, and searched of a record.
@@ -29,7 +29,7 @@ pub struct Console {
     pub(crate) seams: Seams,
     pub(crate) router: Router,
     pub(crate) sessions: Sessions<Session>,
-    pub(crate) consumers: Consumers,
+    pub(crate) waits: Waits,
     pub(crate) budgets: Budgets,
     pub(crate) read_limits: ReadLimits,
     pub(crate) rebalancer: Rebalancer,
@@ -51,8 +51,10 @@ pub struct Options {
     pub is_read_only: bool,
     /// `console.path.prefix`: empty, or with a slash at the start and none at the end.
     pub path_prefix: String,
-    /// The most connections at a time.
+    /// The connections that the console can always have.
     pub connections_max: usize,
+    /// The most further ones, for which it uses [`Cluster::lend_connection`].
+    pub borrowed_connections_max: usize,
 }
 
 /// The parts of the node that a [`Console`] or a [`Registry`](crate::Registry) uses.
@@ -85,6 +87,11 @@ pub trait Cluster: Send + Sync {
     /// The name under which a new client's failures are logged.
     fn client_name(&self) -> ClientName;
 
+    /// The place of a connection that Kafka's clients do not use.
+    fn lend_connection(&self) -> Option<LentConnection> {
+        None
+    }
+
     /// The response if `path` is one of the node's own, such as `/healthz`.
     fn respond(&self, _method: &Method, _path: &str) -> Option<BoxFuture<'static, Response>> {
         None
@@ -97,11 +104,11 @@ impl Console {
         Arc::new(Console {
             router: routes::router(&options.path_prefix),
             sessions: Sessions::new(CONSOLE_SESSIONS_MAX),
-            consumers: Consumers::new(options.connections_max),
+            waits: Waits::new(options.connections_max + options.borrowed_connections_max),
             budgets: Budgets::new(),
             read_limits: ReadLimits::new(seams.workers.clone(), BATCH_BYTES_MAX),
             rebalancer: Rebalancer::default(),
-            slots: Slots::new(options.connections_max),
+            slots: Slots::new(options.connections_max).borrowing(options.borrowed_connections_max),
             options,
             seams,
         })

@@ -87,6 +87,7 @@ impl From<ottla_admin::Error> for Error {
             Cause::Queue(
                 queues::Error::UnknownDeadJob { .. }
                 | queues::Error::UnknownJob(_)
+                | queues::Error::UnknownId(_)
                 | queues::Error::UnknownSchedule { .. },
             ) => StatusCode::NOT_FOUND,
             Cause::Queue(

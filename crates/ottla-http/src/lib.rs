@@ -10,7 +10,7 @@
 //! - `call.rs`: a request that has passed the gate. `error.rs`: failures, and their status codes. `stream.rs`: bodies without an end.
 //! - `input.rs`: reads queries, forms and JSON bodies, and rejects misspelt fields.
 //! - `registry/`: [`Registry`], the schema registry's REST interface. It has its own listener, and uses `connection/` and `gate/` too.
-//! - `workers/`: takes and acknowledges the jobs of queues. It has the only state that a client depends on.
+//! - `workers/`: takes and acknowledges the jobs of queues. `waits.rs`: the limit on the requests that wait for them.
 //! - `html/`: the layout, and hostile text as markup. `assets.rs`: the style sheet and the script. `json.rs`: JSON as text.
 //!
 //! **Architecture invariant:** this crate decides on no right. It reaches the cluster only through a transport that carries the user's
@@ -36,6 +36,7 @@ mod registry;
 mod routes;
 mod sessions;
 mod stream;
+mod waits;
 mod workers;
 
 pub use console::{Cluster, Console, Login, Options, Seams};

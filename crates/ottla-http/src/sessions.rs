@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 
 use crate::produce::Producers;
 use crate::produce::jobs::CheckedTopics;
+use crate::workers::JobClients;
 use crate::{Console, Seams};
 
 /// The `client.id` of all requests, for quotas.
@@ -41,6 +42,7 @@ pub(crate) struct Session {
     pub(crate) changes: Arc<Admin>,
     pub(crate) producers: Producers,
     pub(crate) checked_topics: CheckedTopics,
+    pub(crate) job_clients: JobClients,
 }
 
 /// The cached sessions of one service.
@@ -77,6 +79,7 @@ impl Console {
                 changes: Arc::new(connector.admin(CLIENT_ID, CHANGE_TIMEOUT)),
                 producers: Producers::default(),
                 checked_topics: CheckedTopics::default(),
+                job_clients: JobClients::default(),
             }
         })
     }

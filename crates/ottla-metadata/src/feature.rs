@@ -37,8 +37,8 @@ pub const GROUP_FEATURE: &str = "group.version";
 /// The feature of share groups (KIP-932), whose records older nodes cannot load. Level 2 adds dead letters (KIP-1191).
 pub const SHARE_FEATURE: &str = "share.version";
 
-/// The feature of what older nodes would ignore in a queue: cancellations, schedules, pauses, order by key, and the
-/// history of jobs.
+/// The feature of what older nodes would ignore in a queue. Level 1 has cancellations, schedules, pauses, order by key, and the
+/// history of jobs. Level 2 has priorities, ids, and schedules that skip ticks.
 pub const QUEUE_FEATURE: &str = "ottla.queue.version";
 
 /// The feature of the schema registry. Older nodes cannot host it, and do not protect its topic.
@@ -75,5 +75,5 @@ pub fn supported_features() -> LevelRanges {
 
 /// The highest level of each feature but that of the metadata.
 pub(crate) fn newest_levels() -> impl Iterator<Item = (&'static str, i16)> {
-    KAFKA_FEATURES.iter().copied().chain([(MIRROR_FEATURE, 1), (QUEUE_FEATURE, 1), (REGISTRY_FEATURE, 1)])
+    KAFKA_FEATURES.iter().copied().chain([(MIRROR_FEATURE, 1), (QUEUE_FEATURE, 2), (REGISTRY_FEATURE, 1)])
 }

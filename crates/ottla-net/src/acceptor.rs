@@ -88,6 +88,8 @@ struct OpenConnections {
     by_address: BTreeMap<IpAddr, usize>,
     /// By the runtime that serves them.
     by_runtime: Vec<usize>,
+    /// The connections of other servers that count against the limit.
+    lent: usize,
     /// The limits in effect, which begin as those of [`Limits`].
     connections_max: usize,
     exempt: Option<ExemptListener>,
@@ -136,6 +138,7 @@ impl Acceptor {
             open: Mutex::new(OpenConnections {
                 by_address: BTreeMap::new(),
                 by_runtime: vec![0; runtimes.len()],
+                lent: 0,
                 connections_max,
                 exempt,
                 connections_per_ip_max,
@@ -206,6 +209,15 @@ impl Acceptor {
         open.connections_max = limits.connections_max;
         open.exempt.clone_from(&limits.exempt);
         open.connections_per_ip_max = limits.connections_per_ip_max;
+    }
+
+    /// Gives another server the place of one connection, unless all are taken or half of them are lent.
+    pub fn lend(&self) -> Option<LentConnection> {
+        let mut open = self.shared.open.lock();
+        (open.total() < open.connections_max && open.lent < open.connections_max / 2).then(|| {
+            open.lent += 1;
+            LentConnection(self.shared.clone())
+        })
     }
 
     /// Logs, a minute later, the rejected clients that had no log line of their own. Never ends.
@@ -372,7 +384,7 @@ impl Shared {
         // An IPv6 socket shows an IPv4 client by a mapped address; both forms count as one address.
         let address = address.to_canonical();
         let mut open = self.open.lock();
-        let total: usize = open.by_runtime.iter().sum();
+        let total = open.total();
         let of_address = open.by_address.get(&address).copied().unwrap_or(0);
         let exempt = open.exempt.as_ref().filter(|exempt| exempt.name == listener);
         if total >= exempt.map_or(open.connections_max, |exempt| exempt.connections_max) {
@@ -388,6 +400,10 @@ impl Shared {
 }
 
 impl OpenConnections {
+    fn total(&self) -> usize {
+        self.by_runtime.iter().sum::<usize>() + self.lent
+    }
+
     fn quietest_runtime(&self) -> usize {
         let quietest = self.by_runtime.iter().enumerate().min_by_key(|(_, connections)| **connections);
         quietest.map_or(0, |(runtime, _)| runtime)
@@ -425,6 +441,15 @@ impl fmt::Display for ConnectionLimit {
                 )
             }
         }
+    }
+}
+
+/// The place of a connection that another server uses until it drops this.
+pub struct LentConnection(Arc<Shared>);
+
+impl Drop for LentConnection {
+    fn drop(&mut self) {
+        self.0.open.lock().lent -= 1;
     }
 }
 

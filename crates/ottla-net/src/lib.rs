@@ -34,7 +34,7 @@ pub mod timer;
 mod traffic;
 pub mod transport;
 
-pub use acceptor::{Acceptor, AcceptorCounts};
+pub use acceptor::{Acceptor, AcceptorCounts, LentConnection};
 pub use backoff::Backoff;
 pub use client::{CallError, Client, ClientOptions};
 pub use clients::Clients;

@@ -31,6 +31,9 @@ pub struct JobStatus {
     pub reason: Option<String>,
     /// The result with which it was accepted. A client needs READ on the topic to get it.
     pub result: Option<String>,
+    /// The last progress that a worker has reported. A client needs READ on the topic to get it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub progress: Option<String>,
 }
 
 /// The state of a job.
@@ -75,12 +78,20 @@ pub enum JobState {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AckNote {
-    /// The reason for a release or a reject, or the result of an accept.
+    /// The reason for a release or a reject, the result of an accept, or the progress of a renewal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
     /// For a release: the pause before the next attempt, in place of the backoff.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delay_ms: Option<u64>,
+    /// For a release: true if the delivery does not count as an attempt.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_deferral: bool,
+}
+
+/// Returns true if `text` is what [`AckNote::bounded`] leaves of a longer one.
+pub fn is_truncated(text: &str) -> bool {
+    text.len() > NOTE_BYTES_MAX - char::MAX.len_utf8() && text.ends_with(ELLIPSIS)
 }
 
 impl AckNote {
@@ -113,9 +124,10 @@ mod tests {
 
     #[test]
     fn a_long_text_is_truncated_between_characters() {
-        let note = AckNote { text: Some("ä".repeat(NOTE_BYTES_MAX)), delay_ms: Some(u64::MAX) };
+        let note = AckNote { text: Some("ä".repeat(NOTE_BYTES_MAX)), delay_ms: Some(u64::MAX), is_deferral: false };
         let note = AckNote::of(&[(tags::ACK_NOTE, json_field::encode(&note))].into());
         assert_eq!(note.text, Some("ä".repeat(2046) + "…"));
+        assert!(is_truncated(note.text.as_ref().unwrap()) && !is_truncated("so…"));
         assert_eq!(note.delay_ms, Some(RELEASE_DELAY_MS_MAX));
     }
 

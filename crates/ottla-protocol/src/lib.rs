@@ -44,6 +44,7 @@ mod share_codec;
 mod splice;
 pub mod strays;
 pub mod tags;
+pub mod worker;
 
 pub use api::{ApiKey, Request, Response, UnknownApi};
 pub use broker_clock::BrokerClock;

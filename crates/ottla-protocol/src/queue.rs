@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::job::JobStatus;
 use crate::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use crate::schedule::{ScheduleAction, ScheduleStatus};
+use crate::worker::SeenWorker;
 use crate::{BrokerProof, json_field, tags};
 
 /// The most commands in a request.
@@ -74,6 +75,18 @@ pub enum QueueAction {
     /// Ends the delay or the backoff of a job, and returns [`QueueReply::Job`] with its state afterwards. ACLs and
     /// errors are those of `Cancel`.
     Promote(Offset),
+    /// Like `Cancel`, but a job that has ended counts as cancelled too, which drops its result and frees its id.
+    Remove(Offset),
+    /// Returns [`QueueReply::Found`] for this `ottla-id`. It needs DESCRIBE on group and topic.
+    FindJob(String),
+    /// Returns [`QueueReply::Changes`]: the jobs whose progress, reason or outcome has changed, the earliest change first.
+    /// It needs DESCRIBE on group and topic.
+    ListChanges {
+        /// The number of the last change that the caller knows; `None` for all up to now.
+        after: Option<u64>,
+        /// The most jobs.
+        count: usize,
+    },
     /// Returns [`QueueReply::Jobs`]: up to `count` waiting jobs from `from` on. Transaction markers and
     /// aborted records may be among them. It needs DESCRIBE on group and topic.
     ListWaiting {
@@ -130,6 +143,20 @@ pub enum QueueReply {
     Groups(Vec<String>),
     /// One job.
     Job(JobStatus),
+    /// The job that has an id.
+    Found {
+        /// The latest job with the id, and its record's timestamp.
+        job: Option<(JobStatus, Timestamp)>,
+        /// The offset up to which the log was searched.
+        searched_to: Offset,
+    },
+    /// Jobs that have changed.
+    Changes {
+        /// The jobs as they are now.
+        jobs: Vec<JobStatus>,
+        /// The number of the last change that they cover.
+        last: u64,
+    },
     /// A part of a list of jobs, which have no reasons. It may be empty although more are left.
     Jobs {
         /// The jobs, each with its place.
@@ -169,6 +196,9 @@ pub struct QueueStatus {
     pub completion: Option<Completion>,
     /// The schedules whose last tick got no job, or stood for several.
     pub skipping_schedules: u64,
+    /// The workers without a membership that have called recently. Only [`QueueAction::Describe`] lists them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub outside_workers: Vec<SeenWorker>,
     /// The counts since this leader loaded the queue.
     pub totals: QueueTotals,
 }

@@ -20,6 +20,9 @@ pub struct Schedule {
     pub value: String,
     /// The headers of its jobs, besides `ottla-schedule` and `ottla-tick`.
     pub headers: Vec<(String, String)>,
+    /// True if a tick adds no job while the last one is waiting or delayed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skip_if_waiting: bool,
 }
 
 /// The ticks of a schedule.

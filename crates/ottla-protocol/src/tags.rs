@@ -61,6 +61,10 @@ registry! {
     DELIVERY_LIMIT = 10_000 in ShareFetchRequest, ShareFetchResponse;
     /// An empty field that asks to reject acknowledgements below the queue's start offset, which Kafka ignores.
     STRICT_ACKNOWLEDGEMENT = 10_004 in ShareAcknowledgeRequest, ShareFetchRequest;
+    /// The call of a worker without a session, and its reply: [`worker`](crate::worker).
+    WORKER_CALL = 10_005 in ShareFetchRequest, ShareFetchResponse;
+    /// An empty field that marks records whose previous delivery has ended with an acknowledgement, so that it was no crash.
+    WAS_ACKNOWLEDGED = 10_000 in share_fetch_response::AcquiredRecords;
     /// A worker's reason, result or delay: [`AckNote`](crate::job::AckNote).
     ACK_NOTE = 10_000 in share_acknowledge_request::AcknowledgementBatch, share_fetch_request::AcknowledgementBatch;
     /// A call of the schema registry, and its reply: [`registry`](crate::registry).

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use ottla_base::Offset;
+use ottla_base::{Offset, Timestamp};
 
 use crate::stored_map::StoredMap;
 
@@ -22,7 +22,7 @@ pub(crate) enum Outcome {
 }
 
 /// What is remembered of one job.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Note {
     /// `None` while the job is open.
     pub(crate) outcome: Option<Outcome>,
@@ -30,6 +30,8 @@ pub(crate) struct Note {
     pub(crate) attempts: u16,
     /// The result of a completed job, and otherwise the last reason.
     pub(crate) text: Option<String>,
+    /// The last progress that a worker has reported.
+    pub(crate) progress: Option<String>,
     /// Orders the notes of a queue by their age.
     pub(crate) sequence: u64,
 }
@@ -52,21 +54,39 @@ struct Ages {
 
 impl Note {
     fn size_in_bytes(&self) -> usize {
-        NOTE_OVERHEAD_BYTES + self.text.as_ref().map_or(0, String::len)
+        NOTE_OVERHEAD_BYTES + self.text.iter().chain(&self.progress).map(String::len).sum::<usize>()
     }
 }
 
 impl History {
+    /// Sequence numbers begin at the time, so that a new leader repeats none whose note has been removed.
+    pub(crate) fn new(now: Timestamp) -> History {
+        History { last_sequence: now.0.max(0).cast_unsigned().saturating_mul(1024), ..History::default() }
+    }
+
+    pub(crate) fn last_sequence(&self) -> u64 {
+        self.last_sequence
+    }
+
+    /// The sequence numbers and offsets of the first `count` notes that were set after the number `sequence`.
+    pub(crate) fn set_after(&self, sequence: u64, count: usize) -> Vec<(u64, Offset)> {
+        let later = [&self.open, &self.finished].map(|ages| ages.order.range((sequence, Offset::MAX)..).take(count));
+        let mut later = Vec::from_iter(later.into_iter().flatten().copied());
+        later.sort_unstable();
+        later.truncate(count);
+        later
+    }
+
     /// Adds a note that is stored already.
     pub(crate) fn load(&mut self, offset: Offset, note: Note) {
         self.link(offset, &note);
         self.notes.load(offset, note);
     }
 
-    /// Replaces the note of a job.
-    pub(crate) fn set(&mut self, offset: Offset, outcome: Option<Outcome>, attempts: u16, text: Option<String>) {
-        self.remove(offset);
-        let note = Note { outcome, attempts, text, sequence: self.last_sequence + 1 };
+    /// Changes the note of a job, or an empty one, which makes it the newest.
+    pub(crate) fn update(&mut self, offset: Offset, change: impl FnOnce(Note) -> Note) {
+        let note = change(self.remove(offset).unwrap_or_default());
+        let note = Note { sequence: self.last_sequence + 1, ..note };
         self.link(offset, &note);
         self.notes.insert(offset, note);
     }

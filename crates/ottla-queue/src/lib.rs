@@ -40,7 +40,8 @@ pub use open_set::{Cause, Counts, Ticket};
 pub use partition_queues::PartitionQueues;
 pub use policy::Policy;
 pub use queue::{
-    AckError, AckKind, Acknowledgement, Acquired, Corrections, Cursors, DlqPending, NoRoom, Queue, Suspicion, Want,
+    AckError, AckKind, Acknowledgement, Acquired, Corrections, Cursors, DlqPending, Lane, NoRoom, Queue, Suspicion,
+    Want,
 };
 pub use rate::RateLimit;
 pub use schedule::{CheckedSchedule, IntendedJob, Intent, InvalidSchedule, ScheduleId, Schedules};

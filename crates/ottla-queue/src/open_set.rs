@@ -60,11 +60,13 @@ pub(crate) struct Condition {
     pub(crate) state: State,
     /// It is known from the first delivery on.
     pub(crate) retry: RetryOverride,
+    /// True if the last delivery that has ended had no acknowledgement.
+    pub(crate) was_abandoned: bool,
 }
 
 impl Condition {
     pub(crate) fn undelivered(state: State) -> Condition {
-        Condition { count: 0, state, retry: RetryOverride::default() }
+        Condition { count: 0, state, retry: RetryOverride::default(), was_abandoned: false }
     }
 }
 
@@ -106,6 +108,7 @@ pub(crate) struct OpenSet {
     /// The end and the condition of each run. Runs do not overlap.
     runs: BTreeMap<Offset, (Offset, Condition)>,
     ready: BTreeSet<Offset>,
+    granted: BTreeSet<Offset>,
     held: BTreeSet<(Instant, Offset)>,
     paused: BTreeSet<(Instant, Offset)>,
     dlq_pending: BTreeSet<Offset>,
@@ -147,6 +150,11 @@ impl OpenSet {
     /// The held runs, by the end of their locks.
     pub(crate) fn held(&self) -> impl Iterator<Item = (Range<Offset>, &Condition)> {
         self.held.iter().map(|(_, start)| self.run(*start))
+    }
+
+    pub(crate) fn is_granted_to(&self, owner: &str) -> bool {
+        let mut states = self.granted.iter().map(|start| &self.run(*start).1.state);
+        states.any(|state| matches!(state, State::Granted { owner: of, .. } if **of == *owner))
     }
 
     /// The DLQ-pending runs, ascending.
@@ -226,7 +234,8 @@ impl OpenSet {
                 self.paused.insert((until, offsets.start))
             }
             State::DlqPending(_) => self.dlq_pending.insert(offsets.start),
-            State::Blocked | State::Reserved(_) | State::Granted { .. } => false,
+            State::Granted { .. } => self.granted.insert(offsets.start),
+            State::Blocked | State::Reserved(_) => false,
         };
         self.runs.insert(offsets.start, (offsets.end, condition));
     }
@@ -239,7 +248,8 @@ impl OpenSet {
             State::Held { until, .. } => self.held.remove(&(until, start)),
             State::Paused { until } | State::Early { check_at: until, .. } => self.paused.remove(&(until, start)),
             State::DlqPending(_) => self.dlq_pending.remove(&start),
-            State::Blocked | State::Reserved(_) | State::Granted { .. } => false,
+            State::Granted { .. } => self.granted.remove(&start),
+            State::Blocked | State::Reserved(_) => false,
         };
         (end, condition)
     }

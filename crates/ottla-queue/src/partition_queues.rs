@@ -47,6 +47,10 @@ impl PartitionQueues {
             let (queue, _) = queues.get_mut(key.group_id).ok_or(Malformed)?;
             match key.part {
                 Part::Head => (),
+                Part::Lanes => {
+                    queue.lanes = stored::decode_lanes(value)?;
+                    queue.stored_lanes.clone_from(&queue.lanes);
+                }
                 Part::Page(page) => {
                     stored::decode_page(&mut queue.open, page, value, now)?;
                     queue.stored_pages.insert(page);
@@ -88,6 +92,7 @@ impl PartitionQueues {
         let Some(queue) = self.queues.remove(group_id) else { return };
         let parts = queue.stored_head.map(|_| Part::Head).into_iter();
         let parts = parts
+            .chain((!queue.stored_lanes.is_empty()).then_some(Part::Lanes))
             .chain(queue.stored_pages.into_iter().map(Part::Page))
             .chain(queue.history.notes.stored_offsets().map(Part::Note))
             .chain(queue.overrides.stored_offsets().map(Part::Override));
@@ -96,7 +101,9 @@ impl PartitionQueues {
 
     /// Returns false if [`PartitionQueues::take_changes`] would return nothing.
     pub fn has_changes(&self) -> bool {
-        let has_changed = |queue: &Queue| needs_head(queue) || !queue.open.changed_pages.is_empty();
+        let has_changed = |queue: &Queue| {
+            needs_head(queue) || queue.lanes != queue.stored_lanes || !queue.open.changed_pages.is_empty()
+        };
         !self.deleted_keys.is_empty() || self.schedules.has_changes() || self.queues.values().any(has_changed)
     }
 
@@ -109,6 +116,10 @@ impl PartitionQueues {
             if needs_head(queue) {
                 queue.stored_head = Some(queue.head);
                 change(Part::Head, Some(stored::encode_head(&queue.head, self.leader_epoch)));
+            }
+            if queue.lanes != queue.stored_lanes {
+                queue.stored_lanes.clone_from(&queue.lanes);
+                change(Part::Lanes, stored::encode_lanes(&queue.lanes));
             }
             for page in std::mem::take(&mut queue.open.changed_pages) {
                 let value = stored::encode_page(&queue.open, page, queue.policy().lock_duration, now);

@@ -35,6 +35,8 @@ pub struct Policy {
     pub has_dead_letters: bool,
     /// The topic's `queue.headers`.
     pub obeys_headers: bool,
+    /// True if no node is too old for priorities.
+    pub obeys_priorities: bool,
     /// True if the topic is among `share.paused.topics`.
     pub is_paused: bool,
     /// `share.key.order.enable`.

@@ -6,9 +6,10 @@
 //! | page | 1 as u8, page number as i64, group id | [`StoredPage`]; an empty page has no entry |
 //! | note | 2 as u8, offset as i64, group id | [`StoredNote`] |
 //! | override | 3 as u8, offset as i64, group id | [`StoredOverride`] |
+//! | lanes | 4 as u8, group id | [`StoredLanes`]; a queue without lanes has no entry |
 //!
 //! The numbers of fields never change, and a new field must be one that older versions can ignore. They cannot load
-//! notes, overrides and [schedules](crate::Schedules), which therefore need `ottla.queue.version`.
+//! notes, overrides, lanes and [schedules](crate::Schedules), which therefore need `ottla.queue.version`.
 
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use prost::Message;
 
 use crate::history::{Note, Outcome};
 use crate::open_set::{Cause, Condition, OpenSet, PAGE_OFFSETS, State};
-use crate::queue::{Cursors, Head, Override, monotonic_time, wall_time};
+use crate::queue::{Cursors, Head, Lane, Lanes, Override, monotonic_time, wall_time};
 
 /// A key, and its new value or `None` to delete it.
 pub type Change = (Vec<u8>, Option<Vec<u8>>);
@@ -38,6 +39,7 @@ pub(crate) struct Key<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Part {
     Head,
+    Lanes,
     Page(i64),
     Note(Offset),
     Override(Offset),
@@ -99,6 +101,25 @@ struct StoredRun {
     backoff_ms: Option<u32>,
     #[prost(bool, tag = "10")]
     is_backoff_fixed: bool,
+    /// False if the last delivery that has ended had no acknowledgement, or if an older version has written the run.
+    #[prost(bool, tag = "11")]
+    is_unsuspected: bool,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StoredLanes {
+    #[prost(message, repeated, tag = "1")]
+    lanes: Vec<StoredLane>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StoredLane {
+    #[prost(uint32, tag = "1")]
+    priority: u32,
+    #[prost(int64, tag = "2")]
+    from: i64,
+    #[prost(uint64, tag = "3")]
+    count: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -112,6 +133,8 @@ struct StoredNote {
     text: Option<String>,
     #[prost(uint64, tag = "4")]
     sequence: u64,
+    #[prost(string, optional, tag = "5")]
+    progress: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -134,6 +157,7 @@ impl<'a> Key<'a> {
     pub(crate) fn encode(self) -> Vec<u8> {
         let (kind, number) = match self.part {
             Part::Head => return [&[0], self.group_id.as_bytes()].concat(),
+            Part::Lanes => return [&[4], self.group_id.as_bytes()].concat(),
             Part::Page(page) => (1, page),
             Part::Note(offset) => (2, offset.0),
             Part::Override(offset) => (3, offset.0),
@@ -149,6 +173,7 @@ impl<'a> Key<'a> {
             (1, Some((page, rest))) => (Part::Page(page), rest),
             (2, Some((offset, rest))) => (Part::Note(Offset(offset)), rest),
             (3, Some((offset, rest))) => (Part::Override(Offset(offset)), rest),
+            (4, _) => (Part::Lanes, rest),
             _ => return Err(Malformed),
         };
         Ok(Key { group_id: str::from_utf8(group_id).map_err(|_| Malformed)?, part })
@@ -182,16 +207,35 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Result<(Head, LeaderEpoch), Malformed
     Ok((head, LeaderEpoch(stored.leader_epoch)))
 }
 
+/// `None` if there are no lanes.
+pub(crate) fn encode_lanes(lanes: &Lanes) -> Option<Vec<u8>> {
+    let stored = |(priority, lane): (&u8, &Lane)| StoredLane {
+        priority: (*priority).into(),
+        from: lane.from.0,
+        count: lane.count,
+    };
+    (!lanes.is_empty()).then(|| StoredLanes { lanes: lanes.iter().map(stored).collect() }.encode_to_vec())
+}
+
+pub(crate) fn decode_lanes(bytes: &[u8]) -> Result<Lanes, Malformed> {
+    let mut lanes = Lanes::new();
+    for StoredLane { priority, from, count } in StoredLanes::decode(bytes).map_err(|_| Malformed)?.lanes {
+        lanes.insert(priority.try_into().map_err(|_| Malformed)?, Lane { from: Offset(from), count });
+    }
+    Ok(lanes)
+}
+
 pub(crate) fn encode_note(note: &Note) -> Vec<u8> {
     let outcome = OUTCOMES.iter().position(|it| *it == note.outcome).expect("every outcome is listed") as u32;
-    StoredNote { outcome, attempts: note.attempts.into(), text: note.text.clone(), sequence: note.sequence }
-        .encode_to_vec()
+    let (text, progress) = (note.text.clone(), note.progress.clone());
+    StoredNote { outcome, attempts: note.attempts.into(), text, sequence: note.sequence, progress }.encode_to_vec()
 }
 
 pub(crate) fn decode_note(bytes: &[u8]) -> Result<Note, Malformed> {
-    let StoredNote { outcome, attempts, text, sequence } = StoredNote::decode(bytes).map_err(|_| Malformed)?;
+    let StoredNote { outcome, attempts, text, sequence, progress } =
+        StoredNote::decode(bytes).map_err(|_| Malformed)?;
     let outcome = *OUTCOMES.get(outcome as usize).ok_or(Malformed)?;
-    Ok(Note { outcome, attempts: attempts.try_into().map_err(|_| Malformed)?, text, sequence })
+    Ok(Note { outcome, attempts: attempts.try_into().map_err(|_| Malformed)?, text, progress, sequence })
 }
 
 pub(crate) fn encode_override(it: &Override) -> Vec<u8> {
@@ -226,6 +270,7 @@ pub(crate) fn encode_page(open: &OpenSet, page: i64, lock_duration: Duration, no
             attempts: condition.retry.attempts.map(u32::from),
             backoff_ms: condition.retry.backoff_ms,
             is_backoff_fixed: condition.retry.is_fixed,
+            is_unsuspected: condition.count > 0 && !condition.was_abandoned,
         }
     });
     let stored = StoredPage { runs: runs.collect(), written_at: now.wall.0 };
@@ -258,7 +303,8 @@ pub(crate) fn decode_page(open: &mut OpenSet, page: i64, bytes: &[u8], now: Now)
         let count = run.delivery_count.try_into().map_err(|_| Malformed)?;
         let attempts = run.attempts.map(u16::try_from).transpose().map_err(|_| Malformed)?;
         let retry = RetryOverride { attempts, backoff_ms: run.backoff_ms, is_fixed: run.is_backoff_fixed };
-        open.insert(first + run.start..first + run.end, Condition { count, state, retry });
+        let was_abandoned = count > 0 && !run.is_unsuspected;
+        open.insert(first + run.start..first + run.end, Condition { count, state, retry, was_abandoned });
     }
     Ok(())
 }

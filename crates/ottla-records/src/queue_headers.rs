@@ -1,7 +1,8 @@
 //! [`read_queue_headers`]: the record headers that queues obey, read in bounded memory. [`check_queue_headers`] is the check of a leader.
 
 use ottla_base::queue_headers::{
-    ATTEMPTS, ATTEMPTS_MAX, BACKOFF_MS, BACKOFF_TYPE, DELAY_MS, DELIVER_AT, ONLY_GROUP, UNIQUE,
+    ATTEMPTS, ATTEMPTS_MAX, BACKOFF_MS, BACKOFF_TYPE, DELAY_MS, DELIVER_AT, ID, ID_UNUSED_FROM, ONLY_GROUP, PRIORITY,
+    UNIQUE,
 };
 use ottla_base::{Offset, RetryOverride, Timestamp};
 use thiserror::Error;
@@ -12,7 +13,8 @@ use crate::{Batch, Compression, Header, RecordError, RecordErrorCause, RecordFau
 use crate::{TimestampType, ValidationError};
 
 /// The keys, in the order of [`RecordReader::values`].
-const KEYS: [&str; 7] = [DELIVER_AT, DELAY_MS, UNIQUE, ONLY_GROUP, ATTEMPTS, BACKOFF_MS, BACKOFF_TYPE];
+const KEYS: [&str; 10] =
+    [DELIVER_AT, DELAY_MS, UNIQUE, ONLY_GROUP, ATTEMPTS, BACKOFF_MS, BACKOFF_TYPE, PRIORITY, ID, ID_UNUSED_FROM];
 
 /// The longest backoff of a job: 30 days.
 const BACKOFF_MS_MAX: u32 = 30 * 24 * 3600 * 1000;
@@ -39,6 +41,12 @@ pub struct QueueHeaders<'a> {
     pub unique_id: Option<&'a [u8]>,
     /// The value of `ottla-only-group`. A record with one has no due time.
     pub only_group: Option<&'a [u8]>,
+    /// The value of `ottla-priority`, or 0.
+    pub priority: u8,
+    /// The value of `ottla-id`.
+    pub id: Option<&'a [u8]>,
+    /// The value of `ottla-id-unused-from`.
+    pub id_unused_from: Option<Offset>,
     /// The retry settings.
     pub retry: RetryOverride,
     /// The first fault of the headers.
@@ -70,8 +78,11 @@ pub enum QueueHeaderFault {
     #[error("header {0} needs a record with a timestamp")]
     NoTimestamp(&'static str),
     /// An aborted record would make later ones with its id count as duplicates.
-    #[error("header {UNIQUE} cannot be used in a transaction")]
-    UniqueInTransaction,
+    #[error("header {0} cannot be used in a transaction")]
+    InTransaction(&'static str),
+    /// The value of `ottla-id-unused-from` is not a number.
+    #[error("header {ID_UNUSED_FROM} needs an offset as decimal text")]
+    NotOffset,
     /// The due time is too far ahead.
     #[error("the record is due in {delay_ms} ms, which exceeds queue.delay.max.ms ({delay_max_ms})")]
     TooLate {
@@ -197,24 +208,36 @@ impl<C: Cursor> RecordReader<C> {
     }
 
     fn interpret(&self, offset: Offset, timestamp: Timestamp, is_transactional: bool) -> QueueHeaders<'_> {
-        let [deliver_at, delay, unique_id, only_group, attempts, backoff, backoff_type] =
+        let [deliver_at, delay, unique_id, only_group, attempts, backoff, backoff_type, priority, id, unused_from] =
             std::array::from_fn(|at| self.values[at].get(KEYS[at]));
         let retry = attempts.and_then(|attempts| retry_override(attempts, backoff?, backoff_type?));
         let unique_id = unique_id.and_then(|id| match id {
-            Some(_) if is_transactional => Err(QueueHeaderFault::UniqueInTransaction),
+            Some(_) if is_transactional => Err(QueueHeaderFault::InTransaction(UNIQUE)),
             Some(_) if timestamp < Timestamp(0) => Err(QueueHeaderFault::NoTimestamp(UNIQUE)),
             id => Ok(id),
         });
+        let priority = priority.and_then(|text| text.map_or(Ok(0), |text| within(PRIORITY, text, 0, u8::MAX.into())));
+        let id = id.and_then(|id| match id {
+            Some(_) if is_transactional => Err(QueueHeaderFault::InTransaction(ID)),
+            id => Ok(id),
+        });
+        let unused_from =
+            unused_from.and_then(|text| text.map(|text| decimal(text).ok_or(QueueHeaderFault::NotOffset)).transpose());
         let has_group = matches!(only_group, Ok(Some(_)));
         let due = deliver_at.and_then(|deliver_at| due_time(deliver_at, delay?, has_group, timestamp));
+        let faults =
+            [due.err(), unique_id.err(), only_group.err(), retry.err(), priority.err(), id.err(), unused_from.err()];
         QueueHeaders {
             offset,
             timestamp,
             due: due.unwrap_or(None),
             unique_id: unique_id.unwrap_or(None),
             only_group: only_group.unwrap_or(None),
+            priority: priority.unwrap_or(0) as u8,
+            id: id.unwrap_or(None),
+            id_unused_from: unused_from.unwrap_or(None).map(Offset),
             retry: retry.unwrap_or_default(),
-            fault: due.err().or(unique_id.err()).or(only_group.err()).or(retry.err()),
+            fault: faults.into_iter().flatten().next(),
         }
     }
 }
@@ -255,10 +278,6 @@ fn retry_override(
     backoff: Option<&[u8]>,
     backoff_type: Option<&[u8]>,
 ) -> Result<RetryOverride, QueueHeaderFault> {
-    let within = |key, text: &[u8], min: u32, max: u32| {
-        let number = decimal(text).and_then(|number| u32::try_from(number).ok());
-        number.filter(|number| (min..=max).contains(number)).ok_or(QueueHeaderFault::OutOfRange(key, min, max))
-    };
     let attempts = attempts.map(|text| within(ATTEMPTS, text, 1, ATTEMPTS_MAX.into())).transpose()?;
     let backoff_ms = backoff.map(|text| within(BACKOFF_MS, text, 0, BACKOFF_MS_MAX)).transpose()?;
     let is_fixed = match backoff_type {
@@ -267,6 +286,11 @@ fn retry_override(
         Some(_) => return Err(QueueHeaderFault::UnknownBackoffType),
     };
     Ok(RetryOverride { attempts: attempts.map(|attempts| attempts as u16), backoff_ms, is_fixed })
+}
+
+fn within(key: &'static str, text: &[u8], min: u32, max: u32) -> Result<u32, QueueHeaderFault> {
+    let number = decimal(text).and_then(|number| u32::try_from(number).ok());
+    number.filter(|number| (min..=max).contains(number)).ok_or(QueueHeaderFault::OutOfRange(key, min, max))
 }
 
 /// The number in `text`, which has nothing but digits.
@@ -324,6 +348,9 @@ mod tests {
                     due,
                     unique_id,
                     only_group: None,
+                    priority: 0,
+                    id: None,
+                    id_unused_from: None,
                     retry: RetryOverride::default(),
                     fault: None,
                 };
@@ -379,6 +406,8 @@ mod tests {
             (ATTEMPTS, "0", "a whole number from 1 to 1000 as decimal text"),
             (ATTEMPTS, "65537", "a whole number from 1 to 1000 as decimal text"),
             (BACKOFF_MS, "2s", "a whole number from 0 to 2592000000 as decimal text"),
+            (PRIORITY, "256", "a whole number from 0 to 255 as decimal text"),
+            (ID_UNUSED_FROM, "-1", "an offset as decimal text"),
             (BACKOFF_TYPE, "linear", "the value exponential or fixed"),
         ] {
             let batch = plain(&[(key, Some(value.as_bytes()))]);

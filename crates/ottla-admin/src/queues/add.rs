@@ -11,14 +11,14 @@ use ottla_protocol::queue::{QueueAction, QueueReply};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{JobId, settings};
+use super::{JobId, Uniqueness, settings};
 use crate::configs::Resource;
 use crate::{Admin, Error, Result, queues};
 
 /// A job to add.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NewJob {
-    /// The key, which chooses the partition. The default is the unique id, because its repeats must reach one partition.
+    /// The key, which chooses the partition. The default is the id or the unique id, because its repeats must reach one partition.
     pub key: Option<Bytes>,
     /// The job's data.
     pub value: Option<Bytes>,
@@ -30,6 +30,14 @@ pub struct NewJob {
     pub due: Option<Timestamp>,
     /// An id. The job is skipped if the topic has had the same one within `queue.unique.window.ms`.
     pub unique_id: Option<String>,
+    /// The id by which the job can be found.
+    pub id: Option<String>,
+    /// The time for which that id keeps further jobs from being added.
+    pub uniqueness: Option<Uniqueness>,
+    /// The partition in which the id was found free, and the offset up to which it was.
+    pub id_free_to: Option<(i32, Offset)>,
+    /// The job waits for those with a lower number. The default is 0.
+    pub priority: Option<u8>,
     /// The most deliveries of the job, in place of the group's.
     pub attempts: Option<u16>,
     /// The pause before its second attempt, in place of the group's.
@@ -58,6 +66,8 @@ pub enum JobNeeds {
     Headers,
     /// Retry settings also need a cluster with `ottla.queue.version`.
     Retries,
+    /// A priority or an id needs level 2 of that.
+    Priorities,
 }
 
 /// The place of a job that was added.
@@ -103,7 +113,7 @@ impl Admin {
             }
         }
         if needs >= JobNeeds::Retries {
-            self.require_queue_feature().await?;
+            self.require_queue_level(if needs == JobNeeds::Retries { 1 } else { 2 }).await?;
         }
         Ok(())
     }
@@ -166,7 +176,9 @@ impl JobProducer<'_> {
 impl NewJob {
     /// The support that the job's options need.
     pub fn needs(&self) -> JobNeeds {
-        if self.attempts.is_some() || self.backoff.is_some() || self.backoff_type.is_some() {
+        if self.id.is_some() || self.priority > Some(0) {
+            JobNeeds::Priorities
+        } else if self.attempts.is_some() || self.backoff.is_some() || self.backoff_type.is_some() {
             JobNeeds::Retries
         } else if self.delay.is_some() || self.due.is_some() || self.unique_id.is_some() {
             JobNeeds::Headers
@@ -177,19 +189,39 @@ impl NewJob {
 
     /// The job as a record, which its producer reports by `id`. The broker checks the values of the options.
     pub fn into_record(self, id: u64, timestamp: Timestamp) -> ProducerRecord {
-        let NewJob { key, value, mut headers, delay, due, unique_id, attempts, backoff, backoff_type } = self;
+        let key = self.key();
+        let NewJob {
+            value,
+            mut headers,
+            delay,
+            due,
+            unique_id,
+            id_free_to,
+            priority,
+            attempts,
+            backoff,
+            backoff_type,
+            ..
+        } = self;
         let millis = |span: Duration| span.as_millis().to_string();
         let options = [
             (queue_headers::DELIVER_AT, due.map(|due| due.0.to_string())),
             (queue_headers::DELAY_MS, delay.filter(|_| due.is_none()).map(millis)),
-            (queue_headers::UNIQUE, unique_id.clone()),
+            (queue_headers::UNIQUE, unique_id),
+            (queue_headers::ID, self.id),
+            (queue_headers::ID_UNUSED_FROM, id_free_to.map(|(_, offset)| offset.to_string())),
+            (queue_headers::PRIORITY, priority.filter(|priority| *priority > 0).map(|priority| priority.to_string())),
             (queue_headers::ATTEMPTS, attempts.map(|attempts| attempts.to_string())),
             (queue_headers::BACKOFF_MS, backoff.map(millis)),
             (queue_headers::BACKOFF_TYPE, backoff_type.map(|backoff_type| backoff_type.name().to_owned())),
         ];
         headers.extend(options.into_iter().filter_map(|(name, text)| Some((name.to_owned(), Some(text?.into())))));
-        let key = key.or(unique_id.map(Bytes::from));
-        ProducerRecord { id, partition: None, timestamp, key, value, headers: headers.into() }
+        let partition = id_free_to.map(|(partition, _)| partition);
+        ProducerRecord { id, partition, timestamp, key, value, headers: headers.into() }
+    }
+
+    pub(super) fn key(&self) -> Option<Bytes> {
+        self.key.clone().or_else(|| self.id.clone().or_else(|| self.unique_id.clone()).map(Bytes::from))
     }
 }
 

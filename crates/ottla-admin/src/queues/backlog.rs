@@ -222,8 +222,14 @@ mod tests {
 
     /// The page from leaders that have the jobs at `partitions`, and that list `share` of them at a time.
     fn page(partitions: &[BTreeSet<ListPlace>], cursor: Option<JobCursor>, share: usize, limit: usize) -> JobPage {
-        let status =
-            |offset| JobStatus { offset, state: JobState::Waiting, attempts: None, reason: None, result: None };
+        let status = |offset| JobStatus {
+            offset,
+            state: JobState::Waiting,
+            attempts: None,
+            reason: None,
+            result: None,
+            progress: None,
+        };
         let mut merge = Merge::default();
         for (partition, places) in (0..).zip(partitions) {
             let from = cursor.map(|cursor| cursor.place_in(partition));

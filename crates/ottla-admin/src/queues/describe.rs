@@ -1,11 +1,12 @@
 //! Lists and describes queues, with the numbers of their jobs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join3;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use ottla_base::CollectMap as _;
 use ottla_protocol::queue::{self as wire, QueueAction, QueueReply, QueueStatus};
+use ottla_protocol::worker::SeenWorker;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -46,7 +47,7 @@ pub struct QueueSummary {
     /// The letters in the group's dead-letter topic that were neither redriven nor purged; null if there is no such topic, or if it cannot
     /// be read.
     pub dead: Option<u64>,
-    /// The number of the group's members that subscribe to the topic.
+    /// The number of the group's members that subscribe to the topic, and of its HTTP workers.
     pub workers: usize,
     /// The partitions whose leaders did not respond.
     pub unavailable_partitions: Vec<i32>,
@@ -72,6 +73,19 @@ pub struct QueueDescription {
     pub partitions: Vec<QueuePartition>,
     /// The members that subscribe to the topic, sorted by id.
     pub members: Vec<Member>,
+    /// The workers that have used HTTP in the last 90 s, sorted by host and name.
+    pub http_workers: Vec<HttpWorker>,
+}
+
+/// A worker that uses HTTP. Those of one host that give no name count as one.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub struct HttpWorker {
+    /// The name that it has given itself.
+    pub name: Option<String>,
+    /// Its address.
+    pub host: String,
+    /// The time of its last request, in milliseconds since 1970.
+    pub seen_at: i64,
 }
 
 /// The jobs in one partition.
@@ -151,24 +165,31 @@ impl Admin {
             None => None,
         };
         let (mut jobs, mut totals, mut partitions) = (JobCounts::default(), QueueTotals::default(), Vec::new());
+        let mut seen = BTreeMap::new();
         for (partition, status) in known {
+            for SeenWorker { name, host, seen_at } in &status.outside_workers {
+                let latest = seen.entry((host.clone(), name.clone())).or_insert(seen_at.0);
+                *latest = seen_at.0.max(*latest);
+            }
             let (start_offset, end_offset, counts) =
                 (status.start_offset.0, status.end_offset.0, JobCounts::of(&status));
             jobs.add(counts);
             totals.add(&status.totals);
             partitions.push(QueuePartition { partition, start_offset, end_offset, jobs: counts });
         }
+        let http_workers =
+            Vec::from_iter(seen.into_iter().map(|((host, name), seen_at)| HttpWorker { name, host, seen_at }));
         let summary = QueueSummary {
             name: name.clone(),
             jobs,
             dead,
-            workers: members.len(),
+            workers: members.len() + http_workers.len(),
             unavailable_partitions: unavailable,
             paused: settings.as_ref().map(|settings| settings.paused_topics.contains(&name.topic)),
             order_by_key: settings.as_ref().map(|settings| settings.order_by_key),
             rate: settings.as_ref().and_then(QueueSettings::rate),
         };
-        Ok(QueueDescription { summary, settings, totals, partitions, members })
+        Ok(QueueDescription { summary, settings, totals, partitions, members, http_workers })
     }
 
     async fn queues_of(&self, group: String) -> Result<Vec<QueueSummary>> {

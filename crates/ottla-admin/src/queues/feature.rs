@@ -8,10 +8,15 @@ use crate::{Admin, Error, Result, queues};
 impl Admin {
     /// Errors: [`queues::Error::NeedsUpgrade`], [`Error::NotOttla`].
     pub(super) async fn require_queue_feature(&self) -> Result<()> {
+        self.require_queue_level(1).await
+    }
+
+    /// The same for a higher level.
+    pub(super) async fn require_queue_level(&self, needed: i16) -> Result<()> {
         let features = self.describe_features().await?;
         let level = |name: &str| features.iter().find(|feature| feature.name == name).map(|feature| feature.level);
         match (level(QUEUE_FEATURE), level(METADATA_VERSION)) {
-            (Some(1..), _) => Ok(()),
+            (Some(level), _) if level >= needed => Ok(()),
             (_, Some(_)) => Err(queues::Error::NeedsUpgrade.into()),
             (_, None) => Err(Error::NotOttla),
         }
@@ -21,7 +26,7 @@ impl Admin {
     /// a command, and responds as Kafka does.
     pub(super) async fn explain_unsupported(&self, error: Error) -> Error {
         if error.is_unsupported() || matches!(error, Error::NotOttla) {
-            return self.require_queue_feature().await.err().unwrap_or(error);
+            return self.require_queue_level(2).await.err().unwrap_or(error);
         }
         error
     }

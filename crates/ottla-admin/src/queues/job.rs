@@ -2,8 +2,10 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::time::Duration;
 
 use ottla_base::Offset;
+use ottla_net::timer;
 use ottla_protocol::job::{self as wire, JobStatus};
 use ottla_protocol::queue::{QueueAction, QueueReply};
 use ottla_protocol::{ApiKey, ErrorCode};
@@ -43,6 +45,10 @@ pub struct Job {
     pub reason: Option<String>,
     /// The result with which a worker accepted it. It needs the right to read the topic.
     pub result: Option<String>,
+    /// True if the result was longer than 4,096 bytes, and only its beginning is kept.
+    pub result_truncated: bool,
+    /// The last progress that a worker has reported. It needs the right to read the topic, and lists leave it out.
+    pub progress: Option<String>,
     /// Its key, value and headers, if they were read.
     #[serde(skip)]
     pub record: Option<Record>,
@@ -88,10 +94,24 @@ impl Admin {
     /// Errors: those of [`Admin::describe_job`], [`queues::Error::NotCancellable`],
     /// [`queues::Error::TooManyJobsAhead`].
     pub async fn cancel_job(&self, group: &str, id: &JobId) -> Result<Job> {
-        let job = self.run_on_job(group, id, QueueAction::Cancel).await?;
-        match job.state {
-            JobState::Cancelled => Ok(job),
-            state => Err(queues::Error::NotCancellable { id: job.id, state }.into()),
+        self.run_on_job(group, id, QueueAction::Cancel).await?.if_cancelled()
+    }
+
+    /// Cancels a job, or has one that has ended count as cancelled, which drops its result and frees its id. Errors: those of
+    /// [`Admin::cancel_job`].
+    pub async fn remove_job(&self, group: &str, id: &JobId) -> Result<Job> {
+        self.run_on_job(group, id, QueueAction::Remove).await?.if_cancelled()
+    }
+
+    /// Looks a job up until it has ended, or `wait` is over. Errors: those of [`Admin::describe_job`].
+    pub async fn await_job(&self, group: &str, id: &JobId, wait: Duration) -> Result<Job> {
+        let (started_at, deadline) = (timer::now(), timer::now() + wait);
+        loop {
+            let job = self.describe_job(group, id).await?;
+            if job.state.has_ended() || timer::now() >= deadline {
+                return Ok(job);
+            }
+            timer::sleep_until(deadline.min(timer::now() + poll_pause(timer::now() - started_at))).await;
         }
     }
 
@@ -146,7 +166,7 @@ impl Admin {
 impl Job {
     /// `None` if the partition has no job at the offset of `status`.
     pub(super) fn new(topic: &str, partition: i32, status: JobStatus) -> Option<Job> {
-        let JobStatus { offset, state, attempts, reason, result } = status;
+        let JobStatus { offset, state, attempts, reason, result, progress } = status;
         let (state, until, worker) = match state {
             wire::JobState::Waiting => (JobState::Waiting, None, None),
             wire::JobState::Delayed { until } => (JobState::Delayed, Some(until.0), None),
@@ -161,8 +181,28 @@ impl Job {
             wire::JobState::Missing => return None,
         };
         let id = JobId::new(topic, partition, offset.0);
-        Some(Job { id, state, attempts, until, worker, reason, result, record: None })
+        let result_truncated = result.as_deref().is_some_and(wire::is_truncated);
+        Some(Job { id, state, attempts, until, worker, reason, result, result_truncated, progress, record: None })
     }
+
+    fn if_cancelled(self) -> Result<Job> {
+        match self.state {
+            JobState::Cancelled => Ok(self),
+            state => Err(queues::Error::NotCancellable { id: self.id, state }.into()),
+        }
+    }
+}
+
+impl JobState {
+    /// Returns true if the job is not delivered again, unless an operator says so.
+    pub fn has_ended(self) -> bool {
+        !matches!(self, JobState::Waiting | JobState::Delayed | JobState::Active | JobState::Retrying | JobState::Dying)
+    }
+}
+
+/// The pause between two looks of a caller that has `waited` for a change. It adds at most a fifth to the wait.
+pub fn poll_pause(waited: Duration) -> Duration {
+    (waited / 5).clamp(Duration::from_millis(2), Duration::from_millis(250))
 }
 
 impl JobId {

@@ -3,6 +3,7 @@
 //! - `create.rs` sets a queue up, and `delete.rs` removes it. `settings.rs` reads its settings, and `add.rs` adds jobs.
 //! - `pause.rs` pauses it, `rate.rs` reads and writes its rate, and `feature.rs` checks that the cluster has these.
 //! - `job.rs` looks up, cancels and promotes one job. `backlog.rs` lists the waiting and the delayed ones.
+//! - `ids.rs` finds jobs by the ids that their users gave them, and keeps those unique. `changes.rs` lists the jobs that have changed.
 //! - `describe.rs` counts jobs, and `open.rs` lists, retries and purges unfinished ones. Both ask the leaders through `commands.rs`.
 //! - `dead.rs` lists dead letters, `redrive.rs` sends them back, and `place.rs` remembers those that were sent back.
 //! - `schedules.rs` sets, lists and deletes repeating jobs.
@@ -10,12 +11,14 @@
 
 mod add;
 mod backlog;
+mod changes;
 mod commands;
 mod create;
 mod dead;
 mod delete;
 mod describe;
 mod feature;
+mod ids;
 mod job;
 mod offsets;
 mod open;
@@ -32,11 +35,13 @@ use serde::Serialize;
 
 pub use self::add::{AddedJob, BackoffType, JobNeeds, JobProducer, NewJob};
 pub use self::backlog::{JobCursor, JobList, JobPage, JobQuery};
+pub use self::changes::{ChangeCursor, Changes};
 pub use self::create::{CreatedQueue, NewQueue};
 pub use self::dead::{DeadJob, DeadPage, LetterId};
 pub use self::delete::{PartKind, QueueDeletion, QueuePart};
-pub use self::describe::{JobCounts, QueueDescription, QueuePartition, QueueSummary, QueueTotals};
-pub use self::job::{Job, JobId, JobState};
+pub use self::describe::{HttpWorker, JobCounts, QueueDescription, QueuePartition, QueueSummary, QueueTotals};
+pub use self::ids::{PlacedJob, Uniqueness};
+pub use self::job::{Job, JobId, JobState, poll_pause};
 pub use self::offsets::ShareOffset;
 pub use self::open::OpenJob;
 pub use self::rate::Rate;
@@ -95,12 +100,15 @@ pub enum Error {
         /// The failure of the others.
         source: Box<crate::Error>,
     },
-    /// The cluster is below level 1 of `ottla.queue.version`.
+    /// The cluster is below the level of `ottla.queue.version` that the operation needs.
     #[error("this needs the feature ottla.queue.version, to which the cluster has not been upgraded")]
     NeedsUpgrade,
     /// The offset is beyond the end of its partition, or is a transaction marker.
     #[error("there is no job {0}")]
     UnknownJob(JobId),
+    /// No job has this id from its user.
+    #[error("there is no job with the id {0:?}")]
+    UnknownId(String),
     /// The job is with a worker, or is finished.
     #[error("job {id} is {state}: only a waiting, delayed or retrying job can be cancelled")]
     NotCancellable {

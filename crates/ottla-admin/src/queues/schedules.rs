@@ -32,6 +32,8 @@ pub struct ScheduleDescription {
     pub value: String,
     /// The headers of its jobs, besides those that the broker adds.
     pub headers: Vec<ScheduleHeader>,
+    /// True if a tick adds no job while the last one is waiting or delayed.
+    pub skip_if_waiting: bool,
     /// The next tick, in milliseconds since 1970. It is in the past while its job cannot be added.
     pub next_tick: Option<i64>,
     /// The last tick that has a job.
@@ -77,6 +79,10 @@ impl Admin {
     pub async fn set_schedule(&self, queue: &QueueName, schedule: Schedule) -> Result<ScheduleDescription> {
         // The broker would close the connection for a request that is far too large. It checks the ticks by its own clock.
         check_schedule(&schedule, Timestamp(0))?;
+        if schedule.skip_if_waiting {
+            // An older leader would ignore it.
+            self.require_queue_level(2).await?;
+        }
         let topic = self.topic(&queue.topic).await?;
         let mut set = self.run_on_schedules(queue, &topic, ScheduleAction::Set(Box::new(schedule))).await?;
         set.pop().ok_or(Error::InvalidResponse(ApiKey::ShareAcknowledge))
@@ -143,7 +149,7 @@ impl Admin {
 }
 
 fn describe(queue: &QueueName, status: ScheduleStatus) -> ScheduleDescription {
-    let Schedule { name, timing, value, headers } = status.schedule;
+    let Schedule { name, timing, value, headers, skip_if_waiting } = status.schedule;
     let (cron, zone, every_ms) = match timing {
         Timing::Cron { expression, zone } => (Some(expression), Some(zone), None),
         Timing::Every { millis } => (None, None, Some(millis)),
@@ -155,6 +161,7 @@ fn describe(queue: &QueueName, status: ScheduleStatus) -> ScheduleDescription {
         every_ms,
         value,
         headers: headers.into_iter().map(|(key, value)| ScheduleHeader { key, value }).collect(),
+        skip_if_waiting,
         owner: status.owner.map(|owner| owner.principal.to_string()),
         denial: status.denial,
         next_tick: status.next_tick.map(|tick| tick.0),

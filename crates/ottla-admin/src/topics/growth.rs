@@ -1,7 +1,7 @@
 //! [`Growth`]: the effect of added partitions on a topic's keys and readers.
 //!
 //! A group has no committed offset in a new partition. With the default `auto.offset.reset=latest` it skips all that is
-//! written there before it is assigned the partition. A queue is safe: its coordinator starts it at offset 0.
+//! written there before it is assigned the partition. A queue skips nothing: its coordinator starts it at offset 0.
 
 use std::ops::Range;
 
@@ -23,6 +23,7 @@ pub struct Growth {
     topic: String,
     added: Range<i32>,
     redis_groups: Vec<String>,
+    has_queue: bool,
     /// False if a broker has not reported its groups.
     is_complete: bool,
 }
@@ -50,8 +51,14 @@ impl Admin {
         }
         let listing = self.list_readers(&[topic.to_owned()]).await.ok();
         let is_complete = listing.as_ref().is_some_and(|listing| listing.unresponsive.is_empty());
-        let mut growth =
-            Growth { groups: Vec::new(), topic: topic.to_owned(), added, redis_groups: Vec::new(), is_complete };
+        let mut growth = Growth {
+            groups: Vec::new(),
+            topic: topic.to_owned(),
+            added,
+            redis_groups: Vec::new(),
+            has_queue: false,
+            is_complete,
+        };
         for Reader { kind, group, members, .. } in listing.into_iter().flat_map(|listing| listing.items) {
             match kind {
                 // A redrive reads a partition without a committed offset from its beginning.
@@ -59,7 +66,7 @@ impl Admin {
                 ReaderKind::Group => {
                     growth.groups.push(GroupAtRisk { group, active: members > Some(0), started: false, error: None });
                 }
-                ReaderKind::Queue => {}
+                ReaderKind::Queue => growth.has_queue = true,
                 ReaderKind::RedisGroup => growth.redis_groups.push(group.escape_debug().to_string()),
             }
         }
@@ -132,9 +139,15 @@ impl Growth {
                 first_few(&self.redis_groups)
             )
         });
+        let queue = self.has_queue.then(|| {
+            format!(
+                "{topic} is a queue: with order by key, a moved key's new jobs may run before or beside its old ones; and a \
+                 moved unique id is not recognized, so its job may be added again"
+            )
+        });
         let unknown =
             (!self.is_complete).then(|| "not all brokers reported their groups, so more may be at risk".to_owned());
-        [Some(keys), stopped, active, redis, unknown].into_iter().flatten().collect()
+        [Some(keys), queue, stopped, active, redis, unknown].into_iter().flatten().collect()
     }
 
     /// A sentence for each group that [`Admin::start_groups`] has failed for.

@@ -63,10 +63,14 @@ pub async fn acknowledge(
     let apply = &apply;
     let partitions =
         join_all(partitions.into_iter().map(|(id, acks)| async move { (id, apply(id, acks).await) })).await;
-    Acknowledged { partitions, releases: Vec::new() }
+    Acknowledged::new(partitions)
 }
 
 impl Acknowledged {
+    pub(super) fn new(partitions: Vec<(PartitionId, Result<Write, Failure>)>) -> Acknowledged {
+        Acknowledged { partitions, releases: Vec::new() }
+    }
+
     /// Closes `session`, which releases the other records of its member.
     pub fn close(&mut self, host: &Queues, session: &ShareSession) {
         self.releases = host.close_session(session);

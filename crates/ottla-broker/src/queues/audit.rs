@@ -10,6 +10,7 @@ pub fn change_of(image: &Image, command: &QueueCommand) -> Option<Change> {
     let (action, target) = match &command.action {
         QueueAction::Purge => ("purge", None),
         QueueAction::Cancel(offset) => ("cancel", Some(offset.to_string())),
+        QueueAction::Remove(offset) => ("remove", Some(offset.to_string())),
         QueueAction::Reset(offset) => ("reset", Some(offset.to_string())),
         QueueAction::Schedules(ScheduleAction::Set(schedule)) => ("set_schedule", Some(schedule.name.clone())),
         QueueAction::Schedules(ScheduleAction::Delete(name)) => ("delete_schedule", Some(name.clone())),
@@ -17,6 +18,8 @@ pub fn change_of(image: &Image, command: &QueueCommand) -> Option<Change> {
         QueueAction::Delete
         | QueueAction::Describe
         | QueueAction::DescribeJob(_)
+        | QueueAction::FindJob(_)
+        | QueueAction::ListChanges { .. }
         | QueueAction::ListOpen { .. }
         | QueueAction::ListWaiting { .. }
         | QueueAction::ListDelayed { .. }

@@ -20,7 +20,7 @@ use ottla_settings::OffsetReset;
 use ottla_storage::AbortedTxn;
 
 use super::ShareSession;
-use super::fetch::Delivery;
+use super::fetch::{Delivery, RESPONSE_BYTES_MAX};
 use super::keys::read_keys;
 use super::leader::{LeaderQueues, isolation_of};
 use super::measure::follow_log_start;
@@ -140,6 +140,9 @@ impl Claim {
             self.prepare_order(end, terms)?;
         }
         self.reserve(terms.records_max, end, terms, |queue, want, now| queue.reserve(ticket, want, now))?;
+        if self.reserved.is_empty() && self.read_ahead.is_none() && self.take_in_prioritized(end, terms)? {
+            self.reserve(terms.records_max, end, terms, |queue, want, now| queue.reserve(ticket, want, now))?;
+        }
         self.suspicion =
             self.reserved.first().and_then(|first| self.with_queue(|queue, _| queue.suspicion(first.start))?);
         let mut scan = Scan::default();
@@ -170,6 +173,33 @@ impl Claim {
             _ => (),
         }
         Ok(self)
+    }
+
+    /// Reads the batches of records that the member of `session` holds already, and returns the records that they cover. Blocks.
+    pub(super) fn read_held(
+        leader: Arc<LeaderQueues>,
+        session: &ShareSession,
+        mut held: Vec<Acquired>,
+    ) -> Result<Delivery, Failure> {
+        // No turn has this ticket, so the claim changes nothing.
+        let mut claim = Claim::new(leader, session, Ticket(0));
+        let policy = claim.with_queue(|queue, _| *queue.policy()).ok_or(ErrorCode::NotLeaderOrFollower)?;
+        let terms = ClaimTerms {
+            policy,
+            offset_reset: None,
+            is_deletion_paused: false,
+            records_max: 0,
+            rounds_up: false,
+            bytes_max: RESPONSE_BYTES_MAX,
+            has_others: false,
+        };
+        claim.reserved = held.iter().map(|it| it.offsets.clone()).collect();
+
+        let mut scan = Scan::default();
+        claim.read(&terms, &mut scan)?;
+        held.iter_mut().for_each(|it| it.offsets.end = it.offsets.end.min(scan.end));
+        held.retain(|it| !it.offsets.is_empty());
+        Ok((std::mem::take(&mut claim.batches).freeze(), held))
     }
 
     /// Starts the locks, unless `session` has ended. The grant must be durable.
@@ -239,6 +269,20 @@ impl Claim {
         }
         self.has_advanced |= read_keys(&self.leader, &self.group_id)?;
         Ok(())
+    }
+
+    /// Has the queue take in records of its most urgent priority, if nothing below `end` goes first. Returns true if it has.
+    fn take_in_prioritized(&mut self, end: Offset, terms: &ClaimTerms) -> Result<bool, Failure> {
+        let next = self.with_queue(|queue, now| {
+            let room = queue.policy().open_max.saturating_sub(queue.counts().total());
+            Some((queue.next_lane(end, now)?, terms.records_max.min(queue.allowance(now)).min(room)))
+        });
+        let Some(((priority, lane), count @ 1..)) = next.flatten() else { return Ok(false) };
+
+        let found = self.leader.partition.prioritized(priority, lane.from, count as usize)?;
+        let has_moved = self.with_queue(|queue, _| queue.take_in_lane(priority, lane.from, &found)).unwrap_or(false);
+        self.has_advanced |= has_moved;
+        Ok(has_moved)
     }
 
     /// Adds up to `count` offsets below `end` to the reserved ones. The due index is read without the lock.
@@ -379,12 +423,15 @@ impl Drop for Claim {
     }
 }
 
-/// Joins adjacent ranges with the same delivery count.
+/// Joins adjacent ranges that are otherwise equal.
 fn joined(ranges: impl Iterator<Item = Acquired>) -> Vec<Acquired> {
     let mut joined: Vec<Acquired> = Vec::new();
     for next in ranges {
         match joined.last_mut() {
-            Some(last) if (last.offsets.end, last.delivery_count) == (next.offsets.start, next.delivery_count) => {
+            Some(last)
+                if last.offsets.end == next.offsets.start
+                    && *last == Acquired { offsets: last.offsets.clone(), ..next } =>
+            {
                 last.offsets.end = next.offsets.end;
             }
             _ => joined.push(next),

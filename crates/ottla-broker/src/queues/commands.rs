@@ -11,8 +11,11 @@ use ottla_base::{DueKey, Lane, Mark, Offset, Timestamp};
 use ottla_metadata::{AclOperation, Image, QUEUE_FEATURE};
 use ottla_net::{ConnectionInfo, timer};
 use ottla_protocol::ErrorCode;
+use ottla_protocol::job::JobStatus;
 use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
-use ottla_protocol::queue::{self, COMMANDS_MAX, QueueAction, QueueCommand, QueueReply, QueueResult, RECORDS_MAX};
+use ottla_protocol::queue::{
+    self, COMMANDS_MAX, QueueAction, QueueCommand, QueueReply, QueueResult, QueueStatus, RECORDS_MAX,
+};
 use ottla_protocol::schedule::{Owner, ScheduleAction};
 use ottla_queue::{PartitionQueues, Queue};
 use ottla_records::batches;
@@ -32,6 +35,9 @@ use crate::topics::internal::QUEUE_STATE;
 
 /// The most lists of schedules in a request, each of which may be large.
 const SCHEDULE_LISTS_MAX: usize = 16;
+
+/// The most changed jobs in a response.
+const CHANGES_MAX: usize = 1000;
 
 /// Sends each of `commands` to the leader of its partition, once.
 pub(crate) fn run_commands(
@@ -89,11 +95,14 @@ async fn serve_client(
 
 /// Removes the data of jobs from `reply`, unless the client `may_read` their topic. Reasons and results may quote it.
 fn redact(reply: &mut QueueReply, may_read: impl Fn() -> bool) {
-    match reply {
-        QueueReply::Job(job) if (job.reason.is_some() || job.result.is_some()) && !may_read() => {
-            job.reason = None;
-            job.result = None;
+    let redact_job = |job: &mut JobStatus| {
+        if (job.reason.is_some() || job.result.is_some() || job.progress.is_some()) && !may_read() {
+            (job.reason, job.result, job.progress) = (None, None, None);
         }
+    };
+    match reply {
+        QueueReply::Job(job) | QueueReply::Found { job: Some((job, _)), .. } => redact_job(job),
+        QueueReply::Changes { jobs, .. } => jobs.iter_mut().for_each(redact_job),
         QueueReply::Schedules(schedules) if !may_read() => {
             for status in schedules {
                 status.schedule.value.clear();
@@ -120,6 +129,14 @@ fn bounded(mut commands: Vec<QueueCommand>) -> Option<Vec<QueueCommand>> {
     for count in counts {
         *count = (*count).min(share);
     }
+
+    // Each of these jobs may have a result and a progress.
+    let share = (CHANGES_MAX / commands.len().max(1)).max(1);
+    for command in &mut commands {
+        if let QueueAction::ListChanges { count, .. } = &mut command.action {
+            *count = (*count).min(share);
+        }
+    }
     Some(commands)
 }
 
@@ -144,6 +161,8 @@ fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(
     let (on_group, on_topic) = match command.action {
         QueueAction::Describe
         | QueueAction::DescribeJob(_)
+        | QueueAction::FindJob(_)
+        | QueueAction::ListChanges { .. }
         | QueueAction::ListOpen { .. }
         | QueueAction::ListWaiting { .. }
         | QueueAction::ListDelayed { .. } => (Describe, Describe),
@@ -151,6 +170,7 @@ fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(
         | QueueAction::RetryNow
         | QueueAction::Purge
         | QueueAction::Cancel(_)
+        | QueueAction::Remove(_)
         | QueueAction::Promote(_) => (Read, Read),
         QueueAction::Schedules(ScheduleAction::List { .. }) => (Describe, Read),
         QueueAction::Schedules(ScheduleAction::Set(_) | ScheduleAction::Delete(_)) => (Read, Write),
@@ -168,22 +188,29 @@ fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(
     check_topic(image, rights, on_topic, id)
 }
 
-/// Returns true if `action` stores what older nodes cannot load.
-fn needs_queue_feature(action: &QueueAction) -> bool {
-    matches!(action, QueueAction::Cancel(_) | QueueAction::Promote(_) | QueueAction::Schedules(ScheduleAction::Set(_)))
+/// The level of `ottla.queue.version` below which an older node could not load or obey what `action` stores.
+fn needed_level(action: &QueueAction) -> i16 {
+    match action {
+        QueueAction::Schedules(ScheduleAction::Set(schedule)) => 1 + i16::from(schedule.skip_if_waiting),
+        QueueAction::Cancel(_) | QueueAction::Remove(_) | QueueAction::Promote(_) => 1,
+        _ => 0,
+    }
 }
 
 /// Returns true if `action` adds jobs or changes their state. A mirror would undo that with the source's next position.
 fn changes_jobs(action: &QueueAction) -> bool {
-    use QueueAction::{Cancel, Promote, Purge, Reopen, RetryNow, Schedules};
-    matches!(action, Reopen(_) | RetryNow | Purge | Cancel(_) | Promote(_) | Schedules(ScheduleAction::Set(_)))
+    use QueueAction::{Cancel, Promote, Purge, Remove, Reopen, RetryNow, Schedules};
+    matches!(
+        action,
+        Reopen(_) | RetryNow | Purge | Cancel(_) | Remove(_) | Promote(_) | Schedules(ScheduleAction::Set(_))
+    )
 }
 
 /// A schedule that `command` sets belongs to `owner`.
 async fn run(host: &Arc<Queues>, command: QueueCommand, owner: Option<Owner>) -> Result<QueueReply, Failure> {
     let QueueCommand { group_id, topic_id, partition, action } = command;
     check_group(&host.cluster.image(), &group_id)?;
-    if needs_queue_feature(&action) && host.cluster.image().feature_level(QUEUE_FEATURE) == 0 {
+    if host.cluster.image().feature_level(QUEUE_FEATURE) < needed_level(&action) {
         return Err(ErrorCode::UnsupportedVersion.into());
     }
     let partition = host.partitions.get_by_id(topic_id, partition)?;
@@ -233,13 +260,22 @@ fn apply(
         })
     };
     let reply = match action {
-        QueueAction::Describe => measure(leader, group_id)?.map(|it| QueueReply::Status(Box::new(it.status))),
+        QueueAction::Describe => measure(leader, group_id)?.map(|it| {
+            let outside_workers = leader.roster.list(group_id, leader.now().wall);
+            QueueReply::Status(Box::new(QueueStatus { outside_workers, ..it.status }))
+        }),
         QueueAction::ListOpen { from, count } => leader.with_queue(group_id, |queue, now| {
             QueueReply::Open(queue.open_records(from..Offset::MAX, now).take(count).collect())
         }),
         QueueAction::ListWaiting { from, count } => jobs::list_waiting(leader, group_id, from, count)?,
         QueueAction::ListDelayed { from, count } => jobs::list_delayed(leader, group_id, from, count)?,
-        QueueAction::DescribeJob(offset) => jobs::change(leader, group_id, offset, |_, _, _, _| Ok(()))?,
+        QueueAction::DescribeJob(offset) => jobs::status(leader, group_id, offset)?.map(QueueReply::Job),
+        QueueAction::FindJob(id) => jobs::find(leader, group_id, &id)?,
+        QueueAction::ListChanges { after, count } => leader.with_queue(group_id, |queue, now| {
+            let (jobs, last) = queue.changes(after, count, now);
+            QueueReply::Changes { jobs, last }
+        }),
+        QueueAction::Remove(offset) => jobs::change(leader, group_id, offset, Queue::remove_job)?,
         QueueAction::Cancel(offset) => jobs::change(leader, group_id, offset, Queue::cancel)?,
         QueueAction::Promote(offset) => jobs::change(leader, group_id, offset, Queue::promote)?,
         QueueAction::Schedules(action) => Some(schedules::apply(host, leader, group_id, action, owner)?),
@@ -280,8 +316,7 @@ fn reopen(leader: &LeaderQueues, group_id: &str, offsets: Vec<Offset>) -> Result
     let mut found = BTreeMap::new();
     for &offset in offsets.iter().filter(|offset| **offset < end) {
         if has_record(partition, offset)? {
-            let mark = if obeys_headers { mark_of(partition, offset)? } else { None };
-            found.insert(offset, if let Some(Mark::Due(at)) = mark { Some(at) } else { None });
+            found.insert(offset, if obeys_headers { mark_of(partition, offset)? } else { None });
         }
     }
     leader.rewind(group_id, found.keys().next().copied().unwrap_or(Offset::MAX), |queues, _| {
@@ -291,7 +326,7 @@ fn reopen(leader: &LeaderQueues, group_id: &str, offsets: Vec<Offset>) -> Result
         }
         // Retention has not been waiting for these records until now.
         let found = found.split_off(&partition.log().log_start_offset());
-        found.iter().for_each(|(offset, due)| queue.reopen(*offset, *due));
+        found.iter().for_each(|(offset, mark)| queue.reopen(*offset, *mark));
         let missing = offsets.into_iter().filter(|offset| !found.contains_key(offset)).collect();
         Ok(Some(QueueReply::Reopened { missing }))
     })

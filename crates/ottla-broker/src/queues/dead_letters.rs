@@ -36,8 +36,13 @@ const BATCH_BYTES: usize = 512 << 10;
 const APPEND_MAX: Duration = Duration::from_secs(5);
 
 /// The headers that a letter does not get from its record: it is neither delayed nor a duplicate in its new topic.
-const DROPPED_HEADERS: [&str; 4] =
-    [queue_headers::DELIVER_AT, queue_headers::DELAY_MS, queue_headers::UNIQUE, queue_headers::ONLY_GROUP];
+const DROPPED_HEADERS: [&str; 5] = [
+    queue_headers::DELIVER_AT,
+    queue_headers::DELAY_MS,
+    queue_headers::UNIQUE,
+    queue_headers::ID_UNUSED_FROM,
+    queue_headers::ONLY_GROUP,
+];
 
 /// The prefix of the headers that say where a letter comes from.
 const HEADER_PREFIX: &str = "__dlq.errors.";

@@ -23,10 +23,13 @@ use super::{Acknowledged, Queues, ShareSession, check_topic, find, policy_of, se
 use crate::error::Failure;
 
 /// The most bytes of records in a response, unless its first batch is larger. They are copies, unlike those of a Fetch.
-const RESPONSE_BYTES_MAX: usize = 8 << 20;
+pub(super) const RESPONSE_BYTES_MAX: usize = 8 << 20;
 
 /// The pause between turns that achieve nothing, as while the due index is being rebuilt.
 const STALL_PAUSE: Duration = Duration::from_millis(5);
+
+/// The time for which even a fetch that cannot wait goes on while its queues pass over records, as to reach those of a priority.
+const SEARCH_MAX: Duration = Duration::from_millis(500);
 
 /// The longest wait of a fetch whose member holds a record in isolation. The acknowledgement may be waiting behind it.
 const ISOLATION_PAUSE: Duration = Duration::from_millis(100);
@@ -108,11 +111,13 @@ pub async fn fetch(
         let had_turn = fetched.take_turns(host, session, terms, &mut waiters).await;
         acknowledged.request_writes();
         let left = (began_at + terms.wait_max).saturating_duration_since(timer::now());
-        let is_over = left.is_zero() || waiters.is_empty() || session.has_ended();
+        let has_advanced = fetched.claims.iter().any(|(claim, _)| claim.has_advanced);
+        let is_searching = has_advanced && timer::now() < began_at + SEARCH_MAX;
+        let is_over = (left.is_zero() && !is_searching) || waiters.is_empty() || session.has_ended();
         if fetched.record_count() > 0 || !fetched.failures.is_empty() || is_over {
             return fetched;
         }
-        let is_stalled = had_turn && !fetched.claims.iter().any(|(claim, _)| claim.has_advanced);
+        let is_stalled = had_turn && !has_advanced;
         if std::mem::replace(&mut was_stalled, is_stalled) && is_stalled {
             timer::sleep(STALL_PAUSE).await;
         }

@@ -1,6 +1,7 @@
 //! The commands on single jobs, and the lists of waiting and delayed ones. All of them block: they read the log and the
 //! due index, and then take the queue's lock. Each returns `None` if the group has no queue.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use ottla_base::{DueKey, Mark, Now, Offset, Timestamp};
@@ -8,7 +9,7 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::job::{JobState, JobStatus};
 use ottla_protocol::queue::{ListPlace, QueueReply};
 use ottla_queue::{NoRoom, Queue};
-use ottla_records::batches;
+use ottla_records::{batches, read_queue_headers};
 use ottla_replica::{Isolation, Partition};
 
 use super::commands::{end_offset, has_record, mark_of};
@@ -33,18 +34,56 @@ pub(super) fn change(
     offset: Offset,
     change: JobChange,
 ) -> Result<Option<QueueReply>, Failure> {
+    Ok(status_after(leader, group_id, offset, change)?.map(QueueReply::Job))
+}
+
+/// The status of the job at `offset`.
+pub(super) fn status(leader: &LeaderQueues, group_id: &str, offset: Offset) -> Result<Option<JobStatus>, Failure> {
+    status_after(leader, group_id, offset, |_, _, _, _| Ok(()))
+}
+
+/// Finds the latest job with `id`. Errors: OFFSET_NOT_AVAILABLE while the due index is behind.
+pub(super) fn find(leader: &LeaderQueues, group_id: &str, id: &str) -> Result<Option<QueueReply>, Failure> {
+    let Some(has_index) = leader.with_queue(group_id, |queue, _| queue.delayed_from().is_some()) else {
+        return Ok(None);
+    };
+    let end = end_offset(leader)?;
+    let (offset, searched_to) = if has_index { leader.partition.last_with_id(id.as_bytes())? } else { (None, end) };
+    if searched_to < end {
+        return Err(ErrorCode::OffsetNotAvailable.into());
+    }
+    let Some(offset) = offset else { return Ok(Some(QueueReply::Found { job: None, searched_to })) };
+
+    // The index only has a hash of the id.
+    let mut timestamp = None;
+    let (bytes, _) = leader.partition.read_batches(offset..offset + 1, 0, Isolation::ReadUncommitted)?;
+    for batch in batches(bytes).flatten() {
+        let _ = read_queue_headers(&batch, |headers| {
+            if (headers.offset, headers.id) == (offset, Some(id.as_bytes())) {
+                timestamp = Some(headers.timestamp);
+            }
+        });
+    }
+    Ok(status(leader, group_id, offset)?.map(|job| QueueReply::Found { job: Some(job).zip(timestamp), searched_to }))
+}
+
+fn status_after(
+    leader: &LeaderQueues,
+    group_id: &str,
+    offset: Offset,
+    change: JobChange,
+) -> Result<Option<JobStatus>, Failure> {
     let partition = &*leader.partition;
     let end = end_offset(leader)?;
     follow_log_start(leader, group_id);
     let facts = leader.with_queue(group_id, |queue, _| (isolation_of(queue.policy()), queue.delayed_from()));
     let Some((isolation, delayed_from)) = facts else { return Ok(None) };
     if let Some(state) = state_of_no_job(partition, offset, Offset::ZERO..end, isolation)? {
-        return Ok(Some(QueueReply::Job(JobStatus { offset, state, attempts: Some(0), reason: None, result: None })));
+        return Ok(Some(JobStatus { offset, state, attempts: Some(0), reason: None, result: None, progress: None }));
     }
     let mark = if delayed_from.is_some() { mark_of(partition, offset)? } else { None };
-    let changed = leader.with_queue(group_id, |queue, now| {
-        change(queue, offset, mark, now).map(|()| QueueReply::Job(queue.job(offset, mark, now)))
-    });
+    let changed = leader
+        .with_queue(group_id, |queue, now| change(queue, offset, mark, now).map(|()| queue.job(offset, mark, now)));
     changed.transpose().map_err(|error| Failure::new(ErrorCode::PolicyViolation, error))
 }
 
@@ -102,9 +141,11 @@ fn list_by_offset(
     from: Offset,
     count: usize,
 ) -> Result<Option<QueueReply>, Failure> {
-    let facts = leader.with_queue(group_id, |queue, _| (queue.cursors(), *queue.policy(), queue.delayed_from()));
-    let Some((cursors, policy, delayed_from)) = facts else { return Ok(None) };
-    let unread = from.max(cursors.offset)..leader.partition.visible_end(isolation_of(&policy));
+    let facts = leader.with_queue(group_id, |queue, _| {
+        (queue.cursors(), *queue.policy(), queue.delayed_from(), queue.lanes().map(|(_, lane)| lane.from).min())
+    });
+    let Some((cursors, policy, delayed_from, lanes_from)) = facts else { return Ok(None) };
+    let unread = from.max(lanes_from.unwrap_or(cursors.offset))..leader.partition.visible_end(isolation_of(&policy));
     let look_ahead = |_| leader.partition.look_ahead(unread.start, count + PASSED_ENTRIES_MAX, cursors.time, 0);
     let ahead = delayed_from.map(look_ahead).transpose()?;
     let known_end = ahead.as_ref().map_or(unread.end, |ahead| ahead.marks_end.min(unread.end));
@@ -116,8 +157,12 @@ fn list_by_offset(
     let place = |offset| ListPlace { due: None, offset };
     let rest = if known_end < unread.end { Some(place(known_end)) } else { delayed_from.map(|_| FIRST_DUE) };
     Ok(leader.with_queue(group_id, |queue, now| {
-        let unread = unread.start.max(queue.cursors().offset).0..known_end.0;
-        let offsets = queue.open_waiting(from).chain(unread.map(Offset));
+        let cursor = queue.cursors().offset;
+        let open =
+            queue.open_waiting(from).take(count + 1).filter(|offset| *offset < known_end || known_end == unread.end);
+        let prioritized = marks.iter().filter(|(offset, mark)| *offset < cursor && matches!(mark, Mark::Priority(_)));
+        let passed = BTreeSet::from_iter(open.chain(prioritized.map(|(offset, _)| *offset)));
+        let offsets = passed.into_iter().chain((unread.start.max(cursor).0..known_end.0).map(Offset));
         let jobs = offsets.map(|offset| (place(offset), queue.job(offset, mark_at(offset), now)));
         page(jobs.filter(|(_, job)| job.state == JobState::Waiting), count, rest)
     }))
@@ -151,7 +196,7 @@ fn list_by_due_time(
 
 /// The first `count` of `jobs`. The list goes on at `rest` after all of them.
 fn page(jobs: impl Iterator<Item = (ListPlace, JobStatus)>, count: usize, rest: Option<ListPlace>) -> QueueReply {
-    let mut jobs = jobs.map(|(place, job)| (place, JobStatus { reason: None, ..job }));
+    let mut jobs = jobs.map(|(place, job)| (place, JobStatus { reason: None, progress: None, ..job }));
     let listed = jobs.by_ref().take(count).collect();
     QueueReply::Jobs { jobs: listed, next: jobs.next().map(|(place, _)| place).or(rest) }
 }

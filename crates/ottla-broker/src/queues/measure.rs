@@ -15,12 +15,12 @@
 //!            delayed_from     offset cursor    high watermark
 //!
 //!   delayed = not due
-//!   waiting = open records that wait + offsets from the offset cursor on + skipped - not due
+//!   waiting = open records that wait + records in lanes + offsets from the offset cursor on + skipped - not due
 //! ```
 
 use ottla_base::{DueKey, Lookahead, Mark, Offset, Timestamp};
 use ottla_protocol::queue::{Completion, QueueStatus};
-use ottla_queue::{Corrections, Cursors, Queue};
+use ottla_queue::{Corrections, Cursors, Lane, Queue};
 use ottla_replica::Partition;
 
 use super::leader::{LeaderQueues, Rewinds, isolation_of};
@@ -86,9 +86,23 @@ pub(super) fn follow_log_start(leader: &LeaderQueues, group_id: &str) {
     }
 
     let lost = leader.with_queue(group_id, |queue, _| queue.on_log_start(log_start_offset)).unwrap_or(0);
+    let lost = lost + shorten_lanes(leader, group_id, log_start_offset);
     if lost > 0 {
         report_loss(leader, group_id, lost, log_start_offset);
     }
+}
+
+/// Moves the lanes of priorities up to the log start, and returns the number of records that they have lost.
+fn shorten_lanes(leader: &LeaderQueues, group_id: &str, from: Offset) -> u64 {
+    let facts = leader.with_queue(group_id, |queue, _| {
+        (queue.cursors().offset, Vec::from_iter(queue.lanes().filter(|(_, lane)| lane.from < from)))
+    });
+    let (end, lanes) = facts.unwrap_or_default();
+    let shorten = |(priority, lane)| {
+        let count = leader.partition.count_prioritized(priority, from..end).ok()??;
+        leader.with_queue(group_id, |queue, _| queue.shorten_lane(priority, lane, Lane { from, count }))
+    };
+    lanes.into_iter().filter_map(shorten).sum()
 }
 
 /// Moves a mirrored queue up to the log start. That is no loss: its copied position lags behind the source's.
@@ -158,7 +172,7 @@ fn snapshot(leader: &LeaderQueues, queue: &Queue, now: Timestamp) -> Snapshot {
             start_offset: queue.start_offset(),
             leader_epoch: leader.leader_epoch.0,
             end_offset: leader.partition.high_watermark(),
-            waiting: counts.blocked + counts.ready + unread.max(0).cast_unsigned(),
+            waiting: counts.blocked + counts.ready + queue.count_in_lanes() + unread.max(0).cast_unsigned(),
             active: counts.locked,
             retrying: counts.paused,
             dying: counts.dlq_pending,
@@ -167,7 +181,7 @@ fn snapshot(leader: &LeaderQueues, queue: &Queue, now: Timestamp) -> Snapshot {
         },
         cursors: queue.cursors(),
         delayed_from: queue.delayed_from(),
-        first_waiting: queue.open_waiting(Offset::ZERO).next(),
+        first_waiting: queue.open_waiting(Offset::ZERO).take(1).chain(queue.lanes().map(|(_, lane)| lane.from)).min(),
         last_accepted: queue.last_accepted(),
         skipped_balance: queue.skipped_balance(),
         is_read_committed: queue.policy().is_read_committed,
@@ -218,10 +232,10 @@ fn completion(partition: &Partition, queue: &Snapshot) -> Option<Completion> {
     (available_at != Timestamp::NONE).then_some(Completion { available_at, accepted_at })
 }
 
-/// The first record from `offset` on that has no mark; [`Offset::MAX`] if `ahead` shows none.
+/// The first record from `offset` on that has no mark, or only a priority; [`Offset::MAX`] if `ahead` shows none.
 fn first_unmarked(ahead: &Lookahead, mut offset: Offset) -> Offset {
-    for (marked, _) in &ahead.marks {
-        if *marked != offset {
+    for (marked, mark) in &ahead.marks {
+        if *marked != offset || matches!(mark, Mark::Priority(_)) {
             break;
         }
         offset = *marked + 1;

@@ -8,6 +8,7 @@
 //! - `sessions.rs`: share sessions. `acknowledge.rs`: applies a request's acknowledgements.
 //! - `fetch.rs`: the long poll of ShareFetch. `claim.rs`: reserves and reads records for it, if possible from
 //!   `read_ahead.rs`. `keys.rs`: reads the keys of an ordered queue.
+//! - `takes.rs`: serves workers without a session, and `roster.rs` lists them.
 //! - `dead_letters.rs`: writes dead letters, and `forged_letters.rs` checks those of clients. `commands.rs`: the commands of operators.
 //! - `jobs.rs`: those on single jobs. `schedules`: adds the jobs of schedules.
 //! - `measure.rs`: counts the records of a queue. `status.rs`: publishes the counts, and holds retention back.
@@ -25,9 +26,11 @@ mod keys;
 mod leader;
 mod measure;
 mod read_ahead;
+mod roster;
 mod schedules;
 mod sessions;
 mod status;
+mod takes;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -55,6 +58,7 @@ pub use dead_letters::serve_dead_letters;
 pub use fetch::{FetchTerms, Fetched, fetch};
 pub use forged_letters::authorize_letters;
 pub use sessions::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
+pub use takes::{Take, serve_take};
 
 use self::dead_letters::DeadLetters;
 use self::leader::LeaderQueues;
@@ -267,6 +271,7 @@ fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition
         is_read_committed: settings.is_read_committed,
         has_dead_letters: settings.dead_letter_topic.is_some(),
         obeys_headers: partition.config().queue.obeys_headers,
+        obeys_priorities: image.feature_level(QUEUE_FEATURE) > 1,
         is_paused: partition.is_mirrored() || settings.paused_topics.iter().any(|paused| paused == topic),
         orders_by_key: settings.orders_by_key,
         history_bytes_max: if image.feature_level(QUEUE_FEATURE) > 0 { history_bytes } else { 0 },

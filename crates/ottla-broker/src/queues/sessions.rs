@@ -115,7 +115,10 @@ impl Queues {
     pub(super) fn holds_isolated_record(&self, session: &ShareSession) -> bool {
         let Some((id, offset)) = session.state.lock().isolated else { return false };
         let Some(leader) = self.leaders.lock().get(&id).cloned() else { return false };
-        leader.with_queue(&session.group_id, |queue, _| queue.is_held_by(&session.member_id, offset)).unwrap_or(false)
+        leader
+            .with_queue(&session.group_id, |queue, _| queue.delivery_to(&session.member_id, offset))
+            .flatten()
+            .is_some()
     }
 
     /// Closes `session` unless it has ended, and releases its member's records. Returns the writes of that, which have
@@ -137,6 +140,17 @@ impl Queues {
 }
 
 impl ShareSession {
+    /// The stand-in for the one request of a take, which no connection owns. Its end releases nothing.
+    pub(super) fn of_take(
+        group_id: Arc<str>,
+        holder: &str,
+        partitions: BTreeSet<PartitionId>,
+        rotation: usize,
+    ) -> ShareSession {
+        let state = Mutex::new(State { partitions, rotation, ..State::default() });
+        ShareSession { group_id, member_id: holder.into(), state, has_ended: AtomicBool::new(false) }
+    }
+
     /// Adds and removes partitions, and returns those that are new. Errors: INVALID_REQUEST if too many do not exist.
     pub fn update(
         &self,

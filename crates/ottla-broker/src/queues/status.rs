@@ -126,6 +126,7 @@ fn refresh(host: &Queues, leader: &LeaderQueues, mut skipped: SkippedCounts) -> 
 
 /// Gives all queues their current settings, measures them, and reports delayed records that the log has lost.
 fn measure_all(host: &Queues, leader: &LeaderQueues, counts: &mut SkippedCounts) -> Result<Measurements, Failure> {
+    leader.roster.forget_silent(leader.now().wall);
     let groups = leader.with_queues(|queues, _| queues.iter_mut().map(|(id, _)| id.clone()).collect::<Vec<_>>());
 
     let mut measured = Measurements::default();

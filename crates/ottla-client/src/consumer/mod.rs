@@ -14,7 +14,9 @@ pub use self::fetcher::Fetcher;
 pub use self::group::{Election, GroupConsumer};
 pub use self::isolation::{AbortedTransactions, Isolation};
 pub use self::request::SessionlessFetch;
-pub use self::share::{AcknowledgeType, Acknowledger, AcquiredRecord, RecordId, ShareConsumer};
+pub use self::share::{
+    AcknowledgeType, Acknowledger, AcquiredRecord, Exchanged, JobClient, JobVerdict, RecordId, ShareConsumer, Take,
+};
 use crate::offsets::{self, Offsets, Position};
 use crate::{ClusterClient, Result};
 

@@ -21,6 +21,7 @@ use ottla_records::Compression;
 pub use self::batch::ProducerRecord;
 use self::delivery::Delivery;
 use self::partitioner::partition_of;
+pub use self::partitioner::partition_of_key;
 pub use self::report::{DeliveryFailure, DeliveryReport, FailedBatch, WrittenBatch};
 use self::sequences::Sequences;
 pub use self::transactional::{AfterRejection, Committed, TopicRecords, TransactionalProducer};

@@ -9,7 +9,8 @@ pub(super) fn partition_of(record: &ProducerRecord, partition_count: i32) -> Opt
     record.partition.or_else(|| Some(partition_of_key(record.key.as_deref()?, partition_count)))
 }
 
-fn partition_of_key(key: &[u8], partition_count: i32) -> i32 {
+/// The partition of the records with `key`.
+pub fn partition_of_key(key: &[u8], partition_count: i32) -> i32 {
     (murmur2(key) & i32::MAX) % partition_count
 }
 

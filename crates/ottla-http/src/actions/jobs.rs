@@ -9,6 +9,7 @@ use crate::error::Result;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum JobChange {
     Cancel,
+    Remove,
     Promote,
 }
 
@@ -25,6 +26,7 @@ impl JobChange {
         let job = match self {
             _ if dry_run => call.views().describe_job(group, id).await?,
             JobChange::Cancel => call.changes().cancel_job(group, id).await?,
+            JobChange::Remove => call.changes().remove_job(group, id).await?,
             JobChange::Promote => call.changes().promote_job(group, id).await?,
         };
         if dry_run {
@@ -38,7 +40,8 @@ impl JobChange {
     /// Returns true if this changes a job in `state`.
     pub(crate) fn affects(self, state: JobState) -> bool {
         matches!(state, JobState::Delayed | JobState::Retrying)
-            || (self, state) == (JobChange::Cancel, JobState::Waiting)
+            || (self != JobChange::Promote && state == JobState::Waiting)
+            || (self == JobChange::Remove && matches!(state, JobState::Completed | JobState::Dead | JobState::Finished))
     }
 
     /// A change may be repeated, so the state that it leads to does not prevent it.
@@ -46,8 +49,10 @@ impl JobChange {
         let id = job.id.clone();
         match (self, job.state) {
             (_, state) if self.affects(state) => Ok(()),
-            (JobChange::Cancel, JobState::Cancelled) | (JobChange::Promote, JobState::Waiting) => Ok(()),
-            (JobChange::Cancel, state) => Err(queues::Error::NotCancellable { id, state }),
+            (JobChange::Cancel | JobChange::Remove, JobState::Cancelled) | (JobChange::Promote, JobState::Waiting) => {
+                Ok(())
+            }
+            (JobChange::Cancel | JobChange::Remove, state) => Err(queues::Error::NotCancellable { id, state }),
             (JobChange::Promote, state) => Err(queues::Error::NotPromotable { id, state }),
         }
     }

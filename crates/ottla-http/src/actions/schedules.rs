@@ -24,6 +24,8 @@ pub(crate) struct SetSchedule {
     pub(crate) value: Option<String>,
     /// The headers of its jobs.
     pub(crate) headers: Option<Vec<TextHeader>>,
+    /// True to add no job while the last one is waiting or delayed.
+    pub(crate) skip_if_waiting: Option<bool>,
 }
 
 /// A header of a schedule's jobs.
@@ -61,7 +63,8 @@ impl SetSchedule {
             _ => return Err(Error::invalid("a schedule has either a cron expression or an interval")),
         };
         let headers = self.headers.into_iter().flatten().map(|header| (header.key, header.value)).collect();
-        Ok(Schedule { name: name.to_owned(), timing, value: self.value.unwrap_or_default(), headers })
+        let (value, skip_if_waiting) = (self.value.unwrap_or_default(), self.skip_if_waiting.unwrap_or(false));
+        Ok(Schedule { name: name.to_owned(), timing, value, headers, skip_if_waiting })
     }
 }
 
@@ -92,6 +95,7 @@ fn preview(schedule: Schedule, now: Timestamp) -> Result<ScheduleDescription> {
         every_ms,
         value: schedule.value,
         headers: schedule.headers.into_iter().map(|(key, value)| ScheduleHeader { key, value }).collect(),
+        skip_if_waiting: schedule.skip_if_waiting,
         next_tick: Some(first_tick.0),
         last_tick: None,
         last_job: None,

@@ -1,6 +1,11 @@
-//! The routes that list the jobs of a queue, and describe, cancel and promote one. `produce/jobs.rs` adds them.
+//! The routes that list the jobs of a queue, and describe, await, cancel and promote one. `produce/jobs.rs` adds them.
 
-use ottla_admin::queues::{Job, JobCursor, JobId, JobList, JobPage, JobQuery, QueueName};
+use std::time::Duration;
+
+use ottla_admin::queues::{
+    ChangeCursor, Changes, Job, JobCursor, JobId, JobList, JobPage, JobQuery, QueueName, poll_pause,
+};
+use ottla_net::timer;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +27,48 @@ pub(crate) struct ListChoice {
     cursor: Option<String>,
     /// The most jobs of a response: 100 by default, 1000 at most.
     limit: Option<usize>,
+}
+
+/// The group of a job, and the time to wait for its end.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct Lookup {
+    /// The share group. By default it has the topic's name.
+    group: Option<String>,
+    /// The seconds to wait until the job has ended: 0 by default, 60 at most.
+    wait: Option<f64>,
+}
+
+/// The job to find.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct Search {
+    /// The id that its user gave it.
+    id: String,
+    /// The share group. By default it has the topic's name.
+    group: Option<String>,
+    /// The seconds to wait until the job has ended: 0 by default, 60 at most.
+    wait: Option<f64>,
+}
+
+/// The changes to list.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct ChangeChoice {
+    /// The share group. By default it has the topic's name.
+    group: Option<String>,
+    /// The cursor of an earlier response, or `0:0` for all that the queue remembers. Without one, the response only has the current cursor.
+    cursor: Option<String>,
+    /// The most jobs of each partition: 100 by default, 1000 at most.
+    limit: Option<usize>,
+    /// The seconds to wait for a change: 0 by default, 60 at most.
+    wait: Option<f64>,
+}
+
+/// Jobs that have changed.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct ChangedJobs {
+    /// Each as it is now, and without its record. A job that was accepted at its first attempt without a result is not listed.
+    items: Vec<JobWithRecord>,
+    /// The place after them.
+    cursor: String,
 }
 
 /// Some jobs.
@@ -84,7 +131,39 @@ pub(crate) async fn list(call: Call) -> Result<ListedJobs> {
 }
 
 pub(crate) async fn job(call: Call) -> Result<JobWithRecord> {
-    Ok(look_up(&call, &call.queue()?.group, &id(&call)?, RECORD_BYTES_MAX).await?.into())
+    let Lookup { group, wait } = call.query()?;
+    await_end(&call, &QueueName::new(call.param("topic"), group.as_deref()), &id(&call)?, query::wait(wait)?).await
+}
+
+pub(crate) async fn find(call: Call) -> Result<JobWithRecord> {
+    let Search { id, group, wait } = call.query()?;
+    let (queue, wait) = (QueueName::new(call.param("topic"), group.as_deref()), query::wait(wait)?);
+    await_end(&call, &queue, &call.views().find_job(&queue, &id).await?.id, wait).await
+}
+
+pub(crate) async fn changes(call: Call) -> Result<ChangedJobs> {
+    let ChangeChoice { group, cursor, limit, wait } = call.query()?;
+    let queue = QueueName::new(call.param("topic"), group.as_deref());
+    let cursor = cursor.as_deref().map(str::parse::<ChangeCursor>).transpose().map_err(Error::invalid)?;
+    let (limit, wait, started_at) = (query::limit(limit)?, query::wait(wait)?, timer::now());
+
+    let _place = (!wait.is_zero()).then(|| call.console.waits.begin(&queue.topic)).transpose()?;
+    loop {
+        let Changes { jobs, cursor: next } = call.views().list_changes(&queue, cursor.as_ref(), limit).await?;
+        let waited = timer::now() - started_at;
+        if !jobs.is_empty() || cursor.is_none() || waited >= wait {
+            call.check_session()?;
+            return Ok(ChangedJobs {
+                items: jobs.into_iter().map(JobWithRecord::from).collect(),
+                cursor: next.to_string(),
+            });
+        }
+        timer::sleep(poll_pause(waited).min(wait - waited)).await;
+    }
+}
+
+pub(crate) async fn remove(call: Call) -> Result<JobWithRecord> {
+    apply(&call, JobChange::Remove).await
 }
 
 pub(crate) async fn cancel(call: Call) -> Result<JobWithRecord> {
@@ -99,6 +178,13 @@ pub(crate) async fn promote(call: Call) -> Result<JobWithRecord> {
 pub(crate) async fn look_up(call: &Call, group: &str, id: &JobId, record_bytes_max: usize) -> Result<Job> {
     let job = call.views().describe_job(group, id).await?;
     Ok(call.session().records.with_record(job, record_bytes_max, &call.console.read_limits).await?)
+}
+
+async fn await_end(call: &Call, queue: &QueueName, id: &JobId, wait: Duration) -> Result<JobWithRecord> {
+    let _place = (!wait.is_zero()).then(|| call.console.waits.begin(&queue.topic)).transpose()?;
+    let job = call.views().await_job(&queue.group, id, wait).await?;
+    call.check_session()?;
+    Ok(call.session().records.with_record(job, RECORD_BYTES_MAX, &call.console.read_limits).await?.into())
 }
 
 async fn apply(call: &Call, job_change: JobChange) -> Result<JobWithRecord> {

@@ -18,9 +18,9 @@ use hyper::service::service_fn;
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use ottla_net::transport::{self, Listener, Stream};
-use ottla_net::{ConnectionId, ConnectionInfo, Forwarded, Session, timer};
+use ottla_net::{ConnectionId, ConnectionInfo, Forwarded, LentConnection, Session, timer};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use self::activity::{Activity, Overdue};
 use self::socket::Socket;
@@ -61,6 +61,7 @@ pub(crate) trait Site: Send + Sync + 'static {
 /// The limit on the connections of a [`Site`].
 pub(crate) struct Slots {
     free: Semaphore,
+    borrowable: Semaphore,
     count: usize,
 }
 
@@ -74,7 +75,23 @@ pub(crate) struct Peer {
 
 impl Slots {
     pub(crate) fn new(count: usize) -> Slots {
-        Slots { free: Semaphore::new(count), count }
+        Slots { free: Semaphore::new(count), borrowable: Semaphore::new(0), count }
+    }
+
+    /// Allows up to `count` further connections, as far as the node lends them.
+    pub(crate) fn borrowing(self, count: usize) -> Slots {
+        Slots { borrowable: Semaphore::new(count), count: self.count + count, ..self }
+    }
+
+    fn take(&self, seams: &Seams) -> Option<(SemaphorePermit<'_>, Option<LentConnection>)> {
+        match self.free.try_acquire() {
+            Ok(own) => Some((own, None)),
+            Err(_) => Some((self.borrowable.try_acquire().ok()?, Some(seams.cluster.lend_connection()?))),
+        }
+    }
+
+    fn used(&self) -> usize {
+        self.count - self.free.available_permits() - self.borrowable.available_permits()
     }
 }
 
@@ -98,8 +115,8 @@ pub(crate) async fn serve(site: Arc<impl Site>, mut stream: Box<dyn Stream>, mut
         return;
     }
     let seams = site.seams();
-    let Ok(_slot) = site.slots().free.try_acquire() else {
-        let message = format!("this node has {} HTTP connections, which is its limit", site.slots().count);
+    let Some(_slot) = site.slots().take(seams) else {
+        let message = format!("this node has {} HTTP connections, which is its limit", site.slots().used());
         // Nothing lingers, because its descriptor would not be counted.
         return drop(stream.write_all(&Error::new(StatusCode::SERVICE_UNAVAILABLE, message).to_raw()).await);
     };

@@ -24,12 +24,13 @@ struct Lookup {
 }
 
 pub(crate) async fn page(call: Call) -> Result<Response> {
-    let id = id(&call)?;
     if let Some(group) = call.query::<Lookup>()?.encoded_group {
-        let name = QueueName::new(&id.topic, Some(&percent_decode_str(&group).decode_utf8_lossy()));
+        let name = QueueName::new(call.param("topic"), Some(&percent_decode_str(&group).decode_utf8_lossy()));
+        let id = find(&call, &name).await?;
         return Ok(Redirect::to(&call.links().job(&name, id.partition, id.offset, "")).into_response());
     }
     let name = call.queue()?;
+    let id = find(&call, &name).await?;
     let job = look_up(&call, &name.group, &id, SHOWN_BYTES_MAX).await?;
     let links = call.links();
     let layout = queue::layout(&call, &format!("Job {}:{}", id.partition, id.offset));
@@ -46,12 +47,19 @@ pub(super) fn id(call: &Call) -> Result<JobId> {
     parse_id(call.param("topic"), super::id(call)?.trim())
 }
 
+/// The same, or else the job that its user has given that id.
+async fn find(call: &Call, queue: &QueueName) -> Result<JobId> {
+    let Err(error) = id(call) else { return id(call) };
+    call.views().find_job(queue, &super::id(call)?).await.map(|job| job.id).map_err(|_| error)
+}
+
 /// All that is known of `job`, with its record.
 pub(super) fn details(call: &Call, job: &Job) -> Markup {
     let until = match job.state {
         JobState::Active => "Lock ends (UTC)",
         _ => "Due (UTC)",
     };
+    let result = if job.result_truncated { "Result (truncated)" } else { "Result" };
     html! {
         dl.tiles {
             (tile("Id", text::line(job.id.to_string())))
@@ -61,7 +69,7 @@ pub(super) fn details(call: &Call, job: &Job) -> Markup {
             @if let Some(time) = job.until { (tile(until, timestamp(time))) }
             @if let Some(worker) = &job.worker { (tile("Worker", html! { span.mono { (text::name(worker)) } })) }
         }
-        @for (heading, note) in [("Reason for the last failure", &job.reason), ("Result", &job.result)] {
+        @for (heading, note) in [("Progress", &job.progress), ("Reason for the last failure", &job.reason), (result, &job.result)] {
             @if let Some(note) = note { section { h2 { (heading) } pre tabindex="0" { code { (text::block(note)) } } } }
         }
         @if let Some(record) = &job.record {

@@ -2,7 +2,9 @@
 
 use axum::response::Response;
 use maud::{Markup, html};
-use ottla_admin::queues::{QueueDescription, QueueName, QueuePartition, QueueSettings, QueueSummary, QueueTotals};
+use ottla_admin::queues::{
+    HttpWorker, QueueDescription, QueueName, QueuePartition, QueueSettings, QueueSummary, QueueTotals,
+};
 use ottla_admin::text::{counted, first_few, span};
 
 use super::queues::{oldest, oldest_first};
@@ -12,7 +14,7 @@ use crate::error::Result;
 use crate::html::layout::{Layout, live, tabs};
 use crate::html::links::encode;
 use crate::html::list::{Column, Listed, highest_first};
-use crate::html::{Tone, count, notice, or_dash, seconds, sentence, table, text, tile};
+use crate::html::{Tone, count, notice, or_dash, seconds, sentence, table, text, tile, timestamp};
 
 /// The pages of a queue, each with the end of its path.
 const TABS: [(&str, &str); 6] = [
@@ -117,7 +119,7 @@ fn tools(call: &Call, QueueSummary { name, paused, .. }: &QueueSummary) -> Marku
 }
 
 pub(crate) async fn page(call: Call) -> Result<Response> {
-    let QueueDescription { summary, settings, totals, partitions, members } =
+    let QueueDescription { summary, settings, totals, partitions, members, http_workers } =
         call.views().describe_queue(&call.queue()?).await?;
     let (partitions, jobs) = (Listed::new(&call, &COLUMNS, partitions, |_| Vec::new())?, &summary.jobs);
     let linked =
@@ -153,8 +155,9 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
         @if !partitions.is_empty() { section { h2 { "Partitions" } (partitions.table("partitions")) } }
         section {
             h2 { "Members" }
-            @if members.is_empty() { p.faint { "No share consumer is running. Workers that use HTTP are not listed." } }
+            @if members.is_empty() { p.faint { "No share consumer is running." } }
             @else { (super::group::members(&members)) }
+            @if !http_workers.is_empty() { h2 { "HTTP workers" } (workers_table(&http_workers)) }
         }
         @if let Some(settings) = &settings {
             section {
@@ -234,6 +237,15 @@ fn settings_of(call: &Call, settings: &QueueSettings) -> Markup {
             (tile("Dead-letter topic", or_dash(settings.dead_letter_topic.as_ref().map(topic))))
         }
     }
+}
+
+fn workers_table(workers: &[HttpWorker]) -> Markup {
+    let rows = html! {
+        @for HttpWorker { name, host, seen_at } in workers {
+            tr { td.mono.name { (or_dash(name.as_deref().map(text::name))) } td.mono { (text::name(host)) } td { (timestamp(*seen_at)) } }
+        }
+    };
+    table("HTTP workers", html! { th { "Name" } th { "Host" } th { "Last request (UTC)" } }, rows)
 }
 
 #[cfg(test)]

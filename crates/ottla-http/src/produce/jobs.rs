@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_admin::queues::{AddedJob, BackoffType, JobId, JobNeeds, NewJob};
+use ottla_admin::queues::{AddedJob, BackoffType, JobId, JobNeeds, NewJob, PlacedJob, QueueName, Uniqueness};
 use ottla_base::{Timestamp, queue_headers};
 use ottla_net::timer::{self, Instant};
 use parking_lot::Mutex;
@@ -19,6 +19,9 @@ use crate::{input, json};
 /// The most jobs of a request.
 const JOBS_MAX: usize = 1000;
 
+/// The most bytes of an id, which has to fit a URL.
+const ID_BYTES_MAX: usize = 1024;
+
 /// The most objects and arrays of a request. A job or a header takes far more memory than its JSON.
 const CONTAINERS_MAX: usize = 50_000;
 
@@ -29,9 +32,8 @@ const CHECK_AGE_MAX: Duration = Duration::from_secs(5);
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Parameters {
-    /// It has no effect, because every group of the topic gets the jobs.
-    #[serde(rename = "group")]
-    _group: Option<String>,
+    /// The share group whose jobs keep their ids unique; by default it has the topic's name. Every group of the topic gets the jobs.
+    group: Option<String>,
 }
 
 /// Jobs to add.
@@ -48,7 +50,7 @@ pub(crate) struct AddJobs {
 struct JobToAdd {
     /// The job's data.
     value: String,
-    /// The key, which chooses the partition. By default the unique id.
+    /// The key, which chooses the partition. By default the id, or `unique`.
     key: Option<String>,
     /// The job's own headers.
     headers: Option<Vec<HeaderToAdd>>,
@@ -58,12 +60,28 @@ struct JobToAdd {
     at: Option<i64>,
     /// An id. The job is skipped if its partition has had the same one within `queue.unique.window.ms`.
     unique: Option<String>,
+    /// The id by which the job can be found, of up to 1,024 bytes.
+    id: Option<String>,
+    /// The job is not added if the last one with its `id` has not reached this point, and was not cancelled.
+    unique_until: Option<UniqueUntil>,
+    /// The job is not added if the last one with its `id` was added within this time, and was not cancelled.
+    unique_ms: Option<u64>,
+    /// From 0, which is the default and goes first, to 255.
+    priority: Option<u8>,
     /// The most deliveries, from 1 to 1,000. By default those of the group.
     attempts: Option<u16>,
     /// The pause before the second attempt. By default that of the group.
     backoff_ms: Option<u64>,
     /// The growth of the pause. By default it doubles with each attempt.
     backoff_type: Option<BackoffType>,
+}
+
+/// The point until which a job keeps its id: until it is completed or dead, or until it is removed or the queue has forgotten it.
+#[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+enum UniqueUntil {
+    End,
+    Removal,
 }
 
 /// A header of a job.
@@ -87,9 +105,7 @@ struct JobPlace {
     /// Null if the offset is.
     id: Option<JobId>,
     #[serde(flatten)]
-    place: AddedJob,
-    /// True if the job repeats a unique id, and is skipped; null if its leader could not tell.
-    duplicate: Option<bool>,
+    placed: PlacedJob,
 }
 
 /// The topics that have passed a check of the options of jobs, each with the options and the time.
@@ -97,26 +113,22 @@ struct JobPlace {
 pub(crate) struct CheckedTopics(Mutex<BTreeMap<String, (JobNeeds, Instant)>>);
 
 pub(crate) async fn add(call: Call) -> Result<AddedJobs> {
-    serde_urlencoded::from_str::<Parameters>(call.query_string())
+    let Parameters { group } = serde_urlencoded::from_str(call.query_string())
         .map_err(|error| Error::invalid(format_args!("the only parameter is group: {error}")))?;
-    let topic = call.param("topic");
+    let (call, topic) = (&call, call.param("topic"));
     let jobs = parse(&call.body)?;
-    check_needs(&call, topic, jobs.iter().map(NewJob::needs).max().unwrap_or_default()).await?;
+    check_needs(call, topic, jobs.iter().map(NewJob::needs).max().unwrap_or_default()).await?;
 
-    let unique = Vec::from_iter((0..jobs.len()).filter(|index| jobs[*index].unique_id.is_some()));
     let now = call.console.now();
-    let records = jobs.into_iter().map(|job| job.into_record(0, now)).collect();
-    // A topic that a broker creates by itself is no queue.
-    let target = Target { topic: topic.to_owned(), must_exist: true };
-    let added = all_added(super::send_to(&call, &target, records).await?)?;
-
-    let place = |place: &AddedJob| JobPlace { id: place.id(topic), place: *place, duplicate: Some(false) };
-    let mut jobs = Vec::from_iter(added.iter().map(place));
-    let candidates = Vec::from_iter(unique.iter().map(|index| added[*index]));
-    for (index, duplicate) in unique.into_iter().zip(call.views().find_duplicates(topic, &candidates).await) {
-        jobs[index].duplicate = duplicate;
-    }
-    Ok(AddedJobs { jobs })
+    let send = |jobs: Vec<NewJob>| async move {
+        let records = jobs.into_iter().map(|job| job.into_record(0, now)).collect();
+        // A topic that a broker creates by itself is no queue.
+        let target = Target { topic: topic.to_owned(), must_exist: true };
+        all_added(super::send_to(call, &target, records).await?)
+    };
+    let queue = QueueName::new(topic, group.as_deref().filter(|group| !group.is_empty()));
+    let placed = call.views().add_unless_taken(&queue, jobs, now, send).await?;
+    Ok(AddedJobs { jobs: placed.into_iter().map(|placed| JobPlace { id: placed.place.id(topic), placed }).collect() })
 }
 
 fn parse(body: &[u8]) -> Result<Vec<NewJob>> {
@@ -169,6 +181,17 @@ impl JobToAdd {
         if self.attempts.is_some_and(|attempts| !(1..=queue_headers::ATTEMPTS_MAX).contains(&attempts)) {
             return Err(format!("attempts must be 1 to {}", queue_headers::ATTEMPTS_MAX));
         }
+        if self.id.as_ref().is_some_and(|id| !(1..=ID_BYTES_MAX).contains(&id.len())) {
+            return Err(format!("id has 1 to {ID_BYTES_MAX} bytes"));
+        }
+        let uniqueness = match (&self.id, self.unique_until, self.unique_ms) {
+            (_, None, None) => None,
+            (Some(_), Some(UniqueUntil::End), None) => Some(Uniqueness::UntilEnd),
+            (Some(_), Some(UniqueUntil::Removal), None) => Some(Uniqueness::UntilRemoval),
+            (Some(_), None, Some(millis)) => Some(Uniqueness::For(Duration::from_millis(millis))),
+            _ => return Err("unique_until and unique_ms need an id, and exclude each other".to_owned()),
+        };
+
         let headers = self.headers.into_iter().flatten();
         Ok(NewJob {
             key: self.key.map(Bytes::from),
@@ -177,6 +200,10 @@ impl JobToAdd {
             delay: self.delay_ms.map(Duration::from_millis),
             due: self.at.map(Timestamp),
             unique_id: self.unique,
+            id: self.id,
+            uniqueness,
+            id_free_to: None,
+            priority: self.priority,
             attempts: self.attempts,
             backoff: self.backoff_ms.map(Duration::from_millis),
             backoff_type: self.backoff_type,
@@ -197,7 +224,9 @@ mod tests {
             (r#"{"value": "", "delay_ms": 1, "at": 2}"#, "either delay_ms or at"),
             (r#"{"value": "", "attempts": 0}"#, "attempts must be 1 to 1000"),
             (r#"{"value": "", "delay_ms": -1}"#, "delay_ms"),
-            (r#"{"value": "", "priority": 1}"#, "unknown field `priority`"),
+            (r#"{"value": "", "lifo": true}"#, "unknown field `lifo`"),
+            (r#"{"value": "", "priority": 256}"#, "priority"),
+            (r#"{"value": "", "unique_until": "end"}"#, "need an id"),
             (r#"{"value": {}}"#, "expected a string"),
         ] {
             let message = error(job).message;

@@ -138,8 +138,10 @@ fn queues() -> Vec<Route> {
             .about("Give a job back, for another attempt after its backoff or after a delay.", WORK),
         Route::json(POST, "/api/v1/receipts/{receipt}/reject", workers::reject).with_own_limits().takes::<workers::Reject>(JSON)
             .about("Fail a job, without another attempt.", WORK),
-        Route::json(POST, "/api/v1/receipts/{receipt}/renew", workers::renew).with_own_limits()
-            .about("Restart the lock on a job.", WORK),
+        Route::json(POST, "/api/v1/receipts/{receipt}/renew", workers::renew).with_own_limits().takes::<workers::Renew>(JSON)
+            .about("Restart the lock on a job, and report its progress.", WORK),
+        Route::json(POST, "/api/v1/receipts/{receipt}/defer", workers::defer).with_own_limits().takes::<workers::Defer>(JSON)
+            .about("Give a job back, at once or for a time, without using an attempt.", WORK),
         Route::json(POST, "/api/v1/queues/{topic}/retry", retry).query::<Change>().takes::<JobChoice>(JSON)
             .about("End the backoff of one job or of all. A single job that is finished runs again.", WORK),
         Route::json(POST, "/api/v1/queues/{topic}/redrive", redrive).query::<Change>().takes::<JobChoice>(JSON)
@@ -160,12 +162,18 @@ fn jobs() -> Vec<Route> {
             .takes::<produce::jobs::AddJobs>(JSON).about("Add up to 1,000 jobs.", WRITE),
         Route::json(GET, "/api/v1/queues/{topic}/jobs", jobs::list).query::<jobs::ListChoice>()
             .about("Waiting or delayed jobs. Pass the returned cursor to read on, until it is null.", DESCRIBE_QUEUE),
-        Route::json(GET, "/api/v1/queues/{topic}/jobs/{partition}/{offset}", jobs::job).query::<OfGroup>()
+        Route::json(GET, "/api/v1/queues/{topic}/jobs/{partition}/{offset}", jobs::job).with_own_limits().query::<jobs::Lookup>()
             .about("A job's state and attempts. With READ on the topic, also its reason, result and record.", DESCRIBE_QUEUE),
+        Route::json(GET, "/api/v1/queues/{topic}/job", jobs::find).with_own_limits().query::<jobs::Search>()
+            .about("The same for the latest job with the id that its user gave it.", DESCRIBE_QUEUE),
+        Route::json(GET, "/api/v1/queues/{topic}/changes", jobs::changes).with_own_limits().query::<jobs::ChangeChoice>()
+            .about("Jobs whose progress, reason or outcome has changed. Pass the returned cursor to read on.", DESCRIBE_QUEUE),
         Route::json(POST, "/api/v1/queues/{topic}/jobs/{partition}/{offset}/promote", jobs::promote).query::<Change>()
             .about("End the delay or the backoff of a job.", WORK),
         Route::json(POST, "/api/v1/queues/{topic}/jobs/{partition}/{offset}/cancel", jobs::cancel).query::<Change>()
             .about("Cancel a waiting, delayed or retrying job.", WORK),
+        Route::json(POST, "/api/v1/queues/{topic}/jobs/{partition}/{offset}/remove", jobs::remove).query::<Change>()
+            .about("Cancel a job, or drop the result and free the id of one that has ended.", WORK),
         Route::json(GET, "/api/v1/queues/{topic}/schedules", schedules::list).query::<OfGroup>()
             .about("A queue's schedules.", READ_SCHEDULES),
         Route::json(Method::PUT, "/api/v1/queues/{topic}/schedules/{name}", schedules::set).query::<Change>()

@@ -6,11 +6,12 @@ use anyhow::Context as _;
 use axum::response::Response;
 use futures_util::future::BoxFuture;
 use hyper::Method;
+use ottla_base::memory;
 use ottla_broker::Forwarder;
 use ottla_http::monitoring::Pages;
 use ottla_http::{Cluster, Console, Options, Seams};
 use ottla_net::transport::{Endpoint, Transport};
-use ottla_net::{Acceptor, ClientName, Forwarded, TaskScope};
+use ottla_net::{Acceptor, ClientName, Forwarded, LentConnection, TaskScope};
 use ottla_settings::ConsoleAccess;
 use parking_lot::Mutex;
 
@@ -18,6 +19,9 @@ use super::{NodeView, pages};
 use crate::Environment;
 use crate::descriptors::DescriptorShares;
 use crate::listeners::advertise;
+
+/// The most connections that the HTTP API has beyond its own share of descriptors. Each idle worker needs one.
+const BORROWED_CONNECTIONS_MAX: usize = 16_384;
 
 /// A node's own paths, and its console for all others.
 pub(super) struct NodePages {
@@ -69,6 +73,7 @@ impl NodePages {
         let scope = listeners.connections.child("console", on_demand.start("ottla-http")?);
         let forwarder =
             Forwarder::new(&node.server.inter_broker, node.server.settings(), listeners.acceptor.clone(), address);
+        let shares = DescriptorShares::of(open_files_max);
         let options = Options {
             node_id: node.context.node_id.0,
             cluster_id: node.cluster_id.clone(),
@@ -76,7 +81,8 @@ impl NodePages {
             proxy_hosts: settings.console.hosts.clone(),
             is_read_only: settings.console.read_only,
             path_prefix: settings.console_path_prefix(),
-            connections_max: DescriptorShares::of(open_files_max).http,
+            connections_max: shares.http,
+            borrowed_connections_max: (shares.connections / 2).min(memory::scaled(BORROWED_CONNECTIONS_MAX)),
         };
         let cluster = Box::new(Node {
             view: self.view.clone(),
@@ -105,6 +111,10 @@ impl Cluster for Node {
 
     fn client_name(&self) -> ClientName {
         self.acceptor.client_name()
+    }
+
+    fn lend_connection(&self) -> Option<LentConnection> {
+        self.acceptor.lend()
     }
 
     fn respond(&self, method: &Method, path: &str) -> Option<BoxFuture<'static, Response>> {

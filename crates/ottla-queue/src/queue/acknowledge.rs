@@ -81,13 +81,14 @@ impl Queue {
         for (part, held) in runs.into_iter().flat_map(|run| self.open.take(run, |_| true)).collect::<Vec<_>>() {
             self.totals.released += len(&part);
             self.on_unacknowledged(&part, &held, WORKER_GONE);
-            self.retry(part, Condition { state: State::Ready, ..held });
+            self.retry(part, Condition { state: State::Ready, was_abandoned: true, ..held });
         }
     }
 
-    /// Returns true if `member` holds the record at `offset`.
-    pub fn is_held_by(&self, member: &str, offset: Offset) -> bool {
-        self.open.within(offset..offset + 1).any(|(_, condition)| is_held_by(member, &condition.state))
+    /// The delivery count of the record at `offset`, if `member` holds it.
+    pub fn delivery_to(&self, member: &str, offset: Offset) -> Option<u16> {
+        let (_, condition) = self.open.within(offset..offset + 1).next()?;
+        is_held_by(member, &condition.state).then_some(condition.count)
     }
 
     /// The time at which the next lock or backoff ends.
@@ -103,7 +104,7 @@ impl Queue {
                     State::Held { .. } => {
                         self.totals.expired += len(&part);
                         self.on_unacknowledged(&part, &condition, LOCK_EXPIRED);
-                        self.retry_after_backoff(part, condition, now);
+                        self.retry_after_backoff(part, Condition { was_abandoned: true, ..condition }, now);
                     }
                     State::Early { due, .. } => self.open_when_due(part, due, now),
                     _ => self.retry(part, Condition { state: State::Ready, ..condition }),
@@ -126,8 +127,13 @@ impl Queue {
                 self.sample_accepted(offsets.start, now);
                 self.finish(offsets, held.count, Outcome::Completed, text);
             }
+            AckKind::Release if note.as_ref().is_some_and(|note| note.is_deferral) => {
+                let pause = Duration::from_millis(note.as_ref().and_then(|note| note.delay_ms).unwrap_or(0));
+                self.retry_after(offsets, Condition { count: held.count.saturating_sub(1), ..held }, pause, now);
+            }
             AckKind::Release => {
                 self.totals.released += len(&offsets);
+                let held = Condition { was_abandoned: false, ..held };
                 match note.as_ref().and_then(|note| note.delay_ms) {
                     Some(millis) => self.retry_after(offsets, held, Duration::from_millis(millis), now),
                     None => self.retry_after_backoff(offsets, held, now),
@@ -138,6 +144,9 @@ impl Queue {
                 self.give_up(offsets, held, Cause::Rejected);
             }
             AckKind::Renew => {
+                if let Some(progress) = text {
+                    self.note_progress(&offsets, progress);
+                }
                 let until = now.monotonic + self.policy.lock_duration;
                 self.open.insert(offsets, Condition { state: State::Held { owner, since, until }, ..held });
             }

@@ -31,12 +31,14 @@ pub struct Acquired {
     pub offsets: Range<Offset>,
     /// Their deliveries, including this one.
     pub delivery_count: u16,
+    /// True if their previous delivery has ended without an acknowledgement, as in a crash.
+    pub was_abandoned: bool,
 }
 
 impl Queue {
     /// Returns false if [`Queue::reserve`] would find nothing below `end`.
     pub fn may_deliver(&self, end: Offset, now: Now) -> bool {
-        let has_new = self.head.cursors.offset < end || self.may_have_due(now);
+        let has_new = self.head.cursors.offset < end || self.may_have_due(now) || !self.lanes.is_empty();
         let has_ready = self.first_ready().is_some_and(|offset| offset < end);
         let has_unread_keys = self.order.as_ref().is_some_and(KeyOrder::has_unread);
         self.allowance(now) > 0 && (has_ready || has_unread_keys || (has_new && self.has_room()))
@@ -57,7 +59,7 @@ impl Queue {
     /// The part of the records below `end` that falls to each of `fetches` fetches. Due records are not counted, because only the index
     /// knows their number.
     pub fn fair_share(&self, end: Offset, fetches: usize, now: Now) -> u64 {
-        let known = self.counts().ready + len(&(self.head.cursors.offset..end));
+        let known = self.counts().ready + self.count_in_lanes() + len(&(self.head.cursors.offset..end));
         let available = if self.may_have_due(now) { self.policy.locks_max } else { known.min(self.policy.locks_max) };
         available.div_ceil(fetches.max(1) as u64).max(1)
     }
@@ -109,16 +111,47 @@ impl Queue {
         let changed_pages = std::mem::take(&mut self.open.changed_pages);
         let mut acquired = Vec::new();
         let is_granted = |state: &State| matches!(state, State::Granted { ticket: of, .. } if *of == ticket);
-        for (part, Condition { count, state, retry }) in self.open.take(offsets, is_granted) {
-            let State::Granted { owner, .. } = state else { unreachable!("only granted records are taken") };
+        for (part, granted) in self.open.take(offsets, is_granted) {
+            let Condition { count, was_abandoned, .. } = granted;
+            let State::Granted { owner, .. } = granted.state else { unreachable!("only granted records are taken") };
             let state = State::Held { owner, since: now.monotonic, until: now.monotonic + self.policy.lock_duration };
-            self.open.insert(part.clone(), Condition { count, state, retry });
+            self.open.insert(part.clone(), Condition { state, ..granted });
             self.forget_abandoned(&part);
             self.totals.delivered += len(&part);
-            acquired.push(Acquired { offsets: part, delivery_count: count });
+            acquired.push(Acquired { offsets: part, delivery_count: count, was_abandoned });
         }
         self.open.changed_pages = changed_pages;
         acquired
+    }
+
+    /// The records that `owner` holds, ascending; `None` while some are granted to it, and may yet be revoked.
+    pub fn held_by(&self, owner: &str) -> Option<Vec<Acquired>> {
+        if self.open.is_granted_to(owner) {
+            return None;
+        }
+        let of_owner =
+            self.open.held().filter(|(_, it)| matches!(&it.state, State::Held { owner: of, .. } if **of == *owner));
+        let acquired = |(offsets, held): (_, &Condition)| Acquired {
+            offsets,
+            delivery_count: held.count,
+            was_abandoned: held.was_abandoned,
+        };
+        let mut held = Vec::from_iter(of_owner.map(acquired));
+        held.sort_by_key(|it| it.offsets.start);
+        Some(held)
+    }
+
+    /// Begins the lock on `offsets` again. Returns false, and changes nothing, unless `owner` holds them all.
+    pub fn restart_lock(&mut self, owner: &str, offsets: Range<Offset>, now: Now) -> bool {
+        if (offsets.start.0..offsets.end.0).any(|offset| self.delivery_to(owner, Offset(offset)).is_none()) {
+            return false;
+        }
+        let state =
+            State::Held { owner: owner.into(), since: now.monotonic, until: now.monotonic + self.policy.lock_duration };
+        for (part, held) in self.open.take(offsets, |_| true) {
+            self.open.insert(part, Condition { state: state.clone(), ..held });
+        }
+        true
     }
 
     /// Has the locks among `offsets` stored again, after a delivery that came long after its grant.
@@ -130,10 +163,10 @@ impl Queue {
     pub fn revoke(&mut self, ticket: Ticket, offsets: Range<Offset>, now: Now) {
         let is_claimed =
             |state: &State| matches!(state, State::Reserved(of) | State::Granted { ticket: of, .. } if *of == ticket);
-        for (part, Condition { count, state, retry }) in self.open.take(offsets, is_claimed) {
-            let count = count - u16::from(matches!(state, State::Granted { .. }));
+        for (part, claimed) in self.open.take(offsets, is_claimed) {
+            let count = claimed.count - u16::from(matches!(claimed.state, State::Granted { .. }));
             self.spend(part.start - part.end, now);
-            self.open.insert(part, Condition { count, state: State::Ready, retry });
+            self.open.insert(part, Condition { count, state: State::Ready, ..claimed });
         }
     }
 
@@ -171,7 +204,7 @@ impl Queue {
     }
 
     /// The records that a pause and the limits on locks and on the rate allow now.
-    fn allowance(&self, now: Now) -> u64 {
+    pub fn allowance(&self, now: Now) -> u64 {
         if self.policy.is_paused {
             return 0;
         }

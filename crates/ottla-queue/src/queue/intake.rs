@@ -79,6 +79,9 @@ impl Queue {
 
     /// Passes a record that has a mark or an override. Returns true if it is taken in.
     fn take_in_marked(&mut self, offset: Offset, mark: Option<Mark>, now: Now) -> bool {
+        if self.leave_in_lane(offset, mark) {
+            return false;
+        }
         let due = due_of(mark);
         let later = due.filter(|at| DueKey { at: *at, offset } > self.head.cursors.time);
         let overridden = self.overrides.remove(offset);
@@ -105,7 +108,7 @@ impl Queue {
     /// Returns true if the queue never delivers a record with `mark`.
     pub(super) fn skips(&self, mark: Mark) -> bool {
         match mark {
-            Mark::Due(_) => false,
+            Mark::Due(_) | Mark::Priority(_) => false,
             Mark::OnlyFor(hash) => hash != self.group_hash,
             Mark::Duplicate => true,
         }

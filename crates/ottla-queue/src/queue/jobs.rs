@@ -47,7 +47,7 @@ impl Queue {
         };
         let text = note.and_then(|note| note.text.clone());
         let (reason, result) = if state == JobState::Completed { (None, text) } else { (text, None) };
-        JobStatus { offset, state, attempts, reason, result }
+        JobStatus { offset, state, attempts, reason, result, progress: note.and_then(|note| note.progress.clone()) }
     }
 
     /// Finishes the job at `offset` without a further attempt, if it is waiting, delayed or retrying.
@@ -63,6 +63,17 @@ impl Queue {
         }
         self.totals.cancelled += 1;
         self.finish(offset..offset + 1, attempts.unwrap_or(0), Outcome::Cancelled, None);
+        Ok(())
+    }
+
+    /// Cancels the job at `offset`, or has it count as cancelled if it has ended.
+    pub fn remove_job(&mut self, offset: Offset, mark: Option<Mark>, now: Now) -> Result<(), NoRoom> {
+        self.cancel(offset, mark, now)?;
+        let JobStatus { state, attempts, .. } = self.job(offset, mark, now);
+        if matches!(state, JobState::Completed | JobState::Dead | JobState::Finished) {
+            self.history.remove(offset);
+            self.finish(offset..offset + 1, attempts.unwrap_or(0), Outcome::Cancelled, None);
+        }
         Ok(())
     }
 
@@ -142,8 +153,9 @@ impl Queue {
     fn state_without_note(&self, offset: Offset, mark: Option<Mark>, now: Now) -> (JobState, Option<u16>) {
         let mark = mark.filter(|_| self.delayed_from().is_some_and(|floor| offset >= floor));
         let due = due_of(mark).filter(|_| !self.overrides.contains_key(&offset));
-        let is_ahead =
-            offset >= self.head.cursors.offset || due.is_some_and(|at| self.awaits_time_cursor(DueKey { at, offset }));
+        let is_ahead = offset >= self.head.cursors.offset
+            || self.is_in_lane(offset, mark)
+            || due.is_some_and(|at| self.awaits_time_cursor(DueKey { at, offset }));
         let is_implied = self.head.history_from.is_some_and(|from| offset >= from.max(self.log_start_offset));
         match due {
             _ if self.is_cancelled(offset) => (JobState::Cancelled, Some(0)),
@@ -174,7 +186,7 @@ fn job_state(state: OpenState, delivery_count: u16) -> JobState {
     match state {
         OpenState::Waiting => JobState::Waiting,
         OpenState::Active { member_id, until } => JobState::Active { member_id, until },
-        // It was taken in early, because the clock has gone back.
+        // It was deferred, or taken in early because the clock has gone back.
         OpenState::Retrying { until } if delivery_count == 0 => JobState::Delayed { until },
         OpenState::Retrying { until } => JobState::Retrying { until },
         OpenState::Dying => JobState::Dying,

@@ -1,9 +1,10 @@
 //! [`Queue`]: one group's progress in one partition.
 //!
 //! A record has been *taken in* if its offset is below the offset cursor, and it has no due time or its key is at most the time cursor.
-//! Taken in and not open means finished. So finished, unread and delayed records take no memory.
+//! A record with a priority must also lie before that priority's lane. Taken in and not open means finished. So finished, unread and delayed
+//! records take no memory.
 //!
-//! - `intake.rs`: moves the cursors. `delivery.rs`: hands records to a fetch.
+//! - `intake.rs`: moves the cursors. `priorities.rs`: moves the lanes. `delivery.rs`: hands records to a fetch.
 //! - `acknowledge.rs`: ends holds, by acknowledgements, deadlines and the ends of sessions.
 //! - `order.rs`: holds records back behind others of their key. `jobs.rs`: finds, cancels and promotes single ones.
 //! - `outcomes.rs`: finishes records, and remembers how.
@@ -16,6 +17,7 @@ mod intake;
 mod jobs;
 mod order;
 mod outcomes;
+mod priorities;
 mod suspects;
 mod upkeep;
 
@@ -30,6 +32,8 @@ pub use acknowledge::{AckError, AckKind, Acknowledgement};
 pub use delivery::{Acquired, Want};
 pub(crate) use jobs::Override;
 pub use jobs::{Corrections, NoRoom};
+pub use priorities::Lane;
+pub(crate) use priorities::Lanes;
 pub use suspects::Suspicion;
 pub use upkeep::DlqPending;
 
@@ -70,6 +74,9 @@ pub struct Queue {
     pub(crate) overrides: StoredMap<Override>,
     /// The head as it was last taken for a write, if it was.
     pub(crate) stored_head: Option<Head>,
+    pub(crate) lanes: Lanes,
+    /// The lanes as they were last taken for a write.
+    pub(crate) stored_lanes: Lanes,
     /// The pages that were not empty when they were last taken for a write.
     pub(crate) stored_pages: BTreeSet<i64>,
     group_hash: u64,
@@ -107,9 +114,11 @@ impl Queue {
         Queue {
             head,
             open: OpenSet::default(),
-            history: History::default(),
+            history: History::new(now.wall),
             overrides: StoredMap::default(),
             stored_head: None,
+            lanes: Lanes::new(),
+            stored_lanes: Lanes::new(),
             stored_pages: BTreeSet::new(),
             group_hash: Mark::group_hash(group_id.as_bytes()),
             policy,
@@ -153,7 +162,8 @@ impl Queue {
 
     /// The lowest unfinished offset, apart from delayed records.
     pub fn start_offset(&self) -> Offset {
-        self.open.first().unwrap_or(self.head.cursors.offset)
+        let in_lanes = self.lanes.values().map(|lane| lane.from);
+        in_lanes.chain(self.open.first()).min().unwrap_or(self.head.cursors.offset)
     }
 
     /// The lowest offset that is ready.
@@ -185,6 +195,7 @@ impl Queue {
         debug_assert!(floor <= cursors.offset, "the floor {floor} is at most the offset cursor {}", cursors.offset);
         debug_assert!(obeys_headers || cursors.time == DueKey::MIN, "only delays move the time cursor");
 
+        debug_assert!(self.lanes().all(|(_, lane)| lane.from < cursors.offset), "lanes are behind the offset cursor");
         debug_assert!(obeys_headers || !self.policy.obeys_headers, "delays apply if the policy has them");
         debug_assert_eq!(history_from.is_some(), self.policy.keeps_history(), "the history follows the policy");
         debug_assert_eq!(self.order.is_some(), self.policy.orders_by_key, "the order follows the policy");

@@ -5,10 +5,11 @@
 
 use std::ops::Range;
 
-use ottla_base::Offset;
+use ottla_base::{Now, Offset};
+use ottla_protocol::job::JobStatus;
 
 use super::Queue;
-use crate::history::Outcome;
+use crate::history::{Note, Outcome};
 
 impl Queue {
     /// The last reason for which the open job at `offset` has failed.
@@ -19,9 +20,25 @@ impl Queue {
     /// Remembers why the open records `offsets` have failed.
     pub(super) fn note_reason(&mut self, offsets: &Range<Offset>, reason: &str) {
         for offset in (offsets.start.0..offsets.end.0).map(Offset) {
-            self.history.set(offset, None, 0, Some(reason.to_owned()));
+            self.history.update(offset, |note| Note { outcome: None, text: Some(reason.to_owned()), ..note });
             self.evict_notes();
         }
+    }
+
+    /// Remembers how far the open records `offsets` have come.
+    pub(super) fn note_progress(&mut self, offsets: &Range<Offset>, progress: &str) {
+        for offset in (offsets.start.0..offsets.end.0).map(Offset) {
+            self.history.update(offset, |note| Note { outcome: None, progress: Some(progress.to_owned()), ..note });
+            self.evict_notes();
+        }
+    }
+
+    /// The first `count` jobs whose notes have changed after the change number `after`, and the number of the last change that they cover.
+    pub fn changes(&self, after: Option<u64>, count: usize, now: Now) -> (Vec<JobStatus>, u64) {
+        let Some(after) = after else { return (Vec::new(), self.history.last_sequence()) };
+        let changed = self.history.set_after(after, count);
+        let last = changed.last().map_or(after.min(self.history.last_sequence()), |(sequence, _)| *sequence);
+        (changed.into_iter().map(|(_, offset)| self.job(offset, None, now)).collect(), last)
     }
 
     /// Ends records that have been taken out of the open set after `attempts` deliveries.
@@ -33,9 +50,10 @@ impl Queue {
             return self.forget(offsets);
         }
         for offset in (offsets.start.0..offsets.end.0).map(Offset) {
-            let reason = self.history.remove(offset).and_then(|note| note.text);
-            let text = if outcome == Outcome::Completed { result.map(str::to_owned) } else { reason };
-            self.history.set(offset, Some(outcome), attempts, text);
+            self.history.update(offset, |note| {
+                let text = if outcome == Outcome::Completed { result.map(str::to_owned) } else { note.text };
+                Note { outcome: Some(outcome), attempts, text, ..note }
+            });
             self.evict_notes();
         }
         self.forget(offsets);

@@ -2,9 +2,10 @@
 
 use std::ops::Range;
 
-use ottla_base::{DueKey, Offset, Timestamp};
+use ottla_base::{DueKey, Mark, Offset};
 
 use super::Queue;
+use super::jobs::due_of;
 use crate::history::Outcome;
 use crate::open_set::{Cause, Condition, EVERYTHING, State, len};
 
@@ -59,6 +60,7 @@ impl Queue {
     pub(crate) fn truncate(&mut self, end: Offset) {
         self.remove(end..Offset::MAX, |_| true);
         self.head.cursors.offset = self.head.cursors.offset.min(end);
+        self.drop_empty_lanes();
         self.head.floor = self.head.floor.min(end);
         self.head.history_from = self.head.history_from.map(|from| from.min(end));
         self.history.remove_within(end..Offset::MAX, |_| true);
@@ -66,9 +68,10 @@ impl Queue {
     }
 
     /// Makes the record at `offset`, which the log has, ready. If it was finished or given up, its attempts begin again. A record
-    /// with a `due` time that the queue has not reached stays delayed, and a cancelled one stays so.
-    pub fn reopen(&mut self, offset: Offset, due: Option<Timestamp>) {
-        if due.is_some_and(|at| self.awaits_time_cursor(DueKey { at, offset })) || self.is_cancelled(offset) {
+    /// that still waits for the due time or the priority in its `mark` goes on waiting, and a cancelled one stays so.
+    pub fn reopen(&mut self, offset: Offset, mark: Option<Mark>) {
+        let is_delayed = due_of(mark).is_some_and(|at| self.awaits_time_cursor(DueKey { at, offset }));
+        if is_delayed || self.is_in_lane(offset, mark) || self.is_cancelled(offset) {
             return;
         }
         let record = offset..offset + 1;
@@ -91,6 +94,7 @@ impl Queue {
         self.remove(EVERYTHING, |state| !is_dlq_pending(state));
         self.head.cursors.offset = self.head.cursors.offset.max(end);
         self.head.floor = self.head.cursors.offset;
+        self.lanes.clear();
         self.remove_overrides(Offset::ZERO..self.head.floor);
         self.imply_nothing_below(self.head.floor);
     }

@@ -1,7 +1,7 @@
 //! [`CheckedSchedule`]: a schedule that is within the limits and has a tick. [`InvalidSchedule`] says why one is not.
 
 use ottla_base::Timestamp;
-use ottla_base::queue_headers::{DELIVER_AT, SCHEDULE, SCHEDULE_GROUP, TICK, UNIQUE};
+use ottla_base::queue_headers::{DELIVER_AT, ID_UNUSED_FROM, SCHEDULE, SCHEDULE_GROUP, TICK, UNIQUE};
 use ottla_protocol::schedule::Schedule;
 
 use super::ticks::{TEXT_BYTES_MAX, Ticks};
@@ -14,7 +14,7 @@ const HEADERS_MAX: usize = 32;
 const HEADER_BYTES_MAX: usize = 8 << 10;
 
 /// The headers that the broker adds, and those that cannot be the same in every job.
-const RESERVED_HEADERS: [&str; 5] = [SCHEDULE, SCHEDULE_GROUP, TICK, UNIQUE, DELIVER_AT];
+const RESERVED_HEADERS: [&str; 6] = [SCHEDULE, SCHEDULE_GROUP, TICK, UNIQUE, ID_UNUSED_FROM, DELIVER_AT];
 
 /// A schedule that has passed all checks that do not depend on its topic.
 #[derive(Debug)]

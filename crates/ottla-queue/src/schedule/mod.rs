@@ -10,9 +10,10 @@
 //! A caller that finds [`Schedules::intents`] after a load or a failure searches the log for their jobs before step 1.
 //!
 //! - `checked.rs`: the limits of a schedule. `ticks.rs`: cron expressions, zones and intervals.
-//! - `stored.rs`: the keys and values in `__queue_state`.
+//! - `progress.rs`: how far a schedule has come. `stored.rs`: the keys and values in `__queue_state`.
 
 mod checked;
+mod progress;
 mod stored;
 #[cfg(test)]
 mod tests;
@@ -26,6 +27,7 @@ use ottla_protocol::schedule::{Owner, Schedule, ScheduleStatus};
 
 pub use checked::{CheckedSchedule, InvalidSchedule};
 
+use self::progress::Progress;
 use self::stored::{DEFINITION, PROGRESS};
 use self::ticks::Ticks;
 use crate::{Change, Malformed};
@@ -51,6 +53,8 @@ pub struct Schedules {
     due: BTreeSet<(Timestamp, ScheduleId)>,
     /// The entries whose last tick got no job, or stood for several.
     skipping: BTreeSet<ScheduleId>,
+    /// No entry needs to follow a clock that is at least at this time.
+    return_before: Option<Timestamp>,
     total_bytes: usize,
     changes: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
 }
@@ -102,14 +106,6 @@ struct Entry {
     /// True if its last job was not accepted.
     was_rejected: bool,
     stored_bytes: usize,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Progress {
-    /// No tick up to this time is claimed again. It never goes back, whatever the clock does.
-    reached: Timestamp,
-    intent: Option<Intent>,
-    last_job: Option<(Timestamp, Offset)>,
 }
 
 impl Schedules {
@@ -169,7 +165,11 @@ impl Schedules {
         let (progress, freed_bytes) = match self.entries.get(&id) {
             Some(old) if *old.schedule == schedule && old.owner == owner => return Ok(old.status()),
             Some(old) if old.schedule.timing == schedule.timing => (old.progress, old.stored_bytes),
-            Some(old) => (Progress { reached: old.progress.reached.max(now), ..old.progress }, old.stored_bytes),
+            Some(Entry { progress, stored_bytes, .. }) => {
+                let mut progress = *progress;
+                progress.pass_over_to(now);
+                (progress, *stored_bytes)
+            }
             None if self.entries.len() >= SCHEDULES_MAX => return Err(InvalidSchedule::TopicFull),
             None => (Progress::new(now), 0),
         };
@@ -225,15 +225,45 @@ impl Schedules {
         self.due.first().map(|(at, _)| *at)
     }
 
+    /// Has the schedules continue from `now` if the clock has returned from a jump ahead.
+    pub fn follow_clock(&mut self, now: Timestamp) {
+        if self.return_before <= Some(now) {
+            return;
+        }
+        let returned = self.entries.iter().filter(|(_, entry)| entry.progress.return_before() > Some(now));
+        for id in Vec::from_iter(returned.map(|(id, _)| id.clone())) {
+            self.update(&id, |entry| {
+                entry.progress.return_to(now);
+                entry.throttled_until = AT_ONCE;
+                entry.find_next_tick();
+            });
+        }
+        self.return_before = self.entries.values().filter_map(|entry| entry.progress.return_before()).max();
+    }
+
+    /// The last jobs of the schedules that [`Schedules::claim_due`] would claim, and that skip their ticks while those wait.
+    pub fn last_jobs_of_due(&self, now: Timestamp) -> Vec<(ScheduleId, Offset)> {
+        let last_job = |id: ScheduleId| {
+            let entry =
+                self.entries.get(&id).filter(|it| it.schedule.skip_if_waiting && it.progress.intent.is_none())?;
+            Some((id, entry.progress.last_job?.1))
+        };
+        self.first_due(now).into_iter().filter_map(last_job).collect()
+    }
+
     /// Gives intents to the schedules that have been due longest, each for its latest tick. The caller knows that no
     /// earlier intent has a job in the log.
     ///
     /// The log's end would not do in place of `high_watermark`: a former leader may come back with a job of its own at a
     /// lower offset. For the same reason an intent that had no job is never just dropped, nor moved to an earlier tick.
-    pub fn claim_due(&mut self, now: Timestamp, high_watermark: Offset) {
-        let due = self.due.iter().take_while(|(at, _)| *at <= now).take(INTENTS_MAX);
-        for id in due.map(|(_, id)| id.clone()).collect::<Vec<_>>() {
-            self.update(&id, |entry| entry.claim(now, high_watermark));
+    ///
+    /// The schedules in `waiting` pass their ticks instead.
+    pub fn claim_due(&mut self, now: Timestamp, high_watermark: Offset, waiting: &BTreeSet<ScheduleId>) {
+        for id in self.first_due(now) {
+            self.update(&id, |entry| match waiting.contains(&id) && entry.progress.intent.is_none() {
+                true => _ = entry.advance(now),
+                false => entry.claim(now, high_watermark),
+            });
         }
     }
 
@@ -266,6 +296,10 @@ impl Schedules {
         self.update(id, |entry| entry.throttled_until = until);
     }
 
+    fn first_due(&self, now: Timestamp) -> Vec<ScheduleId> {
+        self.due.iter().take_while(|(at, _)| *at <= now).take(INTENTS_MAX).map(|(_, id)| id.clone()).collect()
+    }
+
     fn end_intent(&mut self, job: &IntendedJob, added: Option<(Timestamp, Offset)>) {
         self.update(&job.id, |Entry { progress, was_rejected, .. }| {
             // The schedule may have been deleted and created again meanwhile.
@@ -294,6 +328,7 @@ impl Schedules {
 
     fn insert(&mut self, id: ScheduleId, entry: Entry) {
         self.total_bytes += entry.stored_bytes;
+        self.return_before = self.return_before.max(entry.progress.return_before());
         self.due.extend(entry.due_at().map(|at| (at, id.clone())));
         if entry.has_missed_ticks || entry.was_rejected {
             self.skipping.insert(id.clone());
@@ -327,18 +362,25 @@ impl Entry {
         progress: Progress,
         stored_bytes: usize,
     ) -> Entry {
-        let next_tick = ticks.as_ref().and_then(|ticks| ticks.after(progress.reached));
-        Entry {
+        let mut entry = Entry {
             schedule: Arc::new(schedule),
             owner,
             throttled_until: AT_ONCE,
             ticks,
             progress,
-            next_tick,
+            next_tick: None,
             has_missed_ticks: false,
             was_rejected: false,
             stored_bytes,
-        }
+        };
+        entry.find_next_tick();
+        entry
+    }
+
+    fn find_next_tick(&mut self) {
+        let after = |time| self.ticks.as_ref()?.after(time);
+        let next = after(self.progress.reached);
+        self.next_tick = next.and_then(|next| self.progress.end_of_used(next)).map_or(next, after);
     }
 
     fn due_at(&self) -> Option<Timestamp> {
@@ -357,11 +399,14 @@ impl Entry {
     /// Passes all ticks up to `now`, and returns the latest of them.
     fn advance(&mut self, now: Timestamp) -> Option<Timestamp> {
         let first = self.next_tick.filter(|tick| *tick <= now)?;
-        let ticks = self.ticks.as_ref()?;
-        let latest = ticks.until(now).unwrap_or(first).clamp(first, now);
+        let latest = self.ticks.as_ref()?.until(now).filter(|tick| self.progress.end_of_used(*tick).is_none());
+        let latest = latest.unwrap_or(first).clamp(first, now);
         self.has_missed_ticks = latest > first;
+        if self.has_missed_ticks {
+            self.progress.pass_over_to(latest);
+        }
         self.progress.reached = latest;
-        self.next_tick = ticks.after(latest);
+        self.find_next_tick();
         Some(latest)
     }
 
@@ -373,12 +418,6 @@ impl Entry {
             owner: self.owner.clone(),
             denial: None,
         }
-    }
-}
-
-impl Progress {
-    fn new(now: Timestamp) -> Progress {
-        Progress { reached: now, intent: None, last_job: None }
     }
 }
 

@@ -34,6 +34,8 @@ struct StoredDefinition {
     headers: Vec<StoredHeader>,
     #[prost(message, optional, tag = "6")]
     owner: Option<StoredOwner>,
+    #[prost(bool, tag = "7")]
+    skip_if_waiting: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -62,6 +64,18 @@ struct StoredProgress {
     intent: Option<StoredTick>,
     #[prost(message, optional, tag = "3")]
     last_job: Option<StoredTick>,
+    #[prost(message, optional, tag = "4")]
+    gap: Option<StoredSpan>,
+    #[prost(message, optional, tag = "5")]
+    used: Option<StoredSpan>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StoredSpan {
+    #[prost(int64, tag = "1")]
+    start: i64,
+    #[prost(int64, tag = "2")]
+    end: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -95,15 +109,19 @@ pub(super) fn encode_definition(schedule: &Schedule, owner: Option<&Owner>) -> V
         address: it.address.to_string(),
         is_scram_user: it.is_scram_user,
     });
-    StoredDefinition { every_ms, expression, zone, value: schedule.value.clone(), headers, owner }.encode_to_vec()
+    let (value, skip_if_waiting) = (schedule.value.clone(), schedule.skip_if_waiting);
+    StoredDefinition { every_ms, expression, zone, value, headers, owner, skip_if_waiting }.encode_to_vec()
 }
 
 pub(super) fn decode_definition(name: &str, bytes: &[u8]) -> Result<(Schedule, Option<Owner>), Malformed> {
-    let StoredDefinition { every_ms, expression, zone, value, headers, owner } =
+    let StoredDefinition { every_ms, expression, zone, value, headers, owner, skip_if_waiting } =
         StoredDefinition::decode(bytes).map_err(|_| Malformed)?;
     let timing = every_ms.map_or(Timing::Cron { expression, zone }, |millis| Timing::Every { millis });
     let headers = headers.into_iter().map(|header| (header.name, header.value)).collect();
-    Ok((Schedule { name: name.to_owned(), timing, value, headers }, owner.map(decode_owner).transpose()?))
+    Ok((
+        Schedule { name: name.to_owned(), timing, value, headers, skip_if_waiting },
+        owner.map(decode_owner).transpose()?,
+    ))
 }
 
 fn decode_owner(StoredOwner { principal, address, is_scram_user }: StoredOwner) -> Result<Owner, Malformed> {
@@ -115,7 +133,10 @@ fn decode_owner(StoredOwner { principal, address, is_scram_user }: StoredOwner) 
 }
 
 pub(super) fn encode_progress(progress: &Progress) -> Vec<u8> {
+    let span = |(start, end): (Timestamp, Timestamp)| StoredSpan { start: start.0, end: end.0 };
     let stored = StoredProgress {
+        gap: progress.gap.map(span),
+        used: progress.used.map(span),
         reached: progress.reached.0,
         intent: progress.intent.map(|intent| StoredTick { tick: intent.tick.0, offset: intent.from.0 }),
         last_job: progress.last_job.map(|(tick, offset)| StoredTick { tick: tick.0, offset: offset.0 }),
@@ -125,7 +146,10 @@ pub(super) fn encode_progress(progress: &Progress) -> Vec<u8> {
 
 pub(super) fn decode_progress(bytes: &[u8]) -> Result<Progress, Malformed> {
     let stored = StoredProgress::decode(bytes).map_err(|_| Malformed)?;
+    let span = |it: StoredSpan| (Timestamp(it.start), Timestamp(it.end));
     Ok(Progress {
+        gap: stored.gap.map(span),
+        used: stored.used.map(span),
         reached: Timestamp(stored.reached),
         intent: stored.intent.map(|it| Intent { tick: Timestamp(it.tick), from: Offset(it.offset) }),
         last_job: stored.last_job.map(|it| (Timestamp(it.tick), Offset(it.offset))),

@@ -21,7 +21,8 @@ impl Story {
 
     /// The ticks of all intents after a claim.
     fn claim(&mut self, now: i64) -> Vec<i64> {
-        self.schedules.claim_due(Timestamp(now), Offset(7));
+        self.schedules.follow_clock(Timestamp(now));
+        self.schedules.claim_due(Timestamp(now), Offset(7), &BTreeSet::new());
         self.schedules.intents().iter().map(|job| job.intent.tick.0).collect()
     }
 
@@ -51,11 +52,39 @@ impl Story {
 }
 
 fn every(name: &str, millis: u64) -> Schedule {
-    Schedule { name: name.to_owned(), timing: Timing::Every { millis }, value: String::new(), headers: Vec::new() }
+    let timing = Timing::Every { millis };
+    Schedule { name: name.to_owned(), timing, value: String::new(), headers: Vec::new(), skip_if_waiting: false }
 }
 
 fn cron(expression: &str, zone: &str) -> Schedule {
     Schedule { timing: Timing::Cron { expression: expression.to_owned(), zone: zone.to_owned() }, ..every("cron", 0) }
+}
+
+#[test]
+fn a_schedule_recovers_from_a_clock_that_has_jumped_ahead_and_repeats_no_tick() {
+    const DAY: i64 = 86_400_000;
+    let mut story = Story::default();
+    story.set(every("a", 1000), 1000);
+    let ahead = [2000, DAY, DAY + 1000, DAY + 200_000].map(|now| story.run(now));
+    assert_eq!(ahead.concat(), [2000, DAY, DAY + 1000, DAY + 200_000]);
+
+    story.write_and_load();
+    assert_eq!([5500, 6000, 7000].map(|now| story.run(now)).concat(), [6000, 7000]);
+    story.write_and_load();
+    let later = [DAY - 1000, DAY, DAY + 200_000, DAY + 201_000].map(|now| story.run(now));
+    assert_eq!(later.concat(), [DAY - 1000, DAY + 201_000]);
+}
+
+#[test]
+fn a_schedule_can_skip_its_ticks_while_its_last_job_waits() {
+    let mut story = Story::default();
+    story.set(Schedule { skip_if_waiting: true, ..every("a", 1000) }, 0);
+    assert_eq!(story.run(1000), [1000]);
+    story.write_and_load();
+
+    let (id, offset) = story.schedules.last_jobs_of_due(Timestamp(2000)).remove(0);
+    story.schedules.claim_due(Timestamp(2000), Offset(10), &[id].into());
+    assert_eq!((offset, story.run(2999), story.run(3000)), (Offset(9), vec![], vec![3000]));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Random histories of one queue, with failovers, a lagging index and a clock that jumps.
+//! Random histories of one queue, with priorities, failovers, a lagging index and a clock that jumps.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +11,7 @@ use super::*;
 enum Step {
     Append {
         delay_ms: Option<i64>,
+        priority: Option<u8>,
         key: Option<KeyHash>,
     },
     Cancel {
@@ -50,8 +51,8 @@ const MEMBERS: [&str; 2] = ["a", "b"];
 fn step() -> impl Strategy<Value = Step> {
     let kind = prop::sample::select(&[AckKind::Accept, AckKind::Release, AckKind::Reject, AckKind::Renew][..]);
     prop_oneof![
-        6 => (prop::option::of(-5000..20_000i64), prop::option::of(0..3u64))
-            .prop_map(|(delay_ms, key)| Step::Append { delay_ms, key }),
+        6 => (prop::option::of(-5000..20_000i64), prop::option::of(1..4u8), prop::option::of(0..3u64))
+            .prop_map(|(delay_ms, priority, key)| Step::Append { delay_ms, priority, key }),
         1 => any::<usize>().prop_map(|choice| Step::Cancel { choice }),
         1 => any::<usize>().prop_map(|choice| Step::Promote { choice }),
         5 => (0..2usize, 1..6u64, 0..3i64, 1..4usize)
@@ -99,7 +100,8 @@ impl Seen {
         let others = Vec::from_iter(leader.keys.iter().filter(|it| *it.1 == key).map(|(other, _)| other.0));
         for other in others.into_iter().filter(|other| *other != offset && !self.finished.contains(other)) {
             assert!(!self.deliveries.contains_key(&other), "{offset} comes while {other} is unfinished");
-            assert!(count > 1 || other > offset || leader.log[other as usize].is_some(), "{offset} passes {other}");
+            let is_delayed = matches!(leader.log[other as usize], Some(Mark::Due(_)));
+            assert!(count > 1 || other > offset || is_delayed, "{offset} passes {other}");
         }
     }
 }
@@ -120,9 +122,10 @@ fn run(steps: Vec<Step>, orders_by_key: bool) {
     leader.write();
     for step in steps {
         match step {
-            Step::Append { delay_ms, key } => {
+            Step::Append { delay_ms, priority, key } => {
                 leader.keys.extend(key.map(|key| (Offset(leader.log.len() as i64), key)));
-                leader.log.push(delay_ms.map(|millis| Mark::Due(Timestamp(leader.now.wall.0 + millis))));
+                let due = delay_ms.map(|millis| Mark::Due(Timestamp(leader.now.wall.0 + millis)));
+                leader.log.push(due.or(priority.map(Mark::Priority)));
             }
             Step::Cancel { .. } | Step::Promote { .. } if leader.log.len() == 250 => (),
             Step::Cancel { choice } => {
@@ -170,7 +173,7 @@ fn run(steps: Vec<Step>, orders_by_key: bool) {
     }
     drain(&mut leader, &mut seen);
     assert_eq!(seen.finished, (250..leader.end().0).collect());
-    assert_eq!(leader.queue().tracked_jobs(), 0);
+    assert_eq!((leader.queue().tracked_jobs(), leader.queue().lanes().count()), (0, 0));
     leader.write();
     leader.fail_over();
     for offset in 250..leader.end().0 {

@@ -114,7 +114,7 @@ fn a_promoted_job_comes_now_and_not_again_when_it_is_due() {
     leader.acknowledge_with(0, Accept, None, None);
     leader.acknowledge_with(1, Reject, None, None);
     let due = Timestamp(leader.now.wall.0 + 60_000);
-    leader.queue().reopen(Offset(1), Some(due));
+    leader.queue().reopen(Offset(1), Some(Mark::Due(due)));
     assert_eq!(leader.fetch("a", 5), [(1, 1)]);
     leader.acknowledge_with(1, Accept, None, None);
     leader.pass(60_000);

@@ -3,13 +3,14 @@
 mod histories;
 mod jobs;
 mod order;
+mod priorities;
 mod rules;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use ottla_base::{DueKey, Instant, LeaderEpoch, Lookahead, Mark, Now, Offset, Timestamp};
+use ottla_base::{DueKey, Instant, LeaderEpoch, Lookahead, Mark, Now, Offset, Prioritized, Timestamp};
 use ottla_protocol::job::{AckNote, JobState, JobStatus};
 
 use crate::{AckError, AckKind, Acknowledgement, KeyHash, NoRoom, PartitionQueues, Policy, Queue, Ticket, Want};
@@ -30,6 +31,7 @@ const POLICY: Policy = Policy {
     is_read_committed: false,
     has_dead_letters: true,
     obeys_headers: true,
+    obeys_priorities: true,
     is_paused: false,
     orders_by_key: false,
     history_bytes_max: 1 << 20,
@@ -124,7 +126,24 @@ impl Leader {
             let keys = Vec::from_iter(self.keys.range(offsets.clone()).map(|(offset, key)| (*offset, *key)));
             self.queue().on_keys_read(offsets, &keys);
         }
+        let reserved = self.queue().reserve(ticket, want.clone(), now);
+        if !reserved.is_empty() {
+            return (ticket, reserved);
+        }
+        self.take_in_lane(count, ahead.index_end);
         (ticket, self.queue().reserve(ticket, want, now))
+    }
+
+    fn take_in_lane(&mut self, count: u64, index_end: Offset) {
+        let (end, now) = (self.end(), self.now);
+        let Some((priority, lane)) = self.queue().next_lane(end, now) else { return };
+        let count = count.min(self.policy.open_max - self.queue().counts().total()) as usize;
+        let of_lane =
+            (lane.from.0..index_end.0).filter(|offset| self.log[*offset as usize] == Some(Mark::Priority(priority)));
+        let mut offsets = Vec::from_iter(of_lane.map(Offset));
+        let end = offsets.get(count).copied().unwrap_or(index_end);
+        offsets.truncate(count);
+        self.queue().take_in_lane(priority, lane.from, &Prioritized { offsets, end });
     }
 
     /// Returns offsets and delivery counts.
@@ -150,7 +169,7 @@ impl Leader {
 
     /// Acknowledges a record of the member `a`.
     fn acknowledge_with(&mut self, offset: i64, kind: AckKind, text: Option<&str>, delay_ms: Option<u64>) {
-        let note = Some(AckNote { text: text.map(str::to_owned), delay_ms }.into());
+        let note = Some(AckNote { text: text.map(str::to_owned), delay_ms, is_deferral: false }.into());
         let acknowledgement = Acknowledgement { offsets: Offset(offset)..Offset(offset + 1), kind, note };
         let now = self.now;
         self.queue().acknowledge("a", &[acknowledgement], now).unwrap();

@@ -212,7 +212,7 @@ fn reopening_a_delayed_record_does_not_deliver_it_twice() {
     leader.append_delayed(1000);
     assert_eq!(leader.fetch("a", 1), []);
     let due = Timestamp(leader.now.wall.0 + 1000);
-    leader.queue().reopen(Offset(0), Some(due));
+    leader.queue().reopen(Offset(0), Some(Mark::Due(due)));
     assert_eq!(leader.fetch("a", 1), []);
     leader.pass(1000);
     assert_eq!(leader.fetch("a", 1), [(0, 1)]);

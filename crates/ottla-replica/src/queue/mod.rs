@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
-use ottla_base::{Delayed, DueKey, LeaderEpoch, Lookahead, Offset, Timestamp, memory};
+use ottla_base::{Delayed, DueKey, LeaderEpoch, Lookahead, Offset, Prioritized, Timestamp, memory};
 use ottla_records::{Rules, validate};
 use ottla_storage::{AbortedTxn, Access, ReadRequest};
 use parking_lot::Mutex;
@@ -127,6 +127,31 @@ impl Partition {
             .indexer
             .query(self, |index, up_to| Ok((index.delayed_after(after, from, up_to)?, index.end() >= up_to)))?;
         Ok(is_complete.then_some(delayed))
+    }
+
+    /// The first `count` records with `priority` from the offset `from` on. Otherwise like [`Partition::look_ahead`].
+    pub fn prioritized(&self, priority: u8, from: Offset, count: usize) -> Result<Prioritized, Error> {
+        Ok(self.queue.indexer.query(self, |index, up_to| index.prioritized(priority, from, count, up_to))?.0)
+    }
+
+    /// The number of records with `priority` among `offsets`; `None` until the index has them all. Otherwise like
+    /// [`Partition::look_ahead`].
+    pub fn count_prioritized(&self, priority: u8, offsets: Range<Offset>) -> Result<Option<u64>, Error> {
+        let ((count, end), _) = self
+            .queue
+            .indexer
+            .query(self, |index, _| Ok((index.count_prioritized(priority, offsets.clone())?, index.end())))?;
+        Ok((end >= offsets.end).then_some(count))
+    }
+
+    /// The last record that may have `id`, and the offset up to which the log was searched. Otherwise like
+    /// [`Partition::look_ahead`].
+    pub fn last_with_id(&self, id: &[u8]) -> Result<(Option<Offset>, Offset), Error> {
+        Ok(self
+            .queue
+            .indexer
+            .query(self, |index, up_to| Ok((index.last_with_id(id, up_to)?, index.end().min(up_to))))?
+            .0)
     }
 
     /// True if [`Partition::tend_due_index`] may have something to do. Never blocks.

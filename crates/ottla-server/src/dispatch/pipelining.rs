@@ -5,7 +5,7 @@
 //! too. The exceptions are requests that have had their whole effect in their ordered part, and wait only until it is on disk: requests of
 //! the same kind see that effect, and share the sync instead of taking one each.
 
-use ottla_net::Session;
+use ottla_net::{Forwarded, Session};
 use ottla_protocol::ApiKey;
 
 /// The requests of a group's member between rebalances. The coordinator applies each when it arrives, so a heartbeat keeps the member's
@@ -19,6 +19,8 @@ pub(crate) fn pipelined_behind(api: ApiKey, session: &Session) -> &'static [ApiK
         ApiKey::Produce => &[ApiKey::Produce],
         // A follower ends the wait of its Fetch with the next one.
         ApiKey::Fetch if session.is_broker() => &[ApiKey::Fetch],
+        // The HTTP workers of a user share one connection, and their requests depend on no earlier response.
+        ApiKey::ShareFetch if session.get::<Forwarded>().is_some() => &[ApiKey::ShareFetch],
         _ if OF_MEMBERS.contains(&api) => OF_MEMBERS,
         _ => &[],
     }

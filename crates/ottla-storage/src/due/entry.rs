@@ -65,6 +65,7 @@ impl Entry for Marked {
             Mark::Due(at) => (0, at.0 as u64),
             Mark::OnlyFor(group_hash) => (1, group_hash),
             Mark::Duplicate => (2, 0),
+            Mark::Priority(priority) => (3, priority.into()),
         };
         out.put_i64(self.0.0);
         out.put_u8(kind);
@@ -76,6 +77,7 @@ impl Entry for Marked {
         match (bytes.get_u8(), bytes.get_u64()) {
             (0, at) => (offset, Mark::Due(Timestamp(at as i64))),
             (1, group_hash) => (offset, Mark::OnlyFor(group_hash)),
+            (3, priority) => (offset, Mark::Priority(priority as u8)),
             _ => (offset, Mark::Duplicate),
         }
     }

@@ -1,4 +1,4 @@
-//! [`DueIndex`]: the effect of the queue headers in a log: its delayed records, duplicates, and records for one group.
+//! [`DueIndex`]: the effect of the queue headers in a log: its delays, priorities, ids, duplicates, and records for one group.
 //!
 //! ```text
 //!        log start                                                       end     high watermark
@@ -7,7 +7,7 @@
 //!     |                  in files, merged over time            | in memory|
 //! ```
 //!
-//! Each part lists its records twice: their marks in the order of the log, and the delayed ones by due time. The index is derived data, and
+//! Each part lists its records twice: their marks in the order of the log, and their keys (`keys.rs`). The index is derived data, and
 //! nothing in the log knows of it. A part counts only if the log has its last record in the same leader epoch, so no truncation or crash
 //! can leave a wrong one. A part that is missing or damaged is indexed again, with all later ones. Entries outlive records that compaction
 //! removes, until most of the log has gone that way. After a loss or a re-replication, the whole log is indexed again.
@@ -16,6 +16,7 @@
 //! - `run.rs`, `section.rs` and `entry.rs` are the files. `load.rs` chooses among them after a restart, and `merge.rs` keeps them few.
 
 mod entry;
+mod keys;
 mod limits;
 mod load;
 mod merge;
@@ -29,7 +30,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ottla_base::Offset;
-use ottla_records::batches;
+use ottla_records::{Batch, batches};
 
 use self::limits::{COMPACTED_BYTES_MIN, STEP_BYTES, TAIL_ENTRIES_MAX};
 pub use self::merge::DueMerge;
@@ -137,9 +138,21 @@ impl DueIndex {
             if !is_in_place || !batch.crc_is_valid() {
                 return Err(Error::CorruptBatch { offset: self.end() });
             }
-            self.tail.add(&batch, &mut self.ids, unique_window_ms);
+            self.add(&batch, unique_window_ms).map_err(|unreadable| self.on_unreadable(unreadable))?;
         }
         Ok(self.end() > from)
+    }
+
+    /// Indexes all of `batch`, or after an error none of it.
+    fn add(&mut self, batch: &Batch, unique_window_ms: i64) -> Result<(), Unreadable> {
+        let mut jobs = self.tail.read_jobs(batch);
+        for job in &mut jobs {
+            if let Some((id, from)) = job.id.zip(job.id_unused_from) {
+                job.is_id_taken = self.first_with(id, from.max(self.log_start)..self.end())?.is_some();
+            }
+        }
+        self.tail.add(batch, jobs, &mut self.ids, unique_window_ms);
+        Ok(())
     }
 
     /// True if the log still has all that the index says, and nothing before that.

@@ -1,6 +1,6 @@
 //! [`Run`]: the entries of a range of offsets, in a file that never changes.
 //!
-//! **Stored format**, version 1. The name is `START-END.ID.due`, and numbers are big-endian.
+//! **Stored format**, version 2. The name is `START-END.ID.due`, and numbers are big-endian.
 //!
 //! ```text
 //! | pages of marks | pages of due keys | pages of sightings | the fences of these pages | trailer |
@@ -26,7 +26,7 @@ use crate::error::{Error, Result};
 /// The suffix of a run's file.
 pub(super) const SUFFIX: &str = ".due";
 
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
 const TRAILER_LEN: usize = 64;
 
 /// The part of a log that a run or a tail covers.

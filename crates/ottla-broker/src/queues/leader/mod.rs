@@ -29,6 +29,7 @@ use self::progress::{Phase, Progress};
 use self::waiter::WaitList;
 use super::Queues;
 use super::read_ahead::ReadAhead;
+use super::roster::Roster;
 use crate::error::Failure;
 
 /// The most groups that have a queue in one partition.
@@ -42,6 +43,7 @@ pub(crate) struct LeaderQueues {
     pub(super) read_ahead_permits: Arc<Semaphore>,
     /// True until an operator acknowledges that stored state was lost. Any job may be unfinished meanwhile.
     pub(super) may_lack_queues: AtomicBool,
+    pub(super) roster: Roster,
     state: Mutex<State>,
     progress: watch::Sender<Progress>,
     /// The thread on which the partition's task should run.
@@ -108,6 +110,7 @@ impl LeaderQueues {
             clock: host.clock.clone(),
             read_ahead_permits: host.read_ahead_permits.clone(),
             may_lack_queues: AtomicBool::new(false),
+            roster: Roster::default(),
             state: Mutex::default(),
             progress: watch::Sender::default(),
             thread: watch::Sender::new(Handle::current()),

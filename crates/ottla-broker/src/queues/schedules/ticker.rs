@@ -1,5 +1,6 @@
 //! [`run_schedules`]: waits for the ticks of a partition's schedules, and adds their jobs.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -7,13 +8,14 @@ use std::time::Duration;
 use ottla_base::{Instant, Lane, Offset, Timestamp};
 use ottla_net::{Backoff, timer};
 use ottla_protocol::ErrorCode;
-use ottla_queue::IntendedJob;
+use ottla_protocol::job::JobState;
+use ottla_queue::{IntendedJob, ScheduleId};
 
 use super::owner;
 use super::records::{Composed, Search, compose};
 use crate::error::Failure;
 use crate::queues::leader::LeaderQueues;
-use crate::queues::{Queues, wait_max};
+use crate::queues::{Queues, jobs, wait_max};
 use crate::streams;
 
 /// The longest sleep before a tick. Timers do not notice a step of the wall clock.
@@ -66,8 +68,10 @@ impl Ticker<'_> {
     async fn wait_until_due(&self) {
         let leader = self.leader;
         loop {
-            let left_ms =
-                leader.with_queues(|queues, now| Some(queues.schedules.next_due()?.0.saturating_sub(now.wall.0)));
+            let left_ms = leader.with_queues(|queues, now| {
+                queues.schedules.follow_clock(now.wall);
+                Some(queues.schedules.next_due()?.0.saturating_sub(now.wall.0))
+            });
             match left_ms.flatten() {
                 None => leader.schedule_notify.notified().await,
                 Some(..=0) => return,
@@ -82,7 +86,9 @@ impl Ticker<'_> {
     async fn add_due_jobs(&mut self) -> Result<(), Failure> {
         let leader = self.leader;
         self.find_added_jobs().await?;
-        leader.with_queues(|queues, now| queues.schedules.claim_due(now.wall, leader.partition.high_watermark()));
+        let now = leader.now().wall;
+        let waiting = self.find_waiting(now).await?;
+        leader.with_queues(|queues, _| queues.schedules.claim_due(now, leader.partition.high_watermark(), &waiting));
         leader.write().confirmed(timer::now() + wait_max(self.host)).await?;
 
         streams::await_load(&self.host.appender.streams, &leader.partition).await;
@@ -96,6 +102,23 @@ impl Ticker<'_> {
             self.confirm(&appended.jobs)?;
         }
         appended.failure.map_or(Ok(()), Err)
+    }
+
+    /// The schedules that skip their tick at `now`, because their last job has not begun.
+    async fn find_waiting(&self, now: Timestamp) -> Result<BTreeSet<ScheduleId>, Failure> {
+        let last_jobs = self.leader.with_queues(|queues, _| queues.schedules.last_jobs_of_due(now)).unwrap_or_default();
+        if last_jobs.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let find = |_: &Queues, leader: &LeaderQueues| {
+            let mut waiting = BTreeSet::new();
+            for (id, offset) in last_jobs {
+                let state = jobs::status(leader, &id.group_id, offset)?.map(|job| job.state);
+                waiting.extend(matches!(state, Some(JobState::Waiting | JobState::Delayed { .. })).then_some(id));
+            }
+            Ok(waiting)
+        };
+        self.host.offload(Lane::ColdRead, self.leader, find).await
     }
 
     /// Ends the intents whose jobs an earlier leader, task or attempt has appended.

@@ -33,6 +33,8 @@ pub struct AcquiredRecord {
     pub delivery_count: u16,
     /// The number of the last delivery that the group allows.
     pub delivery_limit: u16,
+    /// True if the broker knows that the previous delivery has ended with an acknowledgement.
+    pub was_acknowledged: bool,
     /// The record.
     pub record: Record,
 }
@@ -55,9 +57,10 @@ impl AcquiredRecord {
     }
 
     /// Returns true if the caller should acquire nothing more until it has processed this record, which is running out
-    /// of attempts. A record that crashes its consumers would otherwise use up the attempts of all records beside it.
+    /// of attempts and whose last consumer has vanished. A record that crashes its consumers would otherwise use up the attempts of all records beside it.
     pub fn needs_isolation(&self) -> bool {
-        first_isolated_delivery(self.attempts_max()).is_some_and(|first| self.delivery_count >= first)
+        !self.was_acknowledged
+            && first_isolated_delivery(self.attempts_max()).is_some_and(|first| self.delivery_count >= first)
     }
 
     /// The number of the record's last delivery: that in its header `ottla-attempts`, or else the group's. The consumer
@@ -164,6 +167,7 @@ impl Acquired {
                     partition,
                     delivery_count: range.delivery_count.unsigned_abs(),
                     delivery_limit: self.delivery_limit,
+                    was_acknowledged: range.unknown_tagged_fields.contains_key(&tags::WAS_ACKNOWLEDGED),
                     record: detached(record),
                 });
             }
@@ -247,6 +251,7 @@ mod tests {
                 partition: 0,
                 delivery_count: 2,
                 delivery_limit: 5,
+                was_acknowledged: false,
                 record,
             };
             (acquired.attempts_max(), acquired.needs_isolation())

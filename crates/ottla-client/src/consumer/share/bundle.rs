@@ -130,7 +130,7 @@ mod tests {
     fn pack(all: &[(i64, i8, &str)]) -> (Vec<Bundle>, Vec<oneshot::Receiver<Result<()>>>) {
         let entry = |&(offset, code, text): &(i64, i8, &str)| {
             let mut acknowledgement = Acknowledgement::new(PARTITION, offset..=offset, code);
-            let note = AckNote { text: (!text.is_empty()).then(|| text.to_owned()), delay_ms: None };
+            let note = AckNote { text: (!text.is_empty()).then(|| text.to_owned()), ..AckNote::default() };
             note.add_to(&mut acknowledgement.tagged_fields);
             let (reply, outcome) = oneshot::channel();
             ((acknowledgement, reply), outcome)

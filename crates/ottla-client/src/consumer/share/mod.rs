@@ -14,6 +14,7 @@ mod leader;
 mod membership;
 mod routes;
 mod session;
+mod takes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,6 +32,7 @@ use self::health::Health;
 use self::leader::{Leader, timed_out};
 use self::membership::Member;
 use self::session::Fetch;
+pub use self::takes::{Exchanged, JobClient, JobVerdict, Take};
 use super::fetcher::DECODED_BYTES_MAX;
 use crate::{ClusterClient, Error, Result};
 
@@ -61,39 +63,24 @@ type PartitionId = (Uuid, i32);
 #[derive(Debug)]
 pub struct ShareConsumer {
     context: Arc<Context>,
-    /// `None` if the consumer reads all partitions without being a member.
+    /// `None` only while the consumer joins or closes.
     member: Option<Member>,
     health: BTreeMap<BrokerId, Health>,
     /// The leader that was asked last.
     turn: Option<BrokerId>,
     /// The time since which every fetch has failed.
     failing_since: Option<Instant>,
-    fetch_bytes_max: usize,
-    decoded_bytes_max: usize,
 }
 
 impl ShareConsumer {
     /// Joins `group`, which is created if necessary, and waits a few seconds for partitions. Errors: [`Error::Topic`] if one of `topics`
     /// does not exist, [`Error::Join`].
     pub async fn join(cluster: Arc<ClusterClient>, group: &str, topics: &[&str]) -> Result<ShareConsumer> {
-        let mut consumer = ShareConsumer::new(cluster, group, topics).await?;
+        let context = Context::start(cluster, group, topics).await?;
+        let mut consumer =
+            ShareConsumer { context, member: None, health: BTreeMap::new(), turn: None, failing_since: None };
         consumer.member = Some(Member::join(&consumer.context, topics).await?);
         Ok(consumer)
-    }
-
-    /// A consumer of all partitions of `topic` that the group's coordinator does not know. Leaders do not check membership. This suits a
-    /// consumer that may be idle for long, because a member would keep its partitions from the others. Errors: [`Error::Topic`].
-    pub async fn without_membership(cluster: Arc<ClusterClient>, group: &str, topic: &str) -> Result<ShareConsumer> {
-        ShareConsumer::new(cluster, group, &[topic]).await
-    }
-
-    /// Bounds the consumer's memory. A response has up to `fetch_bytes_max`, unless its first batch is larger.
-    /// `decoded_bytes_max` bounds a decompressed batch, and also the records of a poll. Acquired records beyond that are released.
-    #[must_use]
-    pub fn with_limits(mut self, fetch_bytes_max: usize, decoded_bytes_max: usize) -> ShareConsumer {
-        self.fetch_bytes_max = fetch_bytes_max;
-        self.decoded_bytes_max = decoded_bytes_max;
-        self
     }
 
     /// The handle that acknowledges this consumer's records.
@@ -135,18 +122,6 @@ impl ShareConsumer {
         let _ = timer::timeout(CLOSE_TIMEOUT, join(releasing, leaving)).await;
     }
 
-    async fn new(cluster: Arc<ClusterClient>, group: &str, topics: &[&str]) -> Result<ShareConsumer> {
-        Ok(ShareConsumer {
-            context: Context::start(cluster, group, topics).await?,
-            member: None,
-            health: BTreeMap::new(),
-            turn: None,
-            failing_since: None,
-            fetch_bytes_max: FETCH_BYTES_MAX,
-            decoded_bytes_max: DECODED_BYTES_MAX,
-        })
-    }
-
     /// Asks the available leaders one after the other, until one has records. Each of several may wait for `turn`.
     async fn ask_leaders(
         &mut self,
@@ -163,7 +138,7 @@ impl ShareConsumer {
         let mut has_response = false;
         for (leader, partitions) in leaders {
             let wait = deadline.saturating_duration_since(timer::now()).min(if has_others { turn } else { WAIT_MAX });
-            let fetch = Fetch { partitions, records_max, bytes_max: self.fetch_bytes_max, wait, is_carrier };
+            let fetch = Fetch { partitions, records_max, bytes_max: FETCH_BYTES_MAX, wait, is_carrier };
             let fetched = match self.health.entry(leader).or_default().is_available() {
                 Ok(true) => self.fetch(leader, fetch, has_others).await,
                 Ok(false) => {
@@ -213,7 +188,7 @@ impl ShareConsumer {
             }
         };
         context.note_lock_duration(response.acquisition_lock_timeout_ms);
-        let acquired = acquired::read(response, &names, self.decoded_bytes_max);
+        let acquired = acquired::read(response, &names, DECODED_BYTES_MAX);
         if !acquired.others.is_empty() {
             context.scope.spawn(Acknowledger(context.clone()).send_all(acquired.others));
         }

@@ -165,7 +165,7 @@ fn acknowledge_partition(partition: PartitionId, batches: &[Acknowledgement]) ->
     AcknowledgePartition::default().with_partition_index(partition.1).with_acknowledgement_batches(batches.collect())
 }
 
-fn by_topic<'a>(partitions: impl Iterator<Item = &'a PartitionId>) -> BTreeMap<Uuid, BTreeSet<i32>> {
+pub(super) fn by_topic<'a>(partitions: impl Iterator<Item = &'a PartitionId>) -> BTreeMap<Uuid, BTreeSet<i32>> {
     let mut topics: BTreeMap<Uuid, BTreeSet<i32>> = BTreeMap::new();
     for (topic_id, index) in partitions {
         topics.entry(*topic_id).or_default().insert(*index);

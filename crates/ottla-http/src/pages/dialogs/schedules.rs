@@ -6,7 +6,7 @@ use ottla_admin::queues::{DEFAULT_ZONE, QueueName};
 use serde::Deserialize;
 
 use super::queues::of_queue;
-use super::{Dialog, Outcome, header_lines, input, span_millis, tense, text_area};
+use super::{Dialog, Outcome, field, header_lines, input, span_millis, tense, text_area};
 use crate::actions::{SetSchedule, TextHeader, delete_schedule};
 use crate::call::Call;
 use crate::error::Result;
@@ -22,6 +22,7 @@ struct Fields {
     every: Option<String>,
     value: String,
     headers: String,
+    skip_if_waiting: bool,
 }
 
 pub(crate) async fn create(call: Call) -> Result<Response> {
@@ -36,6 +37,10 @@ pub(crate) async fn create(call: Call) -> Result<Response> {
         }
         (text_area(call, "Value", "value", 6, "", ""))
         (text_area(call, "Headers", "headers", 2, "", "One NAME:VALUE on each line."))
+        label.check {
+            input type="checkbox" name="skip_if_waiting" value="true" checked[field(call, "skip_if_waiting").is_some()];
+            "Add no job while the last one is waiting"
+        }
     });
     let run = |dry_run: bool| async move {
         let fields: Fields = call.form()?;
@@ -85,6 +90,7 @@ impl Fields {
         });
         Ok(SetSchedule {
             cron: self.cron.clone(),
+            skip_if_waiting: Some(self.skip_if_waiting),
             zone: self.zone.as_deref().map(|zone| zone.trim().to_owned()),
             every_ms: self.every.as_deref().map(span_millis).transpose()?,
             // Browsers send every line break as CRLF.

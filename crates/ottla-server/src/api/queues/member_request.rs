@@ -11,6 +11,7 @@ use ottla_metadata::AclOperation;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::job::AckNote;
 use ottla_protocol::messages::{self, GroupId, StrBytes};
+use ottla_protocol::worker::HOLDER_PREFIX;
 use ottla_queue::{AckKind, Acknowledgement};
 use ottla_security::acl::{Resource, Rights};
 
@@ -27,12 +28,26 @@ pub(super) fn member_of<'a>(
     group_id: Option<&'a GroupId>,
     member_id: Option<&'a StrBytes>,
 ) -> Result<(&'a str, &'a str), Failure> {
+    let group_id = group_of(broker, rights, group_id)?;
+    let member_id =
+        member_id.filter(|id| (1..=MEMBER_ID_BYTES_MAX).contains(&id.len()) && !id.starts_with(HOLDER_PREFIX));
+    Ok((group_id, member_id.ok_or_else(|| invalid("Invalid member id in the request."))?))
+}
+
+/// Checks the group that a request names, and returns it.
+pub(super) fn group_of<'a>(
+    broker: &Broker,
+    rights: &Rights,
+    group_id: Option<&'a GroupId>,
+) -> Result<&'a str, Failure> {
     check_group(&broker.image(), group_id.map_or("", |id| id.as_str()))?;
-    let invalid = |message| Failure::new(ErrorCode::InvalidRequest, message);
     let group_id = group_id.filter(|id| !id.is_empty()).ok_or_else(|| invalid("Invalid group id in the request."))?;
     rights.check(AclOperation::Read, Resource::group(group_id)).map_err(Failure::unauthorized)?;
-    let member_id = member_id.filter(|id| (1..=MEMBER_ID_BYTES_MAX).contains(&id.len()));
-    Ok((group_id, member_id.ok_or_else(|| invalid("Invalid member id in the request."))?))
+    Ok(group_id)
+}
+
+pub(super) fn invalid(message: &'static str) -> Failure {
+    Failure::new(ErrorCode::InvalidRequest, message)
 }
 
 /// The partition that a message names.
@@ -112,7 +127,7 @@ mod tests {
     #[test]
     fn neighbours_keep_their_own_notes() {
         let batch =
-            |offset, text: &str| (offset, offset, &[2][..], AckNote { text: Some(text.into()), delay_ms: None });
+            |offset, text: &str| (offset, offset, &[2][..], AckNote { text: Some(text.into()), ..AckNote::default() });
         let decoded = decode([batch(0, "a"), batch(1, "b")].into_iter(), false).unwrap();
         assert_eq!(Vec::from_iter(decoded.iter().map(|it| it.note.as_ref()?.text.as_deref())), [Some("a"), Some("b")]);
     }

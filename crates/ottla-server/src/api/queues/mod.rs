@@ -3,3 +3,4 @@
 mod member_request;
 pub(super) mod share_acknowledge;
 pub(super) mod share_fetch;
+mod worker_call;

@@ -3,7 +3,7 @@
 //! Version 2 adds the strict limit on records (KIP-1206) and the renewal of locks (KIP-1222). The response is sent once acknowledgements
 //! and deliveries are durable; one write has both. `MinBytes` and `BatchSize` have no effect: a fetch ends with its first record.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,10 +21,12 @@ use ottla_protocol::messages::share_fetch_response::{
 };
 use ottla_protocol::messages::{ShareFetchRequest, ShareFetchResponse};
 use ottla_protocol::share::{AcquireMode, RECORD_LIMIT, RenewAck};
+use ottla_protocol::worker::WorkerCall;
 use ottla_protocol::{ErrorCode, tags};
 use ottla_queue::Acquired;
 
 use super::member_request::{acknowledgements, by_topic, member_of, partition_id};
+use super::worker_call;
 use crate::api::access::Access;
 use crate::api::common::current_leaders::{CurrentLeaders, is_due};
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
@@ -63,6 +65,10 @@ impl Handler for ShareFetch {
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareFetchRequest) -> Outcome<ShareFetchResponse> {
+    if let Some(worker_call) = WorkerCall::of(&request.unknown_tagged_fields) {
+        return worker_call::handle(broker, call, &request, worker_call)
+            .unwrap_or_else(|it| Outcome::Done(rejection(it)));
+    }
     let (session, terms) = match open(broker, &call, &request) {
         Ok(opened) => opened,
         // The client would ask again at once.
@@ -90,10 +96,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareFetchRequest) -> O
     let closes = request.share_session_epoch == FINAL_EPOCH;
     let Call { rights, memory, .. } = call;
     let opens = request.share_session_epoch == INITIAL_EPOCH;
-    let delivery_limit = request
-        .unknown_tagged_fields
-        .contains_key(&tags::DELIVERY_LIMIT)
-        .then(|| (tags::DELIVERY_LIMIT, Bytes::copy_from_slice(&terms.settings.delivery_count_limit.to_be_bytes())));
+    let responder = Responder::new(&request, &terms);
     Outcome::begun(async move {
         let mut acknowledged = queues::acknowledge(&host, &rights, &session, acks, is_strict).await;
         drop(memory);
@@ -118,25 +121,63 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareFetchRequest) -> O
             (partition.acknowledge_error_code, partition.acknowledge_error_message) =
                 (code.code(), message.map(wire::text));
         }
-        for (id, result) in fetched.deliver(&host, &rights, &session) {
+        responder.respond(partitions, fetched.deliver(&host, &rights, &session))
+    })
+}
+
+/// The parts of a response that its request decides.
+pub(super) struct Responder {
+    lock_duration: Duration,
+    /// The group's limit, if the client is Ottla's and has asked for it.
+    delivery_limit: Option<u16>,
+}
+
+impl Responder {
+    pub(super) fn new(request: &ShareFetchRequest, terms: &FetchTerms) -> Responder {
+        let is_asked = request.unknown_tagged_fields.contains_key(&tags::DELIVERY_LIMIT);
+        Responder {
+            lock_duration: terms.settings.lock_duration,
+            delivery_limit: is_asked.then_some(terms.settings.delivery_count_limit),
+        }
+    }
+
+    /// The response with `partitions`, and with the records and errors of `deliveries`.
+    pub(super) fn respond(
+        &self,
+        mut partitions: BTreeMap<PartitionId, PartitionData>,
+        deliveries: impl IntoIterator<Item = (PartitionId, Result<(Bytes, Vec<Acquired>), Failure>)>,
+    ) -> ShareFetchResponse {
+        for (id, result) in deliveries {
             let partition = entry(&mut partitions, id);
             match result {
                 Ok((records, acquired)) => {
-                    (partition.records, partition.acquired_records) =
-                        (Some(records), acquired.iter().map(range).collect());
+                    partition.records = Some(records);
+                    partition.acquired_records = acquired.iter().map(|it| self.range(it)).collect();
                 }
                 Err(Failure { code, message, .. }) => {
                     (partition.error_code, partition.error_message) = (code.code(), message.map(wire::text));
                 }
             }
         }
+
         let topic =
             |(id, partitions)| ShareFetchableTopicResponse::default().with_topic_id(id).with_partitions(partitions);
+        let limit =
+            self.delivery_limit.map(|limit| (tags::DELIVERY_LIMIT, Bytes::copy_from_slice(&limit.to_be_bytes())));
         ShareFetchResponse::default()
-            .with_acquisition_lock_timeout_ms(terms.settings.lock_duration.as_millis().try_into().unwrap_or(i32::MAX))
+            .with_acquisition_lock_timeout_ms(self.lock_duration.as_millis().try_into().unwrap_or(i32::MAX))
             .with_responses(by_topic(partitions).into_iter().map(topic).collect())
-            .with_unknown_tagged_fields(delivery_limit.collect_map())
-    })
+            .with_unknown_tagged_fields(limit.collect_map())
+    }
+
+    fn range(&self, Acquired { offsets, delivery_count, was_abandoned }: &Acquired) -> AcquiredRecords {
+        let was_acknowledged = self.delivery_limit.is_some() && *delivery_count > 1 && !was_abandoned;
+        AcquiredRecords::default()
+            .with_first_offset(offsets.start.0)
+            .with_last_offset(offsets.end.0 - 1)
+            .with_delivery_count((*delivery_count).try_into().unwrap_or(i16::MAX))
+            .with_unknown_tagged_fields(was_acknowledged.then(|| (tags::WAS_ACKNOWLEDGED, Bytes::new())).collect_map())
+    }
 }
 
 /// Checks the request as a whole, and opens or continues its session.
@@ -168,24 +209,31 @@ fn open(
     let forgotten =
         forgotten.flat_map(|topic| topic.partitions.iter().map(|index| partition_id(topic.topic_id, *index)));
     let added = session.update(&broker.image(), partitions_of(request).map(|(id, _)| id), forgotten)?;
-    let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(broker.settings().network.fetch_max_bytes);
-    let records_max = if bytes_max == 0 { 0 } else { u64::try_from(request.max_records).unwrap_or(0) };
-    let mut terms = FetchTerms {
-        settings: queues::settings_of(&broker.queues, member.0),
-        records_max,
-        rounds_up: request.acquire_mode() != RECORD_LIMIT,
-        bytes_max: bytes_max.min(call.fetch_bytes_max(&broker.quotas)).max(1),
-        wait_max: wire::millis(if records_max == 0 { 0 } else { request.max_wait_ms }),
-        added,
-        is_outsider: call.connection.session.get::<Forwarded>().is_some(),
-    };
+    let mut terms = FetchTerms { added, ..terms_of(broker, call, request, member.0) };
+    if terms.records_max == 0 {
+        terms.wait_max = Duration::ZERO;
+    }
     if call.version == 1 && terms.settings.assigns_all_partitions && !session.has_whole_topics(&broker.image()) {
         terms.wait_max = terms.wait_max.min(VISIT_MAX);
     }
     Ok((session, terms))
 }
 
-fn partitions_of(request: &ShareFetchRequest) -> impl Iterator<Item = (PartitionId, &FetchPartition)> {
+/// The terms of a request that adds no partition to a session.
+pub(super) fn terms_of(broker: &Broker, call: &Call<'_>, request: &ShareFetchRequest, group_id: &str) -> FetchTerms {
+    let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(broker.settings().network.fetch_max_bytes);
+    FetchTerms {
+        settings: queues::settings_of(&broker.queues, group_id),
+        records_max: if bytes_max == 0 { 0 } else { u64::try_from(request.max_records).unwrap_or(0) },
+        rounds_up: request.acquire_mode() != RECORD_LIMIT,
+        bytes_max: bytes_max.min(call.fetch_bytes_max(&broker.quotas)).max(1),
+        wait_max: wire::millis(request.max_wait_ms),
+        added: BTreeSet::new(),
+        is_outsider: call.connection.session.get::<Forwarded>().is_some(),
+    }
+}
+
+pub(super) fn partitions_of(request: &ShareFetchRequest) -> impl Iterator<Item = (PartitionId, &FetchPartition)> {
     request.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|partition| (partition_id(topic.topic_id, partition.partition_index), partition))
     })
@@ -194,13 +242,6 @@ fn partitions_of(request: &ShareFetchRequest) -> impl Iterator<Item = (Partition
 fn entry(partitions: &mut BTreeMap<PartitionId, PartitionData>, id: PartitionId) -> &mut PartitionData {
     let empty = || PartitionData::default().with_partition_index(id.1.0).with_records(Some(Bytes::new()));
     partitions.entry(id).or_insert_with(empty)
-}
-
-fn range(Acquired { offsets, delivery_count }: &Acquired) -> AcquiredRecords {
-    AcquiredRecords::default()
-        .with_first_offset(offsets.start.0)
-        .with_last_offset(offsets.end.0 - 1)
-        .with_delivery_count((*delivery_count).try_into().unwrap_or(i16::MAX))
 }
 
 fn rejection(Failure { code, message, .. }: Failure) -> ShareFetchResponse {

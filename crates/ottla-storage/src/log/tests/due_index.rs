@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ottla_base::queue_headers::{DELAY_MS, ONLY_GROUP, UNIQUE};
+use ottla_base::queue_headers::{DELAY_MS, ID, ID_UNUSED_FROM, ONLY_GROUP, PRIORITY, UNIQUE};
 use ottla_base::{Delayed, DueKey, Entropy, LeaderEpoch, Lookahead, Mark, Offset, SeededEntropy, Timestamp};
 use ottla_records::{BatchBuilder, Compression};
 use parking_lot::Mutex;
@@ -217,7 +217,7 @@ impl World {
         let keys = |marks: &[(Offset, Mark)]| {
             let key = |(offset, mark): &(Offset, Mark)| match mark {
                 Mark::Due(at) => Some(DueKey { at: *at, offset: *offset }),
-                Mark::Duplicate | Mark::OnlyFor(_) => None,
+                Mark::Duplicate | Mark::OnlyFor(_) | Mark::Priority(_) => None,
             };
             marks.iter().filter_map(key).collect::<BTreeSet<_>>().into_iter()
         };
@@ -284,6 +284,53 @@ fn the_index_equals_the_model_through_truncations_deletions_damage_and_crashes()
         seen.append(&mut world.seen);
     }
     assert_eq!(Vec::from_iter(seen), ["damage", "disk error", "duplicate", "merge"]);
+}
+
+#[test]
+fn priorities_and_ids_are_found_in_all_parts_of_the_index() {
+    let (fixture, entropy) = (Fixture::new(), SeededEntropy::new(7));
+    let (mut log, mut slot) = (fixture.create(), None);
+    // The priority and the id of each record, unless it is a duplicate.
+    let mut model: Vec<Option<(u8, u64)>> = Vec::new();
+    for round in 0..120 {
+        let mut builder = BatchBuilder::new(Compression::None);
+        for _ in 0..=entropy.below(3) {
+            let (priority, id) = (entropy.below(4) as u8, entropy.below(6));
+            let unused_from = model.len().saturating_sub(entropy.below(8) as usize);
+            let texts =
+                [(PRIORITY, priority.to_string()), (ID, id.to_string()), (ID_UNUSED_FROM, unused_from.to_string())];
+            builder.append_with_headers(
+                NOW,
+                None,
+                None,
+                &texts.each_ref().map(|(key, text)| (*key, Some(text.as_bytes()))),
+            );
+            let is_taken = model[unused_from..].iter().flatten().any(|(_, other)| *other == id);
+            model.push((!is_taken).then_some((priority, id)));
+        }
+        log.append(&validated(builder.build()), LeaderEpoch(0), NOW).unwrap();
+        let end = log.log_end_offset();
+        slot.take_if(|_| round % 25 == 0);
+        catch_up(&mut slot, &log, end).unwrap();
+        if round % 10 == 0 {
+            merge_all(&mut slot, &log).unwrap();
+        }
+
+        let (index, from) = (ready(&mut slot, &log).unwrap(), Offset(entropy.below(model.len() as u64) as i64));
+        let jobs = || (0..).map(Offset).zip(&model).filter_map(|(offset, job)| Some((offset, (*job)?)));
+        for id in 0..7_u64 {
+            let last = jobs().filter(|(_, (_, other))| *other == id).last().map(|(offset, _)| offset);
+            assert_eq!(index.last_with_id(id.to_string().as_bytes(), end).unwrap(), last);
+        }
+        for priority in 1..4 {
+            let all =
+                Vec::from_iter(jobs().filter(|(at, (other, _))| *at >= from && *other == priority).map(|(at, _)| at));
+            let found = index.prioritized(priority, from, 3, end).unwrap();
+            assert_eq!((&found.offsets[..], found.end), (&all[..all.len().min(3)], all.get(3).copied().unwrap_or(end)));
+            assert_eq!(index.count_prioritized(priority, from..end).unwrap(), all.len() as u64);
+        }
+        assert_eq!(everything(index, end).unwrap().due, []);
+    }
 }
 
 #[test]

@@ -5,9 +5,10 @@ use std::io::{self, Read as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::time::Duration;
 
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use bytes::Bytes;
-use ottla_admin::queues::{AddedJob, BackoffType, JobId, JobProducer, NewJob, QueueName};
+use ottla_admin::Admin;
+use ottla_admin::queues::{AddedJob, BackoffType, JobId, JobProducer, NewJob, PlacedJob, QueueName, Uniqueness};
 use ottla_admin::text::{counted, size, time};
 use ottla_base::{Clock as _, SystemClock, ThreadWorkers, Timestamp, queue_headers};
 use serde::Serialize;
@@ -30,6 +31,7 @@ const INPUT_BYTES_MAX: u64 = 100 << 20;
 Examples:
     ottla queue add mail '{\"to\": \"ann@example.com\"}'
     ottla queue add mail --delay 15m --unique reminder-ann '{\"to\": \"ann@example.com\"}'
+    ottla queue add mail --id digest-ann --unique-until end --priority 5 '{\"to\": \"ann@example.com\"}'
     ottla queue add mail --attempts 8 --backoff 1m --backoff-type fixed '{\"to\": \"ann@example.com\"}'
     ls *.png | ottla queue add thumbnails --header size=small --ids
     ottla queue add reports --at 2030-01-31T10:00:00Z --whole-input < report.json"
@@ -63,7 +65,27 @@ pub(super) struct Add {
     #[arg(short, long, value_name = "ID", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     unique: Option<String>,
 
-    /// The key, which chooses the partition, and the line in a queue that is ordered by key [default: the unique id]
+    /// The id by which `ottla queue job --id` finds the job
+    #[arg(long, conflicts_with = "unique", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    id: Option<String>,
+
+    /// Add nothing if the last job with this --id has not reached this point
+    #[arg(long, value_name = "POINT", requires = "id")]
+    unique_until: Option<UniqueUntil>,
+
+    /// Add nothing if the last job with this --id was added within this time
+    #[arg(long, value_name = "SPAN", requires = "id", conflicts_with = "unique_until", value_parser = duration::parse)]
+    unique_for: Option<Duration>,
+
+    /// The share group whose jobs keep their ids unique [default: NAME]
+    #[arg(short, long, requires = "id")]
+    group: Option<String>,
+
+    /// Wait for all jobs with a lower number, from 0 to 255 [default: 0]
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true)]
+    priority: Option<u8>,
+
+    /// The key, which chooses the partition, and the line in a queue that is ordered by key [default: the id]
     #[arg(short, long)]
     key: Option<String>,
 
@@ -100,6 +122,14 @@ pub(super) struct Add {
     output: Output,
 }
 
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+enum UniqueUntil {
+    /// It is completed, dead or cancelled
+    End,
+    /// It is removed, or the queue has forgotten it
+    Removal,
+}
+
 /// The output of `ottla queue add`.
 #[derive(Debug, Serialize)]
 struct Added<'a> {
@@ -122,10 +152,11 @@ struct Identified {
 }
 
 pub(super) fn run(add: &Add) -> anyhow::Result<()> {
-    ensure!(
-        add.unique.is_none() || add.jobs.len() == 1 || add.whole_input,
-        "--unique names a single job: give it as one argument, or use --whole-input"
-    );
+    let named =
+        [("--unique", &add.unique), ("--id", &add.id)].into_iter().find_map(|(flag, id)| Some((flag, id.as_ref()?)));
+    if let Some((flag, _)) = named.filter(|_| add.jobs.len() != 1 && !add.whole_input) {
+        bail!("{flag} names a single job: give it as one argument, or use --whole-input");
+    }
     let mut values: Vec<Bytes> = add.jobs.iter().map(|job| Bytes::copy_from_slice(job.as_bytes())).collect();
     if add.whole_input {
         values.push(whole_input()?);
@@ -134,23 +165,26 @@ pub(super) fn run(add: &Add) -> anyhow::Result<()> {
         let mut producer = admin.job_producer(&add.topic).await.map_err(|error| add.advise(error))?;
         let mut added = Added { topic: &add.topic, added: 0, jobs: Vec::new(), duplicate: None };
         if values.is_empty() {
-            let outcome = add.add_lines(&mut producer, &mut added.added).await;
+            let outcome = add.add_lines(admin, &mut producer, &mut added.added).await;
             outcome.map_err(|error| match added.added {
                 0 => error,
                 count => error.context(format!("added {}, then stopped", counted(count, "job", "jobs"))),
             })?;
         } else {
-            added.jobs = add.add(&mut producer, values).await?;
+            let placed = add.add(admin, &mut producer, values).await?;
+            added.duplicate = named.and(placed[0].duplicate);
+            added.jobs = placed.iter().map(|it| Identified { id: it.place.id(&add.topic), place: it.place }).collect();
             added.added = added.jobs.len();
         }
-        if let (Some(id), [job]) = (&add.unique, &added.jobs[..]) {
-            added.duplicate = admin.find_duplicates(&add.topic, &[job.place]).await.pop().flatten();
-            if added.duplicate == Some(true) {
-                note(format_args!("warning: workers will skip this job, because it repeats the unique id {id}"));
-            }
+
+        let is_taken = add.id.is_some() && added.duplicate == Some(true);
+        added.added -= usize::from(is_taken);
+        if let Some(id) = add.unique.as_ref().filter(|_| added.duplicate == Some(true)) {
+            note(format_args!("warning: workers will skip this job, because it repeats the unique id {id}"));
         }
         let text = match &added.jobs[..] {
             _ if add.ids => String::new(),
+            [Identified { id: Some(id), .. }] if is_taken => format!("added nothing: job {id} has this id\n"),
             [Identified { id: Some(id), .. }] => format!("added job {id}\n"),
             _ => format!("added {} to {}\n", counted(added.added, "job", "jobs"), add.topic),
         };
@@ -159,17 +193,26 @@ pub(super) fn run(add: &Add) -> anyhow::Result<()> {
 }
 
 impl Add {
-    async fn add_lines(&self, producer: &mut JobProducer<'_>, added: &mut usize) -> anyhow::Result<()> {
+    async fn add_lines(&self, admin: &Admin, producer: &mut JobProducer<'_>, added: &mut usize) -> anyhow::Result<()> {
         let workers = ThreadWorkers::new(1);
         let mut lines = Lines::read(io::stdin(), if self.raw { Mode::Raw } else { Mode::Text }, &workers);
         while let Some(available) = lines.next().await? {
             let values = available.into_iter().map(|line| line.text).filter(|text| !text.is_empty());
-            *added += self.add(producer, values.collect()).await?.len();
+            *added += self.add(admin, producer, values.collect()).await?.len();
         }
         Ok(())
     }
 
-    async fn add(&self, producer: &mut JobProducer<'_>, values: Vec<Bytes>) -> anyhow::Result<Vec<Identified>> {
+    async fn add(
+        &self,
+        admin: &Admin,
+        producer: &mut JobProducer<'_>,
+        values: Vec<Bytes>,
+    ) -> anyhow::Result<Vec<PlacedJob>> {
+        let until = self.unique_until.map(|until| match until {
+            UniqueUntil::End => Uniqueness::UntilEnd,
+            UniqueUntil::Removal => Uniqueness::UntilRemoval,
+        });
         let job = NewJob {
             key: self.key.clone().map(Bytes::from),
             value: None,
@@ -177,15 +220,20 @@ impl Add {
             delay: self.delay,
             due: self.at,
             unique_id: self.unique.clone(),
+            id: self.id.clone(),
+            uniqueness: until.or(self.unique_for.map(Uniqueness::For)),
+            id_free_to: None,
+            priority: self.priority,
             attempts: self.attempts,
             backoff: self.backoff,
             backoff_type: self.backoff_type,
         };
         let jobs = values.into_iter().map(|value| NewJob { value: Some(value), ..job.clone() }).collect();
-        let places = producer.add(jobs, SystemClock::new().wall()).await.map_err(|error| self.advise(error))?;
-        let jobs = Vec::from_iter(places.into_iter().map(|place| Identified { id: place.id(&self.topic), place }));
+        let now = SystemClock::new().wall();
+        let placed = admin.add_unless_taken(&self.queue(), jobs, now, |jobs| producer.add(jobs, now)).await;
+        let jobs = placed.map_err(|error| self.advise(error))?;
         if self.ids {
-            let lines = String::from_iter(jobs.iter().map(|job| or_dash(job.id.as_ref()) + "\n"));
+            let lines = String::from_iter(jobs.iter().map(|job| or_dash(job.place.id(&self.topic)) + "\n"));
             // A closed output usually ends a command with success, but here jobs may be left to add.
             write_to_stdout(lines.as_bytes()).map_err(|error| anyhow!("print the ids of added jobs: {error:#}"))?;
         }
@@ -193,7 +241,11 @@ impl Add {
     }
 
     fn advise(&self, error: ottla_admin::Error) -> anyhow::Error {
-        advise(error, &QueueName::new(&self.topic, None))
+        advise(error, &self.queue())
+    }
+
+    fn queue(&self) -> QueueName {
+        QueueName::new(&self.topic, self.group.as_deref())
     }
 }
 

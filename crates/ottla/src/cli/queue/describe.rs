@@ -3,14 +3,15 @@
 use std::num::NonZeroU16;
 
 use ottla_admin::queues::{JobList, QueueDescription, QueueSettings, QueueTotals};
-use ottla_admin::text::{counted, span};
+use ottla_admin::text::{counted, span, time};
+use ottla_base::Timestamp;
 
 use super::list::{cells, warn};
-use super::{Named, advise, arguments, jobs, millis, title};
+use super::{Named, advise, arguments, jobs, millis, printable, title};
 use crate::cli::connect::Connect;
 use crate::cli::group::describe::assignment;
 use crate::cli::terminal::output::Output;
-use crate::cli::terminal::table::Table;
+use crate::cli::terminal::table::{Table, or_dash};
 
 /// The arguments of `ottla queue describe`.
 #[derive(Debug, clap::Args)]
@@ -76,7 +77,7 @@ pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
 }
 
 fn render(queue: &QueueDescription) -> String {
-    let QueueDescription { summary, settings, totals, partitions, members } = queue;
+    let QueueDescription { summary, settings, totals, partitions, members, http_workers } = queue;
     let [waiting, active, retrying, delayed, _] = cells(&summary.jobs);
     let dead = summary.dead.map(|dead| format!(", {dead} dead")).unwrap_or_default();
     let (name, workers) = (title(&summary.name), counted(summary.workers, "worker", "workers"));
@@ -105,6 +106,14 @@ fn render(queue: &QueueDescription) -> String {
                 member.host.clone(),
                 assignment(member).join(" "),
             ]);
+        }
+        text += &format!("\n{table}");
+    }
+    if !http_workers.is_empty() {
+        let mut table = Table::new(["http worker", "host", "last request"]);
+        for worker in http_workers {
+            let name = or_dash(worker.name.as_deref().map(printable));
+            table.row([name, worker.host.clone(), time::format(Timestamp(worker.seen_at))]);
         }
         text += &format!("\n{table}");
     }

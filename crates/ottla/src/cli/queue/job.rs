@@ -1,4 +1,6 @@
-//! `ottla queue job`, `cancel` and `promote`: the commands that take the ids of jobs.
+//! `ottla queue job`, `cancel`, `remove` and `promote`: the commands that take the ids of jobs.
+
+use std::time::Duration;
 
 use anyhow::ensure;
 use ottla_admin::queues::{self, Job, JobId, JobState, QueueName};
@@ -9,6 +11,7 @@ use ottla_base::{Clock as _, SystemClock, Timestamp};
 
 use super::jobs::WithRecord;
 use super::{advise, between, printable, read_limits};
+use crate::cli::args::duration;
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::{Output, note};
 
@@ -24,10 +27,20 @@ const LABEL_WIDTH: usize = 10;
 
 Examples:
     ottla queue job mail:0:17
+    ottla queue job mail --id digest-ann --wait 5m
     ottla queue job signups:2:40 --group welcome-mail --json")]
 pub(super) struct Show {
-    /// The job, as TOPIC:PARTITION:OFFSET
-    id: JobId,
+    /// The job, as TOPIC:PARTITION:OFFSET; with --id, only its topic
+    #[arg(value_name = "ID")]
+    job: String,
+
+    /// Find the latest job that was added with this --id
+    #[arg(long)]
+    id: Option<String>,
+
+    /// Wait up to this time until the job has ended, and fail if it has not
+    #[arg(long, value_name = "SPAN", value_parser = duration::parse)]
+    wait: Option<Duration>,
 
     #[command(flatten)]
     options: Options,
@@ -43,6 +56,19 @@ Example:
     ottla queue cancel mail:0:17 mail:0:18"
 )]
 pub(super) struct Cancel {
+    #[command(flatten)]
+    jobs: Jobs,
+}
+
+/// The arguments of `ottla queue remove`.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Cancels a job. One that has ended then counts as cancelled too, which drops its result and frees its id. A dead letter stays.
+
+Example:
+    ottla queue remove mail:0:17"
+)]
+pub(super) struct Remove {
     #[command(flatten)]
     jobs: Jobs,
 }
@@ -82,13 +108,33 @@ struct Options {
     output: Output,
 }
 
-pub(super) fn show(Show { id, options }: &Show) -> anyhow::Result<()> {
-    let name = options.queue_of(id);
+pub(super) fn show(Show { job, id, wait, options }: &Show) -> anyhow::Result<()> {
+    let place = id.is_none().then(|| job.parse::<JobId>()).transpose();
+    let place = place.unwrap_or_else(|problem| {
+        clap::Error::raw(
+            clap::error::ErrorKind::ValueValidation,
+            format!("invalid value {job:?} for '<ID>': {problem}\n"),
+        )
+        .exit()
+    });
+    let name = QueueName::new(place.as_ref().map_or(job, |place| &place.topic), options.group.as_deref());
+    let advised = |error| advise(error, &name);
+
     options.connect.run(async |admin| {
-        let job = admin.describe_job(&name.group, id).await.map_err(|error| advise(error, &name))?;
+        let place = match place {
+            Some(place) => place,
+            None => admin.find_job(&name, id.as_deref().unwrap_or_default()).await.map_err(advised)?.id,
+        };
+        let job = admin.await_job(&name.group, &place, wait.unwrap_or_default()).await.map_err(advised)?;
         let job = admin.with_record(job, RECORD_BYTES, &read_limits()).await?;
-        options.output.show(&WithRecord::new(&job, job.record.as_ref()), &render(&job, SystemClock::new().wall()))
+        options.output.show(&WithRecord::new(&job, job.record.as_ref()), &render(&job, SystemClock::new().wall()))?;
+        ensure!(wait.is_none() || job.state.has_ended(), "job {place} has not ended yet");
+        Ok(())
     })
+}
+
+pub(super) fn remove(remove: &Remove) -> anyhow::Result<()> {
+    remove.jobs.change("removed", Admin::remove_job)
 }
 
 pub(super) fn cancel(cancel: &Cancel) -> anyhow::Result<()> {
@@ -152,8 +198,10 @@ fn render(job: &Job, now: Timestamp) -> String {
         ("attempts", job.attempts.map(|attempts| attempts.to_string())),
         (until_label, until),
         ("worker", job.worker.clone()),
+        ("progress", job.progress.clone()),
         ("reason", job.reason.clone()),
         ("result", job.result.clone()),
+        ("warning", job.result_truncated.then(|| "the result is truncated".to_owned())),
     ];
     match &job.record {
         Some(record) => fields.extend(record_fields(record)),
@@ -200,6 +248,8 @@ mod tests {
             worker: None,
             reason: Some("exit code 1\r\n\x1b[2Jno route\n".to_owned()),
             result: None,
+            result_truncated: false,
+            progress: None,
             record: None,
         };
         let expected = "\

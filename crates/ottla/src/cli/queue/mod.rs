@@ -51,6 +51,8 @@ enum Action {
     Job(job::Show),
     /// Cancel waiting, delayed or retrying jobs
     Cancel(job::Cancel),
+    /// Cancel jobs, or drop the results and free the ids of finished ones
+    Remove(job::Remove),
     /// Run delayed or retrying jobs now
     Promote(job::Promote),
     /// Stop the delivery of jobs
@@ -87,6 +89,7 @@ pub(super) fn run(queue: Queue) -> anyhow::Result<()> {
         Action::Describe(describe) => describe::run(&describe),
         Action::Job(show) => job::show(&show),
         Action::Cancel(cancel) => job::cancel(&cancel),
+        Action::Remove(remove) => job::remove(&remove),
         Action::Promote(promote) => job::promote(&promote),
         Action::Pause(pause) => pause::pause(&pause),
         Action::Resume(resume) => pause::resume(&resume),

@@ -68,9 +68,17 @@ pub(super) struct Scheduling {
     #[arg(long, value_name = "TYPE", requires = "timing")]
     backoff_type: Option<BackoffType>,
 
+    /// The priority of each job, from 0, which goes first, to 255 [default: 0]
+    #[arg(long, value_name = "NUMBER", requires = "timing")]
+    priority: Option<u8>,
+
+    /// Add no job while the last one is waiting or delayed
+    #[arg(long, requires = "timing")]
+    skip_if_waiting: bool,
+
     /// Delete the schedule; the jobs that it has added stay
     #[arg(long, requires = "name")]
-    #[arg(conflicts_with_all = ["timing", "value", "zone", "header", "attempts", "backoff", "backoff_type"])]
+    #[arg(conflicts_with_all = ["timing", "value", "zone", "header", "attempts", "backoff", "backoff_type", "priority", "skip_if_waiting"])]
     delete: bool,
 
     #[command(flatten)]
@@ -110,14 +118,16 @@ impl Scheduling {
             Some(expression) => Timing::Cron { expression, zone },
             None => Timing::Every { millis: self.every?.as_millis().try_into().unwrap_or(u64::MAX) },
         };
-        let retries = [
+        let options = [
+            (queue_headers::PRIORITY, self.priority.map(|priority| priority.to_string())),
             (queue_headers::ATTEMPTS, self.attempts.map(|attempts| attempts.to_string())),
             (queue_headers::BACKOFF_MS, self.backoff.map(|backoff| backoff.as_millis().to_string())),
             (queue_headers::BACKOFF_TYPE, self.backoff_type.map(|it| it.name().to_owned())),
         ];
-        let retries = retries.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
-        let headers = self.header.iter().cloned().chain(retries).collect();
-        Some(Schedule { name: name.to_owned(), timing, value: self.value.clone().unwrap_or_default(), headers })
+        let options = options.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
+        let headers = self.header.iter().cloned().chain(options).collect();
+        let value = self.value.clone().unwrap_or_default();
+        Some(Schedule { name: name.to_owned(), timing, value, headers, skip_if_waiting: self.skip_if_waiting })
     }
 }
 

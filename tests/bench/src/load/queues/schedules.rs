@@ -38,7 +38,13 @@ pub(in crate::load) fn with_schedules(cluster: &Cluster, seconds: f64) -> Result
 
 fn daily(number: u64, hour: i64) -> Schedule {
     let timing = Timing::Cron { expression: format!("{} {hour} * * *", number % 60), zone: "Europe/Berlin".to_owned() };
-    Schedule { name: format!("schedule-{number}"), timing, value: "x".repeat(100), headers: Vec::new() }
+    Schedule {
+        name: format!("schedule-{number}"),
+        timing,
+        value: "x".repeat(100),
+        headers: Vec::new(),
+        skip_if_waiting: false,
+    }
 }
 
 /// Returns false if a command is to be repeated, as while a new queue loads.

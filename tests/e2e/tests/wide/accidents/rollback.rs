@@ -71,7 +71,6 @@ fn a_sole_controller_is_restored_twice_from_one_backup() -> Result<()> {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
 fn the_successor_of_a_lost_sole_controller_issues_no_schema_id_again() -> Result<()> {
     const CONTROLLER: u8 = 2;
     let mut cluster = ClusterPlan::dedicated(1, 1).start()?;

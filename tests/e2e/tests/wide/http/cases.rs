@@ -49,6 +49,9 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("GET /api/v1/queues/{topic}/jobs/{partition}/{offset}", "-jobs", "", ""),
     ("POST /api/v1/queues/{topic}/jobs/{partition}/{offset}/promote", "-jobs", "", ""),
     ("POST /api/v1/queues/{topic}/jobs/{partition}/{offset}/cancel", "-jobs", "", ""),
+    ("POST /api/v1/queues/{topic}/jobs/{partition}/{offset}/remove", "-jobs", "", ""),
+    ("GET /api/v1/queues/{topic}/job", "-jobs", "?id=named", ""),
+    ("GET /api/v1/queues/{topic}/changes", "-jobs", "?cursor=0:0", ""),
     ("GET /api/v1/queues/{topic}/schedules", "-jobs", "", ""),
     ("PUT /api/v1/queues/{topic}/schedules/{name}", "-jobs", "", RARELY),
     ("DELETE /api/v1/queues/{topic}/schedules/{name}", "-jobs", "", ""),
@@ -134,6 +137,7 @@ const PLAIN: &[&str] = &[
     "POST /api/v1/receipts/{receipt}/release",
     "POST /api/v1/receipts/{receipt}/reject",
     "POST /api/v1/receipts/{receipt}/renew",
+    "POST /api/v1/receipts/{receipt}/defer",
     "GET /assets/{file}",
     "GET /login",
     "POST /logout",
@@ -185,7 +189,7 @@ pub(super) fn all(subject: &str) -> Vec<Case> {
             ("{group}", &*format!("{subject}{suffix}")),
             ("{id}", TRANSACTION),
             ("{partition}", "0"),
-            ("{offset}", "0"),
+            ("{offset}", if name.ends_with("/remove") { "2" } else { "0" }),
             ("{name}", "new-1"),
             ("{receipt}", NO_RECEIPT),
             ("{file}", "console.css"),
@@ -267,7 +271,8 @@ pub(super) fn prepare(nodes: &[HttpClient], subject: &str, ottla: impl Fn(&str) 
     ottla(&format!("queue create {subject}-jobs --backoff 1h --dead-letter-topic {subject}-dead"))?;
     on_all(&format!("/api/v1/queues/{subject}-jobs/dead"));
     let delayed = vec![json!({ "value": "later", "delay_ms": 3_600_000 }); 2];
-    let jobs = [delayed, vec![json!({ "value": "job" }); 30]].concat();
+    let named = vec![json!({ "value": "named", "id": "named", "delay_ms": 3_600_000 })];
+    let jobs = [delayed, named, vec![json!({ "value": "job" }); 30]].concat();
     let queue = format!("/api/v1/queues/{subject}-jobs");
     nodes[0].call("POST", &format!("{queue}/jobs"), json!({ "jobs": jobs }).to_string())?.json()?;
     nodes[0].call("PUT", &format!("{queue}/schedules/old"), RARELY)?.json()?;

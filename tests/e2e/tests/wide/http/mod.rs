@@ -11,6 +11,7 @@
 mod cases;
 mod failover;
 mod gate;
+mod job_options;
 mod jobs;
 mod lag;
 mod openapi;
@@ -19,6 +20,7 @@ mod queues;
 mod readers;
 mod reading;
 mod rights;
+mod rolling_restart;
 mod schemas;
 mod secured;
 mod sessions;

@@ -9,9 +9,9 @@ use testkit::{Broker, ClusterPlan, HttpClient, OttlaCli, Page, wait};
 use super::support::{V2_JSON, assert_fails, client_of, elements, now_ms, number, open_node, ottla, place, text};
 
 /// A queue as one node serves it.
-struct Queue {
-    client: HttpClient,
-    name: &'static str,
+pub(super) struct Queue {
+    pub(super) client: HttpClient,
+    pub(super) name: &'static str,
 }
 
 #[test]
@@ -25,14 +25,14 @@ fn a_worker_needs_only_http() -> Result<()> {
     a_waiting_take_holds_up_no_other_request(&node)?;
     a_verdict_has_a_reason_a_delay_or_a_result(&node)?;
     a_take_ends_jobs_and_gets_the_next(&node)?;
-    takes_that_share_a_consumer_get_different_jobs(&node)?;
+    concurrent_takes_get_different_jobs(&node)?;
     the_command_line_worker_says_how_its_commands_ended(&node)?;
     a_job_comes_again_when_its_lock_ends(&node)?;
     a_job_that_is_gone_cannot_be_acknowledged(&node)?;
     mistakes_are_named_and_change_nothing(&node)?;
     a_waiting_worker_does_not_revive_a_deleted_queue(&node)?;
     a_full_queue_asks_for_a_retry(&node)?;
-    takes_are_bounded(&node)
+    held_jobs_use_up_nothing(&node)
 }
 
 fn a_full_queue_asks_for_a_retry(node: &Broker) -> Result<()> {
@@ -157,7 +157,7 @@ fn a_take_ends_jobs_and_gets_the_next(node: &Broker) -> Result<()> {
     assert_eq!(json!([b_again["offset"], b_again["attempt"], c["offset"]]), json!([1, 2, 2]));
     assert_eq!(queue.get("/jobs/0/0")?["result"], "done");
 
-    // The same consumer holds the job again, but not for the old receipt.
+    // The job is held again, but not for the old receipt.
     let renewed = queue.exchange("?max=0", &[verdict(&b, "accept"), verdict(b_again, "renew")])?;
     assert_eq!((statuses(&renewed), number(&renewed["acknowledged"][1]["lock_ms"])), (vec![409, 200], 3_600_000));
     assert_eq!(statuses(&queue.exchange("", &[verdict(b_again, "accept"), verdict(b_again, "accept")])?), [200, 409]);
@@ -168,7 +168,7 @@ fn a_take_ends_jobs_and_gets_the_next(node: &Broker) -> Result<()> {
     Ok(())
 }
 
-fn takes_that_share_a_consumer_get_different_jobs(node: &Broker) -> Result<()> {
+fn concurrent_takes_get_different_jobs(node: &Broker) -> Result<()> {
     let queue = Queue::create(node, "shared", "--lock 1h")?;
     queue.add_many(16, None)?;
     let first = queue.post("/take?max=8&wait=20", "")?.json()?;
@@ -286,20 +286,10 @@ fn a_waiting_worker_does_not_revive_a_deleted_queue(node: &Broker) -> Result<()>
     Ok(())
 }
 
-fn takes_are_bounded(node: &Broker) -> Result<()> {
+fn held_jobs_use_up_nothing(node: &Broker) -> Result<()> {
     let queue = Queue::create(node, "crowded", "--lock 1h")?;
     queue.add_many(300, None)?;
-    let mut jobs = Vec::new();
-    let refusal = loop {
-        match queue.post("/take?wait=10", "")? {
-            page if page.status == 200 => jobs.push(page.json()?["jobs"][0].take()),
-            page => break page,
-        }
-        assert!(jobs.len() <= 256);
-    };
-    assert_fails(&refusal, 503, "which is its limit");
-    queue.end(&jobs[0], "accept")?.json()?;
-    // The idle consumer makes way for one of another queue.
+    (0..300).try_for_each(|_| queue.take().map(drop))?;
     assert_eq!(Queue { name: "strict", ..queue }.take()?["value"], "waiting");
     Ok(())
 }
@@ -323,7 +313,7 @@ fn a_node_hands_out_the_jobs_of_all_leaders_and_its_receipts_outlast_one() -> Re
     let jobs = (0..6).map(|_| queue.take()).collect::<Result<Vec<Value>>>()?;
     assert_eq!(BTreeSet::from_iter(jobs.iter().map(place)).len(), 6);
     assert!(jobs.iter().all(|job| job["attempt"] == 1), "a take has acquired more than it returned: {jobs:?}");
-    assert_fails(&other.end(&jobs[0], "accept")?, 421, &format!("to node {}", victim % 3 + 1));
+    other.end(&jobs[0], "renew")?.json()?;
     other.wait_for(json!({ "active": 6 }));
 
     cluster.node(victim).kill()?;
@@ -337,25 +327,25 @@ fn a_node_hands_out_the_jobs_of_all_leaders_and_its_receipts_outlast_one() -> Re
     Ok(())
 }
 
-fn verdict(job: &Value, verdict: &str) -> Value {
+pub(super) fn verdict(job: &Value, verdict: &str) -> Value {
     json!({ "receipt": job["receipt"], "verdict": verdict })
 }
 
-fn statuses(taken: &Value) -> Vec<i64> {
+pub(super) fn statuses(taken: &Value) -> Vec<i64> {
     elements(&taken["acknowledged"]).iter().map(|outcome| number(&outcome["status"])).collect()
 }
 
 impl Queue {
-    fn create(node: &Broker, name: &'static str, options: &str) -> Result<Queue> {
+    pub(super) fn create(node: &Broker, name: &'static str, options: &str) -> Result<Queue> {
         ottla(&node.bootstrap(), &format!("queue create {name} {options}"))?;
         Ok(Queue { client: client_of(node), name })
     }
 
-    fn add(&self, query: &str, value: impl AsRef<[u8]>) -> Result<()> {
+    pub(super) fn add(&self, query: &str, value: impl AsRef<[u8]>) -> Result<()> {
         self.client.call("POST", &format!("/api/v1/topics/{}/records{query}", self.name), value)?.json().map(drop)
     }
 
-    fn add_many(&self, count: usize, partition: Option<i32>) -> Result<()> {
+    pub(super) fn add_many(&self, count: usize, partition: Option<i32>) -> Result<()> {
         let records = json!({ "records": vec![json!({ "value": 1, "partition": partition }); count] }).to_string();
         self.client
             .header("Content-Type", V2_JSON)
@@ -364,39 +354,39 @@ impl Queue {
             .map(drop)
     }
 
-    fn get(&self, rest: &str) -> Result<Value> {
+    pub(super) fn get(&self, rest: &str) -> Result<Value> {
         self.client.get(&format!("/api/v1/queues/{}{rest}", self.name))?.json()
     }
 
-    fn post(&self, rest: &str, body: &str) -> Result<Page> {
+    pub(super) fn post(&self, rest: &str, body: &str) -> Result<Page> {
         self.client.call("POST", &format!("/api/v1/queues/{}{rest}", self.name), body)
     }
 
     /// Waits for exactly one job.
-    fn take(&self) -> Result<Value> {
+    pub(super) fn take(&self) -> Result<Value> {
         let mut taken = self.post("/take?wait=20", "")?.json()?;
         assert_eq!(elements(&taken["jobs"]).len(), 1, "{taken}");
         Ok(taken["jobs"][0].take())
     }
 
-    fn end(&self, job: &Value, verb: &str) -> Result<Page> {
+    pub(super) fn end(&self, job: &Value, verb: &str) -> Result<Page> {
         self.client.call("POST", &format!("/api/v1/receipts/{}/{verb}", text(&job["receipt"])), "")
     }
 
     /// Sends the body as `curl -d` does.
-    fn end_with(&self, job: &Value, verb: &str, body: Value) -> Result<Page> {
+    pub(super) fn end_with(&self, job: &Value, verb: &str, body: Value) -> Result<Page> {
         let client = self.client.header("Content-Type", "application/x-www-form-urlencoded");
         client.call("POST", &format!("/api/v1/receipts/{}/{verb}", text(&job["receipt"])), body.to_string())
     }
 
     /// A take with acknowledgements.
-    fn exchange(&self, query: &str, verdicts: &[Value]) -> Result<Value> {
+    pub(super) fn exchange(&self, query: &str, verdicts: &[Value]) -> Result<Value> {
         self.post(&format!("/take{query}"), &json!({ "acknowledge": verdicts }).to_string())?.json()
     }
 
     /// Returns the description once it has all `fields`.
     #[track_caller]
-    fn wait_for(&self, fields: Value) -> Value {
+    pub(super) fn wait_for(&self, fields: Value) -> Value {
         let fits = |queue: &Value| fields.as_object().into_iter().flatten().all(|(name, value)| queue[name] == *value);
         let found = wait::for_up_to(wait::TIMEOUT, || self.get("").ok().filter(fits));
         found.unwrap_or_else(|| panic!("expected {fields} in {:?}", self.get("")))

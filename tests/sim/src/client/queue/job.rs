@@ -39,7 +39,13 @@ pub(super) fn append(
 /// The schedule with `number`.
 pub(super) fn schedule(number: usize, timing: Timing) -> Schedule {
     let name = schedule_name(number);
-    Schedule { timing, value: name.repeat(2), headers: vec![(KEY_HEADER.to_owned(), name.clone())], name }
+    Schedule {
+        timing,
+        value: name.repeat(2),
+        headers: vec![(KEY_HEADER.to_owned(), name.clone())],
+        name,
+        skip_if_waiting: false,
+    }
 }
 
 pub(super) fn schedule_name(number: usize) -> String {

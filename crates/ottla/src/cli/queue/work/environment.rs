@@ -66,6 +66,7 @@ mod tests {
             topic_id: TopicId(Uuid([0; 16])),
             partition: 2,
             delivery_count: 3,
+            was_acknowledged: false,
             delivery_limit: 5,
             record,
         };

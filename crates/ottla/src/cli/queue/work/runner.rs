@@ -2,12 +2,12 @@
 
 use std::env;
 use std::ffi::{OsStr, OsString};
-use std::future::pending;
 use std::io;
+use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
-use std::process::{ChildStdin, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use ottla_net::timer;
 use ottla_protocol::job::{AckNote, NOTE_BYTES_MAX};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{Access, FileType, access, stat};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe;
 
 use super::environment::{PREFIX, job_id, variables};
@@ -70,7 +70,7 @@ enum End {
 impl Verdict {
     pub(super) fn failed(kind: AcknowledgeType, failure: String, stderr: &Tail) -> Verdict {
         let delay_ms = stderr.retry_after_ms().filter(|_| kind == AcknowledgeType::Release);
-        let note = AckNote { text: Some(stderr.reason(&failure)), delay_ms };
+        let note = AckNote { text: Some(stderr.reason(&failure)), delay_ms, is_deferral: false };
         Verdict { kind, failure: Some(failure), note, has_unsent_output: stderr.is_unsent }
     }
 }
@@ -100,14 +100,10 @@ impl Runner {
     }
 
     async fn execute(&self, job: &AcquiredRecord) -> io::Result<(End, Tail)> {
-        let mut running = Running(self.command(job).spawn()?);
+        let input = input_file(job.record.value.as_deref().unwrap_or_default())?;
+        let mut running = Running(self.command(job).stdin(input).spawn()?);
         let relay = Relay::start(running.0.stderr.take().expect("standard error is a pipe"))?;
-        let stdin = running.0.stdin.take();
-        let end = tokio::select! {
-            biased;
-            end = self.await_end(&mut running) => end?,
-            error = feed(stdin, job.record.value.as_deref().unwrap_or_default()) => return Err(error),
-        };
+        let end = self.await_end(&mut running).await?;
         Ok((end, relay.finish().await))
     }
 
@@ -138,7 +134,7 @@ impl Runner {
             None if self.prints_to_stderr => io::stderr().into(),
             None => Stdio::inherit(),
         };
-        command.stdin(Stdio::piped()).stdout(stdout).stderr(Stdio::piped());
+        command.stdout(stdout).stderr(Stdio::piped());
         // In a process group of its own, the command does not get the terminal's Ctrl-C.
         command.args(&self.command[1..]).envs(variables(job)).process_group(0);
         command
@@ -194,14 +190,18 @@ async fn is_topic_recreated(cluster: &ClusterClient, job: &AcquiredRecord) -> an
     Ok(metadata.topics.iter().any(|it| !it.topic_id.is_nil() && it.topic_id.into_bytes() != job.topic_id.0.0))
 }
 
-/// Writes `data` to the command and closes its input. Returns only if that is impossible: a command need not read its input.
-async fn feed(stdin: Option<ChildStdin>, data: &[u8]) -> io::Error {
-    match stdin.map(|stdin| pipe::Sender::from_owned_fd(stdin.into())) {
-        Some(Ok(mut stdin)) => drop(stdin.write_all(data).await),
-        Some(Err(error)) => return error,
-        None => {}
+/// A file without a name that has all of `data`. A pipe would end early, and look complete, if the worker were killed.
+fn input_file(data: &[u8]) -> io::Result<OwnedFd> {
+    #[cfg(target_os = "linux")]
+    let file = rustix::fs::memfd_create("job", rustix::fs::MemfdFlags::CLOEXEC)?;
+    #[cfg(not(target_os = "linux"))]
+    let file = OwnedFd::from(tempfile::tempfile()?);
+
+    let mut written = 0;
+    while written < data.len() {
+        written += rustix::io::retry_on_intr(|| rustix::io::pwrite(&file, &data[written..], written as u64))?;
     }
-    pending().await
+    Ok(file)
 }
 
 /// Reads the command's output to its end, and keeps one byte more than a result may have.
@@ -217,5 +217,5 @@ async fn read_result(stdout: Option<&mut pipe::Receiver>) -> io::Result<Vec<u8>>
 /// The beginning of `output`. It has a byte more than fits, so that the note is marked as truncated.
 fn result_note(output: &[u8]) -> AckNote {
     let text = String::from_utf8_lossy(&output[..output.len().min(NOTE_BYTES_MAX + 1)]);
-    AckNote { text: (!text.is_empty()).then(|| text.into_owned()), delay_ms: None }
+    AckNote { text: (!text.is_empty()).then(|| text.into_owned()), ..AckNote::default() }
 }

@@ -1,0 +1,219 @@
+"""Requests to the nodes, over connections that are kept alive. One node is used until it fails, and then the next."""
+
+import contextlib
+import http.client
+import json
+import os
+import random
+import socket
+import ssl
+import threading
+import time
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+from urllib.parse import urlencode
+
+from .errors import RejectedError, UnavailableError
+from .settings import Settings
+
+# A node closes idle connections after 75 s.
+_IDLE_SECONDS_MAX = 60
+# A node may take 15 s to respond during a failover, so timeouts in a row grow up to this factor.
+_PATIENCE_MAX = 4
+_RETRIABLE = (408, 500, 502, 503, 504)
+
+
+def pause_seconds(failures: int) -> float:
+    """The pause after so many failures in a row. Its random part spreads the clients of a failed node."""
+    return min(0.025 * 2.0 ** min(failures, 10), 2) * random.uniform(0.5, 1)
+
+
+class Hangup:
+    """Lets one thread end the long polls of another."""
+
+    def __init__(self) -> None:
+        self._lock = threading.RLock()
+        self._event = threading.Event()
+        self._socket: socket.socket | None = None
+
+    def set(self) -> None:
+        with self._lock, contextlib.suppress(OSError):
+            self._event.set()
+            if self._socket:
+                # A TLS socket's own method would drop its state under the reader.
+                socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
+
+    def is_set(self) -> bool:
+        return self._event.is_set()
+
+    def wait(self, seconds: float) -> None:
+        self._event.wait(seconds)
+
+    @contextlib.contextmanager
+    def watching(self, sock: socket.socket) -> Iterator[None]:
+        with self._lock:
+            if self.is_set():
+                raise ConnectionAbortedError("hung up")
+            self._socket = sock
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._socket = None
+
+
+@dataclass
+class Request:
+    method: str
+    path: str
+    """The part after `/api/v1`."""
+    query: Mapping[str, object] = field(default_factory=dict)
+    body: object = None
+    wait: float = 0
+    """The seconds of a long poll."""
+    timeout_max: float = float("inf")
+    hangup: Hangup | None = None
+
+
+class Cluster:
+    """Safe to share among threads, and to inherit through a fork."""
+
+    def __init__(self, settings: Settings) -> None:
+        self._settings = settings
+        self._headers = {"Content-Type": "application/json"}
+        if settings.authorization:
+            self._headers["Authorization"] = settings.authorization
+        self._turn = 0
+        self._patience = 1
+        self._is_closed = False
+        self._pid = os.getpid()
+        self._idle: list[tuple[int, float, http.client.HTTPConnection]] = []
+
+    def connect(self) -> None:
+        """Opens a connection to the first node that accepts one. Tries each once, because kombu retries by itself."""
+        for left in reversed(range(len(self._settings.nodes))):
+            with contextlib.suppress(*([UnavailableError] if left else [])), self._current_node(None) as turn:
+                self._idle.append((turn, time.monotonic(), self._connect(turn, self._settings.request_timeout)))
+                return
+
+    def send(self, request: Request) -> Any:
+        """Sends `request` to one node after the other, each at least once, until one serves or rejects it."""
+        deadline = time.monotonic() + self._settings.retry_timeout
+        failures = 0
+        while True:
+            try:
+                return self.send_once(request)
+            except UnavailableError:
+                failures += 1
+                if failures >= len(self._settings.nodes) and time.monotonic() >= deadline:
+                    raise
+            time.sleep(pause_seconds(failures))
+
+    def send_once(self, request: Request) -> Any:
+        """Returns the response's JSON. After an `UnavailableError`, the next request goes to the next node."""
+        with self._current_node(request.hangup) as turn:
+            return _parse(*self._exchange(turn, request), self._name(turn))
+
+    def close(self) -> None:
+        self._is_closed = True
+        self._close_idle()
+
+    def _close_idle(self) -> None:
+        idle, self._idle = self._idle, []
+        for _, _, connection in idle:
+            connection.close()
+
+    @contextlib.contextmanager
+    def _current_node(self, hangup: Hangup | None) -> Iterator[int]:
+        """Yields the node's index. Translates the errors of the network, and leaves a node that has failed."""
+        turn = self._turn
+        try:
+            yield turn
+        except ssl.SSLCertVerificationError as error:
+            self._leave(turn)
+            # Other nodes may have a valid certificate.
+            kind = UnavailableError if len(self._settings.nodes) > 1 else RejectedError
+            raise kind(f"{self._name(turn)}: {error}; ca_certs in broker_use_ssl names the authority") from error
+        except (OSError, http.client.HTTPException) as error:
+            if not (hangup and hangup.is_set()):
+                self._leave(turn)
+            if isinstance(error, TimeoutError):
+                self._patience = min(self._patience * 2, _PATIENCE_MAX)
+            raise UnavailableError(f"no HTTP response from {self._name(turn)}: {error!r}") from error
+        except UnavailableError:
+            self._leave(turn)
+            raise
+
+    def _name(self, turn: int) -> str:
+        host, port = self._settings.nodes[turn]
+        return f"{host}:{port}"
+
+    def _leave(self, turn: int) -> None:
+        # Another failed request may have turned already.
+        if self._turn == turn:
+            self._turn = (turn + 1) % len(self._settings.nodes)
+
+    def _exchange(self, turn: int, request: Request) -> tuple[int, bytes]:
+        query = {**request.query, "wait": request.wait} if request.wait else request.query
+        url = f"{self._settings.path_prefix}/api/v1{request.path}{'?' if query else ''}{urlencode(query)}"
+        body = None if request.body is None else json.dumps(request.body, separators=(",", ":")).encode()
+        timeout = min(self._settings.request_timeout * self._patience, request.timeout_max)
+        connection = self._idle_connection(turn) or self._connect(turn, timeout)
+        try:
+            connection.sock.settimeout(timeout + request.wait)
+            with request.hangup.watching(connection.sock) if request.hangup else contextlib.nullcontext():
+                connection.request(request.method, url, body, self._headers)
+                response = connection.getresponse()
+                content = response.read()
+        except BaseException:
+            # This includes a task's time limit, which would leave its response to the next request.
+            connection.close()
+            raise
+        self._patience = 1
+        if response.will_close or self._is_closed or (request.hangup and request.hangup.is_set()):
+            connection.close()
+        else:
+            self._idle.append((turn, time.monotonic(), connection))
+        return response.status, content
+
+    def _idle_connection(self, turn: int) -> http.client.HTTPConnection | None:
+        if self._pid != os.getpid():
+            self._pid = os.getpid()
+            self._close_idle()
+        while True:
+            try:
+                its_turn, since, connection = self._idle.pop()
+            except IndexError:
+                return None
+            if its_turn == turn and time.monotonic() - since < _IDLE_SECONDS_MAX:
+                return connection
+            connection.close()
+
+    def _connect(self, turn: int, timeout: float) -> http.client.HTTPConnection:
+        (host, port), tls = self._settings.nodes[turn], self._settings.tls
+        connection = (
+            http.client.HTTPSConnection(host, port, timeout=timeout, context=tls)
+            if tls
+            else http.client.HTTPConnection(host, port, timeout=timeout)
+        )
+        connection.connect()
+        return connection
+
+
+def error_of(status: int, message: str) -> UnavailableError | RejectedError:
+    return UnavailableError(message) if status in _RETRIABLE else RejectedError(message, status)
+
+
+def _parse(status: int, body: bytes, node: str) -> Any:
+    try:
+        content = json.loads(body)
+    except ValueError:
+        content = None
+    if not isinstance(content, dict):
+        raise error_of(status, f"{node} responded with status {status}: {body[:200]!r}")
+    if status >= 300:
+        message = str(content.get("message"))
+        hint = "; the broker's URL must begin with ottlas://" if "needs TLS" in message else ""
+        raise error_of(status, f"{node} responded with status {status}: {message}{hint}")
+    return content

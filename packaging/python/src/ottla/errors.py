@@ -1,0 +1,18 @@
+"""The two ways in which a request fails. Both are the `OperationalError` that Celery's callers already catch."""
+
+from kombu.exceptions import OperationalError
+
+
+class UnavailableError(OperationalError):
+    """No node has served the request. It may or may not have taken effect, and a repeat can succeed."""
+
+
+class RejectedError(OperationalError):
+    """The request is wrong or not allowed, or the queue is full. `status` is that of HTTP, if a node has responded."""
+
+    def __init__(self, message: str, status: int | None = None) -> None:
+        super().__init__(message)
+        self.status = status
+
+
+REQUEST_ERRORS = (UnavailableError, RejectedError)

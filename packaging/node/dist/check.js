@@ -5,7 +5,7 @@ const LOCKS = "the lock is a setting of the queue (`ottla queue create --lock`),
 const STALLS = "a job whose lock ends uses up one of its `attempts`";
 /** Options of BullMQ and ioredis, and what replaces them. */
 const HINTS = new Map([
-    ["priority", "use a queue for each priority"],
+    ["priority", 'import from "ottla/bullmq"'],
     ["lifo", "jobs are delivered from the oldest"],
     ["repeat", "use `queue.upsertJobScheduler`"],
     ["parent", FLOWS],
@@ -25,14 +25,14 @@ const HINTS = new Map([
     ["useWorkerThreads", "a processor is a function in this thread"],
 ]);
 /** Throws unless `options` is an object with only `known` options. One that is `undefined` counts as absent. */
-export function checkOptions(what, options, known) {
+export function checkOptions(what, options, known, hints = HINTS) {
     if (typeof options !== "object" || options === null || Array.isArray(options)) {
         throw new TypeError(`the ${what} options must be an object`);
     }
     for (const [name, value] of Object.entries(options)) {
         if (value === undefined || known.includes(name))
             continue;
-        const hint = HINTS.get(name) ?? `the options are ${known.join(", ")}`;
+        const hint = hints.get(name) ?? `the options are ${known.join(", ")}`;
         throw new TypeError(`ottla does not support the ${what} option "${name}": ${hint}`);
     }
 }

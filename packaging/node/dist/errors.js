@@ -1,5 +1,5 @@
 // The errors of the package.
-import { inspect } from "node:util";
+import { inspect, types } from "node:util";
 /** Thrown by a processor, it makes the job fail for good, whatever attempts it has left. */
 export class UnrecoverableError extends Error {
     name = "UnrecoverableError";
@@ -43,7 +43,8 @@ export async function unless(statuses, request) {
 }
 /** JavaScript can throw any value. */
 export function toError(thrown) {
-    if (thrown instanceof Error)
+    // Under Jest, the errors of Node itself have another `Error`.
+    if (thrown instanceof Error || types.isNativeError(thrown))
         return thrown;
     return new Error(typeof thrown === "string" ? thrown : inspect(thrown), { cause: thrown });
 }

@@ -1,4 +1,4 @@
-import type { QueueApi } from "./queue-api.js";
+import { type Taker } from "./take.js";
 import type * as wire from "./wire.js";
 /** The end of one attempt. */
 export interface Outcome {
@@ -16,7 +16,7 @@ export interface Runner {
 }
 export declare class Exchange {
     #private;
-    constructor(api: QueueApi, runner: Runner);
+    constructor(taker: Taker, runner: Runner);
     /** Sends what is due in the next turn of the event loop. The jobs that end until then share a request. */
     wake(): void;
     /** Resolves once no job is being taken, run or acknowledged. The runner must have no slots. */

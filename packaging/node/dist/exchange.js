@@ -1,27 +1,37 @@
 // Decides which requests a worker sends: it trades finished jobs for new ones.
 //
-// One take is in flight at a time, for no more jobs than there are free slots. It carries the acknowledgements for its
-// node, so a busy worker needs one request for a whole round of jobs. Acknowledgements that cannot travel with a take,
-// because a long poll is waiting or the worker has turned to another node, go by themselves.
+// One take is in flight at a time, for no more jobs than there are free slots. It carries the acknowledgements, so a busy
+// worker needs one request for a whole round of jobs. Those that cannot travel with a take, because a long poll is
+// waiting or only another node knows their receipts, go by themselves.
+//
+// A take without a response may hold jobs. The next one repeats its id, and so gets them. A worker that wants no more
+// jobs repeats it too, and gives them back.
+import { randomUUID } from "node:crypto";
 import { pauseMs } from "./cluster.js";
 import { Hold } from "./hold.js";
 import { Outbox } from "./outbox.js";
-import { JOBS_MAX, take } from "./take.js";
-/** The wait of a long poll. It is short, because closing waits for it: jobs in a lost response lose an attempt. */
-const POLL_MS = 1000;
+import { JOBS_MAX } from "./take.js";
+/** The tries at each node to learn the jobs of a lost take, before a worker pauses or closes without them. */
+const RECALLS_MAX = 3;
+const GIVEN_BACK = { verdict: { verdict: "defer" }, onConfirmed() { } };
 export class Exchange {
-    #api;
+    #taker;
     #runner;
     #running = new Map();
+    /** By the issuer of their receipts. */
     #outboxes = new Map();
     #idleWaiters = [];
     #intake = "ready";
+    /** The take that is waiting for a job. */
+    #poll;
+    /** The take that may hold jobs which the worker has not seen. */
+    #lost;
     #failedTakes = 0;
     #isDrained = false;
     #isAwake = false;
     #isStopped = false;
-    constructor(api, runner) {
-        this.#api = api;
+    constructor(taker, runner) {
+        this.#taker = taker;
         this.#runner = runner;
     }
     /** Sends what is due in the next turn of the event loop. The jobs that end until then share a request. */
@@ -46,10 +56,12 @@ export class Exchange {
     #step() {
         this.#isAwake = false;
         if (!this.#isStopped) {
+            if (this.#poll && this.#poll.max > this.#runner.slots() - this.#running.size)
+                this.#poll.hangUp.abort();
             if (this.#intake === "ready")
                 this.#beginTake();
-            for (const [endpoint, outbox] of this.#outboxes)
-                this.#beginAcknowledgements(endpoint, outbox);
+            for (const outbox of this.#outboxes.values())
+                this.#beginAcknowledgements(outbox);
         }
         if (this.#isStopped || this.#isIdle())
             for (const resolve of this.#idleWaiters.splice(0))
@@ -57,78 +69,104 @@ export class Exchange {
     }
     #isIdle() {
         const isSettled = [...this.#outboxes.values()].every((outbox) => outbox.size === 0);
-        return this.#intake !== "taking" && this.#running.size === 0 && isSettled;
+        return this.#intake !== "taking" && !this.#lost && this.#running.size === 0 && isSettled;
     }
     #beginTake() {
         // If such a job crashes the process, it must not use up the attempts of others.
         for (const job of this.#running.keys())
             if (job.isolate)
                 return;
-        const endpoint = this.#api.cluster.current;
-        const outbox = this.#outbox(endpoint);
+        const endpoint = this.#taker.cluster.current;
+        const outbox = this.#outbox(endpoint.isOlder ? endpoint : undefined);
         const entries = outbox.next();
-        // A job keeps its slot until its acknowledgement is sent, unless its node has failed.
+        // A job keeps its slot until its acknowledgement is sent, unless that waits for another node.
         const free = this.#runner.slots() - this.#running.size - (outbox.size - entries.length);
         if (free > 0)
-            void this.#take(endpoint, entries, Math.min(free, JOBS_MAX));
+            void this.#take(endpoint, outbox, entries, Math.min(free, JOBS_MAX));
+        else if (this.#lost && this.#runner.slots() <= this.#running.size)
+            this.#recall(this.#lost, outbox);
     }
-    #beginAcknowledgements(endpoint, outbox) {
-        const entries = outbox.next();
-        // The outbox gets the error.
-        if (entries.length > 0)
-            this.#send(endpoint, entries, 0).catch(() => { });
+    #recall(lost, outbox) {
+        const { cluster } = this.#taker;
+        const endpoint = cluster.forReceipts(lost.recalls);
+        if (endpoint.isOlder || lost.recalls++ >= RECALLS_MAX * cluster.size)
+            this.#lost = undefined;
+        else
+            void this.#take(endpoint, outbox, [], 0);
     }
-    async #take(endpoint, entries, max) {
+    #beginAcknowledgements(outbox) {
+        const acknowledge = outbox.next().map((entry) => entry.acknowledgement);
+        if (acknowledge.length === 0)
+            return;
+        void this.#settle(outbox, this.#taker.acknowledge(acknowledge, outbox.issuer, outbox.failures));
+    }
+    async #take(endpoint, outbox, entries, max) {
+        const id = this.#lost?.id ?? randomUUID();
+        const hangUp = this.#isDrained && entries.length === 0 && max > 0 ? new AbortController() : undefined;
         this.#intake = "taking";
-        try {
-            const { jobs, failure } = await this.#send(endpoint, entries, max);
-            if (failure)
-                throw failure;
-            this.#failedTakes = 0;
-            if (!this.#isStopped)
-                this.#onJobs(endpoint, jobs);
+        this.#poll = hangUp && { max, hangUp };
+        const acknowledge = entries.map((entry) => entry.acknowledgement);
+        const request = { acknowledge, issuer: outbox.issuer, max, id, waitUntil: hangUp?.signal };
+        const taking = this.#taker.take(endpoint, request).finally(() => {
+            this.#poll = undefined;
+        });
+        if (entries.length > 0) {
+            const errors = taking.then(({ errors }) => errors).catch((error) => entries.map(() => error));
+            void this.#settle(outbox, errors);
         }
-        catch (error) {
-            this.#intake = "pausing";
-            this.#api.cluster.leave(endpoint);
-            this.#runner.onError(error);
-            this.wake();
-            await this.#api.cluster.pause(pauseMs(++this.#failedTakes));
+        try {
+            const taken = await taking;
+            if (taken.failure)
+                throw taken.failure;
+            this.#failedTakes = 0;
+            if (!taken.issuer)
+                this.#lost = undefined;
+            if (!this.#isStopped)
+                this.#onJobs(taken, max);
+        }
+        catch (thrown) {
+            const error = thrown;
+            if (error.retriable && error.code !== "ECONNREFUSED" && !endpoint.isOlder)
+                this.#lost ??= { id, recalls: 0 };
+            if (!hangUp?.signal.aborted)
+                await this.#onFailure(endpoint, error);
         }
         this.#intake = "ready";
         this.wake();
     }
-    async #send(endpoint, entries, max) {
-        const acknowledge = entries.map((entry) => entry.acknowledgement);
-        const waitMs = this.#isDrained && entries.length === 0 ? POLL_MS : 0;
-        const taken = take(this.#api, endpoint, { acknowledge, max, waitMs });
-        if (entries.length > 0)
-            void this.#settle(this.#outbox(endpoint), entries, taken);
-        return taken;
+    async #onFailure(endpoint, error) {
+        this.#intake = "pausing";
+        this.#taker.cluster.leave(endpoint);
+        this.#runner.onError(error);
+        this.wake();
+        await this.#taker.cluster.pause(pauseMs(++this.#failedTakes));
     }
-    async #settle(outbox, entries, taken) {
+    async #settle(outbox, errors) {
         outbox.isBusy = true;
-        const { errors } = await taken.catch((error) => ({ errors: entries.map(() => error) }));
-        outbox.settle(errors);
+        outbox.settle(await errors);
         if (outbox.failures > 0)
-            await this.#api.cluster.pause(pauseMs(outbox.failures));
+            await this.#taker.cluster.pause(pauseMs(outbox.failures));
         outbox.isBusy = false;
         this.wake();
     }
-    #onJobs(endpoint, jobs) {
-        if (jobs.length === 0 && !this.#isDrained)
-            this.#runner.onDrained();
-        this.#isDrained = jobs.length === 0;
-        if (this.#isDrained)
+    #onJobs({ jobs, issuer }, max) {
+        if (max > 0) {
+            if (jobs.length === 0 && !this.#isDrained)
+                this.#runner.onDrained();
+            this.#isDrained = jobs.length === 0;
+        }
+        if (jobs.length === 0)
             return;
-        const hold = new Hold(this.#api, endpoint, jobs, (error) => this.#runner.onError(error));
+        const hold = new Hold(this.#taker, issuer, jobs, (error) => this.#runner.onError(error));
         for (const job of jobs)
             this.#running.set(job, hold);
-        for (const job of jobs)
-            void this.#run(job, hold, this.#outbox(endpoint));
+        // A repeat returns all jobs of its take, even if the worker has fewer slots by now.
+        for (const [index, job] of jobs.entries()) {
+            void this.#finish(job, index < max ? this.#runner.run(job) : GIVEN_BACK, hold, this.#outbox(issuer));
+        }
     }
-    async #run(job, hold, outbox) {
-        const { verdict, onConfirmed } = await this.#runner.run(job);
+    async #finish(job, outcome, hold, outbox) {
+        const { verdict, onConfirmed } = await outcome;
         const settle = (cause) => {
             if (!cause)
                 return onConfirmed();
@@ -139,9 +177,9 @@ export class Exchange {
         outbox.push({ acknowledgement: { receipt: job.receipt, ...verdict }, until: hold.end(job), settle });
         this.wake();
     }
-    #outbox(endpoint) {
-        const outbox = this.#outboxes.get(endpoint) ?? new Outbox();
-        this.#outboxes.set(endpoint, outbox);
+    #outbox(issuer) {
+        const outbox = this.#outboxes.get(issuer) ?? new Outbox(issuer);
+        this.#outboxes.set(issuer, outbox);
         return outbox;
     }
 }

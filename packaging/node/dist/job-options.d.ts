@@ -39,3 +39,5 @@ export declare function decodeHeaders(headers: wire.Header[], key?: string | nul
     opts: JobsOptions;
 };
 export declare function headerValue(headers: wire.Header[], name: string): string | undefined;
+/** A delay is often computed from a date, so it may have a fraction or be in the past. */
+export declare function delayMs(delay: number): number;

@@ -53,7 +53,7 @@ export function headerValue(headers, name) {
     return headers.findLast((header) => header.key === name)?.value ?? undefined;
 }
 /** A delay is often computed from a date, so it may have a fraction or be in the past. */
-function delayMs(delay) {
+export function delayMs(delay) {
     return integer("delay", typeof delay === "number" ? Math.max(0, Math.ceil(delay)) : delay, 0);
 }
 function encodeBackoff(backoff) {

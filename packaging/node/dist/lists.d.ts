@@ -1,6 +1,7 @@
 import { type Job, type Untyped } from "./job.js";
-import type { QueueApi } from "./queue-api.js";
+import type { Query, QueueApi } from "./queue-api.js";
 import { type JobScheduler } from "./scheduler.js";
+import type * as wire from "./wire.js";
 type Jobs = AsyncGenerator<Job<Untyped, Untyped, Untyped>>;
 export declare function listJobs(api: QueueApi, state: "waiting" | "delayed"): Jobs;
 export declare function listDeadJobs(api: QueueApi): Jobs;
@@ -9,4 +10,7 @@ export declare function listSchedulers(api: QueueApi): AsyncGenerator<JobSchedul
 export declare function slice<Item>(items: AsyncIterable<Item>, start: number, end: number): Promise<Item[]>;
 /** Throws if a list or a count lacks the jobs of some partitions. */
 export declare function checkAvailable(unavailable?: number[]): void;
+export declare function pages<Page extends wire.Page<unknown>>(api: QueueApi, route: string, query?: Query): AsyncGenerator<Page, void, unknown>;
+/** The records of a page share its size, so a large one is truncated there. */
+export declare function whole(api: QueueApi, topic: string, record: wire.Record): Promise<wire.Record>;
 export {};

@@ -50,18 +50,17 @@ export function checkAvailable(unavailable = []) {
         return;
     throw rejection(503, `the leaders of these partitions do not respond: ${unavailable.join(", ")}`);
 }
-async function* pages(api, route, query = {}) {
-    await api.ready();
+export async function* pages(api, route, query = {}) {
     let cursor;
     do {
-        const page = await api.cluster.send({ method: "GET", path: api.path(route, { ...query, cursor }) });
+        const page = await api.call("GET", route, undefined, { ...query, cursor });
         checkAvailable(page.unavailable_partitions);
         yield page;
         cursor = page.cursor ?? undefined;
     } while (cursor !== undefined);
 }
 /** The records of a page share its size, so a large one is truncated there. */
-async function whole(api, topic, record) {
+export async function whole(api, topic, record) {
     if (!record.truncated)
         return record;
     const path = `/api/v1/topics/${topic}/partitions/${record.partition}/records/${record.offset}`;

@@ -12,16 +12,23 @@ export interface QueueBaseOptions {
 }
 export declare const BASE_OPTIONS: string[];
 export type Query = Record<string, string | number | undefined>;
+/** The settings that a worker's options stand for. */
+export interface SetUp extends Pick<wire.Settings, "rate" | "lock_ms"> {
+    /** True to create the queue again after its deletion. */
+    recreates?: boolean;
+}
 export declare class QueueApi {
     #private;
     readonly topic: string;
     readonly cluster: Cluster;
-    constructor(name: string, options: QueueBaseOptions, rate?: wire.Settings["rate"]);
+    constructor(name: string, options: QueueBaseOptions, { recreates, ...settings }?: SetUp);
     /** Resolves once the queue is set up. After a failure, the next call begins again. */
     ready(): Promise<void>;
+    /** Makes the next call look for the queue again. */
+    forget(): void;
     /** The path of a `route` below that of the queue. */
     path(route: string, query?: Query): string;
     /** The route of the job with this `id`. */
     jobRoute(id: string | undefined): string;
-    call<T>(method: Request["method"], route: string, body?: string): Promise<T>;
+    call<T>(method: Request["method"], route: string, body?: string, query?: Query): Promise<T>;
 }

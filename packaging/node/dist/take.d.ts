@@ -1,3 +1,4 @@
+import type { Cluster } from "./cluster.js";
 import type { Endpoint } from "./endpoint.js";
 import { type RequestError } from "./errors.js";
 import type { QueueApi } from "./queue-api.js";
@@ -6,19 +7,32 @@ import type * as wire from "./wire.js";
 export declare const JOBS_MAX = 100;
 export interface Take {
     acknowledge: wire.Acknowledgement[];
+    /** The older node that has issued their receipts. */
+    issuer?: Endpoint;
     /** The most jobs to take; 0 for none. */
     max: number;
-    /** The time to wait for a job. A request with acknowledgements does not wait. */
-    waitMs?: number;
+    /** A take with the same id returns the jobs that this one has got. */
+    id?: string;
+    /** Present to wait for a job. It hangs up, unless the node is an older one. */
+    waitUntil?: AbortSignal;
 }
 export interface Taken {
     jobs: wire.TakenJob[];
+    /** The node, if no other knows the receipts of `jobs`. */
+    issuer: Endpoint | undefined;
     /** For each acknowledgement its error, or `undefined` if it is confirmed. */
     errors: (RequestError | undefined)[];
     /** Present if the acknowledgements were applied, and the take itself has failed. */
     failure: RequestError | undefined;
 }
-/** Sends the request once, to `endpoint`: receipts are valid only at the node that has issued them. */
-export declare function take(api: QueueApi, endpoint: Endpoint, { acknowledge, max, waitMs }: Take): Promise<Taken>;
-/** True if a request with receipts should be repeated. A node that does not listen has exited, and lost them. */
-export declare function isWorthRepeating(error: RequestError): boolean;
+export declare class Taker {
+    #private;
+    readonly cluster: Cluster;
+    constructor(api: QueueApi, name?: string);
+    /** Sends the request to `endpoint` once; or twice, if that turns out to be an older node. */
+    take(endpoint: Endpoint, take: Take): Promise<Taken>;
+    /** Sends acknowledgements by themselves, after so many `failures` in a row. Resolves with the error of each. */
+    acknowledge(acknowledge: wire.Acknowledgement[], issuer: Endpoint | undefined, failures: number): Promise<(RequestError | undefined)[]>;
+}
+/** True if a request with receipts should be repeated. An `issuer` that does not listen has exited, and lost them. */
+export declare function isWorthRepeating(error: RequestError, issuer: Endpoint | undefined): boolean;

@@ -1,21 +1,73 @@
 // The one request of a worker: it acknowledges or renews jobs, and then takes others.
-import { rejection } from "./errors.js";
+import { randomBytes } from "node:crypto";
+import { hostname } from "node:os";
+import { hasStatus, rejection } from "./errors.js";
 /** The most jobs that a node hands out with one take. */
 export const JOBS_MAX = 100;
-/** Sends the request once, to `endpoint`: receipts are valid only at the node that has issued them. */
-export async function take(api, endpoint, { acknowledge, max, waitMs }) {
-    const path = api.path("/take", { max, wait: waitMs ? waitMs / 1000 : undefined });
-    const body = acknowledge.length > 0 ? JSON.stringify({ acknowledge }) : undefined;
-    const response = await endpoint.send({ method: "POST", path, body, waitMs });
-    return {
-        jobs: response.jobs,
-        errors: acknowledge.map((_, index) => errorOf(response.acknowledged?.[index] ?? { status: 502 })),
-        failure: errorOf(response.take_failure ?? { status: 200 }),
-    };
+/** The wait of a long poll. */
+const POLL_MS = 15_000;
+/** The same at an older node. It is short, because closing waits for it: jobs in a lost response lose an attempt. */
+const OLDER_POLL_MS = 1000;
+/** The message of an older node about the parameters that it lacks. */
+const UNKNOWN_PARAMETER = /unknown field `(id|worker)`/;
+const MISDIRECTED = 421;
+export class Taker {
+    cluster;
+    #api;
+    #name;
+    constructor(api, name = `${hostname()}-${process.pid}-${randomBytes(2).toString("hex")}`) {
+        this.cluster = api.cluster;
+        this.#api = api;
+        this.#name = name;
+    }
+    /** Sends the request to `endpoint` once; or twice, if that turns out to be an older node. */
+    async take(endpoint, take) {
+        if (endpoint.isOlder)
+            return this.#send(endpoint, take, true);
+        try {
+            return await this.#send(endpoint, take, false);
+        }
+        catch (error) {
+            if (!hasStatus(error, 400) || !UNKNOWN_PARAMETER.test(error.message))
+                throw error;
+            endpoint.markAsOlder();
+            if (take.acknowledge.length === 0 || take.issuer)
+                return this.#send(endpoint, take, true);
+            throw rejection(MISDIRECTED, "a node of an older release does not know the receipts of a newer one");
+        }
+    }
+    /** Sends acknowledgements by themselves, after so many `failures` in a row. Resolves with the error of each. */
+    async acknowledge(acknowledge, issuer, failures) {
+        const endpoint = issuer ?? this.cluster.forReceipts(failures);
+        const errors = await this.take(endpoint, { acknowledge, issuer, max: 0 }).then((taken) => taken.errors, (error) => acknowledge.map(() => error));
+        if (errors.some((error) => error?.retriable))
+            this.cluster.leave(endpoint);
+        return errors;
+    }
+    async #send(endpoint, { acknowledge, max, id, waitUntil }, isOlder) {
+        // Destroyed agents would still open connections.
+        if (this.cluster.isClosed)
+            throw rejection(410, "the worker is closed");
+        const waitMs = waitUntil && (isOlder ? OLDER_POLL_MS : POLL_MS);
+        const query = { max, wait: waitMs && waitMs / 1000, ...(!isOlder && { id, worker: this.#name }) };
+        const response = await endpoint.send({
+            method: "POST",
+            path: this.#api.path("/take", query),
+            body: acknowledge.length > 0 ? JSON.stringify({ acknowledge }) : undefined,
+            waitMs,
+            signal: isOlder ? undefined : waitUntil,
+        });
+        return {
+            jobs: response.jobs,
+            issuer: isOlder ? endpoint : undefined,
+            errors: acknowledge.map((_, index) => errorOf(response.acknowledged?.[index] ?? { status: 502 })),
+            failure: errorOf(response.take_failure ?? { status: 200 }),
+        };
+    }
 }
-/** True if a request with receipts should be repeated. A node that does not listen has exited, and lost them. */
-export function isWorthRepeating(error) {
-    return error.retriable && error.code !== "ECONNREFUSED";
+/** True if a request with receipts should be repeated. An `issuer` that does not listen has exited, and lost them. */
+export function isWorthRepeating(error, issuer) {
+    return error.status === MISDIRECTED || (error.retriable && !(issuer && error.code === "ECONNREFUSED"));
 }
 function errorOf({ status, error }) {
     return status === 200 ? undefined : rejection(status, error?.message ?? `status ${status}`);

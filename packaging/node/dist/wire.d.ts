@@ -17,6 +17,10 @@ export interface NewJob {
     headers: Header[];
     key?: string;
     unique?: string;
+    id?: string;
+    unique_until?: "end" | "removal";
+    unique_ms?: number;
+    priority?: number;
     delay_ms?: number;
     attempts?: number;
     backoff_ms?: number;
@@ -26,12 +30,19 @@ export interface AddedJob {
     id: string | null;
     duplicate: boolean | null;
 }
-export interface Job {
+export interface Place {
+    partition: number;
+    offset: number;
+}
+export interface Job extends Place {
     id: string;
     state: string;
     attempts: number | null;
     reason: string | null;
     result: string | null;
+    result_truncated?: boolean;
+    progress?: string | null;
+    until?: number | null;
     record: Record | null;
 }
 export interface TakenJob extends Record {
@@ -43,7 +54,8 @@ export interface TakenJob extends Record {
     lock_ms: number;
 }
 export interface Verdict {
-    verdict: "accept" | "release" | "reject" | "renew";
+    verdict: "accept" | "release" | "reject" | "renew" | "defer";
+    delay_ms?: number;
     reason?: string;
     result?: string;
 }
@@ -63,6 +75,7 @@ export interface Take {
 }
 export interface Settings {
     order_by_key?: boolean;
+    lock_ms?: number;
     rate?: {
         max: number;
         window_ms: number;
@@ -77,16 +90,23 @@ export interface Queue {
     dead: number | null;
     paused: boolean | null;
     unavailable_partitions: number[];
+    http_workers?: {
+        name: string | null;
+        host: string;
+    }[];
     settings: {
         order_by_key: boolean;
         rate_max: number | null;
         rate_window_ms: number | null;
+        lock_ms: number | null;
+        dead_letter_topic: string | null;
     } | null;
 }
 export interface NewSchedule {
     cron?: string;
     zone?: string;
     every_ms?: number;
+    skip_if_waiting?: boolean;
     value: string;
     headers: Header[];
 }
@@ -104,8 +124,15 @@ export interface Page<Item> {
     cursor: string | null;
     unavailable_partitions?: number[];
 }
-export interface DeadPage extends Page<{
+export interface Changes {
+    items: Job[];
+    cursor: string;
+}
+export interface DeadJob {
+    letter: Place;
+    timestamp: number;
     record: Record;
-}> {
+}
+export interface DeadPage extends Page<DeadJob> {
     dead_letter_topic: string;
 }

@@ -8,7 +8,7 @@ const STALLS = "a job whose lock ends uses up one of its `attempts`";
 
 /** Options of BullMQ and ioredis, and what replaces them. */
 const HINTS = new Map([
-  ["priority", "use a queue for each priority"],
+  ["priority", 'import from "ottla/bullmq"'],
   ["lifo", "jobs are delivered from the oldest"],
   ["repeat", "use `queue.upsertJobScheduler`"],
   ["parent", FLOWS],
@@ -29,13 +29,13 @@ const HINTS = new Map([
 ]);
 
 /** Throws unless `options` is an object with only `known` options. One that is `undefined` counts as absent. */
-export function checkOptions(what: string, options: unknown, known: readonly string[]): void {
+export function checkOptions(what: string, options: unknown, known: readonly string[], hints = HINTS): void {
   if (typeof options !== "object" || options === null || Array.isArray(options)) {
     throw new TypeError(`the ${what} options must be an object`);
   }
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || known.includes(name)) continue;
-    const hint = HINTS.get(name) ?? `the options are ${known.join(", ")}`;
+    const hint = hints.get(name) ?? `the options are ${known.join(", ")}`;
     throw new TypeError(`ottla does not support the ${what} option "${name}": ${hint}`);
   }
 }

@@ -1,6 +1,6 @@
 // The errors of the package.
 
-import { inspect } from "node:util";
+import { inspect, types } from "node:util";
 
 /** Thrown by a processor, it makes the job fail for good, whatever attempts it has left. */
 export class UnrecoverableError extends Error {
@@ -57,6 +57,7 @@ export async function unless<T>(statuses: number[], request: Promise<T>): Promis
 
 /** JavaScript can throw any value. */
 export function toError(thrown: unknown): Error {
-  if (thrown instanceof Error) return thrown;
+  // Under Jest, the errors of Node itself have another `Error`.
+  if (thrown instanceof Error || types.isNativeError(thrown)) return thrown;
   return new Error(typeof thrown === "string" ? thrown : inspect(thrown), { cause: thrown });
 }

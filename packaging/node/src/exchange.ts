@@ -1,20 +1,24 @@
 // Decides which requests a worker sends: it trades finished jobs for new ones.
 //
-// One take is in flight at a time, for no more jobs than there are free slots. It carries the acknowledgements for its
-// node, so a busy worker needs one request for a whole round of jobs. Acknowledgements that cannot travel with a take,
-// because a long poll is waiting or the worker has turned to another node, go by themselves.
+// One take is in flight at a time, for no more jobs than there are free slots. It carries the acknowledgements, so a busy
+// worker needs one request for a whole round of jobs. Those that cannot travel with a take, because a long poll is
+// waiting or only another node knows their receipts, go by themselves.
+//
+// A take without a response may hold jobs. The next one repeats its id, and so gets them. A worker that wants no more
+// jobs repeats it too, and gives them back.
+
+import { randomUUID } from "node:crypto";
 
 import { pauseMs } from "./cluster.js";
 import type { Endpoint } from "./endpoint.js";
 import type { RequestError } from "./errors.js";
 import { Hold } from "./hold.js";
 import { type Entry, Outbox } from "./outbox.js";
-import type { QueueApi } from "./queue-api.js";
-import { JOBS_MAX, type Taken, take } from "./take.js";
+import { JOBS_MAX, type Taken, type Taker } from "./take.js";
 import type * as wire from "./wire.js";
 
-/** The wait of a long poll. It is short, because closing waits for it: jobs in a lost response lose an attempt. */
-const POLL_MS = 1000;
+/** The tries at each node to learn the jobs of a lost take, before a worker pauses or closes without them. */
+const RECALLS_MAX = 3;
 
 /** The end of one attempt. */
 export interface Outcome {
@@ -22,6 +26,8 @@ export interface Outcome {
   /** Called once the verdict is on disk. */
   onConfirmed(): void;
 }
+
+const GIVEN_BACK: Outcome = { verdict: { verdict: "defer" }, onConfirmed() {} };
 
 /** The worker, as its exchange sees it. No method throws or rejects. */
 export interface Runner {
@@ -33,19 +39,24 @@ export interface Runner {
 }
 
 export class Exchange {
-  readonly #api: QueueApi;
+  readonly #taker: Taker;
   readonly #runner: Runner;
   readonly #running = new Map<wire.TakenJob, Hold>();
-  readonly #outboxes = new Map<Endpoint, Outbox>();
+  /** By the issuer of their receipts. */
+  readonly #outboxes = new Map<Endpoint | undefined, Outbox>();
   readonly #idleWaiters: (() => void)[] = [];
   #intake: "ready" | "taking" | "pausing" = "ready";
+  /** The take that is waiting for a job. */
+  #poll: { max: number; hangUp: AbortController } | undefined;
+  /** The take that may hold jobs which the worker has not seen. */
+  #lost: { id: string; recalls: number } | undefined;
   #failedTakes = 0;
   #isDrained = false;
   #isAwake = false;
   #isStopped = false;
 
-  constructor(api: QueueApi, runner: Runner) {
-    this.#api = api;
+  constructor(taker: Taker, runner: Runner) {
+    this.#taker = taker;
     this.#runner = runner;
   }
 
@@ -72,80 +83,105 @@ export class Exchange {
   #step(): void {
     this.#isAwake = false;
     if (!this.#isStopped) {
+      if (this.#poll && this.#poll.max > this.#runner.slots() - this.#running.size) this.#poll.hangUp.abort();
       if (this.#intake === "ready") this.#beginTake();
-      for (const [endpoint, outbox] of this.#outboxes) this.#beginAcknowledgements(endpoint, outbox);
+      for (const outbox of this.#outboxes.values()) this.#beginAcknowledgements(outbox);
     }
     if (this.#isStopped || this.#isIdle()) for (const resolve of this.#idleWaiters.splice(0)) resolve();
   }
 
   #isIdle(): boolean {
     const isSettled = [...this.#outboxes.values()].every((outbox) => outbox.size === 0);
-    return this.#intake !== "taking" && this.#running.size === 0 && isSettled;
+    return this.#intake !== "taking" && !this.#lost && this.#running.size === 0 && isSettled;
   }
 
   #beginTake(): void {
     // If such a job crashes the process, it must not use up the attempts of others.
     for (const job of this.#running.keys()) if (job.isolate) return;
-    const endpoint = this.#api.cluster.current;
-    const outbox = this.#outbox(endpoint);
+    const endpoint = this.#taker.cluster.current;
+    const outbox = this.#outbox(endpoint.isOlder ? endpoint : undefined);
     const entries = outbox.next();
-    // A job keeps its slot until its acknowledgement is sent, unless its node has failed.
+    // A job keeps its slot until its acknowledgement is sent, unless that waits for another node.
     const free = this.#runner.slots() - this.#running.size - (outbox.size - entries.length);
-    if (free > 0) void this.#take(endpoint, entries, Math.min(free, JOBS_MAX));
+    if (free > 0) void this.#take(endpoint, outbox, entries, Math.min(free, JOBS_MAX));
+    else if (this.#lost && this.#runner.slots() <= this.#running.size) this.#recall(this.#lost, outbox);
   }
 
-  #beginAcknowledgements(endpoint: Endpoint, outbox: Outbox): void {
-    const entries = outbox.next();
-    // The outbox gets the error.
-    if (entries.length > 0) this.#send(endpoint, entries, 0).catch(() => {});
+  #recall(lost: { recalls: number }, outbox: Outbox): void {
+    const { cluster } = this.#taker;
+    const endpoint = cluster.forReceipts(lost.recalls);
+    if (endpoint.isOlder || lost.recalls++ >= RECALLS_MAX * cluster.size) this.#lost = undefined;
+    else void this.#take(endpoint, outbox, [], 0);
   }
 
-  async #take(endpoint: Endpoint, entries: Entry[], max: number): Promise<void> {
+  #beginAcknowledgements(outbox: Outbox): void {
+    const acknowledge = outbox.next().map((entry) => entry.acknowledgement);
+    if (acknowledge.length === 0) return;
+    void this.#settle(outbox, this.#taker.acknowledge(acknowledge, outbox.issuer, outbox.failures));
+  }
+
+  async #take(endpoint: Endpoint, outbox: Outbox, entries: Entry[], max: number): Promise<void> {
+    const id = this.#lost?.id ?? randomUUID();
+    const hangUp = this.#isDrained && entries.length === 0 && max > 0 ? new AbortController() : undefined;
     this.#intake = "taking";
+    this.#poll = hangUp && { max, hangUp };
+    const acknowledge = entries.map((entry) => entry.acknowledgement);
+    const request = { acknowledge, issuer: outbox.issuer, max, id, waitUntil: hangUp?.signal };
+    const taking = this.#taker.take(endpoint, request).finally(() => {
+      this.#poll = undefined;
+    });
+    if (entries.length > 0) {
+      const errors = taking.then(({ errors }) => errors).catch((error: RequestError) => entries.map(() => error));
+      void this.#settle(outbox, errors);
+    }
+
     try {
-      const { jobs, failure } = await this.#send(endpoint, entries, max);
-      if (failure) throw failure;
+      const taken = await taking;
+      if (taken.failure) throw taken.failure;
       this.#failedTakes = 0;
-      if (!this.#isStopped) this.#onJobs(endpoint, jobs);
-    } catch (error) {
-      this.#intake = "pausing";
-      this.#api.cluster.leave(endpoint);
-      this.#runner.onError(error as RequestError);
-      this.wake();
-      await this.#api.cluster.pause(pauseMs(++this.#failedTakes));
+      if (!taken.issuer) this.#lost = undefined;
+      if (!this.#isStopped) this.#onJobs(taken, max);
+    } catch (thrown) {
+      const error = thrown as RequestError;
+      if (error.retriable && error.code !== "ECONNREFUSED" && !endpoint.isOlder) this.#lost ??= { id, recalls: 0 };
+      if (!hangUp?.signal.aborted) await this.#onFailure(endpoint, error);
     }
     this.#intake = "ready";
     this.wake();
   }
 
-  async #send(endpoint: Endpoint, entries: Entry[], max: number): Promise<Taken> {
-    const acknowledge = entries.map((entry) => entry.acknowledgement);
-    const waitMs = this.#isDrained && entries.length === 0 ? POLL_MS : 0;
-    const taken = take(this.#api, endpoint, { acknowledge, max, waitMs });
-    if (entries.length > 0) void this.#settle(this.#outbox(endpoint), entries, taken);
-    return taken;
+  async #onFailure(endpoint: Endpoint, error: RequestError): Promise<void> {
+    this.#intake = "pausing";
+    this.#taker.cluster.leave(endpoint);
+    this.#runner.onError(error);
+    this.wake();
+    await this.#taker.cluster.pause(pauseMs(++this.#failedTakes));
   }
 
-  async #settle(outbox: Outbox, entries: Entry[], taken: Promise<Taken>): Promise<void> {
+  async #settle(outbox: Outbox, errors: Promise<Taken["errors"]>): Promise<void> {
     outbox.isBusy = true;
-    const { errors } = await taken.catch((error: RequestError) => ({ errors: entries.map(() => error) }));
-    outbox.settle(errors);
-    if (outbox.failures > 0) await this.#api.cluster.pause(pauseMs(outbox.failures));
+    outbox.settle(await errors);
+    if (outbox.failures > 0) await this.#taker.cluster.pause(pauseMs(outbox.failures));
     outbox.isBusy = false;
     this.wake();
   }
 
-  #onJobs(endpoint: Endpoint, jobs: wire.TakenJob[]): void {
-    if (jobs.length === 0 && !this.#isDrained) this.#runner.onDrained();
-    this.#isDrained = jobs.length === 0;
-    if (this.#isDrained) return;
-    const hold = new Hold(this.#api, endpoint, jobs, (error) => this.#runner.onError(error));
+  #onJobs({ jobs, issuer }: Taken, max: number): void {
+    if (max > 0) {
+      if (jobs.length === 0 && !this.#isDrained) this.#runner.onDrained();
+      this.#isDrained = jobs.length === 0;
+    }
+    if (jobs.length === 0) return;
+    const hold = new Hold(this.#taker, issuer, jobs, (error) => this.#runner.onError(error));
     for (const job of jobs) this.#running.set(job, hold);
-    for (const job of jobs) void this.#run(job, hold, this.#outbox(endpoint));
+    // A repeat returns all jobs of its take, even if the worker has fewer slots by now.
+    for (const [index, job] of jobs.entries()) {
+      void this.#finish(job, index < max ? this.#runner.run(job) : GIVEN_BACK, hold, this.#outbox(issuer));
+    }
   }
 
-  async #run(job: wire.TakenJob, hold: Hold, outbox: Outbox): Promise<void> {
-    const { verdict, onConfirmed } = await this.#runner.run(job);
+  async #finish(job: wire.TakenJob, outcome: Outcome | Promise<Outcome>, hold: Hold, outbox: Outbox): Promise<void> {
+    const { verdict, onConfirmed } = await outcome;
     const settle = (cause?: RequestError) => {
       if (!cause) return onConfirmed();
       const message = `the end of job ${job.id} is not confirmed, so it may run again: ${cause.message}`;
@@ -156,9 +192,9 @@ export class Exchange {
     this.wake();
   }
 
-  #outbox(endpoint: Endpoint): Outbox {
-    const outbox = this.#outboxes.get(endpoint) ?? new Outbox();
-    this.#outboxes.set(endpoint, outbox);
+  #outbox(issuer: Endpoint | undefined): Outbox {
+    const outbox = this.#outboxes.get(issuer) ?? new Outbox(issuer);
+    this.#outboxes.set(issuer, outbox);
     return outbox;
   }
 }

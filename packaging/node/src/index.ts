@@ -1,8 +1,10 @@
 // Job queues on Ottla's HTTP API, with the interface of BullMQ.
 //
-//   Queue  ──► Adder ──────────────────┐
-//   Worker ──► Exchange ──► Hold       ├──► QueueApi ──► Cluster ──► Endpoint
-//                       └─► Outbox ────┘    (routes)     (retries)   (one node)
+//   Queue  ──► Adder ─────────────────────────────────────┐
+//   Worker ──► WorkLoop ──► Exchange ──► Hold   ──► Taker ─┴─► QueueApi ──► Cluster ──► Endpoint
+//                                    └─► Outbox                (routes)     (retries)   (one node)
+//
+// `bullmq/` has a second `Queue` and `Worker` on the same parts.
 
 export type { ConnectionOptions, NodeAddress } from "./connection.js";
 export { RequestError, UnrecoverableError } from "./errors.js";

@@ -88,7 +88,7 @@ export function headerValue(headers: wire.Header[], name: string): string | unde
 }
 
 /** A delay is often computed from a date, so it may have a fraction or be in the past. */
-function delayMs(delay: number): number {
+export function delayMs(delay: number): number {
   return integer("delay", typeof delay === "number" ? Math.max(0, Math.ceil(delay)) : delay, 0);
 }
 

@@ -56,11 +56,10 @@ export function checkAvailable(unavailable: number[] = []): void {
   throw rejection(503, `the leaders of these partitions do not respond: ${unavailable.join(", ")}`);
 }
 
-async function* pages<Page extends wire.Page<unknown>>(api: QueueApi, route: string, query: Query = {}) {
-  await api.ready();
+export async function* pages<Page extends wire.Page<unknown>>(api: QueueApi, route: string, query: Query = {}) {
   let cursor: string | undefined;
   do {
-    const page = await api.cluster.send<Page>({ method: "GET", path: api.path(route, { ...query, cursor }) });
+    const page = await api.call<Page>("GET", route, undefined, { ...query, cursor });
     checkAvailable(page.unavailable_partitions);
     yield page;
     cursor = page.cursor ?? undefined;
@@ -68,7 +67,7 @@ async function* pages<Page extends wire.Page<unknown>>(api: QueueApi, route: str
 }
 
 /** The records of a page share its size, so a large one is truncated there. */
-async function whole(api: QueueApi, topic: string, record: wire.Record): Promise<wire.Record> {
+export async function whole(api: QueueApi, topic: string, record: wire.Record): Promise<wire.Record> {
   if (!record.truncated) return record;
   const path = `/api/v1/topics/${topic}/partitions/${record.partition}/records/${record.offset}`;
   return api.cluster.send({ method: "GET", path });

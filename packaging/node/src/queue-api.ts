@@ -10,6 +10,8 @@ import { hasStatus, unless } from "./errors.js";
 import type * as wire from "./wire.js";
 
 const TOPIC_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
+/** The routes of one job or schedule, whose 404 does not show that the queue is missing. */
+const ITEM_ROUTE = /^\/(job$|jobs\/|schedules\/)/;
 const JOB_ID = /^(?<topic>[^:]+):(?<partition>\d+):(?<offset>\d+)$/;
 
 /** The options that `Queue` and `Worker` share. */
@@ -25,21 +27,29 @@ export const BASE_OPTIONS = ["connection", "shareGroup", "orderByKey"];
 
 export type Query = Record<string, string | number | undefined>;
 
+/** The settings that a worker's options stand for. */
+export interface SetUp extends Pick<wire.Settings, "rate" | "lock_ms"> {
+  /** True to create the queue again after its deletion. */
+  recreates?: boolean;
+}
+
 export class QueueApi {
   readonly topic: string;
   readonly cluster: Cluster;
   readonly #group: string | undefined;
   readonly #settings: wire.Settings;
+  readonly #recreates: boolean;
   #ready: Promise<void> | undefined;
 
-  constructor(name: string, options: QueueBaseOptions, rate?: wire.Settings["rate"]) {
+  constructor(name: string, options: QueueBaseOptions, { recreates = false, ...settings }: SetUp = {}) {
     if (typeof name !== "string" || !TOPIC_NAME.test(name)) {
       throw new TypeError(`a queue's name has up to 249 letters, digits, ".", "_" and "-", unlike ${inspect(name)}`);
     }
     this.topic = name;
     this.cluster = new Cluster(options.connection);
     this.#group = optional(options.shareGroup, (group) => text("shareGroup", group));
-    this.#settings = { order_by_key: optional(options.orderByKey, Boolean), rate };
+    this.#settings = { order_by_key: optional(options.orderByKey, Boolean), ...settings };
+    this.#recreates = recreates;
   }
 
   /** Resolves once the queue is set up. After a failure, the next call begins again. */
@@ -49,6 +59,11 @@ export class QueueApi {
       throw error;
     });
     return this.#ready;
+  }
+
+  /** Makes the next call look for the queue again. */
+  forget(): void {
+    this.#ready = undefined;
   }
 
   /** The path of a `route` below that of the queue. */
@@ -66,9 +81,17 @@ export class QueueApi {
     throw new TypeError(`${inspect(id)} is not a job's id, which is ${form}; use \`job.id\`, not the option \`jobId\``);
   }
 
-  async call<T>(method: Request["method"], route: string, body?: string): Promise<T> {
+  async call<T>(method: Request["method"], route: string, body?: string, query: Query = {}): Promise<T> {
+    const request = { method, path: this.path(route, query), body, waitMs: 1000 * Number(query.wait ?? 0) };
     await this.ready();
-    return this.cluster.send({ method, path: this.path(route), body });
+    try {
+      return await this.cluster.send(request);
+    } catch (error) {
+      if (!this.#recreates || !hasStatus(error, 404) || (method !== "PUT" && ITEM_ROUTE.test(route))) throw error;
+      this.forget();
+      await this.ready();
+      return this.cluster.send(request);
+    }
   }
 
   /** Changes nothing of an existing queue but the settings that the options name. */
@@ -85,9 +108,9 @@ export class QueueApi {
   }
 
   #isSatisfiedBy(actual: wire.Queue["settings"]): boolean {
-    const { order_by_key, rate } = this.#settings;
+    const { order_by_key, rate, lock_ms } = this.#settings;
     const hasOrder = order_by_key === undefined || order_by_key === actual?.order_by_key;
     const hasRate = !rate || (rate.max === actual?.rate_max && rate.window_ms === (actual.rate_window_ms ?? 1000));
-    return hasOrder && hasRate;
+    return hasOrder && hasRate && (lock_ms === undefined || lock_ms === actual?.lock_ms);
   }
 }

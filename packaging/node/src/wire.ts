@@ -21,6 +21,10 @@ export interface NewJob {
   headers: Header[];
   key?: string;
   unique?: string;
+  id?: string;
+  unique_until?: "end" | "removal";
+  unique_ms?: number;
+  priority?: number;
   delay_ms?: number;
   attempts?: number;
   backoff_ms?: number;
@@ -32,12 +36,20 @@ export interface AddedJob {
   duplicate: boolean | null;
 }
 
-export interface Job {
+export interface Place {
+  partition: number;
+  offset: number;
+}
+
+export interface Job extends Place {
   id: string;
   state: string;
   attempts: number | null;
   reason: string | null;
   result: string | null;
+  result_truncated?: boolean;
+  progress?: string | null;
+  until?: number | null;
   record: Record | null;
 }
 
@@ -51,7 +63,8 @@ export interface TakenJob extends Record {
 }
 
 export interface Verdict {
-  verdict: "accept" | "release" | "reject" | "renew";
+  verdict: "accept" | "release" | "reject" | "renew" | "defer";
+  delay_ms?: number;
   reason?: string;
   result?: string;
 }
@@ -73,6 +86,7 @@ export interface Take {
 
 export interface Settings {
   order_by_key?: boolean;
+  lock_ms?: number;
   rate?: { max: number; window_ms: number };
 }
 
@@ -85,13 +99,21 @@ export interface Queue {
   dead: number | null;
   paused: boolean | null;
   unavailable_partitions: number[];
-  settings: { order_by_key: boolean; rate_max: number | null; rate_window_ms: number | null } | null;
+  http_workers?: { name: string | null; host: string }[];
+  settings: {
+    order_by_key: boolean;
+    rate_max: number | null;
+    rate_window_ms: number | null;
+    lock_ms: number | null;
+    dead_letter_topic: string | null;
+  } | null;
 }
 
 export interface NewSchedule {
   cron?: string;
   zone?: string;
   every_ms?: number;
+  skip_if_waiting?: boolean;
   value: string;
   headers: Header[];
 }
@@ -112,6 +134,17 @@ export interface Page<Item> {
   unavailable_partitions?: number[];
 }
 
-export interface DeadPage extends Page<{ record: Record }> {
+export interface Changes {
+  items: Job[];
+  cursor: string;
+}
+
+export interface DeadJob {
+  letter: Place;
+  timestamp: number;
+  record: Record;
+}
+
+export interface DeadPage extends Page<DeadJob> {
   dead_letter_topic: string;
 }

@@ -12,7 +12,7 @@ test("an option that the package lacks is rejected by name, before any request",
   const queue = openQueue(t, connection);
   const worker = (options) => () => new Worker("mail", () => {}, { connection, ...options });
 
-  await assert.rejects(queue.add("a", {}, { priority: 1 }), /job option "priority": use a queue for each/);
+  await assert.rejects(queue.add("a", {}, { priority: 1 }), /job option "priority": import from "ottla\/bullmq"/);
   await assert.rejects(queue.add("a", {}, { repeat: { every: 1 } }), /"repeat": use `queue.upsertJobScheduler`/);
   await assert.rejects(queue.add("a", {}, { atempts: 3 }), /"atempts": the options are attempts, /);
   await assert.rejects(queue.add("a", {}, { backoff: { type: "custom" } }), /backoff type "custom"/);

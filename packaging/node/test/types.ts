@@ -1,6 +1,7 @@
 // Calls that must compile against the package's declarations, and calls that must not. It is never run.
 
 import { type Job, Queue, Worker } from "ottla";
+import * as bullmq from "ottla/bullmq";
 
 const connection = { host: "localhost", port: 9644, maxRetriesPerRequest: null };
 
@@ -21,3 +22,14 @@ worker.on("completed", (job) => job.data.userId satisfies number);
 worker.on("failed", (_job, error) => error satisfies Error);
 // @ts-expect-error: there is no such event.
 worker.on("progress", () => {});
+
+const mail = new bullmq.Queue<User, string>("email", { connection, prefix: "app" });
+const events = new bullmq.QueueEvents<string>("email", { connection });
+const added = await mail.add("welcome-email", { userId: 42 }, { priority: 1, jobId: "ann", removeOnComplete: 100 });
+(await added.waitUntilFinished(events)) satisfies string;
+events.on("completed", ({ returnvalue }) => returnvalue satisfies string);
+new bullmq.Worker("email", (job: bullmq.Job<User>) => job.updateProgress(job.data.userId), { connection });
+// @ts-expect-error: jobs have no logs.
+added.log("sent");
+// @ts-expect-error: there is no such event.
+events.on("waiting", () => {});

@@ -117,8 +117,20 @@ test("an acknowledgement in doubt is retried, and only a confirmed one completes
 });
 
 for (const fault of ["kill", "hang"]) {
-  test(`a worker turns to the next node after a ${fault}, and sends it no foreign receipt`, async (t) => {
+  test(`after a ${fault} a worker acknowledges its job at the next node`, async (t) => {
     const [first, second] = await Promise.all([MockNode.start(t), MockNode.start(t)]);
+    first.offer({ receipt: "first" });
+    const worker = startWorker(t, { nodes: [first.address, second.address], silenceTimeout: 200 }, () =>
+      first[fault](),
+    );
+
+    await events(worker, "completed");
+    assert.deepEqual(second.acknowledgements, [{ receipt: "first", verdict: "accept" }]);
+  });
+
+  test(`after a ${fault} of an older node, no other gets its receipts`, async (t) => {
+    const [first, second] = await Promise.all([MockNode.start(t), MockNode.start(t)]);
+    first.isOlder = true;
     first.offer({ value: "1", receipt: "first" });
     second.offer({ value: "2", receipt: "second" });
     const connection = { nodes: [first.address, second.address], silenceTimeout: 200 };
@@ -128,6 +140,75 @@ for (const fault of ["kill", "hang"]) {
     assert.deepEqual(second.acknowledgements, [{ receipt: "second", verdict: "accept" }]);
   });
 }
+
+test("an older node gets no receipts of a newer one", async (t) => {
+  const nodes = await Promise.all([1, 2, 3].map(() => MockNode.start(t)));
+  nodes[0].offer({});
+  nodes[1].isOlder = true;
+  const worker = startWorker(t, { nodes: nodes.map((node) => node.address) }, () => nodes[0].kill());
+
+  await events(worker, "completed");
+  assert.deepEqual(
+    nodes.map((node) => node.acknowledgements.length),
+    [0, 0, 1],
+  );
+});
+
+test("a lock is renewed at another node once its own is gone", async (t) => {
+  const [first, second] = await Promise.all([MockNode.start(t), MockNode.start(t)]);
+  first.offer({ lock_ms: 1500 });
+  const worker = startWorker(t, { nodes: [first.address, second.address] }, () => {
+    first.kill();
+    return second.until(() => second.acknowledgements.length > 0);
+  });
+
+  await events(worker, "completed");
+  assert.deepEqual(
+    second.acknowledgements.map(({ verdict }) => verdict),
+    ["renew", "accept"],
+  );
+});
+
+test("a take that has failed is repeated with its id, and the next has another", async (t) => {
+  const node = await MockNode.start(t);
+  node.intercept = () => (node.sent("POST /take").length === 1 ? [503, { message: "in doubt" }] : undefined);
+  node.offer({});
+
+  await events(
+    startWorker(t, node.address, () => {}),
+    "completed",
+  );
+  const [lost, repeat, next] = node.sent("POST /take").map(({ query }) => query);
+  assert.equal(repeat.id, lost.id);
+  assert.notEqual(next.id, lost.id);
+  assert.match(next.worker, new RegExp(`-${process.pid}-`));
+});
+
+test("close hangs up on a waiting take, and gives its jobs back", async (t) => {
+  const node = await MockNode.start(t);
+  const poll = () => node.sent("POST /take").find(({ query }) => query.wait);
+  node.intercept = ({ query }) => {
+    if (query.wait) return gate();
+    return query.max === "0" && query.id === poll().query.id ? [200, { jobs: node.waiting.splice(0) }] : undefined;
+  };
+  const worker = startWorker(t, node.address, () => assert.fail("it has run"));
+  await node.until(poll);
+  node.offer({});
+
+  await worker.close();
+  assert.deepEqual([node.acknowledgements, worker.errors], [[{ receipt: "mail:0:0", verdict: "defer" }], []]);
+});
+
+test("close ends although the node of a waiting take is gone", async (t) => {
+  const node = await MockNode.start(t);
+  node.intercept = ({ query }) => (query.wait ? gate() : undefined);
+  const worker = startWorker(t, node.address, () => {});
+  await node.until(() => node.sent("POST /take").some(({ query }) => query.wait));
+
+  node.kill();
+  await worker.close();
+  assert.match(worker.errors.join(), /ECONNREFUSED/);
+});
 
 test("neither a failure without a listener nor a listener that throws ends the worker", async (t) => {
   const node = await MockNode.start(t);

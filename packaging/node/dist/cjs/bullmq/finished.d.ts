@@ -1,0 +1,26 @@
+import type { QueueApi } from "../queue-api.js";
+import type * as wire from "../wire.js";
+export type FinishedState = "completed" | "failed";
+export interface Entry extends wire.Place {
+    finishedOn: number;
+    isDying: boolean;
+}
+export declare function finishedState({ state }: Pick<wire.Job, "state">): FinishedState | undefined;
+export declare class Finished {
+    #private;
+    /** By the node's id of each job, from the one that has ended first. */
+    readonly kept: {
+        completed: Map<string, Entry>;
+        failed: Map<string, Entry>;
+    };
+    /** Those that a rule has dropped. A node still has them. */
+    readonly dropped: {
+        completed: Map<string, Entry>;
+        failed: Map<string, Entry>;
+    };
+    /** The jobs that are open again, or were removed. */
+    readonly others: Set<string>;
+    constructor(api: QueueApi);
+    /** Reads the changes since the last call. */
+    update(): Promise<this>;
+}

@@ -1,0 +1,13 @@
+export type { ConnectionOptions } from "../connection.js";
+export { RequestError, UnrecoverableError } from "../errors.js";
+export type { BackoffStrategy } from "./attempt.js";
+export type { QueueBaseOptions } from "./base.js";
+export { DelayedError, RateLimitError, WaitingChildrenError, WaitingError } from "./errors.js";
+export { Job, type JobProgress, type JobState } from "./job.js";
+export type { JobType } from "./listing.js";
+export type { BackoffOptions, DeduplicationOptions, DefaultJobOptions, JobsOptions, KeepJobs } from "./options.js";
+export { Queue, type QueueOptions } from "./queue.js";
+export { QueueEvents, type QueueEventsListener, type QueueEventsOptions } from "./queue-events.js";
+export type { JobSchedulerJson, RepeatOptions } from "./schedulers.js";
+export { FlowProducer, MetricsTime, QueueEventsProducer } from "./unsupported.js";
+export { type Processor, Worker, type WorkerListener, type WorkerOptions } from "./worker.js";

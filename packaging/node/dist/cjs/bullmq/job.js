@@ -1,0 +1,293 @@
+"use strict";
+// `Job`: one job as it was when it was added, fetched or delivered.
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Job = exports.deliveries = void 0;
+exports.stateOf = stateOf;
+exports.priorityOf = priorityOf;
+exports.jobOfRecord = jobOfRecord;
+exports.jobOfStatus = jobOfStatus;
+exports.restore = restore;
+const job_js_1 = require("../job.js");
+const job_options_js_1 = require("../job-options.js");
+const finished_js_1 = require("./finished.js");
+const notes_js_1 = require("./notes.js");
+const options_js_1 = require("./options.js");
+const store_js_1 = require("./store.js");
+const unsupported_js_1 = require("./unsupported.js");
+/** The seconds that one request waits for the end of a job. */
+const WAIT_MAX = 15;
+/** The jobs whose processors are running. */
+exports.deliveries = new WeakMap();
+class Job {
+    id;
+    name;
+    data;
+    opts;
+    timestamp;
+    delay;
+    priority;
+    progress = 0;
+    /** The attempts that have ended: 0 during the first. */
+    attemptsMade = 0;
+    attemptsStarted = 0;
+    stalledCounter = 0;
+    /** Throws if the result was too long to be stored. */
+    returnvalue = null;
+    stacktrace = [];
+    processedOn;
+    processedBy;
+    finishedOn;
+    deduplicationId;
+    /** The id of the scheduler that has added it. */
+    repeatJobKey;
+    token;
+    #store;
+    /** Present if the job is from the list of failed ones, which may have it when its queue has forgotten it. */
+    #dead;
+    /** Jobs come from a `Queue` or a `Worker`. */
+    constructor(store, id, content, dead) {
+        if (!content?.label)
+            throw (0, unsupported_js_1.unsupported)("new Job", "use `queue.add`");
+        const { opts, timestamp = 0, repeat } = content.label;
+        this.#store = store;
+        this.#dead = dead;
+        this.id = id;
+        this.name = content.name;
+        this.data = content.data;
+        this.opts = opts;
+        this.timestamp = timestamp;
+        this.delay = opts.delay ?? 0;
+        this.priority = opts.priority ?? 0;
+        this.deduplicationId = opts.deduplication?.id;
+        this.repeatJobKey = repeat?.key;
+    }
+    get queueName() {
+        return this.#store.name;
+    }
+    get prefix() {
+        return this.#store.prefix;
+    }
+    get queueQualifiedName() {
+        return `${this.prefix}:${this.queueName}`;
+    }
+    toJSON() {
+        return { ...this, returnvalue: this.returnvalue };
+    }
+    async getState() {
+        return stateOf(await this.#find());
+    }
+    async isCompleted() {
+        return (await this.getState()) === "completed";
+    }
+    async isFailed() {
+        return (await this.getState()) === "failed";
+    }
+    async isDelayed() {
+        return (await this.getState()) === "delayed";
+    }
+    async isActive() {
+        return (await this.getState()) === "active";
+    }
+    async isWaiting() {
+        return (await this.getState()) === "waiting";
+    }
+    async isWaitingChildren() {
+        return false;
+    }
+    /** Only for the job's processor. Resolves once the progress is stored. */
+    async updateProgress(progress) {
+        const delivery = this.#delivery("updateProgress");
+        this.progress = progress;
+        await delivery.note({ progress }, "updateProgress");
+    }
+    /** For the job's processor, or for a job that is waiting or delayed. */
+    async updateData(data) {
+        const delivery = exports.deliveries.get(this);
+        if (delivery)
+            await delivery.note({ data }, "updateData");
+        else
+            await this.#change("updateData", await this.#existing("updateData"), {}, { data });
+        this.data = data;
+    }
+    /** Only for the job's processor, which then throws a `DelayedError`. The job moves when the processor ends. */
+    async moveToDelayed(timestamp, _token) {
+        this.#delivery("moveToDelayed").putOff(timestamp);
+    }
+    /** The same without a delay, and with a `WaitingError`. */
+    async moveToWait(_token) {
+        this.#delivery("moveToWait").putOff(0);
+        return 0;
+    }
+    async changeDelay(delay) {
+        const status = await this.#existing("changeDelay");
+        if (stateOf(status) !== "delayed")
+            throw this.#notIn("delayed", "changeDelay");
+        await this.#change("changeDelay", status, { delay });
+        this.delay = delay;
+    }
+    async changePriority(options) {
+        (0, unsupported_js_1.checkKnown)("changePriority", options, ["priority"]);
+        const priority = options.priority ?? 0;
+        await this.#change("changePriority", await this.#existing("changePriority"), { priority });
+        this.priority = priority;
+    }
+    async promote() {
+        const status = await this.#existing("promote");
+        if (stateOf(status) !== "delayed" || !(await this.#store.promote(status)))
+            throw this.#notIn("delayed", "promote");
+        this.delay = 0;
+    }
+    /** Rejects if the job is active. */
+    async remove() {
+        const status = await this.#find();
+        if (status && !(await this.#store.remove(status))) {
+            throw new Error(`Job ${this.id} could not be removed because it is locked by another worker`);
+        }
+    }
+    /** Makes a finished job wait again. Its attempts count on, unless they are reset. */
+    async retry(state = "failed", options = {}) {
+        (0, unsupported_js_1.checkKnown)("retry", options, ["resetAttemptsMade", "resetAttemptsStarted"]);
+        const status = await this.#existing("retry");
+        if ((0, finished_js_1.finishedState)(status) !== state)
+            throw this.#notIn(state, "reprocessJob");
+        const { attemptsMade, attemptsStarted, stacktrace } = (0, notes_js_1.endingOf)(status);
+        const counts = {
+            attemptsMade: options.resetAttemptsMade ? 0 : attemptsMade,
+            attemptsStarted: options.resetAttemptsStarted ? 0 : attemptsStarted,
+        };
+        // A redrive would begin the attempts anew. The new record comes first, so that a failure loses no job.
+        const past = { ...counts, stacktrace, stalledCounter: 0, delivery: 0 };
+        await this.#store.adder.add([{ ...this.#successor(status, { delay: undefined }, past), unique_until: "end" }]);
+        await this.#store.remove(status);
+        Object.assign(this, counts, { failedReason: null, finishedOn: null, processedOn: null });
+        (0, notes_js_1.setReturnvalue)(this, this.id, past);
+    }
+    /** Resolves with the job's result, or rejects with its reason, or after `ttl` milliseconds. */
+    async waitUntilFinished(queueEvents, ttl) {
+        const deadline = performance.now() + (ttl || Infinity);
+        for (let status = await this.#store.locate(this.id);;) {
+            if (status?.state === "cancelled")
+                status = await this.#store.locate(this.id);
+            const state = status && (0, finished_js_1.finishedState)(status);
+            if (status && state === "failed")
+                throw new Error((0, notes_js_1.endingOf)(status).failedReason);
+            if (status && state === "completed")
+                return jobOfStatus(this.#store, status).returnvalue;
+            if (!status || stateOf(status) === "unknown")
+                throw this.#missing("waitUntilFinished");
+            if (queueEvents.closing)
+                throw new Error("Queue is closing");
+            const left = Math.ceil(deadline - performance.now());
+            if (left <= 0) {
+                const late = `no finish notification arrived after ${ttl}ms (id=${this.id})`;
+                throw new Error(`Job wait ${this.name} timed out before finishing, ${late}`);
+            }
+            status = await this.#store.at(status, Math.min(left / 1000, WAIT_MAX));
+        }
+    }
+    async #find() {
+        if (!this.#dead)
+            return this.#store.find(this.id);
+        const { state = "finished" } = (await this.#store.at(this.#dead)) ?? {};
+        return state === "dead" || state === "finished" ? this.#dead : this.#store.find(this.id);
+    }
+    async #existing(method) {
+        const status = await this.#find();
+        if (!status)
+            throw this.#missing(method);
+        return status;
+    }
+    /** A record cannot change, so another one with the same id replaces it. If this fails midway, both may run. */
+    async #change(method, status, options, content) {
+        const refusal = (which) => (0, unsupported_js_1.unsupported)(`${method} for a job that ${which}`, "add another job");
+        if (!["waiting", "prioritized", "delayed"].includes(stateOf(status)))
+            throw refusal("is active or finished");
+        if (this.deduplicationId || this.repeatJobKey)
+            throw refusal("is deduplicated or from a scheduler");
+        if (this.opts.group)
+            throw refusal("has a group, whose order it would leave");
+        const delay = status.until ? Math.max(0, status.until - Date.now()) : undefined;
+        const past = { ...pastOf(status), delivery: 0 };
+        const successor = this.#successor(status, { delay, ...options }, past, content);
+        const [added] = await this.#store.adder.add([{ ...successor, unique_until: undefined }]);
+        if (await this.#store.cancel(status))
+            return;
+        if (added?.id)
+            await this.#store.cancel((0, store_js_1.placeOf)(added.id));
+        throw new Error(`Job ${this.id} has begun meanwhile. ${method}`);
+    }
+    #successor(status, options, past, content) {
+        const stored = jobOfStatus(this.#store, status);
+        const old = (0, options_js_1.labelOf)(status.record?.headers);
+        if (!old)
+            throw (0, unsupported_js_1.unsupported)("retry or change of another producer's job", "use `ottla queue redrive`, or add another");
+        const { repeat } = old;
+        const label = { opts: (0, options_js_1.normalize)(stored.opts, options), timestamp: stored.timestamp, id: this.id, past, repeat };
+        return (0, options_js_1.encodeJob)(stored.name, (content ?? stored).data, label);
+    }
+    #delivery(method) {
+        const delivery = exports.deliveries.get(this);
+        if (!delivery)
+            throw (0, unsupported_js_1.unsupported)(`${method} outside the job's processor`, "only the holder of a job changes it");
+        return delivery;
+    }
+    #missing(method) {
+        return new Error(`Missing key for job ${this.id}. ${method}`);
+    }
+    #notIn(state, method) {
+        return new Error(`Job ${this.id} is not in the ${state} state. ${method}`);
+    }
+}
+exports.Job = Job;
+(0, unsupported_js_1.refuse)(Job.prototype, "Job", unsupported_js_1.JOB_MEMBERS);
+(0, unsupported_js_1.refuse)(Job, "Job", unsupported_js_1.JOB_STATICS);
+function stateOf(status) {
+    switch (status?.state) {
+        case "waiting":
+            return priorityOf(status) > 0 ? "prioritized" : "waiting";
+        case "delayed":
+        case "retrying":
+            return "delayed";
+        case "active":
+            return "active";
+        default:
+            return (status && (0, finished_js_1.finishedState)(status)) ?? "unknown";
+    }
+}
+function priorityOf({ record }) {
+    return Number((0, job_options_js_1.headerValue)(record?.headers ?? [], "ottla-priority") ?? 0);
+}
+/** The job in `record`. Without one, because retention has deleted it, the job has neither name nor data. */
+function jobOfRecord(store, place, record, dead) {
+    const { name, opts } = (0, job_options_js_1.decodeHeaders)(record?.headers ?? []);
+    const { attempts = 0, backoff, delay } = opts;
+    const foreign = { opts: { attempts, backoff, delay, priority: priorityOf({ record }) } };
+    const label = { timestamp: record?.timestamp, ...((0, options_js_1.labelOf)(record?.headers) ?? foreign) };
+    const data = record?.value_base64 ? Buffer.from(record.value_base64, "base64") : (0, job_js_1.parseOrKeep)(record?.value);
+    return new Job(store, (0, store_js_1.idOf)(place, record), { name, data, label }, dead);
+}
+function jobOfStatus(store, status) {
+    const job = jobOfRecord(store, status, status.record, status.letter && status);
+    restore(job, pastOf(status), (0, notes_js_1.interimOf)(status));
+    job.finishedOn ??= status.diedOn;
+    if (status.state === "active")
+        job.attemptsStarted = Math.max(job.attemptsStarted, job.attemptsMade + 1);
+    return job;
+}
+/** Gives `job` what its workers have stored. */
+function restore(job, ending, interim) {
+    const { attemptsMade, stalledCounter, failedReason, stacktrace = [], processedOn, processedBy, finishedOn } = ending;
+    Object.assign(job, { attemptsMade, stalledCounter, failedReason, stacktrace, processedOn, processedBy, finishedOn });
+    job.attemptsStarted = Math.max(ending.attemptsStarted, interim.attemptsStarted ?? 0);
+    job.progress = (interim.progress ?? 0);
+    if ("data" in interim)
+        job.data = interim.data;
+    if (job.attemptsStarted > 0)
+        job.delay = 0;
+    (0, notes_js_1.setReturnvalue)(job, job.id, ending);
+}
+/** The latest ending of a job, which may be that of the record which it replaces. */
+function pastOf(status) {
+    const past = (0, options_js_1.labelOf)(status.record?.headers)?.past;
+    return past && !status.reason && !status.result && !(0, finished_js_1.finishedState)(status) ? past : (0, notes_js_1.endingOf)(status);
+}

@@ -1,0 +1,171 @@
+"use strict";
+// `Queue`: adds, changes and removes jobs. `getters.ts` has the methods that read.
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Queue = void 0;
+const work_loop_js_1 = require("../work-loop.js");
+const base_js_1 = require("./base.js");
+const getters_js_1 = require("./getters.js");
+const job_js_1 = require("./job.js");
+const listing_js_1 = require("./listing.js");
+const options_js_1 = require("./options.js");
+const schedulers_js_1 = require("./schedulers.js");
+const store_js_1 = require("./store.js");
+const unsupported_js_1 = require("./unsupported.js");
+/** `@nestjs/bullmq` passes its own options on. */
+const NEST_OPTIONS = ["name", "configKey", "processors", "forceDisconnectOnShutdown", "extraOptions"];
+class Queue extends getters_js_1.QueueGetters {
+    opts;
+    jobsOpts;
+    #schedulers = new schedulers_js_1.Schedulers(this.store);
+    constructor(name, options = {}) {
+        super(name, options);
+        (0, unsupported_js_1.checkKnown)("queue", options, [...base_js_1.BASE_OPTIONS, "defaultJobOptions", "skipMetasUpdate", ...NEST_OPTIONS]);
+        this.opts = { ...options, prefix: this.store.prefix };
+        this.jobsOpts = options.defaultJobOptions ?? {};
+        // Invalid defaults fail here, and not at the first job.
+        (0, options_js_1.normalize)(this.jobsOpts);
+    }
+    get defaultJobOptions() {
+        return { ...this.jobsOpts };
+    }
+    /** Resolves once the queue exists. Every other call waits for that too. */
+    waitUntilReady() {
+        return this.store.api.ready();
+    }
+    /** Resolves once the job is on disk. A failover may add it twice, unless it has a `jobId`. */
+    async add(name, data, opts) {
+        const [job] = await this.addBulk([{ name, data, opts }]);
+        this.#emit("waiting", job);
+        return job;
+    }
+    /** Adds the jobs in order. If it rejects, some may have been added. */
+    async addBulk(jobs) {
+        const contents = jobs.map(({ name, data, opts: given }) => {
+            const opts = (0, options_js_1.normalize)(this.jobsOpts, given);
+            if (opts.group && !this.opts.orderByKey)
+                throw (0, unsupported_js_1.unsupported)('the job option "group"', "give the queue `orderByKey`");
+            if (opts.priority && this.opts.orderByKey)
+                throw (0, unsupported_js_1.unsupported)("priority with orderByKey", "the order outranks it");
+            return { name, data, label: { opts, timestamp: opts.timestamp ?? Date.now(), id: opts.jobId } };
+        });
+        const ids = await this.store.add(contents.map(({ name, data, label }) => (0, options_js_1.encodeJob)(name, data, label)));
+        return contents.map((content, index) => new job_js_1.Job(this.store, ids[index], content));
+    }
+    /** Resolves with 0 if the job is active, and otherwise with 1. */
+    async remove(jobId, options = {}) {
+        (0, unsupported_js_1.checkKnown)("remove", options, ["removeChildren"]);
+        const status = await this.store.find(String(jobId));
+        if (status && !(await this.store.remove(status)))
+            return 0;
+        this.#emit("removed", jobId);
+        return 1;
+    }
+    /** Removes the waiting and the prioritized jobs, and with `delayed` those too that are not from a scheduler. */
+    async drain(delayed = false) {
+        const listing = new listing_js_1.Listing(this.store);
+        const jobs = [];
+        for await (const { partition, offset } of listing.backlog("waiting"))
+            jobs.push({ partition, offset });
+        const later = delayed ? (await (0, listing_js_1.readAll)(await listing.all("delayed"))).filter(isUnscheduled) : [];
+        await (0, store_js_1.inBatches)([...jobs, ...later], (job) => this.store.cancel(job));
+    }
+    /** Removes up to `limit` jobs (0 for all) that are older than `grace` milliseconds, and resolves with their ids. */
+    async clean(grace, limit, type = "completed") {
+        if (type === "active")
+            throw (0, unsupported_js_1.unsupported)('clean of "active" jobs', "a job belongs to its worker");
+        const [listing, before] = [new listing_js_1.Listing(this.store), Date.now() - grace];
+        const items = await listing.all(type);
+        const isFinished = type === "completed" || type === "failed";
+        const isOld = (status) => (0, job_js_1.jobOfStatus)(this.store, status).timestamp <= before;
+        const old = isFinished
+            ? await (0, listing_js_1.readAll)(items.filter(({ finishedOn = 0 }) => finishedOn <= before).slice(0, limit || undefined))
+            : (await (0, listing_js_1.readAll)(items)).filter((it) => isOld(it) && (type !== "delayed" || isUnscheduled(it)));
+        // The jobs that a rule has dropped would be the latest again.
+        const dropped = isFinished && old.length > 0 ? [...(await listing.finished()).dropped[type].values()] : [];
+        const hidden = await (0, listing_js_1.readAll)(dropped.map((place) => ({ ...place, read: () => this.store.at(place) })));
+        await this.#each(hidden, type, (status) => this.store.remove(status));
+        const chosen = old.slice(0, limit || undefined);
+        const removed = await this.#each(chosen, type, (it) => isFinished ? this.store.remove(it) : this.store.cancel(it));
+        const ids = chosen.filter((_, index) => removed[index]).map((status) => (0, store_js_1.idOf)(status, status.record));
+        this.#emit("cleaned", ids, type);
+        return ids;
+    }
+    /** Deletes the queue with its topic, its dead letters and its schedulers. Rejects if a job is active, unless `force`. */
+    async obliterate(options = {}) {
+        (0, unsupported_js_1.checkKnown)("obliterate", options, ["force", "count"]);
+        const queue = await new listing_js_1.Listing(this.store).queue();
+        if (queue.active > 0 && !options.force) {
+            await this.pause();
+            throw new Error("Cannot obliterate queue with active jobs");
+        }
+        await this.store.delete(queue);
+    }
+    /** Retries the jobs that have reached `state` until `timestamp`. `count` only sizes BullMQ's batches. */
+    async retryJobs(options = {}) {
+        (0, unsupported_js_1.checkKnown)("retryJobs", options, ["state", "timestamp", "count"]);
+        const { state = "failed", timestamp = Infinity } = options;
+        const items = (await new listing_js_1.Listing(this.store).all(state)).filter(({ finishedOn = 0 }) => finishedOn <= timestamp);
+        for (const status of await (0, listing_js_1.readAll)(items))
+            await (0, job_js_1.jobOfStatus)(this.store, status).retry(state);
+    }
+    async promoteJobs(options = {}) {
+        (0, unsupported_js_1.checkKnown)("promoteJobs", options, ["count"]);
+        await (0, store_js_1.inBatches)(await new listing_js_1.Listing(this.store).all("delayed"), (job) => this.store.promote(job));
+    }
+    async pause() {
+        await this.store.api.call("POST", "/pause");
+        this.#emit("paused");
+    }
+    async resume() {
+        await this.store.api.call("POST", "/resume");
+        this.#emit("resumed");
+    }
+    /** It is the same setting as a worker's `limiter`. */
+    async setGlobalRateLimit(max, duration) {
+        await this.store.api.call("PUT", "", JSON.stringify({ rate: (0, work_loop_js_1.encodeLimiter)({ max, duration }) }));
+    }
+    async removeGlobalRateLimit() {
+        await this.store.api.call("PUT", "", JSON.stringify({ rate: { max: 0 } }));
+    }
+    /** Creates or replaces a scheduler, and resolves with its next job. */
+    async upsertJobScheduler(id, repeat, template = {}) {
+        return (await this.#schedulers.upsert(id, repeat, template, this.jobsOpts));
+    }
+    /** Resolves with false if there was none. */
+    removeJobScheduler(id) {
+        return this.#schedulers.remove(id);
+    }
+    getJobScheduler(id) {
+        return this.#schedulers.get(id);
+    }
+    /** In the order of their next jobs, from the latest unless `asc`. */
+    async getJobSchedulers(start = 0, end = -1, asc = false) {
+        const all = await this.#schedulers.list();
+        return (asc ? all : all.reverse()).slice(start, end === -1 ? undefined : end + 1);
+    }
+    async getJobSchedulersCount() {
+        return (await this.#schedulers.list()).length;
+    }
+    /** Waits for the jobs that are being added, and closes the connections. */
+    close() {
+        this.closing ??= this.store.close();
+        return this.closing;
+    }
+    /** Dead letters must end one after the other, because they share one committed offset. */
+    async #each(jobs, type, change) {
+        if (type !== "failed")
+            return (0, store_js_1.inBatches)(jobs, change);
+        const results = [];
+        for (const job of jobs)
+            results.push(await change(job));
+        return results;
+    }
+    #emit(event, ...values) {
+        this.emit(event, ...values);
+    }
+}
+exports.Queue = Queue;
+(0, unsupported_js_1.refuse)(Queue.prototype, "Queue", unsupported_js_1.QUEUE_MEMBERS);
+function isUnscheduled({ record }) {
+    return !(0, options_js_1.labelOf)(record?.headers)?.repeat;
+}

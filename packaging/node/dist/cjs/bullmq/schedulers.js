@@ -1,0 +1,142 @@
+"use strict";
+// Job schedulers. Each is a schedule of the cluster that skips its tick while its last job waits.
+//
+// The ticks of an interval are its multiples since 1970, but BullMQ counts from the call. So the first job is added here,
+// and the schedule delays the others by the difference.
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Schedulers = void 0;
+const check_js_1 = require("../check.js");
+const errors_js_1 = require("../errors.js");
+const job_js_1 = require("../job.js");
+const job_options_js_1 = require("../job-options.js");
+const scheduler_js_1 = require("../scheduler.js");
+const job_js_2 = require("./job.js");
+const options_js_1 = require("./options.js");
+const unsupported_js_1 = require("./unsupported.js");
+const DELAY = "ottla-delay-ms";
+const DELAY_MS_MAX = 30 * 24 * 3600 * 1000;
+/** The most of an interval that its jobs are delayed. A job must have begun before the next tick, or that is skipped. */
+const DELAY_SHARE_MAX = 0.9;
+class Schedulers {
+    #store;
+    constructor(store) {
+        this.#store = store;
+    }
+    /** Resolves with the next job. */
+    async upsert(key, repeat, template, defaults) {
+        const route = (0, scheduler_js_1.scheduleRoute)(key);
+        const { every, pattern } = checkRepeat(repeat);
+        const content = {
+            name: template.name ?? key,
+            data: template.data ?? {},
+            label: labelFor(key, repeat, template, defaults),
+        };
+        const job = { ...(0, options_js_1.encodeJob)(content.name, content.data, content.label), id: jobKey(key) };
+        if (job.priority && every)
+            throw (0, unsupported_js_1.unsupported)("a scheduler with both every and priority", "use a pattern");
+        const old = await this.#store.schedule(key);
+        const isNew = !old || (old.every_ms ?? undefined) !== every || (old.cron ?? undefined) !== pattern;
+        const delay = isNew ? phaseOf(every) : delayOf(old);
+        const own = Object.entries({ "ottla-id": job.id, "ottla-priority": job.priority, [DELAY]: delay });
+        const extras = own.filter(([, value]) => value).map(([key, value]) => ({ key, value: String(value) }));
+        const headers = [...(0, job_options_js_1.headersWithRetries)(job), ...extras];
+        const zone = pattern && (repeat.tz ?? Intl.DateTimeFormat().resolvedOptions().timeZone);
+        const body = {
+            cron: pattern,
+            zone,
+            every_ms: every,
+            value: job.value,
+            headers,
+            skip_if_waiting: true,
+        };
+        const schedule = await this.#store.api.call("PUT", route, JSON.stringify(body));
+        const isSame = old?.value === job.value && JSON.stringify(old.headers) === JSON.stringify(schedule.headers);
+        const cancelledUntil = old && (isNew || !isSame) ? await this.#cancelDelayed(key) : undefined;
+        const now = Date.now();
+        const due = (isNew && every) || repeat.immediately ? now : isNew ? undefined : cancelledUntil;
+        const next = due ?? nextOf(schedule) ?? now;
+        const first = { ...job, unique_until: "end", delay_ms: Math.max(0, next - now) || undefined };
+        const [id = `repeat:${key}:${next}`] = due === undefined ? [] : await this.#store.add([first]);
+        const nextJob = new job_js_2.Job(this.#store, id, { ...content, label: { ...content.label, timestamp: now } });
+        nextJob.delay = Math.max(0, next - now);
+        return nextJob;
+    }
+    async remove(key) {
+        const removed = await (0, errors_js_1.unless)([404], this.#store.api.call("DELETE", (0, scheduler_js_1.scheduleRoute)(key)));
+        if (removed)
+            await this.#cancelDelayed(key);
+        return removed !== undefined;
+    }
+    /** From the one whose job is next. */
+    async list() {
+        const all = [];
+        for await (const schedule of this.#store.schedules())
+            all.push(decode(schedule));
+        return all.sort((one, other) => (one.next ?? 0) - (other.next ?? 0));
+    }
+    async get(key) {
+        return (0, check_js_1.optional)(await this.#store.schedule(key), decode);
+    }
+    /** Cancels the job of a tick that is not due yet, and resolves with the time at which it would have been. */
+    async #cancelDelayed(key) {
+        const last = await this.#store.search(jobKey(key));
+        return last?.state === "delayed" && (await this.#store.cancel(last)) ? (last.until ?? undefined) : undefined;
+    }
+}
+exports.Schedulers = Schedulers;
+/** The id by which a node finds the latest job of a scheduler. */
+function jobKey(key) {
+    return `repeat:${key}`;
+}
+function checkRepeat(repeat) {
+    (0, unsupported_js_1.checkKnown)("repeat", repeat, ["pattern", "tz", "every", "immediately", "startDate", "endDate"]);
+    const { pattern, every, immediately, startDate } = repeat;
+    if ((pattern === undefined) === (every === undefined))
+        throw new Error("a scheduler has either pattern or every");
+    if (immediately && startDate)
+        throw new Error("a scheduler has either immediately or startDate");
+    if (every && startDate)
+        throw (0, unsupported_js_1.unsupported)("a scheduler with both every and startDate", "use a pattern");
+    return {
+        pattern: (0, check_js_1.optional)(pattern, (given) => (0, check_js_1.text)("pattern", given)),
+        every: (0, check_js_1.optional)(every, (given) => (0, check_js_1.integer)("every", given, 1000)),
+    };
+}
+function labelFor(key, repeat, template, defaults) {
+    (0, unsupported_js_1.checkKnown)("template", template, ["name", "data", "opts"]);
+    (0, unsupported_js_1.checkKnown)("scheduled job", template.opts ?? {}, options_js_1.TEMPLATE_OPTIONS);
+    const time = (name) => (0, check_js_1.optional)(repeat[name], (it) => (0, check_js_1.integer)(name, new Date(it).getTime(), 0));
+    const dates = { startDate: time("startDate"), endDate: time("endDate") };
+    if ((dates.endDate ?? Infinity) < Date.now())
+        throw new Error("End date must be greater than current timestamp");
+    const inherited = Object.entries(defaults).filter(([name]) => options_js_1.TEMPLATE_OPTIONS.includes(name));
+    return { opts: (0, options_js_1.normalize)(Object.fromEntries(inherited), template.opts), repeat: { key, ...dates } };
+}
+function phaseOf(every) {
+    return every ? Math.floor(Math.min(Date.now() % every, every * DELAY_SHARE_MAX, DELAY_MS_MAX)) : 0;
+}
+function delayOf({ headers }) {
+    return Number((0, job_options_js_1.headerValue)(headers, DELAY) ?? 0);
+}
+function nextOf(schedule) {
+    if (schedule.next_tick === null)
+        return undefined;
+    const next = schedule.next_tick + delayOf(schedule);
+    // The job of the last tick may not be due yet.
+    const previous = next - (schedule.every_ms ?? 0);
+    return previous > Date.now() ? previous : next;
+}
+function decode(schedule) {
+    const { opts, repeat } = (0, options_js_1.labelOf)(schedule.headers) ?? {};
+    return {
+        key: schedule.name,
+        name: (0, job_options_js_1.headerValue)(schedule.headers, "name") ?? schedule.name,
+        pattern: schedule.cron ?? undefined,
+        tz: schedule.zone ?? undefined,
+        every: schedule.every_ms ?? undefined,
+        startDate: repeat?.startDate,
+        endDate: repeat?.endDate,
+        next: nextOf(schedule),
+        template: { data: (0, job_js_1.parseOrKeep)(schedule.value), opts },
+    };
+}

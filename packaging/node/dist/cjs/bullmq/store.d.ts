@@ -1,0 +1,46 @@
+import { Adder } from "../adder.js";
+import { QueueApi, type SetUp } from "../queue-api.js";
+import type * as wire from "../wire.js";
+import { type QueueBaseOptions } from "./base.js";
+/** A dead job as its letter has it, with the letter's place and time. */
+export type Letter = wire.Job & {
+    letter: wire.Place;
+    diedOn: number;
+};
+export type Status = wire.Job & Partial<Letter>;
+export declare class Store {
+    #private;
+    readonly name: string;
+    readonly prefix: string;
+    readonly api: QueueApi;
+    readonly adder: Adder;
+    constructor(name: string, { connection, prefix, orderByKey }: QueueBaseOptions, setUp?: SetUp);
+    /** The job at `place`, in any state, after waiting up to `wait` seconds for its end. */
+    at(place: wire.Place, wait?: number): Promise<Status | undefined>;
+    /** The latest job that a node knows by `id`, in any state. */
+    search(id: string): Promise<Status | undefined>;
+    /** The latest record of the job with BullMQ's `id`, in any state. */
+    locate(id: string): Promise<Status | undefined>;
+    /** The job with `id`, unless it is removed or forgotten. */
+    find(id: string): Promise<Status | undefined>;
+    /** Resolves with the id of each job, or with that of the job which it repeats. */
+    add(jobs: wire.NewJob[]): Promise<string[]>;
+    /** Resolves with false if the job has begun or ended meanwhile. */
+    cancel(place: wire.Place): Promise<boolean>;
+    promote(place: wire.Place): Promise<boolean>;
+    /** Removes a job in any state. Resolves with false if it is active. */
+    remove(status: Status): Promise<boolean>;
+    schedules(): AsyncGenerator<wire.Schedule>;
+    schedule(name: string): Promise<wire.Schedule | undefined>;
+    /** The dead letters, from the newest. */
+    letters(): AsyncGenerator<Letter>;
+    /** Deletes the queue with its topics and groups. The next call creates it again. */
+    delete({ settings, paused }: wire.Queue): Promise<void>;
+    close(): Promise<void>;
+}
+/** BullMQ's id of the job at `place`. */
+export declare function idOf({ partition, offset }: wire.Place, record: wire.Record | null): string;
+/** Applies `change` to each item, a few at a time. */
+export declare function inBatches<Item, Result>(items: Item[], change: (item: Item) => Promise<Result>): Promise<Result[]>;
+/** The place in a node's id of a job. */
+export declare function placeOf(id: string): wire.Place;

@@ -1,0 +1,201 @@
+"use strict";
+// The jobs of one queue by BullMQ's ids: finds, adds and removes them.
+//
+// A job without a `jobId` is numbered from 1 by its offset, with `PARTITION:` in front beyond the first partition.
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Store = void 0;
+exports.idOf = idOf;
+exports.inBatches = inBatches;
+exports.placeOf = placeOf;
+const adder_js_1 = require("../adder.js");
+const check_js_1 = require("../check.js");
+const errors_js_1 = require("../errors.js");
+const job_options_js_1 = require("../job-options.js");
+const lists_js_1 = require("../lists.js");
+const queue_api_js_1 = require("../queue-api.js");
+const base_js_1 = require("./base.js");
+const finished_js_1 = require("./finished.js");
+const notes_js_1 = require("./notes.js");
+const options_js_1 = require("./options.js");
+const NUMBERED = /^(?:(?<partition>\d{1,9}):)?(?<number>[1-9]\d{0,14})$/;
+/** The time after which the finished jobs are read anew, so that those which the queue has forgotten leave the memory. */
+const FINISHED_AGE_MS = 60_000;
+/** The states of jobs that are gone, as BullMQ sees it. */
+const GONE = ["cancelled", "skipped", "finished"];
+class Store {
+    name;
+    prefix;
+    api;
+    adder;
+    #finished;
+    constructor(name, { connection, prefix = base_js_1.DEFAULT_PREFIX, orderByKey }, setUp) {
+        if (!name)
+            throw new Error("Queue name must be provided");
+        if (name.includes(":"))
+            throw new Error("Queue name cannot contain :");
+        this.name = name;
+        this.prefix = (0, check_js_1.text)("prefix", prefix);
+        const topic = prefix === base_js_1.DEFAULT_PREFIX ? escaped(name) : `${escaped(prefix)}--${escaped(name)}`;
+        this.api = new queue_api_js_1.QueueApi(topic, { connection, orderByKey }, { ...setUp, recreates: true });
+        this.adder = new adder_js_1.Adder(this.api);
+    }
+    /** The job at `place`, in any state, after waiting up to `wait` seconds for its end. */
+    at(place, wait) {
+        return (0, errors_js_1.unless)([404], this.api.call("GET", routeOf(place), undefined, { wait }));
+    }
+    /** The latest job that a node knows by `id`, in any state. */
+    search(id) {
+        return (0, errors_js_1.unless)([404], this.api.call("GET", "/job", undefined, { id }));
+    }
+    /** The latest record of the job with BullMQ's `id`, in any state. */
+    async locate(id) {
+        const parts = NUMBERED.exec(id)?.groups;
+        if (!parts)
+            return id && !id.includes(":") ? this.search(id) : undefined;
+        const status = await this.at({ partition: Number(parts.partition ?? 0), offset: Number(parts.number) - 1 });
+        if (status && idOf(status, status.record) !== id)
+            return undefined;
+        // A record that replaces another carries its number as an id.
+        return (!status || GONE.includes(status.state) ? await this.search(id) : undefined) ?? status;
+    }
+    /** The job with `id`, unless it is removed or forgotten. */
+    async find(id) {
+        const status = await this.locate(id);
+        return status && !(await this.#isGone(status)) ? status : undefined;
+    }
+    /** Resolves with the id of each job, or with that of the job which it repeats. */
+    async add(jobs) {
+        const added = await this.adder.add(jobs);
+        const idOfAdded = async (job, { id, duplicate }) => {
+            const label = (0, options_js_1.labelOf)(job.headers);
+            if (!id && label?.id === undefined)
+                throw new Error("the job was added, but the node has lost its id");
+            if (label?.id === undefined)
+                return idOf(placeOf(id), null);
+            const holder = duplicate && id && job.unique_until === "removal" && (await this.at(placeOf(id)));
+            // Only readers know that a rule has dropped the job which has the id.
+            if (holder && (await this.#isGone(holder)))
+                await this.adder.add([{ ...job, unique_until: "end" }]);
+            return label.id;
+        };
+        return Promise.all(jobs.map((job, index) => idOfAdded(job, added[index])));
+    }
+    /** Resolves with false if the job has begun or ended meanwhile. */
+    async cancel(place) {
+        return (await (0, errors_js_1.unless)([404, 409], this.api.call("POST", `${routeOf(place)}/cancel`))) !== undefined;
+    }
+    async promote(place) {
+        return (await (0, errors_js_1.unless)([404, 409], this.api.call("POST", `${routeOf(place)}/promote`))) !== undefined;
+    }
+    /** Removes a job in any state. Resolves with false if it is active. */
+    async remove(status) {
+        if (status.state === "dying")
+            await this.at(status, 15);
+        const removed = await (0, errors_js_1.unless)([409], this.api.call("POST", `${routeOf(status)}/remove`));
+        if (!removed)
+            return false;
+        // A redrive ends a letter, and does not bring back a removed job. Without the record it would add a copy.
+        if ((0, finished_js_1.finishedState)(status) === "failed" && removed.record) {
+            const letter = status.letter ?? (await this.#letterOf(status));
+            if (letter)
+                await (0, errors_js_1.unless)([404], this.api.call("POST", "/redrive", JSON.stringify(letter)));
+        }
+        return true;
+    }
+    async *schedules() {
+        for await (const { items } of (0, lists_js_1.pages)(this.api, "/schedules"))
+            yield* items;
+    }
+    async schedule(name) {
+        for await (const schedule of this.schedules())
+            if (schedule.name === name)
+                return schedule;
+        return undefined;
+    }
+    /** The dead letters, from the newest. */
+    async *letters() {
+        for await (const { items, dead_letter_topic } of (0, lists_js_1.pages)(this.api, "/dead")) {
+            for (const { letter, timestamp, record: listed } of items) {
+                const record = await (0, lists_js_1.whole)(this.api, dead_letter_topic, listed);
+                const fact = (name) => (0, job_options_js_1.headerValue)(record.headers, `__dlq.errors.${name}`);
+                if (fact("topic") !== this.api.topic)
+                    continue;
+                const id = `${this.api.topic}:${fact("partition")}:${fact("offset")}`;
+                const ending = { state: "dead", attempts: Number(fact("delivery.count") ?? 0), reason: fact("reason") ?? null };
+                yield { id, ...placeOf(id), ...ending, result: null, record, letter, diedOn: timestamp };
+            }
+        }
+    }
+    /** Deletes the queue with its topics and groups. The next call creates it again. */
+    async delete({ settings, paused }) {
+        await this.#deleteParts(settings?.dead_letter_topic);
+        if (!paused && !settings?.rate_max)
+            return;
+        // These settings outlast their group, and only a queue can drop them. Doing so before would have let its jobs run.
+        await this.api.call("PUT", "", JSON.stringify({ rate: { max: 0 } }));
+        await this.api.call("POST", "/resume");
+        await this.#deleteParts(settings?.dead_letter_topic);
+    }
+    async close() {
+        await this.adder.flush();
+        this.api.cluster.close();
+    }
+    async #deleteParts(letterTopic) {
+        const { topic, cluster } = this.api;
+        // Workers create the queue again once its topic is missing, so that goes after the dead letters.
+        const letters = letterTopic === `dlq.${topic}` ? [`topics/dlq.${topic}`] : [];
+        for (const path of [...letters, `groups/${topic}.redrive`, `topics/${topic}`, `groups/${topic}`]) {
+            await (0, errors_js_1.unless)([404], cluster.send({ method: "DELETE", path: `/api/v1/${path}` }));
+        }
+        this.api.forget();
+        this.#finished = undefined;
+    }
+    async #isGone(status) {
+        const state = (0, finished_js_1.finishedState)(status);
+        if (!state)
+            return GONE.includes(status.state);
+        const { keep } = (0, notes_js_1.endingOf)(status);
+        if (keep?.count === 0)
+            return true;
+        if (keep?.count === undefined && keep?.age === undefined)
+            return false;
+        if (!this.#finished || performance.now() > this.#finished.until) {
+            this.#finished = { jobs: new finished_js_1.Finished(this.api), until: performance.now() + FINISHED_AGE_MS };
+        }
+        return (await this.#finished.jobs.update()).dropped[state].has(status.id);
+    }
+    async #letterOf({ id }) {
+        for await (const dead of this.letters())
+            if (dead.id === id)
+                return dead.letter;
+        return undefined;
+    }
+}
+exports.Store = Store;
+/** BullMQ's id of the job at `place`. */
+function idOf({ partition, offset }, record) {
+    const headers = record?.headers ?? [];
+    // Other producers may give ids that look like a number.
+    const given = (0, options_js_1.labelOf)(headers)?.id ?? (0, job_options_js_1.headerValue)(headers, "ottla-id")?.match(/^(?!\d+$)[^:]+$/)?.[0];
+    return given ?? `${partition > 0 ? `${partition}:` : ""}${offset + 1}`;
+}
+/** Applies `change` to each item, a few at a time. */
+async function inBatches(items, change) {
+    const results = [];
+    for (let start = 0; start < items.length; start += 16) {
+        results.push(...(await Promise.all(items.slice(start, start + 16).map(change))));
+    }
+    return results;
+}
+/** The place in a node's id of a job. */
+function placeOf(id) {
+    const [, partition, offset] = id.split(":");
+    return { partition: Number(partition), offset: Number(offset) };
+}
+function routeOf({ partition, offset }) {
+    return `/jobs/${partition}/${offset}`;
+}
+/** Writes what a topic's name cannot have as `_xHEX_`, and so too what could be mistaken for that, or for `--`. */
+function escaped(name) {
+    return name.replace(/[^\w.-]|_(?=x[\da-f]+_)|^_(?=_)|-(?=-|$)/gu, (character) => `_x${character.codePointAt(0)?.toString(16)}_`);
+}

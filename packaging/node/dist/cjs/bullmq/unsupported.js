@@ -1,0 +1,98 @@
+"use strict";
+// The names of BullMQ that throw. They are missing from the types, so that a compiler finds them first.
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.MetricsTime = exports.QueueEventsProducer = exports.FlowProducer = exports.BASE_PROPERTIES = exports.JOB_STATICS = exports.JOB_MEMBERS = exports.WORKER_MEMBERS = exports.QUEUE_MEMBERS = void 0;
+exports.unsupported = unsupported;
+exports.checkKnown = checkKnown;
+exports.refuse = refuse;
+const check_js_1 = require("../check.js");
+const FLOWS = "there are no flows; add the next job from the processor";
+const LOGS = "jobs have no logs; report progress, or use your own logger";
+const MANUAL = "only a worker's processor gets and finishes jobs";
+const REDIS = "there is no Redis behind the queue";
+const METRICS = "the nodes export the metrics of queues to Prometheus";
+const LOCKS = "locks are renewed automatically, and the queue's leader ends them";
+const RATES = "put the job off with `job.moveToDelayed`, or set a `limiter`";
+const KEYS = "remove the job, which frees its id";
+exports.QUEUE_MEMBERS = {
+    "getWaitingChildren getWaitingChildrenCount getDependencies": FLOWS,
+    "addJobLog getJobLogs": LOGS,
+    "getMetrics exportPrometheusMetrics recordJobCountsMetric": METRICS,
+    "setGlobalConcurrency removeGlobalConcurrency getGlobalConcurrency isMaxed": "limit each worker, or use `orderByKey`",
+    "rateLimit getRateLimitTtl removeRateLimitKey": RATES,
+    "removeDeduplicationKey removeDebounceKey getDebounceJobId": KEYS,
+    updateJobProgress: "only the processor reports progress",
+    "getRepeatableJobs removeRepeatable removeRepeatableByKey": "use job schedulers",
+    "getMeta getVersion getRanges getQueueEvents trimEvents removeOrphanedJobs removeDeprecatedPriorityKey": REDIS,
+};
+exports.WORKER_MEMBERS = {
+    "getNextJob processJob": MANUAL,
+    rateLimit: RATES,
+    "extendJobLocks startStalledCheckTimer": LOCKS,
+};
+exports.JOB_MEMBERS = {
+    "log clearLogs": LOGS,
+    "moveToCompleted moveToFailed": MANUAL,
+    extendLock: LOCKS,
+    removeDeduplicationKey: KEYS,
+    discard: "throw an `UnrecoverableError`",
+    "asJSON asJSONSandbox": "use `toJSON`",
+    "moveToWaitingChildren getChildrenValues getDependencies getDependenciesCount removeChildDependency": FLOWS,
+    "getFailedChildrenValues getIgnoredChildrenFailures removeUnprocessedChildren": FLOWS,
+};
+exports.JOB_STATICS = { "create createBulk fromId fromJSON addJobLog": "use the methods of `Queue`" };
+exports.BASE_PROPERTIES = { "client backend keys toKey jobScheduler repeat": REDIS };
+const OPTIONS = byName({
+    "parent failParentOnFailure continueParentOnFailure ignoreDependencyOnFailure removeDependencyOnFailure": FLOWS,
+    lifo: "jobs are delivered from the oldest; give the others a `priority`",
+    repeat: "use `queue.upsertJobScheduler`",
+    keepLogs: LOGS,
+    metrics: METRICS,
+    "lockRenewTime skipLockRenewal skipStalledCheck": LOCKS,
+    "useWorkerThreads workerForkOptions workerThreadsOptions": "a processor is a function in this thread",
+    "extend replace reschedule keepLastIfActive": "remove the job, and add it again",
+    limit: "give the scheduler an `endDate`",
+});
+function unsupported(what, hint) {
+    return new TypeError(`ottla does not support ${what}: ${hint}`);
+}
+/** Throws unless `options` has only `known` ones. */
+function checkKnown(what, options, known) {
+    (0, check_js_1.checkOptions)(what, options, known, OPTIONS);
+}
+/** Gives `target` a method, or a property, that throws for each name of `hints`. */
+function refuse(target, owner, hints, kind = "value") {
+    for (const [name, hint] of byName(hints)) {
+        const fail = () => {
+            throw unsupported(`${owner}.${name}`, hint);
+        };
+        Object.defineProperty(target, name, {
+            [kind]: fail,
+            configurable: true,
+            ...(kind === "value" && { writable: true }),
+        });
+    }
+}
+function byName(hints) {
+    return new Map(Object.entries(hints).flatMap(([names, hint]) => names.split(" ").map((name) => [name, hint])));
+}
+/** It can be imported, as frameworks do, but not constructed. */
+class FlowProducer {
+    constructor(..._) {
+        throw unsupported("FlowProducer", FLOWS);
+    }
+}
+exports.FlowProducer = FlowProducer;
+class QueueEventsProducer {
+    constructor(..._) {
+        throw unsupported("QueueEventsProducer", "write your own events to a topic");
+    }
+}
+exports.QueueEventsProducer = QueueEventsProducer;
+exports.MetricsTime = new Proxy({}, {
+    get(_, name) {
+        if (typeof name === "string" && /^[A-Z_]+$/.test(name))
+            throw unsupported(`MetricsTime.${name}`, METRICS);
+        return undefined;
+    },
+});

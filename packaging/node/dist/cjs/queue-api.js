@@ -1,0 +1,93 @@
+"use strict";
+// The routes of one queue. The first call creates the queue if it is missing.
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.QueueApi = exports.BASE_OPTIONS = void 0;
+const node_util_1 = require("node:util");
+const check_js_1 = require("./check.js");
+const cluster_js_1 = require("./cluster.js");
+const errors_js_1 = require("./errors.js");
+const TOPIC_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
+/** The routes of one job or schedule, whose 404 does not show that the queue is missing. */
+const ITEM_ROUTE = /^\/(job$|jobs\/|schedules\/)/;
+const JOB_ID = /^(?<topic>[^:]+):(?<partition>\d+):(?<offset>\d+)$/;
+exports.BASE_OPTIONS = ["connection", "shareGroup", "orderByKey"];
+class QueueApi {
+    topic;
+    cluster;
+    #group;
+    #settings;
+    #recreates;
+    #ready;
+    constructor(name, options, { recreates = false, ...settings } = {}) {
+        if (typeof name !== "string" || !TOPIC_NAME.test(name)) {
+            throw new TypeError(`a queue's name has up to 249 letters, digits, ".", "_" and "-", unlike ${(0, node_util_1.inspect)(name)}`);
+        }
+        this.topic = name;
+        this.cluster = new cluster_js_1.Cluster(options.connection);
+        this.#group = (0, check_js_1.optional)(options.shareGroup, (group) => (0, check_js_1.text)("shareGroup", group));
+        this.#settings = { order_by_key: (0, check_js_1.optional)(options.orderByKey, Boolean), ...settings };
+        this.#recreates = recreates;
+    }
+    /** Resolves once the queue is set up. After a failure, the next call begins again. */
+    ready() {
+        this.#ready ??= this.#setUp().catch((error) => {
+            this.#ready = undefined;
+            throw error;
+        });
+        return this.#ready;
+    }
+    /** Makes the next call look for the queue again. */
+    forget() {
+        this.#ready = undefined;
+    }
+    /** The path of a `route` below that of the queue. */
+    path(route, query = {}) {
+        const given = Object.entries({ group: this.#group, ...query }).filter(([, value]) => value !== undefined);
+        const search = given.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join("&");
+        return `/api/v1/queues/${this.topic}${route}${search && "?"}${search}`;
+    }
+    /** The route of the job with this `id`. */
+    jobRoute(id) {
+        const parts = JOB_ID.exec(String(id))?.groups;
+        if (parts?.topic === this.topic)
+            return `/jobs/${parts.partition}/${parts.offset}`;
+        const form = `${this.topic}:PARTITION:OFFSET`;
+        throw new TypeError(`${(0, node_util_1.inspect)(id)} is not a job's id, which is ${form}; use \`job.id\`, not the option \`jobId\``);
+    }
+    async call(method, route, body, query = {}) {
+        const request = { method, path: this.path(route, query), body, waitMs: 1000 * Number(query.wait ?? 0) };
+        await this.ready();
+        try {
+            return await this.cluster.send(request);
+        }
+        catch (error) {
+            if (!this.#recreates || !(0, errors_js_1.hasStatus)(error, 404) || (method !== "PUT" && ITEM_ROUTE.test(route)))
+                throw error;
+            this.forget();
+            await this.ready();
+            return this.cluster.send(request);
+        }
+    }
+    /** Changes nothing of an existing queue but the settings that the options name. */
+    async #setUp() {
+        const path = this.path("");
+        const queue = await (0, errors_js_1.unless)([403, 404], this.cluster.send({ method: "GET", path }));
+        if (queue && this.#isSatisfiedBy(queue.settings))
+            return;
+        try {
+            await this.cluster.send({ method: "PUT", path, body: JSON.stringify(this.#settings) });
+        }
+        catch (error) {
+            // A user who may only add or take jobs cannot see the queue or its settings, and has to trust them.
+            if (!(0, errors_js_1.hasStatus)(error, 403) || queue?.settings)
+                throw error;
+        }
+    }
+    #isSatisfiedBy(actual) {
+        const { order_by_key, rate, lock_ms } = this.#settings;
+        const hasOrder = order_by_key === undefined || order_by_key === actual?.order_by_key;
+        const hasRate = !rate || (rate.max === actual?.rate_max && rate.window_ms === (actual.rate_window_ms ?? 1000));
+        return hasOrder && hasRate && (lock_ms === undefined || lock_ms === actual?.lock_ms);
+    }
+}
+exports.QueueApi = QueueApi;

@@ -1,0 +1,74 @@
+// The completed and the failed jobs that a queue remembers, without those that `removeOnComplete` and `removeOnFail` drop.
+//
+// A worker only notes its rule in a job's ending, because a request to remove each job would cost more than the job.
+// Readers apply the rules, in the order in which the jobs have ended.
+
+import type { QueueApi } from "../queue-api.js";
+import type * as wire from "../wire.js";
+import { endingOf } from "./notes.js";
+
+export type FinishedState = "completed" | "failed";
+
+const PAGE_JOBS = 1000;
+
+export interface Entry extends wire.Place {
+  finishedOn: number;
+  isDying: boolean;
+}
+
+export function finishedState({ state }: Pick<wire.Job, "state">): FinishedState | undefined {
+  if (state === "completed") return state;
+  return state === "dead" || state === "dying" ? "failed" : undefined;
+}
+
+export class Finished {
+  /** By the node's id of each job, from the one that has ended first. */
+  readonly kept = { completed: new Map<string, Entry>(), failed: new Map<string, Entry>() };
+  /** Those that a rule has dropped. A node still has them. */
+  readonly dropped = { completed: new Map<string, Entry>(), failed: new Map<string, Entry>() };
+  /** The jobs that are open again, or were removed. */
+  readonly others = new Set<string>();
+  readonly #api: QueueApi;
+  #cursor = "0:0";
+  #updating: Promise<unknown> = Promise.resolve();
+
+  constructor(api: QueueApi) {
+    this.#api = api;
+  }
+
+  /** Reads the changes since the last call. */
+  async update(): Promise<this> {
+    const updating = this.#updating.then(() => this.#read());
+    this.#updating = updating.catch(() => {});
+    await updating;
+    return this;
+  }
+
+  async #read(): Promise<void> {
+    for (let isAtEnd = false; !isAtEnd; ) {
+      const query = { cursor: this.#cursor, limit: PAGE_JOBS };
+      const { items, cursor } = await this.#api.call<wire.Changes>("GET", "/changes", undefined, query);
+      for (const status of items) this.#apply(status);
+      this.#cursor = cursor;
+      isAtEnd = items.length < PAGE_JOBS;
+    }
+  }
+
+  #apply(status: wire.Job): void {
+    const { id, partition, offset } = status;
+    for (const jobs of [...Object.values(this.kept), ...Object.values(this.dropped), this.others]) jobs.delete(id);
+    const state = finishedState(status);
+    if (!state) return void this.others.add(id);
+
+    const { finishedOn = 0, keep: { count = Infinity, age = Infinity } = {} } = endingOf(status);
+    const entry = { partition, offset, finishedOn, isDying: status.state === "dying" };
+    const [kept, dropped] = [this.kept[state], this.dropped[state]];
+    if (count === 0) return void dropped.set(id, entry);
+    kept.set(id, entry);
+    for (const [oldestId, oldest] of kept) {
+      if (kept.size <= count && oldest.finishedOn > finishedOn - age * 1000) break;
+      kept.delete(oldestId);
+      dropped.set(oldestId, oldest);
+    }
+  }
+}

@@ -1,0 +1,318 @@
+// `Job`: one job as it was when it was added, fetched or delivered.
+
+import { parseOrKeep, type Untyped } from "../job.js";
+import { decodeHeaders, headerValue } from "../job-options.js";
+import type * as wire from "../wire.js";
+import { type FinishedState, finishedState } from "./finished.js";
+import { type Ending, endingOf, type Interim, interimOf, setReturnvalue } from "./notes.js";
+import { encodeJob, type JobsOptions, type Label, labelOf, normalize } from "./options.js";
+import type { QueueEvents } from "./queue-events.js";
+import { idOf, placeOf, type Status, type Store } from "./store.js";
+import { checkKnown, JOB_MEMBERS, JOB_STATICS, refuse, unsupported } from "./unsupported.js";
+
+export type JobState = "waiting" | "prioritized" | "delayed" | "active" | "completed" | "failed" | "waiting-children";
+export type JobProgress = string | boolean | number | object;
+
+/** The seconds that one request waits for the end of a job. */
+const WAIT_MAX = 15;
+
+/** The delivery of a job, as its processor can change it. */
+export interface Delivery {
+  note(change: Pick<Interim, "progress" | "data">, method: string): Promise<void>;
+  putOff(until: number): void;
+}
+
+/** The jobs whose processors are running. */
+export const deliveries = new WeakMap<Job<Untyped, Untyped, Untyped>, Delivery>();
+
+export class Job<Data = Untyped, Result = Untyped, Name extends string = string> {
+  id: string;
+  name: Name;
+  data: Data;
+  opts: JobsOptions;
+  timestamp: number;
+  delay: number;
+  priority: number;
+  progress: JobProgress = 0;
+  /** The attempts that have ended: 0 during the first. */
+  attemptsMade = 0;
+  attemptsStarted = 0;
+  stalledCounter = 0;
+  /** Throws if the result was too long to be stored. */
+  returnvalue = null as Result;
+  declare failedReason: string;
+  stacktrace: string[] = [];
+  processedOn?: number;
+  processedBy?: string;
+  finishedOn?: number;
+  deduplicationId?: string;
+  /** The id of the scheduler that has added it. */
+  repeatJobKey?: string;
+  token?: string;
+  readonly #store: Store;
+  /** Present if the job is from the list of failed ones, which may have it when its queue has forgotten it. */
+  readonly #dead: Status | undefined;
+
+  /** Jobs come from a `Queue` or a `Worker`. */
+  constructor(store: Store, id: string, content: { name: Name; data: Data; label: Label }, dead?: Status) {
+    if (!content?.label) throw unsupported("new Job", "use `queue.add`");
+    const { opts, timestamp = 0, repeat } = content.label;
+    this.#store = store;
+    this.#dead = dead;
+    this.id = id;
+    this.name = content.name;
+    this.data = content.data;
+    this.opts = opts;
+    this.timestamp = timestamp;
+    this.delay = opts.delay ?? 0;
+    this.priority = opts.priority ?? 0;
+    this.deduplicationId = opts.deduplication?.id;
+    this.repeatJobKey = repeat?.key;
+  }
+
+  get queueName(): string {
+    return this.#store.name;
+  }
+
+  get prefix(): string {
+    return this.#store.prefix;
+  }
+
+  get queueQualifiedName(): string {
+    return `${this.prefix}:${this.queueName}`;
+  }
+
+  toJSON(): Record<string, unknown> {
+    return { ...(this as object), returnvalue: this.returnvalue };
+  }
+
+  async getState(): Promise<JobState | "unknown"> {
+    return stateOf(await this.#find());
+  }
+
+  async isCompleted(): Promise<boolean> {
+    return (await this.getState()) === "completed";
+  }
+
+  async isFailed(): Promise<boolean> {
+    return (await this.getState()) === "failed";
+  }
+
+  async isDelayed(): Promise<boolean> {
+    return (await this.getState()) === "delayed";
+  }
+
+  async isActive(): Promise<boolean> {
+    return (await this.getState()) === "active";
+  }
+
+  async isWaiting(): Promise<boolean> {
+    return (await this.getState()) === "waiting";
+  }
+
+  async isWaitingChildren(): Promise<boolean> {
+    return false;
+  }
+
+  /** Only for the job's processor. Resolves once the progress is stored. */
+  async updateProgress(progress: JobProgress): Promise<void> {
+    const delivery = this.#delivery("updateProgress");
+    this.progress = progress;
+    await delivery.note({ progress }, "updateProgress");
+  }
+
+  /** For the job's processor, or for a job that is waiting or delayed. */
+  async updateData(data: Data): Promise<void> {
+    const delivery = deliveries.get(this);
+    if (delivery) await delivery.note({ data }, "updateData");
+    else await this.#change("updateData", await this.#existing("updateData"), {}, { data });
+    this.data = data;
+  }
+
+  /** Only for the job's processor, which then throws a `DelayedError`. The job moves when the processor ends. */
+  async moveToDelayed(timestamp: number, _token?: string): Promise<void> {
+    this.#delivery("moveToDelayed").putOff(timestamp);
+  }
+
+  /** The same without a delay, and with a `WaitingError`. */
+  async moveToWait(_token?: string): Promise<number> {
+    this.#delivery("moveToWait").putOff(0);
+    return 0;
+  }
+
+  async changeDelay(delay: number): Promise<void> {
+    const status = await this.#existing("changeDelay");
+    if (stateOf(status) !== "delayed") throw this.#notIn("delayed", "changeDelay");
+    await this.#change("changeDelay", status, { delay });
+    this.delay = delay;
+  }
+
+  async changePriority(options: { priority?: number }): Promise<void> {
+    checkKnown("changePriority", options, ["priority"]);
+    const priority = options.priority ?? 0;
+    await this.#change("changePriority", await this.#existing("changePriority"), { priority });
+    this.priority = priority;
+  }
+
+  async promote(): Promise<void> {
+    const status = await this.#existing("promote");
+    if (stateOf(status) !== "delayed" || !(await this.#store.promote(status))) throw this.#notIn("delayed", "promote");
+    this.delay = 0;
+  }
+
+  /** Rejects if the job is active. */
+  async remove(): Promise<void> {
+    const status = await this.#find();
+    if (status && !(await this.#store.remove(status))) {
+      throw new Error(`Job ${this.id} could not be removed because it is locked by another worker`);
+    }
+  }
+
+  /** Makes a finished job wait again. Its attempts count on, unless they are reset. */
+  async retry(
+    state: FinishedState = "failed",
+    options: { resetAttemptsMade?: boolean; resetAttemptsStarted?: boolean } = {},
+  ): Promise<void> {
+    checkKnown("retry", options, ["resetAttemptsMade", "resetAttemptsStarted"]);
+    const status = await this.#existing("retry");
+    if (finishedState(status) !== state) throw this.#notIn(state, "reprocessJob");
+    const { attemptsMade, attemptsStarted, stacktrace } = endingOf(status);
+    const counts = {
+      attemptsMade: options.resetAttemptsMade ? 0 : attemptsMade,
+      attemptsStarted: options.resetAttemptsStarted ? 0 : attemptsStarted,
+    };
+    // A redrive would begin the attempts anew. The new record comes first, so that a failure loses no job.
+    const past = { ...counts, stacktrace, stalledCounter: 0, delivery: 0 };
+    await this.#store.adder.add([{ ...this.#successor(status, { delay: undefined }, past), unique_until: "end" }]);
+    await this.#store.remove(status);
+    Object.assign(this, counts, { failedReason: null, finishedOn: null, processedOn: null });
+    setReturnvalue(this, this.id, past);
+  }
+
+  /** Resolves with the job's result, or rejects with its reason, or after `ttl` milliseconds. */
+  async waitUntilFinished(queueEvents: QueueEvents, ttl?: number): Promise<Result> {
+    const deadline = performance.now() + (ttl || Infinity);
+    for (let status = await this.#store.locate(this.id); ; ) {
+      if (status?.state === "cancelled") status = await this.#store.locate(this.id);
+      const state = status && finishedState(status);
+      if (status && state === "failed") throw new Error(endingOf(status).failedReason);
+      if (status && state === "completed") return jobOfStatus(this.#store, status).returnvalue;
+      if (!status || stateOf(status) === "unknown") throw this.#missing("waitUntilFinished");
+      if (queueEvents.closing) throw new Error("Queue is closing");
+      const left = Math.ceil(deadline - performance.now());
+      if (left <= 0) {
+        const late = `no finish notification arrived after ${ttl}ms (id=${this.id})`;
+        throw new Error(`Job wait ${this.name} timed out before finishing, ${late}`);
+      }
+      status = await this.#store.at(status, Math.min(left / 1000, WAIT_MAX));
+    }
+  }
+
+  async #find(): Promise<Status | undefined> {
+    if (!this.#dead) return this.#store.find(this.id);
+    const { state = "finished" } = (await this.#store.at(this.#dead)) ?? {};
+    return state === "dead" || state === "finished" ? this.#dead : this.#store.find(this.id);
+  }
+
+  async #existing(method: string): Promise<Status> {
+    const status = await this.#find();
+    if (!status) throw this.#missing(method);
+    return status;
+  }
+
+  /** A record cannot change, so another one with the same id replaces it. If this fails midway, both may run. */
+  async #change(method: string, status: Status, options: JobsOptions, content?: { data: Data }): Promise<void> {
+    const refusal = (which: string) => unsupported(`${method} for a job that ${which}`, "add another job");
+    if (!["waiting", "prioritized", "delayed"].includes(stateOf(status))) throw refusal("is active or finished");
+    if (this.deduplicationId || this.repeatJobKey) throw refusal("is deduplicated or from a scheduler");
+    if (this.opts.group) throw refusal("has a group, whose order it would leave");
+
+    const delay = status.until ? Math.max(0, status.until - Date.now()) : undefined;
+    const past = { ...pastOf(status), delivery: 0 };
+    const successor = this.#successor(status, { delay, ...options }, past, content);
+    const [added] = await this.#store.adder.add([{ ...successor, unique_until: undefined }]);
+    if (await this.#store.cancel(status)) return;
+    if (added?.id) await this.#store.cancel(placeOf(added.id));
+    throw new Error(`Job ${this.id} has begun meanwhile. ${method}`);
+  }
+
+  #successor(status: Status, options: JobsOptions, past: Ending, content?: { data: Data }): wire.NewJob {
+    const stored = jobOfStatus(this.#store, status);
+    const old = labelOf(status.record?.headers);
+    if (!old)
+      throw unsupported("retry or change of another producer's job", "use `ottla queue redrive`, or add another");
+    const { repeat } = old;
+    const label = { opts: normalize(stored.opts, options), timestamp: stored.timestamp, id: this.id, past, repeat };
+    return encodeJob(stored.name, (content ?? stored).data, label);
+  }
+
+  #delivery(method: string): Delivery {
+    const delivery = deliveries.get(this);
+    if (!delivery) throw unsupported(`${method} outside the job's processor`, "only the holder of a job changes it");
+    return delivery;
+  }
+
+  #missing(method: string): Error {
+    return new Error(`Missing key for job ${this.id}. ${method}`);
+  }
+
+  #notIn(state: string, method: string): Error {
+    return new Error(`Job ${this.id} is not in the ${state} state. ${method}`);
+  }
+}
+
+refuse(Job.prototype, "Job", JOB_MEMBERS);
+refuse(Job, "Job", JOB_STATICS);
+
+export function stateOf(status: Status | undefined): JobState | "unknown" {
+  switch (status?.state) {
+    case "waiting":
+      return priorityOf(status) > 0 ? "prioritized" : "waiting";
+    case "delayed":
+    case "retrying":
+      return "delayed";
+    case "active":
+      return "active";
+    default:
+      return (status && finishedState(status)) ?? "unknown";
+  }
+}
+
+export function priorityOf({ record }: Pick<Status, "record">): number {
+  return Number(headerValue(record?.headers ?? [], "ottla-priority") ?? 0);
+}
+
+/** The job in `record`. Without one, because retention has deleted it, the job has neither name nor data. */
+export function jobOfRecord(store: Store, place: wire.Place, record: wire.Record | null, dead?: Status): Job {
+  const { name, opts } = decodeHeaders(record?.headers ?? []);
+  const { attempts = 0, backoff, delay } = opts;
+  const foreign = { opts: { attempts, backoff, delay, priority: priorityOf({ record }) } };
+  const label = { timestamp: record?.timestamp, ...(labelOf(record?.headers) ?? foreign) };
+  const data = record?.value_base64 ? Buffer.from(record.value_base64, "base64") : parseOrKeep(record?.value);
+  return new Job(store, idOf(place, record), { name, data, label }, dead);
+}
+
+export function jobOfStatus(store: Store, status: Status): Job {
+  const job = jobOfRecord(store, status, status.record, status.letter && status);
+  restore(job, pastOf(status), interimOf(status));
+  job.finishedOn ??= status.diedOn;
+  if (status.state === "active") job.attemptsStarted = Math.max(job.attemptsStarted, job.attemptsMade + 1);
+  return job;
+}
+
+/** Gives `job` what its workers have stored. */
+export function restore(job: Job, ending: Ending, interim: Partial<Interim>): void {
+  const { attemptsMade, stalledCounter, failedReason, stacktrace = [], processedOn, processedBy, finishedOn } = ending;
+  Object.assign(job, { attemptsMade, stalledCounter, failedReason, stacktrace, processedOn, processedBy, finishedOn });
+  job.attemptsStarted = Math.max(ending.attemptsStarted, interim.attemptsStarted ?? 0);
+  job.progress = (interim.progress ?? 0) as JobProgress;
+  if ("data" in interim) job.data = interim.data;
+  if (job.attemptsStarted > 0) job.delay = 0;
+  setReturnvalue(job, job.id, ending);
+}
+
+/** The latest ending of a job, which may be that of the record which it replaces. */
+function pastOf(status: Status): Ending {
+  const past = labelOf(status.record?.headers)?.past;
+  return past && !status.reason && !status.result && !finishedState(status) ? past : endingOf(status);
+}

@@ -1,0 +1,202 @@
+// Lists and counts the jobs of a queue by BullMQ's states.
+
+import { integer } from "../check.js";
+import { checkAvailable, pages, whole } from "../lists.js";
+import type * as wire from "../wire.js";
+import { Finished } from "./finished.js";
+import { type JobState, priorityOf, stateOf } from "./job.js";
+import { inBatches, type Status, type Store } from "./store.js";
+import { unsupported } from "./unsupported.js";
+
+export type JobType = JobState | "wait" | "paused";
+
+export const STATES: JobState[] = [
+  "active",
+  "completed",
+  "delayed",
+  "failed",
+  "prioritized",
+  "waiting",
+  "waiting-children",
+];
+
+/** The waiting jobs that are read to count those with a priority. A node does not count them apart. */
+const COUNTED_MAX = 5000;
+
+/** The open jobs that a node lists. */
+const OPEN_MAX = 1000;
+
+/** A job in a list, which may yet have to be read. */
+export interface Item extends wire.Place {
+  /** The time by which `clean` judges a finished job. */
+  finishedOn?: number;
+  read(): Promise<Status | undefined>;
+}
+
+/** One look at a queue. It reads each source at most once. */
+export class Listing {
+  readonly #store: Store;
+  #queue: Promise<wire.Queue> | undefined;
+  #finished: Promise<Finished> | undefined;
+  #priorities: Promise<number[]> | undefined;
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  queue(): Promise<wire.Queue> {
+    this.#queue ??= this.#store.api.call<wire.Queue>("GET", "").then((queue) => {
+      checkAvailable(queue.unavailable_partitions);
+      return queue;
+    });
+    return this.#queue;
+  }
+
+  finished(): Promise<Finished> {
+    this.#finished ??= new Finished(this.#store.api).update();
+    return this.#finished;
+  }
+
+  async count(type: JobType): Promise<number> {
+    const state = checked(type);
+    if (state === "completed" || state === "failed") return (await this.all(state)).length;
+    const { active, delayed, retrying, waiting } = await this.queue();
+    if (state === "active") return active;
+    if (state === "delayed") return delayed + retrying;
+    if (state !== "waiting" && state !== "prioritized") return 0;
+    const prioritized = (await this.priorities()).length;
+    return state === "waiting" ? Math.max(0, waiting - prioritized) : prioritized;
+  }
+
+  /** The priority of each waiting job that has one. */
+  priorities(): Promise<number[]> {
+    this.#priorities ??= this.#readPriorities();
+    return this.#priorities;
+  }
+
+  /** The jobs of a `type`, from the oldest, or from the one that goes first. */
+  async all(type: JobType): Promise<Item[]> {
+    return this.range(type, 0, -1, true);
+  }
+
+  /** The items from the index `start` to `end`, which is included. Negative ones count from the last. */
+  async range(type: JobType, start: number, end: number, isAscending: boolean): Promise<Item[]> {
+    integer("start", start, -Number.MAX_SAFE_INTEGER);
+    integer("end", end, -Number.MAX_SAFE_INTEGER);
+    const state = checked(type);
+    const isReversed = isAscending === (state === "failed");
+    const items: Item[] = [];
+    for await (const item of this.#items(state)) {
+      if (items.push(item) > end && end >= 0 && start >= 0 && !isReversed) break;
+    }
+    return (isReversed ? items.reverse() : items).slice(start, end === -1 ? undefined : end + 1);
+  }
+
+  /** The waiting jobs, with and without a priority. */
+  async *backlog(state: "waiting" | "delayed"): AsyncGenerator<wire.Job & Item> {
+    const { api } = this.#store;
+    for await (const { items } of pages<wire.Page<wire.Job>>(api, "/jobs", { state, limit: 1000 })) {
+      for (const job of items) {
+        // A list has no notes, and shortens large records.
+        const isWhole = !job.attempts && !job.record?.truncated;
+        yield { ...job, read: async () => (isWhole ? job : this.#store.at(job)) };
+      }
+    }
+  }
+
+  /** From the oldest, but for the failed ones. */
+  async *#items(state: JobState | "paused"): AsyncGenerator<Item> {
+    if (state === "failed") yield* this.#failed();
+    if (state === "active") yield* await this.#open("active");
+    if (state === "completed") yield* [...(await this.finished()).kept.completed.values()].map((it) => this.#item(it));
+    if (state === "delayed") yield* await this.#delayed();
+    if (state === "prioritized") {
+      const jobs = await this.#prioritized();
+      yield* jobs.sort((one, other) => priorityOf(one) - priorityOf(other));
+    }
+    if (state === "waiting") {
+      for await (const job of this.backlog("waiting")) if ((await this.#priorityOf(job)) === 0) yield job;
+    }
+  }
+
+  /** The dead letters outlast the queue's memory of how its jobs have ended. */
+  async *#failed(): AsyncGenerator<Item> {
+    const { kept, dropped, others } = await this.finished();
+    const seen = new Set<string>();
+    for (const [id, entry] of [...kept.failed].reverse()) if (entry.isDying && seen.add(id)) yield this.#item(entry);
+    for await (const dead of this.#store.letters()) {
+      const { id, partition, offset, diedOn } = dead;
+      if (seen.has(id) || dropped.failed.has(id) || others.has(id) || kept.completed.has(id)) continue;
+      seen.add(id);
+      const read = async (): Promise<Status> => {
+        const status = await this.#store.at(dead);
+        return { ...dead, progress: status?.progress, record: status?.record ?? dead.record };
+      };
+      yield { partition, offset, finishedOn: kept.failed.get(id)?.finishedOn || diedOn, read };
+    }
+  }
+
+  async #delayed(): Promise<Item[]> {
+    const jobs = new Map<string, Item & { until?: number | null }>();
+    const add = (job: Item) => jobs.set(`${job.partition}:${job.offset}`, job);
+    for await (const job of this.backlog("delayed")) add(job);
+    for (const job of await this.#open("retrying")) add(job);
+    return [...jobs.values()].sort((one, other) => (one.until ?? 0) - (other.until ?? 0));
+  }
+
+  async #open(state: "active" | "retrying"): Promise<Item[]> {
+    const count = (await this.queue())[state];
+    if (count === 0) return [];
+    const { items } = await this.#store.api.call<wire.Page<wire.Job>>("GET", "/open");
+    const jobs = items.filter((job) => job.state === state);
+    if (items.length >= OPEN_MAX && jobs.length < count) {
+      throw unsupported(`a list of ${count} ${state} jobs`, `a node lists the first ${OPEN_MAX} that have begun`);
+    }
+    return jobs.map((job) => ({ ...job, ...this.#item(job) }));
+  }
+
+  async #prioritized(): Promise<(wire.Job & Item)[]> {
+    const jobs = [];
+    for await (const job of this.backlog("waiting")) if ((await this.#priorityOf(job)) > 0) jobs.push(job);
+    return jobs;
+  }
+
+  async #readPriorities(): Promise<number[]> {
+    const priorities: number[] = [];
+    let read = 0;
+    if ((await this.queue()).waiting === 0) return priorities;
+    for await (const job of this.backlog("waiting")) {
+      if (++read > COUNTED_MAX && priorities.length === 0) break;
+      if (read > COUNTED_MAX) {
+        throw unsupported(`counting over ${COUNTED_MAX} waiting and prioritized jobs apart`, "use `queue.count()`");
+      }
+      const priority = await this.#priorityOf(job);
+      if (priority > 0) priorities.push(priority);
+    }
+    return priorities;
+  }
+
+  /** A record that a page has shortened may have lost its headers. */
+  async #priorityOf(job: wire.Job): Promise<number> {
+    if (job.record?.truncated) job.record = await whole(this.#store.api, this.#store.api.topic, job.record);
+    return priorityOf(job);
+  }
+
+  #item(place: wire.Place & { finishedOn?: number }): Item {
+    const { partition, offset, finishedOn } = place;
+    return { partition, offset, finishedOn, read: () => this.#store.at(place) };
+  }
+}
+
+/** Reads `items`, and leaves out those that are gone by now. */
+export async function readAll(items: Item[]): Promise<Status[]> {
+  const statuses = await inBatches(items, (item) => item.read());
+  return statuses.filter((status): status is Status => stateOf(status) !== "unknown");
+}
+
+/** The jobs of a paused queue are waiting, so none is `paused`. */
+function checked(type: JobType): JobState | "paused" {
+  if (type === "wait") return "waiting";
+  if (type === "paused" || STATES.includes(type)) return type;
+  throw unsupported(`the job type "${type}"`, `the types are ${STATES.join(", ")}`);
+}

@@ -1,0 +1,187 @@
+// Job schedulers. Each is a schedule of the cluster that skips its tick while its last job waits.
+//
+// The ticks of an interval are its multiples since 1970, but BullMQ counts from the call. So the first job is added here,
+// and the schedule delays the others by the difference.
+
+import { integer, optional, text } from "../check.js";
+import { unless } from "../errors.js";
+import { parseOrKeep, type Untyped } from "../job.js";
+import { headersWithRetries, headerValue } from "../job-options.js";
+import { scheduleRoute } from "../scheduler.js";
+import type * as wire from "../wire.js";
+import { Job } from "./job.js";
+import { type DefaultJobOptions, encodeJob, type Label, labelOf, normalize, TEMPLATE_OPTIONS } from "./options.js";
+import type { Store } from "./store.js";
+import { checkKnown, unsupported } from "./unsupported.js";
+
+const DELAY = "ottla-delay-ms";
+const DELAY_MS_MAX = 30 * 24 * 3600 * 1000;
+
+/** The most of an interval that its jobs are delayed. A job must have begun before the next tick, or that is skipped. */
+const DELAY_SHARE_MAX = 0.9;
+
+/** Either `pattern` or `every`. */
+export interface RepeatOptions {
+  /** A cron expression. */
+  pattern?: string;
+  /** The time zone of `pattern`. By default that of this machine. */
+  tz?: string;
+  /** An interval in milliseconds, of at least a second. The first job is added at once. */
+  every?: number;
+  /** True to add a job at once for a `pattern` too. */
+  immediately?: boolean;
+  /** Only with a `pattern`. */
+  startDate?: Date | string | number;
+  endDate?: Date | string | number;
+}
+
+export interface JobTemplate<Data = Untyped, Name extends string = string> {
+  /** By default the scheduler's id. */
+  name?: Name;
+  data?: Data;
+  opts?: Omit<DefaultJobOptions, "delay" | "timestamp">;
+}
+
+export interface JobSchedulerJson<Data = Untyped> {
+  key: string;
+  name: string;
+  pattern?: string;
+  tz?: string;
+  every?: number;
+  startDate?: number;
+  endDate?: number;
+  /** The time of the next job, in milliseconds since 1970. */
+  next?: number;
+  template?: { data?: Data; opts?: DefaultJobOptions };
+}
+
+export class Schedulers {
+  readonly #store: Store;
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  /** Resolves with the next job. */
+  async upsert(key: string, repeat: RepeatOptions, template: JobTemplate, defaults: DefaultJobOptions): Promise<Job> {
+    const route = scheduleRoute(key);
+    const { every, pattern } = checkRepeat(repeat);
+    const content = {
+      name: template.name ?? key,
+      data: template.data ?? {},
+      label: labelFor(key, repeat, template, defaults),
+    };
+    const job = { ...encodeJob(content.name, content.data, content.label), id: jobKey(key) };
+    if (job.priority && every) throw unsupported("a scheduler with both every and priority", "use a pattern");
+
+    const old = await this.#store.schedule(key);
+    const isNew = !old || (old.every_ms ?? undefined) !== every || (old.cron ?? undefined) !== pattern;
+    const delay = isNew ? phaseOf(every) : delayOf(old);
+    const own = Object.entries({ "ottla-id": job.id, "ottla-priority": job.priority, [DELAY]: delay });
+    const extras = own.filter(([, value]) => value).map(([key, value]) => ({ key, value: String(value) }));
+    const headers = [...headersWithRetries(job), ...extras];
+    const zone = pattern && (repeat.tz ?? Intl.DateTimeFormat().resolvedOptions().timeZone);
+    const body: wire.NewSchedule = {
+      cron: pattern,
+      zone,
+      every_ms: every,
+      value: job.value,
+      headers,
+      skip_if_waiting: true,
+    };
+    const schedule = await this.#store.api.call<wire.Schedule>("PUT", route, JSON.stringify(body));
+
+    const isSame = old?.value === job.value && JSON.stringify(old.headers) === JSON.stringify(schedule.headers);
+    const cancelledUntil = old && (isNew || !isSame) ? await this.#cancelDelayed(key) : undefined;
+    const now = Date.now();
+    const due = (isNew && every) || repeat.immediately ? now : isNew ? undefined : cancelledUntil;
+    const next = due ?? nextOf(schedule) ?? now;
+    const first = { ...job, unique_until: "end" as const, delay_ms: Math.max(0, next - now) || undefined };
+    const [id = `repeat:${key}:${next}`] = due === undefined ? [] : await this.#store.add([first]);
+    const nextJob = new Job(this.#store, id, { ...content, label: { ...content.label, timestamp: now } });
+    nextJob.delay = Math.max(0, next - now);
+    return nextJob;
+  }
+
+  async remove(key: string): Promise<boolean> {
+    const removed = await unless([404], this.#store.api.call("DELETE", scheduleRoute(key)));
+    if (removed) await this.#cancelDelayed(key);
+    return removed !== undefined;
+  }
+
+  /** From the one whose job is next. */
+  async list(): Promise<JobSchedulerJson[]> {
+    const all: JobSchedulerJson[] = [];
+    for await (const schedule of this.#store.schedules()) all.push(decode(schedule));
+    return all.sort((one, other) => (one.next ?? 0) - (other.next ?? 0));
+  }
+
+  async get(key: string): Promise<JobSchedulerJson | undefined> {
+    return optional(await this.#store.schedule(key), decode);
+  }
+
+  /** Cancels the job of a tick that is not due yet, and resolves with the time at which it would have been. */
+  async #cancelDelayed(key: string): Promise<number | undefined> {
+    const last = await this.#store.search(jobKey(key));
+    return last?.state === "delayed" && (await this.#store.cancel(last)) ? (last.until ?? undefined) : undefined;
+  }
+}
+
+/** The id by which a node finds the latest job of a scheduler. */
+function jobKey(key: string): string {
+  return `repeat:${key}`;
+}
+
+function checkRepeat(repeat: RepeatOptions): RepeatOptions {
+  checkKnown("repeat", repeat, ["pattern", "tz", "every", "immediately", "startDate", "endDate"]);
+  const { pattern, every, immediately, startDate } = repeat;
+  if ((pattern === undefined) === (every === undefined)) throw new Error("a scheduler has either pattern or every");
+  if (immediately && startDate) throw new Error("a scheduler has either immediately or startDate");
+  if (every && startDate) throw unsupported("a scheduler with both every and startDate", "use a pattern");
+  return {
+    pattern: optional(pattern, (given) => text("pattern", given)),
+    every: optional(every, (given) => integer("every", given, 1000)),
+  };
+}
+
+function labelFor(key: string, repeat: RepeatOptions, template: JobTemplate, defaults: DefaultJobOptions): Label {
+  checkKnown("template", template, ["name", "data", "opts"]);
+  checkKnown("scheduled job", template.opts ?? {}, TEMPLATE_OPTIONS);
+  const time = (name: "startDate" | "endDate") =>
+    optional(repeat[name], (it) => integer(name, new Date(it).getTime(), 0));
+  const dates = { startDate: time("startDate"), endDate: time("endDate") };
+  if ((dates.endDate ?? Infinity) < Date.now()) throw new Error("End date must be greater than current timestamp");
+  const inherited = Object.entries(defaults).filter(([name]) => TEMPLATE_OPTIONS.includes(name));
+  return { opts: normalize(Object.fromEntries(inherited), template.opts), repeat: { key, ...dates } };
+}
+
+function phaseOf(every: number | undefined): number {
+  return every ? Math.floor(Math.min(Date.now() % every, every * DELAY_SHARE_MAX, DELAY_MS_MAX)) : 0;
+}
+
+function delayOf({ headers }: wire.Schedule): number {
+  return Number(headerValue(headers, DELAY) ?? 0);
+}
+
+function nextOf(schedule: wire.Schedule): number | undefined {
+  if (schedule.next_tick === null) return undefined;
+  const next = schedule.next_tick + delayOf(schedule);
+  // The job of the last tick may not be due yet.
+  const previous = next - (schedule.every_ms ?? 0);
+  return previous > Date.now() ? previous : next;
+}
+
+function decode(schedule: wire.Schedule): JobSchedulerJson {
+  const { opts, repeat } = labelOf(schedule.headers) ?? {};
+  return {
+    key: schedule.name,
+    name: headerValue(schedule.headers, "name") ?? schedule.name,
+    pattern: schedule.cron ?? undefined,
+    tz: schedule.zone ?? undefined,
+    every: schedule.every_ms ?? undefined,
+    startDate: repeat?.startDate,
+    endDate: repeat?.endDate,
+    next: nextOf(schedule),
+    template: { data: parseOrKeep(schedule.value), opts },
+  };
+}

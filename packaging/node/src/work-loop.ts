@@ -1,0 +1,138 @@
+// Starts, pauses and closes a worker of either entry point, and emits its events. `exchange.ts` has its requests.
+
+import { type EventEmitter, once } from "node:events";
+
+import { checkOptions, integer } from "./check.js";
+import { hasStatus, toError } from "./errors.js";
+import { Exchange, type Runner } from "./exchange.js";
+import type { QueueApi } from "./queue-api.js";
+import { Reporter } from "./reporter.js";
+import { Taker } from "./take.js";
+import type * as wire from "./wire.js";
+
+const SET_UP_PAUSE_MS = 1000;
+
+export interface Work extends Pick<Runner, "run"> {
+  /** The name under which the queue lists the worker. By default it is made of the host's and the process's. */
+  name?: string;
+  /** True to create the queue again after its deletion, which otherwise is an error. */
+  recreates?: boolean;
+}
+
+export class WorkLoop {
+  readonly #api: QueueApi;
+  readonly #exchange: Exchange;
+  readonly #reporter: Reporter;
+  #concurrency = 1;
+  #phase: "new" | "starting" | "running" | "closing" | "closed" = "new";
+  /** Present while the worker is paused. `resume` aborts it. */
+  #pause: AbortController | undefined;
+  #closing: Promise<void> | undefined;
+  #endRun = () => {};
+
+  constructor(api: QueueApi, worker: EventEmitter, { run, name, recreates }: Work) {
+    this.#api = api;
+    this.#reporter = new Reporter(worker, `worker of ${api.topic}`);
+    this.#exchange = new Exchange(new Taker(api, name), {
+      slots: () => (this.#phase === "running" && !this.#pause ? this.#concurrency : 0),
+      run,
+      onDrained: () => this.notify("drained"),
+      onError: (error) => (recreates && hasStatus(error, 404) ? this.#recreate() : this.report(error)),
+    });
+  }
+
+  get concurrency(): number {
+    return this.#concurrency;
+  }
+
+  set concurrency(concurrency: number) {
+    this.#concurrency = integer("concurrency", concurrency, 1);
+    this.#exchange.wake();
+  }
+
+  get isRunning(): boolean {
+    return this.#phase === "starting" || this.#phase === "running";
+  }
+
+  get isPaused(): boolean {
+    return this.#pause !== undefined;
+  }
+
+  /** Resolves when the worker is closed. */
+  async run(): Promise<void> {
+    if (this.#phase !== "new") throw new Error(`the worker is ${this.#phase} already`);
+    this.#phase = "starting";
+    void this.#start();
+    // A paused worker has no request in flight that would keep the process alive.
+    const keepAlive = setInterval(() => {}, 2 ** 30);
+    await new Promise<void>((resolve) => {
+      this.#endRun = resolve;
+    });
+    clearInterval(keepAlive);
+  }
+
+  async pause(doNotWaitActive: boolean): Promise<void> {
+    this.#pause ??= new AbortController();
+    this.#exchange.wake();
+    // A worker that has resumed meanwhile may never be idle.
+    if (!doNotWaitActive) await Promise.race([this.#exchange.idle(), once(this.#pause.signal, "abort")]);
+  }
+
+  resume(): void {
+    this.#pause?.abort();
+    this.#pause = undefined;
+    this.#exchange.wake();
+  }
+
+  close(force: boolean): Promise<void> {
+    if (force) this.#exchange.stop();
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  notify(event: string, ...values: unknown[]): void {
+    this.#reporter.notify(event, ...values);
+  }
+
+  report(error: Error): void {
+    if (this.#phase !== "closed") this.#reporter.report(error);
+  }
+
+  async #start(): Promise<void> {
+    while (this.#phase === "starting") {
+      try {
+        await this.#api.ready();
+        if (this.#phase !== "starting") return;
+        this.#phase = "running";
+        this.#exchange.wake();
+        this.notify("ready");
+      } catch (error) {
+        this.report(toError(error));
+        await this.#api.cluster.pause(SET_UP_PAUSE_MS);
+      }
+    }
+  }
+
+  #recreate(): void {
+    if (!this.isRunning) return;
+    this.#api.forget();
+    this.#api.ready().catch((error) => this.report(error));
+  }
+
+  async #close(): Promise<void> {
+    this.#phase = "closing";
+    await this.#exchange.idle();
+    this.#phase = "closed";
+    this.#api.cluster.close();
+    this.notify("closed");
+    this.#endRun();
+  }
+}
+
+export function encodeLimiter(limiter: { max: number; duration: number }): wire.Settings["rate"] {
+  checkOptions("limiter", limiter, ["max", "duration"]);
+  return {
+    max: integer("limiter.max", limiter.max, 1, 2 ** 31 - 1),
+    window_ms: integer("limiter.duration", limiter.duration, 1, 86_400_000),
+  };
+}

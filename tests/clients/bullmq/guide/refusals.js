@@ -1,0 +1,43 @@
+// Patterns of the guide that `ottla/bullmq` lacks. Each must throw an error that contains its name here.
+import { emitted } from "./stage.js";
+
+const add = (options) => (_, queue) => queue.add("a", {}, options);
+const worker = (options) => (t) => t.worker(undefined, options);
+const schedule = (repeat) => (_, queue) => queue.upsertJobScheduler("a", repeat);
+const listen = (event) => async (t) => (await t.events()).on(event, () => {});
+const ofJob = (call) => async (_, queue) => call(await queue.add("a", {}));
+
+export default {
+  FlowProducer: (t) => new t.library.FlowProducer({ connection: t.connection }),
+  QueueEventsProducer: (t) => new t.library.QueueEventsProducer(t.name, { connection: t.connection }),
+  parent: add({ parent: { id: "1", queue: "bull:other" } }),
+  lifo: add({ lifo: true }),
+  repeat: add({ repeat: { every: 1000 } }),
+  priority: add({ priority: 256 }),
+  "priority and delay": add({ priority: 1, delay: 1000 }),
+  "jobId and deduplication": add({ jobId: "a", deduplication: { id: "b" } }),
+  extend: add({ deduplication: { id: "a", ttl: 5000, extend: true, replace: true }, delay: 5000 }),
+  keepLastIfActive: add({ deduplication: { id: "a", keepLastIfActive: true } }),
+  sandboxed: (t) => t.worker("./processor.js"),
+  getNextJob: (t) => t.worker().getNextJob("token"),
+  "Worker.rateLimit": (t) => t.worker().rateLimit(1000),
+  lockDuration: worker({ lockDuration: 300_000 }),
+  metrics: worker({ metrics: { maxDataPoints: 10 } }),
+  telemetry: worker({ telemetry: {} }),
+  setGlobalConcurrency: (_, queue) => queue.setGlobalConcurrency(4),
+  getMetrics: (_, queue) => queue.getMetrics("completed"),
+  "Queue.client": (_, queue) => queue.client,
+  limit: schedule({ every: 1000, limit: 3 }),
+  every: schedule({ every: 100 }),
+  "every and startDate": schedule({ every: 1000, startDate: Date.now() + 5000 }),
+  'event "waiting"': listen("waiting"),
+  'event "active"': listen("active"),
+  lastEventId: (t) => t.events({ lastEventId: "0-0" }),
+  "Job.log": ofJob((job) => job.log("a line")),
+  "updateProgress outside": ofJob((job) => job.updateProgress(1)),
+  async returnvalue(t, queue) {
+    const [events, job] = [await t.events(), await queue.add("a", {})];
+    await emitted(t.worker(async () => "x".repeat(5000)), "completed");
+    return job.waitUntilFinished(events);
+  },
+};

@@ -76,7 +76,9 @@ impl Structure for ShareFetchRequest {
                 request.with_acquire_mode(body.try_get_i8().ok()?).with_is_renew_ack(body.try_get_u8().ok()? != 0);
         }
         request = request.with_topics(take_unchanged(body)?).with_forgotten_topics_data(take_unchanged(body)?);
-        let is_known = |(tag, _): &(i32, Bytes)| [tags::DELIVERY_LIMIT, tags::STRICT_ACKNOWLEDGEMENT].contains(tag);
+        let is_known = |(tag, _): &(i32, Bytes)| {
+            [tags::DELIVERY_LIMIT, tags::STRICT_ACKNOWLEDGEMENT, tags::WORKER_CALL].contains(tag)
+        };
         request.unknown_tagged_fields.extend(take_tagged_fields(body)?.into_iter().filter(is_known));
         Some(request)
     }

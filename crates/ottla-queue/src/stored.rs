@@ -101,9 +101,9 @@ struct StoredRun {
     backoff_ms: Option<u32>,
     #[prost(bool, tag = "10")]
     is_backoff_fixed: bool,
-    /// False if the last delivery that has ended had no acknowledgement, or if an older version has written the run.
+    /// The last delivery that has ended had no acknowledgement.
     #[prost(bool, tag = "11")]
-    is_unsuspected: bool,
+    was_abandoned: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -270,7 +270,7 @@ pub(crate) fn encode_page(open: &OpenSet, page: i64, lock_duration: Duration, no
             attempts: condition.retry.attempts.map(u32::from),
             backoff_ms: condition.retry.backoff_ms,
             is_backoff_fixed: condition.retry.is_fixed,
-            is_unsuspected: condition.count > 0 && !condition.was_abandoned,
+            was_abandoned: condition.was_abandoned,
         }
     });
     let stored = StoredPage { runs: runs.collect(), written_at: now.wall.0 };
@@ -303,8 +303,10 @@ pub(crate) fn decode_page(open: &mut OpenSet, page: i64, bytes: &[u8], now: Now)
         let count = run.delivery_count.try_into().map_err(|_| Malformed)?;
         let attempts = run.attempts.map(u16::try_from).transpose().map_err(|_| Malformed)?;
         let retry = RetryOverride { attempts, backoff_ms: run.backoff_ms, is_fixed: run.is_backoff_fixed };
-        let was_abandoned = count > 0 && !run.is_unsuspected;
-        open.insert(first + run.start..first + run.end, Condition { count, state, retry, was_abandoned });
+        open.insert(
+            first + run.start..first + run.end,
+            Condition { count, state, retry, was_abandoned: run.was_abandoned },
+        );
     }
     Ok(())
 }

@@ -159,6 +159,35 @@ pub(crate) async fn redrive(call: Call) -> Result<Redrive> {
     Ok(call.json::<JobChoice>()?.redrive(&call, &name, dry_run).await?.1)
 }
 
+/// The jobs to drop.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Purge {
+    /// True for the dead jobs of the group, in place of the unfinished ones of the queue.
+    dead: Option<bool>,
+}
+
+/// The result of a purge.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Purged {
+    /// The number of jobs. That of unfinished ones is from a moment before, and includes those that workers hold.
+    purged: u64,
+}
+
+pub(crate) async fn purge(call: Call) -> Result<Purged> {
+    let (name, dry_run) = change(&call)?;
+    let is_of_dead = call.json::<Purge>()?.dead == Some(true);
+    let summary = call.views().describe_queue(&name).await?.summary;
+    let unfinished = summary.jobs.waiting + summary.jobs.active + summary.jobs.retrying + summary.jobs.delayed;
+    let purged = match (is_of_dead, dry_run) {
+        (true, true) => summary.dead.unwrap_or(0),
+        (true, false) => call.changes().purge_dead_jobs(&name).await?,
+        (false, true) => unfinished,
+        (false, false) => call.changes().purge_queue(&name).await.map(|()| unfinished)?,
+    };
+    Ok(Purged { purged })
+}
+
 /// A parameter that is misspelt, or has no value, must not make the change.
 pub(super) fn change(call: &Call) -> Result<(QueueName, bool)> {
     let Change { group, dry_run } = serde_urlencoded::from_str(call.query_string())

@@ -37,7 +37,7 @@ const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
 const HEAD_BYTES_MAX: usize = 128 << 10;
 
 /// The time that requests have to finish when the node stops.
-const STOP_GRACE: Duration = Duration::from_millis(250);
+pub(crate) const STOP_GRACE: Duration = Duration::from_millis(500);
 
 /// The time for which the rest of a rejected request is read. Closing earlier would reset the connection, and lose the response.
 const LINGER: Duration = Duration::from_secs(1);

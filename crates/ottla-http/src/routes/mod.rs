@@ -180,6 +180,8 @@ fn jobs() -> Vec<Route> {
             .takes::<SetSchedule>(JSON).about("Create or replace a schedule, which adds a job at each tick.", SCHEDULE),
         Route::json(Method::DELETE, "/api/v1/queues/{topic}/schedules/{name}", schedules::delete).query::<Change>()
             .about("Delete a schedule.", SCHEDULE),
+        Route::json(POST, "/api/v1/queues/{topic}/purge", api::queues::purge).query::<Change>().takes::<api::queues::Purge>(JSON)
+            .about("Drop all unfinished jobs. Or drop the dead ones, which needs the ACLs of a redrive.", WORK),
     ]
 }
 

@@ -6,14 +6,17 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
 use hyper::StatusCode;
 use ottla_base::PartitionIndex;
 use ottla_client::{AcquiredRecord, Exchanged, JobClient, JobVerdict, Take};
+use ottla_net::timer;
 use ottla_protocol::job::AckNote;
 use ottla_protocol::worker::{Delivery, Verdict, VerdictKind};
 use tokio::sync::oneshot;
 
 use crate::call::Call;
+use crate::connection::STOP_GRACE;
 use crate::error::{Error, Result};
 
 /// Begins the exchange at once. The worker is listed under `name`.
@@ -25,7 +28,7 @@ pub(super) fn spawn(
     name: Option<String>,
 ) -> impl Future<Output = Result<Exchanged>> + use<> {
     let (sender, receiver) = oneshot::channel();
-    call.console.spawn(async move {
+    let exchange = async move {
         let exchanged = client.exchange(&verdicts, take.as_ref(), name.as_deref()).await;
 
         // The jobs of a take with an id wait for its repeat.
@@ -35,8 +38,25 @@ pub(super) fn spawn(
             let deferrals = Vec::from_iter(jobs.iter().map(|job| deferral(job, take.number)));
             client.exchange(&deferrals, None, None).await;
         }
-    });
-    async { receiver.await.map_err(|_| in_doubt("the node is shutting down")) }
+    };
+
+    // It outlasts the start of a shutdown as its connection does, so that the jobs that it has got reach their worker.
+    let scope = &call.console.seams.scope;
+    if !scope.is_stopping() {
+        let stopping = scope.stopping();
+        scope.spawn(async move {
+            tokio::select! {
+                biased;
+                () = exchange => (),
+                () = stopping.then(|()| timer::sleep(STOP_GRACE)) => (),
+            }
+        });
+    }
+    async { receiver.await.map_err(|_| shutting_down()) }
+}
+
+pub(super) fn shutting_down() -> Error {
+    in_doubt("the node is shutting down")
 }
 
 pub(super) fn delivery_of(job: &AcquiredRecord, take: u64) -> Delivery {

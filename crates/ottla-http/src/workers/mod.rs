@@ -202,8 +202,12 @@ impl Taker<'_> {
                 }
                 client.wait_for_jobs().await
             };
-            let Ok(leader) = timer::timeout(left, waiting).await else { break };
-            self.take.leader = leader;
+            self.take.leader = tokio::select! {
+                biased;
+                () = call.console.seams.scope.stopping() => return Err(exchange::shutting_down()),
+                leader = waiting => leader,
+                () = timer::sleep(left) => break,
+            };
             call.check_session()?;
         }
         Ok(Vec::new())

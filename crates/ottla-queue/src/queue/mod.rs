@@ -1,8 +1,8 @@
 //! [`Queue`]: one group's progress in one partition.
 //!
 //! A record has been *taken in* if its offset is below the offset cursor, and it has no due time or its key is at most the time cursor.
-//! A record with a priority must also lie before that priority's lane. Taken in and not open means finished. So finished, unread and delayed
-//! records take no memory.
+//! A record with a priority must also lie before that priority's lane. Taken in and not open means finished. So finished, unread and
+//! delayed records take no memory.
 //!
 //! - `intake.rs`: moves the cursors. `priorities.rs`: moves the lanes. `delivery.rs`: hands records to a fetch.
 //! - `acknowledge.rs`: ends holds, by acknowledgements, deadlines and the ends of sessions.

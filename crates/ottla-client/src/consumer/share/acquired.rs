@@ -57,7 +57,8 @@ impl AcquiredRecord {
     }
 
     /// Returns true if the caller should acquire nothing more until it has processed this record, which is running out
-    /// of attempts and whose last consumer has vanished. A record that crashes its consumers would otherwise use up the attempts of all records beside it.
+    /// of attempts and whose last consumer has vanished. A record that crashes its consumers would otherwise use up
+    /// the attempts of all records beside it.
     pub fn needs_isolation(&self) -> bool {
         !self.was_acknowledged
             && first_isolated_delivery(self.attempts_max()).is_some_and(|first| self.delivery_count >= first)

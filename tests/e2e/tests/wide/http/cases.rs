@@ -55,6 +55,7 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("GET /api/v1/queues/{topic}/schedules", "-jobs", "", ""),
     ("PUT /api/v1/queues/{topic}/schedules/{name}", "-jobs", "", RARELY),
     ("DELETE /api/v1/queues/{topic}/schedules/{name}", "-jobs", "", ""),
+    ("POST /api/v1/queues/{topic}/purge", "-purged", "", "{}"),
     ("POST /api/v1/topics", "", "", r#"{"topic":"{topic}-new-1","replication_factor":1}"#),
     ("PATCH /api/v1/topics/{topic}", "", "", r#"{"partitions":4,"configs":{"retention.ms":"100000000"}}"#),
     ("DELETE /api/v1/topics/{topic}", "-old-1", "", ""),
@@ -276,6 +277,9 @@ pub(super) fn prepare(nodes: &[HttpClient], subject: &str, ottla: impl Fn(&str) 
     let queue = format!("/api/v1/queues/{subject}-jobs");
     nodes[0].call("POST", &format!("{queue}/jobs"), json!({ "jobs": jobs }).to_string())?.json()?;
     nodes[0].call("PUT", &format!("{queue}/schedules/old"), RARELY)?.json()?;
+    ottla(&format!("queue create {subject}-purged --dead-letter-topic {subject}-purged-dead"))?;
+    on_all(&format!("/api/v1/queues/{subject}-purged"));
+    ottla(&format!("queue add {subject}-purged job"))?;
     Ok(())
 }
 
@@ -292,5 +296,6 @@ pub(super) fn state(client: &HttpClient, api: &str, subject: &str) -> Result<Val
     let jobs = ["waiting", "delayed", "active", "retrying", "dead", "paused", "settings"].map(|field| &queue[field]);
     let schedules = get(&format!("/queues/{subject}-jobs/schedules"))?;
     let old_groups = [1, 2].map(|number| get(&format!("/groups/{subject}-old-{number}")).is_ok());
-    Ok(json!([Vec::from_iter(topics), old_groups, Vec::from_iter(offsets), retention, jobs, schedules]))
+    let purged = get(&format!("/queues/{subject}-purged"))?["waiting"].take();
+    Ok(json!([Vec::from_iter(topics), old_groups, Vec::from_iter(offsets), retention, jobs, schedules, purged]))
 }

@@ -36,7 +36,7 @@ fn an_urgent_job_passes_a_backlog(node: &mut Broker) -> Result<()> {
     add(&queue, &[json!({ "value": "seventh", "priority": 7 }), json!({ "value": "plain" })])?;
     node.kill()?;
     node.start()?;
-    let queue = Queue::create(node, "ranked", "")?;
+    let queue = Queue::create(node, "ranked", "--lock 1h")?;
     queue.post("/jobs/0/0/cancel", "")?.json()?;
     assert_eq!([queue.take()?, queue.take()?, queue.take()?].map(|job| number(&job["offset"])), [10_002, 10_001, 1]);
 

@@ -77,7 +77,7 @@ fn the_successor_of_a_lost_sole_controller_issues_no_schema_id_again() -> Result
     let first = register(cluster.node(1), "before")?;
     cluster.node(CONTROLLER).kill()?;
     std::fs::remove_dir_all(cluster.node(CONTROLLER).data_dir())?;
-    cluster.node(CONTROLLER).start()?;
+    cluster.node(CONTROLLER).spawn()?;
     cluster.node(CONTROLLER).wait_for_log("see recovery.md");
 
     cluster.node(1).kill()?;
@@ -273,7 +273,7 @@ impl Backup {
     }
 
     pub(super) fn restore(&self) -> Result<()> {
-        self.run(r#"rm -r "$ORIGINAL" && cp -aT "$COPY" "$ORIGINAL""#)
+        self.run(r#"rm -rf "$ORIGINAL" && cp -aT "$COPY" "$ORIGINAL""#)
     }
 
     fn run(&self, script: &str) -> Result<()> {

@@ -78,7 +78,7 @@ fn copies_that_end_before_a_committed_offset_report_a_loss() -> Result<()> {
     ottla(&bootstrap, "produce t --partition 1", "g")?;
     let read = ottla(&bootstrap, "consume t --group g --exit", "")?;
     assert!(read == "f\ng\n" || read == "g\nf\n", "{read}");
-    let losses = ottla(&bootstrap, "partition acknowledge-loss t --dry-run", "")?;
+    let losses = ottla(&bootstrap, "partition acknowledge-loss t", "")?;
     assert!(losses.contains("t-0") && losses.contains("t-1"), "{losses}");
     Ok(())
 }

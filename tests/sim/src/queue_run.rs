@@ -17,7 +17,7 @@ use ottla_records::Compression;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::client::queue::{JobProducer, Ledger, LetterReader, QueueOperator, Scheduler, Worker, commands};
+use crate::client::queue::{JobProducer, Ledger, LetterReader, QueueOperator, Scheduler, Taker, Worker, commands};
 use crate::client::transaction::{Subject, find_coordinator};
 use crate::client::{ClientContext, Phase};
 use crate::invariants::Monitor;
@@ -98,6 +98,10 @@ impl QueueRun {
             let worker = Worker::new(context, self.ledger.clone(), *plan, &self.plan);
             clients.push((name, address, world.clients.spawn(worker.run())));
         }
+        let context = new_context(world, "taker".to_owned());
+        let (name, address) = (context.name.clone(), context.address());
+        let taker = Taker::new(context, self.ledger.clone(), &self.plan);
+        clients.push((name, address, world.clients.spawn(taker.run())));
         let context = new_context(world, "redriver".to_owned());
         let (name, address) = (context.name.clone(), context.address());
         let reader = LetterReader::new(context, self.ledger.clone(), &self.plan);

@@ -1,8 +1,9 @@
 //! The clients of queues.
 //!
-//! - `job.rs`: the bytes of a job. `producer.rs` writes jobs: plain, delayed, with unique ids and in transactions.
+//! - `job.rs`: the bytes of a job. `producer.rs` writes jobs: plain, delayed, with priorities or unique ids, and in transactions.
 //! - `worker.rs` decides what becomes of each job, and stalls, leaves and dies. `membership.rs`: its heartbeats.
 //! - `session.rs`: its share session with one node. `messages.rs` builds the requests and checks the responses.
+//! - `taker.rs`: a worker without a session, which repeats its takes.
 //! - `letters.rs` reads dead letters and redrives some. `commands.rs` configures groups and asks leaders about their queues.
 //! - `operator.rs` cancels and promotes jobs, and pauses queues. `scheduler.rs` sets and deletes schedules.
 //! - `ledger.rs`: the history that all of them write.
@@ -17,6 +18,7 @@ mod operator;
 mod producer;
 mod scheduler;
 mod session;
+mod taker;
 mod worker;
 
 use std::time::Duration;
@@ -30,6 +32,7 @@ pub(crate) use letters::LetterReader;
 pub(crate) use operator::QueueOperator;
 pub(crate) use producer::JobProducer;
 pub(crate) use scheduler::Scheduler;
+pub(crate) use taker::Taker;
 pub(crate) use worker::Worker;
 
 use crate::journal::PartitionId;

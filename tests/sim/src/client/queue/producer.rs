@@ -29,6 +29,9 @@ const UNIQUE_IDS: u64 = 12;
 /// One in so many jobs has a shared key. More would make runs longer, because the jobs of a key need a fetch each.
 const SHARED_KEY_ONE_IN: u64 = 4;
 
+/// One in so many jobs has a priority.
+const PRIORITY_ONE_IN: u64 = 5;
+
 /// The most attempts of one request.
 const ATTEMPTS_MAX: usize = 20;
 
@@ -146,11 +149,16 @@ impl JobProducer {
             (delay_ms, true) => (queue_headers::DELAY_MS, delay_ms.to_string()),
             (delay_ms, false) => (queue_headers::DELIVER_AT, (time.0 + delay_ms).to_string()),
         });
-        let unique_header = unique.map(|id| (queue_headers::UNIQUE, format!("id-{id}")));
+        let unique_headers = unique.map(|id| match id.is_multiple_of(2) {
+            true => vec![(queue_headers::UNIQUE, format!("id-{id}"))],
+            false => vec![(queue_headers::ID, format!("id-{id}")), (queue_headers::ID_UNUSED_FROM, "0".to_owned())],
+        });
+        let priority_header =
+            value.0.is_multiple_of(PRIORITY_ONE_IN).then(|| (queue_headers::PRIORITY, (1 + value.0 % 3).to_string()));
         let record_key =
             self.plan.shared_keys.filter(|_| entropy.one_in(SHARED_KEY_ONE_IN)).map(|keys| entropy.below(keys));
         let (retries, mut headers) = self.draw_retries();
-        headers.extend(delay_header.into_iter().chain(unique_header));
+        headers.extend(delay_header.into_iter().chain(priority_header).chain(unique_headers.into_iter().flatten()));
         job::append(builder, time, value, record_key, &headers);
         let job = Job {
             value,

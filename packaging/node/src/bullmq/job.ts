@@ -7,7 +7,7 @@ import { type FinishedState, finishedState } from "./finished.js";
 import { type Ending, endingOf, type Interim, interimOf, setReturnvalue } from "./notes.js";
 import { encodeJob, type JobsOptions, type Label, labelOf, normalize } from "./options.js";
 import type { QueueEvents } from "./queue-events.js";
-import { idOf, placeOf, type Status, type Store } from "./store.js";
+import { idOf, type Status, type Store } from "./store.js";
 import { checkKnown, JOB_MEMBERS, JOB_STATICS, refuse, unsupported } from "./unsupported.js";
 
 export type JobState = "waiting" | "prioritized" | "delayed" | "active" | "completed" | "failed" | "waiting-children";
@@ -121,11 +121,9 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
     await delivery.note({ progress }, "updateProgress");
   }
 
-  /** For the job's processor, or for a job that is waiting or delayed. */
+  /** Only for the job's processor. Its later attempts get the new data. */
   async updateData(data: Data): Promise<void> {
-    const delivery = deliveries.get(this);
-    if (delivery) await delivery.note({ data }, "updateData");
-    else await this.#change("updateData", await this.#existing("updateData"), {}, { data });
+    await this.#delivery("updateData").note({ data }, "updateData");
     this.data = data;
   }
 
@@ -138,20 +136,6 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
   async moveToWait(_token?: string): Promise<number> {
     this.#delivery("moveToWait").putOff(0);
     return 0;
-  }
-
-  async changeDelay(delay: number): Promise<void> {
-    const status = await this.#existing("changeDelay");
-    if (stateOf(status) !== "delayed") throw this.#notIn("delayed", "changeDelay");
-    await this.#change("changeDelay", status, { delay });
-    this.delay = delay;
-  }
-
-  async changePriority(options: { priority?: number }): Promise<void> {
-    checkKnown("changePriority", options, ["priority"]);
-    const priority = options.priority ?? 0;
-    await this.#change("changePriority", await this.#existing("changePriority"), { priority });
-    this.priority = priority;
   }
 
   async promote(): Promise<void> {
@@ -181,9 +165,9 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
       attemptsMade: options.resetAttemptsMade ? 0 : attemptsMade,
       attemptsStarted: options.resetAttemptsStarted ? 0 : attemptsStarted,
     };
-    // A redrive would begin the attempts anew. The new record comes first, so that a failure loses no job.
+    // A redrive would restart the attempts. The new record comes first, so that a failure loses no job.
     const past = { ...counts, stacktrace, stalledCounter: 0, delivery: 0 };
-    await this.#store.adder.add([{ ...this.#successor(status, { delay: undefined }, past), unique_until: "end" }]);
+    await this.#store.adder.add([{ ...this.#successor(status, past), unique_until: "end" }]);
     await this.#store.remove(status);
     Object.assign(this, counts, { failedReason: null, finishedOn: null, processedOn: null });
     setReturnvalue(this, this.id, past);
@@ -220,30 +204,13 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
     return status;
   }
 
-  /** A record cannot change, so another one with the same id replaces it. If this fails midway, both may run. */
-  async #change(method: string, status: Status, options: JobsOptions, content?: { data: Data }): Promise<void> {
-    const refusal = (which: string) => unsupported(`${method} for a job that ${which}`, "add another job");
-    if (!["waiting", "prioritized", "delayed"].includes(stateOf(status))) throw refusal("is active or finished");
-    if (this.deduplicationId || this.repeatJobKey) throw refusal("is deduplicated or from a scheduler");
-    if (this.opts.group) throw refusal("has a group, whose order it would leave");
-
-    const delay = status.until ? Math.max(0, status.until - Date.now()) : undefined;
-    const past = { ...pastOf(status), delivery: 0 };
-    const successor = this.#successor(status, { delay, ...options }, past, content);
-    const [added] = await this.#store.adder.add([{ ...successor, unique_until: undefined }]);
-    if (await this.#store.cancel(status)) return;
-    if (added?.id) await this.#store.cancel(placeOf(added.id));
-    throw new Error(`Job ${this.id} has begun meanwhile. ${method}`);
-  }
-
-  #successor(status: Status, options: JobsOptions, past: Ending, content?: { data: Data }): wire.NewJob {
+  #successor(status: Status, past: Ending): wire.NewJob {
     const stored = jobOfStatus(this.#store, status);
     const old = labelOf(status.record?.headers);
-    if (!old)
-      throw unsupported("retry or change of another producer's job", "use `ottla queue redrive`, or add another");
+    if (!old) throw unsupported("retry of another producer's job", "use `ottla queue redrive`, or add another");
     const { repeat } = old;
-    const label = { opts: normalize(stored.opts, options), timestamp: stored.timestamp, id: this.id, past, repeat };
-    return encodeJob(stored.name, (content ?? stored).data, label);
+    const opts = normalize(stored.opts, { delay: undefined });
+    return encodeJob(stored.name, stored.data, { opts, timestamp: stored.timestamp, id: this.id, past, repeat });
   }
 
   #delivery(method: string): Delivery {

@@ -16,7 +16,7 @@ import { labelOf } from "./options.js";
 
 const NUMBERED = /^(?:(?<partition>\d{1,9}):)?(?<number>[1-9]\d{0,14})$/;
 
-/** The time after which the finished jobs are read anew, so that those which the queue has forgotten leave the memory. */
+/** The time after which the finished jobs are read again, so that those which the queue has forgotten leave the memory. */
 const FINISHED_AGE_MS = 60_000;
 
 /** The states of jobs that are gone, as BullMQ sees it. */

@@ -10,6 +10,7 @@ const METRICS = "the nodes export the metrics of queues to Prometheus";
 const LOCKS = "locks are renewed automatically, and the queue's leader ends them";
 const RATES = "put the job off with `job.moveToDelayed`, or set a `limiter`";
 const KEYS = "remove the job, which frees its id";
+const REPLACE = "a stored job does not change; remove it, and add it again";
 
 /** Hints by the names to which they apply, with spaces between them. */
 type Hints = Record<string, string>;
@@ -35,6 +36,7 @@ export const WORKER_MEMBERS: Hints = {
 export const JOB_MEMBERS: Hints = {
   "log clearLogs": LOGS,
   "moveToCompleted moveToFailed": MANUAL,
+  "changeDelay changePriority": REPLACE,
   extendLock: LOCKS,
   removeDeduplicationKey: KEYS,
   discard: "throw an `UnrecoverableError`",
@@ -55,7 +57,7 @@ const OPTIONS = byName({
   metrics: METRICS,
   "lockRenewTime skipLockRenewal skipStalledCheck": LOCKS,
   "useWorkerThreads workerForkOptions workerThreadsOptions": "a processor is a function in this thread",
-  "extend replace reschedule keepLastIfActive": "remove the job, and add it again",
+  "extend replace reschedule keepLastIfActive": REPLACE,
   limit: "give the scheduler an `endDate`",
 });
 

@@ -35,6 +35,9 @@ export default {
   lastEventId: (t) => t.events({ lastEventId: "0-0" }),
   "Job.log": ofJob((job) => job.log("a line")),
   "updateProgress outside": ofJob((job) => job.updateProgress(1)),
+  "updateData outside": ofJob((job) => job.updateData({})),
+  changeDelay: ofJob((job) => job.changeDelay(10)),
+  changePriority: ofJob((job) => job.changePriority({ priority: 1 })),
   async returnvalue(t, queue) {
     const [events, job] = [await t.events(), await queue.add("a", {})];
     await emitted(t.worker(async () => "x".repeat(5000)), "completed");

@@ -58,16 +58,12 @@ export declare class Job<Data = Untyped, Result = Untyped, Name extends string =
     isWaitingChildren(): Promise<boolean>;
     /** Only for the job's processor. Resolves once the progress is stored. */
     updateProgress(progress: JobProgress): Promise<void>;
-    /** For the job's processor, or for a job that is waiting or delayed. */
+    /** Only for the job's processor. Its later attempts get the new data. */
     updateData(data: Data): Promise<void>;
     /** Only for the job's processor, which then throws a `DelayedError`. The job moves when the processor ends. */
     moveToDelayed(timestamp: number, _token?: string): Promise<void>;
     /** The same without a delay, and with a `WaitingError`. */
     moveToWait(_token?: string): Promise<number>;
-    changeDelay(delay: number): Promise<void>;
-    changePriority(options: {
-        priority?: number;
-    }): Promise<void>;
     promote(): Promise<void>;
     /** Rejects if the job is active. */
     remove(): Promise<void>;

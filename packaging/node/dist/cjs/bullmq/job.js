@@ -100,13 +100,9 @@ class Job {
         this.progress = progress;
         await delivery.note({ progress }, "updateProgress");
     }
-    /** For the job's processor, or for a job that is waiting or delayed. */
+    /** Only for the job's processor. Its later attempts get the new data. */
     async updateData(data) {
-        const delivery = exports.deliveries.get(this);
-        if (delivery)
-            await delivery.note({ data }, "updateData");
-        else
-            await this.#change("updateData", await this.#existing("updateData"), {}, { data });
+        await this.#delivery("updateData").note({ data }, "updateData");
         this.data = data;
     }
     /** Only for the job's processor, which then throws a `DelayedError`. The job moves when the processor ends. */
@@ -117,19 +113,6 @@ class Job {
     async moveToWait(_token) {
         this.#delivery("moveToWait").putOff(0);
         return 0;
-    }
-    async changeDelay(delay) {
-        const status = await this.#existing("changeDelay");
-        if (stateOf(status) !== "delayed")
-            throw this.#notIn("delayed", "changeDelay");
-        await this.#change("changeDelay", status, { delay });
-        this.delay = delay;
-    }
-    async changePriority(options) {
-        (0, unsupported_js_1.checkKnown)("changePriority", options, ["priority"]);
-        const priority = options.priority ?? 0;
-        await this.#change("changePriority", await this.#existing("changePriority"), { priority });
-        this.priority = priority;
     }
     async promote() {
         const status = await this.#existing("promote");
@@ -155,9 +138,9 @@ class Job {
             attemptsMade: options.resetAttemptsMade ? 0 : attemptsMade,
             attemptsStarted: options.resetAttemptsStarted ? 0 : attemptsStarted,
         };
-        // A redrive would begin the attempts anew. The new record comes first, so that a failure loses no job.
+        // A redrive would restart the attempts. The new record comes first, so that a failure loses no job.
         const past = { ...counts, stacktrace, stalledCounter: 0, delivery: 0 };
-        await this.#store.adder.add([{ ...this.#successor(status, { delay: undefined }, past), unique_until: "end" }]);
+        await this.#store.adder.add([{ ...this.#successor(status, past), unique_until: "end" }]);
         await this.#store.remove(status);
         Object.assign(this, counts, { failedReason: null, finishedOn: null, processedOn: null });
         (0, notes_js_1.setReturnvalue)(this, this.id, past);
@@ -197,33 +180,14 @@ class Job {
             throw this.#missing(method);
         return status;
     }
-    /** A record cannot change, so another one with the same id replaces it. If this fails midway, both may run. */
-    async #change(method, status, options, content) {
-        const refusal = (which) => (0, unsupported_js_1.unsupported)(`${method} for a job that ${which}`, "add another job");
-        if (!["waiting", "prioritized", "delayed"].includes(stateOf(status)))
-            throw refusal("is active or finished");
-        if (this.deduplicationId || this.repeatJobKey)
-            throw refusal("is deduplicated or from a scheduler");
-        if (this.opts.group)
-            throw refusal("has a group, whose order it would leave");
-        const delay = status.until ? Math.max(0, status.until - Date.now()) : undefined;
-        const past = { ...pastOf(status), delivery: 0 };
-        const successor = this.#successor(status, { delay, ...options }, past, content);
-        const [added] = await this.#store.adder.add([{ ...successor, unique_until: undefined }]);
-        if (await this.#store.cancel(status))
-            return;
-        if (added?.id)
-            await this.#store.cancel((0, store_js_1.placeOf)(added.id));
-        throw new Error(`Job ${this.id} has begun meanwhile. ${method}`);
-    }
-    #successor(status, options, past, content) {
+    #successor(status, past) {
         const stored = jobOfStatus(this.#store, status);
         const old = (0, options_js_1.labelOf)(status.record?.headers);
         if (!old)
-            throw (0, unsupported_js_1.unsupported)("retry or change of another producer's job", "use `ottla queue redrive`, or add another");
+            throw (0, unsupported_js_1.unsupported)("retry of another producer's job", "use `ottla queue redrive`, or add another");
         const { repeat } = old;
-        const label = { opts: (0, options_js_1.normalize)(stored.opts, options), timestamp: stored.timestamp, id: this.id, past, repeat };
-        return (0, options_js_1.encodeJob)(stored.name, (content ?? stored).data, label);
+        const opts = (0, options_js_1.normalize)(stored.opts, { delay: undefined });
+        return (0, options_js_1.encodeJob)(stored.name, stored.data, { opts, timestamp: stored.timestamp, id: this.id, past, repeat });
     }
     #delivery(method) {
         const delivery = exports.deliveries.get(this);

@@ -14,6 +14,7 @@ const METRICS = "the nodes export the metrics of queues to Prometheus";
 const LOCKS = "locks are renewed automatically, and the queue's leader ends them";
 const RATES = "put the job off with `job.moveToDelayed`, or set a `limiter`";
 const KEYS = "remove the job, which frees its id";
+const REPLACE = "a stored job does not change; remove it, and add it again";
 exports.QUEUE_MEMBERS = {
     "getWaitingChildren getWaitingChildrenCount getDependencies": FLOWS,
     "addJobLog getJobLogs": LOGS,
@@ -33,6 +34,7 @@ exports.WORKER_MEMBERS = {
 exports.JOB_MEMBERS = {
     "log clearLogs": LOGS,
     "moveToCompleted moveToFailed": MANUAL,
+    "changeDelay changePriority": REPLACE,
     extendLock: LOCKS,
     removeDeduplicationKey: KEYS,
     discard: "throw an `UnrecoverableError`",
@@ -50,7 +52,7 @@ const OPTIONS = byName({
     metrics: METRICS,
     "lockRenewTime skipLockRenewal skipStalledCheck": LOCKS,
     "useWorkerThreads workerForkOptions workerThreadsOptions": "a processor is a function in this thread",
-    "extend replace reschedule keepLastIfActive": "remove the job, and add it again",
+    "extend replace reschedule keepLastIfActive": REPLACE,
     limit: "give the scheduler an `endDate`",
 });
 function unsupported(what, hint) {

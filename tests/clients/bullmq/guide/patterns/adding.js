@@ -116,12 +116,6 @@ export default {
     await job.promote();
     return [before, await job.getState(), await messageOf(job.promote()), names(await t.work(1))];
   },
-  async changeDelay(t, queue) {
-    const job = await queue.add("a", {}, { delay: HOUR });
-    await job.changeDelay(100);
-    const [ran] = await t.work(1);
-    return [ran.id === job.id, await job.getState(), await queue.count(), await messageOf(job.changeDelay(5))];
-  },
 
   async "lower priorities go first, and jobs without one before all"(t, queue) {
     for (const [name, priority] of Object.entries({ c: 10, a: 1, none: 0, d: 10, b: 5 })) await queue.add(name, {}, { priority });
@@ -143,11 +137,6 @@ export default {
     await queue.add("d", {});
     const counts = [await queue.getJobCounts("waiting", "prioritized"), await queue.getCountsPerPriority([0, 2, 7])];
     return [await job.getState(), counts, names(await queue.getPrioritized()), names(await queue.getWaiting())];
-  },
-  async changePriority(t, queue) {
-    const [, job] = await addAll(queue, "ab", { priority: 7 });
-    await job.changePriority({ priority: 1 });
-    return [(await queue.getJob(job.id)).priority, (await t.work(2)).map(({ name, id }) => name + id)];
   },
 
   async "prefixes keep queues apart"(t, queue) {

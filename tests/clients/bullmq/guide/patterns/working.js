@@ -45,11 +45,6 @@ export default {
     });
     return [job.returnvalue, (await queue.getJob(id)).progress];
   },
-  async "updateData of a waiting job"(t, queue) {
-    const job = await queue.add("a", { color: "red" });
-    await job.updateData({ color: "blue" });
-    return [(await queue.getJob(job.id)).data, await queue.count(), pick((await t.work(1))[0], "id", "data")];
-  },
 
   async "concurrency limits the running jobs"(t, queue) {
     await addAll(queue, "abcde");

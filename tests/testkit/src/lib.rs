@@ -54,8 +54,8 @@ pub use broker::{Broker, Launcher, free_port};
 pub use build::binary;
 pub use client::{Client, Reply};
 pub use client_program::{
-    Browser, ClientProgram, Example, NodePackage, RedisProgram, RunningSerializers, Serializers, Testcontainers,
-    bullmq_program, typed_python,
+    Browser, ClientProgram, Example, NodePackage, PythonPackage, RedisProgram, RunningSerializers, Serializers,
+    Testcontainers, bullmq_program, typed_python,
 };
 pub use client_suite::{ClientSuite, Outcomes};
 pub use cluster::{Cluster, ClusterPlan, PartitionState};

@@ -5,7 +5,8 @@ use std::thread;
 
 use testkit::ClientProgram::{FranzGo, Java, Sarama};
 use testkit::{
-    Browser, ClientProgram, ClientSuite, Example, KafkaTools, NodePackage, Redis, RedisProgram, Serializers,
+    Browser, ClientProgram, ClientSuite, Example, KafkaTools, NodePackage, PythonPackage, Redis, RedisProgram,
+    Serializers,
 };
 
 /// Installs all that is not there yet, with the package managers side by side.
@@ -28,6 +29,7 @@ pub(crate) fn install() -> anyhow::Result<()> {
             scope.spawn(|| RedisProgram::RedisPy.command().and_then(|_| RedisProgram::Ioredis.command()).map(drop)),
             scope.spawn(|| [Serializers::Python, Serializers::Node].into_iter().try_for_each(Serializers::install)),
             scope.spawn(|| NodePackage::install().map(drop)),
+            scope.spawn(|| PythonPackage::install().map(drop)),
             scope.spawn(|| Browser::get().map(drop)),
             scope.spawn(|| Redis::program("redis-server").map(drop)),
         ];

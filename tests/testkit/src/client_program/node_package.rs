@@ -1,4 +1,4 @@
-//! [`NodePackage`]: the package `ottla` for Node.js, and a program that has installed it from a packed file.
+//! [`NodePackage`]: the package `ottla` for Node.js, and programs that have installed it from a packed file.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,8 +10,10 @@ use super::sources;
 use crate::build::workspace_dir;
 use crate::home::{Home, SourceFile, run, run_text, text_files};
 
-/// The folder of the program, below `tests/clients` and in the installation.
+/// The folders of the programs, below `tests/clients` and in the installation.
 const PROGRAM: &str = "node-package";
+const BULLMQ: &str = "bullmq";
+const NESTJS: &str = "nestjs";
 
 /// A copy of the package that has passed the compiler and the linter, and whose `dist` is current.
 #[derive(Debug)]
@@ -32,13 +34,16 @@ impl NodePackage {
     pub fn install() -> Result<NodePackage> {
         let home = Home::new(KIND, "node-package");
         let mut files = below(Path::new(Self::FOLDER), Self::files()?);
-        files.extend(below(Path::new(PROGRAM), text_files(&sources().join(PROGRAM), &["js", "json"])?));
+        for folder in [PROGRAM, BULLMQ, NESTJS] {
+            files.extend(below(Path::new(folder), text_files(&sources().join(folder), &["js", "json", "ts"])?));
+        }
         let package = home.path.join(Self::FOLDER);
         let install = || {
             home.copy(&files)?;
             npm_install_and_check(&package)?;
             check_dist(&package)?;
-            install_packed(&package, &home.path.join(PROGRAM))
+            [BULLMQ, NESTJS].into_iter().try_for_each(|folder| npm_install_and_check(&home.path.join(folder)))?;
+            [PROGRAM, NESTJS].into_iter().try_for_each(|folder| install_packed(&package, &home.path.join(folder)))
         };
         home.install(&files, install).with_context(|| format!("install {}", Self::FOLDER))?;
         Ok(NodePackage { home: home.path })
@@ -53,6 +58,28 @@ impl NodePackage {
     pub fn program(&self) -> Command {
         let mut command = Command::new("node");
         command.arg(self.home.join(PROGRAM).join("program.js"));
+        command
+    }
+
+    /// Runs the patterns of BullMQ's guide at the HTTP `port` of a node, on a package that is installed outside the workspace.
+    /// Errors: one has another result than on BullMQ.
+    pub fn run_guide(&self, port: u16) -> Result<()> {
+        run(self.guide("installed.js").arg(self.home.join(Self::FOLDER)).arg(port.to_string()))
+    }
+
+    /// Runs them on BullMQ, at the `port` of a Redis server. Errors: one has another result than was recorded.
+    pub fn run_guide_on_bullmq(&self, port: u16) -> Result<()> {
+        run(self.guide("run.js").arg("bullmq").arg(port.to_string()))
+    }
+
+    /// Runs the NestJS application and the Jest test at the HTTP `port` of a node.
+    pub fn run_frameworks(&self, port: u16) -> Result<()> {
+        run(Command::new("npm").arg("test").env("OTTLA_PORT", port.to_string()).current_dir(self.home.join(NESTJS)))
+    }
+
+    fn guide(&self, script: &str) -> Command {
+        let mut command = Command::new("node");
+        command.arg(self.home.join(BULLMQ).join("guide").join(script));
         command
     }
 
@@ -77,6 +104,6 @@ fn check_dist(package: &Path) -> Result<()> {
 fn install_packed(package: &Path, program: &Path) -> Result<()> {
     let packed = run_text(Command::new("npm").args(["pack", "--silent"]).current_dir(package))?;
     let mut install = Command::new("npm");
-    install.args(["install", "--offline", "--no-audit", "--no-fund"]).arg(package.join(packed.trim()));
+    install.args(["install", "--offline", "--no-save", "--no-audit", "--no-fund"]).arg(package.join(packed.trim()));
     run(install.current_dir(program))
 }

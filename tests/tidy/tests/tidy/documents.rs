@@ -110,6 +110,12 @@ fn the_node_package_has_this_version() {
 }
 
 #[test]
+fn the_python_package_has_this_version() {
+    let version = env!("CARGO_PKG_VERSION");
+    assert!(read("packaging/python/pyproject.toml").contains(&format!("\nversion = \"{version}\"\n")));
+}
+
+#[test]
 fn the_changelog_has_a_section_for_the_next_release() {
     assert!(read("CHANGELOG.md").contains("## [Unreleased]"));
 }

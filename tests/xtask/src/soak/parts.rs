@@ -37,6 +37,7 @@ pub(super) const SOAK: &[Part] = &[
     part("stored-marker", Once, Method::WithRelease { prefix: "mirror::marker::a_marker_of", build: released_binary }),
     wide("migration", Once, "migration::"),
     wide("moving-in", Once, "moving::applications::"),
+    wide("bullmq-guide", Once, "queues::node_package::bullmq_on_redis"),
     wide("streams", Once, "exactly_once::streams::"),
     wide("rolling-security", Once, "security::tls::rolling::").cases(5, 1),
     wide("offsets-size", Once, "offsets_size::"),

@@ -9,5 +9,6 @@ mod held;
 mod kafkas_tools;
 mod key_order;
 mod node_package;
+mod python_package;
 pub(crate) mod support;
 pub(crate) mod worker;

@@ -5,7 +5,7 @@ use std::process::{ChildStdin, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use testkit::{Cluster, ClusterPlan, NodePackage, wait};
+use testkit::{Cluster, ClusterPlan, NodePackage, Redis, wait};
 
 use super::worker::Process;
 
@@ -23,6 +23,28 @@ const PATIENCE: Duration = Duration::from_secs(60);
 #[test]
 fn the_package_passes_the_compiler_the_linter_and_its_own_tests() -> Result<()> {
     NodePackage::install()?.run_unit_tests()
+}
+
+#[test]
+fn the_patterns_of_the_guide_have_the_results_of_bullmq_and_nestjs_and_jest_run() -> Result<()> {
+    let package = NodePackage::install()?;
+    // Two patterns wait for the end of a lock.
+    let mut cluster = ClusterPlan::combined(1)
+        .with_admin_pages()
+        .setting("console.access", "open")
+        .setting("group.share.min.record.lock.duration.ms", 2 * LOCK_MS)
+        .setting("group.share.record.lock.duration.ms", 2 * LOCK_MS)
+        .start()?;
+    let port = cluster.node(1).admin_address().port();
+    package.run_guide(port)?;
+    package.run_frameworks(port)
+}
+
+#[test]
+#[ignore = "only checks the recorded results: cargo xtask soak bullmq-guide"]
+fn bullmq_on_redis_has_the_recorded_results() -> Result<()> {
+    let (package, redis) = (NodePackage::install()?, Redis::start()?);
+    package.run_guide_on_bullmq(redis.address().port())
 }
 
 #[test]

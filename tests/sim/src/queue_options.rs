@@ -72,6 +72,8 @@ pub struct JobProducerPlan {
     pub delayed_one_in: Option<u64>,
     /// True if some of its jobs have unique ids, of which there are few.
     pub repeats_ids: bool,
+    /// True if half of those are an `ottla-id`, which is taken for as long as its record is in the log.
+    pub claims_ids: bool,
     /// The number of keys that some of its jobs share; `None` if each has its own.
     pub shared_keys: Option<u64>,
     /// True if some of its jobs have attempts and a backoff of their own.
@@ -130,7 +132,7 @@ impl Options {
         let shared_keys = one_of(entropy, &[3, 6]);
         let plan = QueuesPlan {
             groups: groups.to_vec(),
-            producers: (0..3).map(|number| draw_producer(entropy, number, shared_keys)).collect(),
+            producers: (0..3).map(|number| draw_producer(entropy, number, shared_keys, is_trimmed)).collect(),
             workers: (0..4 + entropy.below(2)).map(|number| draw_worker(entropy, number)).collect(),
             is_trimmed,
             has_operator: !entropy.one_in(4),
@@ -258,12 +260,13 @@ fn draw_group(entropy: &SeededEntropy, number: u32) -> ShareGroupPlan {
 }
 
 /// Draws a producer. The first delays no job, the second many, and the third has transactions.
-fn draw_producer(entropy: &SeededEntropy, number: u32, shared_keys: u64) -> JobProducerPlan {
+fn draw_producer(entropy: &SeededEntropy, number: u32, shared_keys: u64, is_trimmed: bool) -> JobProducerPlan {
     use Compression::{Gzip, Lz4, Snappy, Zstd};
     JobProducerPlan {
         is_transactional: number == 2,
         delayed_one_in: (number > 0).then(|| one_of(entropy, &[1, 2, 4])),
         repeats_ids: number < 2 && entropy.one_in(2),
+        claims_ids: !is_trimmed,
         shared_keys: Some(shared_keys),
         sets_retries: entropy.one_in(2),
         compression: one_of(entropy, &[Compression::None, Compression::None, Gzip, Snappy, Lz4, Zstd]),

@@ -40,6 +40,7 @@ const LAST_PRODUCER: JobProducerPlan = JobProducerPlan {
     is_transactional: false,
     delayed_one_in: None,
     repeats_ids: false,
+    claims_ids: false,
     shared_keys: None,
     sets_retries: false,
     compression: Compression::Lz4,

@@ -14,7 +14,7 @@
 //! | cancelled | a delivery or a dead letter in spite of a confirmed cancellation | `cancellations.rs` |
 //! | two-of-a-key | a delivery while another job of its key has begun and is not finished | `keys.rs` |
 //! | out-of-order | a delivery before an earlier job of its key is finished | `keys.rs` |
-//! | repeated-tick | a job of a schedule whose tick is not later than that of the job before | `ticks.rs` |
+//! | repeated-tick | a job of a schedule whose tick has a job already, or goes back without a jump of a clock | `ticks.rs` |
 //! | early-tick | a job of a schedule before its tick | `ticks.rs` |
 //! | deleted-tick | a job for a tick after the confirmed deletion of its schedule | `ticks.rs` |
 //! | missing-tick | no job for the last tick that a schedule had passed | `ticks.rs` |
@@ -67,7 +67,7 @@ pub enum Flaw {
     TwoOfAKey,
     /// A job that has passed an earlier one of its key.
     OutOfOrder,
-    /// Ticks that do not rise.
+    /// Ticks that repeat or go back.
     RepeatedTick,
     /// A job before its tick.
     EarlyTick,

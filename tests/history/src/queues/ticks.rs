@@ -11,14 +11,18 @@ use super::event::{Place, Span};
 use super::schedule::{Progress, Schedule, Tick};
 use crate::event::{Offset, Outcome};
 
+/// The least error of the clocks after which a schedule may return to an earlier tick.
+const JUMP_MIN_NS: u64 = 60_000_000_000;
+
 /// Finds the anomalies of one schedule.
 pub(super) fn find(schedule: &Schedule, doubts: &Doubts<'_>, found: &mut Vec<QueueAnomaly>) {
     let mut report = |flaw: Flaw, offset: Offset, evidence: String| {
         found.push(flaw.at(Place { group: schedule.group, key: schedule.key, offset }, evidence));
     };
-    let mut before = None;
+    let (mut before, mut earlier) = (None, BTreeSet::new());
     for (offset, tick) in &schedule.jobs {
-        if let Some(flaw) = judge(schedule, doubts, before, tick) {
+        let is_repeat = !earlier.insert(tick.at_ns);
+        if let Some(flaw) = judge(schedule, doubts, before, tick, is_repeat) {
             report(flaw, *offset, format!("{tick:?} follows {before:?}"));
         }
         before = Some(tick);
@@ -30,7 +34,13 @@ pub(super) fn find(schedule: &Schedule, doubts: &Doubts<'_>, found: &mut Vec<Que
 }
 
 /// Judges the job of `tick`, which follows that of `before` in the log.
-fn judge(schedule: &Schedule, doubts: &Doubts<'_>, before: Option<&Tick>, tick: &Tick) -> Option<Flaw> {
+fn judge(
+    schedule: &Schedule,
+    doubts: &Doubts<'_>,
+    before: Option<&Tick>,
+    tick: &Tick,
+    is_repeat: bool,
+) -> Option<Flaw> {
     let begun_ns = schedule.sets.first().map_or(0, |(set, _)| set.begun_ns);
     let is_after = |time_ns| is_later(tick.at_ns, Span { begun_ns, ended_ns: time_ns }, doubts);
     if is_after(tick.seen_ns) {
@@ -39,8 +49,9 @@ fn judge(schedule: &Schedule, doubts: &Doubts<'_>, before: Option<&Tick>, tick: 
     // A request without a response may arrive after a deletion. It then creates a schedule that knows no earlier tick.
     let may_be_new = schedule.sets.iter().any(|(_, outcome)| *outcome != Outcome::Ok)
         && schedule.deletions.iter().any(|(deletion, _)| deletion.begun_ns < tick.seen_ns);
-    let is_wrong_clock = doubts.is_skewed(Span { begun_ns, ended_ns: tick.seen_ns });
-    if before.is_some_and(|before| tick.at_ns <= before.at_ns) && !(may_be_new && is_wrong_clock) {
+    let life = Span { begun_ns, ended_ns: tick.seen_ns };
+    let goes_back = before.is_some_and(|before| tick.at_ns < before.at_ns) && doubts.clock_error_ns(life) < JUMP_MIN_NS;
+    if (is_repeat || goes_back) && !(may_be_new && doubts.is_skewed(life)) {
         return Some(Flaw::RepeatedTick);
     }
     let is_deleted = first_confirmed(&schedule.deletions).is_some_and(|deletion| is_after(deletion.ended_ns));

@@ -409,6 +409,9 @@ fn schedule_adds_one_job_for_each_tick() {
     assert_eq!(ticked(&[(10, 10), (20, 25), (50, 55)]).found(), NONE);
     assert_eq!(ticked(&[(10, 10), (10, 15)]).found(), ["repeated-tick"]);
     assert_eq!(ticked(&[(20, 20), (10, 25)]).found(), ["repeated-tick"]);
+    assert_eq!(ticked(&[(20, 20), (10, 25)]).skew(12, 8).found(), ["repeated-tick"]);
+    assert_eq!(ticked(&[(10, 10), (900, 15), (20, 20)]).skew(12, 890).found(), NONE);
+    assert_eq!(ticked(&[(10, 10), (900, 15), (10, 20)]).skew(12, 890).found(), ["repeated-tick"]);
     assert_eq!(ticked(&[(20, 15)]).found(), ["early-tick"]);
     assert_eq!(ticked(&[(20, 15)]).skew(12, 8).found(), NONE);
 }

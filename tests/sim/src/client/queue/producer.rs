@@ -149,7 +149,7 @@ impl JobProducer {
             (delay_ms, true) => (queue_headers::DELAY_MS, delay_ms.to_string()),
             (delay_ms, false) => (queue_headers::DELIVER_AT, (time.0 + delay_ms).to_string()),
         });
-        let unique_headers = unique.map(|id| match id.is_multiple_of(2) {
+        let unique_headers = unique.map(|id| match id.is_multiple_of(2) || !self.plan.claims_ids {
             true => vec![(queue_headers::UNIQUE, format!("id-{id}"))],
             false => vec![(queue_headers::ID, format!("id-{id}")), (queue_headers::ID_UNUSED_FROM, "0".to_owned())],
         });

@@ -61,7 +61,7 @@ impl JobClient {
         let worker = name.map(str::to_owned);
         let call = WorkerCall { take: take.number, is_repeatable: take.is_repeatable, worker, ..WorkerCall::default() };
         let mut attempt = Attempt { take, call, carried };
-        let mut retry = Retry::within(FAILOVER_TIMEOUT);
+        let (mut retry, mut has_failed) = (Retry::within(FAILOVER_TIMEOUT), false);
         loop {
             if self.trouble.lacks_queue.swap(false, Ordering::Relaxed) {
                 attempt.call.may_create = self.check_queues().await?;
@@ -70,6 +70,10 @@ impl JobClient {
                 Ok(jobs) => return Ok(jobs),
                 Err(error) => error,
             };
+            // A hung leader may have used up most of the time, and the retries must outlast the doubt about its partitions.
+            if !std::mem::replace(&mut has_failed, true) {
+                retry = Retry::within(retry.remaining().max(DOUBT_MAX + PATIENCE));
+            }
 
             if error.code() == Some(ErrorCode::GroupIdNotFound)
                 && !attempt.call.may_create

@@ -141,7 +141,9 @@ fn oversized_nested_and_slow_requests_get_a_clear_error() -> Result<()> {
 #[test]
 fn health_and_metrics_respond_while_the_console_is_at_its_limit() -> Result<()> {
     const CONNECTIONS_MAX: usize = 210;
-    let node = open_node()?.open_files_max(CONNECTIONS_MAX as u32 * 64).start()?;
+    const BORROWED: usize = 250;
+    let node = open_node()?.open_files_max(CONNECTIONS_MAX as u32 * 64);
+    let node = node.setting("max.connections", 2 * BORROWED).start()?;
     let client = client_of(&node);
     requests::make_topic(&mut node.client()?, SUBJECT, 1, &[]);
     let third = || 0..CONNECTIONS_MAX / 3;
@@ -152,7 +154,7 @@ fn health_and_metrics_respond_while_the_console_is_at_its_limit() -> Result<()> 
     let streams = third().map(|_| Events::open(&client, "/api/v1/topics/orders/events")).collect::<Result<Vec<_>>>()?;
     let mut polls = third().map(admitted).collect::<Result<Vec<_>>>()?;
     polls.iter_mut().try_for_each(|poll| poll.send("GET", &format!("{RECORDS}?wait=60"), ""))?;
-    let _idle = third().map(admitted).collect::<Result<Vec<_>>>()?;
+    let _idle = (0..CONNECTIONS_MAX / 3 + BORROWED).map(admitted).collect::<Result<Vec<_>>>()?;
     assert_fails(&client.get("/api/v1/topics")?, 503, "which is its limit");
     let _silent = (0..300).map(|_| client.connect()).collect::<Result<Vec<_>>>()?;
 

@@ -172,7 +172,20 @@ pub(crate) enum Queue {
     /// Many workers finish a backlog of jobs with keys, each one at a time.
     Keys { is_ordered: bool },
     /// One `Worker` in Node.js finishes a backlog: that of Ottla's package, or BullMQ's.
-    NodeWorker { concurrency: usize },
+    NodeWorker(NodeWorker),
+    /// One program adds Celery tasks one by one, and then a worker finishes them. The rate is that of one of the two.
+    Celery { measures_adding: bool },
+    /// HTTP workers hold many jobs, and many more wait for one.
+    Crowd,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct NodeWorker {
+    /// Ottla's entry point, below the package's `dist`.
+    pub(crate) module: &'static str,
+    pub(crate) concurrency: usize,
+    /// The share of the jobs that fail slowly.
+    pub(crate) failing_percent: usize,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -215,10 +228,10 @@ impl Case {
         use Subject::*;
         let others: &[Subject] = match self.load {
             // Earlier builds lack these features.
-            Load::Registry(_) | Load::Schedules | Load::Queue(Queue::Keys { .. }) => return vec![Ottla],
+            Load::Registry(_) | Load::Schedules | Load::Queue(Queue::Keys { .. } | Queue::Crowd) => return vec![Ottla],
             Load::Mirror(Mirror::CaughtUp) => return vec![Ottla],
             Load::Mirror(_) => return vec![Ottla, MirrorMaker],
-            Load::Queue(Queue::NodeWorker { .. }) => return vec![Ottla, Redis],
+            Load::Queue(Queue::NodeWorker(_) | Queue::Celery { .. }) => return vec![Ottla, Redis],
             Load::Distance | Load::Http(_) | Load::Unmirrored => &[],
             Load::Stream(_) => &[Redis],
             Load::Queue(_) => &[Kafka, Redis],
@@ -238,6 +251,10 @@ impl Case {
             Load::CatchUp(_) | Load::Java => Some(RATE),
             _ => None,
         }
+    }
+
+    pub(crate) fn uses_http(&self) -> bool {
+        matches!(self.load, Load::Http(_) | Load::Queue(Queue::NodeWorker(_) | Queue::Celery { .. } | Queue::Crowd))
     }
 
     pub(crate) fn is_tls(&self) -> bool {

@@ -13,7 +13,7 @@ use testkit::certificates::Authority;
 use testkit::requests::METADATA_VERSION;
 use testkit::{Broker, Client, DelayingProxy, Kafka, KafkaTools, Launcher, Redis, TlsClient, free_port, wait};
 
-use crate::case::{Case, Load, Queue, Site};
+use crate::case::{Case, Load, Site};
 use crate::data::DataDirectory;
 use crate::{floor, topic};
 
@@ -98,8 +98,7 @@ impl Cluster {
         let voters: Vec<String> = (1..).zip(&controllers).map(|(id, address)| format!("{id}@{address}")).collect();
         let relay = (site == Site::Distant).then(|| DelayingProxy::start(clients[0], ROUND_TRIP / 2)).transpose()?;
         let tls = case.is_tls().then(Tls::new).transpose()?;
-        let has_http = matches!(case.load, Load::Http(_) | Load::Queue(Queue::NodeWorker { .. }));
-        let http_address = has_http.then(free_address).transpose()?;
+        let http_address = case.uses_http().then(free_address).transpose()?;
         let has_redis = matches!(case.load, Load::Stream(_));
         let registry_addresses = if matches!(case.load, Load::Registry(_)) { addresses()? } else { Vec::new() };
         let mut brokers = Vec::new();

@@ -239,6 +239,7 @@ mod tests {
         check("queue-10x10", Metric::RecordsPerS);
         check("queue-latency", Metric::P50Ms);
         check("jobs-ordered", Metric::RecordsPerS);
+        check("jobs-crowd", Metric::ResidentMb);
         check("jobs-schedules", Metric::ResidentMb);
         check("stream-work-10", Metric::RecordsPerS);
     }

@@ -2,7 +2,8 @@
 //
 //   throughput PORT QUEUE WORKERS AT_A_TIME SECONDS   prints 0 when it is connected. After a line of input it adds jobs and prints their
 //                                                     number; after another it finishes all of them and prints that number again.
-//   backlog PORT QUEUE CONCURRENCY JOBS SECONDS       the same, but it adds JOBS, and one worker finishes them for at most SECONDS
+//   backlog PORT QUEUE CONCURRENCY JOBS SECONDS       the same, but it adds JOBS, and one worker finishes them for at most SECONDS.
+//           FAILING_PERCENT                           Failing jobs take 200 ms for each of their two attempts, and are not counted.
 //   latency PORT QUEUE SAMPLES                        prints, for each job, the microseconds from `add` until an idle worker has it
 import { once } from "node:events";
 import { createInterface } from "node:readline";
@@ -47,15 +48,21 @@ async function throughput(workerCount, atATime, seconds) {
   console.log(finished);
 }
 
-async function backlog(concurrency, jobCount, seconds) {
+async function backlog(concurrency, jobCount, seconds, failingPercent) {
   const input = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
   const queue = new Queue(name, { connection });
-  const worker = new Worker(name, async () => {}, { connection, concurrency, autorun: false });
+  const work = async (job) => {
+    if (job.name !== "failing") return;
+    await pause(200);
+    throw new Error("timed out");
+  };
+  const worker = new Worker(name, work, { connection, concurrency, autorun: false });
   await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()]);
   console.log(0);
 
   await input.next();
-  const jobs = Array.from({ length: 100 }, () => ({ name: "job", data }));
+  const failing = { name: "failing", data, opts: { attempts: 2 } };
+  const jobs = Array.from({ length: 100 }, (_, index) => (index < failingPercent ? failing : { name: "job", data }));
   let added = 0;
   const add = async () => {
     while (added < jobCount) {
@@ -69,7 +76,7 @@ async function backlog(concurrency, jobCount, seconds) {
   await input.next();
   let finished = 0;
   await new Promise((resolve, reject) => {
-    worker.on("completed", () => ++finished === added && resolve()).on("error", reject);
+    worker.on("completed", () => ++finished === added - (added * failingPercent) / 100 && resolve()).on("error", reject);
     worker.run().catch(reject);
     setTimeout(resolve, seconds * 1000);
   });

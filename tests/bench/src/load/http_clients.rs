@@ -74,6 +74,24 @@ impl HttpClients {
         }
         Ok(latency)
     }
+
+    /// Sends the `request` of each connection's number, and awaits no response.
+    pub(super) fn send_on_each(&mut self, request: impl Fn(u64) -> String) -> Result<()> {
+        self.connections
+            .iter_mut()
+            .zip(0..)
+            .try_for_each(|(connection, number)| connection.send(request(number).as_bytes()))
+    }
+
+    /// Errors: a response has arrived.
+    pub(super) fn expect_silence(&mut self) -> Result<()> {
+        let mut events = Vec::with_capacity(1);
+        epoll::wait(&self.epoll, rustix::buffer::spare_capacity(&mut events), Some(&AT_ONCE))?;
+        let Some(event) = events.first() else { return Ok(()) };
+        let connection = &mut self.connections[event.data.u64() as usize];
+        connection.receive()?;
+        bail!("an unexpected response: {}", String::from_utf8_lossy(&connection.response))
+    }
 }
 
 impl Connection {

@@ -52,7 +52,7 @@ pub(super) fn layout(table: Table) -> Layout {
         Table::Compaction => short("compaction", &[CpuSPerGb]),
         Table::HotPath => short("hot path", &[RequestsPerS, CpuUsPerRequest]),
         Table::Queues => short("queues", &[RecordsPerS, CpuUsPerRecord, P50Ms]),
-        Table::Jobs => short("jobs", &[RecordsPerS, CpuUsPerRecord, Cores]),
+        Table::Jobs => short("jobs", &[RecordsPerS, CpuUsPerRecord, Cores, ResidentMb]),
         Table::Streams => short("streams", &[RecordsPerS, CpuUsPerRecord]),
         Table::Registry => short("registry", &[RequestsPerS, CpuUsPerRequest, CpuRatio, FailoverMs]),
         Table::Mirror => long("mirror", &[MbPerS, CpuSPerGb, SourceCpuSPerGb]),

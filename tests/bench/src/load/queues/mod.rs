@@ -1,8 +1,10 @@
 //! Jobs of 100 bytes in a queue with one partition. Ottla and Kafka get the same requests from [`share_groups`], and
-//! Redis those of [`bullmq`], whose program also runs on Ottla's package for Node.js. [`keys`] and [`schedules`] measure
-//! features that only Ottla has.
+//! Redis those of [`bullmq`], whose program also runs on Ottla's package for Node.js. [`celery`] runs on both too.
+//! [`crowd`], [`keys`] and [`schedules`] measure only Ottla.
 
 mod bullmq;
+mod celery;
+mod crowd;
 mod keys;
 mod schedules;
 mod share_groups;
@@ -18,6 +20,7 @@ use crate::case::Queue;
 use crate::cluster::{Cluster, Server};
 use crate::meter::Meter;
 use crate::metric::{Metric, Round, latency_histogram, nanoseconds};
+use crate::process::Process;
 
 /// The jobs whose latency is measured, for each second of a window.
 const SAMPLES_PER_SECOND: f64 = 100.0;
@@ -34,6 +37,28 @@ trait Clients {
     fn finish(&mut self, added: u64) -> Result<u64>;
 }
 
+/// Clients in another process. It prints a line when it is connected, and responds to each command with its number of jobs.
+struct Program(Process);
+
+impl Program {
+    fn ready(mut process: Process) -> Result<Program> {
+        process.receive::<u64>()?;
+        Ok(Program(process))
+    }
+}
+
+impl Clients for Program {
+    fn add(&mut self) -> Result<u64> {
+        self.0.send("add")?;
+        self.0.receive()
+    }
+
+    fn finish(&mut self, _added: u64) -> Result<u64> {
+        self.0.send("finish")?;
+        self.0.receive()
+    }
+}
+
 pub(super) struct Jobs<'c> {
     pub(super) cluster: &'c Cluster,
     pub(super) load: Queue,
@@ -45,7 +70,7 @@ impl Driver for Jobs<'_> {
         let span = Duration::from_secs_f64(seconds);
         match self.load {
             Queue::Throughput { workers, at_a_time } if self.cluster.server == Server::Redis => {
-                self.throughput(meter, bullmq::BullMq::open(self.cluster, workers, at_a_time, span)?)
+                self.throughput(meter, bullmq::many_workers(self.cluster, workers, at_a_time, span)?)
             }
             Queue::Throughput { workers, at_a_time } => {
                 self.throughput(meter, share_groups::ShareGroup::open(self.cluster, workers, at_a_time, span)?)
@@ -54,9 +79,10 @@ impl Driver for Jobs<'_> {
             Queue::Keys { is_ordered } => {
                 self.throughput(meter, keys::KeyedJobs::open(self.cluster, is_ordered, span)?)
             }
-            Queue::NodeWorker { concurrency } => {
-                self.throughput(meter, bullmq::BullMq::one_worker(self.cluster, concurrency, span)?)
-            }
+            Queue::NodeWorker(worker) => self.throughput(meter, bullmq::one_worker(self.cluster, worker, span)?),
+            Queue::Celery { measures_adding: true } => self.adding(meter, celery::start(self.cluster, span)?),
+            Queue::Celery { measures_adding: false } => self.throughput(meter, celery::start(self.cluster, span)?),
+            Queue::Crowd => crowd::measure(self.cluster, meter, span),
         }
     }
 }
@@ -70,6 +96,12 @@ impl Jobs<'_> {
         let cpu_seconds = adding.cpu_seconds / added as f64 + usage.cpu_seconds / finished as f64;
         usage.add(Metric::RecordsPerS, finished as f64 / usage.seconds);
         usage.add(Metric::CpuUsPerRecord, cpu_seconds * 1e6);
+        Ok(usage.round)
+    }
+
+    fn adding(&self, meter: &Meter, mut clients: impl Clients) -> Result<Round> {
+        let (added, mut usage) = meter.measure(&self.cluster.pids(), || clients.add())?;
+        usage.add_count(Metric::RecordsPerS, Metric::CpuUsPerRecord, added);
         Ok(usage.round)
     }
 

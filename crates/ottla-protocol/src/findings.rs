@@ -35,6 +35,8 @@ pub struct StrayDirectory {
     pub reason: Option<String>,
     /// True for a replica that the metadata lacks after a recovery or a restore.
     pub is_forgotten: bool,
+    /// True for records from before an upgrade, which the default retention has expired.
+    pub is_expired: bool,
 }
 
 /// A replica with corrupt records.

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use ottla_base::{Offset, Timestamp};
 use ottla_storage::{
-    Compaction, CompactionOptions, CompactionStep, Deletion, DirectoryFailure, Log, RecoveryPoint, SwapError, disk,
+    AgeExceptions, Compaction, CompactionOptions, CompactionStep, Deletion, DirectoryFailure, Log, RecoveryPoint,
+    SwapError, disk,
 };
 use parking_lot::MutexGuard;
 
@@ -33,6 +34,11 @@ impl Partition {
     ///
     /// The segments' files are renamed before this returns; the caller deletes them later. Errors: `Deleted`, `Log`.
     pub fn retain(&self, now: Timestamp) -> Result<Deletion, Error> {
+        self.retain_with_copy(Offset::ZERO, now)
+    }
+
+    /// Like [`Partition::retain`], but a leader keeps a copy of the records below `copied_below` that it removes by age.
+    pub fn retain_with_copy(&self, copied_below: Offset, now: Timestamp) -> Result<Deletion, Error> {
         let (config, mut unexpired_from) = (&self.config().log, Offset::ZERO);
         if let Some(retention_ms) = config.retention_ms.filter(|_| config.delete_old_segments)
             && self.leader_epoch().is_ok()
@@ -41,7 +47,8 @@ impl Partition {
             unexpired_from = self.queue.unexpired_from(self, retention_ms, now);
         }
         self.lock().log.expire_producers(now);
-        self.delete_segments(|log, end| log.delete_old_segments_except(end, unexpired_from, now), now)
+        let exceptions = AgeExceptions { unexpired_from, copied_below };
+        self.delete_segments(|log, end| log.delete_old_segments_except(end, exceptions, now), now)
     }
 
     /// Like [`Partition::retain`], but removes nothing by age. For a node whose clock may be wrong.

@@ -33,7 +33,9 @@ mod salvage;
 mod segment;
 mod set_aside;
 
-pub use clean::{Compaction, CompactionOptions, CompactionReport, CompactionStep, Deletion, Reason, SwapError};
+pub use clean::{
+    AgeExceptions, Compaction, CompactionOptions, CompactionReport, CompactionStep, Deletion, Reason, SwapError,
+};
 pub use config::{CompactionConfig, LogConfig};
 pub use directory::anonymous::AnonymousDirectory;
 pub use directory::ballast::{BALLAST_FILE, Ballast};

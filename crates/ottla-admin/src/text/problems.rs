@@ -1,6 +1,6 @@
 //! Describes each problem of a cluster, with its remedy.
 
-use ottla_protocol::findings::CorruptReplica;
+use ottla_protocol::findings::{CorruptReplica, StrayDirectory};
 use ottla_protocol::losses::LostRecords;
 
 use super::{counted, first_few, list, size, with_causes};
@@ -74,24 +74,36 @@ pub fn describe(problem: Problem) -> String {
             "broker {} has set aside records that may have no other copy, {}; save them with `ottla log stray adopt \
              PATH --as NAME` or `ottla log stray export` before any `ottla log stray delete`",
             disk.broker,
-            strays(&disk, true)
+            strays(&disk, |stray| stray.reason.is_some())
         ),
     }
 }
 
 /// A line for each finding that needs an operator although the cluster is healthy.
 pub fn notes(health: &Health) -> Vec<String> {
-    let disks = health.log_dirs.iter().filter(|disk| disk.findings.strays.iter().any(|stray| stray.reason.is_none()));
-    let note = |disk: &DiskUsage| {
+    let disks_with = |kind: StrayKind| health.log_dirs.iter().filter(move |disk| disk.findings.strays.iter().any(kind));
+    let is_unassigned: StrayKind = |stray| stray.reason.is_none() && !stray.is_expired;
+    let is_expired: StrayKind = |stray| stray.is_expired;
+
+    let unassigned = disks_with(is_unassigned).map(|disk| {
         format!(
             "broker {} keeps replicas that are not assigned to it, {}; if their partitions are offline or have lost records, \
              `ottla log stray adopt` serves them; if their topics were deleted or are complete elsewhere, \
              `ottla log stray delete` frees the disk space",
             disk.broker,
-            strays(disk, false)
+            strays(disk, is_unassigned)
         )
-    };
-    disks.map(note).chain(health.balance.clone()).collect()
+    });
+    let expired = disks_with(is_expired).map(|disk| {
+        format!(
+            "the default retention of 7 days has expired records from before the upgrade, and broker {} keeps a copy until its \
+             disk is 90 % full, {}; if the retention used to be longer, set it again, and serve the records with \
+             `ottla log stray adopt TOPIC --as NAME`; otherwise `ottla log stray delete` frees the disk space",
+            disk.broker,
+            strays(disk, is_expired)
+        )
+    });
+    unassigned.chain(expired).chain(health.balance.clone()).collect()
 }
 
 /// The start of a sentence: `2 partitions (t-0, t-1) are`.
@@ -193,9 +205,11 @@ pub fn forgotten_topics(disks: &[DiskUsage]) -> Vec<&str> {
     topics
 }
 
-/// The stray directories of `disk` with or without a reason, and the command that lists them.
-fn strays(disk: &DiskUsage, has_reason: bool) -> String {
-    let strays = || disk.findings.strays.iter().filter(|stray| stray.reason.is_some() == has_reason);
+type StrayKind = fn(&StrayDirectory) -> bool;
+
+/// The stray directories of `disk` of one kind, and the command that lists them.
+fn strays(disk: &DiskUsage, kind: StrayKind) -> String {
+    let strays = || disk.findings.strays.iter().filter(|stray| kind(stray));
     let names = Vec::from_iter(strays().map(|stray| match &stray.reason {
         Some(reason) => format!("{}: {reason}", stray.name),
         None => stray.name.clone(),

@@ -60,10 +60,10 @@ impl Inspector {
     }
 }
 
-fn stray_directory(Stray { path, bytes, reason }: Stray) -> StrayDirectory {
+fn stray_directory(Stray { path, bytes, reason, is_expired }: Stray) -> StrayDirectory {
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let is_forgotten = reason.as_deref() == Some(StrayReason::Forgotten.text());
-    StrayDirectory { name, bytes, reason, is_forgotten }
+    StrayDirectory { name, bytes, reason, is_forgotten, is_expired }
 }
 
 fn corruption(replica: &Partition) -> Option<CorruptReplica> {

@@ -17,7 +17,7 @@ use ottla_storage::{Checkpoint, Deletion, DirectoryFailure, LogDirectory, Replac
 use super::ClusterClock;
 use super::journal_eraser::erase_after_deletions;
 use super::pause::is_deletion_paused;
-use crate::broker::MetadataLease;
+use crate::broker::{InheritedRecords, MetadataLease};
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, Removal, Storage};
 
@@ -31,6 +31,7 @@ pub(crate) struct Housekeeping {
     settings: LiveSettings,
     published: PublishedImage,
     lease: MetadataLease,
+    inherited: Arc<InheritedRecords>,
     intervals: Intervals,
 }
 
@@ -114,6 +115,7 @@ impl Housekeeping {
         storage: &Storage,
         published: &PublishedImage,
         lease: &MetadataLease,
+        inherited: &Arc<InheritedRecords>,
     ) -> Vec<Arc<Housekeeping>> {
         let start = |logs: &Arc<DirectoryLogs>| {
             let housekeeping = Housekeeping {
@@ -124,6 +126,7 @@ impl Housekeeping {
                 settings: context.live_settings.clone(),
                 published: published.clone(),
                 lease: lease.clone(),
+                inherited: inherited.clone(),
                 intervals: Intervals::of(&context.settings),
             };
             housekeeping.spawn(context.environment.workers.clone(), &context.scope)
@@ -286,7 +289,17 @@ impl Housekeeping {
         if !self.cluster_clock.is_own_trusted() {
             return partition.retain_by_size(now);
         }
-        partition.retain(self.cluster_clock.expiry_time().now)
+        let copied_below = self.inherited.copied_below(partition, &self.published.get(), &self.settings.layers());
+        partition.retain_with_copy(copied_below, self.cluster_clock.expiry_time().now)
+    }
+
+    fn release_expired_copies(&self) {
+        if !is_deletion_paused(&self.settings, &self.published, &self.lease)
+            && let Err(error) =
+                self.inherited.free_disk_space(self.directory(), &self.published.get(), &self.settings.layers())
+        {
+            tracing::error!(code = "delete-failed", %error, "failed to remove deleted files");
+        }
     }
 
     /// Applies `rule` to `partitions`. Its segments leave their log now; their files are removed after `file.delete.delay.ms`.
@@ -448,6 +461,7 @@ impl Schedule {
             self.is_written(self.housekeeping.logs.forget_departures(&self.housekeeping.published.get()));
             self.check_presence();
             self.store_clock_jumps();
+            self.housekeeping.release_expired_copies();
         }
         self
     }

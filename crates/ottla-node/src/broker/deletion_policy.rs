@@ -10,8 +10,8 @@ use ottla_net::{offload, timer};
 use ottla_settings::LiveSettings;
 use tokio::sync::watch;
 
-use super::former_retention;
 use super::stored_defaults::{self, Defaults};
+use super::{InheritedRecords, former_retention};
 use crate::lifecycle::NodeContext;
 use crate::logs::Storage;
 use crate::quorum::Quorum;
@@ -35,6 +35,9 @@ pub(super) async fn recall_dropped(context: &NodeContext, quorum: &Quorum, stora
 
         if !stored_defaults::exist(&directories) {
             dropped = former_retention::infer(&logs, &image, &layers, &settings);
+            if former_retention::is_retention_unstated(&image, &layers) {
+                InheritedRecords::store(&logs);
+            }
         }
         configured.extend(dropped.clone());
         stored_defaults::write(&directories, &configured);
@@ -46,6 +49,13 @@ pub(super) async fn recall_dropped(context: &NodeContext, quorum: &Quorum, stora
         context.live_settings.remember_dropped(context.node_id.0, dropped.clone());
     }
     dropped
+}
+
+/// The records from before the upgrade, as [`recall_dropped`] has noted them in this run or an earlier one.
+pub(super) async fn recall_inherited(context: &NodeContext, storage: &Storage) -> Arc<InheritedRecords> {
+    let directories = Vec::from_iter(storage.directories.all().cloned());
+    offload(&*context.environment.workers, Lane::Background, move || Arc::new(InheritedRecords::read(&directories)))
+        .await
 }
 
 /// Starts the tasks for the registration with `broker_epoch`, which the images in `published` have.

@@ -5,9 +5,11 @@
 //! - `lease.rs`: tells retention and compaction if its metadata is current.
 //! - `deletion_policy.rs`: registers its retention defaults after an upgrade, and logs when deletion is held back.
 //! - `stored_defaults.rs`: keeps those defaults on its disks until the upgrade.
+//! - `former_retention.rs`, `inherited_records.rs`: protect the records of a release that did not store its defaults.
 
 mod deletion_policy;
 mod former_retention;
+mod inherited_records;
 mod lease;
 mod membership;
 mod registration;
@@ -27,6 +29,7 @@ use crate::quorum::Quorum;
 use crate::reconcile::{MetadataPublisher, Reconciler};
 use crate::replication::{ReplicaMonitor, ReplicationService};
 
+pub(crate) use inherited_records::InheritedRecords;
 pub(crate) use lease::MetadataLease;
 pub(crate) use membership::{Membership, UNREACHABLE_MIN};
 
@@ -36,6 +39,7 @@ pub(crate) struct BrokerRole {
     /// `None` on a node that no other node can reach.
     membership: Option<Membership>,
     pub(crate) lease: MetadataLease,
+    pub(crate) inherited: Arc<InheritedRecords>,
 }
 
 impl BrokerRole {
@@ -50,6 +54,7 @@ impl BrokerRole {
         sockets: &[BoundSocket],
     ) -> anyhow::Result<(BrokerRole, Reconciler)> {
         let dropped_defaults = deletion_policy::recall_dropped(context, quorum, storage).await;
+        let inherited = deletion_policy::recall_inherited(context, storage).await;
         let request = registration::request(context, quorum, &storage.directories, sockets).await;
         let epoch = registration::register(quorum, request).await?;
         storage.report_failures(context, quorum, epoch);
@@ -69,7 +74,7 @@ impl BrokerRole {
         // Every log that the metadata knows has been claimed by now.
         storage.set_strays_aside(context).await;
         ReplicaMover::start(context, quorum, storage, epoch).await;
-        Ok((BrokerRole { epoch, membership, lease: lease.unwrap_or_default() }, reconciler))
+        Ok((BrokerRole { epoch, membership, lease: lease.unwrap_or_default(), inherited }, reconciler))
     }
 
     /// The epoch of the registration.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ottla_base::{BrokerId, LeaderEpoch, TopicId, TopicPartition};
 use ottla_metadata::{Image, Partition as PartitionImage};
 use ottla_replica::Partition;
-use ottla_storage::StrayReason;
+use ottla_storage::{StrayDeletion, StrayReason, delete_stray};
 
 use super::adoption::is_adoption;
 use super::replica_store::ReplicaStore;
@@ -73,6 +73,9 @@ impl ReplicaStore {
             let is_reassigned = !matches!(reason, DeletionReason::TopicDeleted(_));
             let holders = self.logs.all().iter().filter(|logs| is_reassigned && logs.holds(name, *topic_id));
             holders.for_each(|logs| logs.keep_cut_files(name));
+            if !is_reassigned {
+                self.delete_expired_copies(replica);
+            }
             match self.logs.move_to_delete(name, *topic_id, reason) {
                 Ok(Some((logs, folder))) => moved_folders.push((logs, Removal::Folder(folder, reason), *delay)),
                 Ok(None) => {}
@@ -99,6 +102,17 @@ impl ReplicaStore {
         }
         for (logs, removal, delay) in moved_folders {
             logs.remove(removal, self.clock.now() + delay);
+        }
+    }
+
+    fn delete_expired_copies(&self, RemovedReplica { name, topic_id, .. }: &RemovedReplica) {
+        for directory in self.logs.all().iter().map(|logs| logs.directory()) {
+            if directory.health().failure().is_none()
+                && let Some(copy) = directory.expired_copy(name, *topic_id)
+                && let Err(error) = delete_stray(&**directory.disk(), &copy, StrayDeletion::TopicDeleted)
+            {
+                tracing::error!(code = "delete-failed", %error, "failed to remove deleted files");
+            }
         }
     }
 

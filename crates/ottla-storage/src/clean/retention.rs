@@ -56,6 +56,19 @@ pub enum Reason {
     },
 }
 
+/// The records that `retention.ms` does not simply erase.
+#[derive(Clone, Copy, Debug)]
+pub struct AgeExceptions {
+    /// The records from this offset on are not too old, whatever their timestamps say.
+    pub unexpired_from: Offset,
+    /// Segments with records below this offset leave a copy in a stray directory.
+    pub copied_below: Offset,
+}
+
+impl AgeExceptions {
+    const NONE: AgeExceptions = AgeExceptions { unexpired_from: Offset::MAX, copied_below: Offset::ZERO };
+}
+
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -174,14 +187,14 @@ impl Log {
     ///
     /// The caller renames and removes the files, without holding the partition's lock. Errors: `Disk`.
     pub fn delete_old_segments(&mut self, high_watermark: Offset, now: Timestamp) -> Result<Deletion> {
-        self.delete_old_segments_except(high_watermark, Offset::MAX, now)
+        self.delete_old_segments_except(high_watermark, AgeExceptions::NONE, now)
     }
 
-    /// Like [`Log::delete_old_segments`], but the records from `unexpired_from` on are not too old, whatever their timestamps say.
+    /// Like [`Log::delete_old_segments`], with exceptions to `retention.ms`.
     pub fn delete_old_segments_except(
         &mut self,
         high_watermark: Offset,
-        unexpired_from: Offset,
+        AgeExceptions { unexpired_from, copied_below }: AgeExceptions,
         now: Timestamp,
     ) -> Result<Deletion> {
         let mut deletable = (self.segments_below_log_start(high_watermark), Reason::BelowLogStart);
@@ -189,6 +202,14 @@ impl Log {
             let by_age = self.segments_too_old(high_watermark.min(unexpired_from), now, retention_ms)?;
             if by_age == self.segment_count() {
                 self.roll(now)?;
+            }
+
+            let segments = self.segments();
+            let copied = segments[..by_age].partition_point(|segment| segment.base_offset() < copied_below);
+            match self.copy_expired(&segments[deletable.0.min(copied)..copied]) {
+                // The copy would be the first thing to go from a full disk.
+                Err(error) if error.is_no_space() => {}
+                copied => copied?,
             }
             deletable = larger(deletable, (by_age, Reason::TooOld { retention_ms }));
         }

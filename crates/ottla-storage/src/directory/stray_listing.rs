@@ -10,6 +10,7 @@ use crate::disk::{self, Disk, Entry, Open, file_len, read_file};
 use crate::formats::file_names::{CUT, LOG, offset_of};
 use crate::segment::batch_walk;
 use crate::set_aside::REASON;
+use crate::set_aside::expired::is_expired_copy;
 
 const REASON_BYTES_MAX: u64 = 4096;
 
@@ -22,6 +23,8 @@ pub struct Stray {
     pub bytes: u64,
     /// The reason that the node has stored, if it has taken the records out of a live partition.
     pub reason: Option<String>,
+    /// True if it has segments from before an upgrade, which the default retention has expired.
+    pub is_expired: bool,
 }
 
 /// The stray directories in `log_dir`, by name.
@@ -37,7 +40,7 @@ pub fn cut_files(disk: &dyn Disk, log_dir: &Path) -> disk::Result<Vec<Stray>> {
     let mut found = Vec::new();
     for partition in disk.list(log_dir)?.into_iter().filter(is_live) {
         for path in files(disk, &log_dir.join(partition.name))?.into_iter().filter(|path| is_cut_file(path)) {
-            found.extend(file_len(disk, &path)?.map(|bytes| Stray { path, bytes, reason: None }));
+            found.extend(file_len(disk, &path)?.map(|bytes| Stray { path, bytes, reason: None, is_expired: false }));
         }
     }
     Ok(found)
@@ -90,7 +93,7 @@ fn describe(disk: &dyn Disk, path: PathBuf) -> Stray {
         Ok(text) => text.map(|text| String::from_utf8_lossy(&text).trim().replace(char::is_control, " ")),
         Err(error) => Some(error.to_string()),
     };
-    Stray { path, bytes, reason }
+    Stray { is_expired: is_expired_copy(disk, &path), path, bytes, reason }
 }
 
 fn name(path: &Path) -> &str {

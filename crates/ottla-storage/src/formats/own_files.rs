@@ -19,7 +19,7 @@ use crate::segment::fingerprint::Fingerprint;
 const IN_TRANSIT: [&str; 5] = [TEMPORARY_SUFFIX, DELETED, STAGED, ".cleaned", ".swap"];
 
 /// The names without a number, in a partition's directory or a stray one.
-const FIXED_NAMES: [&str; 14] = [
+const FIXED_NAMES: [&str; 15] = [
     EPOCHS,
     LOCK_FILE,
     OWNER_FILE,
@@ -30,6 +30,7 @@ const FIXED_NAMES: [&str; 14] = [
     "compaction-checkpoint",
     "copy-epoch",
     "copy-of",
+    "expired",
     "reason",
     "retired",
     "stray-log-start",

@@ -10,7 +10,7 @@ use crate::formats::partition_metadata::{self, PartitionMetadata};
 use crate::{Condition, KeptFiles, LogDirectory, PartitionFolder, remove_log_folder};
 
 /// The file with the log start offset of a set-aside replica, as text. The checkpoint only has live partitions.
-const LOG_START: &str = "stray-log-start";
+pub(super) const LOG_START: &str = "stray-log-start";
 
 /// The reason for which a whole replica may hold the only copy of its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,8 +61,10 @@ pub enum StrayDeletion {
     VerifiedCopy,
     /// It was staged for an adoption, and its source has been staged again.
     Restaged,
-    /// It is a retired replica, and a client has deleted its topic.
+    /// It is a retired replica or has expired segments, and a client has deleted its topic.
     TopicDeleted,
+    /// Retention has expired its records, and the disk is almost full.
+    Expired,
     /// An operator has asked for it.
     Operator,
 }
@@ -70,8 +72,8 @@ pub enum StrayDeletion {
 /// Deletes the stray directory at `path`. If a crash interrupts that, the next start completes it.
 pub fn delete_stray(disk: &dyn Disk, path: &Path, reason: StrayDeletion) -> disk::Result<KeptFiles> {
     tracing::info!(path = %path.display(), ?reason, "deleting stray directory");
-    if reason == StrayDeletion::Operator {
-        // A rename can fail on the full disk that the operator wants to free.
+    if matches!(reason, StrayDeletion::Operator | StrayDeletion::Expired) {
+        // A rename can fail on the full disk that is to be freed.
         return remove_log_folder(disk, path);
     }
     let renamed = PartitionFolder::deleted_stray(path);

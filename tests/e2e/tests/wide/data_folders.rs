@@ -14,7 +14,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use testkit::{Broker, Launcher, OttlaCli, ShareSession, wait};
+use testkit::{Broker, Launcher, OttlaCli, ShareSession, Tmpfs, wait};
 
 use crate::accidents::assert_no_alarm;
 
@@ -131,6 +131,59 @@ fn a_retention_line_that_is_lost_in_the_upgrade_shows_in_records_that_were_kept_
         let health = OttlaCli::new(new.bootstrap()).run_to_end(&["cluster", "describe"], b"")?.stdout;
         assert_eq!(health.contains("so -1 applies"), is_noticed, "{health}");
     }
+    Ok(())
+}
+
+#[test]
+fn idle_for_the_copies_of_records_that_expire_after_the_upgrade_under_an_unstated_retention() -> anyhow::Result<()> {
+    let (folder, disk) = (unpack(7), Tmpfs::mount(256)?);
+    assert!(Command::new("cp").arg("-r").arg(folder.path().join("data")).arg(disk.path()).status()?.success());
+    let data = disk.path().join("data");
+    let mut old = Launcher::default().data_dir(&data).setting("log.retention.hours", -1).start()?;
+    let create = |broker: &Broker, topic: &str| {
+        lines(broker, &["topic", "create", topic, "--partitions", "1"]);
+        OttlaCli::new(broker.bootstrap()).run(&["produce", topic, "--from-json"], br#"{"timestamp":5,"value":"a"}"#)
+    };
+    for topic in ["deleted", "needed", "stated", "unneeded"] {
+        create(&old, topic)?;
+    }
+    lines(&old, &["topic", "alter", "stated", "--set", "retention.ms=604800000"]);
+    old.stop()?;
+    assert!(Command::new("rm").arg(data.join(".retention_defaults")).status()?.success());
+
+    let mut new = Launcher::default().data_dir(&data).start()?;
+    lines(&new, &["cluster", "upgrade", "--yes"]);
+    create(&new, "young")?;
+    new.kill()?;
+    let new = Launcher::default().data_dir(&data).setting("log.retention.check.interval.ms", 100).start()?;
+    let all = ["deleted", "needed", "stated", "unneeded", "young"];
+    let wait_for_copies = |expected: &[&str]| {
+        wait::until(&format!("only {expected:?} have copies"), || {
+            let names = Command::new("ls").arg(&data).output().expect("ls runs").stdout;
+            let names = String::from_utf8_lossy(&names);
+            let has_copy = |topic: &&str| names.lines().any(|name| name.starts_with(topic) && name.ends_with("-stray"));
+            (Vec::from_iter(all.into_iter().filter(has_copy)) == expected).then_some(())
+        })
+    };
+
+    for topic in all {
+        wait::until("retention goes on", || lines(&new, &["consume", topic, "--exit"]).is_empty().then_some(()));
+    }
+    wait_for_copies(&["deleted", "needed", "unneeded"]);
+    assert_no_alarm(&new);
+    assert!(lines(&new, &["cluster", "describe"]).concat().contains("has expired records from before the upgrade"));
+
+    lines(&new, &["topic", "delete", "deleted", "--yes"]);
+    wait_for_copies(&["needed", "unneeded"]);
+
+    lines(&new, &["topic", "alter", "needed", "--set", "retention.ms=-1"]);
+    disk.fill()?;
+    wait_for_copies(&["needed"]);
+    disk.make_room()?;
+
+    assert_no_alarm(&new);
+    lines(&new, &["log", "stray", "adopt", "needed", "--as", "needed-before"]);
+    assert_eq!(lines(&new, &["consume", "needed-before", "--exit"]), ["a"]);
     Ok(())
 }
 

@@ -3,7 +3,8 @@ use std::time::Duration;
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
 
 use super::fixture::*;
-use crate::{Error, Log, LogConfig};
+use crate::directory::stray_listing;
+use crate::{AgeExceptions, Error, Log, LogConfig, StraySource};
 
 fn delete(log: &mut Log, high_watermark: i64, now: i64) -> usize {
     let deletion = log.delete_old_segments(Offset(high_watermark), Timestamp(now)).unwrap();
@@ -35,6 +36,29 @@ fn segments_older_than_retention_ms_are_deleted() {
     assert_eq!(log.log_start_offset(), Offset(2));
     assert_eq!(read_all(&log.reader()), numbers(2..6));
     assert!(matches!(read(&log.reader(), 1, 6), Err(Error::OffsetOutOfRange { .. })));
+}
+
+#[test]
+fn expired_segments_below_an_offset_leave_one_copy_that_survives_a_power_cut() {
+    let fixture = Fixture::with(LogConfig { retention_ms: Some(1000), ..LogConfig::default() });
+    let mut log = three_segments(&fixture);
+    log.advance_log_start_offset(Offset(1), Offset(6), REQUESTED).unwrap();
+
+    for now in [1102, 5000] {
+        let exceptions = AgeExceptions { unexpired_from: Offset::MAX, copied_below: Offset(3) };
+        let deletion = log.delete_old_segments_except(Offset(6), exceptions, Timestamp(now)).unwrap();
+        deletion.rename().unwrap();
+        deletion.remove().unwrap();
+    }
+
+    assert_eq!(log.log_start_offset(), Offset(6));
+    for seed in 0..20 {
+        let disk = fixture.after_power_cut(seed).disk;
+        let [copy] = &stray_listing::directories(&*disk, "/data".as_ref()).unwrap()[..] else { panic!("not one copy") };
+        assert!(copy.is_expired && copy.reason.is_none());
+        let content = StraySource::open(disk, &copy.path).unwrap().measure().unwrap().unwrap();
+        assert_eq!((content.offsets, content.skipped_bytes), (Offset(1)..Offset(4), 0));
+    }
 }
 
 #[test]

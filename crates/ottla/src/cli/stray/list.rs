@@ -60,9 +60,12 @@ pub(super) fn run(list: &List) -> anyhow::Result<()> {
     Ok(())
 }
 
+const EXPIRED: &str = "records from before the upgrade that the default retention has expired";
+
 fn add_rows(log_dir: &Path, rows: &mut Vec<Row>) -> disk::Result<()> {
     let mut add = |strays: Vec<Stray>, default_reason: &str| {
-        for Stray { path, bytes, reason } in strays {
+        for Stray { path, bytes, reason, is_expired } in strays {
+            let default_reason = if is_expired { EXPIRED } else { default_reason };
             rows.push(Row { path, bytes, reason: reason.unwrap_or_else(|| default_reason.to_owned()) });
         }
     };

@@ -1,0 +1,71 @@
+//! Copies of segments that have expired under a retention which may not be the operator's. **This shapes bytes on disk.**
+//!
+//! A partition collects them in one stray directory, which has its topic id in the name and an empty file `expired`. It has no
+//! `reason`, because nothing is known to be wrong.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use ottla_base::{TopicId, TopicPartition};
+
+use super::replicas::LOG_START;
+use crate::disk::file_copy::copy_to_new_file;
+use crate::disk::{self, Disk, Open, atomic_write, file_len, remove_if_there};
+use crate::error::Result;
+use crate::formats::file_names::{self, LOG};
+use crate::formats::partition_metadata::{self, PartitionMetadata};
+use crate::segment::Segment;
+use crate::{Condition, Log, LogDirectory, PartitionFolder};
+
+const MARKER: &str = "expired";
+
+/// True if the stray directory at `path` has expired segments.
+pub(crate) fn is_expired_copy(disk: &dyn Disk, path: &Path) -> bool {
+    matches!(file_len(disk, &path.join(MARKER)), Ok(Some(_)))
+}
+
+impl LogDirectory {
+    /// The stray directory with the expired segments of a partition, if there is one.
+    pub fn expired_copy(&self, partition: &TopicPartition, topic_id: TopicId) -> Option<PathBuf> {
+        let path = self.path().join(PartitionFolder::expired_name(partition, topic_id));
+        is_expired_copy(&**self.disk(), &path).then_some(path)
+    }
+}
+
+impl Log {
+    /// Adds the closed `segments` to the partition's copy, durably. They are linked, which takes no disk space.
+    pub(crate) fn copy_expired(&self, segments: &[Arc<Segment>]) -> Result<()> {
+        let name = self.directory().file_name().and_then(|name| PartitionFolder::parse(name.to_str()?));
+        let (Some(PartitionFolder::Live(partition)), Some(topic_id), [_, ..]) = (name, self.topic_id(), segments)
+        else {
+            return Ok(());
+        };
+        let disk = &*self.environment().disk;
+        let copy = self.directory().with_file_name(PartitionFolder::expired_name(&partition, topic_id));
+
+        if !is_expired_copy(disk, &copy) {
+            disk::ensure_dir(disk, &copy)?;
+            partition_metadata::write(disk, &copy, PartitionMetadata { topic_id, condition: Condition::Lacking })?;
+            atomic_write(disk, &copy.join(LOG_START), format!("{}\n", self.log_start_offset()).as_bytes())?;
+            atomic_write(disk, &copy.join(MARKER), b"")?;
+            tracing::warn!(
+                code = "expired-records-kept",
+                path = %copy.display(),
+                "the default retention has expired records from before the upgrade; keeping a copy"
+            );
+        }
+
+        for segment in segments {
+            // A crash may have interrupted an earlier attempt.
+            let saved = file_names::path(&copy, segment.base_offset(), LOG);
+            remove_if_there(disk, &saved)?;
+            if !disk.hard_link(&segment.path(LOG), &saved) {
+                let file = disk.open(&segment.path(LOG), Open::Read)?;
+                copy_to_new_file(disk, &*file, 0..segment.published().size, &saved)?;
+            } else if segment.is_dirty() {
+                segment.sync(self.environment()).map_err(crate::Error::Sync)?;
+            }
+        }
+        Ok(disk.sync_dir(&copy)?)
+    }
+}

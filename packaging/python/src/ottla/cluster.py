@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import urlencode
 
+from .connection import Connection
 from .errors import RejectedError, UnavailableError
 from .settings import Settings
 
@@ -22,6 +23,7 @@ _IDLE_SECONDS_MAX = 60
 # A node may take 15 s to respond during a failover, so timeouts in a row grow up to this factor.
 _PATIENCE_MAX = 4
 _RETRIABLE = (408, 500, 502, 503, 504)
+_to_json = json.JSONEncoder(separators=(",", ":")).encode
 
 
 def pause_seconds(failures: int) -> float:
@@ -88,7 +90,7 @@ class Cluster:
         self._patience = 1
         self._is_closed = False
         self._pid = os.getpid()
-        self._idle: list[tuple[int, float, http.client.HTTPConnection]] = []
+        self._idle: list[tuple[int, float, Connection]] = []
 
     def connect(self) -> None:
         """Opens a connection to the first node that accepts one. Tries each once, because kombu retries by itself."""
@@ -156,16 +158,13 @@ class Cluster:
 
     def _exchange(self, turn: int, request: Request) -> tuple[int, bytes]:
         query = {**request.query, "wait": request.wait} if request.wait else request.query
-        url = f"{self._settings.path_prefix}/api/v1{request.path}{'?' if query else ''}{urlencode(query)}"
-        body = None if request.body is None else json.dumps(request.body, separators=(",", ":")).encode()
+        url = f"{self._settings.path_prefix}/api/v1{request.path}" + (f"?{urlencode(query)}" if query else "")
+        body = b"" if request.body is None else _to_json(request.body).encode()
         timeout = min(self._settings.request_timeout * self._patience, request.timeout_max)
         connection = self._idle_connection(turn) or self._connect(turn, timeout)
         try:
-            connection.sock.settimeout(timeout + request.wait)
-            with request.hangup.watching(connection.sock) if request.hangup else contextlib.nullcontext():
-                connection.request(request.method, url, body, self._headers)
-                response = connection.getresponse()
-                content = response.read()
+            with request.hangup.watching(connection.socket) if request.hangup else contextlib.nullcontext():
+                response = connection.exchange(request.method, url, body, timeout + request.wait)
         except BaseException:
             # This includes a task's time limit, which would leave its response to the next request.
             connection.close()
@@ -175,9 +174,9 @@ class Cluster:
             connection.close()
         else:
             self._idle.append((turn, time.monotonic(), connection))
-        return response.status, content
+        return response.status, response.body
 
-    def _idle_connection(self, turn: int) -> http.client.HTTPConnection | None:
+    def _idle_connection(self, turn: int) -> Connection | None:
         if self._pid != os.getpid():
             self._pid = os.getpid()
             self._close_idle()
@@ -190,15 +189,8 @@ class Cluster:
                 return connection
             connection.close()
 
-    def _connect(self, turn: int, timeout: float) -> http.client.HTTPConnection:
-        (host, port), tls = self._settings.nodes[turn], self._settings.tls
-        connection = (
-            http.client.HTTPSConnection(host, port, timeout=timeout, context=tls)
-            if tls
-            else http.client.HTTPConnection(host, port, timeout=timeout)
-        )
-        connection.connect()
-        return connection
+    def _connect(self, turn: int, timeout: float) -> Connection:
+        return Connection(self._settings.nodes[turn], self._settings.tls, self._headers, timeout)
 
 
 def error_of(status: int, message: str) -> UnavailableError | RejectedError:

@@ -1,6 +1,7 @@
 //! [`Route`]: one method and path, with its handler and all that the gate and the documents need to know of it.
 
 use axum::response::{IntoResponse, Response};
+use futures_util::TryFutureExt as _;
 use futures_util::future::BoxFuture;
 use hyper::Method;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
@@ -105,12 +106,12 @@ impl Route {
     /// A route that responds with JSON.
     pub(super) fn json<T, F>(method: Method, path: &'static str, handler: fn(Call) -> F) -> Route
     where
-        T: Serialize + JsonSchema,
+        T: Serialize + JsonSchema + 'static,
         F: Future<Output = Result<T>> + Send + 'static,
     {
-        let respond = move |call| async move {
-            let body = json::to_line(&handler(call).await?);
-            Ok(([(CONTENT_TYPE, HeaderValue::from_static(JSON))], body).into_response())
+        let respond = move |call| {
+            handler(call)
+                .map_ok(|it| ([(CONTENT_TYPE, HeaderValue::from_static(JSON))], json::to_line(&it)).into_response())
         };
         Route::raw(method, path, JSON, respond).returns::<T>()
     }
@@ -159,7 +160,7 @@ impl Route {
         self.response.0 == HTML
     }
 
-    pub(crate) async fn handle(&self, call: Call) -> Result<Response> {
-        (self.handler)(call).await
+    pub(crate) fn handle(&self, call: Call) -> BoxFuture<'static, Result<Response>> {
+        (self.handler)(call)
     }
 }

@@ -145,7 +145,8 @@ pub(crate) async fn take(call: Call) -> Result<Jobs> {
 
     let mut taker = Taker::new(&call, take, count > 0)?;
     match acknowledge {
-        Some(entries) if count > 0 => Ok(taker.acknowledge_and_take(entries).await),
+        // Boxed, so that the takes that wait do not carry its state.
+        Some(entries) if count > 0 => Ok(Box::pin(taker.acknowledge_and_take(entries)).await),
         none => Ok(Jobs { jobs: taker.take(wait).await?, acknowledged: none.map(|_| Vec::new()), take_failure: None }),
     }
 }

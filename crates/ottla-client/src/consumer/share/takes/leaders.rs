@@ -67,12 +67,20 @@ impl Leaders {
 
     /// Errors: [`Error::Topic`], or that of the lookup.
     pub(super) async fn routes(&self) -> Result<Arc<Routes>> {
-        let known = || self.routes.lock().clone().filter(|(_, until)| timer::now() < *until).map(|(routes, _)| routes);
-        if let Some(routes) = known() {
-            return Ok(routes);
+        match self.known_routes() {
+            Some(routes) => Ok(routes),
+            // Thousands of takes wait at a time, and the state of a lookup would add kilobytes to each.
+            None => Box::pin(self.look_up_routes()).await,
         }
+    }
+
+    fn known_routes(&self) -> Option<Arc<Routes>> {
+        self.routes.lock().clone().filter(|(_, until)| timer::now() < *until).map(|(routes, _)| routes)
+    }
+
+    async fn look_up_routes(&self) -> Result<Arc<Routes>> {
         let _turn = self.lookup.lock().await;
-        if let Some(routes) = known() {
+        if let Some(routes) = self.known_routes() {
             return Ok(routes);
         }
 

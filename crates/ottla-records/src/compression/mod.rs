@@ -3,6 +3,8 @@
 
 mod lz4;
 mod snappy;
+pub(crate) mod spare;
+mod zstd;
 
 use std::fmt;
 use std::io::{Read, Write};
@@ -96,16 +98,9 @@ pub fn compress(compression: Compression, raw: &[u8], out: &mut Vec<u8>) {
             lz4::compress(raw, out);
             Ok(())
         }
-        Compression::Zstd => compress_zstd(raw, out),
+        Compression::Zstd => zstd::compress(raw, out),
     };
     written.expect("a vector takes all that is written to it");
-}
-
-fn compress_zstd(raw: &[u8], out: &mut Vec<u8>) -> std::io::Result<()> {
-    let mut encoder = zstd::stream::write::Encoder::new(out, zstd::DEFAULT_COMPRESSION_LEVEL)?;
-    encoder.set_pledged_src_size(Some(raw.len() as u64))?;
-    encoder.write_all(raw)?;
-    encoder.finish().map(|_| ())
 }
 
 /// Decompresses `compressed` to `decoded_bytes_max` bytes at the most.
@@ -155,10 +150,6 @@ pub(crate) struct Decoder<'a> {
 }
 
 impl<'a> Decoder<'a> {
-    /// The binary logarithm of the largest window: 128 MiB, which zstd's highest level needs. Only the filled part of a window is touched,
-    /// so the limit on the output limits that memory too.
-    const ZSTD_WINDOW_LOG_MAX: u32 = 27;
-
     pub(crate) fn new(
         compression: Compression,
         compressed: &'a [u8],
@@ -179,12 +170,8 @@ impl<'a> Decoder<'a> {
             Compression::None => Box::new(compressed),
             Compression::Gzip => Box::new(MultiGzDecoder::new(compressed)),
             Compression::Snappy => Box::new(snappy::Decoder::new(compressed, decoded_bytes_max.min(memory_max))),
-            Compression::Lz4 => Box::new(lz4::decoder(compressed).map_err(corrupt)?),
-            Compression::Zstd => {
-                let mut decoder = zstd::stream::read::Decoder::with_buffer(compressed).map_err(corrupt)?;
-                decoder.window_log_max(Self::ZSTD_WINDOW_LOG_MAX.min(memory_max.ilog2())).map_err(corrupt)?;
-                Box::new(decoder)
-            }
+            Compression::Lz4 => Box::new(lz4::Decoder::new(compressed).map_err(corrupt)?),
+            Compression::Zstd => Box::new(zstd::Decoder::new(compressed, memory_max).map_err(corrupt)?),
         };
         Ok(Decoder { compression, stream, limit: decoded_bytes_max, left: decoded_bytes_max })
     }

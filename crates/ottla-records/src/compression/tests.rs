@@ -70,6 +70,23 @@ fn a_snappy_block_with_a_forged_length_is_refused() {
 }
 
 #[test]
+fn a_batch_that_fails_leaves_nothing_to_the_next_one() {
+    for compression in [Compression::Lz4, Compression::Zstd] {
+        let long = compressed(compression, &text(300_000));
+        for (bytes, limit) in [(&long[..long.len() / 2], usize::MAX), (&long[..], 1000), (&[][..], 1000)] {
+            assert!(decompress(compression, bytes, limit).is_err());
+            assert_eq!(decompress(compression, &compressed(compression, b"next"), 4).unwrap(), b"next");
+        }
+    }
+}
+
+#[test]
+fn zstd_frames_may_follow_one_another() {
+    let frames = [&b"one"[..], b"", b"two"].map(|raw| compressed(Compression::Zstd, raw)).concat();
+    assert_eq!(decompress(Compression::Zstd, &frames, 6).unwrap(), b"onetwo");
+}
+
+#[test]
 fn gzip_members_may_follow_one_another() {
     let twice = [compressed(Compression::Gzip, b"one, "), compressed(Compression::Gzip, b"two")].concat();
     assert_eq!(decompress(Compression::Gzip, &twice, 100), Ok(b"one, two".to_vec()));
@@ -107,6 +124,30 @@ proptest! {
         let raw = raw.repeat(repeats);
         for codec in Compression::ALL {
             prop_assert_eq!(&decompress(codec, &compressed(codec, &raw), raw.len()).unwrap(), &raw);
+        }
+    }
+
+    #[test]
+    fn lz4_frames_are_judged_as_by_the_library(
+        raw in prop::collection::vec(any::<u8>(), 1..200),
+        repeats in prop::sample::select(vec![1, 3, 700]),
+        (block_checksums, content_checksum, has_size, is_large) in any::<(bool, bool, bool, bool)>(),
+        damage in any::<Option<(prop::sample::Index, u8)>>(),
+    ) {
+        use lz4_flex::frame::{BlockSize, FrameDecoder, FrameEncoder, FrameInfo};
+        let raw = raw.repeat(repeats);
+        let info = FrameInfo::new().block_checksums(block_checksums).content_checksum(content_checksum);
+        let info = info.block_size(if is_large { BlockSize::Max256KB } else { BlockSize::Max64KB });
+        let mut encoder = FrameEncoder::with_frame_info(info.content_size(has_size.then_some(raw.len() as u64)), Vec::new());
+        encoder.write_all(&raw).unwrap();
+        let mut frame = encoder.finish().unwrap();
+        prop_assert_eq!(decompress(Compression::Lz4, &frame, usize::MAX), Ok(raw));
+
+        damage.inspect(|(at, byte)| *at.get_mut(&mut frame) = *byte & 0x7f);
+        if let Ok(ours) = decompress(Compression::Lz4, &frame, usize::MAX) {
+            let mut theirs = Vec::new();
+            prop_assert!(FrameDecoder::new(&frame[..]).read_to_end(&mut theirs).is_ok());
+            prop_assert_eq!(ours, theirs);
         }
     }
 

@@ -2,12 +2,13 @@
 
 use super::{Cursor, RecordFault, RecordShape, RecordSource, check_length, decode_raw, length, walk_fields};
 use crate::compression::Decoder;
+use crate::compression::spare::{BUFFER_LEN, Buffer};
 use crate::varint::{VARINT_LEN_MAX, VARLONG_LEN_MAX, unzigzag_32, unzigzag_64};
 
 /// A cursor over compressed records, which decompresses one buffer at a time.
 pub(crate) struct StreamCursor<'a> {
     decoder: Decoder<'a>,
-    buffer: Box<[u8]>,
+    buffer: Buffer,
     position: usize,
     filled: usize,
     /// The bytes consumed before the buffer's first byte.
@@ -15,11 +16,8 @@ pub(crate) struct StreamCursor<'a> {
 }
 
 impl<'a> StreamCursor<'a> {
-    /// The size of the buffer, in bytes.
-    const BUFFER_LEN: usize = 32 * 1024;
-
     pub(crate) fn new(decoder: Decoder<'a>) -> StreamCursor<'a> {
-        let buffer = vec![0; Self::BUFFER_LEN].into_boxed_slice();
+        let buffer = Buffer::new(BUFFER_LEN);
         StreamCursor { decoder, buffer, position: 0, filled: 0, consumed_before: 0 }
     }
 

@@ -26,8 +26,9 @@ const STATICS: &[&str] = &[
     "crates/ottla-storage/src/disk/os/mounts.rs",
     // Immutable.
     "crates/ottla-server/src/api/table.rs",
-    // A thread's buffers for TLS, which carry nothing from one call to the next.
+    // A thread's buffers for TLS and for decoding, which carry nothing from one call to the next.
     "crates/ottla-net/src/gather.rs",
+    "crates/ottla-records/src/compression/spare.rs",
     "crates/ottla-security/src/tls/stream.rs",
 ];
 

@@ -197,7 +197,6 @@ impl Log {
         active.write(disk, &environment.segment_cache, slices)?;
         if let Some(aborted) = marker.and_then(|marker| self.producers.would_abort(header, &marker)) {
             active.index_aborted(disk, aborted)?;
-            self.dirty_files.add_indexes(active);
         }
         Ok(())
     }

@@ -17,12 +17,15 @@ use crate::producers::snapshot_file;
 
 impl Segment {
     /// Adds a transaction that was aborted by a marker in this segment to the `.txnindex` file, unless it is listed already.
+    ///
+    /// Like those of the other indexes, the entry is synced only before a producer snapshot: recovery rebuilds all that lie behind one.
     pub(crate) fn index_aborted(&self, disk: &dyn Disk, aborted: AbortedTxn) -> disk::Result<()> {
         let mut indexes = self.indexes.lock();
         let listed = indexes.aborted;
         if listed.last_offset.is_none_or(|last_offset| last_offset < aborted.last_offset) {
             txn::append(disk, &self.path(TXN_INDEX), listed.count, aborted)?;
             indexes.aborted = Aborted { count: listed.count + 1, last_offset: Some(aborted.last_offset) };
+            indexes.is_dirty = true;
             if let Some(corrected) = &mut indexes.txn_check.corrected {
                 corrected.push(aborted);
             }

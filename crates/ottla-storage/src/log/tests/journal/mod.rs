@@ -8,7 +8,8 @@ mod outside_changes;
 use std::path::Path;
 use std::sync::Arc;
 
-use ottla_base::Offset;
+use ottla_base::{LeaderEpoch, Offset};
+use ottla_records::TransactionResult;
 
 use self::node::{DATA, Node, partition};
 use super::fixture::*;
@@ -74,6 +75,24 @@ fn small_appends_survive_a_power_cut_without_a_sync_of_their_segments() {
     assert!(!node.replayed.is_damaged);
     assert!((0..50).all(|index| read_all(&node.log(index).reader()) == numbers(0..3)));
     assert_eq!(len_of(&disk, JOURNAL_0), None, "the replayed journal is removed");
+}
+
+#[test]
+fn an_abort_is_journaled_and_a_recovery_indexes_it_again() {
+    let disk = new_disk();
+    let node = start(&disk, 1);
+    for batch in [transactional(7, 0, &["aborted"]), marker(7, TransactionResult::Abort)] {
+        node.log(0).append(&batch, LeaderEpoch(0), NOW).unwrap();
+    }
+    write(&node, 1);
+    node.checkpoint();
+
+    let disk = after_total_loss(&disk);
+    assert_eq!(len_of(&disk, SEGMENT_0), Some(0));
+    start(&disk, 1).close();
+
+    let listed = crate::index::txn::read(&*after_total_loss(&disk), &Path::new(SEGMENT_0).with_extension("txnindex"));
+    assert_eq!(Vec::from_iter(listed.unwrap().iter().map(|it| (it.first_offset.0, it.last_offset.0))), [(0, 1)]);
 }
 
 #[test]

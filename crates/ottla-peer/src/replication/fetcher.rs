@@ -222,18 +222,17 @@ impl Fetcher {
         let is_bulk = response_bytes > SYNC_WAIT_BYTES_MAX + consequences.work.len() * SYNC_WAIT_PARTITION_BYTES;
         let mut defers_reports = may_defer && !is_bulk && !self.follower.serves_consumers;
         let mut deferred = Vec::with_capacity(consequences.work.len());
-        let mut overdue = Vec::new();
+        let mut by_directory: Vec<Vec<Work<Arc<Partition>>>> = Vec::new();
         for work in consequences.work {
-            let Work { partition, position, answer, .. } = &work;
-            let is_quick = !self.follower.has_several_disks
-                && answer.bytes() <= INLINE_BYTES_MAX
-                && matches!(answer, PartitionResponse::Fetched(fetched) if partition.takes_at_once(position, fetched, now));
-            if !is_quick {
-                self.scope.spawn(self.clone().carry_out_on_worker(vec![work], response_bytes, now));
-            } else if reached >= turn_ends_at {
-                overdue.push(work);
+            if self.follower.has_several_disks || reached >= turn_ends_at {
+                match by_directory.iter_mut().find(|works| works[0].partition.shares_directory_with(&work.partition)) {
+                    Some(works) => works.push(work),
+                    None => by_directory.push(vec![work]),
+                }
+            } else if !is_quick(&work, now) {
+                self.hand_to_worker(vec![work], response_bytes, now);
             } else {
-                let partition = partition.clone();
+                let partition = work.partition.clone();
                 let applied = carry_out(work, now);
                 match (defers_reports && applied.is_ok).then(|| DeferredReport::begin(&partition)).flatten() {
                     Some(report) => deferred.push((applied.key, report)),
@@ -244,17 +243,15 @@ impl Fetcher {
                 self.schedule.lock().on_applied(applied, reached);
             }
         }
-        if !overdue.is_empty() {
-            self.scope.spawn(self.clone().carry_out_on_worker(overdue, response_bytes, now));
-        }
+        by_directory.into_iter().for_each(|works| self.hand_to_worker(works, response_bytes, now));
         // The next request may have to wait for the workers, and reports must not.
         defers_reports &= !self.schedule.lock().has_jobs();
         if defers_reports { deferred } else { Vec::new() }
     }
 
-    /// A task of its own, because the connection may end before a slow disk has done the work.
-    async fn carry_out_on_worker(
-        self: Arc<Fetcher>,
+    /// Has one job carry out `works`, which are in one log directory. Those that would hold up the others get jobs of their own.
+    fn hand_to_worker(
+        self: &Arc<Fetcher>,
         mut works: Vec<Work<Arc<Partition>>>,
         response_bytes: usize,
         now: Timestamp,
@@ -267,12 +264,28 @@ impl Fetcher {
                 }
             }
         }
-        let job = move || wakeups::batch(|| Vec::from_iter(works.into_iter().map(|work| carry_out(work, now))));
-        for applied in offload(&*self.follower.workers, Lane::Replication, job).await {
-            self.schedule.lock().on_applied(applied, timer::now());
-        }
-        self.changed.notify_one();
+
+        let job = move || {
+            let is_alone = works.len() == 1;
+            let quick = works.extract_if(.., |work| is_alone || is_quick(work, now));
+            let applied = wakeups::batch(|| Vec::from_iter(quick.map(|work| carry_out(work, now))));
+            (applied, works)
+        };
+        // A task of its own, because the connection may end before a slow disk has done the work.
+        let fetcher = self.clone();
+        self.scope.spawn(async move {
+            let (applied, slow) = offload(&*fetcher.follower.workers, Lane::Replication, job).await;
+            slow.into_iter().for_each(|work| fetcher.hand_to_worker(vec![work], response_bytes, now));
+            applied.into_iter().for_each(|applied| fetcher.schedule.lock().on_applied(applied, timer::now()));
+            fetcher.changed.notify_one();
+        });
     }
+}
+
+/// True if the work is expected to write to the page cache, and to wait for nothing.
+fn is_quick(Work { partition, position, answer, .. }: &Work<Arc<Partition>>, now: Timestamp) -> bool {
+    answer.bytes() <= INLINE_BYTES_MAX
+        && matches!(answer, PartitionResponse::Fetched(fetched) if partition.takes_at_once(position, fetched, now))
 }
 
 /// Applies an answer to its partition, and logs a failure.

@@ -206,6 +206,11 @@ impl Partition {
         self.binding.load().durability.health.is_same(directory.health())
     }
 
+    /// True if the log is in the same log directory as that of `other`.
+    pub fn shares_directory_with(&self, other: &Partition) -> bool {
+        self.binding.load().durability.health.is_same(&other.binding.load().durability.health)
+    }
+
     /// The settings in force.
     pub fn config(&self) -> Arc<PartitionConfig> {
         self.config.load_full()

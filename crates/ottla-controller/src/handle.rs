@@ -17,7 +17,7 @@ use crate::raft::backoff::ElectionBackoff;
 use crate::raft::log_store::LogFiles;
 use crate::raft::snapshot_transfer::Incoming;
 use crate::raft::types::Raft;
-use crate::{Dial, Error, Failure, Options};
+use crate::{Dial, Error, Failure, Options, Peers};
 
 /// A running controller. All clones refer to the same one.
 #[derive(Clone, Debug)]
@@ -28,6 +28,7 @@ pub struct Handle {
 pub(crate) struct Inner {
     pub(crate) options: Options,
     pub(crate) raft: Raft,
+    pub(crate) peers: Arc<dyn Peers>,
     pub(crate) files: LogFiles,
     pub(crate) requests: mpsc::Sender<Box<dyn PendingRequest>>,
     pub(crate) images: watch::Receiver<Arc<Image>>,
@@ -104,7 +105,7 @@ impl Handle {
     pub async fn has_quorum(&self) -> bool {
         let silence_max = self.inner.options.election_timeout * 2;
         let is_called = self.inner.called_at.lock().is_some_and(|at| at.elapsed() < silence_max);
-        is_called || (self.is_active() && self.confirm_active().await.is_ok())
+        is_called || (self.is_active() && self.check_lease().await.is_ok())
     }
 
     /// Resolves when the quorum cannot go on: its disk is full or has failed, or its files contradict each other. The node then has to

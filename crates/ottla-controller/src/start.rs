@@ -72,8 +72,12 @@ impl Handle {
         let (images, upkeep, files) = (machine.images(), machine.upkeep(), store.files());
         let feed = Feed::new(store.get_log_reader().await, seams.workers.clone());
         let backoff = Arc::new(Mutex::new(ElectionBackoff::new(options.election_timeout)));
-        let network =
-            Network { node_id: raft_id(options.node_id), peers, backoff: backoff.clone(), lease: options.lease() };
+        let network = Network {
+            node_id: raft_id(options.node_id),
+            peers: peers.clone(),
+            backoff: backoff.clone(),
+            lease: options.lease(),
+        };
         let config = Arc::new(raft_config(&options));
         let raft = scope.enter(Raft::new(raft_id(options.node_id), config, network, store, machine)).await;
         let raft = raft.map_err(|error| StartError::Raft { reason: error.to_string() })?;
@@ -104,6 +108,7 @@ impl Handle {
         let inner = Inner {
             options,
             raft,
+            peers,
             files,
             requests,
             images,

@@ -77,8 +77,12 @@ struct Session {
 impl Drop for Session {
     /// The connection is over.
     fn drop(&mut self) {
-        if let (Purpose::Heartbeats, Some(controller)) = (self.purpose, self.node.controller()) {
-            controller.on_disconnect(self.caller.node_id, self.caller.incarnation);
+        match (self.purpose, self.node.controller()) {
+            (Purpose::Heartbeats, Some(controller)) => {
+                controller.on_disconnect(self.caller.node_id, self.caller.incarnation)
+            }
+            (Purpose::Quorum, Some(controller)) => controller.on_voter_disconnect(self.caller.node_id),
+            _ => {}
         }
     }
 }

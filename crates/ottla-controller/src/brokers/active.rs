@@ -212,9 +212,21 @@ impl Handle {
 
     /// Makes sure that a majority takes this controller for the active one and that its image is the newest. Returns the quorum's term.
     pub(crate) async fn confirm_active(&self) -> Result<u64, Error> {
-        let confirmed = self.inner.scope.enter(self.inner.raft.ensure_linearizable(ReadPolicy::LeaseRead));
+        // Without the lease there is no hope, and callers should try another controller at once.
+        self.check_lease().await?;
+        self.term_by(ReadPolicy::ReadIndex, self.inner.options.lease()).await
+    }
+
+    /// Like [`Handle::confirm_active`], but without a round trip: the majority may have moved on within the last lease
+    /// (`quorum/takeover.rs`). That is enough for sessions, which last longer, and which only a record in the log ends.
+    pub(crate) async fn check_lease(&self) -> Result<u64, Error> {
+        self.term_by(ReadPolicy::LeaseRead, self.inner.options.election_timeout).await
+    }
+
+    async fn term_by(&self, policy: ReadPolicy, timeout: Duration) -> Result<u64, Error> {
+        let confirmed = self.inner.scope.enter(self.inner.raft.ensure_linearizable(policy));
         // A controller that loses its majority just after its election would wait for its first entry.
-        let confirmed = timer::timeout(self.inner.options.election_timeout, confirmed).await;
+        let confirmed = timer::timeout(timeout, confirmed).await;
         let confirmed = confirmed.map_err(|_| Error::NotActive { active: None })?;
         Ok(confirmed.map_err(read_error)?.committed_leader_id().term)
     }
@@ -227,9 +239,11 @@ impl Handle {
                 if server.changed().await.is_err() {
                     return;
                 }
+                // A new leader has its lease only after a round trip, and the broker of the old one should be fenced right then.
+                _ = self.term_by(ReadPolicy::ReadIndex, INTERVAL).await;
                 continue;
             }
-            match self.confirm_active().await {
+            match self.check_lease().await {
                 Ok(term) => self.do_what_is_due(term),
                 Err(Error::Stopped) => return,
                 // Brokers may be cut off from this controller as the other voters are.

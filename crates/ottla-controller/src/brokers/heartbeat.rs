@@ -63,7 +63,9 @@ impl Handle {
     ///
     /// Errors: see [`Error`]. A controller that has lost its majority is not the active one, though it may not know of another.
     pub async fn heartbeat(&self, heartbeat: Heartbeat) -> Result<HeartbeatAnswer, Error> {
-        let term = self.confirm_active().await?;
+        // A broker stops if it is unregistered, so it must not hear that from a controller that was just replaced.
+        let is_unregistered = heartbeat.standing(&self.image()) == RegistrationState::Unregistered;
+        let term = if is_unregistered { self.confirm_active().await? } else { self.check_lease().await? };
         let (image, now) = (self.image(), self.inner.clock.now());
         let step = self.inner.active.lock().in_term(term, now).sessions.on_heartbeat(&heartbeat, &image, now);
         if let Some(step) = step {

@@ -55,14 +55,17 @@ impl Handle {
         }
     }
 
-    /// Lets this controller start elections only if the membership has it with its own directory. A node with an emptied disk reads
-    /// memberships in which its id was a voter, and is not that voter.
+    /// Tells Raft whether this controller may start elections.
     pub(crate) fn update_candidacy(&self) {
-        let raft = &self.inner.raft;
-        let membership = raft.server_metrics().borrow_watched().membership_config.clone();
+        self.inner.raft.runtime_config().elect(self.may_stand_for_election());
+    }
+
+    /// False unless the membership has this controller with its own directory. A node with an emptied disk reads memberships in which
+    /// its id was a voter, and is not that voter.
+    pub(crate) fn may_stand_for_election(&self) -> bool {
+        let membership = self.inner.raft.server_metrics().borrow_watched().membership_config.clone();
         let member = membership.get_node(&raft_id(self.inner.options.node_id));
-        let may_run = member.is_some_and(|own| own.directory_id == self.directory_id()) && !self.is_abstaining();
-        raft.runtime_config().elect(may_run);
+        member.is_some_and(|own| own.directory_id == self.directory_id()) && !self.is_abstaining()
     }
 }
 

@@ -5,4 +5,5 @@ pub(crate) mod maintenance;
 pub(crate) mod membership;
 pub(crate) mod peers;
 pub(crate) mod replacement;
+mod takeover;
 pub(crate) mod transfer;

@@ -195,6 +195,9 @@ impl Handle {
                 self.inner.backoff.lock().on_election(request.vote.leader_id.term, timer::now());
                 raft.vote(request).await.map(Response::Vote).map_err(|error| error.to_string())
             }
+            Request::PreVote(request) if request.leadership_transfer => {
+                Ok(Response::Vote(self.vote_on_takeover(request).await))
+            }
             Request::PreVote(request) => {
                 raft.pre_vote(request).await.map(Response::Vote).map_err(|error| error.to_string())
             }

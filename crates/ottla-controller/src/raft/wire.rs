@@ -8,7 +8,7 @@
 //! calls
 //!   kind 0, append entries:   vote, log id before the entries?, committed log id?, entries until the end: index u64, length u32, entry
 //!   kind 1, vote:             vote, last log id?, leadership transfer u8
-//!   kind 2, pre-vote:         as vote
+//!   kind 2, pre-vote:         as vote; the flag asks for a takeover (`quorum/takeover.rs`)
 //!   kind 3, snapshot chunk:   vote, last log id?, log id of the membership?, membership, length u64, crc u32, position u64, bytes
 //!   kind 4, transfer leader:  vote, node id u64, last log id?
 //! replies

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, SeededEntropy};
-use ottla_controller::{Error, RegistrationState, Submit};
+use ottla_controller::{Error, QuorumRequest, RegistrationState, Submit};
 use ottla_metadata::{Image, Listener, RegisterBroker, RequestType, UnfenceBroker, supported_features};
 use ottla_net::transport::{Transport, accept};
 use ottla_net::{TaskScope, timer};
@@ -153,6 +153,71 @@ fn a_broker_whose_process_ends_is_fenced_at_once_and_one_that_is_silent_has_its_
             cluster.crash(other).await;
             let after = until_fenced(&cluster, other).await;
             assert!(after > Duration::from_secs(2) && after < Duration::from_secs(4), "seed {seed}: {after:?}");
+        });
+    }
+}
+
+#[test]
+fn an_active_controller_whose_process_ends_is_replaced_and_fenced_within_its_lease() {
+    for seed in 0..20 {
+        simulate(seed, async {
+            let mut cluster = Cluster::of_three(seed).await;
+            let _heartbeats = join_all(&cluster).await;
+            timer::sleep(Duration::from_secs(1)).await;
+
+            let active = cluster.active().await;
+            cluster.kill(active).await;
+
+            let after = until_fenced(&cluster, active).await;
+            assert!(after < Duration::from_millis(750), "seed {seed}: {after:?}");
+        });
+    }
+}
+
+#[test]
+fn a_firewall_between_one_voter_and_the_active_controller_causes_no_election() {
+    for seed in 0..10 {
+        simulate(seed, async {
+            let cluster = Cluster::of_three(seed).await;
+            let _heartbeats = join_all(&cluster).await;
+            let active = cluster.active().await;
+            cluster.calls.lock().clear();
+
+            for refused in [1, 2, 3].into_iter().filter(|voter| *voter != active) {
+                cluster.network.set_refusing(address(refused), address(active), true);
+                (1..=3).for_each(|voter| cluster.network.reset(address(voter), address(active)));
+                timer::sleep(Duration::from_secs(2)).await;
+                cluster.network.set_refusing(address(refused), address(active), false);
+            }
+
+            let calls = cluster.calls.lock().clone();
+            assert!(calls.contains_key("pre-vote") && !calls.contains_key("vote"), "seed {seed}: {calls:?}");
+        });
+    }
+}
+
+#[test]
+fn a_live_controller_that_a_firewall_has_replaced_does_not_trust_its_lease() {
+    for seed in 0..10 {
+        simulate(seed, async {
+            let cluster = Cluster::of_three(seed).await;
+            let _heartbeats = join_all(&cluster).await;
+            timer::sleep(Duration::from_secs(1)).await;
+            let old = cluster.active().await;
+
+            for voter in (1..=3).filter(|voter| *voter != old) {
+                cluster.network.set_refusing(address(voter), address(old), true);
+                cluster.network.set_refusing(address(old), address(voter), true);
+                cluster.network.reset(address(voter), address(old));
+            }
+            let begin = timer::now();
+            while cluster.nodes.values().filter(|node| node.handle.is_active()).count() < 2 {
+                assert!(begin.elapsed() < Duration::from_millis(600), "seed {seed}: nobody takes over");
+                timer::sleep(Duration::from_millis(10)).await;
+            }
+
+            let described = cluster.nodes[&old].handle.ask_quorum(QuorumRequest::Describe).await;
+            assert!(matches!(described, Err(Error::NotActive { .. })), "seed {seed}: {described:?}");
         });
     }
 }

@@ -17,6 +17,7 @@ pub enum LinkFault {
 #[derive(Debug, Default)]
 pub(super) struct Link {
     pub(super) cut: bool,
+    pub(super) refuses: bool,
     pub(super) bytes_per_ms: Option<u64>,
     /// The number of bytes that still pass, and the fault that follows them.
     breaking: Option<(usize, LinkFault)>,

@@ -92,6 +92,11 @@ impl SimNetwork {
         self.shared.with(|state, wakers| state.reset(one, other, wakers));
     }
 
+    /// Has a firewall refuse the new connections of `from` to `to`, or ends that. Open connections go on.
+    pub fn set_refusing(&self, from: IpAddr, to: IpAddr, refuses: bool) {
+        self.shared.with(|state, _| state.link(from, to).refuses = refuses);
+    }
+
     /// Limits the rate from `from` to `to` to `bytes_per_ms`; `None` for no limit.
     pub fn set_rate(&self, from: IpAddr, to: IpAddr, bytes_per_ms: Option<u64>) {
         self.shared.with(|state, _| state.link(from, to).bytes_per_ms = bytes_per_ms);

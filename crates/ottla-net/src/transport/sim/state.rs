@@ -179,6 +179,9 @@ impl State {
         address: SocketAddr,
         wakers: &mut Vec<Waker>,
     ) -> io::Result<(u64, SocketAddr, SocketAddr)> {
+        if self.link(from, to).refuses {
+            return Err(io::ErrorKind::ConnectionRefused.into());
+        }
         // Over loopback both sides have the loopback address.
         let ip = if address.ip().is_loopback() { address.ip() } else { from };
         let connecting = SocketAddr::new(ip, self.free_port(from));

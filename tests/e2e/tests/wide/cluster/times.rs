@@ -42,7 +42,7 @@ struct Kind {
 const KINDS: [Kind; 3] = [
     Kind { what: "a leader", with_controller: false, knows_others: true, limits_ms: [500, 1500] },
     Kind { what: "the producer's only broker", with_controller: false, knows_others: false, limits_ms: [1500; 2] },
-    Kind { what: "a leader and controller", with_controller: true, knows_others: true, limits_ms: [3000; 2] },
+    Kind { what: "a leader and controller", with_controller: true, knows_others: true, limits_ms: [400, 1500] },
 ];
 
 /// The value below which `percent` of `times` lie.

@@ -1,10 +1,9 @@
 """Each pool keeps its locks through a long task and a warm shutdown, and gives prefetched tasks back unspent."""
 
 import os
-import time
 from functools import partial
 
-from processes import LOCK_SECONDS, PATIENCE, Cluster, Stage, until
+from processes import PATIENCE, Cluster, Stage, until
 from tasks import work
 
 POOLS = ("prefork", "threads", "solo")
@@ -23,14 +22,14 @@ def run(stage: Stage) -> None:
     for pool in POOLS:
         until(f"{pool} has prefetched", partial(has_active, cluster, pool, 4))
 
-    # This worker would get any task whose lock ends. The sleeps are the subject here: each outlasts a lock.
+    # This worker would get any task whose lock ends.
     stage.worker("rival", "--pool=threads", "--concurrency=8", f"--queues={','.join(POOLS)}", "--without-mingle")
     stage.wait_until_ready("rival")
-    time.sleep(LOCK_SECONDS + 1)
+    outlast_a_lock(cluster, "while-running")
     assert len(stage.journal("began")) == len(POOLS), stage.journal("began")
     for worker in workers:
         worker.terminate()
-    time.sleep(LOCK_SECONDS + 1)
+    outlast_a_lock(cluster, "while-stopping")
     assert [worker.poll() for worker in workers] == [None] * len(POOLS)
 
     (stage.folder / "gate").touch()
@@ -41,6 +40,14 @@ def run(stage: Stage) -> None:
         until(f"{pool} is acknowledged", partial(has_active, cluster, pool, 0))
     assert sorted(stage.journal("began")) == names, stage.journal("began")
     assert stage.journal("redelivered") == [], stage.journal("redelivered")
+
+
+def outlast_a_lock(cluster: Cluster, topic: str) -> None:
+    """Takes a job from a new queue, and waits until the broker has ended its lock and delivers it again."""
+    cluster.call("PUT", f"/queues/{topic}", {})
+    cluster.call("POST", f"/queues/{topic}/jobs", {"jobs": [{"value": ""}]})
+    for delivery in ("first", "second"):
+        until(f"the {delivery} delivery", lambda: cluster.call("POST", f"/queues/{topic}/take?wait=5")["jobs"])
 
 
 def has_active(cluster: Cluster, topic: str, count: int) -> bool:

@@ -73,8 +73,12 @@ class Cluster:
         return ";".join(f"ottla://127.0.0.1:{self._ports[node][2]}" for node in nodes)
 
     def get(self, path: str, node: int = 0) -> Any:
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(f"http://127.0.0.1:{self._ports[node][2]}/api/v1{path}", timeout=PATIENCE) as response:
+        return self.call("GET", path, node=node)
+
+    def call(self, method: str, path: str, body: object = None, node: int = 0) -> Any:
+        url = f"http://127.0.0.1:{self._ports[node][2]}/api/v1{path}"
+        request = urllib.request.Request(url, None if body is None else json.dumps(body).encode(), method=method)
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE) as response:
             return json.load(response)
 
     def _spawn(self, node: int) -> subprocess.Popen[bytes]:

@@ -133,7 +133,9 @@ pub(crate) async fn add(call: Call) -> Result<AddedJobs> {
 
 fn parse(body: &[u8]) -> Result<Vec<NewJob>> {
     let is_container = |token: &&str| matches!(*token, "{" | "[");
-    if json::tokens(&String::from_utf8_lossy(body)).filter(is_container).nth(CONTAINERS_MAX).is_some() {
+    if body.len() > CONTAINERS_MAX
+        && json::tokens(&String::from_utf8_lossy(body)).filter(is_container).nth(CONTAINERS_MAX).is_some()
+    {
         return Err(Error::invalid(format_args!("a request has at most {CONTAINERS_MAX} jobs and headers in all")));
     }
     let AddJobs { jobs } = input::from_json(body)?;

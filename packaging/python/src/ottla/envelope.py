@@ -48,8 +48,10 @@ def from_value(value: str | None) -> Message:
 
 def delay_seconds(message: Message, settings: Settings, now: float) -> float:
     """The part of the time until the task's `eta` that one delay in the broker can cover."""
+    if not (text := message["headers"].get("eta")):
+        return 0
     try:
-        eta = datetime.fromisoformat(message["headers"].get("eta") or "")
+        eta = datetime.fromisoformat(text)
         # Celery's workers read a time without a zone as UTC.
         due = eta.replace(tzinfo=eta.tzinfo or UTC).timestamp()
     except (ValueError, TypeError):
@@ -64,4 +66,4 @@ def _priority(message: Message, steps: tuple[int, ...]) -> int:
         priority = min(int(message["properties"].get("priority") or 0), 9)
     except (ValueError, TypeError):
         return 0
-    return max((step for step in steps if step <= priority), default=0)
+    return priority and max((step for step in steps if step <= priority), default=0)

@@ -1,5 +1,6 @@
 """The topics of queues and exchanges. Waiting tasks are stored under these names, so they must never change."""
 
+import functools
 import hashlib
 import re
 
@@ -8,6 +9,7 @@ _LENGTH_MAX = 240
 _ILLEGAL = re.compile(r"[^A-Za-z0-9._-]")
 
 
+@functools.lru_cache
 def queue_topic(prefix: str, queue: str) -> str:
     """Returns the name itself if it is legal, and else a likeness with a hash that keeps different names apart."""
     name = prefix + queue

@@ -34,11 +34,11 @@ impl Partition {
     ///
     /// The segments' files are renamed before this returns; the caller deletes them later. Errors: `Deleted`, `Log`.
     pub fn retain(&self, now: Timestamp) -> Result<Deletion, Error> {
-        self.retain_with_copy(Offset::ZERO, now)
+        self.retain_with_copy(None, now)
     }
 
-    /// Like [`Partition::retain`], but a leader keeps a copy of the records below `copied_below` that it removes by age.
-    pub fn retain_with_copy(&self, copied_below: Offset, now: Timestamp) -> Result<Deletion, Error> {
+    /// Like [`Partition::retain`], but a leader keeps a copy of the records up to `copied_until` that it removes by age.
+    pub fn retain_with_copy(&self, copied_until: Option<Timestamp>, now: Timestamp) -> Result<Deletion, Error> {
         let (config, mut unexpired_from) = (&self.config().log, Offset::ZERO);
         if let Some(retention_ms) = config.retention_ms.filter(|_| config.delete_old_segments)
             && self.leader_epoch().is_ok()
@@ -47,7 +47,7 @@ impl Partition {
             unexpired_from = self.queue.unexpired_from(self, retention_ms, now);
         }
         self.lock().log.expire_producers(now);
-        let exceptions = AgeExceptions { unexpired_from, copied_below };
+        let exceptions = AgeExceptions { unexpired_from, copied_until };
         self.delete_segments(|log, end| log.delete_old_segments_except(end, exceptions, now), now)
     }
 

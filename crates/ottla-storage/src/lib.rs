@@ -72,5 +72,5 @@ pub use salvage::{Salvage, SalvageReport};
 pub use segment::fingerprint::has_foreign_segment;
 pub use set_aside::{
     Coverage, Inventory, Replacement, RetiredCursor, RetiredReplica, Retirement, SetAside, SetAsideReason, StagedLog,
-    Staging, StrayContent, StrayDeletion, StrayReason, StraySource, Verification, delete_stray,
+    Staging, StrayContent, StrayDeletion, StrayReason, StraySource, Verification, delete_stray, expired_under,
 };

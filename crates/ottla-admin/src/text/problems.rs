@@ -96,7 +96,7 @@ pub fn notes(health: &Health) -> Vec<String> {
     });
     let expired = disks_with(is_expired).map(|disk| {
         format!(
-            "the default retention of 7 days has expired records from before the upgrade, and broker {} keeps a copy until its \
+            "the default retention has expired records from before the upgrade, and broker {} keeps a copy until its \
              disk is 90 % full, {}; if the retention used to be longer, set it again, and serve the records with \
              `ottla log stray adopt TOPIC --as NAME`; otherwise `ottla log stray delete` frees the disk space",
             disk.broker,

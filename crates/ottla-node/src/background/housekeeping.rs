@@ -31,7 +31,7 @@ pub(crate) struct Housekeeping {
     settings: LiveSettings,
     published: PublishedImage,
     lease: MetadataLease,
-    inherited: Arc<InheritedRecords>,
+    inherited: InheritedRecords,
     intervals: Intervals,
 }
 
@@ -115,7 +115,7 @@ impl Housekeeping {
         storage: &Storage,
         published: &PublishedImage,
         lease: &MetadataLease,
-        inherited: &Arc<InheritedRecords>,
+        inherited: InheritedRecords,
     ) -> Vec<Arc<Housekeeping>> {
         let start = |logs: &Arc<DirectoryLogs>| {
             let housekeeping = Housekeeping {
@@ -126,7 +126,7 @@ impl Housekeeping {
                 settings: context.live_settings.clone(),
                 published: published.clone(),
                 lease: lease.clone(),
-                inherited: inherited.clone(),
+                inherited,
                 intervals: Intervals::of(&context.settings),
             };
             housekeeping.spawn(context.environment.workers.clone(), &context.scope)
@@ -289,8 +289,8 @@ impl Housekeeping {
         if !self.cluster_clock.is_own_trusted() {
             return partition.retain_by_size(now);
         }
-        let copied_below = self.inherited.copied_below(partition, &self.published.get(), &self.settings.layers());
-        partition.retain_with_copy(copied_below, self.cluster_clock.expiry_time().now)
+        let copied_until = self.inherited.copied_until(partition, &self.published.get());
+        partition.retain_with_copy(copied_until, self.cluster_clock.expiry_time().now)
     }
 
     fn release_expired_copies(&self) {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{BrokerEpoch, Lane};
+use ottla_base::{BrokerEpoch, Lane, Now};
 use ottla_broker::configs::DELETION_IS_PAUSED;
 use ottla_metadata::{DeletionDefaults, Image, RegisterDeletionDefaults};
 use ottla_net::{offload, timer};
@@ -25,6 +25,7 @@ pub(super) async fn recall_dropped(context: &NodeContext, quorum: &Quorum, stora
     let (layers, settings) = (context.live_settings.layers(), context.settings.clone());
     let (image, logs) = (quorum.image(), storage.logs.clone());
     let directories = Vec::from_iter(storage.directories.all().cloned());
+    let now = Now::of(&*context.environment.clock).wall;
 
     let recall = move || {
         let mut configured = layers.deletion_defaults();
@@ -35,10 +36,10 @@ pub(super) async fn recall_dropped(context: &NodeContext, quorum: &Quorum, stora
 
         if !stored_defaults::exist(&directories) {
             dropped = former_retention::infer(&logs, &image, &layers, &settings);
-            if former_retention::is_retention_unstated(&image, &layers) {
-                InheritedRecords::store(&logs);
-            }
         }
+        // The clock may be behind at a start.
+        let last_active_at = directories.iter().filter_map(|directory| directory.last_active_at());
+        InheritedRecords::note_upgrade(&mut dropped, last_active_at.fold(now, Ord::max));
         configured.extend(dropped.clone());
         stored_defaults::write(&directories, &configured);
         dropped
@@ -49,13 +50,6 @@ pub(super) async fn recall_dropped(context: &NodeContext, quorum: &Quorum, stora
         context.live_settings.remember_dropped(context.node_id.0, dropped.clone());
     }
     dropped
-}
-
-/// The records from before the upgrade, as [`recall_dropped`] has noted them in this run or an earlier one.
-pub(super) async fn recall_inherited(context: &NodeContext, storage: &Storage) -> Arc<InheritedRecords> {
-    let directories = Vec::from_iter(storage.directories.all().cloned());
-    offload(&*context.environment.workers, Lane::Background, move || Arc::new(InheritedRecords::read(&directories)))
-        .await
 }
 
 /// Starts the tasks for the registration with `broker_epoch`, which the images in `published` have.

@@ -17,10 +17,11 @@ const KEEPING_SETTINGS: [&str; 4] = ["retention.ms", "retention.until.finished",
 
 /// The defaults that the last run must have had, and that `layers` lack. The logs must still be unclaimed. Blocks.
 pub(super) fn infer(logs: &NodeLogs, image: &Image, layers: &Layers, settings: &BrokerSettings) -> Defaults {
-    let current = defaults_of(layers);
-    let is_built_in = is_retention_unstated(image, layers)
-        && current.cleanup_policy == defaults_of(&Layers::default()).cleanup_policy;
-    let is_altered = image.broker_configs.values().any(|configs| configs.contains_key("log.cleanup.policy"));
+    let defaults_of = |layers: &Layers| TopicSettings::of_existing(layers, &Defaults::new()).0;
+    let (current, built_in) = (defaults_of(layers), defaults_of(&Layers::default()));
+    let is_built_in = current.retention == built_in.retention && current.cleanup_policy == built_in.cleanup_policy;
+    let mut dynamic = image.broker_configs.values().flat_map(|configs| configs.keys());
+    let is_altered = dynamic.any(|name| name == "log.retention.ms" || name == "log.cleanup.policy");
     let Some(retention) = current.retention.filter(|_| is_built_in && !is_altered && !image.is_deletion_paused())
     else {
         return Defaults::new();
@@ -53,20 +54,4 @@ fn find_overdue(logs: &NodeLogs, image: &Image, retention: Duration, margin: Dur
 fn has_default_retention(topic: &Topic) -> bool {
     let has_own = topic.configs.keys().any(|name| KEEPING_SETTINGS.iter().any(|prefix| name.starts_with(prefix)));
     !has_own && topic.mirror.is_none()
-}
-
-/// True if the default retention is the built-in one, and no client has set it. A file that has the same value may be Kafka's sample.
-pub(super) fn is_retention_unstated(image: &Image, layers: &Layers) -> bool {
-    let is_altered = image.broker_configs.values().any(|configs| configs.contains_key("log.retention.ms"));
-    !is_altered && defaults_of(layers).retention == defaults_of(&Layers::default()).retention
-}
-
-/// True if `topic` keeps records that the built-in defaults would delete by age.
-pub(super) fn outlasts_built_in_retention(topic: &Topic, layers: &Layers) -> bool {
-    let (own, _) = TopicSettings::of_existing(layers, &topic.configs);
-    !own.cleanup_policy.delete || own.retention.is_none() || own.retention > defaults_of(&Layers::default()).retention
-}
-
-fn defaults_of(layers: &Layers) -> TopicSettings {
-    TopicSettings::of_existing(layers, &Defaults::new()).0
 }

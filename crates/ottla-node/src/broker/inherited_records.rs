@@ -2,68 +2,56 @@
 //!
 //! If a retention line is lost in the upgrade and no record is old enough to show that (`former_retention.rs`), the disks look like
 //! those of a broker that never had one. So retention goes on, but keeps a copy of these records while the disk has room for it.
-//! Every log directory has the file `.inherited_records`, in JSON. It needs no checksum, because it only makes the broker erase less.
+//!
+//! The time of the upgrade is an entry among a broker's dropped defaults. Like them it is in every log directory, and reaches the
+//! metadata with `ottla cluster upgrade`, where it outlives the broker and its disks.
 
-use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Arc;
+use std::time::Duration;
 
-use ottla_base::Offset;
-use ottla_metadata::Image;
+use ottla_base::Timestamp;
+use ottla_metadata::{Image, Topic};
 use ottla_replica::Partition;
-use ottla_settings::Layers;
+use ottla_settings::{Layers, TopicSettings};
 use ottla_storage::directory::stray_listing;
-use ottla_storage::{LogDirectory, StrayDeletion, delete_stray, disk, read_topic_id};
-use serde::{Deserialize, Serialize};
+use ottla_storage::{LogDirectory, StrayDeletion, delete_stray, disk, expired_under, read_topic_id};
 
-use super::former_retention::{is_retention_unstated, outlasts_built_in_retention};
-use super::stored_defaults::{read_json, write_json};
-use crate::logs::NodeLogs;
+use super::stored_defaults::Defaults;
 
-const FILE_NAME: &str = ".inherited_records";
+/// The entry with the time of the broker's first start on metadata that cannot hold defaults.
+const UPGRADED_AT: &str = "upgraded at";
 
 /// The copies are deleted when less than this fraction of the disk is free.
 const FREE_SHARE_MIN: u64 = 10;
 
-/// The log end offsets at the upgrade, by topic id and partition.
-#[derive(Debug, Default, Serialize, Deserialize)]
+/// What this broker's own disks and configuration say.
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct InheritedRecords {
-    end_offsets: BTreeMap<String, BTreeMap<i32, i64>>,
+    upgraded_at: Option<Timestamp>,
+    /// True if the configuration has `log.retention.ms`. No lost line can have overridden that one.
+    is_retention_stated: bool,
 }
 
 impl InheritedRecords {
-    /// Notes the records that this start has found. The logs must still be unclaimed. Blocks.
-    pub(super) fn store(logs: &NodeLogs) {
-        let mut inherited = InheritedRecords::default();
-        for logs in logs.all() {
-            let directory = logs.directory();
-            for (name, reader) in logs.unclaimed_readers() {
-                if let Ok(Some(id)) = read_topic_id(&**directory.disk(), &directory.partition_path(&name)) {
-                    let partitions = inherited.end_offsets.entry(id.to_string()).or_default();
-                    partitions.insert(name.partition.0, reader.log_end_offset().0);
-                }
-            }
-        }
-
-        if !inherited.end_offsets.is_empty() {
-            logs.all().iter().for_each(|logs| write_json(logs.directory(), FILE_NAME, &inherited));
-        }
+    /// Notes `now` as the time of the upgrade, unless an earlier start has done that.
+    pub(super) fn note_upgrade(dropped: &mut Defaults, now: Timestamp) {
+        dropped.entry(UPGRADED_AT.to_owned()).or_insert_with(|| now.0.to_string());
     }
 
-    /// Blocks.
-    pub(super) fn read(directories: &[Arc<LogDirectory>]) -> InheritedRecords {
-        directories.iter().find_map(|directory| read_json(directory, FILE_NAME)).unwrap_or_default()
+    pub(super) fn new(dropped: &Defaults, layers: &Layers) -> InheritedRecords {
+        InheritedRecords { upgraded_at: upgrade_time(dropped), is_retention_stated: layers.states_retention_ms() }
     }
 
-    /// The offset below which the expired records of `partition` leave a copy. It is zero once somebody has stated a retention.
-    pub(crate) fn copied_below(&self, partition: &Partition, image: &Image, layers: &Layers) -> Offset {
-        let end_offset = || {
-            let topic = image.topics.by_id(partition.topic_id()).filter(|_| !self.end_offsets.is_empty())?;
-            let partitions = self.end_offsets.get(&partition.topic_id().to_string())?;
-            let is_guess = !topic.configs.contains_key("retention.ms") && is_retention_unstated(image, layers);
-            partitions.get(&partition.topic_partition().partition.0).copied().filter(|_| is_guess)
-        };
-        end_offset().map_or(Offset::ZERO, Offset)
+    /// The timestamp up to which the expired records of `partition` leave a copy; `None` once somebody has stated its retention.
+    pub(crate) fn copied_until(&self, partition: &Partition, image: &Image) -> Option<Timestamp> {
+        let upgraded_at = self.last_upgrade(image)?;
+        let topic = image.topics.by_id(partition.topic_id())?;
+        let is_stated = self.is_retention_stated
+            || topic.configs.contains_key("retention.ms")
+            || image.broker_configs.values().any(|configs| configs.contains_key("log.retention.ms"));
+
+        // Producers may have dated their records ahead.
+        (!is_stated).then(|| Timestamp(upgraded_at.0.saturating_add(partition.config().rules.timestamp_after_max_ms)))
     }
 
     /// Deletes copies in `directory` for as long as it is almost full, unless their topic has a longer retention by now. Blocks.
@@ -75,14 +63,14 @@ impl InheritedRecords {
                 .space()
                 .is_ok_and(|it| it.free.saturating_sub(kept_free) < it.total / FREE_SHARE_MIN)
         };
-        if self.end_offsets.is_empty() || !is_short() {
+        if self.last_upgrade(image).is_none() || !is_short() {
             return Ok(());
         }
 
         let disk = &**directory.disk();
         let is_still_expired = |path: &Path| {
             let topic = read_topic_id(disk, path).ok().flatten().and_then(|id| image.topics.by_id(id));
-            topic.is_some_and(|topic| !outlasts_built_in_retention(topic, layers))
+            topic.zip(expired_under(disk, path)).is_some_and(|(topic, former)| expires_within(topic, layers, former))
         };
         let strays = stray_listing::directories(disk, directory.path())?;
         let copies = strays.iter().filter(|stray| stray.is_expired && is_still_expired(&stray.path));
@@ -90,4 +78,19 @@ impl InheritedRecords {
             .take_while(|_| is_short())
             .try_for_each(|it| delete_stray(disk, &it.path, StrayDeletion::Expired).map(drop))
     }
+
+    /// The time at which the last broker was upgraded; `None` in a cluster that has always stored its defaults.
+    fn last_upgrade(&self, image: &Image) -> Option<Timestamp> {
+        let registered = image.brokers.iter().filter_map(|broker| broker.deletion_defaults.as_ref());
+        registered.filter_map(|defaults| upgrade_time(&defaults.dropped)).chain(self.upgraded_at).max()
+    }
+}
+
+fn upgrade_time(dropped: &Defaults) -> Option<Timestamp> {
+    dropped.get(UPGRADED_AT)?.parse().ok().map(Timestamp)
+}
+
+fn expires_within(topic: &Topic, layers: &Layers, span: Duration) -> bool {
+    let (settings, _) = TopicSettings::of_existing(layers, &topic.configs);
+    settings.cleanup_policy.delete && settings.retention.is_some_and(|retention| retention <= span)
 }

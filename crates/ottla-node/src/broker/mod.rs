@@ -39,7 +39,7 @@ pub(crate) struct BrokerRole {
     /// `None` on a node that no other node can reach.
     membership: Option<Membership>,
     pub(crate) lease: MetadataLease,
-    pub(crate) inherited: Arc<InheritedRecords>,
+    pub(crate) inherited: InheritedRecords,
 }
 
 impl BrokerRole {
@@ -54,7 +54,7 @@ impl BrokerRole {
         sockets: &[BoundSocket],
     ) -> anyhow::Result<(BrokerRole, Reconciler)> {
         let dropped_defaults = deletion_policy::recall_dropped(context, quorum, storage).await;
-        let inherited = deletion_policy::recall_inherited(context, storage).await;
+        let inherited = InheritedRecords::new(&dropped_defaults, &context.live_settings.layers());
         let request = registration::request(context, quorum, &storage.directories, sockets).await;
         let epoch = registration::register(quorum, request).await?;
         storage.report_failures(context, quorum, epoch);

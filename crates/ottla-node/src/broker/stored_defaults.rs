@@ -9,11 +9,10 @@ use std::sync::Arc;
 
 use ottla_storage::LogDirectory;
 use ottla_storage::disk::read_file;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 const FILE_NAME: &str = ".retention_defaults";
-const FILE_BYTES_MAX: u64 = 64 << 20;
+const FILE_BYTES_MAX: u64 = 1 << 20;
 
 pub(super) type Defaults = BTreeMap<String, String>;
 
@@ -43,24 +42,16 @@ pub(super) fn exist(directories: &[Arc<LogDirectory>]) -> bool {
 pub(super) fn write(directories: &[Arc<LogDirectory>], defaults: &Defaults) {
     for directory in directories.iter().filter(|directory| read(directory).is_none_or(|it| it.defaults != *defaults)) {
         let stored = StoredDefaults { start_counter: directory.start_counter(), defaults: defaults.clone() };
-        write_json(directory, FILE_NAME, &stored);
+        let json = serde_json::to_vec(&stored).expect("all keys are strings");
+        if let Err(error) = directory.replace_file(FILE_NAME, &json) {
+            tracing::warn!(code = "defaults-not-stored", %error, "failed to store the retention defaults");
+        }
     }
 }
 
 fn read(directory: &LogDirectory) -> Option<StoredDefaults> {
-    read_json(directory, FILE_NAME)
-}
-
-pub(super) fn write_json(directory: &LogDirectory, name: &str, content: &impl Serialize) {
-    let json = serde_json::to_vec(content).expect("all keys are strings or numbers");
-    if let Err(error) = directory.replace_file(name, &json) {
-        tracing::warn!(code = "defaults-not-stored", %error, "failed to store the retention defaults");
-    }
-}
-
-pub(super) fn read_json<T: DeserializeOwned>(directory: &LogDirectory, name: &str) -> Option<T> {
-    let path = directory.path().join(name);
-    let stored = || -> anyhow::Result<Option<T>> {
+    let path = directory.path().join(FILE_NAME);
+    let stored = || -> anyhow::Result<Option<StoredDefaults>> {
         let Some(json) = read_file(&**directory.disk(), &path, FILE_BYTES_MAX)? else { return Ok(None) };
         Ok(Some(serde_json::from_slice(&json)?))
     };

@@ -78,8 +78,8 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     // Start the background work.
     let metadata_checkpoints = MetadataCheckpoints::start(&context, &quorum, &storage.directories);
     let lease = broker.as_ref().map(|broker| broker.lease.clone()).unwrap_or_default();
-    let inherited = broker.as_ref().map(|broker| broker.inherited.clone()).unwrap_or_default();
-    let housekeeping = Housekeeping::start(&context, &storage, published, &lease, &inherited);
+    let inherited = broker.as_ref().map(|broker| broker.inherited).unwrap_or_default();
+    let housekeeping = Housekeeping::start(&context, &storage, published, &lease, inherited);
     if let Some(broker_epoch) = broker_epoch {
         IsrProposer::start(&context, &quorum, &storage, broker_epoch);
         // Expiry needs a checked clock, and only brokers compare theirs.

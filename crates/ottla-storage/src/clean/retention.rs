@@ -61,12 +61,12 @@ pub enum Reason {
 pub struct AgeExceptions {
     /// The records from this offset on are not too old, whatever their timestamps say.
     pub unexpired_from: Offset,
-    /// Segments with records below this offset leave a copy in a stray directory.
-    pub copied_below: Offset,
+    /// Segments that begin at this time or earlier leave a copy in a stray directory.
+    pub copied_until: Option<Timestamp>,
 }
 
 impl AgeExceptions {
-    const NONE: AgeExceptions = AgeExceptions { unexpired_from: Offset::MAX, copied_below: Offset::ZERO };
+    const NONE: AgeExceptions = AgeExceptions { unexpired_from: Offset::MAX, copied_until: None };
 }
 
 impl fmt::Display for Reason {
@@ -194,7 +194,7 @@ impl Log {
     pub fn delete_old_segments_except(
         &mut self,
         high_watermark: Offset,
-        AgeExceptions { unexpired_from, copied_below }: AgeExceptions,
+        AgeExceptions { unexpired_from, copied_until }: AgeExceptions,
         now: Timestamp,
     ) -> Result<Deletion> {
         let mut deletable = (self.segments_below_log_start(high_watermark), Reason::BelowLogStart);
@@ -204,12 +204,12 @@ impl Log {
                 self.roll(now)?;
             }
 
-            let segments = self.segments();
-            let copied = segments[..by_age].partition_point(|segment| segment.base_offset() < copied_below);
-            match self.copy_expired(&segments[deletable.0.min(copied)..copied]) {
-                // The copy would be the first thing to go from a full disk.
-                Err(error) if error.is_no_space() => {}
-                copied => copied?,
+            if let Some(until) = copied_until.filter(|_| by_age > deletable.0) {
+                match self.copy_expired(&self.segments()[deletable.0..by_age], until, retention_ms) {
+                    // The copy would be the first thing to go from a full disk.
+                    Err(error) if error.is_no_space() => {}
+                    copied => copied?,
+                }
             }
             deletable = larger(deletable, (by_age, Reason::TooOld { retention_ms }));
         }

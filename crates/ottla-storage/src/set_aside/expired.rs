@@ -1,16 +1,17 @@
 //! Copies of segments that have expired under a retention which may not be the operator's. **This shapes bytes on disk.**
 //!
-//! A partition collects them in one stray directory, which has its topic id in the name and an empty file `expired`. It has no
-//! `reason`, because nothing is known to be wrong.
+//! A partition collects them in one stray directory, which has its topic id in the name and a file `expired` with the shortest
+//! `retention.ms` that has added to it. It has no `reason`, because nothing is known to be wrong.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
-use ottla_base::{TopicId, TopicPartition};
+use ottla_base::{Timestamp, TopicId, TopicPartition};
 
 use super::replicas::LOG_START;
 use crate::disk::file_copy::copy_to_new_file;
-use crate::disk::{self, Disk, Open, atomic_write, file_len, remove_if_there};
+use crate::disk::{self, Disk, Open, atomic_write, file_len, read_file, remove_if_there};
 use crate::error::Result;
 use crate::formats::file_names::{self, LOG};
 use crate::formats::partition_metadata::{self, PartitionMetadata};
@@ -24,6 +25,12 @@ pub(crate) fn is_expired_copy(disk: &dyn Disk, path: &Path) -> bool {
     matches!(file_len(disk, &path.join(MARKER)), Ok(Some(_)))
 }
 
+/// The retention under which the segments in the stray directory at `path` have expired; `None` if that is not known.
+pub fn expired_under(disk: &dyn Disk, path: &Path) -> Option<Duration> {
+    let bytes = read_file(disk, &path.join(MARKER), 32).ok()??;
+    String::from_utf8_lossy(&bytes).trim().parse().ok().map(Duration::from_millis)
+}
+
 impl LogDirectory {
     /// The stray directory with the expired segments of a partition, if there is one.
     pub fn expired_copy(&self, partition: &TopicPartition, topic_id: TopicId) -> Option<PathBuf> {
@@ -33,26 +40,35 @@ impl LogDirectory {
 }
 
 impl Log {
-    /// Adds the closed `segments` to the partition's copy, durably. They are linked, which takes no disk space.
-    pub(crate) fn copy_expired(&self, segments: &[Arc<Segment>]) -> Result<()> {
+    /// Adds the `expired` segments to the partition's copy, durably, up to the last one that may begin by `until`. They are linked,
+    /// which takes no disk space.
+    pub(crate) fn copy_expired(&self, expired: &[Arc<Segment>], until: Timestamp, retention_ms: u64) -> Result<()> {
+        let disk = &*self.environment().disk;
+        let may_begin_by = |segment: &Arc<Segment>| {
+            let first = segment.first_timestamp(disk, &self.environment().segment_cache);
+            first.ok().flatten().is_none_or(|first| first <= until)
+        };
+        let segments = &expired[..expired.iter().rposition(may_begin_by).map_or(0, |last| last + 1)];
+
         let name = self.directory().file_name().and_then(|name| PartitionFolder::parse(name.to_str()?));
         let (Some(PartitionFolder::Live(partition)), Some(topic_id), [_, ..]) = (name, self.topic_id(), segments)
         else {
             return Ok(());
         };
-        let disk = &*self.environment().disk;
         let copy = self.directory().with_file_name(PartitionFolder::expired_name(&partition, topic_id));
 
         if !is_expired_copy(disk, &copy) {
             disk::ensure_dir(disk, &copy)?;
             partition_metadata::write(disk, &copy, PartitionMetadata { topic_id, condition: Condition::Lacking })?;
             atomic_write(disk, &copy.join(LOG_START), format!("{}\n", self.log_start_offset()).as_bytes())?;
-            atomic_write(disk, &copy.join(MARKER), b"")?;
             tracing::warn!(
                 code = "expired-records-kept",
                 path = %copy.display(),
                 "the default retention has expired records from before the upgrade; keeping a copy"
             );
+        }
+        if expired_under(disk, &copy).is_none_or(|former| former > Duration::from_millis(retention_ms)) {
+            atomic_write(disk, &copy.join(MARKER), format!("{retention_ms}\n").as_bytes())?;
         }
 
         for segment in segments {

@@ -34,6 +34,7 @@ use crate::recovery::salvage::find_whole_batch;
 use crate::segment::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
 
 pub use adoption::{StagedLog, Staging, StrayContent, StraySource};
+pub use expired::expired_under;
 pub use replicas::{StrayDeletion, StrayReason, delete_stray};
 pub use retired::{Coverage, Inventory, RetiredCursor, RetiredReplica, Retirement};
 pub use verify::{Replacement, Verification};

@@ -139,24 +139,32 @@ fn idle_for_the_copies_of_records_that_expire_after_the_upgrade_under_an_unstate
     let (folder, disk) = (unpack(7), Tmpfs::mount(256)?);
     assert!(Command::new("cp").arg("-r").arg(folder.path().join("data")).arg(disk.path()).status()?.success());
     let data = disk.path().join("data");
-    let mut old = Launcher::default().data_dir(&data).setting("log.retention.hours", -1).start()?;
-    let create = |broker: &Broker, topic: &str| {
+    let launcher = || Launcher::default().data_dir(&data).setting("log.retention.hours", 24);
+    let forget_defaults =
+        || assert!(Command::new("rm").arg(data.join(".retention_defaults")).status().unwrap().success());
+    let create = |broker: &Broker, topic: &str, record: &str| {
         lines(broker, &["topic", "create", topic, "--partitions", "1"]);
-        OttlaCli::new(broker.bootstrap()).run(&["produce", topic, "--from-json"], br#"{"timestamp":5,"value":"a"}"#)
+        OttlaCli::new(broker.bootstrap()).run(&["produce", topic, "--from-json"], record.as_bytes())
     };
+    let mut old = launcher().setting("log.retention.ms", -1).start()?;
     for topic in ["deleted", "needed", "stated", "unneeded"] {
-        create(&old, topic)?;
+        create(&old, topic, r#"{"timestamp":5,"value":"a"}"#)?;
     }
     lines(&old, &["topic", "alter", "stated", "--set", "retention.ms=604800000"]);
     old.stop()?;
-    assert!(Command::new("rm").arg(data.join(".retention_defaults")).status()?.success());
+    forget_defaults();
 
-    let mut new = Launcher::default().data_dir(&data).start()?;
+    // Like a broker that joins later, the last run learns of the upgrade from the metadata alone.
+    let mut new = launcher().start()?;
     lines(&new, &["cluster", "upgrade", "--yes"]);
-    create(&new, "young")?;
-    new.kill()?;
-    let new = Launcher::default().data_dir(&data).setting("log.retention.check.interval.ms", 100).start()?;
-    let all = ["deleted", "needed", "stated", "unneeded", "young"];
+    wait::until("the metadata has the time of the upgrade", || {
+        let metadata = data.join("__cluster_metadata-0");
+        Command::new("grep").args(["-rq", "upgraded at"]).arg(metadata).status().unwrap().success().then_some(())
+    });
+    new.stop()?;
+    forget_defaults();
+    let new = launcher().setting("log.retention.check.interval.ms", 100).start()?;
+    let all = ["deleted", "needed", "stated", "unneeded"];
     let wait_for_copies = |expected: &[&str]| {
         wait::until(&format!("only {expected:?} have copies"), || {
             let names = Command::new("ls").arg(&data).output().expect("ls runs").stdout;

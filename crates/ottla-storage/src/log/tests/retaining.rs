@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use ottla_base::{LeaderEpoch, Offset, Timestamp};
+use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId, Uuid};
 
 use super::fixture::*;
 use crate::directory::stray_listing;
@@ -39,13 +39,14 @@ fn segments_older_than_retention_ms_are_deleted() {
 }
 
 #[test]
-fn expired_segments_below_an_offset_leave_one_copy_that_survives_a_power_cut() {
+fn expired_segments_from_before_a_time_leave_one_copy_that_survives_a_power_cut() {
     let fixture = Fixture::with(LogConfig { retention_ms: Some(1000), ..LogConfig::default() });
     let mut log = three_segments(&fixture);
+    log.assign_topic_id(TopicId(Uuid::from_u128(7))).unwrap();
     log.advance_log_start_offset(Offset(1), Offset(6), REQUESTED).unwrap();
 
     for now in [1102, 5000] {
-        let exceptions = AgeExceptions { unexpired_from: Offset::MAX, copied_below: Offset(3) };
+        let exceptions = AgeExceptions { unexpired_from: Offset::MAX, copied_until: Some(Timestamp(102)) };
         let deletion = log.delete_old_segments_except(Offset(6), exceptions, Timestamp(now)).unwrap();
         deletion.rename().unwrap();
         deletion.remove().unwrap();
@@ -56,6 +57,7 @@ fn expired_segments_below_an_offset_leave_one_copy_that_survives_a_power_cut() {
         let disk = fixture.after_power_cut(seed).disk;
         let [copy] = &stray_listing::directories(&*disk, "/data".as_ref()).unwrap()[..] else { panic!("not one copy") };
         assert!(copy.is_expired && copy.reason.is_none());
+        assert_eq!(crate::expired_under(&*disk, &copy.path), Some(Duration::from_secs(1)));
         let content = StraySource::open(disk, &copy.path).unwrap().measure().unwrap().unwrap();
         assert_eq!((content.offsets, content.skipped_bytes), (Offset(1)..Offset(4), 0));
     }

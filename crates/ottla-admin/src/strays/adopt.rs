@@ -26,7 +26,7 @@ impl Admin {
     /// Errors: [`Error`].
     pub async fn adopt_strays(&self, adoption: &Adoption) -> Result<AdoptedTopic> {
         let mut plan = self.plan_adoption(adoption).await?;
-        let read_up_to = self.highest_commits(adoption).await;
+        let read_up_to = self.highest_commits(adoption).await?;
         if !adoption.dry_run {
             self.add_stand_ins(&mut plan, &read_up_to).await?;
         }
@@ -97,11 +97,15 @@ impl Admin {
 
     /// The highest offset that a group has committed in each partition, as far as the coordinators tell. An adoption must not
     /// depend on them: it may be the only way to bring them back.
-    async fn highest_commits(&self, adoption: &Adoption) -> BTreeMap<PartitionIndex, Offset> {
+    async fn highest_commits(&self, adoption: &Adoption) -> Result<BTreeMap<PartitionIndex, Offset>> {
         let mut highest = BTreeMap::<_, Offset>::new();
         if adoption.new_name.is_some() || adoption.source.starts_with("__") {
-            return highest;
+            return Ok(highest);
         }
+        if self.plan_adoption(&Adoption::of("__consumer_offsets")).await.is_ok_and(|plan| plan.creates_topic) {
+            return Err(Error::OffsetsFirst.into());
+        }
+
         for listing in self.list_groups().await.unwrap_or_default().iter().filter(|it| !it.is_share_group()) {
             let committed = self.committed_offsets(&listing.group).await.unwrap_or_default();
             for (name, offset) in committed.iter().filter(|(name, _)| name.topic == adoption.source) {
@@ -109,7 +113,7 @@ impl Admin {
                 *known = Offset(*offset).max(*known);
             }
         }
-        highest
+        Ok(highest)
     }
 
     /// Gives a stray to each partition of a forgotten topic that has none, although a group has read it. It would begin at offset 0.

@@ -106,6 +106,9 @@ pub enum Error {
     /// Another topic has the target's name.
     #[error("another topic named {0} exists")]
     NameTaken(String),
+    /// Without the committed offsets, a copy that is too short would pass for complete.
+    #[error("the committed offsets are set aside too, and only they show whether records are missing")]
+    OffsetsFirst,
     /// A broker could not take a step.
     #[error("broker {broker}: {message}")]
     Failed {

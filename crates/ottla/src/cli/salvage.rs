@@ -67,7 +67,7 @@ fn parse_partition(text: &str) -> Result<TopicPartition, &'static str> {
 
 fn findings(partition: &TopicPartition, report: &SalvageReport) -> String {
     if !report.is_corrupt {
-        return format!("{partition} has no corrupt batches\n");
+        return format!("{partition} has no corrupt batches; if an index is missing, the next start rebuilds it\n");
     }
     if report.lost.is_empty() {
         return format!("{partition} has corrupt files, but has lost no records\n");

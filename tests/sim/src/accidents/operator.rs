@@ -126,11 +126,14 @@ async fn delete_again(story: &mut Story) -> Result<bool, String> {
 
 /// Adopts a topic of which brokers have replicas that the metadata has forgotten. Returns false if there is none.
 async fn adopt(story: &mut Story, problems: &[Problem]) -> Result<bool, String> {
-    let forgotten = problems.iter().find_map(|problem| match problem {
-        Problem::SetAsideRecords(disk) => Some((disk, disk.findings.strays.iter().find(|it| it.is_forgotten)?)),
+    let disks = problems.iter().filter_map(|problem| match problem {
+        Problem::SetAsideRecords(disk) => Some(disk),
         _ => None,
     });
-    let Some((disk, stray)) = forgotten else { return Ok(false) };
+    let forgotten =
+        disks.flat_map(|disk| disk.findings.strays.iter().filter(|it| it.is_forgotten).map(move |it| (disk, it)));
+    let first = forgotten.min_by_key(|(_, stray)| topic_of(&stray.name) != "__consumer_offsets");
+    let Some((disk, stray)) = first else { return Ok(false) };
     let topic = topic_of(&stray.name);
 
     let client = story.cluster.client(PATIENCE);

@@ -28,10 +28,12 @@ fn forgotten_topics_return_with_their_offsets_and_their_groups() -> Result<()> {
     ottla(&bootstrap, "group describe g --timeout 1", "").expect_err("its offsets are set aside");
     let preview = ottla(&bootstrap, "cluster resume-deletion --dry-run", "")?;
     assert!(preview.contains("`ottla log stray adopt TOPIC` for __consumer_offsets, t\n"), "{preview}");
+    let refusal = ottla(&bootstrap, "log stray adopt t", "").expect_err("the offsets come first");
+    assert!(format!("{refusal:#}").contains("`ottla log stray adopt __consumer_offsets` first"), "{refusal:#}");
+    ottla(&bootstrap, "log stray adopt __consumer_offsets", "")?;
     ottla(&bootstrap, "log stray adopt t --dry-run", "")?;
     ottla(&bootstrap, "topic describe t", "").expect_err("a dry run changes nothing");
     ottla(&bootstrap, "log stray adopt t", "")?;
-    ottla(&bootstrap, "log stray adopt __consumer_offsets", "")?;
     ottla(&bootstrap, "produce t --partition 0", "d")?;
     node.kill()?;
     node.start()?;

@@ -38,7 +38,9 @@ impl Admin {
         for loads in [&mut counts, &mut sizes] {
             loads.retain(|id, _| topology.brokers.get(id).is_some_and(|broker| broker.is_eligible()));
         }
-        let steps = self.survey(topology).await?.next_steps(&Policy { disk_percent_max: 100, ..Policy::DEFAULT });
+        let mut survey = self.survey(topology).await?;
+        survey.prioritized.extend(self.priorities().await.topics().cloned());
+        let steps = survey.next_steps(&Policy { disk_percent_max: 100, ..Policy::DEFAULT });
 
         if let Some(uneven) = of_counts(&counts)
             && steps.iter().any(|step| matches!(step.reason, Reason::Counts | Reason::Racks))

@@ -130,7 +130,7 @@ impl Admin {
         })
     }
 
-    async fn resources_with_configs(&self, resource_type: ResourceType) -> Result<BTreeSet<String>> {
+    pub(crate) async fn resources_with_configs(&self, resource_type: ResourceType) -> Result<BTreeSet<String>> {
         let request = ListConfigResourcesRequest::default().with_resource_types(vec![resource_type.code()]);
         self.retrying(|| async {
             let response = self.cluster.call_any(LIST_VERSIONS, &request).await?;

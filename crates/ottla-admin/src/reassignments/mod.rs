@@ -14,6 +14,7 @@ mod cordon;
 mod execution;
 mod plan;
 mod planner;
+mod priorities;
 mod progress;
 mod proposal;
 mod sizes;

@@ -88,6 +88,8 @@ pub enum Warning {
         /// The free space of all its log directories.
         free_bytes: u64,
     },
+    /// The topics among which this group has priorities would no longer have one leader.
+    SeparatesPriorities(String),
 }
 
 impl Admin {
@@ -107,8 +109,18 @@ impl Admin {
             Goal::Replicate { .. } | Goal::Rebalance { .. } => {}
         }
         let sizes = Sizes::fetch(self, &topology).await;
-        let moves = moves_to(&goal, &topology, &sizes)?;
-        Ok(Plan::new(topology, goal, moves, &sizes))
+        let placements =
+            topology.partitions.iter().map(|(it, state)| Placement::new(it, state, sizes.of_partition(it)));
+        let (mut placements, priorities) = (Vec::from_iter(placements), self.priorities().await);
+
+        priorities.pin(&mut placements);
+        let mut targets = planner::assign(&topology.brokers, &placements, &goal)?;
+        let separated = priorities.keep_together(&placements, &mut targets);
+
+        let moves = moves_to(&goal, &topology, targets)?;
+        let mut plan = Plan::new(topology, goal, moves, &sizes);
+        plan.warnings.extend(separated.into_iter().map(Warning::SeparatesPriorities));
+        Ok(plan)
     }
 }
 
@@ -139,9 +151,7 @@ impl Plan {
     }
 }
 
-fn moves_to(goal: &Goal, topology: &Topology, sizes: &Sizes) -> Result<Vec<Move>, Error> {
-    let placements = topology.partitions.iter().map(|(it, state)| Placement::new(it, state, sizes.of_partition(it)));
-    let targets = planner::assign(&topology.brokers, &Vec::from_iter(placements), goal)?;
+fn moves_to(goal: &Goal, topology: &Topology, targets: Vec<Vec<i32>>) -> Result<Vec<Move>, Error> {
     let moves = topology.partitions.iter().zip(targets).filter(|((partition, state), to)| {
         goal.affects(partition, &state.all_replicas()) && (state.moving_to.is_some() || state.replicas != *to)
     });

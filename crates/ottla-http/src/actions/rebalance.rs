@@ -174,6 +174,9 @@ fn describe(warning: &Warning) -> String {
         Warning::UnknownSizes(broker) => {
             format!("broker {broker} did not report its sizes, so there may be more to copy")
         }
+        Warning::SeparatesPriorities(group) => format!(
+            "the priorities of queue {group} hold only while one broker leads its topics: reassign them together afterwards"
+        ),
         Warning::NotEnoughDiskSpace { broker, needed_bytes, free_bytes } => {
             format!(
                 "broker {broker} would receive {}, and has {} of disk space",

@@ -53,7 +53,7 @@ pub(super) struct Placement {
     /// The size of one replica.
     bytes: u64,
     /// True if balancing must leave it as it is.
-    is_pinned: bool,
+    pub(super) is_pinned: bool,
 }
 
 /// A partition during planning.

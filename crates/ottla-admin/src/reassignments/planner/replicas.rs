@@ -60,6 +60,7 @@ impl<'a> Layout<'a> {
             self.add(draft, best);
         }
         while goal.is_rebalance()
+            && !before.is_pinned
             && let Some(from) = draft.replicas.iter().copied().max_by_key(|id| self.placement_cost(draft, *id))
             && let Some(to) = self.best_candidate(draft)
             && self.in_rack_of(draft, from) > self.in_rack_of(draft, to) + 1
@@ -127,7 +128,7 @@ impl<'a> Layout<'a> {
         let is_free = || !replicas.contains(&from) || (replicas.contains(&to) && in_sync.contains(&to));
         draft.replicas.contains(&from)
             && !draft.replicas.contains(&to)
-            && (self.goal.is_rebalance() || is_free())
+            && ((self.goal.is_rebalance() && !draft.before.is_pinned) || is_free())
             && self.replicas.surplus(Scope::Topic(draft.topic), from, to) > 0
             && self.keeps_racks(draft, from, to)
     }

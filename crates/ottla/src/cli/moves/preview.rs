@@ -40,6 +40,9 @@ pub(super) fn warning(warning: &Warning) -> String {
         Warning::UnknownSizes(broker) => {
             format!("broker {broker} did not report its replica sizes: there may be more to copy")
         }
+        Warning::SeparatesPriorities(group) => format!(
+            "the priorities of queue {group} hold only while one broker leads its topics: reassign them together afterwards"
+        ),
         Warning::NotEnoughDiskSpace { broker, needed_bytes, free_bytes } => {
             format!(
                 "broker {broker} would receive {}, but has only {} of free disk space",

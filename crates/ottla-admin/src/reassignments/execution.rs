@@ -7,7 +7,7 @@ use ottla_protocol::ErrorCode;
 
 use super::progress::{POLL_INTERVAL, Tracker};
 use super::throttle::Throttle;
-use super::{BATCH_LEN, Error, Goal, Move, Outcomes, Plan, Progress, Target, ThrottleRemoval, Topology};
+use super::{BATCH_LEN, Error, Goal, Move, Outcomes, Plan, Progress, ThrottleRemoval, Topology};
 use crate::elections::ElectionType;
 use crate::{Admin, Result, TopicPartition};
 
@@ -138,13 +138,9 @@ impl<'a> Execution<'a> {
             Some(rate) => Some(Throttle::set(admin, topology, &moves, rate).await?),
             None => None,
         };
-        let (mut outcomes, mut targets) = (Outcomes::new(), Vec::<(TopicPartition, Target)>::new());
-        for Move { partition, to, is_in_progress, .. } in &moves {
-            match is_in_progress {
-                true => outcomes.push((partition.clone(), None)),
-                false => targets.push((partition.clone(), Some(to.clone()))),
-            }
-        }
+        // Those in progress are sent too, which takes them over from automatic balancing.
+        let targets = Vec::from_iter(moves.iter().map(|it| (it.partition.clone(), Some(it.to.clone()))));
+        let mut outcomes = Outcomes::new();
         for batch in targets.chunks(BATCH_LEN) {
             outcomes.extend(admin.alter_reassignments(batch).await?);
         }

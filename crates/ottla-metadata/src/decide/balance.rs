@@ -7,6 +7,8 @@
 //!   auto.balance.status    a sentence for operators
 //! ```
 
+use std::collections::BTreeSet;
+
 use ottla_base::{BrokerId, PartitionEpoch, PartitionIndex, TopicId};
 use serde::{Deserialize, Serialize};
 
@@ -91,7 +93,7 @@ fn start(context: &Context<'_>, moves: &[BalancingMove]) -> Option<Vec<Record>> 
         partitions.push(Reassignment { topic_id: *topic_id, partition: *index, replicas: Some(replicas.clone()) });
     }
 
-    let Decision { mut records, response } = AlterPartitionReassignments { partitions }.decide(context);
+    let Decision { mut records, response } = AlterPartitionReassignments { partitions }.reassign(context);
     records.extend(set(image, MOVES, (!copies.is_empty()).then(|| copies.join(","))));
     response.iter().all(Result::is_ok).then_some(records)
 }
@@ -101,7 +103,7 @@ fn cancel(context: &Context<'_>) -> Vec<Record> {
     let led = context.image.balancing_moves().filter(|(.., partition)| partition.leader.is_some());
     let partitions =
         led.map(|(topic, partition, _)| Reassignment { topic_id: topic.topic_id, partition, replicas: None });
-    AlterPartitionReassignments { partitions: partitions.collect() }.decide(context).records
+    AlterPartitionReassignments { partitions: partitions.collect() }.reassign(context).records
 }
 
 /// A move that keeps the replica on `gone` may never have enough in-sync replicas to end.
@@ -121,9 +123,19 @@ fn replace(context: &Context<'_>, gone: BrokerId) -> Vec<Record> {
         partitions.push(Reassignment { topic_id: topic.topic_id, partition: index, replicas });
     }
 
-    let mut records = AlterPartitionReassignments { partitions }.decide(context).records;
+    let mut records = AlterPartitionReassignments { partitions }.reassign(context).records;
     records.extend(set(context.image, MOVES, Some(copies.join(","))));
     records
+}
+
+/// Takes `partitions` off the list of its moves, so that it neither throttles nor cancels them.
+pub(super) fn disown(image: &Image, partitions: BTreeSet<(TopicId, PartitionIndex)>) -> Option<Record> {
+    let is_named = |listed| {
+        let (name, index) = BalancingMove::partition_in(listed)?;
+        Some(partitions.contains(&(image.topics.by_name(name)?.topic_id, index)))
+    };
+    let kept = Vec::from_iter(image.cluster_setting(MOVES)?.split(',').filter(|listed| is_named(listed) != Some(true)));
+    set(image, MOVES, (!kept.is_empty()).then(|| kept.join(",")))
 }
 
 fn set(image: &Image, name: &str, value: Option<String>) -> Option<Record> {
@@ -238,10 +250,11 @@ mod tests {
 
     #[test]
     fn only_its_own_moves_are_cancelled() {
-        for (changed, expected) in [("a", [true, false]), ("b", [false, true])] {
+        let cases = [("a", [3, 2], [true, false]), ("a", [1, 3], [true, false]), ("b", [3, 2], [false, true])];
+        for (changed, replicas, expected) in cases {
             let mut cluster = cluster();
             assert!(cluster.submit(&plan(&cluster, "a")));
-            reassign(&mut cluster, changed, &[3, 2]);
+            reassign(&mut cluster, changed, &replicas);
 
             cluster.submit(&Balance { action: BalanceAction::Cancel, status: None });
             assert_eq!(["a", "b"].map(|topic| cluster.partition(topic).is_moving()), expected);

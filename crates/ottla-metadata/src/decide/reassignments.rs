@@ -15,7 +15,7 @@ use super::elect_leaders::find;
 use super::election::Change;
 use super::missing_replicas::wanted_replicas;
 use super::placement::{Placer, check_assignment};
-use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX};
+use super::{Context, Decide, Decision, RECORDS_PER_REQUEST_MAX, balance};
 use crate::{Error, Partition, Record};
 
 /// Changes the assignment of partitions. Each succeeds or fails by itself.
@@ -40,9 +40,19 @@ impl Decide for AlterPartitionReassignments {
     /// One result for each partition, in the order of the request.
     type Response = Vec<Result<(), Error>>;
 
+    /// A move of automatic balancing that a client asks for too becomes the client's.
+    fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
+        let Decision { mut records, response } = self.reassign(context);
+        let accepted = self.partitions.iter().zip(&response).filter(|(_, result)| result.is_ok());
+        records.extend(balance::disown(context.image, accepted.map(|(it, _)| (it.topic_id, it.partition)).collect()));
+        Decision { records, response }
+    }
+}
+
+impl AlterPartitionReassignments {
     /// At metadata level 1 there is one broker, and so nothing to change. Source: Kafka
     /// `ReplicationControlManager.alterPartitionReassignments`.
-    fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
+    pub(super) fn reassign(&self, context: &Context<'_>) -> Decision<Vec<Result<(), Error>>> {
         let mut placer = Placer::new(context);
         let mut records = Vec::new();
         let mut named = BTreeSet::new();

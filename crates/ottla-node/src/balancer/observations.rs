@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ottla_admin::text::{list, span};
 use ottla_base::{BrokerEpoch, BrokerId, PartitionIndex, TopicId};
-use ottla_metadata::{BalanceAction, Image};
+use ottla_metadata::{BalanceAction, Image, Partition};
 use ottla_net::timer::Instant;
 use ottla_settings::BrokerSettings;
 
@@ -108,6 +108,18 @@ impl Observations {
             && self.relieved_at.is_some_and(|at| now < at + settings.replication.auto_balance_interval)
         {
             return Some("waits for the files of moved replicas to be deleted (file.delete.delay.ms)".to_owned());
+        }
+
+        let mut partitions =
+            self.image.topics.iter().flat_map(|it| it.indexed_partitions().map(move |of| (&it.name, of)));
+        let is_stuck = |partition: &Partition| {
+            partition.is_moving() && partition.target_replicas().iter().any(|id| self.down.contains_key(id))
+        };
+        if let Some((topic, (index, _))) = partitions.find(|(_, (_, partition))| is_stuck(partition)) {
+            return Some(format!(
+                "cannot restore the replicas of broker {down}, because the reassignment of {topic}-{index} waits for that broker: \
+                 run `ottla partition reassign --cancel`"
+            ));
         }
 
         let pause = settings.replication.auto_balance_interval * YIELDED_INTERVALS;

@@ -55,7 +55,8 @@ pub struct QueueSettings {
 impl Admin {
     /// Fetches the settings of `group`, which need not exist.
     pub async fn queue_settings(&self, group: &str) -> Result<QueueSettings> {
-        Ok(QueueSettings::read(&self.describe_configs(&Resource::Group(group.to_owned())).await?))
+        let configs = self.describe_configs(&Resource::Group(group.to_owned())).await;
+        Ok(QueueSettings::read(&configs.map_err(|error| error.about(format!("the configs of group {group}")))?))
     }
 
     /// The same, or `None` if the user may not read them.

@@ -201,9 +201,11 @@ impl Owner {
         let read_only =
             |why: &str| Err(Error::Refused(format!("Cannot update these configs dynamically: [{name}] ({why})")));
         match (self, setting.update) {
-            (Owner::Cluster, _) if setting.is_shared => Ok(()),
+            (Owner::Cluster, _) if setting.is_shared || setting.is_uniform => Ok(()),
             (_, Update::ReadOnly) if setting.is_shared => read_only(shared),
-            _ if setting.is_shared => Err(Error::Conflict(format!("Broker-level {name} cannot be altered ({shared})"))),
+            _ if setting.is_shared || setting.is_uniform => {
+                Err(Error::Conflict(format!("Broker-level {name} cannot be altered ({shared})")))
+            }
             (_, Update::ReadOnly) => match layers.table.default_of(name) {
                 Some((of_topics, _)) => {
                     read_only(&format!("it is read only at startup: set {}", of_topics.synonyms[0].name))

@@ -107,6 +107,7 @@ fn update_mode(setting: &Setting) -> Option<&'static str> {
         _ if setting.is_shared => {
             Some("cluster-wide only. The initial value comes from the node that bootstraps the cluster")
         }
+        _ if setting.is_uniform => Some("cluster-wide only"),
         Update::ReadOnly => None,
         Update::PerBroker if !setting.hidden => Some("per broker"),
         Update::PerBroker | Update::ClusterWide => Some("per broker or cluster-wide"),

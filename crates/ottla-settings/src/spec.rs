@@ -117,6 +117,8 @@ pub(crate) struct Setting {
     /// True if the controller decides by the setting, so that it has one value in a cluster. It can be altered for all brokers, whatever
     /// `update` says, and never for one.
     pub(crate) is_shared: bool,
+    /// True if any broker may be the one that applies the setting, so that it cannot be altered for one.
+    pub(crate) is_uniform: bool,
     /// True if the setting is state of the cluster, which only the metadata can hold. A node's configuration must not
     /// have it.
     pub(crate) is_dynamic_only: bool,
@@ -147,6 +149,7 @@ impl Setting {
             scope: Scope::Broker,
             update: Update::ReadOnly,
             is_shared: false,
+            is_uniform: false,
             is_dynamic_only: false,
             synonyms: &[],
             deviation: None,
@@ -245,6 +248,10 @@ impl Setting {
 
     pub(crate) const fn shared(self) -> Setting {
         Setting { is_shared: true, ..self }
+    }
+
+    pub(crate) const fn uniform(self) -> Setting {
+        Setting { is_uniform: true, ..self.cluster_wide() }
     }
 
     pub(crate) const fn dynamic_only(self) -> Setting {

@@ -91,7 +91,7 @@ pub(crate) fn broker_consequences(layers: &Layers) -> Vec<Warning> {
     let of_topics = OF_TOPIC.iter().filter_map(|row| consequence(topic, row));
     let directories = ["log.dirs", "metadata.log.dir"].iter().filter_map(|name| literal_path(broker, name));
     let others = [large_batches(broker, topic), large_segments(topic), no_cleanup(topic), unknown_selector(broker)];
-    let buffers = BUFFERS.iter().filter_map(|name| large_buffer(broker, name, memory::limit()?));
+    let buffers = memory::limit().into_iter().flat_map(|limit| large_buffers(broker, limit));
     of_broker.chain(of_topics).chain(directories).chain(others.into_iter().flatten()).chain(buffers).collect()
 }
 
@@ -148,11 +148,25 @@ fn large_segments(topic: Values<'_>) -> Option<Warning> {
     applies.then(|| topic.warning("retention.bytes", &statement))?
 }
 
-fn large_buffer(broker: Values<'_>, name: &str, memory_limit: u64) -> Option<Warning> {
-    let fits = u64::try_from(broker.number(name)?).ok()? <= memory_limit / 2;
-    let statement =
-        format!("allows more than half of the memory limit of {} MiB: the node may be killed", memory_limit >> 20);
-    (!fits).then(|| broker.warning(name, &statement))?
+/// A warning for each buffer that is set to more than half of the memory, or else one if they take that together.
+fn large_buffers(broker: Values<'_>, memory_limit: u64) -> Vec<Warning> {
+    // Of these, only `queued.max.request.bytes` can be 0 or -1, which is no limit.
+    let bytes_of = |name| broker.number(name).map(|bytes| if bytes > 0 { bytes as u64 } else { 4 << 30 });
+    let configured = BUFFERS.into_iter().filter(|name| broker.configured(name).is_some());
+    let mut buffers = Vec::from_iter(configured.filter_map(|name| Some((bytes_of(name)?, name))));
+    buffers.sort();
+    let outcome = format!("more than half of the memory limit of {} MiB: the node may be killed", memory_limit >> 20);
+
+    let large = buffers.iter().filter(|(bytes, _)| *bytes > memory_limit / 2);
+    let mut warnings = Vec::from_iter(large.filter_map(|(_, name)| broker.warning(name, &format!("allows {outcome}"))));
+    if let [others @ .., (_, largest)] = &buffers[..]
+        && warnings.is_empty()
+        && buffers.iter().map(|(bytes, _)| bytes).sum::<u64>() > memory_limit / 2
+    {
+        let others = Vec::from_iter(others.iter().map(|(_, name)| *name)).join(" and ");
+        warnings.extend(broker.warning(largest, &format!("allows, together with {others}, {outcome}")));
+    }
+    warnings
 }
 
 /// Other classes than Kafka's own are not known here.
@@ -266,9 +280,14 @@ mod tests {
     }
 
     #[test]
-    fn only_a_buffer_that_is_set_beyond_half_of_the_memory_warns() {
-        let layers = load(None, &["queued.max.request.bytes=110000000".to_owned()]).unwrap().layers;
-        let warns = |mib: u64| BUFFERS.map(|name| large_buffer(Values::of_broker(&layers), name, mib << 20).is_some());
-        assert_eq!([warns(128), warns(256)], [[false, false, false, true], [false; 4]]);
+    fn only_buffers_that_are_set_beyond_half_of_the_memory_warn() {
+        let warns = |overrides: &[&str]| {
+            let layers = load(None, &Vec::from_iter(overrides.iter().map(|it| (*it).to_owned()))).unwrap().layers;
+            [128, 256, 16 << 10].map(|mib: u64| large_buffers(Values::of_broker(&layers), mib << 20).len())
+        };
+        assert_eq!(warns(&[]), [0, 0, 0]);
+        assert_eq!(warns(&["queued.max.request.bytes=110000000"]), [1, 0, 0]);
+        assert_eq!(warns(&["queued.max.request.bytes=-1"]), [1, 1, 0]);
+        assert_eq!(warns(&["log.cleaner.dedupe.buffer.size=60000000", "message.max.bytes=60000000"]), [1, 0, 0]);
     }
 }

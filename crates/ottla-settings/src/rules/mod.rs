@@ -55,8 +55,8 @@ node.id=3
         let variables = [("KAFKA_BROKER_ID".into(), "4".into()), ("KAFKA_QUEUED_MAX_REQUEST_BYTES".into(), "9".into())];
         let refused = load_with_environment(Some(file), variables, &[]).map(|_| ()).unwrap_err().to_string();
         let expected = "a:5: node.id (3) and broker.id (4, KAFKA_BROKER_ID) are one setting under two names: set one, or both alike
-KAFKA_QUEUED_MAX_REQUEST_BYTES: queued.max.request.bytes (9) must be at least socket.request.max.bytes (104857600 by default); for no \
-            limit, set queued.max.request.bytes=-1
+KAFKA_QUEUED_MAX_REQUEST_BYTES: queued.max.request.bytes (9) must be at least socket.request.max.bytes (104857600 by default); lower \
+            that too, or leave queued.max.request.bytes out
 a:4: max.connections.per.ip (0) lets no client connect: for no limit, leave it out
 a:2: log.cleaner.min.compaction.lag.ms (50) must be at most log.cleaner.max.compaction.lag.ms (46, a:3)
 a:1: log.retention.hours (0) would delete every record; for no limit, set -1";

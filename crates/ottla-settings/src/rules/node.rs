@@ -33,7 +33,7 @@ fn request_budget(values: Values<'_>) -> Option<Conflict> {
     // The default grows with the largest request, and 0 and -1 are no bound.
     values.configured(budget).filter(|_| values.number(budget) > Some(0))?;
     let conflict = values.exceeding(largest, budget)?;
-    Some(conflict.with_hint(&format!("for no limit, set {budget}=-1")))
+    Some(conflict.with_hint(&format!("lower that too, or leave {budget} out")))
 }
 
 fn address_without_connections(values: Values<'_>) -> Option<Conflict> {

@@ -52,26 +52,26 @@ settings! {
             .default("9223372036854775807").at_least(0).per_broker().hidden();
 
         /// Has the cluster move replicas by itself: to new brokers, off disks that fill up, and away from a broker that is gone.
-        auto_balance_enable: bool = Setting::boolean("auto.balance.enable").default("false").cluster_wide().ours();
+        auto_balance_enable: bool = Setting::boolean("auto.balance.enable").default("false").uniform().ours();
 
         /// Interval at which automatic balancing looks for work. After an operator's reassignment it rests for ten intervals.
-        auto_balance_interval: Duration = Setting::int("auto.balance.interval.ms").default("30000").at_least(100).cluster_wide().ours();
+        auto_balance_interval: Duration = Setting::int("auto.balance.interval.ms").default("30000").at_least(100).uniform().ours();
 
         /// Time for which a broker must be down before automatic balancing restores its replicas on others; -1 means never.
         auto_balance_broker_timeout: Option<Duration> =
-            Setting::long("auto.balance.broker.timeout.ms").default("900000").at_least(-1).cluster_wide().ours();
+            Setting::long("auto.balance.broker.timeout.ms").default("900000").at_least(-1).uniform().ours();
 
         /// Maximum number of partitions that automatic balancing moves at a time.
-        auto_balance_max_moves: usize = Setting::int("auto.balance.max.moves").default("4").between(2, 100).cluster_wide().ours();
+        auto_balance_max_moves: usize = Setting::int("auto.balance.max.moves").default("4").between(2, 100).uniform().ours();
 
         /// Maximum rate, in bytes per second, at which a broker sends and receives the replicas that automatic balancing moves.
-        auto_balance_throttled_rate: u64 = Setting::long("auto.balance.throttled.rate").default("20971520").at_least(1).cluster_wide().ours();
+        auto_balance_throttled_rate: u64 = Setting::long("auto.balance.throttled.rate").default("20971520").at_least(1).uniform().ours();
 
         /// Difference between the sizes of two brokers that automatic balancing accepts even if it exceeds 10 %.
-        auto_balance_tolerance_bytes: u64 = Setting::long("auto.balance.tolerance.bytes").default("67108864").at_least(0).cluster_wide().ours();
+        auto_balance_tolerance_bytes: u64 = Setting::long("auto.balance.tolerance.bytes").default("67108864").at_least(0).uniform().ours();
 
         /// Disk usage above which automatic balancing moves replicas away. It fills no disk beyond 5 points below that.
-        auto_balance_disk_max_percent: u64 = Setting::int("auto.balance.disk.max.percent").default("90").between(10, 100).cluster_wide().ours();
+        auto_balance_disk_max_percent: u64 = Setting::int("auto.balance.disk.max.percent").default("90").between(10, 100).uniform().ours();
 
         /// The reassignments that automatic balancing has started. The cluster sets it.
         auto_balance_moves: Vec<String> = Setting::list("auto.balance.moves").default("").dynamic_only().ours();

@@ -22,6 +22,8 @@ fn an_empty_broker_is_pointed_out_filled_under_a_throttle_and_replaced_when_it_i
     run("config alter --broker 3 --delete cordoned.log.dirs")?;
     wait_for_note("broker 3 has 0: run `ottla cluster rebalance`");
 
+    run("config alter --broker 1 --set auto.balance.enable=true").expect_err("any broker may be the one that plans");
+
     // At this rate, no move ends before it is cancelled.
     run("config alter --cluster --set auto.balance.enable=true --set auto.balance.throttled.rate=1")?;
     wait_for_note("to even out the numbers of replicas");

@@ -12,6 +12,8 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
+use crate::memory;
+
 /// Reports a job's result to its owner. It is short and never blocks.
 pub type Completion = Box<dyn FnOnce() + Send>;
 
@@ -73,6 +75,9 @@ pub trait Workers: Send + Sync + fmt::Debug {
 
     /// Delays the job that calls it by `span`. Simulated workers choose the times of their jobs themselves, and do nothing.
     fn pause(&self, _span: Duration) {}
+
+    /// Applies `num.io.threads` to the lanes for appends, replication and cold reads; `None` if it is not set.
+    fn set_io_threads(&self, _threads: Option<usize>) {}
 }
 
 /// A pool of threads for each lane, started with the lane's first job and parked when there is none.
@@ -82,6 +87,7 @@ pub trait Workers: Send + Sync + fmt::Debug {
 /// disk. The lanes for syncs never get more threads: each job that a directory may have has one, and the quorum's syncs follow one another.
 #[derive(Debug)]
 pub struct ThreadWorkers {
+    default_io_threads: usize,
     flush: Pool,
     write_back: Pool,
     quorum_flush: Pool,
@@ -109,17 +115,20 @@ impl ThreadWorkers {
     ///
     /// Flushes and groups have one thread per directory, and write-back one for each job of a directory, so that a disk that hangs
     /// holds up no other. Authentication has one thread for every two cores. The quorum's flush, roles, reports and searches have one
-    /// each, and the other lanes `threads` per directory.
+    /// each, and the other lanes `threads` per directory. Appends, replication and cold reads have one for each core if that is more.
     pub fn for_directories(directories: usize, threads: usize) -> ThreadWorkers {
         let (directories, threads) = (directories.max(1), threads.max(1));
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let affordable = memory::limit().map_or(cores, |limit| cores.min((limit / MEMORY_PER_IO_THREAD) as usize));
+        let io_threads = threads.saturating_mul(directories).max(affordable);
         ThreadWorkers {
+            default_io_threads: io_threads,
             flush: Pool::of_fixed_size("flush", directories),
             write_back: Pool::of_fixed_size("write-back", directories * Lane::WRITE_BACK_JOBS_MAX),
             quorum_flush: Pool::of_fixed_size("quorum-flush", 1),
-            cold_read: Pool::new("cold-read", threads.saturating_mul(directories)),
-            append: Pool::new("append", threads.saturating_mul(directories)),
-            replication: Pool::new("replication", threads.saturating_mul(directories)),
+            cold_read: Pool::new("cold-read", io_threads),
+            append: Pool::new("append", io_threads),
+            replication: Pool::new("replication", io_threads),
             groups: Pool::new("groups", directories),
             roles: Pool::of_fixed_size("roles", 1),
             authentication: Pool::of_fixed_size("auth", cores.div_ceil(2)),
@@ -152,7 +161,15 @@ impl Workers for ThreadWorkers {
     fn pause(&self, span: Duration) {
         std::thread::sleep(span);
     }
+
+    fn set_io_threads(&self, threads: Option<usize>) {
+        let threads = threads.unwrap_or(self.default_io_threads).max(1);
+        [&self.cold_read, &self.append, &self.replication].iter().for_each(|pool| pool.resize(threads));
+    }
 }
+
+/// The part of a memory limit that allows one more thread in each lane for I/O. A job may hold a whole decompressed batch.
+const MEMORY_PER_IO_THREAD: u64 = 128 << 20;
 
 /// The time without the start of a job after which a lane with waiting jobs gets another thread.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -166,8 +183,6 @@ struct Pool {
 
 struct Queue {
     name: &'static str,
-    /// The largest number of threads while none of them hangs.
-    threads_max: usize,
     /// True if the lane gets more threads when all of them seem to hang.
     may_grow: bool,
     state: Mutex<QueueState>,
@@ -178,7 +193,11 @@ struct Queue {
 #[derive(Default)]
 struct QueueState {
     jobs: VecDeque<Job>,
+    /// The largest number of threads while none of them hangs.
+    threads_max: usize,
     threads: usize,
+    /// The number of threads that are to end because `threads_max` was lowered.
+    surplus: usize,
     idle: usize,
     /// The number of jobs that have started.
     started: u64,
@@ -199,8 +218,17 @@ impl Pool {
     }
 
     fn with(name: &'static str, threads_max: usize, may_grow: bool) -> Pool {
-        let (state, ready, closed) = Default::default();
-        Pool { queue: Arc::new(Queue { name, threads_max, may_grow, state, ready, closed }) }
+        let (ready, closed) = Default::default();
+        let state = Mutex::new(QueueState { threads_max, ..QueueState::default() });
+        Pool { queue: Arc::new(Queue { name, may_grow, state, ready, closed }) }
+    }
+
+    fn resize(&self, threads_max: usize) {
+        let mut state = self.queue.state.lock();
+        if state.threads_max != threads_max {
+            (state.threads_max, state.surplus) = (threads_max, state.threads.saturating_sub(threads_max));
+            self.queue.ready.notify_all();
+        }
     }
 
     fn submit(&self, job: Job) -> Result<(), Saturated> {
@@ -212,7 +240,7 @@ impl Pool {
         if state.idle >= state.jobs.len() {
             drop(state);
             self.queue.ready.notify_one();
-        } else if state.threads < self.queue.threads_max {
+        } else if state.threads < state.threads_max {
             if self.queue.start_thread(&mut state, Queue::run) {
                 state.threads += 1;
             }
@@ -252,7 +280,8 @@ impl Queue {
                 state.started += 1;
                 self.watch(&mut state);
                 MutexGuard::unlocked(&mut state, || job()());
-            } else if state.is_closed || !self.wait_for_job(&mut state) {
+            } else if state.is_closed || state.surplus > 0 || !self.wait_for_job(&mut state) {
+                state.surplus = state.surplus.saturating_sub(1);
                 state.threads -= 1;
                 return;
             }
@@ -263,7 +292,7 @@ impl Queue {
     fn wait_for_job(&self, state: &mut MutexGuard<'_, QueueState>) -> bool {
         state.idle += 1;
         let mut is_needed = true;
-        if state.threads > self.threads_max {
+        if state.threads > state.threads_max {
             is_needed = !self.ready.wait_for(state, REST_MAX).timed_out() || !state.jobs.is_empty();
         } else {
             self.ready.wait(state);
@@ -274,7 +303,7 @@ impl Queue {
 
     /// Starts a thread that watches over the waiting jobs, if there are any and it does not run yet.
     fn watch(self: &Arc<Queue>, state: &mut QueueState) {
-        let must_wait = state.jobs.len() > state.idle && state.threads >= self.threads_max;
+        let must_wait = state.jobs.len() > state.idle && state.threads >= state.threads_max;
         if self.may_grow && must_wait && !state.is_watched {
             state.is_watched = self.start_thread(state, Queue::watch_over_jobs);
         }
@@ -364,6 +393,25 @@ mod tests {
         workers.submit(Lane::ColdRead, job).expect("far from full");
         results.recv().expect("it runs");
         drop(release);
+    }
+
+    #[test]
+    fn a_lane_for_io_has_as_many_threads_as_are_set() {
+        let workers = ThreadWorkers::new(1);
+        let threads = workers.default_io_threads + 3;
+        workers.set_io_threads(Some(threads));
+
+        let barrier = Arc::new(std::sync::Barrier::new(threads + 1));
+        for barrier in std::iter::repeat_n(barrier.clone(), threads) {
+            workers
+                .submit(Lane::Append, Box::new(move || Box::new(move || _ = barrier.wait())))
+                .expect("far from full");
+        }
+        assert_eq!(workers.append.queue.state.lock().threads, threads);
+
+        workers.set_io_threads(None);
+        assert_eq!(workers.append.queue.state.lock().surplus, 3);
+        barrier.wait();
     }
 
     #[test]

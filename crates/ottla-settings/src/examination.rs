@@ -379,7 +379,7 @@ mod tests {
     #[test]
     fn changes_name_the_place_of_the_value_in_force() {
         let file =
-            "num.partitions=2\nlog.retention.hours=24\nlog.segment.bytes=1073741824\nnum.io.threads=9\nnode.id=1";
+            "num.partitions=2\nlog.retention.hours=24\nlog.segment.bytes=1073741824\nnum.network.threads=9\nnode.id=1";
         let variables = [("KAFKA_LOG_RETENTION_MS", "1000"), ("KAFKA_NODE_ID", "4")];
         let examination = examine(file, &variables, &["num.partitions=3"]);
         let change = |change: Change| {
@@ -510,7 +510,7 @@ mod tests {
 
     #[test]
     fn a_setting_without_effect_at_its_default_is_no_warning() {
-        let examination = examine("num.io.threads=8\nnum.network.threads=4", &[], &[]);
+        let examination = examine("queued.max.requests=500\nnum.network.threads=4", &[], &[]);
         assert_eq!((examination.warnings.len(), examination.all_warnings().len()), (1, 2));
     }
 

@@ -8,7 +8,7 @@ use arc_swap::ArcSwap;
 use crate::broker::BrokerSettings;
 use crate::deletion_defaults::{BrokerDefaults, LenientDefaults, OFFSETS_RETENTION};
 use crate::describe::family;
-use crate::layers::Layers;
+use crate::layers::{Layers, View};
 
 /// The settings that are in effect now: this broker's dynamic ones, over those of all brokers, over those of the start. Clones share them.
 ///
@@ -68,6 +68,14 @@ impl LiveSettings {
     /// The layers that the settings of the node and of its topics come from.
     pub fn layers(&self) -> Arc<Layers> {
         self.current.load().layers.clone()
+    }
+
+    /// `num.io.threads`, if it is set.
+    pub fn io_threads(&self) -> Option<usize> {
+        let Current { layers, broker, .. } = &**self.current.load();
+        View::of_broker(layers)
+            .configured(layers.table.broker("num.io.threads")?)
+            .map(|_| broker.network.num_io_threads)
     }
 
     /// A sentence for each value of the node's own configuration that does not count, because the metadata has another.
@@ -139,6 +147,17 @@ mod tests {
         assert_eq!(limit(Some("20"), Some("of a newer version")), 20);
         assert_eq!(limit(None, None), 10);
         assert!(!live.update(DynamicConfigs::default()));
+    }
+
+    #[test]
+    fn io_threads_follow_the_machine_unless_they_are_set() {
+        assert_eq!(started("num.io.threads=8").io_threads(), Some(8));
+
+        let live = started("node.id=1");
+        assert_eq!(live.io_threads(), None);
+        let cluster = Arc::new([("num.io.threads".to_owned(), "5".to_owned())].into());
+        live.update(DynamicConfigs { cluster, ..DynamicConfigs::default() });
+        assert_eq!(live.io_threads(), Some(5));
     }
 
     #[test]

@@ -108,13 +108,13 @@ mod tests {
             ("HOME", "/root"),
             ("KAFKA_HEAP_OPTS", "-Xmx1g"),
             ("KAFKA_LISTENER_NAME_INTERNAL_SSL_CLIENT_AUTH", "required"),
-            ("KAFKA_NUM_IO_THREADS", "8"),
+            ("KAFKA_NUM_NETWORK_THREADS", "8"),
             ("KAFKA_PORT_9092_TCP_ADDR", "10.0.0.1"),
         ];
         let loaded = load_variables("", &variables, &[]).unwrap();
         let expected = [
             "KAFKA_LISTENER_NAME_INTERNAL_SSL_CLIENT_AUTH has no effect: no listener has TLS",
-            "KAFKA_NUM_IO_THREADS has no effect: threads, buffers and queues are sized automatically",
+            "KAFKA_NUM_NETWORK_THREADS has no effect: threads, buffers and queues are sized automatically",
             "KAFKA_PORT_9092_TCP_ADDR has no effect: Apache Kafka's brokers have no such setting",
         ];
         assert_eq!(texts(&loaded.warnings), expected);

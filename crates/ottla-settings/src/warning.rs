@@ -56,7 +56,7 @@ impl fmt::Display for Warning {
     }
 }
 
-/// The line for warnings with one statement: `server.properties:9,10: num.network.threads, num.io.threads have no effect: …`.
+/// The line for warnings with one statement: `server.properties:9,10: num.network.threads, queued.max.requests have no effect: …`.
 fn line(group: &[&Warning]) -> String {
     let joined = |texts: Vec<String>, separator| texts.join(separator);
     let names = joined(group.iter().map(|warning| warning.written_name().to_owned()).collect(), ", ");

@@ -126,6 +126,7 @@ impl MetadataPublisher {
         }
         if are_settings_new && !only_reserves_schema_id(&before, &image) {
             self.store.logs.keep_free(self.store.settings.get().storage.log_dir_min_free_bytes);
+            self.store.workers.set_io_threads(self.store.settings.io_threads());
             self.reconfigure_all(&image);
         }
         if may_change_roles(&before, &image) {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ottla_base::{Clock, DirectoryId, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
+use ottla_base::{Clock, DirectoryId, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition, Workers};
 use ottla_metadata::Image;
 use ottla_replica::{Partition, PartitionConfig, Replicas};
 use ottla_settings::LiveSettings;
@@ -21,6 +21,7 @@ pub(super) struct ReplicaStore {
     pub(super) logs: Arc<NodeLogs>,
     pub(super) replicas: Arc<Replicas>,
     pub(super) clock: Arc<dyn Clock>,
+    pub(super) workers: Arc<dyn Workers>,
     /// Replicas that were created in another log directory than the metadata says, and are not reported to the controller yet.
     pub(super) misplaced: Mutex<Vec<(TopicId, PartitionIndex, DirectoryId)>>,
 }
@@ -45,11 +46,13 @@ pub(super) struct Expected {
 
 impl ReplicaStore {
     pub(super) fn new(context: &NodeContext, storage: &Storage) -> ReplicaStore {
+        context.environment.workers.set_io_threads(context.live_settings.io_threads());
         ReplicaStore {
             settings: context.live_settings.clone(),
             logs: storage.logs.clone(),
             replicas: storage.replicas.clone(),
             clock: context.environment.clock.clone(),
+            workers: context.environment.workers.clone(),
             misplaced: Mutex::default(),
         }
     }

@@ -76,6 +76,10 @@ settings! {
 
         /// Maximum time that the node waits for the metadata quorum, at startup and for each metadata change such as a new topic.
         request_timeout: Duration = Setting::int("request.timeout.ms").default("30000").at_least(0);
+
+        /// Threads for each kind of I/O that may block: slow appends, replication and cold reads. Unless it is set, each has one
+        /// thread for each core.
+        num_io_threads: usize = Setting::int("num.io.threads").default("8").at_least(1).cluster_wide();
     }
 
     names {        /// Size of a connection's send buffer in the kernel (SO_SNDBUF); -1 leaves it to the system.
@@ -96,10 +100,6 @@ settings! {
 
         /// Threads that read and write sockets.
         _ = Setting::int("num.network.threads").default("3").at_least(1).cluster_wide()
-            .without_effect(SIZED_BY_MACHINE);
-
-        /// Threads that handle requests.
-        _ = Setting::int("num.io.threads").default("8").at_least(1).cluster_wide()
             .without_effect(SIZED_BY_MACHINE);
 
         /// Number of requests that may wait for a thread.

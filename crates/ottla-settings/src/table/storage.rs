@@ -24,7 +24,7 @@ settings! {
         /// Time after which a hanging write or sync takes its log directory offline.
         log_dir_failure_timeout: Duration = Setting::long("log.dir.failure.timeout.ms").default("30000").at_least(1);
 
-        /// Threads for blocking work: log recovery, cold reads, retention and deletion.
+        /// Threads for blocking work: log recovery, retention and deletion.
         num_recovery_threads_per_data_dir: usize = Setting::int("num.recovery.threads.per.data.dir").default("2")
             .at_least(1);
 

@@ -42,7 +42,7 @@ fn segments_older_than_retention_ms_are_deleted() {
 fn expired_segments_from_before_a_time_leave_one_copy_that_survives_a_power_cut() {
     let fixture = Fixture::with(LogConfig { retention_ms: Some(1000), ..LogConfig::default() });
     let mut log = three_segments(&fixture);
-    log.assign_topic_id(TopicId(Uuid::from_u128(7))).unwrap();
+    log.assign_topic_id(TopicId(Uuid([7; 16]))).unwrap();
     log.advance_log_start_offset(Offset(1), Offset(6), REQUESTED).unwrap();
 
     for now in [1102, 5000] {

@@ -101,11 +101,6 @@ impl Layers {
         defaults
     }
 
-    /// True if the static configuration has `log.retention.ms`, which overrides its synonyms.
-    pub fn states_retention_ms(&self) -> bool {
-        self.statics.contains_key("log.retention.ms")
-    }
-
     /// The [`BrokerDefaults::dropped`] of a broker that had unlimited retention before it got this configuration.
     pub fn dropped_unlimited_retention(&self) -> Configs {
         let configured = self.deletion_defaults();

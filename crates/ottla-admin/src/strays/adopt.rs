@@ -102,7 +102,12 @@ impl Admin {
         if adoption.new_name.is_some() || adoption.source.starts_with("__") {
             return Ok(highest);
         }
-        if self.plan_adoption(&Adoption::of("__consumer_offsets")).await.is_ok_and(|plan| plan.creates_topic) {
+        let are_set_aside = match self.plan_adoption(&Adoption::of("__consumer_offsets")).await {
+            Ok(plan) => plan.creates_topic,
+            // A client has had the topic created again.
+            Err(error) => matches!(error, crate::Error::Adoption(Error::NameTaken(_) | Error::SeveralTopics(_))),
+        };
+        if are_set_aside {
             return Err(Error::OffsetsFirst.into());
         }
 

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ottla_base::Timestamp;
-use ottla_metadata::{Image, Topic};
+use ottla_metadata::{ConfigResource, Image, Topic};
 use ottla_replica::Partition;
 use ottla_settings::{Layers, TopicSettings};
 use ottla_storage::directory::stray_listing;
@@ -24,12 +24,10 @@ const UPGRADED_AT: &str = "upgraded at";
 /// The copies are deleted when less than this fraction of the disk is free.
 const FREE_SHARE_MIN: u64 = 10;
 
-/// What this broker's own disks and configuration say.
+/// What this broker's own disks say.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct InheritedRecords {
     upgraded_at: Option<Timestamp>,
-    /// True if the configuration has `log.retention.ms`. No lost line can have overridden that one.
-    is_retention_stated: bool,
 }
 
 impl InheritedRecords {
@@ -38,17 +36,17 @@ impl InheritedRecords {
         dropped.entry(UPGRADED_AT.to_owned()).or_insert_with(|| now.0.to_string());
     }
 
-    pub(super) fn new(dropped: &Defaults, layers: &Layers) -> InheritedRecords {
-        InheritedRecords { upgraded_at: upgrade_time(dropped), is_retention_stated: layers.states_retention_ms() }
+    pub(super) fn new(dropped: &Defaults) -> InheritedRecords {
+        InheritedRecords { upgraded_at: upgrade_time(dropped) }
     }
 
-    /// The timestamp up to which the expired records of `partition` leave a copy; `None` once somebody has stated its retention.
+    /// The timestamp up to which the expired records of `partition` leave a copy; `None` once a client has set its retention.
+    /// A file proves nothing, because it may have lost a cleanup policy, and one broker's value may not be the one that applies.
     pub(crate) fn copied_until(&self, partition: &Partition, image: &Image) -> Option<Timestamp> {
         let upgraded_at = self.last_upgrade(image)?;
         let topic = image.topics.by_id(partition.topic_id())?;
-        let is_stated = self.is_retention_stated
-            || topic.configs.contains_key("retention.ms")
-            || image.broker_configs.values().any(|configs| configs.contains_key("log.retention.ms"));
+        let is_stated = topic.configs.contains_key("retention.ms")
+            || image.configs(&ConfigResource::ClusterDefault).contains_key("log.retention.ms");
 
         // Producers may have dated their records ahead.
         (!is_stated).then(|| Timestamp(upgraded_at.0.saturating_add(partition.config().rules.timestamp_after_max_ms)))

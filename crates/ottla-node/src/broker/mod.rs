@@ -54,7 +54,7 @@ impl BrokerRole {
         sockets: &[BoundSocket],
     ) -> anyhow::Result<(BrokerRole, Reconciler)> {
         let dropped_defaults = deletion_policy::recall_dropped(context, quorum, storage).await;
-        let inherited = InheritedRecords::new(&dropped_defaults, &context.live_settings.layers());
+        let inherited = InheritedRecords::new(&dropped_defaults);
         let request = registration::request(context, quorum, &storage.directories, sockets).await;
         let epoch = registration::register(quorum, request).await?;
         storage.report_failures(context, quorum, epoch);

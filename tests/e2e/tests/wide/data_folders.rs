@@ -139,16 +139,16 @@ fn idle_for_the_copies_of_records_that_expire_after_the_upgrade_under_an_unstate
     let (folder, disk) = (unpack(7), Tmpfs::mount(256)?);
     assert!(Command::new("cp").arg("-r").arg(folder.path().join("data")).arg(disk.path()).status()?.success());
     let data = disk.path().join("data");
-    let launcher = || Launcher::default().data_dir(&data).setting("log.retention.hours", 24);
+    let launcher = || Launcher::default().data_dir(&data).setting("log.retention.ms", 86_400_000);
     let forget_defaults =
         || assert!(Command::new("rm").arg(data.join(".retention_defaults")).status().unwrap().success());
     let create = |broker: &Broker, topic: &str, record: &str| {
         lines(broker, &["topic", "create", topic, "--partitions", "1"]);
         OttlaCli::new(broker.bootstrap()).run(&["produce", topic, "--from-json"], record.as_bytes())
     };
-    let mut old = launcher().setting("log.retention.ms", -1).start()?;
+    let mut old = launcher().setting("log.cleanup.policy", "compact").start()?;
     for topic in ["deleted", "needed", "stated", "unneeded"] {
-        create(&old, topic, r#"{"timestamp":5,"value":"a"}"#)?;
+        create(&old, topic, r#"{"timestamp":5,"key":"k","value":"a"}"#)?;
     }
     lines(&old, &["topic", "alter", "stated", "--set", "retention.ms=604800000"]);
     old.stop()?;
@@ -157,6 +157,7 @@ fn idle_for_the_copies_of_records_that_expire_after_the_upgrade_under_an_unstate
     // Like a broker that joins later, the last run learns of the upgrade from the metadata alone.
     let mut new = launcher().start()?;
     lines(&new, &["cluster", "upgrade", "--yes"]);
+    lines(&new, &["config", "alter", "--broker", "1", "--set", "log.retention.ms=86400000"]);
     wait::until("the metadata has the time of the upgrade", || {
         let metadata = data.join("__cluster_metadata-0");
         Command::new("grep").args(["-rq", "upgraded at"]).arg(metadata).status().unwrap().success().then_some(())

@@ -135,6 +135,10 @@ fn show_notes(outcome: &AdoptedTopic) {
 fn advise(error: ottla_admin::Error) -> anyhow::Error {
     let ottla_admin::Error::Adoption(cause) = &error else { return error.into() };
     let advice = match cause {
+        Error::NameTaken(name) if name == "__consumer_offsets" => {
+            "stop all consumers, and run `ottla topic delete __consumer_offsets`, which drops what they have committed since; \
+             or keep that, and give up the older offsets with `ottla log stray delete`"
+        }
         Error::NeedsNewTopic(_) | Error::NameTaken(_) => "pass --as with an unused name",
         Error::Unresponsive(_) => "start them, or run `ottla broker unregister` for those that are permanently lost",
         Error::OffsetsFirst => "run `ottla log stray adopt __consumer_offsets` first",

@@ -46,6 +46,53 @@ fn forgotten_topics_return_with_their_offsets_and_their_groups() -> Result<()> {
 }
 
 #[test]
+fn a_lost_sole_controller_is_replaced_although_a_consumer_has_gone_on() -> Result<()> {
+    const CONTROLLER: u8 = 2;
+    let mut cluster = ClusterPlan::dedicated(1, 1).start()?;
+    let bootstrap = cluster.bootstrap();
+    ottla(&bootstrap, "produce t", "a\nb\nc")?;
+    ottla(&bootstrap, "consume t --group g --max-messages 2", "")?;
+    ottla(&bootstrap, "topic delete-records t --partition 0 --before 1 --yes", "")?;
+    cluster.node(1).stop()?;
+    cluster.node(CONTROLLER).kill()?;
+    fs::remove_dir_all(cluster.node(CONTROLLER).data_dir())?;
+
+    let data = cluster.node(1).data_dir().to_owned();
+    let old = data.with_extension("old");
+    fs::rename(&data, &old)?;
+    cluster.node(CONTROLLER).spawn()?;
+    cluster.node(1).start()?;
+    ottla(&bootstrap, "produce other", "a")?;
+    ottla(&bootstrap, "consume other --group h --exit", "")?;
+    cluster.node(1).stop()?;
+    for entry in fs::read_dir(&old)? {
+        let name = entry?.file_name().into_string().unwrap();
+        if name.starts_with("__consumer_offsets-")
+            || ["t-0", "log-start-offset-checkpoint", ".log_start_limits.tmp"].contains(&&*name)
+        {
+            _ = fs::remove_dir_all(data.join(&name));
+            fs::rename(old.join(&name), data.join(&name))?;
+        }
+    }
+    fs::remove_dir_all(old)?;
+    cluster.node(1).start()?;
+
+    for (topic, advice) in [("t", "adopt __consumer_offsets` first"), ("__consumer_offsets", "topic delete")] {
+        wait::until(advice, || {
+            let refusal = ottla(&bootstrap, &format!("log stray adopt {topic}"), "").expect_err("it is too early");
+            format!("{refusal:#}").contains(advice).then_some(())
+        });
+    }
+    ottla(&bootstrap, "topic delete __consumer_offsets --yes", "")?;
+    wait::until("the name is free", || ottla(&bootstrap, "log stray adopt __consumer_offsets", "").ok());
+    ottla(&bootstrap, "log stray adopt t", "")?;
+
+    assert_eq!(ottla(&bootstrap, "consume t --exit", "")?, "b\nc\n");
+    assert_eq!(ottla(&bootstrap, "consume t --group g --exit", "")?, "c\n");
+    Ok(())
+}
+
+#[test]
 fn copies_that_end_before_a_committed_offset_report_a_loss() -> Result<()> {
     let mut node = Broker::start_default()?;
     let bootstrap = node.bootstrap();

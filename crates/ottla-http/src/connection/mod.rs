@@ -167,7 +167,8 @@ async fn exchange(
     peer: Arc<Peer>,
     activity: Arc<Activity>,
 ) -> Option<Box<dyn Stream>> {
-    let service = service_fn(|request| Box::pin(respond(site.clone(), peer.clone(), activity.clone(), request)));
+    let service =
+        service_fn(|request| Box::pin(respond(site.clone(), peer.clone(), activity.clone(), detach(request))));
     let mut builder = http1::Builder::new();
     builder.max_buf_size(HEAD_BYTES_MAX).header_read_timeout(None).writev(false);
     let mut connection = builder.serve_connection(TokioIo::new(stream), service);
@@ -190,6 +191,21 @@ async fn exchange(
         }
         Some(Overdue::Idle | Overdue::Write) => None,
     }
+}
+
+/// Copies the head of a request that may wait out of hyper's buffer. While it is shared, hyper watches the connection with a second one.
+fn detach(mut request: Request<Incoming>) -> Request<Incoming> {
+    if request.uri().query().is_some_and(|query| query.contains("wait="))
+        && let Ok(uri) = request.uri().to_string().parse()
+    {
+        *request.uri_mut() = uri;
+        for value in request.headers_mut().values_mut() {
+            if let Ok(copy) = HeaderValue::from_bytes(value.as_bytes()) {
+                *value = copy;
+            }
+        }
+    }
+    request
 }
 
 async fn respond(

@@ -40,6 +40,9 @@ const HEAD_BYTES_MAX: usize = 16 * 1024;
 /// The number of bytes that tell a request for [`Pages`] from any other.
 const ARRIVAL_BYTES: usize = 32;
 
+/// The first read takes a whole ordinary head. After a part of one, hyper would double its buffer for the life of the connection.
+const FIRST_READ_BYTES: usize = 2048;
+
 /// The content of a server.
 pub trait Pages: Send + Sync + 'static {
     /// The response to a request for `path`.
@@ -101,7 +104,7 @@ async fn route(mut stream: Box<dyn Stream>, shared: Arc<Shared<impl Pages>>) {
 
 /// Reads [`ARRIVAL_BYTES`], or up to the end of the first line.
 async fn read_start(stream: &mut dyn Stream) -> io::Result<Vec<u8>> {
-    let mut received = Vec::with_capacity(ARRIVAL_BYTES);
+    let mut received = Vec::with_capacity(FIRST_READ_BYTES);
     while received.len() < ARRIVAL_BYTES && !received.contains(&b'\n') {
         if stream.read_buf(&mut received).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());

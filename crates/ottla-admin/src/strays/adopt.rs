@@ -16,6 +16,8 @@ use crate::{Admin, Rejection, Result};
 
 const VERSIONS: RangeInclusive<i16> = 1..=2;
 
+const OFFSETS_TOPIC: &str = "__consumer_offsets";
+
 /// The error for a reply that does not fit its call.
 const MISMATCH: crate::Error = crate::Error::InvalidResponse(ApiKey::ShareAcknowledge);
 
@@ -25,6 +27,9 @@ impl Admin {
     ///
     /// Errors: [`Error`].
     pub async fn adopt_strays(&self, adoption: &Adoption) -> Result<AdoptedTopic> {
+        if adoption.source == OFFSETS_TOPIC && adoption.new_name.is_some() {
+            return Err(Error::OffsetsRenamed.into());
+        }
         let mut plan = self.plan_adoption(adoption).await?;
         let read_up_to = self.highest_commits(adoption).await?;
         if !adoption.dry_run {
@@ -102,7 +107,7 @@ impl Admin {
         if adoption.new_name.is_some() || adoption.source.starts_with("__") {
             return Ok(highest);
         }
-        let are_set_aside = match self.plan_adoption(&Adoption::of("__consumer_offsets")).await {
+        let are_set_aside = match self.plan_adoption(&Adoption::of(OFFSETS_TOPIC)).await {
             Ok(plan) => plan.creates_topic,
             // A client has had the topic created again.
             Err(error) => matches!(error, crate::Error::Adoption(Error::NameTaken(_) | Error::SeveralTopics(_))),

@@ -109,6 +109,9 @@ pub enum Error {
     /// Without the committed offsets, a copy that is too short would pass for complete.
     #[error("the committed offsets are set aside too, and only they show whether records are missing")]
     OffsetsFirst,
+    /// The committed offsets would become an ordinary topic, and so be lost.
+    #[error("groups find their committed offsets only in __consumer_offsets")]
+    OffsetsRenamed,
     /// A broker could not take a step.
     #[error("broker {broker}: {message}")]
     Failed {

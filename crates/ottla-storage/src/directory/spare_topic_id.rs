@@ -3,16 +3,23 @@
 //! Operators of Kafka remove that file when a topic id does not match. The log of a deleted topic would then join the
 //! ISR of its namesake, and have the other replicas follow its log start. Older versions ignore the spare.
 
+use std::path::Path;
+
 use ottla_base::{TopicId, TopicPartition};
 
 use super::LogDirectory;
-use crate::disk::{self, Open};
+use crate::disk::{self, Disk, Open};
 
 const PREFIX: &str = "topic-";
 
 /// The topic id in the name of a spare.
 pub(crate) fn parse(name: &str) -> Option<TopicId> {
     name.strip_prefix(PREFIX)?.parse().ok().map(TopicId)
+}
+
+/// True if the partition's `folder` has files of several topics.
+pub(crate) fn are_mixed(disk: &dyn Disk, folder: &Path) -> bool {
+    disk.list(folder).is_ok_and(|entries| entries.iter().filter_map(|entry| parse(&entry.name)).nth(1).is_some())
 }
 
 impl LogDirectory {

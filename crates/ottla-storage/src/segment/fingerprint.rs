@@ -14,6 +14,7 @@ use ottla_records::{HEADER_LEN, Header};
 
 use super::Segment;
 use crate::LogReader;
+use crate::directory::spare_topic_id;
 use crate::disk::{self, Cause, Disk, File, Open, read_file, remove_if_there};
 use crate::error::Result;
 use crate::formats::checkpoint_file::CHECKPOINT_LEN_MAX;
@@ -93,9 +94,14 @@ impl LogReader {
     }
 }
 
-/// True if the log in `directory` has a segment that another log has written. Corruption and failed reads
+/// True if the log in `directory` may have a segment that another log has written. Corruption and failed reads
 /// prove nothing, and are left to recovery.
 pub fn has_foreign_segment(disk: &dyn Disk, directory: &Path, was_clean: bool) -> bool {
+    // A copy onto an older copy leaves the segments of a deleted namesake, each with its own fingerprint.
+    if spare_topic_id::are_mixed(disk, directory) {
+        return true;
+    }
+
     Fingerprint::list(disk, directory).unwrap_or_default().into_iter().any(|known| {
         let Ok(file) = disk.open(&file_names::path(directory, known.offset, LOG), Open::Read) else { return false };
         let Some(batch) = FirstBatch::read(file, known.offset) else { return false };

@@ -29,6 +29,15 @@ fn is_foreign(fixture: &Fixture, directory: &Path) -> [bool; 2] {
 }
 
 #[test]
+fn a_directory_with_the_ids_of_two_topics_is_foreign() {
+    let (fixture, log) = log_of("own", 0);
+    for (id, verdict) in [(1, false), (2, true)] {
+        atomic_write(&*fixture.disk, &fixture.path(&format!("topic-{}", ottla_base::Uuid([id; 16]))), b"").unwrap();
+        assert_eq!(is_foreign(&fixture, log.directory()), [verdict; 2]);
+    }
+}
+
+#[test]
 fn each_segment_is_told_from_that_of_another_log() {
     for (epoch, verdicts) in [(0, [true, true]), (1, [false, true])] {
         for name in SEGMENTS {

@@ -142,6 +142,7 @@ fn advise(error: ottla_admin::Error) -> anyhow::Error {
         Error::NeedsNewTopic(_) | Error::NameTaken(_) => "pass --as with an unused name",
         Error::Unresponsive(_) => "start them, or run `ottla broker unregister` for those that are permanently lost",
         Error::OffsetsFirst => "run `ottla log stray adopt __consumer_offsets` first",
+        Error::OffsetsRenamed => "leave out --as",
         Error::SeveralTopics(_) => "choose one with --topic-id",
         Error::SeveralBrokers(_) => "choose one with --broker",
         Error::InvalidName(_) | Error::NotFound(_) | Error::Failed { .. } => return error.into(),

@@ -83,6 +83,7 @@ fn a_lost_sole_controller_is_replaced_although_a_consumer_has_gone_on() -> Resul
             format!("{refusal:#}").contains(advice).then_some(())
         });
     }
+    ottla(&bootstrap, "log stray adopt __consumer_offsets --as old", "").expect_err("no group would find them");
     ottla(&bootstrap, "topic delete __consumer_offsets --yes", "")?;
     wait::until("the name is free", || ottla(&bootstrap, "log stray adopt __consumer_offsets", "").ok());
     ottla(&bootstrap, "log stray adopt t", "")?;

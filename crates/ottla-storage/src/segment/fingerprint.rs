@@ -19,6 +19,7 @@ use crate::disk::{self, Cause, Disk, File, Open, read_file, remove_if_there};
 use crate::error::Result;
 use crate::formats::checkpoint_file::CHECKPOINT_LEN_MAX;
 use crate::formats::file_names::{self, EPOCHS, LOG};
+use crate::formats::loss_marker::{Loss, LossState};
 use crate::log::epochs::LeaderEpochs;
 use crate::recovery::salvage::is_whole;
 
@@ -117,7 +118,14 @@ pub fn has_foreign_segment(disk: &dyn Disk, directory: &Path, was_clean: bool) -
 
 fn replace_fingerprints(disk: &dyn Disk, directory: &Path, segments: &[Arc<Segment>]) -> Result<()> {
     let known = Fingerprint::list(disk, directory)?;
-    for old in known.iter().filter(|old| segments.binary_search_by_key(&old.offset, |it| it.base_offset()).is_err()) {
+    // An operator may put a missing segment back, and take it from the wrong directory.
+    let mut missing = Loss::list(disk, directory)?;
+    missing.retain(|loss| loss.state != LossState::Truncated);
+    let is_needed = |offset| {
+        segments.binary_search_by_key(&offset, |it| it.base_offset()).is_ok()
+            || missing.iter().any(|loss| loss.offsets.contains(&offset))
+    };
+    for old in known.iter().filter(|old| !is_needed(old.offset)) {
         remove_if_there(disk, &directory.join(old.name()))?;
     }
 

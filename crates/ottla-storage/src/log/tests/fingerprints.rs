@@ -29,6 +29,23 @@ fn is_foreign(fixture: &Fixture, directory: &Path) -> [bool; 2] {
 }
 
 #[test]
+fn a_missing_segment_keeps_its_fingerprint() {
+    let (fixture, log) = log_of("own", 0);
+    let own = fixture.read_file(SEGMENTS[1]);
+    drop(log);
+    fixture.disk.remove_file(&fixture.path(SEGMENTS[1])).unwrap();
+
+    let (mut log, mut recovered) = fixture.recover(3);
+    log.find_losses(&mut recovered, super::losses::history(crate::Redundancy::Replicas), NOW).unwrap();
+    log.reader().check_fingerprints().unwrap();
+
+    for (bytes, verdict) in [(log_of("not", 0).0.read_file(SEGMENTS[1]), true), (own, false)] {
+        atomic_write(&*fixture.disk, &fixture.path(SEGMENTS[1]), &bytes).unwrap();
+        assert_eq!(is_foreign(&fixture, log.directory()), [verdict; 2]);
+    }
+}
+
+#[test]
 fn a_directory_with_the_ids_of_two_topics_is_foreign() {
     let (fixture, log) = log_of("own", 0);
     for (id, verdict) in [(1, false), (2, true)] {

@@ -137,7 +137,7 @@ fn advise(error: ottla_admin::Error) -> anyhow::Error {
     let advice = match cause {
         Error::NameTaken(name) if name == "__consumer_offsets" => {
             "stop all consumers, and run `ottla topic delete __consumer_offsets`, which drops what they have committed since; \
-             or keep that, and give up the older offsets with `ottla log stray delete`"
+             or keep that, and drop the older offsets with `ottla log stray delete`"
         }
         Error::NeedsNewTopic(_) | Error::NameTaken(_) => "pass --as with an unused name",
         Error::Unresponsive(_) => "start them, or run `ottla broker unregister` for those that are permanently lost",

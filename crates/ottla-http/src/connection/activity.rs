@@ -67,6 +67,11 @@ impl Activity {
         }
     }
 
+    /// True if the socket has not taken the last write.
+    pub(super) fn is_blocked(&self) -> bool {
+        self.0.lock().blocked_seconds.is_some()
+    }
+
     pub(super) fn on_request(&self) {
         self.0.lock().phase = Phase::Handling;
     }

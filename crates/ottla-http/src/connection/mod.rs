@@ -7,6 +7,7 @@ use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::Poll;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -172,9 +173,14 @@ async fn exchange(
     let mut builder = http1::Builder::new();
     builder.max_buf_size(HEAD_BYTES_MAX).header_read_timeout(None).writev(false);
     let mut connection = builder.serve_connection(TokioIo::new(stream), service);
+    // Without a shutdown, hyper ends before its last response is flushed.
+    let served = std::future::poll_fn(|context| match connection.poll_without_shutdown(context) {
+        Poll::Ready(Ok(())) if activity.is_blocked() => Poll::Pending,
+        polled => polled,
+    });
     let overdue = tokio::select! {
         biased;
-        _ = std::future::poll_fn(|context| connection.poll_without_shutdown(context)) => None,
+        _ = served => None,
         overdue = activity.overdue() => Some(overdue),
         () = site.seams().scope.stopping() => {
             std::pin::Pin::new(&mut connection).graceful_shutdown();

@@ -44,6 +44,8 @@ pub struct Remains {
     has_unread_tail: bool,
     /// The end of the durable entries, if the files tell it.
     durable_offset: Option<Offset>,
+    /// True if the files are as a rebuild has left them.
+    is_just_rebuilt: bool,
 }
 
 impl Remains {
@@ -66,6 +68,9 @@ impl Remains {
         remains.apply_log(&**disk, directory, |_| false)?;
 
         if let Ok((_, state, progress)) = QuorumFiles::open(disk, directory) {
+            // Only a rebuild writes a snapshot in a term that nobody has won, and the first start wins a later one.
+            remains.is_just_rebuilt =
+                state.vote.is_some_and(|vote| !vote.committed && vote.leader_id.term == remains.term);
             remains.term = remains.term.max(state.vote.map_or(0, |vote| vote.leader_id.term));
             remains.durable_offset = Some(progress.durable_offset).filter(|offset| *offset > Offset::ZERO);
         }
@@ -84,7 +89,7 @@ impl Remains {
 
     /// True if the image is known to lack nothing. `stored` is the position that the node had reached.
     pub fn is_complete(&self, stored: Option<&HistoryPosition>) -> bool {
-        let has_witness = stored.is_some() || self.durable_offset.is_some();
+        let has_witness = stored.is_some() || self.durable_offset.is_some() || self.is_just_rebuilt;
         has_witness
             && self.image.cluster_id.is_some()
             && !self.has_unread_tail

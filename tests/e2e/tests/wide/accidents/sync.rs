@@ -88,6 +88,23 @@ fn a_rebuild_keeps_records_and_committed_offsets() -> Result<()> {
 }
 
 #[test]
+fn a_second_rebuild_keeps_what_the_first_has_kept() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    run(&broker, "topic create t --config retention.ms=123456789", "")?;
+    broker.stop()?;
+    fs::write(broker.data_dir().join(QUORUM).join("quorum-state"), "corrupt")?;
+
+    for _ in 0..2 {
+        let report = rebuild(&broker, &[])?;
+        assert!(!report.contains("gone: SCRAM users"), "{report}");
+    }
+
+    broker.start()?;
+    assert!(run(&broker, "topic describe t --json", "")?.contains("123456789"));
+    Ok(())
+}
+
+#[test]
 fn a_rebuild_opens_nothing_that_lost_acls_have_closed() -> Result<()> {
     let open = || Launcher::default().settings([AUTHORIZER, "allow.everyone.if.no.acl.found=true"]);
     let mut broker = open().start()?;

@@ -28,7 +28,7 @@ pub(crate) struct Loss {
 pub(crate) enum LossState {
     /// A start has found it, and replication may repair it.
     Pending,
-    /// A salvage has put empty batches in its place, and replication may repair it.
+    /// A salvage has put empty batches in its place, or its segment may be another log's. Replication may repair it.
     Salvaged,
     /// The partition has continued behind it. The records may still come back.
     Gap,

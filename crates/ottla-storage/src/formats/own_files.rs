@@ -3,6 +3,7 @@
 
 use super::closed_marker::ClosedMarker;
 use super::file_names::{CUT, DELETED, EPOCHS, OF_SEGMENT, REBUILDING, SNAPSHOT, STAGED, TRUNCATION, offset_of};
+use super::fingerprint::{self, Fingerprint};
 use super::loss_marker::Loss;
 use super::{log_start_marker, partition_metadata, unconfirmed_start, unfinished_marker};
 use crate::directory::links::OWNER_FILE;
@@ -13,18 +14,18 @@ use crate::formats::compaction_marker::{CompactionMarker, TOMBSTONES_EXPIRED};
 use crate::journal::marker::Marker;
 use crate::log::flush_marker::FlushMarkers;
 use crate::reader::known_damage;
-use crate::segment::fingerprint::Fingerprint;
 
 /// The suffixes of a file that is being written, replaced or deleted.
 const IN_TRANSIT: [&str; 5] = [TEMPORARY_SUFFIX, DELETED, STAGED, ".cleaned", ".swap"];
 
 /// The names without a number, in a partition's directory or a stray one.
-const FIXED_NAMES: [&str; 15] = [
+const FIXED_NAMES: [&str; 16] = [
     EPOCHS,
     LOCK_FILE,
     OWNER_FILE,
     TOMBSTONES_EXPIRED,
     TRUNCATION,
+    fingerprint::CURRENT,
     partition_metadata::FILE_NAME,
     "adoption",
     "compaction-checkpoint",

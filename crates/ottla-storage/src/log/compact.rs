@@ -68,6 +68,9 @@ impl Log {
         high_watermark: Offset,
         mut options: CompactionOptions,
     ) -> Result<Option<Compaction>> {
+        if !self.unverified_segments().is_empty() {
+            return Ok(None);
+        }
         // The missing files may yet be put back, in the place of restored markers and with the values of deleted keys.
         options.removes_tombstones &= self.losses().is_empty();
         if self.config.compaction.is_some() && self.losses().iter().any(|it| self.has_restored_marker_at(it.start)) {

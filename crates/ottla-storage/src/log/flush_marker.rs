@@ -30,6 +30,11 @@ impl FlushMarkers {
         Ok(FlushMarkers { offsets: Some(offsets) })
     }
 
+    /// False for a log that does not look for losses.
+    pub(super) fn are_kept(&self) -> bool {
+        self.offsets.is_some()
+    }
+
     /// Zero if there is none.
     pub(super) fn highest(&self) -> Offset {
         self.offsets.iter().flatten().max().copied().unwrap_or_default()

@@ -24,6 +24,7 @@ impl Log {
         {
             return Ok(true);
         }
+        self.find_unverified_segments(redundancy)?;
         self.lost_markers = self.find_lost_markers(&recovered.missing)?;
         if redundancy == Redundancy::Replicas {
             return Ok(false);

@@ -93,6 +93,10 @@ impl Log {
 
     /// Acknowledges [`Log::losses`]. The returned function makes that durable, and needs no lock. Errors: `Disk`.
     pub fn acknowledge_losses(&mut self) -> Result<impl FnOnce() -> Result<()> + use<>> {
+        // Replication may yet replace them.
+        if self.losses.iter().all(|loss| loss.state != LossState::Salvaged) {
+            self.accept_unverified_segments()?;
+        }
         self.update_losses(|_, loss| match loss.state {
             LossState::Pending | LossState::Salvaged => Some(loss.state),
             LossState::Gap | LossState::Acknowledged => Some(LossState::Acknowledged),
@@ -177,6 +181,7 @@ impl Log {
             && !rest.is_empty()
             && self.has_original_batch_at(rest.start)
             && self.has_original_batch_at(rest.end + -1)
+            && !self.unverified_segments().iter().any(|segment| segment.overlaps(&rest))
     }
 
     fn retained_part(&self, loss: &Loss) -> Range<Offset> {

@@ -100,6 +100,7 @@ impl Log {
             |gap: &_| self.losses.iter().any(|it| it.state == LossState::Acknowledged && it.explains(gap));
         recovered.missing.retain(|gap| !is_acknowledged(gap));
 
+        self.void_fingerprints_of_lost_end(history.redundancy)?;
         if self.losses.iter().any(|loss| loss.state != LossState::Acknowledged) {
             // It has the unique ids of lost jobs, or lacks the due times of those that were put back. Other replicas
             // may have lost the same jobs.
@@ -112,6 +113,10 @@ impl Log {
         if !is_corrupt {
             self.truncate_to(self.log_end_offset(), TruncationReason::NoRecords, now)?;
             recovered.corrupt_at = None;
+            if self.active.is_unverified() {
+                // An operator may replace the file, so it must not get new records.
+                self.roll(now)?;
+            }
             self.continue_alone(history, now)?;
         }
         self.update_losses(|_, loss| match loss.state {

@@ -13,7 +13,7 @@
 //! truncated records), `damage.rs`, `compact.rs`, `future.rs` (moving to another directory) and `clean/retention.rs`.
 //! `reasons.rs` lists what permits them to erase records. `gaps.rs`, `missing.rs`, `lost_end.rs` and `losses.rs` handle
 //! missing files, `lost_markers.rs` and `returned_files.rs` their transactions.
-//! `confirmed_start.rs` keeps a log start offset that may be another log's from erasing any.
+//! `confirmed_start.rs` and `unverified.rs` keep a log start offset or a segment that may be another log's from erasing any.
 //!
 //! [`Integrity`], [`Journaling`], [`Checkpoints`], [`SegmentAge`] and [`DirtyFiles`] each own a part of its state.
 //! [`Repair`], [`LogOutline`] and [`FileToken`](crate::FileToken) serve work that goes on without its lock.
@@ -47,6 +47,7 @@ mod segment_age;
 mod tests;
 pub(crate) mod token;
 mod truncate;
+mod unverified;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -26,9 +26,11 @@ use super::Log;
 use crate::disk::{File, file_len};
 use crate::error::{Error, Result};
 use crate::formats::file_names::TXN_INDEX;
+use crate::formats::fingerprint::Fingerprints;
 use crate::log::epochs::LeaderEpochs;
 use crate::reader::LogReader;
 use crate::segment::batch_walk::read_range;
+use crate::segment::fingerprint::{first_batch_position, has_records};
 use crate::segment::{Published, Segment, segments_from};
 
 /// The size of the corrupt batches, in bytes, above which a repair gives up. It holds them in memory.
@@ -41,6 +43,8 @@ pub struct Repair {
     file: Arc<dyn File>,
     end: Published,
     epochs: Arc<LeaderEpochs>,
+    fingerprints: Fingerprints,
+    first_batch_position: u64,
     generation: u64,
     damaged_from: Offset,
     /// True in a sealed segment without aborted transactions in it or behind it.
@@ -81,10 +85,13 @@ impl LogReader {
         }
         // The failed read has begun there too.
         let (position, next_offset) = segment.indexed_batch(disk, damaged_from + -1)?;
+        let file = segment.file(disk, &shared.environment.segment_cache)?;
         Ok(Some(Repair {
-            file: segment.file(disk, &shared.environment.segment_cache)?,
+            first_batch_position: first_batch_position(&*file),
+            file,
             end: segment.published(),
             epochs: shared.checks.epochs.load_full(),
+            fingerprints: Fingerprints::read(disk, segment.directory())?,
             segment,
             generation,
             damaged_from,
@@ -131,8 +138,16 @@ impl Repair {
             && header.base_offset >= self.segment.base_offset()
             && self.position + batch.size_in_bytes() as u64 <= self.end.size
             && self.epochs.epoch_at(header.last_offset()) == Some(header.leader_epoch)
+            && !self.would_change_fingerprint(header)
             && self.size_in_bytes() <= PATCH_BYTES_MAX
             && batch.crc_is_valid()
+    }
+
+    /// The other replica may have compacted the segment's first batch differently.
+    fn would_change_fingerprint(&self, header: &Header) -> bool {
+        self.position == self.first_batch_position
+            && has_records(header)
+            && self.fingerprints.rule_out(self.segment.base_offset(), header.crc)
     }
 
     fn compare_batch(&mut self, batch: &Batch) -> Result<Comparison> {

@@ -129,7 +129,7 @@ impl Log {
     }
 
     /// The losses that the log has continued behind, and whose files may return.
-    fn final_gaps(&self) -> Vec<Range<Offset>> {
+    pub(super) fn final_gaps(&self) -> Vec<Range<Offset>> {
         let gaps = self.losses.iter().filter(|loss| matches!(loss.state, LossState::Gap | LossState::Acknowledged));
         gaps.map(|loss| loss.offsets.clone()).collect()
     }

@@ -18,6 +18,7 @@ use crate::disk::file_copy::copy_to_new_file;
 use crate::disk::remove_if_there;
 use crate::error::{Error, Result};
 use crate::formats::file_names::{CLEANED, LOG, OF_SEGMENT, SNAPSHOT};
+use crate::formats::fingerprint::Fingerprints;
 use crate::formats::{file_names, log_start_marker};
 use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK};
 use crate::segment::{Published, Segment};
@@ -65,6 +66,9 @@ impl Log {
         self.void_recovery_point(cut.end_offset)?;
         self.forget_compaction_above(last.base_offset())?;
         self.remove_compaction_markers_above(last.base_offset())?;
+        if reason != TruncationReason::NoRecords {
+            self.void_fingerprints_from(cut.end_offset, |_| false)?;
+        }
         self.log_truncation(cut.end_offset, reason);
         let _token = FileToken::seize(self);
         let before = self.hide_from_readers(&segments[..kept], &cut);
@@ -118,6 +122,7 @@ impl Log {
         self.void_recovery_point(offset.min(segments[0].base_offset()))?;
         self.forget_compaction_above(Offset::ZERO)?;
         self.remove_compaction_markers_above(Offset::ZERO)?;
+        Fingerprints::void(self.disk(), &self.directory, |_| true)?;
         // Any of the segments may be the first one after a crash.
         if log_start_marker::begin_deletion(self.disk(), &self.directory, offset.max(self.active.base_offset()))? {
             self.disk().sync_dir(&self.directory)?;
@@ -293,6 +298,7 @@ impl Log {
         let published = Published { end_offset: cut.end_offset, size: cut.position };
         let reopened = Segment::open(&*environment.disk, self.directory.clone(), last.base_offset(), published)?;
         reopened.trust_aborted_from(cut.end_offset);
+        reopened.set_unverified(last.is_unverified() && cut.position > 0);
         let segments = [older, &[Arc::new(reopened)]].concat();
         let replayed = recovery::replay_published(&environment, &self.directory, &self.config, &segments)?;
         self.producers = replayed.producers;

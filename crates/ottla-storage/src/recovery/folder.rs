@@ -12,7 +12,7 @@ use crate::formats::file_names::{
 };
 use crate::formats::log_start_marker;
 use crate::formats::loss_marker::Loss;
-use crate::formats::{own_files, unconfirmed_start};
+use crate::formats::{fingerprint, own_files, unconfirmed_start};
 use crate::log::Head;
 use crate::log::flush_marker::FlushMarkers;
 
@@ -55,6 +55,7 @@ impl Folder {
         for entry in &entries {
             let is_rubbish = [DELETED, CLEANED, TEMPORARY_SUFFIX].iter().any(|suffix| entry.name.ends_with(suffix))
                 && own_files::is_of_partition(&entry.name)
+                && entry.name != fingerprint::CURRENT
                 && FlushMarkers::parse(&entry.name).is_none();
             let is_orphan = [OFFSET_INDEX, TIME_INDEX, TXN_INDEX, REBUILDING]
                 .iter()

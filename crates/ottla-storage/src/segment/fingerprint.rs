@@ -1,59 +1,70 @@
-//! The empty files `fingerprint-<offset>-<leader epoch>-<CRC>`: the first batch of each segment of a log.
+//! Takes the [fingerprints](Fingerprint) of segments, and compares them.
 //!
-//! A segment does not name its partition. If that of another one were copied over it, the replica would serve the wrong
-//! records, and as a leader have its followers delete theirs by the wrong timestamps.
+//! A segment does not name its partition. If that of another one were copied over it, the replica would serve the wrong records,
+//! compact its own ones away, and as a leader have its followers delete theirs by the wrong timestamps.
 //!
-//! A leader writes only one durable batch at an offset in its epoch, so a fingerprint never becomes false. It needs no sync,
-//! and no care from truncation, compaction or older versions.
+//! A leader writes only one durable batch at an offset in its epoch, so another such batch is certainly foreign. Any other
+//! difference may also be an older copy of the log's own segment: `log/unverified.rs` deals with those.
 
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use ottla_base::{LeaderEpoch, Offset};
 use ottla_records::{HEADER_LEN, Header};
 
 use super::Segment;
+use super::batch_walk::LOOKUP_CHUNK;
 use crate::LogReader;
 use crate::directory::spare_topic_id;
-use crate::disk::{self, Cause, Disk, File, Open, read_file, remove_if_there};
-use crate::error::Result;
+use crate::disk::{self, Cause, Disk, File, Open, read_file};
 use crate::formats::checkpoint_file::CHECKPOINT_LEN_MAX;
 use crate::formats::file_names::{self, EPOCHS, LOG};
+use crate::formats::fingerprint::{Fingerprint, Fingerprints};
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::log::epochs::LeaderEpochs;
 use crate::recovery::salvage::is_whole;
 
-const PREFIX: &str = "fingerprint-";
-
-/// Identifies the first batch of a segment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Fingerprint {
-    offset: Offset,
-    leader_epoch: LeaderEpoch,
-    crc: u32,
-}
-
-impl Fingerprint {
-    pub(crate) fn parse(name: &str) -> Option<Fingerprint> {
-        let (offset, rest) = name.strip_prefix(PREFIX)?.split_once('-')?;
-        let (leader_epoch, crc) = rest.rsplit_once('-')?;
-        Some(Fingerprint {
-            offset: Offset(offset.parse().ok()?),
-            leader_epoch: LeaderEpoch(leader_epoch.parse().ok()?),
-            crc: u32::from_str_radix(crc, 16).ok()?,
-        })
-    }
-
-    fn name(self) -> String {
-        format!("{PREFIX}{}-{}-{:08x}", self.offset, self.leader_epoch.0, self.crc)
-    }
-
-    fn list(disk: &dyn Disk, directory: &Path) -> Result<Vec<Fingerprint>> {
-        Ok(disk.list(directory)?.iter().filter_map(|entry| Fingerprint::parse(&entry.name)).collect())
-    }
-}
-
 impl Segment {
+    /// True if the segment may be another log's, and no operator has accepted it.
+    pub(crate) fn is_unverified(&self) -> bool {
+        self.presence.is_unverified.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn set_unverified(&self, is_unverified: bool) {
+        self.presence.is_unverified.store(is_unverified, Ordering::SeqCst);
+    }
+
+    /// True if the first batch is intact, and `known` rules it out. Corruption and failed reads prove nothing.
+    pub(crate) fn contradicts(&self, disk: &dyn Disk, known: &Fingerprints) -> bool {
+        FirstBatch::read(disk, self.directory(), self.base_offset())
+            .is_some_and(|batch| known.rule_out(self.base_offset(), batch.header.crc) && batch.is_intact())
+    }
+
+    /// True if the first batch is that of `fingerprint`.
+    pub(crate) fn matches(&self, disk: &dyn Disk, fingerprint: &Fingerprint) -> bool {
+        FirstBatch::read(disk, self.directory(), self.base_offset()).is_some_and(|it| it.header.crc == fingerprint.crc)
+    }
+
+    /// True if the file has a producer's records among `offsets`. False after an error too.
+    pub(crate) fn has_records_in(&self, disk: &dyn Disk, offsets: Range<Offset>) -> bool {
+        let Ok(file) = disk.open(&self.path(LOG), Open::Read) else { return false };
+        let from = offsets.start.max(self.base_offset());
+        let Ok(mut walk) = self.walk_before(disk, &file, from, LOOKUP_CHUNK) else { return false };
+        std::iter::from_fn(|| Some(walk.next().ok()??.ok()?.header))
+            .take_while(|header| header.base_offset < offsets.end)
+            .any(|header| header.last_offset() >= from && has_records(&header))
+    }
+
+    /// Notes the first batch, which the caller knows to be the log's own. Returns false if there is no intact one.
+    pub(crate) fn take_fingerprint(&self, disk: &dyn Disk) -> disk::Result<bool> {
+        match FirstBatch::read(disk, self.directory(), self.base_offset()).filter(FirstBatch::is_intact) {
+            Some(batch) => batch.fingerprint.create(disk, self.directory()).map(|()| true),
+            None => Ok(false),
+        }
+    }
+
     fn needs_fingerprint(&self) -> bool {
         let is_new = self.presence.fingerprinted.lock().is_none();
         is_new || self.has_changed_since_fingerprint()
@@ -72,16 +83,17 @@ impl LogReader {
     }
 
     /// Compares the fingerprints, and takes the missing ones. The caller keeps retention, compaction and truncation out meanwhile.
-    /// Blocks. Errors: a segment is another log's, and the caller takes the log directory offline.
+    /// Blocks. Errors: a segment was overwritten with another one, and the caller takes the log directory offline.
     pub fn check_fingerprints(&self) -> disk::Result<()> {
         let (disk, segments) = (&*self.environment().disk, self.shared.segments.load_full());
         let directory = segments[0].directory();
-        let has_changed = segments.iter().any(|segment| segment.has_changed_since_fingerprint());
-        if has_changed && has_foreign_segment(disk, directory, false) {
+        let Ok(known) = Fingerprints::read(disk, directory) else { return Ok(()) };
+        let mut changed = segments.iter().filter(|segment| segment.has_changed_since_fingerprint());
+        if changed.any(|segment| segment.contradicts(disk, &known) || has_foreign_segment(disk, directory, false)) {
             return Err(disk::Error::new("check a segment of", directory, Cause::Replaced));
         }
 
-        if let Err(error) = replace_fingerprints(disk, directory, &self.durable_segments()) {
+        if let Err(error) = update_fingerprints(disk, directory, &known, &self.durable_segments()) {
             tracing::debug!(directory = %directory.display(), %error, "failed to take fingerprints; retrying");
         }
         Ok(())
@@ -95,7 +107,7 @@ impl LogReader {
     }
 }
 
-/// True if the log in `directory` may have a segment that another log has written. Corruption and failed reads
+/// True if the log in `directory` has a segment that another log has written. Corruption and failed reads
 /// prove nothing, and are left to recovery.
 pub fn has_foreign_segment(disk: &dyn Disk, directory: &Path, was_clean: bool) -> bool {
     // A copy onto an older copy leaves the segments of a deleted namesake, each with its own fingerprint.
@@ -103,21 +115,24 @@ pub fn has_foreign_segment(disk: &dyn Disk, directory: &Path, was_clean: bool) -
         return true;
     }
 
-    Fingerprint::list(disk, directory).unwrap_or_default().into_iter().any(|known| {
-        let Ok(file) = disk.open(&file_names::path(directory, known.offset, LOG), Open::Read) else { return false };
-        let Some(batch) = FirstBatch::read(file, known.offset) else { return false };
+    Fingerprints::read(disk, directory).unwrap_or_default().all.into_iter().any(|known| {
+        let Some(batch) = FirstBatch::read(disk, directory, known.base_offset) else { return false };
+        let Some((known_epoch, epoch)) = known.leader_epoch.zip(batch.fingerprint.leader_epoch) else { return false };
         if batch.header.crc == known.crc || !batch.is_intact() {
             return false;
         }
 
         // A truncation may have given the offset to another epoch. The file of the epochs is current only after a clean shutdown.
-        let is_still_in_epoch = stored_epoch_at(disk, directory, known.offset) == Some(known.leader_epoch);
-        batch.header.leader_epoch == known.leader_epoch || (was_clean && is_still_in_epoch)
+        epoch == known_epoch || (was_clean && stored_epoch_at(disk, directory, known.base_offset) == Some(known_epoch))
     })
 }
 
-fn replace_fingerprints(disk: &dyn Disk, directory: &Path, segments: &[Arc<Segment>]) -> Result<()> {
-    let known = Fingerprint::list(disk, directory)?;
+fn update_fingerprints(
+    disk: &dyn Disk,
+    directory: &Path,
+    known: &Fingerprints,
+    segments: &[Arc<Segment>],
+) -> disk::Result<()> {
     // An operator may put a missing segment back, and take it from the wrong directory.
     let mut missing = Loss::list(disk, directory)?;
     missing.retain(|loss| loss.state != LossState::Truncated);
@@ -125,20 +140,21 @@ fn replace_fingerprints(disk: &dyn Disk, directory: &Path, segments: &[Arc<Segme
         segments.binary_search_by_key(&offset, |it| it.base_offset()).is_ok()
             || missing.iter().any(|loss| loss.offsets.contains(&offset))
     };
-    for old in known.iter().filter(|old| !is_needed(old.offset)) {
-        remove_if_there(disk, &directory.join(old.name()))?;
+    for old in known.all.iter().filter(|old| !is_needed(old.base_offset)) {
+        old.remove(disk, directory)?;
     }
 
+    // The start has removed the outdated ones.
+    if !known.are_current {
+        Fingerprints::mark_as_current(disk, directory);
+    }
     for segment in segments.iter().filter(|segment| segment.needs_fingerprint()) {
-        let file = disk.open(&segment.path(LOG), Open::Read)?;
-        let bytes = first_bytes(&*file)?;
-        if let Some(batch) = FirstBatch::read(file, segment.base_offset())
-            && !known.contains(&batch.fingerprint())
-            && batch.is_intact()
-        {
-            disk.open(&directory.join(batch.fingerprint().name()), Open::CreateIfMissing)?;
+        let bytes = first_bytes(&*disk.open(&segment.path(LOG), Open::Read)?)?;
+        let is_settled = !known.of(segment.base_offset()).is_empty() || segment.is_unverified();
+        // The newest segment may have only a marker so far.
+        if is_settled || segment.take_fingerprint(disk)? || !Arc::ptr_eq(segment, &segments[segments.len() - 1]) {
+            *segment.presence.fingerprinted.lock() = Some(bytes);
         }
-        *segment.presence.fingerprinted.lock() = Some(bytes);
     }
     Ok(())
 }
@@ -153,28 +169,56 @@ fn stored_epoch_at(disk: &dyn Disk, directory: &Path, offset: Offset) -> Option<
     LeaderEpochs::decode(&bytes).ok()?.epoch_at(offset)
 }
 
+/// The position of the first batch with a producer's records, or of corruption before it. Markers, and the empty batches that
+/// compaction leaves, can be the same in two logs.
+pub(crate) fn first_batch_position(file: &dyn File) -> u64 {
+    let mut position = 0;
+    while let Some(header) = header_at(file, position).filter(|it| !has_records(it) && is_intact(file, position, it)) {
+        position += header.size_in_bytes() as u64;
+    }
+    position
+}
+
+pub(crate) fn has_records(header: &Header) -> bool {
+    header.record_count > 0 && !header.attributes.is_control()
+}
+
+fn header_at(file: &dyn File, position: u64) -> Option<Header> {
+    let mut bytes = [0; HEADER_LEN];
+    file.read_exact_at(&mut bytes, position).ok()?;
+    Header::read(&bytes).ok()
+}
+
+fn is_intact(file: &dyn File, position: u64, header: &Header) -> bool {
+    file.len().is_ok_and(|len| position + header.size_in_bytes() as u64 <= len)
+        && is_whole(file, position, header).unwrap_or(false)
+}
+
 struct FirstBatch {
     file: Arc<dyn File>,
+    position: u64,
     header: Header,
+    fingerprint: Fingerprint,
 }
 
 impl FirstBatch {
-    /// Returns `None` unless the batch is as its producer sent it. Compaction, a salvage and lost markers leave other ones.
-    fn read(file: Arc<dyn File>, base_offset: Offset) -> Option<FirstBatch> {
-        let header = Header::read(&first_bytes::<HEADER_LEN>(&*file).ok()?).ok()?;
+    fn read(disk: &dyn Disk, directory: &Path, base_offset: Offset) -> Option<FirstBatch> {
+        let file = disk.open(&file_names::path(directory, base_offset, LOG), Open::Read).ok()?;
+        let position = first_batch_position(&*file);
+        let header = header_at(&*file, position).filter(has_records)?;
         let is_original = header.base_offset == base_offset
             && header.last_offset_delta.checked_add(1) == Some(header.record_count)
-            && header.delete_horizon().is_none()
-            && !header.attributes.is_control();
-        is_original.then_some(FirstBatch { file, header })
-    }
-
-    fn fingerprint(&self) -> Fingerprint {
-        Fingerprint { offset: self.header.base_offset, leader_epoch: self.header.leader_epoch, crc: self.header.crc }
+            && header.delete_horizon().is_none();
+        let leader_epoch = is_original.then_some(header.leader_epoch);
+        Some(FirstBatch {
+            file,
+            position,
+            header,
+            fingerprint: Fingerprint { base_offset, leader_epoch, crc: header.crc },
+        })
     }
 
     fn is_intact(&self) -> bool {
-        self.file.len().is_ok_and(|len| self.header.size_in_bytes() as u64 <= len)
-            && is_whole(&*self.file, 0, &self.header).unwrap_or(false)
+        is_intact(&*self.file, self.position, &self.header)
     }
 }

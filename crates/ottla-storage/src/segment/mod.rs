@@ -21,6 +21,7 @@ mod times;
 mod written_file;
 
 use std::io::IoSlice;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -178,6 +179,11 @@ impl Segment {
 
     pub(crate) fn base_offset(&self) -> Offset {
         self.base_offset
+    }
+
+    /// True if some of `offsets` belong to this segment.
+    pub(crate) fn overlaps(&self, offsets: &Range<Offset>) -> bool {
+        self.base_offset < offsets.end && offsets.start < self.published().end_offset
     }
 
     pub(crate) fn directory(&self) -> &Path {

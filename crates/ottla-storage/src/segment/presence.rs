@@ -33,6 +33,7 @@ pub(super) struct Presence {
     pub(super) is_rescued: AtomicBool,
     /// Its first bytes when its fingerprint was taken.
     pub(super) fingerprinted: Mutex<Option<[u8; CRC_COVERED_FROM]>>,
+    pub(super) is_unverified: AtomicBool,
     next_check_at: Mutex<Instant>,
 }
 

@@ -36,9 +36,11 @@ use self::scan::{Chunk, decode, has_restored_marker, unreadable};
 use self::staged::StagedSegment;
 pub use self::swap::SwapError;
 pub(crate) use self::swap::recover;
-use crate::disk::{self, Open};
+use crate::disk::{self, Cause, Open};
 use crate::error::{Error, Result};
 use crate::formats::compaction_marker::{CompactionMarker, TOMBSTONES_EXPIRED};
+use crate::formats::file_names::LOG;
+use crate::formats::fingerprint::Fingerprints;
 use crate::segment::Segment;
 use crate::{CompactionReason, FileToken, Log, LogConfig, LogEnvironment, LogReader};
 
@@ -204,7 +206,7 @@ impl Compaction {
         let (directory, from) = (self.token.directory().display(), staged.segment().base_offset().0);
         tracing::debug!(%directory, from, reason = ?self.reason, "replacing segments with a compacted one");
         let disk = &*self.environment.disk;
-        if let Err(error) = self.prepare_markers(staged) {
+        if let Err(error) = self.void_fingerprints(staged).and_then(|()| self.prepare_markers(staged)) {
             self.abandon();
             return Err(SwapError::Harmless(error));
         }
@@ -213,9 +215,7 @@ impl Compaction {
             self.phase = Phase::Done;
             return Err(error);
         }
-        if self.filter.is_some()
-            && let Err(error) = staged.marker().create(disk, self.token.directory())
-        {
+        if let Err(error) = self.mark(staged) {
             tracing::debug!(%directory, %error, "failed to mark a compacted segment");
         }
         self.report.bytes_before += staged.replaced().iter().map(|segment| segment.published().size).sum::<u64>();
@@ -228,6 +228,30 @@ impl Compaction {
             progress.write(disk, self.token.directory()).map_err(SwapError::Harmless)?;
         }
         Ok(())
+    }
+
+    /// Removes the fingerprints of the segments that `staged` replaces. The swap makes that durable before it decides.
+    /// Errors: `Replaced` if the file of a segment has been overwritten, so that the keys may be another log's.
+    fn void_fingerprints(&self, staged: &StagedSegment) -> disk::Result<()> {
+        let (disk, directory) = (&*self.environment.disk, self.token.directory());
+        let known = Fingerprints::read(disk, directory)?;
+        // All keys are read before the first swap.
+        let later = self.sources.iter().filter(|_| self.report.bytes_before == 0);
+        if let Some(foreign) = staged.replaced().iter().chain(later).find(|it| it.contradicts(disk, &known)) {
+            return Err(disk::Error::new("compact", &foreign.path(LOG), Cause::Replaced));
+        }
+
+        let mut void = staged.replaced().iter().flat_map(|segment| known.of(segment.base_offset()));
+        void.try_for_each(|it| it.remove(disk, directory))
+    }
+
+    /// Leaves the files that tell the new segment from an older copy, and from another log's.
+    fn mark(&self, staged: &StagedSegment) -> disk::Result<()> {
+        let disk = &*self.environment.disk;
+        if self.filter.is_some() {
+            staged.marker().create(disk, self.token.directory())?;
+        }
+        staged.segment().take_fingerprint(disk).map(drop)
     }
 
     /// Removes the markers of the segments that `staged` replaces and of deleted ones, and notes an expiry.

@@ -57,19 +57,19 @@ fn at(ms: i64) -> Timestamp {
 }
 
 /// A compacted log whose records are written as `key=value`, and tombstones as `key`.
-struct Table {
-    fixture: Fixture,
-    log: Mutex<Log>,
+pub(super) struct Table {
+    pub(super) fixture: Fixture,
+    pub(super) log: Mutex<Log>,
 }
 
 impl Table {
-    fn with(compaction: CompactionConfig) -> Table {
+    pub(super) fn with(compaction: CompactionConfig) -> Table {
         let config = LogConfig { compaction: Some(compaction), delete_old_segments: false, ..small_segments(1 << 20) };
         let fixture = Fixture::with(config);
         Table { log: Mutex::new(fixture.create()), fixture }
     }
 
-    fn append(&self, ms: i64, records: &str) {
+    pub(super) fn append(&self, ms: i64, records: &str) {
         for record in records.split(' ') {
             let (key, value) = record.split_once('=').map_or((record, None), |(key, value)| (key, Some(value)));
             let mut builder = BatchBuilder::default();
@@ -78,20 +78,20 @@ impl Table {
         }
     }
 
-    fn checkpoint(&self) {
+    pub(super) fn checkpoint(&self) {
         let mut log = self.log.lock();
         self.fixture.flush(&mut log);
         let point = log.recovery_point();
         log.on_checkpointed(point).unwrap();
     }
 
-    fn segment(&self, ms: i64, records: &str) {
+    pub(super) fn segment(&self, ms: i64, records: &str) {
         self.append(ms, records);
         self.log.lock().roll(at(ms)).unwrap();
         self.checkpoint();
     }
 
-    fn records(&self) -> String {
+    pub(super) fn records(&self) -> String {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let records =
             all_batches(&self.log.lock()).into_iter().flat_map(|batch| batch.records(1 << 20)).map(Result::unwrap);
@@ -107,7 +107,7 @@ impl Table {
         while advance(&mut compaction, &self.log).unwrap() {}
     }
 
-    fn compacted(&self, ms: i64) -> String {
+    pub(super) fn compacted(&self, ms: i64) -> String {
         compact(&self.log, options(at(ms))).unwrap();
         self.records()
     }

@@ -39,6 +39,7 @@ fn open_after_crash(fixture: &Fixture, recovery_point: i64) -> Log {
 fn filled() -> (Fixture, Log) {
     let (fixture, mut log) = filled_since_checkpoint();
     log.on_checkpointed(log.recovery_point()).unwrap();
+    log.reader().check_fingerprints().unwrap();
     (fixture, log)
 }
 

@@ -54,6 +54,7 @@ impl Story {
             story.bounds.push(log.log_end_offset().0);
         }
         log.close().unwrap();
+        log.reader().check_fingerprints().unwrap();
         story
     }
 

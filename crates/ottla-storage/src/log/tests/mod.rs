@@ -27,4 +27,5 @@ mod retaining;
 mod rotting;
 mod salvaging;
 mod truncating;
+mod unverified;
 mod verifying;

@@ -6,6 +6,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::thread;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -162,7 +163,7 @@ impl Group {
     /// Waits until exactly `members` own `partitions` partitions between them, and no member owns two more than another. Returns the
     /// partitions of each member.
     pub fn wait_until_shared(&mut self, members: &[&str], partitions: usize) -> BTreeMap<String, BTreeSet<i32>> {
-        self.wait_until("members share the partitions", |group| {
+        self.wait_until("members share the partitions", wait::TIMEOUT, |group| {
             let owned = group.owned();
             let shares: Vec<usize> = owned.values().map(BTreeSet::len).collect();
             let (least, most) = (shares.iter().min()?, shares.iter().max()?);
@@ -173,17 +174,29 @@ impl Group {
 
     /// Waits until the committed offset of every partition equals `ends`.
     pub fn wait_until_committed(&mut self, ends: &BTreeMap<i32, i64>) {
-        self.wait_until("every record is read and committed", |group| (group.committed() == *ends).then_some(()));
+        self.wait_until_committed_within(ends, wait::TIMEOUT);
     }
 
-    /// Waits for `condition`. Panics if a member's process ends by itself or [`wait::TIMEOUT`] passes.
-    fn wait_until<T>(&mut self, what: &str, condition: impl Fn(&Self) -> Option<T>) -> T {
-        wait::until(what, || {
+    /// Like [`Group::wait_until_committed`], for members that need up to `limit`.
+    pub fn wait_until_committed_within(&mut self, ends: &BTreeMap<i32, i64>, limit: Duration) {
+        self.wait_until("every record is read and committed", limit, |group| {
+            (group.committed() == *ends).then_some(())
+        });
+    }
+
+    /// Waits for `condition`. Panics if a member's process ends by itself or `limit` passes.
+    fn wait_until<T>(&mut self, what: &str, limit: Duration, condition: impl Fn(&Self) -> Option<T>) -> T {
+        let found = wait::for_up_to(limit, || {
             for (member, child) in &mut self.members {
                 let ended = child.try_wait().expect("a child can be asked");
                 assert!(ended.is_none(), "{member} ended by itself: {ended:?}");
             }
             condition(self)
+        });
+        found.unwrap_or_else(|| {
+            let errors = read(&self.stderr_path());
+            let (event, error) = (self.events().pop(), errors.lines().last());
+            panic!("{what}: not within {limit:?}\nlast event of {}: {event:?}\nlast error: {error:?}", self.name)
         })
     }
 

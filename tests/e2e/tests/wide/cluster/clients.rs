@@ -30,6 +30,10 @@ const RECORDS: usize = 40;
 /// The time that producers have to send something to a leader that does not answer. It is shorter than the session of a broker.
 const SENDING: Duration = Duration::from_secs(1);
 
+/// The time in which a group catches up. kafkajs retries a dead coordinator for about 10 s, pauses for as long, and joins as a new
+/// member, which waits for the old one's session of 20 s. Only then does it commit its backlog, record by record.
+const CATCHING_UP: Duration = Duration::from_secs(120);
+
 /// A program that waits for the end of its input, and then writes all of it.
 struct Producer {
     program: ClientProgram,
@@ -106,6 +110,7 @@ fn every_library_goes_on_with_the_next_leader() {
         cluster.node(leader).start().expect("it starts again");
     }
 
+    let restarted = wait::now();
     let end = wait::until("the end of the topic is known", || {
         let leader = cluster.leader(TOPIC, 0);
         let mut client = cluster.node(leader).client().ok()?;
@@ -114,8 +119,8 @@ fn every_library_goes_on_with_the_next_leader() {
         (partition.error_code == 0).then_some(partition.offset)
     });
     for (program, group) in PROGRAMS.iter().zip(&mut groups) {
-        println!("{} commits all", program.name());
-        group.wait_until_committed(&BTreeMap::from([(0, end)]));
+        group.wait_until_committed_within(&BTreeMap::from([(0, end)]), CATCHING_UP);
+        println!("{} has committed all within {:?}", program.name(), wait::now() - restarted);
         let read: BTreeSet<i64> = group.read().into_iter().map(|(_, offset)| offset).collect();
         assert!(read.into_iter().eq(0..end), "{} has read every record", program.name());
     }

@@ -62,21 +62,32 @@ pub fn describe(problem: Problem) -> String {
             corrupt_replicas(broker, &replicas, rejects_writes)
         }
         Problem::LostRecords { broker, losses } => lost_records(broker, &losses),
-        Problem::SetAsideRecords(disk) if disk.findings.strays.iter().any(|stray| stray.is_forgotten) => format!(
-            "broker {} has set aside replicas that the metadata has forgotten, and that may be the only copies: keep \
+        Problem::SetAsideRecords(disk) => set_aside_records(&disk),
+    }
+}
+
+fn set_aside_records(disk: &DiskUsage) -> String {
+    let (broker, found) = (disk.broker, &disk.findings.strays);
+    let mut parts = Vec::new();
+    if found.iter().any(|stray| stray.is_forgotten) {
+        parts.push(format!(
+            "broker {broker} has set aside replicas that the metadata has forgotten, and that may be the only copies: keep \
              the stray directories in {}, and run `ottla log stray adopt TOPIC` for {}; add `--as NAME` if the \
              topic has new records",
-            disk.broker,
             disk.path.display(),
-            first_few(&forgotten_topics(std::slice::from_ref(&disk)))
-        ),
-        Problem::SetAsideRecords(disk) => format!(
-            "broker {} has set aside records that may have no other copy, {}; save them with `ottla log stray adopt \
-             PATH --as NAME` or `ottla log stray export` before any `ottla log stray delete`",
-            disk.broker,
-            strays(&disk, |stray| stray.reason.is_some())
-        ),
+            first_few(&forgotten_topics(std::slice::from_ref(disk)))
+        ));
     }
+
+    let is_of_live_partition: StrayKind = |stray| stray.reason.is_some() && !stray.is_forgotten;
+    if found.iter().any(is_of_live_partition) {
+        parts.push(format!(
+            "broker {broker} has set aside records that may have no other copy, {}; save them with `ottla log stray adopt \
+             PATH --as NAME` or `ottla log stray export` before any `ottla log stray delete`",
+            strays(disk, is_of_live_partition)
+        ));
+    }
+    parts.join("; ")
 }
 
 /// A line for each finding that needs an operator although the cluster is healthy.
@@ -178,7 +189,8 @@ fn lost_records(broker: i32, losses: &[LostRecords]) -> String {
     format!(
         "broker {broker} has lost records that no replica has supplied ({}): find out what removed their files, and \
          accept the loss with `ottla partition acknowledge-loss TOPIC`; if you have copied files in, first check that their \
-         records belong to this partition; if you have put back the files of a queue, \
+         records belong to this partition, which is neither compacted nor reassigned until then; \
+         if you have put back the files of a queue, \
          first run its skipped jobs with `ottla group reset-offsets`; if the topic has transactions, review those in doubt \
          with `ottla consume --isolation read_uncommitted`{further}",
         first_few(&Vec::from_iter(losses.iter().map(place)))

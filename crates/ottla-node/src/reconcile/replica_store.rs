@@ -233,8 +233,7 @@ fn report(name: &TopicPartition, recovered: &RecoveryReport, is_replicated: bool
                 offset = cut.at.0,
                 bytes = cut.bytes,
                 kept_in,
-                "truncated a corrupt batch and valid batches after it following an unclean shutdown; acknowledged records may be among \
-                 them"
+                "truncated a corrupt batch and valid batches after it; acknowledged records may be among them"
             ),
         }
     }

@@ -81,7 +81,7 @@ fn report(node: impl Display, rebuilt: &Rebuilt, may_lack_disks: bool) -> anyhow
 
 fn losses(rebuilt: &Rebuilt) -> Vec<String> {
     if rebuilt.is_complete {
-        return vec!["all of the old metadata was readable, and none of it is gone".to_owned()];
+        return vec!["all of the old metadata was readable, and this rebuild has dropped none of it".to_owned()];
     }
     let fate = if rebuilt.has_remains { "possibly outdated or gone" } else { "gone" };
     let mut lines = vec![

@@ -88,6 +88,10 @@ impl Partition {
             }
             return Ok(ReplicaRead::Diverging(divergence));
         }
+        if state.log.has_unverified_records_from(position.offset) {
+            // The follower would take them for the partition's own, and compact by them. It retries.
+            return Err(Error::NotLeader);
+        }
         let leader = state.leader().ok_or(Error::NotLeader)?;
         let progress = LogProgress { end: position.offset, durable: position.durable_offset.min(position.offset) };
         leader.on_fetch((broker_id, broker_epoch), position.generation, progress, end, now);

@@ -1,7 +1,7 @@
 //! The empty files `fingerprint-<base offset>-<leader epoch>-<CRC>`: the first batch with records of each segment of a log.
 //!
-//! A new one needs no sync, because only its presence proves something. It is removed, durably, before its log gives the segment
-//! another first batch. Older versions do not see to that, but they remove [`CURRENT`].
+//! One is created with the segment's first records, and removed, durably, before its log gives the segment other ones. Older
+//! versions do neither, but they remove [`CURRENT`].
 
 use std::path::Path;
 
@@ -80,6 +80,11 @@ impl Fingerprints {
     /// Notes that none is outdated. A failure costs only the evidence.
     pub(crate) fn mark_as_current(disk: &dyn Disk, directory: &Path) {
         _ = disk.open(&directory.join(CURRENT), Open::CreateIfMissing);
+    }
+
+    /// Undoes that until the next start. Durable after the next sync of the directory.
+    pub(crate) fn mark_as_outdated(disk: &dyn Disk, directory: &Path) -> Result<()> {
+        remove_if_there(disk, &directory.join(CURRENT))
     }
 
     /// Those of the segment at `base_offset`. A backup that was copied over the directory may have brought a second one.

@@ -162,8 +162,8 @@ impl Log {
     /// intact, have the next offsets, and need neither a roll nor a write to another file.
     fn len_of_run(&mut self, first: &Header, bytes: &Bytes, now: Timestamp) -> usize {
         let mut len = first.size_in_bytes();
-        // A segment's age counts from its first batch, which must be published for that.
-        if len == bytes.len() || self.active.published().size == 0 {
+        // A segment's age counts from its first batch, which must be published for that. Its first records need a fingerprint.
+        if len == bytes.len() || self.active.published().size == 0 || self.awaits_first_records {
             return len;
         }
         let mut next_offset = first.next_offset();
@@ -198,7 +198,7 @@ impl Log {
         if let Some(aborted) = marker.and_then(|marker| self.producers.would_abort(header, &marker)) {
             active.index_aborted(disk, aborted)?;
         }
-        Ok(())
+        self.fingerprint_first_records(header)
     }
 
     /// Adds the written batch of `header` and `slices` to the log's state, and shows it to readers.
@@ -324,6 +324,7 @@ impl Log {
         self.seal_active()?;
         self.write_indexes(true)?;
         self.active.release_allocation(disk, &environment.segment_cache)?;
+        self.clear_next_segment()?;
         self.failed_roll_offset = Some(base_offset);
         let segment = Arc::new(Segment::create(disk, self.directory.clone(), base_offset)?);
         self.failed_roll_offset = None;

@@ -68,7 +68,9 @@ impl Log {
         high_watermark: Offset,
         mut options: CompactionOptions,
     ) -> Result<Option<Compaction>> {
-        if !self.unverified_segments().is_empty() {
+        // An operator may have tried to fill a loss with another log's files, here or on another replica.
+        let awaits_operator = options.reason == CompactionReason::CleanupPolicy && !self.losses().is_empty();
+        if awaits_operator || !self.unverified_segments().is_empty() {
             return Ok(None);
         }
         // The missing files may yet be put back, in the place of restored markers and with the values of deleted keys.

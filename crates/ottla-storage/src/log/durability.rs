@@ -267,18 +267,8 @@ impl Log {
 
     fn mark_first_flush_of_segment(&mut self, up_to: Offset) {
         let known_end = self.checkpoints.recovery_point_min().max(self.flush_markers.highest());
-        if self.active.base_offset() < known_end || self.reader().is_checked() || !self.flush_markers.are_kept() {
-            return;
-        }
-
-        if self.active.base_offset() < up_to {
+        if (known_end..up_to).contains(&self.active.base_offset()) && !self.reader().is_checked() {
             self.flush_markers.add(&*self.environment.disk, &self.directory, up_to);
-        }
-        for segment in self.segments().iter().rev().take_while(|it| it.base_offset() >= known_end) {
-            if segment.base_offset() < up_to && !segment.is_unverified() {
-                // A failure costs only the evidence, until the next check of the fingerprints.
-                _ = segment.take_fingerprint(self.disk());
-            }
         }
     }
 

@@ -13,6 +13,7 @@ use crate::directory::handover;
 use crate::directory::removal::remove_log_folder;
 use crate::disk;
 use crate::error::{Error, Result};
+use crate::formats::fingerprint::Fingerprints;
 use crate::formats::loss_marker::Loss;
 use crate::formats::{log_start_marker, unfinished_marker};
 use crate::journal::marker::Marker;
@@ -92,6 +93,7 @@ impl FutureLog {
         unfinished_marker::remove(self.log.disk(), &self.folder)?;
         cut_files::copy_all(self.log.disk(), &self.source, &self.folder)?;
         log_start_marker::create(self.log.disk(), &self.folder, self.log.segments()[0].base_offset())?;
+        Fingerprints::mark_as_current(self.log.disk(), &self.folder);
         for loss in Loss::list(self.log.disk(), &self.source)? {
             loss.create(self.log.disk(), &self.folder)?;
         }

@@ -179,9 +179,16 @@ impl Log {
         let rest = self.retained_part(loss);
         matches!(loss.state, LossState::Gap | LossState::Acknowledged)
             && !rest.is_empty()
-            && self.has_original_batch_at(rest.start)
+            && (self.has_original_batch_at(rest.start) || self.has_compacted_segment_at(&rest))
             && self.has_original_batch_at(rest.end + -1)
             && !self.unverified_segments().iter().any(|segment| segment.overlaps(&rest))
+    }
+
+    /// True if a segment begins with `offsets` and has records among them, although its first ones may be compacted away.
+    fn has_compacted_segment_at(&self, offsets: &Range<Offset>) -> bool {
+        let segments = self.segments();
+        let segment = &segments_from(&segments, offsets.start)[0];
+        segment.base_offset() == offsets.start && segment.has_records_in(self.disk(), offsets.clone())
     }
 
     fn retained_part(&self, loss: &Loss) -> Range<Offset> {

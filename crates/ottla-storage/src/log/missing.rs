@@ -64,6 +64,8 @@ impl Log {
     /// Records the log's losses durably, and leaves those that no operator has acknowledged in `recovered`. The owner
     /// calls this once, before it uses the log. Errors: `Disk`, `Sync`, `HalfRemoved`; the log must be opened again.
     pub fn find_losses(&mut self, recovered: &mut RecoveryReport, history: LogHistory, now: Timestamp) -> Result<()> {
+        self.flush_markers = FlushMarkers::read(self.disk(), &self.directory)?;
+        self.check_added_segments(history, now)?;
         self.remove_orphaned_txn_indexes()?;
         self.forget_compaction_of_gaps()?;
         self.forget_filled_gaps()?;
@@ -82,7 +84,6 @@ impl Log {
         let is_corrupt = self.corrupt_at().is_some() && !recovered.ends_early;
         let is_end_in_doubt = history.has_lost_recovery_point && !history.was_clean;
         let named_end = if is_end_in_doubt { self.named_end } else { Offset::ZERO };
-        self.flush_markers = FlushMarkers::read(self.disk(), &self.directory)?;
         // An operator may have given the copy of an unfinished move the partition's name.
         let original_end = unfinished_marker::read(self.disk(), &self.directory)?;
         let marked_end = self.flush_markers.highest().max(original_end.unwrap_or_default());
@@ -105,6 +106,10 @@ impl Log {
             // It has the unique ids of lost jobs, or lacks the due times of those that were put back. Other replicas
             // may have lost the same jobs.
             DueIndex::remove_files(self.disk(), &self.directory)?;
+        }
+        if history.was_clean && self.losses.is_empty() && recovered.cut.as_ref().is_some_and(|cut| cut.suspect) {
+            // Somebody has put these records behind the log's end, and may have moved them there.
+            self.set_cut_end_aside()?;
         }
         if history.redundancy == Redundancy::Replicas || self.losses.is_empty() {
             return Ok(());

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! Its operations are in `append.rs`, `durability.rs` (flushes), `closing.rs`, `truncate.rs`, `preserve.rs` (keeping
-//! truncated records), `damage.rs`, `compact.rs`, `future.rs` (moving to another directory) and `clean/retention.rs`.
+//! truncated records), `damage.rs`, `compact.rs`, `fingerprints.rs`, `future.rs` (moving to another directory) and `clean/retention.rs`.
 //! `reasons.rs` lists what permits them to erase records. `gaps.rs`, `missing.rs`, `lost_end.rs` and `losses.rs` handle
 //! missing files, `lost_markers.rs` and `returned_files.rs` their transactions.
 //! `confirmed_start.rs` and `unverified.rs` keep a log start offset or a segment that may be another log's from erasing any.
@@ -28,6 +28,7 @@ mod copy_epoch;
 mod damage;
 mod durability;
 pub(crate) mod epochs;
+mod fingerprints;
 pub(crate) mod flush_marker;
 mod future;
 mod gaps;
@@ -150,6 +151,8 @@ pub struct Log {
     /// The last run had removed all segments below this offset.
     deleted_end: Offset,
     flush_markers: flush_marker::FlushMarkers,
+    /// True until the active segment has the records of its fingerprint.
+    awaits_first_records: bool,
     losses: Vec<Loss>,
     /// The number of truncations since the log was opened whose records were to be re-replicated.
     refetch_count: u64,
@@ -266,6 +269,7 @@ impl Log {
             named_end: restored.named_end,
             deleted_end: restored.deleted_end,
             flush_markers: Default::default(),
+            awaits_first_records: false,
             losses,
             refetch_count: 0,
             lost_markers: LostMarkers::default(),
@@ -278,6 +282,7 @@ impl Log {
         if is_new {
             log.persist_condition()?;
         }
+        log.await_first_records();
         log.expect_files();
         if !is_new {
             log.reader().recall_damage(&log.directory)?;
@@ -417,8 +422,11 @@ impl Log {
 
     fn publish_segments(&mut self, segments: Vec<Arc<Segment>>) {
         self.release_files_except(&segments);
-        self.active = segments.last().expect("a log has an active segment").clone();
+        let former = std::mem::replace(&mut self.active, segments.last().expect("a log has an active segment").clone());
         self.shared.segments.store(Arc::new(segments));
+        if !Arc::ptr_eq(&former, &self.active) {
+            self.await_first_records();
+        }
     }
 
     /// Replaces the list of segments by `segments`, its newest ones, after a deletion of the oldest.

@@ -61,6 +61,8 @@ impl Log {
         // The high watermark of a log that cannot be read to its end has gone back with that end.
         let high_watermark =
             self.integrity.corruption().map_or(high_watermark, |it| it.recovery_point.max(high_watermark));
+        // A comparison would take another log's records for compacted or deleted ones.
+        let reason = if self.has_unverified_records_from(from) { SetAsideReason::Unverified } else { reason };
         let aside = self.set_aside(&removed, high_watermark, reason)?;
         match truncate(self, preserved) {
             // The records are still in the log, and each retry would leave another directory.
@@ -89,6 +91,18 @@ impl Log {
             self.set_aside(&files, Offset::MAX, SetAsideReason::BehindLoss)?;
         }
         Ok(files.iter().try_for_each(|file| self.disk().remove_file(&file.path))?)
+    }
+
+    /// Saves a file that somebody has put under the name of the next segment, durably, and removes it.
+    pub(super) fn clear_next_segment(&self) -> Result<()> {
+        let base_offset = self.log_end_offset();
+        let path = file_names::path(&self.directory, base_offset, LOG);
+        let bytes = 0..file_len(self.disk(), &path)?.unwrap_or(0);
+        if !bytes.is_empty() {
+            self.save(&[Removed { path: path.clone(), base_offset, bytes }], &self.directory, CUT)?;
+            self.disk().remove_file(&path)?;
+        }
+        Ok(())
     }
 
     /// Saves the segments with records below the leader's log start offset `end`, durably. They also stay in the log.
@@ -175,7 +189,8 @@ impl Log {
                 | SetAsideReason::Outdated
                 | SetAsideReason::ReturnedLate
                 | SetAsideReason::DeletedByLeader
-                | SetAsideReason::BelowLogStart => false,
+                | SetAsideReason::BelowLogStart
+                | SetAsideReason::Unverified => false,
             };
             if may_come_back {
                 atomic_write(disk, &unfinished.join(UNVERIFIED), format!("{high_watermark}\n").as_bytes())?;

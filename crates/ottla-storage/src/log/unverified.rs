@@ -1,14 +1,14 @@
-//! Segments that may be another log's: they differ from their fingerprint, or have filled a gap and have none.
+//! Segments that may be another log's: they differ from their fingerprint, or have none and fill a gap or extend the log.
 //!
-//! Their offsets count as lost. A replicated log fetches them again. Any other serves the records, but is not compacted until the
-//! right file is back or an operator acknowledges the loss, because foreign records would replace older ones with the same keys.
+//! Their offsets count as lost. A replicated log fetches them again. Any other serves the records, but is neither compacted nor
+//! replicated until the right file is back or an operator acknowledges the loss: foreign records would replace those with the same keys.
 
-use std::cmp::Ordering;
 use std::sync::Arc;
 
-use ottla_base::Offset;
+use ottla_base::{Offset, Timestamp};
 
-use super::{Condition, Log, Redundancy};
+use super::{Condition, Log, LogHistory, Redundancy};
+use crate::SetAsideReason;
 use crate::error::Result;
 use crate::formats::file_names::LOG;
 use crate::formats::fingerprint::Fingerprints;
@@ -16,9 +16,14 @@ use crate::formats::loss_marker::{Loss, LossState};
 use crate::segment::{Segment, segments_from};
 
 impl Log {
+    /// True if a follower that fetches from `offset` on would copy records that may be another log's.
+    pub fn has_unverified_records_from(&self, offset: Offset) -> bool {
+        !self.losses.is_empty() && self.unverified_segments().iter().any(|it| it.published().end_offset > offset)
+    }
+
     /// Marks the unverified segments, and records their losses durably.
     pub(super) fn find_unverified_segments(&mut self, redundancy: Redundancy) -> Result<()> {
-        let (known, gaps, segments) = (self.current_fingerprints()?, self.final_gaps(), self.segments());
+        let (known, gaps, segments) = (self.read_true_fingerprints()?, self.final_gaps(), self.segments());
         for segment in segments_from(&segments, self.log_start_offset()) {
             let is_unverified = match known.of(segment.base_offset()) {
                 [] => gaps.iter().any(|gap| segment.overlaps(gap) && segment.has_records_in(self.disk(), gap.clone())),
@@ -28,7 +33,45 @@ impl Log {
                 self.report_unverified(segment, redundancy)?;
             }
         }
-        Ok(())
+        if known.are_current { Ok(()) } else { self.make_fingerprints_current() }
+    }
+
+    /// Deals with the segments above the recovery point that lack a fingerprint, although the one before has its own. Either
+    /// somebody has added them, or a power failure has interrupted their first flush, so that no record in them was durable.
+    pub(super) fn check_added_segments(&mut self, history: LogHistory, now: Timestamp) -> Result<()> {
+        let segments = self.segments();
+        let flushed = segments.partition_point(|segment| segment.base_offset() < self.durable_offset()).max(1);
+        if segments[flushed..].iter().all(|it| it.published().size == 0) || history.has_lost_recovery_point {
+            return Ok(());
+        }
+
+        let known = Fingerprints::read(self.disk(), &self.directory)?;
+        let lacks_fingerprint = |it: &Segment| {
+            known.of(it.base_offset()).is_empty() && it.has_records_in(self.disk(), it.base_offset()..Offset::MAX)
+        };
+        let first = (flushed - 1..segments.len()).find(|at| lacks_fingerprint(&segments[*at]));
+        let Some(first) = first.filter(|first| *first >= flushed && known.are_current) else { return Ok(()) };
+
+        let start = segments[first].base_offset();
+        let known_ends = [history.durable_offset, history.high_watermark, self.flush_markers.highest()];
+        let mut known_ends = self.losses.iter().map(|loss| loss.offsets.end).chain(known_ends);
+        if known_ends.any(|end| end > start) || self.log_start_offset() > start {
+            // The log has had these offsets.
+            return Ok(());
+        }
+        if history.was_clean {
+            let added = Vec::from_iter(segments[first..].iter().filter(|it| lacks_fingerprint(it)));
+            return added.into_iter().try_for_each(|segment| self.report_unverified(segment, history.redundancy));
+        }
+
+        tracing::warn!(
+            code = "log-truncated",
+            segment = %segments[first].path(LOG).display(),
+            "truncated a segment that was never flushed or is another log's; its records are in a .cut file"
+        );
+        self.mark(Condition::Suspect)?;
+        let truncate = |log: &mut Log, reason| log.truncate_to(start, reason, now).map(drop);
+        self.preserving(start, start, SetAsideReason::Unverified, truncate).map(drop)
     }
 
     pub(super) fn unverified_segments(&self) -> Vec<Arc<Segment>> {
@@ -46,44 +89,6 @@ impl Log {
         Ok(())
     }
 
-    /// Lets other batches take the offsets from `end` on, except in the segments whose base offset `is_kept`.
-    pub(super) fn void_fingerprints_from(&self, end: Offset, is_kept: impl Fn(Offset) -> bool) -> Result<()> {
-        let segments = self.segments();
-        let last = &segments_from(&segments, end)[0];
-        let is_behind = |base_offset: Offset| match base_offset.cmp(&last.base_offset()) {
-            Ordering::Less => false,
-            Ordering::Equal => !last.has_records_in(self.disk(), base_offset..end),
-            Ordering::Greater => true,
-        };
-        Ok(Fingerprints::void(self.disk(), &self.directory, |it| {
-            is_behind(it.base_offset) && !is_kept(it.base_offset)
-        })?)
-    }
-
-    /// Voids the fingerprints behind the log's end, except at the lost offsets that a sole replica will skip.
-    pub(super) fn void_fingerprints_of_lost_end(&self, redundancy: Redundancy) -> Result<()> {
-        self.void_fingerprints_from(self.log_end_offset(), |offset| {
-            redundancy == Redundancy::None && self.losses.iter().any(|loss| loss.explains(&(offset..offset + 1)))
-        })
-    }
-
-    /// Reads the fingerprints, after removing those that an older version may have outdated.
-    fn current_fingerprints(&self) -> Result<Fingerprints> {
-        let (disk, segments) = (self.disk(), self.segments());
-        let known = Fingerprints::read(disk, &self.directory)?;
-        if known.are_current {
-            return Ok(known);
-        }
-
-        Fingerprints::void(disk, &self.directory, |known| {
-            let segment =
-                segments.binary_search_by_key(&known.base_offset, |it| it.base_offset()).map(|at| &segments[at]);
-            segment.is_ok_and(|segment| segment.published().size > 0 && !segment.matches(disk, known))
-        })?;
-        Fingerprints::mark_as_current(disk, &self.directory);
-        Ok(Fingerprints::read(disk, &self.directory)?)
-    }
-
     fn report_unverified(&mut self, segment: &Arc<Segment>, redundancy: Redundancy) -> Result<()> {
         let end = self.end_of_batches(segment).unwrap_or(Offset::MAX).min(segment.published().end_offset);
         let offsets = segment.base_offset().max(self.log_start_offset())..end;
@@ -94,7 +99,7 @@ impl Log {
         tracing::error!(code = "segment-unverified", segment = %path.display(), "segment may be another log's");
         segment.set_unverified(true);
 
-        if redundancy == Redundancy::Replicas {
+        if redundancy == Redundancy::Replicas && !self.is_in_reported_gap(offsets.start) {
             self.mark(Condition::Lacking)?;
             let loss = Loss { offsets, state: LossState::Salvaged };
             loss.create(self.disk(), &self.directory)?;

@@ -24,11 +24,11 @@ use crate::disk::file_copy::{append_to_file, copy_to_new_file};
 use crate::disk::{self, Disk, Open, atomic_write, ensure_dir, remove_if_there};
 use crate::error::{Error, Result};
 use crate::formats::file_names::{self, CLEANED, EPOCHS, LOG, OFFSET_INDEX, REBUILDING, SNAPSHOT, TIME_INDEX};
-use crate::formats::fingerprint::Fingerprints;
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::partition_metadata;
 use crate::log::epochs::LeaderEpochs;
 use crate::recovery::read_truncation;
+use crate::segment::fingerprint::renew_fingerprint;
 use crate::set_aside::REASON;
 
 /// A log to salvage. It must not be open, and no journal may have entries for it.
@@ -167,12 +167,11 @@ impl Salvage<'_> {
         }
         copy.sync_data()?;
 
-        Fingerprints::void(self.disk, self.directory, |it| it.base_offset == base_offset)?;
         self.disk.open(&path(REBUILDING), Open::CreateIfMissing)?;
         [OFFSET_INDEX, TIME_INDEX].into_iter().try_for_each(|suffix| remove_if_there(self.disk, &path(suffix)))?;
         self.disk.sync_dir(self.directory)?;
-        self.disk.rename(&path(CLEANED), &path(LOG))?;
-        Ok(self.disk.sync_dir(self.directory)?)
+        let swap = || self.disk.rename(&path(CLEANED), &path(LOG)).and_then(|()| self.disk.sync_dir(self.directory));
+        Ok(renew_fingerprint(self.disk, self.directory, base_offset, swap)?)
     }
 
     fn offsets_of(&self, suffix: &str) -> Result<Vec<Offset>> {

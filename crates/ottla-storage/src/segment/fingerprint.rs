@@ -59,10 +59,7 @@ impl Segment {
 
     /// Notes the first batch, which the caller knows to be the log's own. Returns false if there is no intact one.
     pub(crate) fn take_fingerprint(&self, disk: &dyn Disk) -> disk::Result<bool> {
-        match FirstBatch::read(disk, self.directory(), self.base_offset()).filter(FirstBatch::is_intact) {
-            Some(batch) => batch.fingerprint.create(disk, self.directory()).map(|()| true),
-            None => Ok(false),
-        }
+        take_fingerprint(disk, self.directory(), self.base_offset())
     }
 
     fn needs_fingerprint(&self) -> bool {
@@ -127,6 +124,33 @@ pub fn has_foreign_segment(disk: &dyn Disk, directory: &Path, was_clean: bool) -
     })
 }
 
+/// Runs `salvage`, which replaces the segment at `base_offset`, and gives that a new fingerprint, unless it may be another log's.
+pub(crate) fn renew_fingerprint(
+    disk: &dyn Disk,
+    directory: &Path,
+    base_offset: Offset,
+    salvage: impl FnOnce() -> disk::Result<()>,
+) -> disk::Result<()> {
+    let known = Fingerprints::read(disk, directory)?;
+    let batch = FirstBatch::read(disk, directory, base_offset);
+    if known.of(base_offset).is_empty() || batch.is_some_and(|batch| known.rule_out(base_offset, batch.header.crc)) {
+        return salvage();
+    }
+
+    Fingerprints::void(disk, directory, |it| it.base_offset == base_offset)?;
+    salvage()?;
+    take_fingerprint(disk, directory, base_offset)?;
+    disk.sync_dir(directory)
+}
+
+fn take_fingerprint(disk: &dyn Disk, directory: &Path, base_offset: Offset) -> disk::Result<bool> {
+    match FirstBatch::read(disk, directory, base_offset).filter(FirstBatch::is_intact) {
+        Some(batch) => batch.fingerprint.create(disk, directory).map(|()| true),
+        None => Ok(false),
+    }
+}
+
+/// Removes the fingerprints of deleted segments, and takes those that the durable `segments` lack.
 fn update_fingerprints(
     disk: &dyn Disk,
     directory: &Path,
@@ -137,24 +161,20 @@ fn update_fingerprints(
     let mut missing = Loss::list(disk, directory)?;
     missing.retain(|loss| loss.state != LossState::Truncated);
     let is_needed = |offset| {
-        segments.binary_search_by_key(&offset, |it| it.base_offset()).is_ok()
+        segments.last().is_none_or(|last| offset > last.base_offset())
+            || segments.binary_search_by_key(&offset, |it| it.base_offset()).is_ok()
             || missing.iter().any(|loss| loss.offsets.contains(&offset))
     };
     for old in known.all.iter().filter(|old| !is_needed(old.base_offset)) {
         old.remove(disk, directory)?;
     }
 
-    // The start has removed the outdated ones.
-    if !known.are_current {
-        Fingerprints::mark_as_current(disk, directory);
-    }
     for segment in segments.iter().filter(|segment| segment.needs_fingerprint()) {
         let bytes = first_bytes(&*disk.open(&segment.path(LOG), Open::Read)?)?;
-        let is_settled = !known.of(segment.base_offset()).is_empty() || segment.is_unverified();
-        // The newest segment may have only a marker so far.
-        if is_settled || segment.take_fingerprint(disk)? || !Arc::ptr_eq(segment, &segments[segments.len() - 1]) {
-            *segment.presence.fingerprinted.lock() = Some(bytes);
+        if known.of(segment.base_offset()).is_empty() && !segment.is_unverified() {
+            segment.take_fingerprint(disk)?;
         }
+        *segment.presence.fingerprinted.lock() = Some(bytes);
     }
     Ok(())
 }

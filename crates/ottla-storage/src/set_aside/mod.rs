@@ -62,6 +62,8 @@ pub enum SetAsideReason {
     DeletedByLeader,
     /// The whole log lies below a checkpointed log start offset, which may not be its own.
     BelowLogStart,
+    /// Some of them may be another log's.
+    Unverified,
 }
 
 impl fmt::Display for SetAsideReason {
@@ -74,6 +76,7 @@ impl fmt::Display for SetAsideReason {
             SetAsideReason::Outdated => "segments from before a compaction, which may hold deleted or aborted records",
             SetAsideReason::ReturnedLate => "missing segments that were put back below the log start offset",
             SetAsideReason::DeletedByLeader => "records below the log start of a restored or unclean leader",
+            SetAsideReason::Unverified => "records of a replica with a segment that may be another log's",
             SetAsideReason::BelowLogStart => "a log that ends below its checkpointed log start offset",
         })
     }

@@ -7,13 +7,14 @@ use super::fixture::*;
 use super::losses::{history, open};
 use crate::disk::{Disk, atomic_write};
 use crate::formats::fingerprint::{self, Fingerprints};
-use crate::{CompactionStep, Condition, LogHistory, Redundancy};
+use crate::{CompactionStep, Condition, Log, LogHistory, Redundancy, Salvage, SetAside, SetAsideReason};
 
 const FIRST: &str = "00000000000000000000.log";
 const SECOND: &str = "00000000000000000001.log";
 
 fn table_of(segments: &[&str]) -> Table {
     let table = Table::with(EAGER);
+    *table.log.lock() = open(&table.fixture, 0, history(Redundancy::None));
     segments.iter().for_each(|records| table.segment(0, records));
     table
 }
@@ -68,7 +69,10 @@ fn a_file_in_a_gap_replaces_no_key_until_the_loss_is_acknowledged() {
         restart(&table, Redundancy::None, |_| ());
         assert_eq!((losses(&table), table.compacted(0)), (vec![(1, 2)], "a=own a=foreign c=own".into()));
 
+        assert!(table.log.lock().has_unverified_records_from(Offset(0)));
+
         acknowledge(&table);
+        assert!(!table.log.lock().has_unverified_records_from(Offset(0)));
         restart(&table, Redundancy::None, |_| ());
         assert_eq!((losses(&table), table.compacted(0)), (vec![], "a=foreign c=own".into()));
     }
@@ -90,7 +94,7 @@ fn an_overwritten_segment_is_a_loss_whichever_log_was_compacted() {
 
 #[test]
 fn the_right_file_ends_the_loss_and_overwrites_no_later_record() {
-    let table = Table::with(EAGER);
+    let table = table_of(&[]);
     table.append(0, "a=own b=own");
     table.checkpoint();
     let own = table.fixture.read_file(FIRST);
@@ -109,7 +113,10 @@ fn a_replica_fetches_an_unverified_segment_again() {
     {
         let mut log = table.log.lock();
         assert_eq!((log.condition(), log.whole_up_to()), (Condition::Lacking, Offset(0)));
-        log.truncate_to(Offset(0), DIVERGED, NOW).unwrap();
+        let truncate = |log: &mut Log, reason| log.truncate_to(Offset(0), reason, NOW).map(drop);
+        let aside = log.preserving(Offset(0), Offset(3), SetAsideReason::Refetched, truncate).unwrap().unwrap();
+        let disk = &log.environment.disk;
+        assert!(SetAside::open(disk, aside.path()).unwrap().is_none(), "only an operator may delete it");
     }
 
     table.segment(0, "b=fetched b=fetched c=fetched");
@@ -136,7 +143,7 @@ fn a_segment_that_is_overwritten_under_a_running_log_fails_its_compaction() {
 }
 
 #[test]
-fn a_sole_replica_has_the_fingerprint_with_the_first_flush() {
+fn a_segment_has_its_fingerprint_with_its_first_records() {
     let fixture = Fixture::new();
     let mut log = open(&fixture, 0, history(Redundancy::None));
     log.append(&batch(&["a", "b"]), LeaderEpoch(1), NOW).unwrap();
@@ -164,4 +171,97 @@ fn a_compaction_is_no_loss_even_if_an_older_version_has_made_it() {
         restart(&table, Redundancy::None, |_| ());
         assert_eq!(losses(&table), []);
     }
+}
+
+/// A log that ends at offset 1, and another log's segment that begins there.
+fn table_and_sequel() -> (Table, Vec<u8>) {
+    let table = table_of(&[]);
+    table.append(0, "a=own");
+    table.checkpoint();
+    (table, table_of(&["x=1", "a=foreign"]).fixture.read_file(SECOND))
+}
+
+#[test]
+fn a_segment_that_is_added_after_a_clean_shutdown_is_reported() {
+    let (table, sequel) = table_and_sequel();
+
+    restart(&table, Redundancy::None, put(SECOND, &sequel));
+    restart(&table, Redundancy::None, |_| ());
+
+    assert_eq!((losses(&table), table.compacted(0)), (vec![(1, 2)], "a=own a=foreign".into()));
+}
+
+#[test]
+fn a_segment_that_is_added_after_a_crash_or_to_a_running_log_is_saved_and_not_served() {
+    for has_crashed in [true, false] {
+        let (table, sequel) = table_and_sequel();
+        put(SECOND, &sequel)(&table.fixture);
+
+        if has_crashed {
+            *table.log.lock() = open(&table.fixture, 1, LogHistory { was_clean: false, ..history(Redundancy::None) });
+        } else {
+            table.log.lock().roll(NOW).unwrap();
+        }
+
+        assert_eq!(table.records(), "a=own");
+        assert_eq!(table.fixture.read_file("00000000000000000001.cut"), sequel);
+    }
+}
+
+#[test]
+fn a_power_cut_takes_no_flushed_segment_for_an_added_one() {
+    for (seed, is_from_older_version) in (0..40).map(|seed| (seed, seed % 2 == 0)) {
+        let crashed = LogHistory { was_clean: false, ..history(Redundancy::Replicas) };
+        let table = table_of(&["a=1"]);
+        table.append(0, "b=1");
+        table.fixture.flush(&mut table.log.lock());
+        // Only sole replicas have this second witness.
+        table.fixture.disk.remove_file(&table.fixture.path("flushed-2.tmp")).unwrap();
+        if is_from_older_version {
+            table.fixture.disk.remove_file(&table.fixture.path(fingerprint::CURRENT)).unwrap();
+            Fingerprints::void(&*table.fixture.disk, &table.fixture.path(""), |it| it.base_offset.0 == 1).unwrap();
+            open(&table.fixture, 1, crashed);
+        }
+
+        let log = open(&table.fixture.after_power_cut(seed), 1, crashed);
+
+        assert_eq!(log.log_end_offset(), Offset(2), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_salvage_does_not_make_a_foreign_segment_pass() {
+    for (is_foreign, lost_end) in [(true, 2), (false, 1)] {
+        let table = table_of(&["a=own b=own", "c=own"]);
+        let mut bytes = if is_foreign { foreign_segment(false) } else { table.fixture.read_file(FIRST) };
+        bytes[65] ^= 1;
+
+        restart(&table, Redundancy::None, |fixture| {
+            put(FIRST, &bytes)(fixture);
+            let (disk, directory) = (&*fixture.disk, &fixture.path(""));
+            let salvage =
+                Salvage { disk, directory, log_start_offset: Offset(0), recovery_point: Offset(3), was_clean: true };
+            salvage.run("/data/salvaged".as_ref()).unwrap();
+        });
+
+        assert_eq!(losses(&table).into_iter().max(), Some((0, lost_end)));
+    }
+}
+
+#[test]
+fn a_compacted_file_that_is_put_back_ends_its_loss() {
+    let table = table_of(&["a=1", "b=1 c=1", "b=2"]);
+    let whole = table.fixture.read_file(SECOND);
+    // As compaction leaves it: without its first batch.
+    let compacted = &whole[whole.len() / 2..];
+    restart(&table, Redundancy::None, |fixture| {
+        put(SECOND, compacted)(fixture);
+        Fingerprints::void(&*fixture.disk, &fixture.path(""), |_| true).unwrap();
+    });
+    restart(&table, Redundancy::None, |fixture| fixture.disk.remove_file(&fixture.path(SECOND)).unwrap());
+    assert_eq!(losses(&table), [(1, 3)]);
+
+    restart(&table, Redundancy::None, put(SECOND, compacted));
+
+    assert_eq!(losses(&table), []);
 }

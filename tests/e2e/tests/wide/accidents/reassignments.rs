@@ -4,6 +4,7 @@
 use std::fs;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::Result;
 use testkit::{Cluster, ClusterPlan, OttlaCli, wait};
@@ -86,6 +87,32 @@ fn records_that_were_deleted_since_the_move_raise_no_alarm() -> Result<()> {
     cluster.node(1).start()?;
     cluster.node(1).wait_for_log("deleting stray directory");
     wait_until_released(&mut cluster);
+    Ok(())
+}
+
+#[test]
+fn an_unverified_segment_is_replicated_only_once_its_loss_is_acknowledged() -> Result<()> {
+    let mut cluster = two_replicas()?;
+    let (bootstrap, [first, second]) = (cluster.bootstrap(), [1, 2].map(|id| cluster.node(id).data_dir().to_owned()));
+    ottla(&bootstrap, "partition reassign t --to 1", "")?;
+    wait::until("broker 2 has no replica", || (!second.join(SEGMENT).exists()).then_some(()));
+    cluster.node(1).stop()?;
+    let segment = fs::read(first.join(SEGMENT))?;
+    fs::remove_dir_all(first.join("t-0"))?;
+    cluster.node(1).start()?;
+    wait_for_description(&cluster, 1, "has lost records");
+
+    cluster.node(1).stop()?;
+    fs::write(first.join(SEGMENT), segment)?;
+    cluster.node(1).start()?;
+    cluster.node(1).wait_for_log("segment-unverified");
+    wait::until("the reassignment begins", || ottla(&bootstrap, "partition reassign t --to 1,2", "").ok());
+    wait::until("broker 2 has a replica", || second.join(SEGMENT).exists().then_some(()));
+    let copied = || fs::metadata(second.join(SEGMENT)).ok().map(|file| file.len()).filter(|len| *len > 0);
+    assert_eq!(wait::observe(Duration::from_secs(2), copied), None);
+
+    ottla(&bootstrap, "partition acknowledge-loss t", "")?;
+    wait::until("the segment is replicated", copied);
     Ok(())
 }
 

@@ -1,0 +1,91 @@
+//! Keeps the [fingerprints](Fingerprints) of a log true while it is appended to, truncated and opened.
+
+use std::cmp::Ordering;
+
+use ottla_base::Offset;
+use ottla_records::Header;
+
+use super::{Log, Redundancy};
+use crate::error::Result;
+use crate::formats::fingerprint::Fingerprints;
+use crate::segment::fingerprint::has_records;
+use crate::segment::segments_from;
+
+impl Log {
+    /// Has the next records take the fingerprint of the active segment, if they are its first.
+    pub(super) fn await_first_records(&mut self) {
+        self.awaits_first_records = self.active.published().size == 0
+            || !self.active.has_records_in(self.disk(), self.active.base_offset()..Offset::MAX);
+    }
+
+    /// Takes the fingerprint if the batch of `header`, which is written and not yet published, has the first records.
+    pub(super) fn fingerprint_first_records(&mut self, header: &Header) -> Result<()> {
+        if !self.awaits_first_records || !has_records(header) {
+            return Ok(());
+        }
+
+        let is_of_partition = self.topic_id().is_some() || self.flush_markers.are_kept();
+        if is_of_partition
+            && !self.active.is_unverified()
+            && !self.active.take_fingerprint(self.disk()).unwrap_or(false)
+        {
+            Fingerprints::mark_as_outdated(self.disk(), &self.directory)?;
+        }
+        // `Log::check_added_segments` relies on the file being as durable as the records, except in the first segment.
+        if self.segment_count() > 1 {
+            self.dirty_files.mark_folder();
+        }
+        self.awaits_first_records = false;
+        Ok(())
+    }
+
+    /// Lets other batches take the offsets from `end` on, except in the segments whose base offset `is_kept`.
+    pub(super) fn void_fingerprints_from(&self, end: Offset, is_kept: impl Fn(Offset) -> bool) -> Result<()> {
+        let segments = self.segments();
+        let last = &segments_from(&segments, end)[0];
+        let is_behind = |base_offset: Offset| match base_offset.cmp(&last.base_offset()) {
+            Ordering::Less => false,
+            Ordering::Equal => !last.has_records_in(self.disk(), base_offset..end),
+            Ordering::Greater => true,
+        };
+        let is_void = |base_offset| is_behind(base_offset) && !is_kept(base_offset);
+        Ok(Fingerprints::void(self.disk(), &self.directory, |it| is_void(it.base_offset))?)
+    }
+
+    /// Voids the fingerprints behind the log's end, except at the lost offsets that a sole replica will skip.
+    pub(super) fn void_fingerprints_of_lost_end(&self, redundancy: Redundancy) -> Result<()> {
+        self.void_fingerprints_from(self.log_end_offset(), |offset| {
+            redundancy == Redundancy::None && self.losses.iter().any(|loss| loss.explains(&(offset..offset + 1)))
+        })
+    }
+
+    /// Reads the fingerprints, after removing those that an older version may have outdated.
+    pub(super) fn read_true_fingerprints(&self) -> Result<Fingerprints> {
+        let (disk, segments) = (self.disk(), self.segments());
+        let known = Fingerprints::read(disk, &self.directory)?;
+        if known.are_current || known.all.is_empty() {
+            return Ok(known);
+        }
+
+        Fingerprints::void(disk, &self.directory, |known| {
+            let segment = &segments_from(&segments, known.base_offset)[0];
+            segment.base_offset() == known.base_offset && segment.published().size > 0 && !segment.matches(disk, known)
+        })?;
+        Ok(Fingerprints::read(disk, &self.directory)?)
+    }
+
+    /// Takes the fingerprints above the recovery point, which an older version has left out, and then marks all as current.
+    pub(super) fn make_fingerprints_current(&self) -> Result<()> {
+        let (disk, segments) = (self.disk(), self.segments());
+        let unflushed =
+            segments.iter().filter(|it| it.base_offset() >= self.durable_offset() && it.published().size > 0);
+        let unflushed = Vec::from_iter(unflushed.filter(|segment| !segment.is_unverified()));
+        if unflushed.iter().all(|segment| segment.take_fingerprint(disk).unwrap_or(false)) {
+            if !unflushed.is_empty() {
+                disk.sync_dir(&self.directory)?;
+            }
+            Fingerprints::mark_as_current(disk, &self.directory);
+        }
+        Ok(())
+    }
+}

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use ottla_base::{Lane, Workers};
+use ottla_base::{Lane, Timestamp, Workers};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_storage::LogDirectory;
 
@@ -20,8 +20,9 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 
 impl LogDirectories {
     /// Saves the first revisions of this run, and later ones until the node stops.
-    pub(super) async fn keep_saving_revisions(&self, workers: &Arc<dyn Workers>, scope: &TaskScope) {
+    pub(super) async fn keep_saving_revisions(&self, workers: &Arc<dyn Workers>, scope: &TaskScope, now: Timestamp) {
         let all = self.witnesses();
+        all.iter().for_each(|directory| directory.begin_revisions(now));
         save_all(&all, &**workers).await;
         for directory in all.iter() {
             let (directory, all) = (directory.clone(), all.clone());

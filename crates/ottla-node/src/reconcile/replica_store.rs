@@ -151,6 +151,9 @@ impl ReplicaStore {
             found = logs.claim(name, topic_id, &config.log)?;
         }
 
+        if let Some(jump) = logs.epoch_jump(name, topic_id) {
+            found.log.find_abandoned_segments(jump, history.redundancy).inspect_err(give_up)?;
+        }
         if expected.is_replicated {
             self.mark_doubts(logs, name, &mut found, expected).inspect_err(give_up)?;
         }

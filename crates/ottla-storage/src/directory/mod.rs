@@ -13,6 +13,7 @@ pub(crate) mod anonymous;
 pub(crate) mod ballast;
 pub mod departures;
 pub(crate) mod disk_space;
+pub mod epoch_jumps;
 pub(crate) mod handover;
 mod hard_links;
 pub(crate) mod health;
@@ -197,7 +198,12 @@ impl LogDirectory {
         let is_new = existing.is_none();
         if is_new {
             // Hidden files survive `rm -r data/*`.
-            for name in [spare_recovery_points::FILE_NAME, held_partitions::FILE_NAME, spare_losses::FILE_NAME] {
+            for name in [
+                spare_recovery_points::FILE_NAME,
+                held_partitions::FILE_NAME,
+                spare_losses::FILE_NAME,
+                epoch_jumps::FILE_NAME,
+            ] {
                 disk::remove_if_there(&*disk, &path.join(name))?;
             }
         }

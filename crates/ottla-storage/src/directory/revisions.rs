@@ -4,13 +4,14 @@
 //! once it is durable. So no crash leaves a directory behind its entry elsewhere. `old_copy.rs` compares whole runs.
 //!
 //! The file has the [format of the checkpoints](checkpoint_file). Topics are directory ids; partition 0 has the start
-//! counter with which the run began, and partition 1 the revision.
+//! counter with which the run began, partition 1 the revision, and partition 2 the time of the start. A restore repeats the counters,
+//! so only the time tells its runs from those that it has abandoned.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
-use ottla_base::{Offset, TopicPartition};
+use ottla_base::{Offset, Timestamp, TopicPartition};
 use parking_lot::Mutex;
 
 use super::{LogDirectory, ReplaceError};
@@ -24,6 +25,7 @@ type Entries = BTreeMap<TopicPartition, Offset>;
 #[derive(Debug, Default)]
 pub(super) struct Revisions {
     has_changed: AtomicBool,
+    started_at: AtomicI64,
     /// The entries that this run has made durable. Other directories read them, so no write holds this lock.
     saved: Mutex<Entries>,
     /// Makes the writers of the file follow one another.
@@ -37,6 +39,11 @@ impl Revisions {
 }
 
 impl LogDirectory {
+    /// Gives this run its time, before its first revision.
+    pub fn begin_revisions(&self, now: Timestamp) {
+        self.revisions.started_at.store(now.0.max(0), Ordering::SeqCst);
+    }
+
     /// True if [`LogDirectory::save_revisions`] has something to write. Does not block.
     pub fn has_unsaved_revisions(&self, all: &[Arc<LogDirectory>]) -> bool {
         let current = current_entries(all);
@@ -46,10 +53,11 @@ impl LogDirectory {
     /// Counts a revision if there was a change, and notes those of `all` the node's directories, durably. Uses no other
     /// disk than this directory's.
     pub fn save_revisions(&self, all: &[Arc<LogDirectory>]) -> Result<(), ReplaceError> {
-        let Some([run, revision]) = self.revision_keys() else { return Ok(()) };
+        let Some([run, time, revision]) = self.revision_keys() else { return Ok(()) };
         let _turn = self.revisions.turn.lock();
         let mut current = current_entries(all);
         current.entry(run).or_insert(Offset(self.start_counter().cast_signed()));
+        current.insert(time, Offset(self.revisions.started_at.load(Ordering::SeqCst)));
         current.entry(revision).or_default().0 += i64::from(self.revisions.has_changed.swap(false, Ordering::SeqCst));
         if current == *self.revisions.saved.lock() {
             return Ok(());
@@ -66,17 +74,23 @@ impl LogDirectory {
 
     /// True if this directory has noted a later run of `other`, or a higher revision of the run that it is from.
     pub(super) fn has_seen_later_revision(&self, other: &LogDirectory) -> bool {
-        let Some([run, revision]) = other.revision_keys() else { return false };
+        let Some((keys, [this_run, ..])) = other.revision_keys().zip(self.revision_keys()) else { return false };
+        let [run, time, _] = &keys;
         let (noted, own) = (self.read_entries(FILE_NAME), other.read_entries(FILE_NAME));
-        if noted.contains_key(&run) && other.disk.entry(&other.path.join(FILE_NAME)) == Ok(None) {
+        if noted.contains_key(run) && other.disk.entry(&other.path.join(FILE_NAME)) == Ok(None) {
             // It was copied without its hidden files, at an unknown time.
             return true;
         }
-        own.contains_key(&run) && (noted.get(&run), noted.get(&revision)) > (own.get(&run), own.get(&revision))
+
+        // An abandoned directory may have counted more runs, of both. After a crash it is ahead only about itself.
+        let is_abandoned = own.get(&this_run) > noted.get(&this_run) && noted.get(time) > own.get(time);
+        let state = |entries: &Entries| keys.each_ref().map(|key| entries.get(key).copied());
+        own.contains_key(run) && (state(&noted) > state(&own) || is_abandoned)
     }
 
-    fn revision_keys(&self) -> Option<[TopicPartition; 2]> {
-        Some([self.entry_key(0)?, self.entry_key(1)?])
+    /// The keys of the run, of its time and of the revision.
+    fn revision_keys(&self) -> Option<[TopicPartition; 3]> {
+        Some([self.entry_key(0)?, self.entry_key(2)?, self.entry_key(1)?])
     }
 }
 

@@ -14,6 +14,7 @@
 //! `reasons.rs` lists what permits them to erase records. `gaps.rs`, `missing.rs`, `lost_end.rs` and `losses.rs` handle
 //! missing files, `lost_markers.rs` and `returned_files.rs` their transactions.
 //! `confirmed_start.rs` and `unverified.rs` keep a log start offset or a segment that may be another log's from erasing any.
+//! `epoch_jump.rs` finds the segments that a restore has abandoned.
 //!
 //! [`Integrity`], [`Journaling`], [`Checkpoints`], [`SegmentAge`] and [`DirtyFiles`] each own a part of its state.
 //! [`Repair`], [`LogOutline`] and [`FileToken`](crate::FileToken) serve work that goes on without its lock.
@@ -27,6 +28,7 @@ mod confirmed_start;
 mod copy_epoch;
 mod damage;
 mod durability;
+mod epoch_jump;
 pub(crate) mod epochs;
 mod fingerprints;
 pub(crate) mod flush_marker;
@@ -85,6 +87,7 @@ pub use append::AppendInfo;
 pub use condition::Condition;
 pub(crate) use durability::DirtyFiles;
 pub use durability::RecoveryPoint;
+pub use epoch_jump::EpochJump;
 pub use future::FutureLog;
 pub use lost_end::OFFSETS_SKIPPED;
 pub(crate) use missing::Head;

@@ -89,7 +89,7 @@ impl Log {
         Ok(())
     }
 
-    fn report_unverified(&mut self, segment: &Arc<Segment>, redundancy: Redundancy) -> Result<()> {
+    pub(super) fn report_unverified(&mut self, segment: &Arc<Segment>, redundancy: Redundancy) -> Result<()> {
         let end = self.end_of_batches(segment).unwrap_or(Offset::MAX).min(segment.published().end_offset);
         let offsets = segment.base_offset().max(self.log_start_offset())..end;
         if offsets.is_empty() {

@@ -49,12 +49,17 @@ impl Segment {
 
     /// True if the file has a producer's records among `offsets`. False after an error too.
     pub(crate) fn has_records_in(&self, disk: &dyn Disk, offsets: Range<Offset>) -> bool {
-        let Ok(file) = disk.open(&self.path(LOG), Open::Read) else { return false };
+        self.first_records_in(disk, offsets).is_some()
+    }
+
+    /// The first batch with a producer's records among `offsets`. `None` after an error too.
+    pub(crate) fn first_records_in(&self, disk: &dyn Disk, offsets: Range<Offset>) -> Option<Header> {
+        let file = disk.open(&self.path(LOG), Open::Read).ok()?;
         let from = offsets.start.max(self.base_offset());
-        let Ok(mut walk) = self.walk_before(disk, &file, from, LOOKUP_CHUNK) else { return false };
+        let mut walk = self.walk_before(disk, &file, from, LOOKUP_CHUNK).ok()?;
         std::iter::from_fn(|| Some(walk.next().ok()??.ok()?.header))
             .take_while(|header| header.base_offset < offsets.end)
-            .any(|header| header.last_offset() >= from && has_records(&header))
+            .find(|header| header.last_offset() >= from && has_records(header))
     }
 
     /// Notes the first batch, which the caller knows to be the log's own. Returns false if there is no intact one.
@@ -112,15 +117,17 @@ pub fn has_foreign_segment(disk: &dyn Disk, directory: &Path, was_clean: bool) -
         return true;
     }
 
-    Fingerprints::read(disk, directory).unwrap_or_default().all.into_iter().any(|known| {
+    let Fingerprints { all, are_current } = Fingerprints::read(disk, directory).unwrap_or_default();
+    all.into_iter().any(|known| {
         let Some(batch) = FirstBatch::read(disk, directory, known.base_offset) else { return false };
         let Some((known_epoch, epoch)) = known.leader_epoch.zip(batch.fingerprint.leader_epoch) else { return false };
         if batch.header.crc == known.crc || !batch.is_intact() {
             return false;
         }
 
-        // A truncation may have given the offset to another epoch. The file of the epochs is current only after a clean shutdown.
-        epoch == known_epoch || (was_clean && stored_epoch_at(disk, directory, known.base_offset) == Some(known_epoch))
+        // A truncation by an older version may have given the offset to another epoch, which the file lacks after a crash.
+        let is_still_in_epoch = stored_epoch_at(disk, directory, known.base_offset) == Some(known_epoch);
+        epoch == known_epoch || (is_still_in_epoch && (was_clean || are_current))
     })
 }
 

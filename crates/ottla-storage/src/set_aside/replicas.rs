@@ -139,8 +139,12 @@ impl LogDirectory {
 
 /// True if the stray at `path` was a live replica until the metadata went back, and so is newer than that.
 pub(super) fn is_forgotten(disk: &dyn Disk, path: &Path) -> bool {
+    has_reason(disk, path, &[StrayReason::Forgotten, StrayReason::Reassigned])
+}
+
+pub(super) fn has_reason(disk: &dyn Disk, path: &Path, reasons: &[StrayReason]) -> bool {
     let reason = read_file(disk, &path.join(REASON), 256).unwrap_or_default().unwrap_or_default();
-    [StrayReason::Forgotten, StrayReason::Reassigned].iter().any(|it| reason.trim_ascii() == it.text().as_bytes())
+    reasons.iter().any(|it| reason.trim_ascii() == it.text().as_bytes())
 }
 
 /// The log start offset of the set-aside replica at `path`; zero if it is not known.

@@ -5,10 +5,11 @@ use std::sync::atomic::Ordering;
 
 use ottla_base::{CollectMap as _, Offset, TopicId, TopicPartition};
 use ottla_replica::Partition;
+use ottla_storage::directory::epoch_jumps::EpochJumps;
 use ottla_storage::directory::held_partitions::HeldPartitions;
 use ottla_storage::directory::spare_losses::SpareLoss;
 use ottla_storage::{
-    Checkpoint, Log, LogDirectory, ReplaceError, StrayReason, disk, has_foreign_segment, read_topic_id,
+    Checkpoint, EpochJump, Log, LogDirectory, ReplaceError, StrayReason, disk, has_foreign_segment, read_topic_id,
 };
 use parking_lot::Mutex;
 
@@ -30,12 +31,17 @@ pub(super) struct PreviousRun {
 struct Traces {
     held: HeldPartitions,
     losses: Vec<SpareLoss>,
+    jumps: EpochJumps,
 }
 
 impl PreviousRun {
     /// Must come before the directories of deleted partitions are removed.
     pub(super) fn read(directory: &LogDirectory, checkpoints: &Checkpoints) -> PreviousRun {
-        let found = Traces { held: directory.read_held_partitions(), losses: directory.read_spare_losses() };
+        let found = Traces {
+            held: directory.read_held_partitions(),
+            losses: directory.read_spare_losses(),
+            jumps: directory.read_epoch_jumps(),
+        };
         let vanished = find_vanished(directory, checkpoints.recovery_points()).unwrap_or_default();
         PreviousRun { saved: Mutex::new(found.clone()), found, vanished }
     }
@@ -53,6 +59,11 @@ impl DirectoryLogs {
         losses.any(|loss| (loss.topic_id, loss.partition) == (topic_id, name.partition) && loss.offsets.is_empty())
     }
 
+    /// The last jump of this partition's leader epochs that the previous run has seen.
+    pub(crate) fn epoch_jump(&self, name: &TopicPartition, topic_id: TopicId) -> Option<EpochJump> {
+        self.previous_run.found.jumps.get(&(topic_id, name.partition)).copied()
+    }
+
     /// Tells the next start which `partitions` are here, what they have deleted, and what they have lost, durably.
     pub(crate) fn save_traces(&self, partitions: &[Arc<Partition>]) -> Result<(), ReplaceError> {
         // The lock only keeps two writers from sharing a temporary file.
@@ -64,6 +75,9 @@ impl DirectoryLogs {
         }
         if traces.losses != saved.losses {
             self.directory.write_spare_losses(&traces.losses)?;
+        }
+        if traces.jumps != saved.jumps {
+            self.directory.write_epoch_jumps(&traces.jumps)?;
         }
         *saved = traces;
         Ok(())
@@ -84,6 +98,12 @@ impl DirectoryLogs {
             if *deleted_end != replica.log().first_segment_offset() {
                 *deleted_end = self.directory.read_deleted_end(name).unwrap_or(*deleted_end);
             }
+
+            let key = (topic_id, partition);
+            match last_epoch_jump(replica, saved.jumps.get(&key).copied()) {
+                Some(jump) => traces.jumps.insert(key, jump),
+                None => traces.jumps.remove(&key),
+            };
 
             traces.losses.retain(|loss| (loss.topic_id, loss.partition) != (topic_id, partition));
             let mut losses = replica.losses();
@@ -188,4 +208,13 @@ fn find_vanished(directory: &LogDirectory, mut points: Offsets) -> disk::Result<
         by_name.remove(&*folder.file_stem().unwrap_or_default().to_string_lossy());
     }
     Ok(by_name.into_values().collect_map())
+}
+
+/// Keeps `saved` once retention has passed it, or each deletion would rewrite the file.
+fn last_epoch_jump(replica: &Partition, saved: Option<EpochJump>) -> Option<EpochJump> {
+    let jump = replica.log().last_epoch_jump(replica.high_watermark())?;
+    let is_passed = jump.offset <= replica.log().log_start_offset();
+    saved
+        .filter(|saved| is_passed && saved.offset < jump.offset && saved.leader_epoch <= jump.leader_epoch)
+        .or(Some(jump))
 }

@@ -16,12 +16,12 @@ use crate::disk::Disk;
 use crate::error::Result;
 use crate::formats::file_names::{EPOCHS, OFFSET_INDEX};
 use crate::formats::log_start_marker;
-use crate::set_aside::{IntactBatches, replicas};
+use crate::set_aside::{IntactBatches, StrayReason, replicas};
 
 /// A summary of the batches that a [`StraySource`] has read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StrayContent {
-    /// True for a whole replica, false for records that were taken out of one.
+    /// True for a whole replica, false for records that were taken out of one, or that may be another log's.
     pub is_replica: bool,
     /// The offsets from the first record to the last. Without records, it is empty and lies at the log's end.
     pub offsets: Range<Offset>,
@@ -64,7 +64,8 @@ impl StraySource {
         }
         let mut names = files.iter().filter_map(|file| file.file_name()?.to_str());
         let is_replica = names
-            .any(|name| name == EPOCHS || name.ends_with(OFFSET_INDEX) || log_start_marker::offset_of(name).is_some());
+            .any(|name| name == EPOCHS || name.ends_with(OFFSET_INDEX) || log_start_marker::offset_of(name).is_some())
+            && !replicas::has_reason(&*disk, path, &[StrayReason::Overwritten]);
         let mut unread = VecDeque::from_iter(files.into_iter().filter_map(|file| Some((base_offset(&file)?, file))));
         if unread.iter().any(|(_, file)| !is_cut_file(file)) {
             unread.retain(|(_, file)| !is_cut_file(file));

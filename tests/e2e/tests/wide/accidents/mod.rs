@@ -1,5 +1,6 @@
 //! Accidents of an operator, each followed by the remedy that the manual or the error message names.
 
+mod abandoned_files;
 mod foreign_files;
 mod losses;
 mod manual_moves;

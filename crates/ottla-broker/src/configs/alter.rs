@@ -30,7 +30,7 @@ const TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The settings of all brokers that [`Mode::Replace`] leaves alone unless they are named. Kafka has them in each node's
 /// file, does not delete them, or does not know them, so no client means to.
-const KEPT: [&str; 10] = [
+const KEPT: [&str; 11] = [
     "auto.balance.moves",
     "auto.balance.status",
     "default.replication.factor",
@@ -39,6 +39,7 @@ const KEPT: [&str; 10] = [
     "log.write.caching",
     "min.insync.replicas",
     "num.partitions",
+    "recovered.start.counters",
     "schema.registry.id.min",
     "unclean.leader.election.enable",
 ];

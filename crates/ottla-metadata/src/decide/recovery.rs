@@ -1,14 +1,15 @@
 //! RestoreCluster and RecoverQuorum: a cluster continues from metadata that may lack its newest changes.
 
-use ottla_base::{Generation, LeaderEpoch, Timestamp};
+use ottla_base::{BrokerId, Generation, LeaderEpoch, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::levels::new_generation;
 use super::skipped_ids::{skip_epochs, skip_logged_epoch, skip_producer_id, skip_schema_id};
 use super::{Context, Decide, Decision};
+use crate::image::recovered_starts::RECOVERED_START_COUNTERS;
 use crate::{
-    BrokerRegistrationChangeRecord, ConfigRecord, ConfigResource, DELETION_PAUSED, Mirror, MirrorState, Partition,
-    PartitionRecord, ProducerIdsRecord, Record, SCHEMA_ID_MIN, UnregisterControllerRecord,
+    BrokerRegistrationChangeRecord, ConfigRecord, ConfigResource, DELETION_PAUSED, Image, Mirror, MirrorState,
+    Partition, PartitionRecord, ProducerIdsRecord, Record, SCHEMA_ID_MIN, UnregisterControllerRecord,
 };
 
 /// The cluster's state has been rolled back. Pauses deletion and mirrors, and skips the ids and epochs that may have
@@ -48,12 +49,27 @@ pub struct SeenMetadata {
     pub generations: Vec<Generation>,
     /// The highest leader epoch of any partition.
     pub leader_epoch_max: Option<LeaderEpoch>,
+    /// The node, whose disks the operator has chosen as the newest.
+    #[serde(default)]
+    pub node_id: Option<BrokerId>,
 }
 
 impl RecoverQuorum {
     /// A recovery by a node that knows no more than its metadata.
     pub fn at(now: Timestamp) -> RecoverQuorum {
         RecoverQuorum { now, seen: SeenMetadata::default() }
+    }
+
+    /// See [`Image::recovered_start_counters`]. A broker may not have registered since an earlier recovery.
+    fn start_counters(&self, image: &Image) -> Record {
+        let (earlier, mut entries) = (image.recovered_start_counters(), Vec::new());
+        for broker in image.brokers.iter().filter(|broker| Some(broker.broker_id) != self.seen.node_id) {
+            for directory in &broker.directories {
+                let counter = broker.start_counter.max(earlier.get(directory).copied().unwrap_or(0));
+                entries.push(format!("{directory}:{counter}"));
+            }
+        }
+        cluster_setting(RECOVERED_START_COUNTERS, entries.join(","))
     }
 
     fn beyond_seen_epochs(&self, partition: Partition) -> Partition {
@@ -82,7 +98,7 @@ impl Decide for RecoverQuorum {
             }
         }
         let response = Some(generation.generation);
-        let mut records = vec![Record::Generation(generation)];
+        let mut records = vec![Record::Generation(generation), self.start_counters(image)];
 
         for &controller_id in image.controllers.keys() {
             records.push(Record::UnregisterController(UnregisterControllerRecord { controller_id }));
@@ -146,8 +162,6 @@ fn without_leader(partition: Partition) -> Partition {
 
 #[cfg(test)]
 mod tests {
-    use ottla_base::BrokerId;
-
     use super::*;
     use crate::decide::skipped_ids::MARGIN;
     use crate::testing::{Cluster, roles};

@@ -9,6 +9,7 @@ mod checksums;
 mod credentials;
 mod former_epochs;
 mod history;
+pub(crate) mod recovered_starts;
 mod shards;
 mod topics;
 

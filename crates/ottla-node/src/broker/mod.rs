@@ -57,6 +57,7 @@ impl BrokerRole {
         let inherited = InheritedRecords::new(&dropped_defaults);
         let request = registration::request(context, quorum, &storage.directories, sockets).await;
         let epoch = registration::register(quorum, request).await?;
+        storage.directories.mark_old_copies(&quorum.image().recovered_start_counters())?;
         storage.report_failures(context, quorum, epoch);
 
         let fetchers = replication.start_fetchers(context, quorum, storage, epoch);

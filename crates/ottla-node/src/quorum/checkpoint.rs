@@ -148,7 +148,7 @@ pub(super) fn read_seen(directories: &LogDirectories) -> disk::Result<SeenMetada
         return Ok(SeenMetadata::default());
     };
     let generations = position.earlier.into_iter().chain(position.generation).collect();
-    Ok(SeenMetadata { generations, leader_epoch_max })
+    Ok(SeenMetadata { generations, leader_epoch_max, node_id: None })
 }
 
 fn read_newest(directories: &LogDirectories) -> disk::Result<Option<Checkpoint>> {

@@ -26,6 +26,7 @@ pub fn recover_quorum(
     let options = config::options(&loaded.broker, &loaded.layers, directory)?;
     let mut seen = checkpoint::read_seen(&directories)?;
     seen.generations.extend(superseded);
+    seen.node_id = Some(options.node_id);
     let recovered = ottla_controller::recover(&options, &config::seams(&scope, environment, directory), seen);
 
     // The logs of partitions are untouched, so their clean shutdown markers are restored.

@@ -34,6 +34,12 @@ pub(crate) fn note_restore(settings: &BrokerSettings, directory: &LogDirectory) 
     Ok(())
 }
 
+/// True from a start with `--restored` until the quorum has learnt of it. Blocks.
+pub(super) fn is_declared_restore(directory: &LogDirectory) -> anyhow::Result<bool> {
+    let content = read_file(&**directory.disk(), &directory.path().join(RESTORED_FILE), RESTORED_BYTES_MAX)?;
+    Ok(content.is_some_and(|content| content.trim_ascii().is_empty()))
+}
+
 impl Quorum {
     /// Waits until the metadata has reached this node's stored position. Errors: it never will.
     pub(crate) async fn reach_stored_position(&self) -> anyhow::Result<()> {

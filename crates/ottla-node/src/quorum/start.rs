@@ -9,6 +9,7 @@ use ottla_net::transport::Endpoint;
 use ottla_peer::{Connections, Identity, LocalNode, MetadataFeed, Route, Submissions, join_quorum};
 use tokio::sync::{oneshot, watch};
 
+use super::rollback::is_declared_restore;
 use super::{MULTI_NODE_LEVEL, Peers, Quorum, checkpoint, config};
 use crate::lifecycle::NodeContext;
 use crate::listeners::{BoundSocket, advertise, bind_endpoints};
@@ -58,7 +59,9 @@ impl Quorum {
         };
         let identity = config::identity(settings, incarnation, directories, stored_position);
         let (on_registered, registered) = oneshot::channel();
-        let start_counter = directories.keep_raising_start_counter(registered, environment.workers.clone(), scope);
+        let restored_at = is_declared_restore(directories.metadata())?.then(|| environment.clock.wall());
+        let start_counter =
+            directories.keep_raising_start_counter(restored_at, registered, environment.workers.clone(), scope);
         let peer_config =
             PeerConfig { identity, route: security.to_controllers()?, sockets, start_counter: start_counter.clone() };
         let quorum = match settings.node.process_roles.controller {

@@ -70,14 +70,20 @@ pub(super) fn prepare_claim(
     Ok(LogHistory { durable_offset: known_end + i64::from(!is_end_exact), was_clean: is_end_exact, ..history })
 }
 
-/// Extends the `history` of a sole replica in an old copy of a log directory. Its checkpoints are as old as its
-/// records, so nothing tells how many offsets it has issued since.
+/// Extends the `history` of a replica in an old copy of a log directory, unless there is a newer one. Its checkpoints are as old
+/// as its records, so nothing tells how many offsets it has issued since.
 pub(super) fn allow_for_old_copy(
     logs: &DirectoryLogs,
     log: &Log,
+    expected: Expected,
     history: LogHistory,
 ) -> ottla_storage::Result<LogHistory> {
-    if history.redundancy != Redundancy::None || !logs.directory().is_old_copy()? {
+    let has_newer_copy = match history.redundancy {
+        Redundancy::None => false,
+        Redundancy::Replicas => !expected.may_all_be_old,
+        Redundancy::MirrorSource => true,
+    };
+    if has_newer_copy || !logs.directory().is_old_copy()? {
         return Ok(history);
     }
 

@@ -346,9 +346,12 @@ impl MetadataPublisher {
     fn open(&self, image: &Image, missing: Vec<(Assigned<'_>, PartitionConfig)>) {
         let mut opened = Vec::new();
         let is_startup = self.published.borrow().brokers.get(self.broker_id()).is_none();
+        let admitted = image.recovered_start_counters();
         for (assigned, config) in missing {
             let Assigned { topic, partition, name } = &assigned;
             let key = (topic.topic_id, name.partition);
+            let may_be_elsewhere = image.was_recovered() && awaits_election(image, partition);
+            let may_be_old = |id: &_| partition.directory_of(*id).is_some_and(|it| admitted.contains_key(&it));
             let expected = Expected {
                 directory: partition.directory_of(self.broker_id()).expect("a replica has its directory"),
                 leader_epoch: partition.leader_epoch,
@@ -360,7 +363,8 @@ impl MetadataPublisher {
                 is_old: is_startup || self.unreported.lock().contains(&key),
                 has_durable_acks: partition.durable_acks,
                 is_mirrored: topic.is_mirrored(),
-                may_be_elsewhere: image.was_recovered() && awaits_election(image, partition),
+                may_be_elsewhere,
+                may_all_be_old: may_be_elsewhere && partition.replicas.iter().all(may_be_old),
             };
             let open = || self.store.open(name, topic.topic_id, &config, expected);
             let outcome = match self.adopted(&assigned) {

@@ -42,6 +42,8 @@ pub(super) struct Expected {
     pub(super) is_mirrored: bool,
     /// True if a recovery may have undone a reassignment, so that another broker has the records.
     pub(super) may_be_elsewhere: bool,
+    /// True if a recovery may have admitted old copies of all replicas.
+    pub(super) may_all_be_old: bool,
 }
 
 impl ReplicaStore {
@@ -166,7 +168,7 @@ impl ReplicaStore {
             history = with_unknown_end(&found.log, expected, history);
         }
         if expected.is_old {
-            history = allow_for_old_copy(logs, &found.log, history).inspect_err(give_up)?;
+            history = allow_for_old_copy(logs, &found.log, expected, history).inspect_err(give_up)?;
         }
         if is_queue {
             found.log.report_filled_gaps().inspect_err(give_up)?;

@@ -104,6 +104,12 @@ pub fn check(handshake_request: &HandshakeRequest, called: &HandshakeParty) -> R
     Ok(version)
 }
 
+/// True if the caller's disk is older than the called node has seen it.
+fn is_from_old_copy(request: &HandshakeRequest, called: &HandshakeParty) -> bool {
+    let pair = Pair { caller: &request.caller.identity, called: &called.identity };
+    pair.check_start(pair.caller, pair.called, &called.known).is_err()
+}
+
 struct Pair<'a> {
     caller: &'a Identity,
     called: &'a Identity,
@@ -239,7 +245,7 @@ impl Pair<'_> {
         if node.start_counter > start_counter || node.incarnation == last_start.incarnation || !is_same_disk {
             return Ok(());
         }
-        // A recovery trusts neither the votes nor the ISRs from before it, so an old copy can do no harm.
+        // A recovery trusts neither the votes nor the ISRs from before it, and an old copy reports what it may lack.
         if let (Some(own), Some(known_in)) = (&node.generation, &other.generation)
             && own.generation != known_in.generation
         {

@@ -11,6 +11,7 @@ use ottla_controller::Handle;
 use ottla_metadata::{HistoryPosition, Relation};
 use parking_lot::Mutex;
 
+use super::is_from_old_copy;
 use crate::{HandshakeParty, HandshakeRejection, HandshakeRequest, Identity, LocalNode, check};
 
 /// The advice in every message about a rollback.
@@ -72,6 +73,13 @@ pub(crate) async fn check_with_history(
             own.node_id
         );
         return Err(HandshakeRejection { to_caller: sentence.clone(), to_called: sentence });
+    }
+
+    // A disk that a restore has abandoned remembers other changes too, but those were given up on purpose.
+    let next_producer_id = caller.position.as_ref().and_then(|position| position.next_producer_id);
+    let has_missed_restore = next_producer_id.is_some_and(|id| id < node.image().producer_id_min());
+    if checked.is_err() && has_missed_restore && is_from_old_copy(request, called) {
+        return checked;
     }
 
     let relation = node.compare_history(&Caller::of(caller)).await;

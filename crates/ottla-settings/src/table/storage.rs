@@ -80,6 +80,10 @@ settings! {
     }
 
     names {
+        /// The start counter that each log directory had reached before the last quorum recovery, which sets it. A broker
+        /// that returns on an older copy reports what it may lack.
+        _ = Setting::string("recovered.start.counters").default("").dynamic_only().ours();
+
         /// Threads for work that is not urgent: cold reads, retention, deletion.
         _ = Setting::int("background.threads").default("10").at_least(1).cluster_wide()
             .without_effect("blocking work uses the threads of num.recovery.threads.per.data.dir");

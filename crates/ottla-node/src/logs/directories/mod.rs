@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
-use ottla_base::{BrokerId, DirectoryId, Entropy, Lane, Workers};
+use ottla_base::{BrokerId, DirectoryId, Entropy, Lane, Timestamp, Workers};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::Disk;
@@ -35,6 +35,8 @@ pub(crate) struct LogDirectories {
     data: Vec<Arc<LogDirectory>>,
     /// The directory with the metadata log, which may also be in `data`.
     metadata: Arc<LogDirectory>,
+    /// The highest start counter when they were opened.
+    opened_with: u64,
 }
 
 impl LogDirectories {
@@ -105,7 +107,8 @@ impl LogDirectories {
         let metadata = data[metadata_at].clone();
         data.truncate(data_paths.len());
         settle_moves(&data, entropy)?;
-        Ok(LogDirectories { data, metadata })
+        let opened_with = data.iter().fold(metadata.start_counter(), |highest, it| highest.max(it.start_counter()));
+        Ok(LogDirectories { data, metadata, opened_with })
     }
 
     /// The directories that hold partitions, in the order of `log.dirs`.
@@ -136,20 +139,38 @@ impl LogDirectories {
         self.metadata.start_counter()
     }
 
+    /// Marks the directories as old copies that are behind the start counters that the cluster has `seen`, durably. Blocks.
+    pub(crate) fn mark_old_copies(&self, seen: &BTreeMap<DirectoryId, u64>) -> ottla_storage::disk::Result<()> {
+        let missed = |directory: &LogDirectory| seen.get(&directory.id()).copied().filter(|it| *it >= self.opened_with);
+        let Some(highest) = self.data.iter().filter_map(|it| missed(it)).max() else { return Ok(()) };
+        for directory in self.data.iter().filter(|it| missed(it).is_some()) {
+            let path = directory.path().display();
+            tracing::warn!(code = "log-dir-outdated", directory = %path, "log directory is older than the cluster has seen it");
+            directory.mark_old_copy()?;
+        }
+        // The next start must not report the loss again.
+        raise_start_counters(&Vec::from_iter(self.all().cloned()), highest)
+    }
+
     /// Raises the start counter once the cluster has `accepted` this process, and then every [`COUNT_INTERVAL`]. An earlier copy of the
     /// disks is then recognised as stale. Returns the counter as it is on disk.
+    ///
+    /// A restore repeats the counters of the disks that it has abandoned, so the time `restored_at` lifts them above those.
     pub(crate) fn keep_raising_start_counter(
         &self,
+        restored_at: Option<Timestamp>,
         accepted: oneshot::Receiver<()>,
         workers: Arc<dyn Workers>,
         scope: &TaskScope,
     ) -> watch::Receiver<u64> {
         let (counted, start_counter) = watch::channel(self.start_counter());
         let directories: Vec<_> = self.all().cloned().collect();
+        let floor = restored_at.map_or(0, |time| u64::try_from(time.0 / 1000).unwrap_or(0) * COUNT_STEP);
         scope.spawn(async move {
             let Ok(()) = accepted.await else { return };
             loop {
-                let (next, directories) = (*counted.borrow() + COUNT_STEP, directories.clone());
+                let reached = directories.iter().map(|it| it.start_counter()).min().unwrap_or(0);
+                let (next, directories) = (reached.max(*counted.borrow()).max(floor) + COUNT_STEP, directories.clone());
                 let raise = move || raise_start_counters(&directories, next);
                 match offload(&*workers, Lane::Background, raise).await {
                     Ok(()) => drop(counted.send_replace(next)),

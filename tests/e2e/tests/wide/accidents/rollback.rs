@@ -119,6 +119,37 @@ fn the_voter_that_was_not_restored_keeps_its_metadata_and_recovers_the_others() 
 }
 
 #[test]
+fn a_recovery_reports_what_brokers_on_old_copies_lack() -> Result<()> {
+    const CONTROLLER: u8 = 3;
+    let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
+    let bootstrap = cluster.bootstrap();
+    ottla(&bootstrap, "topic create t --partitions 1 --replication-factor 2", "")?;
+    ottla(&bootstrap, "topic create unreplicated --partitions 1 --replication-factor 1", "")?;
+    cluster.wait_until_in_sync("t");
+    let produce =
+        || ["t", "unreplicated"].iter().try_for_each(|it| ottla(&bootstrap, &format!("produce {it}"), "a").map(drop));
+    produce()?;
+    let backups = [Backup::of(cluster.node(1), "")?, Backup::of(cluster.node(2), "")?];
+    for id in [1, 2] {
+        cluster.node(id).stop()?;
+        cluster.node(id).start()?;
+        cluster.wait_until_in_sync("t");
+    }
+    produce()?;
+
+    cluster.ids().try_for_each(|id| cluster.node(id).kill())?;
+    backups.iter().try_for_each(Backup::restore)?;
+    recover(cluster.node(CONTROLLER))?;
+
+    wait::until("both losses are reported", || {
+        supervise(&mut cluster, "quorum describe");
+        let described = OttlaCli::new(&bootstrap).run_to_end(&["cluster", "describe"], b"").ok()?.stdout;
+        ["t-0 at offsets 1 to", "unreplicated-0 at offsets 1 to"].iter().all(|it| described.contains(it)).then_some(())
+    });
+    Ok(())
+}
+
+#[test]
 fn one_voter_with_older_metadata_catches_up_without_a_pause() -> Result<()> {
     let mut cluster = ClusterPlan::combined(3).start()?;
     let backup = Backup::of(cluster.node(3), METADATA)?;

@@ -275,6 +275,11 @@ fn a_log_that_could_not_be_opened_at_the_start_is_opened_when_it_is_claimed() {
     drop(old_topic(&disk));
     let disk = disk.kill();
     let logs = logs(&disk);
+    // The check of a fingerprint would take the fault, and leaves errors to recovery.
+    let (files, folder) = (logs.directory().disk(), logs.directory().partition_path(&partition()));
+    for entry in files.list(&folder).unwrap().iter().filter(|entry| entry.name.starts_with("fingerprint-")) {
+        files.remove_file(&folder.join(&entry.name)).unwrap();
+    }
     disk.fail_next_open();
     assert!(logs.recover(&partition()).is_err());
     let log = claim(&logs, OLD).log;

@@ -57,12 +57,16 @@ impl BrokerRole {
         let inherited = InheritedRecords::new(&dropped_defaults);
         let request = registration::request(context, quorum, &storage.directories, sockets).await;
         let epoch = registration::register(quorum, request).await?;
-        storage.directories.mark_old_copies(&quorum.image().recovered_start_counters())?;
         storage.report_failures(context, quorum, epoch);
 
         let fetchers = replication.start_fetchers(context, quorum, storage, epoch);
         let publisher = MetadataPublisher::new(context, quorum, storage, coordinators, fetchers);
         let heartbeats = quorum.start_heartbeats(context, epoch, publisher.published());
+
+        // An older image may lack the last recovery.
+        let image = quorum.images().wait_for(|image| image.metadata_offset.0 >= epoch.0).await?.clone();
+        storage.directories.mark_old_copies(&image.recovered_start_counters(), context.environment.clock.wall())?;
+
         let reconciler = Reconciler::start(context, quorum, storage, publisher.clone(), epoch);
         let published = &reconciler.published;
         registration::unfence(quorum, published, &publisher, (context.node_id, epoch)).await?;

@@ -16,7 +16,7 @@ use ottla_storage::disk::Disk;
 use ottla_storage::{
     LockedDirectory, LogDirectory, LogDirectoryOptions, PartitionFolder, QUORUM_FOLDER, mark_lacking, settle_moves,
 };
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 
 /// The disk space that is reserved on each disk for when it is full, in bytes.
 const BALLAST_BYTES: u64 = 16 << 20;
@@ -37,6 +37,8 @@ pub(crate) struct LogDirectories {
     metadata: Arc<LogDirectory>,
     /// The highest start counter when they were opened.
     opened_with: u64,
+    /// Has the start counter reported before its time.
+    was_lifted: Arc<Notify>,
 }
 
 impl LogDirectories {
@@ -108,7 +110,7 @@ impl LogDirectories {
         data.truncate(data_paths.len());
         settle_moves(&data, entropy)?;
         let opened_with = data.iter().fold(metadata.start_counter(), |highest, it| highest.max(it.start_counter()));
-        Ok(LogDirectories { data, metadata, opened_with })
+        Ok(LogDirectories { data, metadata, opened_with, was_lifted: Arc::default() })
     }
 
     /// The directories that hold partitions, in the order of `log.dirs`.
@@ -140,7 +142,11 @@ impl LogDirectories {
     }
 
     /// Marks the directories as old copies that are behind the start counters that the cluster has `seen`, durably. Blocks.
-    pub(crate) fn mark_old_copies(&self, seen: &BTreeMap<DirectoryId, u64>) -> ottla_storage::disk::Result<()> {
+    pub(crate) fn mark_old_copies(
+        &self,
+        seen: &BTreeMap<DirectoryId, u64>,
+        now: Timestamp,
+    ) -> ottla_storage::disk::Result<()> {
         let missed = |directory: &LogDirectory| seen.get(&directory.id()).copied().filter(|it| *it >= self.opened_with);
         let Some(highest) = self.data.iter().filter_map(|it| missed(it)).max() else { return Ok(()) };
         for directory in self.data.iter().filter(|it| missed(it).is_some()) {
@@ -148,8 +154,14 @@ impl LogDirectories {
             tracing::warn!(code = "log-dir-outdated", directory = %path, "log directory is older than the cluster has seen it");
             directory.mark_old_copy()?;
         }
-        // The next start must not report the loss again.
-        raise_start_counters(&Vec::from_iter(self.all().cloned()), highest)
+
+        // The next start must not report the loss again, and the original disks lack whatever the copies take from now on.
+        raise_start_counters(
+            &Vec::from_iter(self.all().cloned()),
+            counter_at(now).max(highest.saturating_add(COUNT_STEP)),
+        )?;
+        self.was_lifted.notify_one();
+        Ok(())
     }
 
     /// Raises the start counter once the cluster has `accepted` this process, and then every [`COUNT_INTERVAL`]. An earlier copy of the
@@ -165,7 +177,7 @@ impl LogDirectories {
     ) -> watch::Receiver<u64> {
         let (counted, start_counter) = watch::channel(self.start_counter());
         let directories: Vec<_> = self.all().cloned().collect();
-        let floor = restored_at.map_or(0, |time| u64::try_from(time.0 / 1000).unwrap_or(0) * COUNT_STEP);
+        let (floor, was_lifted) = (restored_at.map_or(0, counter_at), self.was_lifted.clone());
         scope.spawn(async move {
             let Ok(()) = accepted.await else { return };
             loop {
@@ -180,7 +192,7 @@ impl LogDirectories {
                         "failed to write the start counter"
                     ),
                 }
-                timer::sleep(COUNT_INTERVAL).await;
+                _ = timer::timeout(COUNT_INTERVAL, was_lifted.notified()).await;
             }
         });
         start_counter
@@ -258,6 +270,11 @@ fn raise_start_counters(directories: &[Arc<LogDirectory>], next: u64) -> ottla_s
     let raised = directories.iter().try_for_each(|directory| directory.raise_start_counter(next));
     note_start_counters(directories);
     raised
+}
+
+/// A start counter above those that nodes have reached by counting until `time`.
+fn counter_at(time: Timestamp) -> u64 {
+    u64::try_from(time.0 / 1000).unwrap_or(0) * COUNT_STEP
 }
 
 /// Leaves out old copies, so that an operator can put the right disk back without an alarm until they have served.

@@ -136,6 +136,7 @@ fn a_recovery_reports_what_brokers_on_old_copies_lack() -> Result<()> {
         cluster.wait_until_in_sync("t");
     }
     produce()?;
+    let original = Backup::of(cluster.node(1), "")?;
 
     cluster.ids().try_for_each(|id| cluster.node(id).kill())?;
     backups.iter().try_for_each(Backup::restore)?;
@@ -145,6 +146,16 @@ fn a_recovery_reports_what_brokers_on_old_copies_lack() -> Result<()> {
         supervise(&mut cluster, "quorum describe");
         let described = OttlaCli::new(&bootstrap).run_to_end(&["cluster", "describe"], b"").ok()?.stdout;
         ["t-0 at offsets 1 to", "unreplicated-0 at offsets 1 to"].iter().all(|it| described.contains(it)).then_some(())
+    });
+
+    // The original now lacks what the copy has taken since.
+    cluster.node(1).stop()?;
+    original.restore()?;
+    wait::until("the original is rejected", || {
+        if !cluster.node(1).is_running() {
+            cluster.node(1).spawn().expect("the process starts");
+        }
+        cluster.node(1).stderr().contains("start counter").then_some(())
     });
     Ok(())
 }

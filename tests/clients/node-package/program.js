@@ -148,13 +148,14 @@ async function failover() {
     const options = { attempts: 10, backoff: { type: "exponential", delay: 100 }, delay: 0 };
     await Promise.all([queue.add("welcome-email", { userId }, options), sleep(10)]);
   }
+  // The node that has hung may store an abandoned `add` at any later time, so the counts are not read again.
+  let counts;
   await until(async () => {
-    const { waiting, active, delayed } = await queue.getJobCounts();
-    return waiting + active + delayed === 0;
+    counts = await queue.getJobCounts();
+    return counts.waiting + counts.active + counts.delayed === 0;
   });
-  await worker.close();
-  assert.deepEqual([[...unsent], await queue.getJobCounts()], [[], EMPTY]);
-  await queue.close();
+  assert.deepEqual([[...unsent], counts], [[], EMPTY]);
+  await Promise.all([worker.close(), queue.close()]);
 }
 
 await { calls, failover }[command]();

@@ -75,6 +75,8 @@ fn a_program_for_bullmq_finishes_every_job_while_one_node_is_killed_and_one_hang
     cluster.node(nodes[1]).pause()?;
     program.progress("while a node hangs")?;
     cluster.node(nodes[1]).resume()?;
+    wait_until_in_sync(&cluster);
+    program.progress("after the hang")?;
     program.finish()
 }
 

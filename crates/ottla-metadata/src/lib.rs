@@ -33,8 +33,8 @@ mod testing;
 pub use acl::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, PatternType};
 pub use credential::{DelegationToken, ScramCredential, ScramCredentials, ScramMechanism};
 pub use decide::{
-    AddInitialUsers, AddMissingReplicas, AdoptPartitions, AdoptedLog, AllocateProducerIds, AlterClientQuotas,
-    AlterConfigs, AlterMirror, AlterMirroredTopics, AlterPartition, AlterPartitionReassignments,
+    AddInitialUsers, AddMissingReplicas, AddSeenStarts, AdoptPartitions, AdoptedLog, AllocateProducerIds,
+    AlterClientQuotas, AlterConfigs, AlterMirror, AlterMirroredTopics, AlterPartition, AlterPartitionReassignments,
     AlterUserScramCredentials, AssignDirectories, Balance, BalanceAction, BalancingMove, Bootstrap, ConfigChange,
     Context, CopyEvent, CopyReport, CreateAcls, CreateDelegationToken, CreateMirror, CreatePartitions, CreateTopics,
     CreatedTopic, Decide, Decision, Defaults, DeleteAcls, DeleteTopics, DeletedTopic, ElectLeaders, ElectionReason,
@@ -53,6 +53,7 @@ pub use feature::{
     QUEUE_FEATURE, QUEUE_STATE_TOPIC, REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE, TRANSACTION_FEATURE,
     supported_features,
 };
+pub use image::recovered_starts::SeenStart;
 pub use image::{
     Acls, Broker, Brokers, Configs, Credentials, DELETION_PAUSED, DeletionDefaults, EntryChecksum, EntryChecksums,
     HistoryPosition, Image, Partition, Relation, SCHEMA_ID_MIN, Topic, TopicChanges, Topics,

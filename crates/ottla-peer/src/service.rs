@@ -18,6 +18,7 @@ use crate::messages::{
     REPLICA_BATCHES, REPLICA_PROGRESS, SUBMISSION, VERSIONS, decode_call, decode_progress, encode_answer,
     encode_batches, encode_high_watermarks, encode_piece, from_json, reply_frame, split_frame, to_json,
 };
+use crate::quorum::handover::take_over;
 use crate::quorum::submissions::ControllerRequest;
 use crate::replication::progress::is_follower;
 use crate::{HandshakeParty, HandshakeRejection, HandshakeRequest, LocalNode, Purpose};
@@ -118,7 +119,7 @@ impl PeerService {
             Err(error) => return refuse(connection, error),
         };
         let is_misplaced = self.is_beside_clients && !handshake_request.purpose.is_between_brokers();
-        let (node, connection) = (self.node.clone(), connection.clone());
+        let (node, connection, is_beside_clients) = (self.node.clone(), connection.clone(), self.is_beside_clients);
         ServiceOutcome::later(async move {
             let caller = handshake_request.caller.identity.node_id;
             let introduction = node.introduction(Some(caller)).await;
@@ -127,6 +128,11 @@ impl PeerService {
             } else {
                 check_with_history(&node, &handshake_request, &introduction).await
             };
+            let checked = match checked {
+                Ok(version) if !is_beside_clients => take_over(&node, &handshake_request).await.map(|()| version),
+                checked => checked,
+            };
+
             let handshake_response = match checked {
                 Ok(version) => {
                     let purpose = handshake_request.purpose;

@@ -37,6 +37,17 @@ impl Partition {
         Ok(())
     }
 
+    /// Reports the offsets that this leader has issued since the last recovery, because its disk has turned out to be an old
+    /// copy: the original may have had other records there. Blocks. Errors: `Deleted`, `Log`.
+    pub fn report_loss_at_recovery(self: &Arc<Self>) -> Result<(), Error> {
+        let Ok(epoch) = self.leader_epoch() else { return Ok(()) };
+        let is_replicated = self.lock().leader().is_some_and(|leader| leader.assignment().replicas.len() > 1);
+        let (from, end) = self.with_log(|log| (log.end_before_recovery(epoch), log.log_end_offset()));
+
+        // A sole replica reports what lies beyond its end at the next start.
+        from.map_or(Ok(()), |from| self.inherit_loss(from..end + i64::from(is_replicated)))
+    }
+
     /// Acknowledges [`Partition::losses`] durably, and returns them. Blocks. Errors: `Deleted`, `Log`.
     pub fn acknowledge_losses(&self) -> Result<Vec<Range<Offset>>, Error> {
         let _folder = self.lock_folder()?;

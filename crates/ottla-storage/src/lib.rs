@@ -45,6 +45,7 @@ pub use directory::health::{DirectoryFailure, DirectoryHealth, FailureListener, 
 pub use directory::lock::LockedDirectory;
 pub use directory::partition_folder::{PartitionFolder, QUORUM_FOLDER};
 pub use directory::removal::{KeptFiles, remove_log_folder};
+pub use directory::runs::Runs;
 pub use directory::space_guard::SpaceGuard;
 pub use directory::{
     Checkpoint, CheckpointError, LogDirectory, LogDirectoryOptions, OpenError, PartitionFolders, ReplaceError,

@@ -64,7 +64,7 @@ pub use producer_ids::{AllocateProducerIds, ProducerIdBlock};
 pub use quotas::{AlterClientQuotas, QuotaAlteration};
 pub use reassignments::{AlterPartitionReassignments, Reassignment};
 pub use rebuild::{Rebuild, RebuiltTopic};
-pub use recovery::{RecoverQuorum, RestoreCluster, SeenMetadata};
+pub use recovery::{AddSeenStarts, RecoverQuorum, RestoreCluster, SeenMetadata};
 pub use resignations::{ReplicaFault, ResignReplicas, Resignation};
 pub use settings::{Defaults, accepts_unclean_losses, effective_min_isr, internal_replication_factor};
 pub use skipped_ids::{skip_epoch, skip_schema_id};

@@ -9,7 +9,7 @@ use super::{Context, Decide, Decision};
 use crate::image::recovered_starts::RECOVERED_START_COUNTERS;
 use crate::{
     BrokerRegistrationChangeRecord, ConfigRecord, ConfigResource, DELETION_PAUSED, Image, Mirror, MirrorState,
-    Partition, PartitionRecord, ProducerIdsRecord, Record, SCHEMA_ID_MIN, UnregisterControllerRecord,
+    Partition, PartitionRecord, ProducerIdsRecord, Record, SCHEMA_ID_MIN, SeenStart, UnregisterControllerRecord,
 };
 
 /// The cluster's state has been rolled back. Pauses deletion and mirrors, and skips the ids and epochs that may have
@@ -60,16 +60,15 @@ impl RecoverQuorum {
         RecoverQuorum { now, seen: SeenMetadata::default() }
     }
 
-    /// See [`Image::recovered_start_counters`]. A broker may not have registered since an earlier recovery.
+    /// See [`Image::recovered_starts`]. A broker may not have run since an earlier recovery.
     fn start_counters(&self, image: &Image) -> Record {
-        let (earlier, mut entries) = (image.recovered_start_counters(), Vec::new());
-        for broker in image.brokers.iter().filter(|broker| Some(broker.broker_id) != self.seen.node_id) {
-            for directory in &broker.directories {
-                let counter = broker.start_counter.max(earlier.get(directory).copied().unwrap_or(0));
-                entries.push(format!("{directory}:{counter}"));
-            }
+        let (earlier, mut starts) = (image.recovered_starts(), Vec::new());
+        for broker in image.brokers.iter() {
+            let is_chosen = Some(broker.broker_id) == self.seen.node_id;
+            let kept = earlier.iter().filter(|seen| broker.directories.contains(&seen.directory)).copied();
+            starts.extend(kept.chain(broker.seen_starts()).map(|seen| SeenStart { is_chosen, ..seen }));
         }
-        cluster_setting(RECOVERED_START_COUNTERS, entries.join(","))
+        recovered_starts(&starts)
     }
 
     fn beyond_seen_epochs(&self, partition: Partition) -> Partition {
@@ -115,6 +114,33 @@ impl Decide for RecoverQuorum {
             .extend(after_rollback(context, self.now, |partition| without_leader(self.beyond_seen_epochs(partition))));
         Decision { records, response }
     }
+}
+
+/// A controller that a recovery has left behind has seen these starts of brokers. The recovered metadata may be older.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AddSeenStarts {
+    /// The starts.
+    pub starts: Vec<SeenStart>,
+}
+
+impl Decide for AddSeenStarts {
+    type Response = ();
+
+    fn decide(&self, context: &Context<'_>) -> Decision<()> {
+        let known = context.image.recovered_starts();
+        let is_known = |seen: &SeenStart| {
+            known.iter().any(|it| it.directory == seen.directory && it.start_counter >= seen.start_counter)
+        };
+        let newer = Vec::from_iter(self.starts.iter().copied().filter(|seen| !is_known(seen)));
+        if newer.is_empty() {
+            return Decision::unchanged(());
+        }
+        Decision { records: vec![recovered_starts(&[known, newer].concat())], response: () }
+    }
+}
+
+fn recovered_starts(starts: &[SeenStart]) -> Record {
+    cluster_setting(RECOVERED_START_COUNTERS, Vec::from_iter(starts.iter().map(SeenStart::to_string)).join(","))
 }
 
 /// The records that make older metadata safe to continue from. `change` is applied to every partition.
@@ -182,6 +208,21 @@ mod tests {
         assert!(first.is_deletion_paused() && !backup.is_deletion_paused());
         assert!(first.next_producer_id.0.abs_diff(second.next_producer_id.0) > 1_000_000);
         assert!(first.schema_id_min().abs_diff(second.schema_id_min()) > 1000);
+    }
+
+    #[test]
+    fn a_recovery_keeps_the_starts_of_brokers_and_takes_only_newer_ones_from_others() {
+        let mut cluster = Cluster::of(2);
+        let before = Vec::from_iter(cluster.image.brokers.iter().flat_map(|broker| broker.seen_starts()));
+        let seen = SeenMetadata { node_id: Some(BrokerId(0)), ..SeenMetadata::default() };
+        cluster.submit(&RecoverQuorum { now: NOW, seen });
+
+        let newer = SeenStart { start_counter: before[0].start_counter + 1, ..before[0] };
+        cluster.submit(&AddSeenStarts { starts: vec![newer, before[1]] });
+        assert_eq!(cluster.image.recovered_starts(), [SeenStart { is_chosen: true, ..before[0] }, before[1], newer]);
+
+        cluster.submit(&RecoverQuorum::at(NOW));
+        assert_eq!(cluster.image.recovered_starts(), [before[0], newer, before[1]]);
     }
 
     #[test]

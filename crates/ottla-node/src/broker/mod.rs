@@ -2,6 +2,7 @@
 //!
 //! - `registration.rs`: registers the broker, and has it unfenced.
 //! - `membership.rs`: keeps it in the cluster from then on, and performs the controlled shutdown.
+//! - `old_copy.rs`: has the cluster notice an old copy of its disks.
 //! - `lease.rs`: tells retention and compaction if its metadata is current.
 //! - `deletion_policy.rs`: registers its retention defaults after an upgrade, and logs when deletion is held back.
 //! - `stored_defaults.rs`: keeps those defaults on its disks until the upgrade.
@@ -12,12 +13,14 @@ mod former_retention;
 mod inherited_records;
 mod lease;
 mod membership;
+mod old_copy;
 mod registration;
 mod stored_defaults;
 
 use std::sync::Arc;
 
 use anyhow::anyhow;
+use futures_util::future::join;
 use ottla_base::BrokerEpoch;
 use ottla_broker::Coordinators;
 
@@ -28,6 +31,7 @@ use crate::logs::Storage;
 use crate::quorum::Quorum;
 use crate::reconcile::{MetadataPublisher, Reconciler};
 use crate::replication::{ReplicaMonitor, ReplicationService};
+use old_copy::OldCopyGuard;
 
 pub(crate) use inherited_records::InheritedRecords;
 pub(crate) use lease::MetadataLease;
@@ -38,6 +42,7 @@ pub(crate) struct BrokerRole {
     epoch: BrokerEpoch,
     /// `None` on a node that no other node can reach.
     membership: Option<Membership>,
+    old_copy_guard: OldCopyGuard,
     pub(crate) lease: MetadataLease,
     pub(crate) inherited: InheritedRecords,
 }
@@ -48,13 +53,14 @@ impl BrokerRole {
     pub(crate) async fn start(
         context: &NodeContext,
         quorum: &Quorum,
-        storage: &Storage,
+        storage: &Arc<Storage>,
         replication: &ReplicationService,
         coordinators: &Arc<Coordinators>,
         sockets: &[BoundSocket],
     ) -> anyhow::Result<(BrokerRole, Reconciler)> {
         let dropped_defaults = deletion_policy::recall_dropped(context, quorum, storage).await;
         let inherited = InheritedRecords::new(&dropped_defaults);
+        let mut old_copy_guard = OldCopyGuard::begin(context, quorum, storage).await;
         let request = registration::request(context, quorum, &storage.directories, sockets).await;
         let epoch = registration::register(quorum, request).await?;
         storage.report_failures(context, quorum, epoch);
@@ -65,7 +71,7 @@ impl BrokerRole {
 
         // An older image may lack the last recovery.
         let image = quorum.images().wait_for(|image| image.metadata_offset.0 >= epoch.0).await?.clone();
-        storage.directories.mark_old_copies(&image.recovered_start_counters(), context.environment.clock.wall())?;
+        old_copy_guard.mark_old_copies(&image, context.environment.clock.wall())?;
 
         let reconciler = Reconciler::start(context, quorum, storage, publisher.clone(), epoch);
         let published = &reconciler.published;
@@ -79,7 +85,10 @@ impl BrokerRole {
         // Every log that the metadata knows has been claimed by now.
         storage.set_strays_aside(context).await;
         ReplicaMover::start(context, quorum, storage, epoch).await;
-        Ok((BrokerRole { epoch, membership, lease: lease.unwrap_or_default(), inherited }, reconciler))
+        if membership.is_some() {
+            context.scope.spawn(old_copy_guard.clone().follow_sole_replicas());
+        }
+        Ok((BrokerRole { epoch, membership, old_copy_guard, lease: lease.unwrap_or_default(), inherited }, reconciler))
     }
 
     /// The epoch of the registration.
@@ -94,16 +103,18 @@ impl BrokerRole {
 
     /// Resolves with the cause when the cluster no longer accepts this registration.
     pub(crate) async fn failed(&self) -> anyhow::Error {
-        match &self.membership {
-            Some(membership) => anyhow!(membership.excluded().await),
-            None => std::future::pending().await,
+        let Some(membership) = &self.membership else { return std::future::pending().await };
+        tokio::select! {
+            biased;
+            reason = self.old_copy_guard.found_late() => anyhow!(reason),
+            reason = membership.excluded() => anyhow!(reason),
         }
     }
 
     /// Hands leadership over to other brokers.
     pub(crate) async fn stop(&self) {
         if let Some(membership) = &self.membership {
-            membership.shut_down().await;
+            join(self.old_copy_guard.end(), membership.shut_down()).await;
         }
     }
 }

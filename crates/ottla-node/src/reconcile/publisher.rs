@@ -346,12 +346,13 @@ impl MetadataPublisher {
     fn open(&self, image: &Image, missing: Vec<(Assigned<'_>, PartitionConfig)>) {
         let mut opened = Vec::new();
         let is_startup = self.published.borrow().brokers.get(self.broker_id()).is_none();
-        let admitted = image.recovered_start_counters();
+        let admitted =
+            BTreeSet::from_iter(image.recovered_starts().iter().filter(|it| !it.is_chosen).map(|it| it.directory));
         for (assigned, config) in missing {
             let Assigned { topic, partition, name } = &assigned;
             let key = (topic.topic_id, name.partition);
             let may_be_elsewhere = image.was_recovered() && awaits_election(image, partition);
-            let may_be_old = |id: &_| partition.directory_of(*id).is_some_and(|it| admitted.contains_key(&it));
+            let may_be_old = |id: &_| partition.directory_of(*id).is_some_and(|it| admitted.contains(&it));
             let expected = Expected {
                 directory: partition.directory_of(self.broker_id()).expect("a replica has its directory"),
                 leader_epoch: partition.leader_epoch,

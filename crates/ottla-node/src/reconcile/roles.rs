@@ -6,8 +6,8 @@ use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId, PartitionIndex, Topi
 use ottla_broker::Coordinators;
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_metadata::{
-    Defaults, Image, LeaderRecoveryState, Partition as PartitionImage, Topic, TopicState, accepts_unclean_losses,
-    effective_min_isr,
+    Broker, Defaults, Image, LeaderRecoveryState, Partition as PartitionImage, Topic, TopicState,
+    accepts_unclean_losses, effective_min_isr,
 };
 use ottla_replica::{AckLevel, AssignedReplica, Assignment, Partition, Writer};
 
@@ -163,7 +163,10 @@ fn writer(topic: &Topic, index: PartitionIndex) -> Writer {
 /// True if the roles of replicas can differ between two images though their partitions do not: a leader counts a replica by its broker's
 /// registration, and `min.insync.replicas` may be the cluster's.
 pub(super) fn may_change_roles(older: &Image, newer: &Image) -> bool {
-    older.brokers != newer.brokers || !configs_of_replicas(older).eq(configs_of_replicas(newer))
+    let uncounted = |broker: &Arc<Broker>| Broker { start_counter: 0, ..Broker::clone(broker) };
+    let are_brokers_alike =
+        older.brokers == newer.brokers || older.brokers.iter().map(uncounted).eq(newer.brokers.iter().map(uncounted));
+    !are_brokers_alike || !configs_of_replicas(older).eq(configs_of_replicas(newer))
 }
 
 /// True if the settings differ only by a reserved schema id, which concerns no replica.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use ottla_base::{BrokerId, DirectoryId, Generation, Incarnation, Uuid};
-use ottla_metadata::HistoryPosition;
+use ottla_metadata::{HistoryPosition, SeenStart};
 use serde::{Deserialize, Serialize};
 
 /// A node, as it introduces itself.
@@ -101,6 +101,9 @@ pub struct KnownNode {
     pub voter_directory: Option<DirectoryId>,
     /// The last start that was registered.
     pub last_start: Option<KnownStart>,
+    /// The starts of any brokers, from a controller that is about to set its metadata aside.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub handover: Vec<SeenStart>,
 }
 
 /// A start of a node that was registered.

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use ottla_base::{BrokerEpoch, BrokerId, Clock, Generation, Offset, Workers};
 use ottla_controller::Handle;
-use ottla_metadata::{Acls, HistoryPosition, Image};
+use ottla_metadata::{Acls, HistoryPosition, Image, SeenStart};
 use ottla_replica::Replicas;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
@@ -40,13 +40,15 @@ struct Shared {
     /// The position of the last handshake, and at first the stored one.
     position: Mutex<Option<HistoryPosition>>,
     witnesses: Witnesses,
+    /// See [`KnownNode::handover`].
+    handover: Mutex<Vec<SeenStart>>,
 }
 
 impl LocalNode {
     /// `identity` has the facts of this start. Those that change are taken from the newest of `images` and from `controller`, which is
     /// `None` on a node that has no vote.
     pub fn new(identity: Identity, images: watch::Receiver<Arc<Image>>, controller: Option<Handle>) -> LocalNode {
-        let (voters, callers_with_data, broker_has_come, leading, witnesses) = Default::default();
+        let (voters, callers_with_data, broker_has_come, leading, witnesses, handover) = Default::default();
         let position = Mutex::new(identity.position.clone());
         let shared = Shared {
             identity,
@@ -58,6 +60,7 @@ impl LocalNode {
             leading,
             position,
             witnesses,
+            handover,
         };
         LocalNode { shared: Arc::new(shared) }
     }
@@ -149,6 +152,10 @@ impl LocalNode {
         *self.shared.voters.lock() = voters;
     }
 
+    pub(crate) fn set_handover(&self, starts: Vec<SeenStart>) {
+        *self.shared.handover.lock() = starts;
+    }
+
     /// The introduction to `other`, or to a node whose id is not known.
     pub(crate) async fn introduction(&self, other: Option<BrokerId>) -> HandshakeParty {
         let image = self.shared.images.borrow().clone();
@@ -172,7 +179,7 @@ impl LocalNode {
             }
         }
         let known = other.map(|other| self.known(&image, other)).unwrap_or_default();
-        HandshakeParty { identity, known }
+        HandshakeParty { identity, known: KnownNode { handover: self.shared.handover.lock().clone(), ..known } }
     }
 
     fn known(&self, image: &Image, other: BrokerId) -> KnownNode {
@@ -188,6 +195,6 @@ impl LocalNode {
             directories: vec![controller.directory_id],
         });
         let last_start = as_broker.into_iter().chain(as_controller).max_by_key(|start| start.start_counter);
-        KnownNode { voter_directory, last_start }
+        KnownNode { voter_directory, last_start, handover: Vec::new() }
     }
 }

@@ -63,7 +63,7 @@ fn new_nodes_and_known_nodes_are_accepted() {
     assert_eq!(meet(|_, called| called.known = known_start(4, 99, 1)), Ok(2), "the start after the one that is known");
     assert_eq!(meet(|_, called| called.known = known_start(5, 101, 1)), Ok(2), "the run that is known");
     assert_eq!(meet(|_, called| called.known = known_start(9, 99, 8)), Ok(2), "a disk that was emptied counts anew");
-    let voter = KnownNode { voter_directory: Some(DirectoryId(id(1))), last_start: None };
+    let voter = KnownNode { voter_directory: Some(DirectoryId(id(1))), ..KnownNode::default() };
     assert_eq!(meet(|_, called| called.known = voter), Ok(2));
     assert_eq!(
         meet(|handshake_request, called| handshake_request.caller = called.clone()),
@@ -192,7 +192,7 @@ fn an_old_copy_of_a_disk_is_refused_whichever_side_calls() {
 
 #[test]
 fn a_voter_whose_folder_was_emptied_is_refused_by_the_quorum_only() {
-    let emptied = KnownNode { voter_directory: Some(DirectoryId(id(9))), last_start: None };
+    let emptied = KnownNode { voter_directory: Some(DirectoryId(id(9))), ..KnownNode::default() };
     check_refusal(
         "node 2 has its metadata log in the directory AgICAgICAgICAgICAgICAg, but voter 2 has it in CQkJCQkJCQkJCQkJCQkJCQ: after the loss of a \
          disk, the active controller replaces the voter once its old process is gone; if two nodes have this id, change one",

@@ -2,6 +2,7 @@
 
 pub(crate) mod bootstrap;
 pub(crate) mod diagnosis;
+pub(crate) mod handover;
 pub(crate) mod registration;
 pub(crate) mod submissions;
 

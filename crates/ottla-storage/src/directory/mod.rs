@@ -27,6 +27,7 @@ pub(crate) mod partition_folder;
 mod partition_number;
 pub(crate) mod removal;
 mod revisions;
+pub(crate) mod runs;
 mod scrub_checkpoint;
 pub(crate) mod space_guard;
 pub mod spare_losses;
@@ -203,6 +204,7 @@ impl LogDirectory {
                 held_partitions::FILE_NAME,
                 spare_losses::FILE_NAME,
                 epoch_jumps::FILE_NAME,
+                runs::FILE_NAME,
             ] {
                 disk::remove_if_there(&*disk, &path.join(name))?;
             }

@@ -46,6 +46,11 @@ impl LogReader {
 }
 
 impl Log {
+    /// The end of the records from before the recovery that has led to `epoch`. `None` if the partition is newer.
+    pub fn end_before_recovery(&self, epoch: LeaderEpoch) -> Option<Offset> {
+        (epoch.0 >= JUMP_MIN).then(|| self.end_offset_before(LeaderEpoch(epoch.0 - JUMP_MIN + 1)))
+    }
+
     /// Marks the segments that contradict `jump` as unverified, and records their losses durably. The owner calls this between
     /// [`Log::correct_gaps`] and [`Log::find_losses`]. Errors: `Disk`.
     pub fn find_abandoned_segments(&mut self, jump: EpochJump, redundancy: Redundancy) -> Result<()> {

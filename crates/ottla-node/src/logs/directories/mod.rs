@@ -3,30 +3,25 @@
 //! They are locked and compared before any of them is changed: if they are inconsistent, startup fails and leaves every directory as it
 //! was. The metadata log is in one of `log.dirs` or in a directory of its own, which then holds no partitions.
 
+mod start_counter;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{bail, ensure};
-use ottla_base::{BrokerId, DirectoryId, Entropy, Lane, Timestamp, Workers};
-use ottla_net::{TaskScope, offload, timer};
+use ottla_base::{BrokerId, DirectoryId, Entropy};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::Disk;
 use ottla_storage::{
     LockedDirectory, LogDirectory, LogDirectoryOptions, PartitionFolder, QUORUM_FOLDER, mark_lacking, settle_moves,
 };
-use tokio::sync::{Notify, oneshot, watch};
+use tokio::sync::Notify;
+
+use start_counter::{COUNT_STEP, note_start_counters};
 
 /// The disk space that is reserved on each disk for when it is full, in bytes.
 const BALLAST_BYTES: u64 = 16 << 20;
-
-/// The interval at which a running node raises the start counter.
-const COUNT_INTERVAL: Duration = Duration::from_secs(600);
-
-/// The step by which a registered node raises the start counter. A rejected start adds only one, so an old copy of the disks does not catch
-/// up by being restarted again and again.
-const COUNT_STEP: u64 = 1_000_000;
 
 /// The log directories of a node, locked for as long as they live.
 #[derive(Debug)]
@@ -37,8 +32,7 @@ pub(crate) struct LogDirectories {
     metadata: Arc<LogDirectory>,
     /// The highest start counter when they were opened.
     opened_with: u64,
-    /// Has the start counter reported before its time.
-    was_lifted: Arc<Notify>,
+    raise_requested: Arc<Notify>,
 }
 
 impl LogDirectories {
@@ -110,7 +104,7 @@ impl LogDirectories {
         data.truncate(data_paths.len());
         settle_moves(&data, entropy)?;
         let opened_with = data.iter().fold(metadata.start_counter(), |highest, it| highest.max(it.start_counter()));
-        Ok(LogDirectories { data, metadata, opened_with, was_lifted: Arc::default() })
+        Ok(LogDirectories { data, metadata, opened_with, raise_requested: Arc::default() })
     }
 
     /// The directories that hold partitions, in the order of `log.dirs`.
@@ -134,68 +128,6 @@ impl LogDirectories {
     pub(crate) fn online(&self) -> Vec<DirectoryId> {
         let online = self.data.iter().filter(|directory| directory.health().failure().is_none());
         online.map(|directory| directory.id()).collect()
-    }
-
-    /// The number of times that the node has started on these directories. It is larger than in every earlier start that had one of them.
-    pub(crate) fn start_counter(&self) -> u64 {
-        self.metadata.start_counter()
-    }
-
-    /// Marks the directories as old copies that are behind the start counters that the cluster has `seen`, durably. Blocks.
-    pub(crate) fn mark_old_copies(
-        &self,
-        seen: &BTreeMap<DirectoryId, u64>,
-        now: Timestamp,
-    ) -> ottla_storage::disk::Result<()> {
-        let missed = |directory: &LogDirectory| seen.get(&directory.id()).copied().filter(|it| *it >= self.opened_with);
-        let Some(highest) = self.data.iter().filter_map(|it| missed(it)).max() else { return Ok(()) };
-        for directory in self.data.iter().filter(|it| missed(it).is_some()) {
-            let path = directory.path().display();
-            tracing::warn!(code = "log-dir-outdated", directory = %path, "log directory is older than the cluster has seen it");
-            directory.mark_old_copy()?;
-        }
-
-        // The next start must not report the loss again, and the original disks lack whatever the copies take from now on.
-        raise_start_counters(
-            &Vec::from_iter(self.all().cloned()),
-            counter_at(now).max(highest.saturating_add(COUNT_STEP)),
-        )?;
-        self.was_lifted.notify_one();
-        Ok(())
-    }
-
-    /// Raises the start counter once the cluster has `accepted` this process, and then every [`COUNT_INTERVAL`]. An earlier copy of the
-    /// disks is then recognised as stale. Returns the counter as it is on disk.
-    ///
-    /// A restore repeats the counters of the disks that it has abandoned, so the time `restored_at` lifts them above those.
-    pub(crate) fn keep_raising_start_counter(
-        &self,
-        restored_at: Option<Timestamp>,
-        accepted: oneshot::Receiver<()>,
-        workers: Arc<dyn Workers>,
-        scope: &TaskScope,
-    ) -> watch::Receiver<u64> {
-        let (counted, start_counter) = watch::channel(self.start_counter());
-        let directories: Vec<_> = self.all().cloned().collect();
-        let (floor, was_lifted) = (restored_at.map_or(0, counter_at), self.was_lifted.clone());
-        scope.spawn(async move {
-            let Ok(()) = accepted.await else { return };
-            loop {
-                let reached = directories.iter().map(|it| it.start_counter()).min().unwrap_or(0);
-                let (next, directories) = (reached.max(*counted.borrow()).max(floor) + COUNT_STEP, directories.clone());
-                let raise = move || raise_start_counters(&directories, next);
-                match offload(&*workers, Lane::Background, raise).await {
-                    Ok(()) => drop(counted.send_replace(next)),
-                    Err(error) => tracing::warn!(
-                        code = "start-counter-write-failed",
-                        %error,
-                        "failed to write the start counter"
-                    ),
-                }
-                _ = timer::timeout(COUNT_INTERVAL, was_lifted.notified()).await;
-            }
-        });
-        start_counter
     }
 
     /// Returns true if the previous shutdown was clean in all directories that it had. Markers of different shutdowns do not count.
@@ -263,28 +195,6 @@ fn open_all(
         }
     }
     begun.map(|()| opened)
-}
-
-/// Raises the start counters to `next`, and has each directory note those that the others have reached.
-fn raise_start_counters(directories: &[Arc<LogDirectory>], next: u64) -> ottla_storage::disk::Result<()> {
-    let raised = directories.iter().try_for_each(|directory| directory.raise_start_counter(next));
-    note_start_counters(directories);
-    raised
-}
-
-/// A start counter above those that nodes have reached by counting until `time`.
-fn counter_at(time: Timestamp) -> u64 {
-    u64::try_from(time.0 / 1000).unwrap_or(0) * COUNT_STEP
-}
-
-/// Leaves out old copies, so that an operator can put the right disk back without an alarm until they have served.
-fn note_start_counters(directories: &[Arc<LogDirectory>]) {
-    let current = || directories.iter().map(Arc::as_ref).filter(|it| it.is_old_copy() == Ok(false));
-    for directory in directories {
-        if let Err(error) = directory.note_counters(current()) {
-            tracing::debug!(%error, "failed to note the start counters of the other log directories");
-        }
-    }
 }
 
 /// Puts all logs in doubt of a directory that has missed a run of the node: it was absent, or is an old copy.

@@ -16,6 +16,7 @@ use ottla_controller::StartError;
 use ottla_net::timer;
 use ottla_net::transport::Endpoint;
 
+use super::handover::hand_over;
 use crate::{Connections, DialError, Identity, LocalNode};
 
 /// The time between two questions to the other voters, while this node has no metadata.
@@ -88,7 +89,9 @@ pub async fn join_quorum(
         }
         if !controller.is_empty().await {
             // This comes first: after a rollback, the voters that were left behind can be a majority.
-            if was_left_behind(node, &answers).await {
+            let recovered = recovered_without(node, &asked, &answers).await;
+            if !recovered.is_empty() {
+                hand_over(connections, node, &recovered).await;
                 return controller.start_over().await;
             }
             if controller.has_quorum().await {
@@ -126,10 +129,20 @@ pub async fn join_quorum(
     }
 }
 
-/// True if another node goes on from metadata that this node has an older state of: the quorum was recovered without this node.
-async fn was_left_behind(node: &LocalNode, answers: &[Result<Identity, DialError>]) -> bool {
-    let Some(own) = node.introduction(None).await.identity.generation else { return false };
-    answers.iter().flatten().filter_map(|identity| identity.generation.as_ref()).any(|other| other.continues(&own))
+/// The `voters` that go on from metadata that `node` has an older state of: the quorum was recovered without it.
+async fn recovered_without<'a>(
+    node: &LocalNode,
+    voters: &'a [ConfiguredVoter],
+    answers: &[Result<Identity, DialError>],
+) -> Vec<&'a ConfiguredVoter> {
+    let Some(own) = node.introduction(None).await.identity.generation else { return Vec::new() };
+    let continues = |identity: &Identity| identity.generation.as_ref().is_some_and(|other| other.continues(&own));
+    voters
+        .iter()
+        .zip(answers)
+        .filter(|(_, answer)| answer.as_ref().is_ok_and(continues))
+        .map(|(voter, _)| voter)
+        .collect()
 }
 
 /// Asks who answers at the address of a voter. A name without an id may stand for several hosts, and all of them are asked.

@@ -1,6 +1,7 @@
 //! Controllers are restored from older copies.
 #![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -157,6 +158,62 @@ fn a_recovery_reports_what_brokers_on_old_copies_lack() -> Result<()> {
         }
         cluster.node(1).stderr().contains("start counter").then_some(())
     });
+    Ok(())
+}
+
+#[test]
+fn a_recovery_on_an_old_copy_learns_of_its_loss_from_the_other_controllers() -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3).start()?;
+    let bootstrap = cluster.bootstrap();
+    ottla(&bootstrap, "topic create t --partitions 1 --replication-factor 1", "")?;
+    ottla(&bootstrap, "produce t", "copied")?;
+    let owner = cluster.leader("t", 0);
+    let backup = Backup::of(cluster.node(owner), "")?;
+    ottla(&bootstrap, "produce t", "lost")?;
+    cluster.node(owner).stop()?;
+    cluster.node(owner).start()?;
+
+    cluster.ids().try_for_each(|id| cluster.node(id).kill())?;
+    backup.restore()?;
+    recover(cluster.node(owner))?;
+    cluster.node(owner).start()?;
+    ottla(&cluster.node(owner).bootstrap(), "produce t", "at the lost offset")?;
+
+    wait::until("the repeated offset and the rest are reported", || {
+        supervise(&mut cluster, "quorum describe");
+        let described = OttlaCli::new(&bootstrap).run_to_end(&["cluster", "describe"], b"").ok()?.stdout;
+        ["1 to 1", "2 to 1000"].iter().all(|it| described.contains(it)).then_some(())
+    });
+    assert_eq!(consume(&bootstrap)?, "copied\nat the lost offset\n");
+    Ok(())
+}
+
+#[test]
+fn a_snapshot_from_the_last_run_of_a_broker_is_rejected_after_a_crash_and_after_a_shutdown() -> Result<()> {
+    for crashes in [true, false] {
+        let mut cluster = ClusterPlan::dedicated(1, 1).start()?;
+        let (bootstrap, node) = (cluster.bootstrap(), cluster.node(1));
+        ottla(&bootstrap, "topic create t --partitions 1", "")?;
+        let backup = Backup::of(node, "")?;
+
+        if crashes {
+            // The first raise has reached the controller by the time of the second.
+            let mut counters = BTreeSet::new();
+            wait::until("the start counter has risen twice", || {
+                ottla(&bootstrap, "produce t", "a").ok()?;
+                let text = std::fs::read_to_string(node.data_dir().join(".start_counter")).ok()?;
+                counters.extend(text.split_whitespace().next().map(str::to_owned));
+                (counters.len() > 2).then_some(())
+            });
+            node.kill()?;
+        } else {
+            node.stop()?;
+        }
+
+        backup.restore()?;
+        node.spawn()?;
+        node.wait_for_log("its disk is an old copy");
+    }
     Ok(())
 }
 

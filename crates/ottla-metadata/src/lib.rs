@@ -44,8 +44,8 @@ pub use decide::{
     RegisteredBroker, RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport,
     ReportCopies, ReportReplicas, ResignReplicas, Resignation, ResourceChange, RestoreCluster, SeenMetadata,
     SetTokenExpiry, SettleVote, ShutDownBroker, TopicReference, TopicsChange, UnfenceBroker, UnregisterBroker,
-    UnregisterController, UpdateFeatures, accepts_unclean_losses, effective_min_isr, internal_replication_factor,
-    skip_epoch, skip_schema_id,
+    UnregisterController, UpdateFeatures, accepts_unclean_losses, configs_of_found_topic, effective_min_isr,
+    internal_replication_factor, skip_epoch, skip_schema_id,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{

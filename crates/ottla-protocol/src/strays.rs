@@ -145,6 +145,9 @@ pub struct Content {
     pub epochs: Vec<(LeaderEpoch, Range<Offset>)>,
     /// The other bytes, which are corrupt or repeat offsets.
     pub skipped_bytes: u64,
+    /// True if the last records have `LogAppendTime`.
+    #[serde(default)]
+    pub has_append_time: bool,
 }
 
 /// A partition whose log is staged.
@@ -158,4 +161,7 @@ pub struct StagedPartition {
     pub directory: DirectoryId,
     /// The epoch in which it is to lead.
     pub leader_epoch: LeaderEpoch,
+    /// True if the last records have `LogAppendTime`.
+    #[serde(default)]
+    pub has_append_time: bool,
 }

@@ -175,7 +175,8 @@ impl Admin {
                 holders.push(holder);
             }
         }
-        Ok((StagedPartition { partition, holders, directory: location.directory, leader_epoch }, open_transactions))
+        let (directory, has_append_time) = (location.directory, candidates[0].content.has_append_time);
+        Ok((StagedPartition { partition, holders, directory, leader_epoch, has_append_time }, open_transactions))
     }
 
     /// Returns the partitions that were created empty.

@@ -162,7 +162,14 @@ mod tests {
 
     fn content(is_replica: bool, epoch: i32, end: i64, skipped_bytes: u64) -> Content {
         let (leader_epoch, offsets) = (LeaderEpoch(epoch), Offset::ZERO..Offset(end));
-        Content { is_replica, epochs: vec![(leader_epoch, offsets.clone())], offsets, leader_epoch, skipped_bytes }
+        Content {
+            is_replica,
+            epochs: vec![(leader_epoch, offsets.clone())],
+            offsets,
+            leader_epoch,
+            skipped_bytes,
+            has_append_time: false,
+        }
     }
 
     fn plan(strays: &[(u8, bool)], target: Option<u8>, down: &[i32]) -> Result<Plan, Error> {

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_base::{Clock, Entropy, Lane, Principal, TopicId, TopicName, Workers};
-use ottla_metadata::{AclOperation, AdoptPartitions, AdoptedLog};
+use ottla_metadata::{AclOperation, AdoptPartitions, AdoptedLog, configs_of_found_topic};
 use ottla_net::offload;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::strays::{Call, Location, Reply, StagedPartition, Task};
@@ -25,10 +25,6 @@ use crate::{BrokerConfig, BrokerParts, ClusterView, ControllerChannel, LogDirs, 
 
 /// The longest wait for the controller.
 const TIMEOUT: Duration = Duration::from_secs(15);
-
-/// The settings of an adopted topic. Its own are lost, and the brokers' defaults might delete its records at once.
-const KEEP_EVERYTHING: [(&str, &str); 3] =
-    [("cleanup.policy", "delete"), ("retention.bytes", "-1"), ("retention.ms", "-1")];
 
 /// The error of a step, whose message goes to the operator.
 type Rejection = Box<dyn std::error::Error + Send + Sync>;
@@ -101,7 +97,8 @@ impl Strays {
     }
 
     fn request(&self, name: &TopicName, topic_id: TopicId, partitions: Vec<StagedPartition>) -> AdoptPartitions {
-        let log = |StagedPartition { partition, holders, directory, leader_epoch }| AdoptedLog {
+        let configs = configs_of_found_topic(partitions.iter().any(|it| it.has_append_time));
+        let log = |StagedPartition { partition, holders, directory, leader_epoch, .. }| AdoptedLog {
             partition,
             holders,
             directory,
@@ -110,7 +107,7 @@ impl Strays {
         let mut request = AdoptPartitions {
             name: name.clone(),
             topic_id,
-            configs: KEEP_EVERYTHING.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
+            configs,
             partitions_min: 1,
             replicas_min: 1,
             partitions: partitions.into_iter().map(log).collect(),

@@ -104,8 +104,16 @@ impl Strays {
         match progress {
             Progress::Measuring(source) => {
                 let Some(content) = source.measure()? else { return Ok(Reply::Unfinished) };
-                let StrayContent { is_replica, offsets, leader_epoch, epochs, skipped_bytes, .. } = content;
-                Ok(Reply::Measured(Content { is_replica, offsets, leader_epoch, epochs, skipped_bytes }))
+                let StrayContent { is_replica, offsets, leader_epoch, epochs, skipped_bytes, has_append_time, .. } =
+                    content;
+                Ok(Reply::Measured(Content {
+                    is_replica,
+                    offsets,
+                    leader_epoch,
+                    epochs,
+                    skipped_bytes,
+                    has_append_time,
+                }))
             }
             Progress::Staging(staging) => {
                 let Some(staged) = staging.step(self.clock.wall())? else { return Ok(Reply::Unfinished) };

@@ -105,7 +105,12 @@ impl AdoptPartitions {
         }
         let found = image.topics.by_name(self.name.as_str()).or_else(|| image.topics.by_id(self.topic_id));
         let Some(topic) = found else { return Ok(None) };
-        if topic.name != self.name || topic.topic_id != self.topic_id {
+        if topic.name != self.name {
+            return Err(
+                format!("these are the renamed files of topic {}: adopt them with `--as NAME`", topic.name).into()
+            );
+        }
+        if topic.topic_id != self.topic_id {
             return Err(Error::TopicExists { name: topic.name.clone() }.into());
         }
         if topic.is_mirrored() {

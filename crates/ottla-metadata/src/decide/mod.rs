@@ -63,7 +63,7 @@ pub use partitions::{CreatePartitions, NewPartitions};
 pub use producer_ids::{AllocateProducerIds, ProducerIdBlock};
 pub use quotas::{AlterClientQuotas, QuotaAlteration};
 pub use reassignments::{AlterPartitionReassignments, Reassignment};
-pub use rebuild::{Rebuild, RebuiltTopic};
+pub use rebuild::{Rebuild, RebuiltTopic, configs_of_found_topic};
 pub use recovery::{AddSeenStarts, RecoverQuorum, RestoreCluster, SeenMetadata};
 pub use resignations::{ReplicaFault, ResignReplicas, Resignation};
 pub use settings::{Defaults, accepts_unclean_losses, effective_min_isr, internal_replication_factor};

@@ -2,10 +2,11 @@
 //!
 //! The readable part may lack any later change. So nothing in it is trusted that deletes records or grants access.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ottla_base::{
-    BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, Principal, ProducerId, Timestamp, TopicId, TopicName,
+    BrokerId, CollectMap as _, DirectoryId, LeaderEpoch, Offset, PartitionIndex, Principal, ProducerId, Timestamp,
+    TopicId, TopicName,
 };
 
 use super::levels::feature_level;
@@ -20,6 +21,12 @@ use crate::{
 
 /// The settings under which a topic keeps all its records.
 const KEEP_ALL: [(&str, &str); 3] = [("cleanup.policy", "delete"), ("retention.bytes", "-1"), ("retention.ms", "-1")];
+
+/// The settings of a topic of which only the records are left. Without its `LogAppendTime`, the IDs of a stream would fall.
+pub fn configs_of_found_topic(has_append_time: bool) -> BTreeMap<String, String> {
+    let append_time = has_append_time.then_some(("message.timestamp.type", "LogAppendTime"));
+    KEEP_ALL.into_iter().chain(append_time).map(|(name, value)| (name.to_owned(), value.to_owned())).collect_map()
+}
 
 /// A topic as the log directories show it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,6 +50,8 @@ pub struct Rebuild {
     pub bootstrap: Bootstrap,
     /// All topics.
     pub topics: Vec<RebuiltTopic>,
+    /// Those whose last records have `LogAppendTime`.
+    pub with_append_time: BTreeSet<TopicName>,
     /// The highest epoch in any log.
     pub leader_epoch_max: LeaderEpoch,
     /// The highest producer id in any log.
@@ -90,7 +99,7 @@ impl Rebuild {
                 configs.extend(internal.clone());
                 records.extend(registry::mark(image, name.as_str()));
             }
-            None => configs.extend(KEEP_ALL.map(|(name, value)| (name.to_owned(), value.to_owned()))),
+            None => configs.extend(configs_of_found_topic(self.with_append_time.contains(&name))),
         }
 
         let durable_acks = !write_caching(image, context.defaults, &configs);
@@ -172,6 +181,7 @@ mod tests {
             node_id: BrokerId(1),
             bootstrap: Bootstrap::of_one(),
             topics: vec![topic("t", 1, None), topic(REGISTRY_TOPIC, 2, Some(BTreeMap::new()))],
+            with_append_time: BTreeSet::new(),
             leader_epoch_max: LeaderEpoch(500_000),
             producer_id_max: ProducerId(1 << 50),
             denies_all: true,

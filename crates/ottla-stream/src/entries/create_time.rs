@@ -1,21 +1,26 @@
 //! The ID of a record with `CreateTime` is `0-n`, and so below every time. Commands that would lose entries because of that are rejected.
+//!
+//! Such records may also lie between those with `LogAppendTime`, if the topic had lost that setting for a while.
 
 use ottla_records::{Batch, TimestampType};
 
-use super::Entries;
+use super::cache::PROBE_BYTES;
+use super::{Entries, Position};
 use crate::command::op::{Threshold, Trim};
 use crate::{EntryId, Error, IdKind, Log};
 
 impl Entries {
     /// The error for a MINID that is a time, if it would remove records with `CreateTime` whatever their age.
     pub(super) fn trim_rejection(&mut self, log: &mut dyn Log, trim: &Trim) -> Result<Option<Error>, Error> {
-        if !matches!(trim.threshold, Threshold::MinId(id) if id.ms > 0) {
-            return Ok(None);
-        }
+        let Threshold::MinId(id @ EntryId { ms: 1.., .. }) = trim.threshold else { return Ok(None) };
         if log.ids() == IdKind::Offsets {
             return Ok(Some(needs_append_time("a MINID")));
         }
-        Ok(self.begins_with_create_time(log)?.then(|| {
+
+        // Append times rise, so the last trimmed entry proves the age of all before it.
+        let point = self.seek(log, id)?.map_or(self.offsets.end, |kept| kept.offset);
+        let (first, last) = (self.first(log)?, self.previous(log, self.offsets.start..point)?);
+        Ok((has_create_time(log, first)? || has_create_time(log, last)?).then(|| {
             Error::new(
                 "ERR this MINID would delete all records from when the topic had message.timestamp.type=CreateTime, whatever their age: \
                  first trim them with MAXLEN or MINID 0-n",
@@ -23,14 +28,27 @@ impl Entries {
         }))
     }
 
-    fn begins_with_create_time(&mut self, log: &mut dyn Log) -> Result<bool, Error> {
-        let Some(first) = self.first(log)?.filter(|first| first.id == EntryId::of_record(first.offset, None)) else {
-            return Ok(false);
-        };
-        // A client may have chosen the same ID.
-        let has_create_time = |batch: &Batch| batch.header().attributes.timestamp_type() == TimestampType::CreateTime;
-        Ok(log.read(first.offset, 1)?.batches.first().is_some_and(has_create_time))
+    /// The entry behind the one with `id`, if that ID names its offset. Unlike a search, this does not rely on rising IDs.
+    pub(super) fn successor(&mut self, log: &mut dyn Log, id: EntryId) -> Result<Option<Position>, Error> {
+        let (offset, end) = (id.likely_offset(), self.offsets.end);
+        if !self.offsets.contains(&offset)
+            || self.next(log, offset..offset + 1, PROBE_BYTES)?.is_none_or(|it| it.id != id)
+        {
+            return Ok(None);
+        }
+        self.next(log, offset + 1..end, PROBE_BYTES)
     }
+}
+
+/// True if there is an `entry`, and its record has `CreateTime`.
+pub(crate) fn has_create_time(log: &mut dyn Log, entry: Option<Position>) -> Result<bool, Error> {
+    let Some(entry) = entry.filter(|entry| entry.id == EntryId::of_record(entry.offset, None)) else {
+        return Ok(false);
+    };
+
+    // A client may have chosen the same ID.
+    let has_it = |batch: &Batch| batch.header().attributes.timestamp_type() == TimestampType::CreateTime;
+    Ok(log.read(entry.offset, 1)?.batches.first().is_some_and(has_it))
 }
 
 /// Fails if a group that is set to `id` would never get an entry.

@@ -37,6 +37,12 @@ impl Entries {
     /// The first entry after `id`.
     pub(crate) fn first_after(&mut self, log: &mut dyn Log, id: EntryId) -> Result<Option<Position>, Error> {
         let last = self.last(log)?;
+        if last.is_some_and(|last| last.id > id || (last.id.ms == 0 && id.ms > 0))
+            && let Some(next) = self.successor(log, id)?
+        {
+            return Ok(Some(next));
+        }
+
         let Some(wanted) = id.next().filter(|&wanted| last.is_some_and(|last| last.id >= wanted)) else {
             return Ok(None);
         };

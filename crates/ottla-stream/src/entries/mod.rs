@@ -28,7 +28,7 @@ use ottla_base::{LeaderEpoch, Markers, Offset, Timestamp};
 
 pub(crate) use self::add::Addition;
 use self::cache::Cache;
-pub(crate) use self::create_time::{check_group_id, check_ids_rise};
+pub(crate) use self::create_time::{check_group_id, check_ids_rise, has_create_time};
 use self::skipped::Skipped;
 pub(crate) use self::summary::Summary;
 use self::trim::Gaps;

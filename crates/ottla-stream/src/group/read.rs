@@ -6,7 +6,7 @@ use ottla_base::Timestamp;
 
 use super::{Group, Name, Pending, Progress, too_many_pending};
 use crate::command::op::GroupRead;
-use crate::entries::{Entries, Position, Summary, check_ids_rise};
+use crate::entries::{Entries, Position, Summary, check_ids_rise, has_create_time};
 use crate::limits::{DELIVERY_STATE_BYTES_MAX, PENDING_MAX, read_bytes_max};
 use crate::{EntryId, Error, Log, Writer};
 
@@ -53,14 +53,19 @@ impl Group {
     /// The first entry that has not been delivered.
     fn first_new(&mut self, entries: &mut Entries, log: &mut dyn Log) -> Result<Option<Position>, Error> {
         let Progress { last_delivered_id, next_offset, .. } = self.progress;
-        if entries.last(log)?.is_none_or(|last| last.id <= last_delivered_id) {
+        let is_delivered =
+            |last: Position| last.id <= last_delivered_id && (last.id.ms > 0 || last_delivered_id.ms == 0);
+        if entries.last(log)?.is_none_or(is_delivered) {
             return Ok(None);
         }
+
         if let Some(offset) = next_offset
-            && let Some(next) = entries.first_from(log, offset)?.filter(|next| next.id > last_delivered_id)
+            && let Some(next) = entries.first_from(log, offset)?
+            && (next.id > last_delivered_id || (last_delivered_id.ms > 0 && has_create_time(log, Some(next))?))
         {
             return Ok(Some(next));
         }
+
         // After XSETID, entries from that offset on can have IDs that the group has passed.
         let first = entries.first_after(log, last_delivered_id)?;
         self.progress.next_offset = next_offset.filter(|_| first.is_none());

@@ -55,3 +55,25 @@ fn going_back_to_create_time_stops_adds_and_groups() {
         leader.check("XADD s * a 2 => 1000-...");
     }
 }
+
+#[test]
+fn records_with_create_time_between_others_are_read_and_not_trimmed_early() {
+    let mut leader = Leader::of(IdKind::AppendTimes);
+    leader.check("XADD s * a 1 => 1000-0\nXGROUP CREATE s g 0 => +OK\nXGROUP CREATE s late $ => +OK");
+    leader.run("XREADGROUP GROUP g c STREAMS s >");
+    leader.log.kind = IdKind::Offsets;
+    leader.log.produce(batch_of(&["x", "y"]));
+    leader.log.kind = IdKind::AppendTimes;
+
+    leader.check(
+        "XREADGROUP GROUP g c COUNT 1 STREAMS s > => [[0-2 [value x]]]
+         XTRIM s MINID 1001 => -ERR this MINID would delete...
+         XADD s * a 2 => 1000-3
+         XREADGROUP GROUP g c STREAMS s > => [[0-3 [value y]] [1000-3 [a 2]]]
+         XREADGROUP GROUP late c COUNT 1 STREAMS s > => [[0-2 [value x]]]
+         XREAD COUNT 1 STREAMS s 1000-0 => [[0-2 [value x]]]
+         XREAD STREAMS s 0-3 => [[1000-3 [a 2]]]
+         XTRIM s MINID 1000-3 => -ERR this MINID would delete...
+         XTRIM s MINID 1001 => :4",
+    );
+}

@@ -1,9 +1,10 @@
 //! [`LoggedIds`]: the highest epoch and producer id in the logs of a stopped node, read without opening them.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
-use ottla_base::{LeaderEpoch, ProducerId};
-use ottla_records::{HEADER_LEN, Header};
+use ottla_base::{LeaderEpoch, ProducerId, TopicName};
+use ottla_records::{HEADER_LEN, Header, TimestampType};
 use ottla_storage::Journal;
 use ottla_storage::disk::{self, Disk, Open, read_file};
 use ottla_storage::inspect::{SegmentFile, list_snapshot};
@@ -19,12 +20,18 @@ pub(super) struct LoggedIds {
     /// One for all partitions, because the markers in a log have the leader epochs of `__transaction_state`.
     pub(super) leader_epoch_max: LeaderEpoch,
     pub(super) producer_id_max: ProducerId,
+    /// The topics whose last records have `LogAppendTime`, of which streams make their IDs.
+    pub(super) with_append_time: BTreeSet<TopicName>,
 }
 
 impl LoggedIds {
     /// Replays the journals, which the next start does again, and reads the end of each log. Blocks.
     pub(super) fn read(directories: &LogDirectories) -> disk::Result<LoggedIds> {
-        let mut ids = LoggedIds { leader_epoch_max: LeaderEpoch(0), producer_id_max: ProducerId(0) };
+        let mut ids = LoggedIds {
+            leader_epoch_max: LeaderEpoch(0),
+            producer_id_max: ProducerId(0),
+            with_append_time: BTreeSet::new(),
+        };
         for directory in directories.data() {
             let partitions = directory.folders()?.live;
             Journal::replay(directory, &partitions).error.map_or(Ok(()), Err)?;
@@ -32,30 +39,32 @@ impl LoggedIds {
                 match ids.read_log(&**directory.disk(), &directory.partition_path(partition)) {
                     // One damaged log must not keep all others offline. The clock gives a floor too.
                     Err(error) if error.is_loss() => {}
-                    read => read?,
+                    read => ids.with_append_time.extend(read?.then(|| partition.topic.clone())),
                 }
             }
         }
         Ok(ids)
     }
 
-    /// Reads the files from the newest back to a segment with batches, and to a snapshot of the producers before them.
-    fn read_log(&mut self, disk: &dyn Disk, folder: &Path) -> disk::Result<()> {
-        let mut has_producers = false;
+    /// Reads the files from the newest back to a segment with records, and to a snapshot of the producers before them.
+    /// Returns true if the last records have `LogAppendTime`.
+    fn read_log(&mut self, disk: &dyn Disk, folder: &Path) -> disk::Result<bool> {
+        let (mut has_producers, mut last_type) = (false, None);
         for entry in disk.list(folder)?.iter().rev() {
             let path = folder.join(&entry.name);
             match SegmentFile::identify(&path) {
                 Some((SegmentFile::ProducerSnapshot, _)) => has_producers |= self.read_snapshot(disk, &path)?,
                 Some((SegmentFile::Log, _)) => {
-                    let has_batches = self.read_segment(disk, &path)?;
-                    if has_batches && has_producers {
+                    let found = self.read_segment(disk, &path)?;
+                    last_type = last_type.or(found);
+                    if found.is_some() && has_producers {
                         break;
                     }
                 }
                 _ => {}
             }
         }
-        Ok(())
+        Ok(last_type == Some(TimestampType::LogAppendTime))
     }
 
     /// Returns false if the snapshot is corrupt.
@@ -65,14 +74,17 @@ impl LoggedIds {
         Ok(producers.is_some())
     }
 
-    /// Returns false if the segment has no batch.
-    fn read_segment(&mut self, disk: &dyn Disk, path: &Path) -> disk::Result<bool> {
+    /// Returns the timestamp type of the segment's last records, if it has any.
+    fn read_segment(&mut self, disk: &dyn Disk, path: &Path) -> disk::Result<Option<TimestampType>> {
         let file = disk.open(path, Open::Read)?;
         let mut bytes = [0; HEADER_LEN];
-        let mut position = 0;
+        let (mut position, mut last_type) = (0, None);
         loop {
             let len = file.read_at(&mut bytes, position)?;
-            let Ok(header) = Header::read(&bytes[..len]) else { return Ok(position > 0) };
+            let Ok(header) = Header::read(&bytes[..len]) else { return Ok(last_type) };
+            if header.record_count > 0 && !header.attributes.is_control() {
+                last_type = Some(header.attributes.timestamp_type());
+            }
             self.note(header.leader_epoch, header.producer_id);
             position += header.size_in_bytes() as u64;
         }

@@ -132,7 +132,7 @@ fn rebuild(
     } else {
         check_confirmed(settings, stored.as_ref(), confirmed)?;
         let mut survey = Survey::run(directories, settings, &context)?;
-        let LoggedIds { leader_epoch_max, producer_id_max } = LoggedIds::read(directories)?;
+        let LoggedIds { leader_epoch_max, producer_id_max, with_append_time } = LoggedIds::read(directories)?;
         survey.add_committed(&CommittedOffsets::read(directories)?, directories);
         // Clients also remember the epochs in which nothing was written.
         let seen = checkpoint::read_seen(directories)?.leader_epoch_max;
@@ -151,8 +151,17 @@ fn rebuild(
         rebuilt = Rebuilt { denies_all, missing_partitions, dropped_topics, ..rebuilt };
         let bootstrap = Bootstrap { cluster_id: Some(cluster_id), ..Bootstrap::of_one() };
         let node_id = options.node_id;
-        Rebuild { node_id, bootstrap, topics: survey.topics, leader_epoch_max, producer_id_max, denies_all, now }
-            .image(&context, metadata_offset)
+        Rebuild {
+            node_id,
+            bootstrap,
+            topics: survey.topics,
+            with_append_time,
+            leader_epoch_max,
+            producer_id_max,
+            denies_all,
+            now,
+        }
+        .image(&context, metadata_offset)
     };
 
     let scope = TaskScope::new("rebuild", environment.control.clone(), environment.entropy.clone());

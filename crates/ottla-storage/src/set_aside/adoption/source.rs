@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset};
-use ottla_records::Header;
+use ottla_records::{Header, TimestampType};
 
 use super::STEP_BYTES;
 use crate::directory::stray_listing::{self, base_offset, is_cut_file};
@@ -33,6 +33,8 @@ pub struct StrayContent {
     pub bytes: u64,
     /// The bytes that are corrupt, or repeat the offsets of earlier batches.
     pub skipped_bytes: u64,
+    /// True if the last records have `LogAppendTime`.
+    pub has_append_time: bool,
 }
 
 /// A reader of set-aside batches.
@@ -78,6 +80,7 @@ impl StraySource {
             epochs: Vec::new(),
             bytes: 0,
             skipped_bytes: 0,
+            has_append_time: false,
         };
         Ok(StraySource {
             disk,
@@ -163,6 +166,9 @@ impl StraySource {
             match content.epochs.last_mut() {
                 Some((epoch, offsets)) if *epoch == content.leader_epoch => offsets.end = header.next_offset(),
                 _ => content.epochs.push((content.leader_epoch, header.base_offset..header.next_offset())),
+            }
+            if header.record_count > 0 && !header.attributes.is_control() {
+                content.has_append_time = header.attributes.timestamp_type() == TimestampType::LogAppendTime;
             }
             content.bytes += header.size_in_bytes() as u64;
             self.peeked = Some((header, Bytes::copy_from_slice(batches.walk.read(&batch)?)));

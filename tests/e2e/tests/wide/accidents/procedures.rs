@@ -225,3 +225,33 @@ fn a_partition_moves_by_hand_to_a_new_disk_once_the_node_has_started_with_it() -
     }
     Ok(())
 }
+
+#[test]
+fn a_rebuilt_or_adopted_topic_keeps_its_timestamp_type() -> Result<()> {
+    const APPEND_TIME: &str = "message.timestamp.type=LogAppendTime";
+    for is_rebuilt in [true, false] {
+        let mut node = Broker::start_default()?;
+        let backup = Backup::of(&node, "__cluster_metadata-0")?;
+        run(&node, &format!("topic create stream --config {APPEND_TIME}"), "")?;
+        run(&node, "produce stream", "a")?;
+        run(&node, "produce plain", "a")?;
+        node.stop()?;
+
+        if is_rebuilt {
+            fs::remove_dir_all(node.data_dir().join("__cluster_metadata-0"))?;
+            run_offline(&node, &["rebuild", "--single-node"])?;
+            node.start()?;
+        } else {
+            backup.restore()?;
+            recover(&node)?;
+            node.start()?;
+            wait_for_description(&node, 1, "stray adopt");
+            run(&node, "log stray adopt stream", "")?;
+            run(&node, "log stray adopt plain", "")?;
+        }
+
+        assert!(run(&node, "topic describe stream", "")?.contains("LogAppendTime"));
+        assert!(!run(&node, "topic describe plain", "")?.contains("LogAppendTime"));
+    }
+    Ok(())
+}

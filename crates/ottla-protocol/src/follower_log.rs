@@ -16,11 +16,17 @@ pub struct FollowerLog {
     pub generation: u64,
     /// The end of the records that survive a power cut.
     pub durable_offset: Offset,
+    /// The digest of its last batch, after a recovery. It has a tag of its own, which older leaders skip.
+    pub last_batch: Option<u64>,
 }
 
 impl FollowerLog {
     /// Adds the field to `partition`.
-    pub fn add_to(self, partition: FetchPartition) -> FetchPartition {
+    pub fn add_to(self, mut partition: FetchPartition) -> FetchPartition {
+        if let Some(digest) = self.last_batch {
+            partition.unknown_tagged_fields.insert(tags::FOLLOWER_LAST_BATCH, digest.to_be_bytes().to_vec().into());
+        }
+
         let mut field = BytesMut::with_capacity(BYTES);
         field.put_u64(self.generation);
         field.put_i64(self.durable_offset.0);
@@ -31,7 +37,9 @@ impl FollowerLog {
     pub fn of(partition: &FetchPartition) -> Option<FollowerLog> {
         let mut field =
             partition.unknown_tagged_fields.get(&tags::FOLLOWER_LOG).filter(|field| field.len() == BYTES)?.as_ref();
-        Some(FollowerLog { generation: field.get_u64(), durable_offset: Offset(field.get_i64()) })
+        let last_batch = partition.unknown_tagged_fields.get(&tags::FOLLOWER_LAST_BATCH);
+        let last_batch = last_batch.and_then(|digest| digest.as_ref().try_get_u64().ok());
+        Some(FollowerLog { generation: field.get_u64(), durable_offset: Offset(field.get_i64()), last_batch })
     }
 }
 
@@ -43,7 +51,7 @@ mod tests {
 
     #[test]
     fn the_field_is_read_as_it_was_written_and_only_whole() {
-        let log = FollowerLog { generation: 9, durable_offset: Offset(2) };
+        let log = FollowerLog { generation: 9, durable_offset: Offset(2), last_batch: Some(7) };
         let partition = log.add_to(FetchPartition::default());
         assert_eq!(partition.unknown_tagged_fields[&10_000][..], [0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0, 2]);
         assert_eq!(FollowerLog::of(&partition), Some(log));

@@ -46,6 +46,8 @@ registry! {
     FOLLOWER_PROOF = 10_000 in fetch_request::ReplicaState;
     /// The generation and the durable offset of a follower's log: [`FollowerLog`](crate::FollowerLog).
     FOLLOWER_LOG = 10_000 in fetch_request::FetchPartition;
+    /// The digest of a follower's last batch, as a big-endian `u64`: [`FollowerLog`](crate::FollowerLog).
+    FOLLOWER_LAST_BATCH = 10_001 in fetch_request::FetchPartition;
     /// The topic id, the leader epoch and the sender of a partition in a transaction request between brokers.
     TRANSACTION_STAMP = 10_000 in
         add_partitions_to_txn_request::AddPartitionsToTxnTopic, write_txn_markers_request::WritableTxnMarkerTopic;

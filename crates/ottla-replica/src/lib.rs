@@ -60,6 +60,7 @@ pub use leader::{IsrChange, NotEnoughReplicas};
 pub use log_dir_binding::Durability;
 pub use lookup::{FoundOffset, OffsetLookup};
 pub use mirror::{MirrorEnd, MirrorPosition, Writer};
+pub use ottla_storage::BatchDigest;
 pub use ottla_storage::{Comparison, Inventory};
 pub use partition::{AppendResult, Partition, ProduceOptions, RequiredAcks};
 pub use read::{Isolation, ReadRequest, ReadResult};

@@ -8,7 +8,7 @@ use ottla_metadata::{LogPosition, ReplicaCondition, ReplicaReport};
 use ottla_storage::{Condition, DirectoryFailure};
 use parking_lot::MutexGuard;
 
-use crate::follower::{Following, durable_and_whole};
+use crate::follower::Following;
 use crate::leader::Leader;
 use crate::partition::{ReplicaRole, Role, State};
 use crate::{AckLevel, Assignment, Partition, PartitionConfig};
@@ -122,8 +122,7 @@ impl Partition {
             (ReplicaRole::Lead(leader), Role::Leader(assignment.leader_epoch))
         } else {
             state.log.forget_unused_epochs();
-            let durable_offset = durable_and_whole(&state.log);
-            let following = Following::new(assignment.leader_epoch, durable_offset);
+            let following = Following::new(assignment.leader_epoch, &state.log);
             (ReplicaRole::Follow(following), Role::Follower(assignment.leader_epoch))
         };
         state.replace_duty(replica_role);

@@ -63,8 +63,9 @@ pub use index::txn::AbortedTxn;
 pub use journal::{Erasure, Journal, Replayed, Tail};
 pub use log::token::FileToken;
 pub use log::{
-    AppendInfo, CompactionReason, Comparison, Condition, EpochJump, FutureLog, Log, LogHistory, LogOpenOptions,
-    LogOutline, LogStartReason, OFFSETS_SKIPPED, Preserved, RecoveryPoint, Redundancy, Repair, TruncationReason,
+    AppendInfo, BatchDigest, CompactionReason, Comparison, Condition, EpochJump, FutureLog, Log, LogHistory,
+    LogOpenOptions, LogOutline, LogStartReason, OFFSETS_SKIPPED, Preserved, RecoveryPoint, Redundancy, Repair,
+    TruncationReason,
 };
 pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadPacer, ReadRequest, RecordLocation, TimestampOffset};

@@ -96,7 +96,7 @@ fn fetch_partition(index: PartitionIndex, position: &FetchPosition, bytes_max: i
         .with_log_start_offset(position.durable_log_start.map_or(-1, |offset| offset.0))
         .with_last_fetched_epoch(position.last_epoch.unwrap_or(LeaderEpoch::NONE).0)
         .with_partition_max_bytes(bytes_max);
-    FollowerLog { generation, durable_offset }.add_to(partition)
+    FollowerLog { generation, durable_offset, last_batch: position.last_batch.map(|digest| digest.0) }.add_to(partition)
 }
 
 /// The answers in a response, by partition.
@@ -145,6 +145,7 @@ mod tests {
             offset,
             last_epoch,
             durable_offset,
+            last_batch: None,
             durable_log_start: None,
             waits_for_disk_space: false,
         }
@@ -178,7 +179,10 @@ mod tests {
         let found = &decoded.topics[0].partitions[1];
         assert_eq!((found.partition, found.fetch_offset, found.partition_max_bytes), (5, 7, 900));
         assert_eq!((found.current_leader_epoch, found.last_fetched_epoch), (4, 3));
-        assert_eq!(FollowerLog::of(found), Some(FollowerLog { generation: 9, durable_offset: Offset(2) }));
+        assert_eq!(
+            FollowerLog::of(found),
+            Some(FollowerLog { generation: 9, durable_offset: Offset(2), last_batch: None })
+        );
         assert_eq!(decoded.topics[0].partitions[0].last_fetched_epoch, -1);
     }
 

@@ -19,7 +19,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, OffsetWatch, Timestamp, Wait};
-use ottla_storage::{Log, LogStartReason, SetAsideReason, TruncationReason};
+use ottla_storage::{BatchDigest, Log, LogStartReason, SetAsideReason, TruncationReason};
 
 use crate::follower::initial_copy::Preparation;
 use crate::follower::truncation::Truncation;
@@ -41,6 +41,8 @@ pub struct FetchPosition {
     pub offset: Offset,
     /// The leader epoch of the last record, if there is one.
     pub last_epoch: Option<LeaderEpoch>,
+    /// The last batch, if its epoch is from before a recovery and so may have had two leaders.
+    pub last_batch: Option<BatchDigest>,
     /// The end of the records that survive a power cut.
     pub durable_offset: Offset,
     /// The log start that survives a power cut, if the follower tells it. The sender of a Fetch adds it.
@@ -76,6 +78,8 @@ pub(crate) struct Following {
     is_aligned: bool,
     /// True if the log has reached the leader's high watermark since it was last truncated.
     has_caught_up: bool,
+    /// [`FetchPosition::last_batch`], with the fetch offset that it is for.
+    last_batch: Option<(Offset, BatchDigest)>,
     durable_offset: OffsetWatch,
     /// Durable offsets up to this one move `deferred_offset` instead, because a Fetch tells them to the leader.
     deferred_up_to: Offset,
@@ -83,12 +87,13 @@ pub(crate) struct Following {
 }
 
 impl Following {
-    pub(crate) fn new(leader_epoch: LeaderEpoch, durable_offset: Offset) -> Following {
+    pub(crate) fn new(leader_epoch: LeaderEpoch, log: &Log) -> Following {
         Following {
             leader_epoch,
             is_aligned: false,
             has_caught_up: false,
-            durable_offset: OffsetWatch::new(durable_offset),
+            last_batch: last_batch(log, leader_epoch),
+            durable_offset: OffsetWatch::new(durable_and_whole(log)),
             deferred_up_to: Offset::ZERO,
             deferred_offset: OffsetWatch::new(Offset::ZERO),
         }
@@ -126,6 +131,7 @@ impl State {
             generation: self.log.generation(),
             offset,
             last_epoch: self.epoch_before(offset),
+            last_batch: following.last_batch.and_then(|(end, digest)| (end == offset).then_some(digest)),
             durable_offset: durable_and_whole(&self.log),
             durable_log_start: None,
             waits_for_disk_space: false,
@@ -315,6 +321,11 @@ impl Partition {
 /// The end of the durable records that a follower may report. Those behind a gap do not count.
 pub(crate) fn durable_and_whole(log: &Log) -> Offset {
     log.durable_offset().min(log.fetch_offset())
+}
+
+fn last_batch(log: &Log, leader_epoch: LeaderEpoch) -> Option<(Offset, BatchDigest)> {
+    let end = log.fetch_offset();
+    Some((end, log.digest_before_recovery(end, leader_epoch)?))
 }
 
 /// The offset from which on a log that ends at `end` differs from its leader's.

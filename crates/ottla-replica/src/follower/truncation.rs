@@ -3,7 +3,7 @@
 use ottla_base::{Offset, OffsetWatch, Timestamp};
 use ottla_storage::{Condition, Log, SetAsideReason};
 
-use super::{diverging_offset, durable_and_whole};
+use super::{diverging_offset, durable_and_whole, last_batch};
 use crate::partition::{ReplicaRole, State};
 use crate::{Divergence, Error, FetchPosition, Partition};
 
@@ -52,7 +52,8 @@ impl Partition {
         self.withdraw_last_stable_offset();
         let result = self.truncate(&mut state, truncation, reason, now);
         let durable_offset = durable_and_whole(&state.log);
-        if let ReplicaRole::Follow(following) = &mut state.replica_role {
+        if let State { log, replica_role: ReplicaRole::Follow(following), .. } = &mut *state {
+            following.last_batch = last_batch(log, following.leader_epoch);
             std::mem::replace(&mut following.durable_offset, OffsetWatch::new(durable_offset)).interrupt();
             following.deferred_offset = OffsetWatch::new(durable_offset);
             following.has_caught_up = false;

@@ -88,6 +88,14 @@ impl Partition {
             }
             return Ok(ReplicaRead::Diverging(divergence));
         }
+        if let Some((epoch, digest)) = position.last_epoch.zip(position.last_batch)
+            && !is_aligned
+            && log.contradicts(position.offset, digest)
+        {
+            // The epoch has had two leaders, so the follower gives up all of it.
+            let (epoch, end_offset) = (LeaderEpoch(epoch.0 - 1), log.end_offset_before(epoch));
+            return Ok(ReplicaRead::Diverging(Divergence { epoch, end_offset }));
+        }
         if state.log.has_unverified_records_from(position.offset) {
             // The follower would take them for the partition's own, and compact by them. It retries.
             return Err(Error::NotLeader);

@@ -570,6 +570,7 @@ fn a_follower_in_sync_keeps_its_log_when_all_records_are_deleted() {
             offset,
             last_epoch: Some(leader_epoch),
             durable_offset: offset,
+            last_batch: None,
             durable_log_start: None,
             waits_for_disk_space: false,
         };

@@ -20,6 +20,7 @@
 //! [`Repair`], [`LogOutline`] and [`FileToken`](crate::FileToken) serve work that goes on without its lock.
 
 mod append;
+mod batch_digest;
 mod checkpoints;
 mod closing;
 mod compact;
@@ -84,6 +85,7 @@ use crate::recovery::{self, RecoveryReport, Restored};
 use crate::segment::Segment;
 
 pub use append::AppendInfo;
+pub use batch_digest::BatchDigest;
 pub use condition::Condition;
 pub(crate) use durability::DirtyFiles;
 pub use durability::RecoveryPoint;

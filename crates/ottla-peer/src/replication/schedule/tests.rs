@@ -36,6 +36,7 @@ fn position(offset: i64) -> FetchPosition {
         offset,
         last_epoch: None,
         durable_offset: offset,
+        last_batch: None,
         durable_log_start: None,
         waits_for_disk_space: false,
     }

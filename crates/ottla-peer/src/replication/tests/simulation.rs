@@ -155,6 +155,7 @@ impl LeaderService {
             offset: Offset(partition.fetch_offset),
             last_epoch: (partition.last_fetched_epoch >= 0).then_some(LeaderEpoch(partition.last_fetched_epoch)),
             durable_offset: log.durable_offset,
+            last_batch: None,
             durable_log_start: None,
             waits_for_disk_space: partition.partition_max_bytes == 0,
         };

@@ -26,7 +26,7 @@ use ottla_protocol::messages::fetch_request::{FetchPartition, FetchTopic, Replic
 use ottla_protocol::messages::fetch_response::{EpochEndOffset, FetchableTopicResponse, PartitionData};
 use ottla_protocol::messages::{FetchRequest, FetchResponse, Uuid};
 use ottla_protocol::{ErrorCode, FollowerLog, is_proven_follower};
-use ottla_replica::{Allowance, Error, FetchPosition, FollowerFetch, Partition, ReplicaRead};
+use ottla_replica::{Allowance, BatchDigest, Error, FetchPosition, FollowerFetch, Partition, ReplicaRead};
 use ottla_security::acl::Resource;
 use parking_lot::Mutex;
 
@@ -251,12 +251,14 @@ fn find_query(
     if image.brokers.get(broker_id).is_none_or(|registered| registered.broker_epoch != broker_epoch) {
         return Err(ErrorCode::NotLeaderOrFollower.into());
     }
-    let FollowerLog { generation, durable_offset } = FollowerLog::of(partition).ok_or(ErrorCode::InvalidRequest)?;
+    let FollowerLog { generation, durable_offset, last_batch } =
+        FollowerLog::of(partition).ok_or(ErrorCode::InvalidRequest)?;
     let position = FetchPosition {
         leader_epoch,
         generation,
         offset: Offset(partition.fetch_offset),
         last_epoch: wire::named_epoch(partition.last_fetched_epoch),
+        last_batch: last_batch.map(BatchDigest),
         durable_offset,
         durable_log_start: Some(Offset(partition.log_start_offset)).filter(|offset| *offset >= Offset::ZERO),
         waits_for_disk_space: partition.partition_max_bytes == 0,

@@ -140,7 +140,7 @@ fn at(index: i32, end: i64) -> FetchPartition {
         .with_current_leader_epoch(EPOCH.0)
         .with_last_fetched_epoch(if end > 0 { EPOCH.0 } else { -1 })
         .with_partition_max_bytes(1 << 20);
-    FollowerLog { generation: 1, durable_offset: Offset(end) }.add_to(partition)
+    FollowerLog { generation: 1, durable_offset: Offset(end), last_batch: None }.add_to(partition)
 }
 
 fn data(response: FetchResponse) -> Vec<PartitionData> {

@@ -164,7 +164,7 @@ impl Membership {
     }
 
     /// Resolves when the controllers stop responding, as when all nodes shut down together.
-    async fn responses_end(&self) {
+    pub(super) async fn responses_end(&self) {
         let mut responses = self.heartbeats.answers();
         while timer::timeout(RESPONSE_MAX, responses.changed()).await.is_ok_and(|changed| changed.is_ok()) {}
     }

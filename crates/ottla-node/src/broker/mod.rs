@@ -17,10 +17,11 @@ mod old_copy;
 mod registration;
 mod stored_defaults;
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use anyhow::anyhow;
-use futures_util::future::join;
+use futures_util::future::{join, select};
 use ottla_base::BrokerEpoch;
 use ottla_broker::Coordinators;
 
@@ -86,7 +87,7 @@ impl BrokerRole {
         storage.set_strays_aside(context).await;
         ReplicaMover::start(context, quorum, storage, epoch).await;
         if membership.is_some() {
-            context.scope.spawn(old_copy_guard.clone().follow_sole_replicas());
+            context.scope.spawn(old_copy_guard.clone().follow_thin_partitions());
         }
         Ok((BrokerRole { epoch, membership, old_copy_guard, lease: lease.unwrap_or_default(), inherited }, reconciler))
     }
@@ -113,8 +114,8 @@ impl BrokerRole {
 
     /// Hands leadership over to other brokers.
     pub(crate) async fn stop(&self) {
-        if let Some(membership) = &self.membership {
-            join(self.old_copy_guard.end(), membership.shut_down()).await;
-        }
+        let Some(membership) = &self.membership else { return };
+        let (counted, unreachable) = (pin!(self.old_copy_guard.end()), pin!(membership.responses_end()));
+        join(select(counted, unreachable), membership.shut_down()).await;
     }
 }

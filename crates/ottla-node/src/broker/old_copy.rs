@@ -16,11 +16,14 @@ use crate::lifecycle::NodeContext;
 use crate::logs::Storage;
 use crate::quorum::Quorum;
 
-/// The time between two raises of the start counter while partitions without another replica take records.
+/// The largest ISR that is *thin*: one accident may well put all its members on old copies.
+const THIN_ISR_MAX: usize = 2;
+
+/// The time between two raises of the start counter while partitions with a thin ISR take records.
 const RAISE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The time that a shutdown waits for the metadata to have the last start counter.
-const REPORT_MAX: Duration = Duration::from_secs(1);
+const REPORT_MAX: Duration = Duration::from_secs(3);
 
 const FOUND_LATE: &str = "another controller has seen newer disks of this broker than the recovered metadata: restart it, \
      and it reports the records that it may lack";
@@ -95,12 +98,12 @@ impl OldCopyGuard {
         FOUND_LATE
     }
 
-    /// Raises the start counter whenever partitions without another replica have taken records. Nothing else would miss those.
-    pub(super) async fn follow_sole_replicas(self) {
-        let mut reported = self.ends_of_sole_replicas();
+    /// Raises the start counter whenever partitions with a thin ISR have taken records. No other replica may miss those.
+    pub(super) async fn follow_thin_partitions(self) {
+        let mut reported = self.ends_of_thin_partitions();
         loop {
             timer::sleep(RAISE_INTERVAL).await;
-            let ends = self.ends_of_sole_replicas();
+            let ends = self.ends_of_thin_partitions();
             if ends != reported {
                 self.storage.directories.request_raise();
                 reported = ends;
@@ -132,7 +135,7 @@ impl OldCopyGuard {
         self.runs.iter().filter_map(missed).collect()
     }
 
-    fn ends_of_sole_replicas(&self) -> Vec<Offset> {
+    fn ends_of_thin_partitions(&self) -> Vec<Offset> {
         if !self.has_other_nodes() {
             return Vec::new();
         }
@@ -141,7 +144,7 @@ impl OldCopyGuard {
         replicas.retain(|replica| {
             image
                 .partition(replica.topic_id(), replica.topic_partition().partition)
-                .is_some_and(|it| it.replicas.len() == 1)
+                .is_some_and(|it| it.isr.len() <= THIN_ISR_MAX)
         });
         replicas.iter().map(|replica| replica.high_watermark()).collect()
     }

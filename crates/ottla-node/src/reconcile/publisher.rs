@@ -353,6 +353,8 @@ impl MetadataPublisher {
             let key = (topic.topic_id, name.partition);
             let may_be_elsewhere = image.was_recovered() && awaits_election(image, partition);
             let may_be_old = |id: &_| partition.directory_of(*id).is_some_and(|it| admitted.contains(&it));
+            let last_in_sync =
+                if partition.last_known_elr.is_empty() { &partition.replicas } else { &partition.last_known_elr };
             let expected = Expected {
                 directory: partition.directory_of(self.broker_id()).expect("a replica has its directory"),
                 leader_epoch: partition.leader_epoch,
@@ -365,7 +367,7 @@ impl MetadataPublisher {
                 has_durable_acks: partition.durable_acks,
                 is_mirrored: topic.is_mirrored(),
                 may_be_elsewhere,
-                may_all_be_old: may_be_elsewhere && partition.replicas.iter().all(may_be_old),
+                may_all_be_old: may_be_elsewhere && last_in_sync.iter().all(may_be_old),
             };
             let open = || self.store.open(name, topic.topic_id, &config, expected);
             let outcome = match self.adopted(&assigned) {

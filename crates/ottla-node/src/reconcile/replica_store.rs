@@ -42,7 +42,7 @@ pub(super) struct Expected {
     pub(super) is_mirrored: bool,
     /// True if a recovery may have undone a reassignment, so that another broker has the records.
     pub(super) may_be_elsewhere: bool,
-    /// True if a recovery may have admitted old copies of all replicas.
+    /// True if a recovery may have admitted old copies of all replicas that were in sync.
     pub(super) may_all_be_old: bool,
 }
 

@@ -7,6 +7,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 use ottla_protocol::messages::{FindCoordinatorRequest, InitProducerIdRequest, StrBytes};
+use ottla_records::BatchBuilder;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
 use tempfile::TempDir;
 use testkit::{Broker, Cluster, ClusterPlan, Launcher, OttlaCli, wait};
@@ -214,6 +215,69 @@ fn a_snapshot_from_the_last_run_of_a_broker_is_rejected_after_a_crash_and_after_
         node.spawn()?;
         node.wait_for_log("its disk is an old copy");
     }
+    Ok(())
+}
+
+#[test]
+fn replicas_with_other_records_in_the_same_epoch_are_told_apart_after_a_recovery() -> Result<()> {
+    const CONTROLLER: u8 = 3;
+    let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
+    let bootstrap = cluster.bootstrap();
+    ottla(&bootstrap, "topic create t --partitions 1 --replication-factor 2", "")?;
+    cluster.wait_until_in_sync("t");
+    ottla(&bootstrap, "produce t", "common")?;
+    ottla(&bootstrap, "produce t", "original")?;
+    cluster.stop()?;
+
+    // Restored nodes that go on repeat an epoch only by chance, so the test writes their batch.
+    let segment = cluster.node(2).data_dir().join("t-0/00000000000000000000.log");
+    let mut stored = ottla_records::batches(std::fs::read(&segment)?.into()).collect::<Result<Vec<_>, _>>()?;
+    let last = *stored.pop().expect("a batch").header();
+    let mut forked = BatchBuilder::default().producer(last.producer_id, last.producer_epoch, last.base_sequence);
+    forked.append(last.max_timestamp, None, Some(b"restored"));
+    stored.push(forked.build().with_position(last.base_offset, last.leader_epoch));
+    std::fs::write(&segment, Vec::from_iter(stored.iter().flat_map(|batch| batch.bytes())))?;
+    recover(cluster.node(CONTROLLER))?;
+
+    wait::until("one side is set aside", || {
+        supervise(&mut cluster, "quorum describe");
+        let described = OttlaCli::new(&bootstrap).run_to_end(&["cluster", "describe"], b"").ok()?.stdout;
+        described.contains("has set aside records").then_some(())
+    });
+    cluster.wait_until_in_sync("t");
+    let (served, leader) = (consume(&bootstrap)?, cluster.leader("t", 0));
+    cluster.node(leader).stop()?;
+    wait::until("the other replica serves the same", || consume(&bootstrap).ok().filter(|it| *it == served));
+    Ok(())
+}
+
+#[test]
+fn a_recovered_node_that_was_out_of_sync_does_not_excuse_an_old_copy() -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3).start()?;
+    let bootstrap = cluster.bootstrap();
+    ottla(&bootstrap, "topic create t --partitions 1 --replication-factor 2 --config min.insync.replicas=1", "")?;
+    wait_until_healthy(&bootstrap);
+    ottla(&bootstrap, "produce t", "copied")?;
+    let holders = Vec::from_iter(cluster.ids().filter(|id| cluster.node(*id).data_dir().join("t-0").exists()));
+    let (behind, ahead) = (holders[0], holders[1]);
+    cluster.node(behind).stop()?;
+    let backup = Backup::of(cluster.node(ahead), "")?;
+    ottla(&bootstrap, "produce t", "lost")?;
+    cluster.node(ahead).stop()?;
+    cluster.node(ahead).start()?;
+    cluster.node(ahead).stop()?;
+    cluster.node(behind).start()?;
+
+    [behind, 6 - behind - ahead].into_iter().try_for_each(|id| cluster.node(id).kill())?;
+    backup.restore()?;
+    recover(cluster.node(behind))?;
+    cluster.node(behind).start()?;
+
+    wait::until("the loss is reported", || {
+        supervise(&mut cluster, "quorum describe");
+        let described = OttlaCli::new(&bootstrap).run_to_end(&["cluster", "describe"], b"").ok()?.stdout;
+        described.contains("t-0 at offsets 1 to").then_some(())
+    });
     Ok(())
 }
 

@@ -65,7 +65,7 @@ pub use log::token::FileToken;
 pub use log::{
     AppendInfo, BatchDigest, CompactionReason, Comparison, Condition, EpochJump, FutureLog, Log, LogHistory,
     LogOpenOptions, LogOutline, LogStartReason, OFFSETS_SKIPPED, Preserved, RecoveryPoint, Redundancy, Repair,
-    TruncationReason,
+    TruncationReason, is_epoch_jump,
 };
 pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadPacer, ReadRequest, RecordLocation, TimestampOffset};

@@ -94,15 +94,16 @@ impl MirrorProblem {
         );
         let save = "this may be the only copy of some records: save them, then ";
         let (kind, first) = match failure {
-            CopyFailure::Overtaken { .. } => (MirrorProblemKind::Overtaken, format!("{skip}; or ")),
+            CopyFailure::Overtaken { .. } => (MirrorProblemKind::Overtaken, format!("{save}{skip}; or ")),
             CopyFailure::OldFormat { .. } => {
                 (MirrorProblemKind::OldFormat, format!("once the source has deleted these records, {skip}; or "))
             }
             CopyFailure::Truncated { .. } => (MirrorProblemKind::Truncated, save.to_owned()),
             CopyFailure::Recreated => (MirrorProblemKind::Recreated, save.to_owned()),
-            CopyFailure::TombstonesMissed => {
-                (MirrorProblemKind::TombstonesMissed, "raise delete.retention.ms in the source, and then ".to_owned())
-            }
+            CopyFailure::TombstonesMissed => (
+                MirrorProblemKind::TombstonesMissed,
+                format!("{save}raise delete.retention.ms in the source, and then "),
+            ),
         };
         let remedy = format!(
             "{first}run `ottla topic delete {topic}` here, and the mirror copies the topic again; or keep what is here \

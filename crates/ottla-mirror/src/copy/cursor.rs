@@ -22,6 +22,7 @@ use ottla_metadata::{
 use ottla_net::timer::{self, Instant};
 use ottla_protocol::messages::TopicName;
 use ottla_replica::{Error, MirrorPosition, Partition};
+use ottla_storage::is_epoch_jump;
 
 use super::PartitionId;
 use super::progress::{Observations, ProgressTable};
@@ -70,6 +71,8 @@ pub(super) struct Cursor {
     pub(super) source_topic_id: Option<TopicId>,
     /// The epoch of the source's leader, which fences all requests.
     pub(super) source_leader_epoch: LeaderEpoch,
+    /// The one in which [`Step::Compare`] has last passed.
+    pub(super) compared_in: LeaderEpoch,
     pub(super) stored: MirroredPartition,
     pub(super) step: Step,
     pub(super) observations: Observations,
@@ -105,6 +108,7 @@ impl Cursor {
             name: ottla_client::topic_name(replica.topic_partition().topic.as_str()),
             source_topic_id: copy.topic.source_topic_id,
             source_leader_epoch: LeaderEpoch::NONE,
+            compared_in: LeaderEpoch::NONE,
             step: first_step(&stored),
             stored,
             observations: progress.open(PartitionId::of(&replica)),
@@ -301,9 +305,14 @@ impl Cursor {
         self.advance(Step::Compare(position));
     }
 
-    /// The source has deleted the last batch of the copy, which ends at `end`. Only a topic id could show that the topic is the same.
+    /// The source has deleted the last batch of the copy, which ends at `end`, and its epoch with it. Nothing shows any more
+    /// that the log is the same, if the source has no topic ids or was restored since.
     pub(super) fn on_last_batch_deleted(&mut self, end: Offset) {
-        if self.source_topic_id.is_none() && self.keeps_records {
+        let known_epoch = self.stored.source_epoch.map(|seen| seen.epoch.max(self.compared_in));
+        if known_epoch.is_some_and(|known| is_epoch_jump(known, self.source_leader_epoch)) {
+            // It may have deleted other records at these offsets.
+            self.fail(CopyFailure::Truncated { end });
+        } else if self.source_topic_id.is_none() && self.keeps_records {
             self.seam = Some(end);
         }
     }

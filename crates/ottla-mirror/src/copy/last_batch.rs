@@ -113,6 +113,7 @@ fn judge(cursor: &mut Cursor, copied: &Header, data: PartitionData) {
 
 fn accept(cursor: &mut Cursor) {
     if let Step::Compare(position) = cursor.step {
+        cursor.compared_in = cursor.source_leader_epoch;
         cursor.advance(Step::Copy(position));
     }
 }

@@ -31,13 +31,18 @@ pub struct EpochJump {
     pub leader_epoch: LeaderEpoch,
 }
 
+/// True if a restore or a recovery lies between the two epochs.
+pub fn is_epoch_jump(before: LeaderEpoch, after: LeaderEpoch) -> bool {
+    after.0.saturating_sub(before.0) >= JUMP_MIN
+}
+
 impl LogReader {
     /// The last jump below `high_watermark`. One that retention has passed may seem to be at the log start offset.
     pub fn last_epoch_jump(&self, high_watermark: Offset) -> Option<EpochJump> {
         let epochs = self.shared.checks.epochs.load();
         let mut epochs = epochs.newest_first(high_watermark).peekable();
         while let Some((leader_epoch, offsets)) = epochs.next().filter(|(epoch, _)| epoch.0 >= JUMP_MIN) {
-            if epochs.peek().is_none_or(|(before, _)| leader_epoch.0 - before.0 >= JUMP_MIN) {
+            if epochs.peek().is_none_or(|(before, _)| is_epoch_jump(*before, leader_epoch)) {
                 return Some(EpochJump { offset: offsets.start, leader_epoch });
             }
         }

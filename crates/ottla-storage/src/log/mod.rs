@@ -89,7 +89,7 @@ pub use batch_digest::BatchDigest;
 pub use condition::Condition;
 pub(crate) use durability::DirtyFiles;
 pub use durability::RecoveryPoint;
-pub use epoch_jump::EpochJump;
+pub use epoch_jump::{EpochJump, is_epoch_jump};
 pub use future::FutureLog;
 pub use lost_end::OFFSETS_SKIPPED;
 pub(crate) use missing::Head;

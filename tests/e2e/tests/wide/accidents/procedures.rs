@@ -102,6 +102,28 @@ fn a_mirror_stops_at_a_restored_source_that_has_grown_past_it() -> Result<()> {
 }
 
 #[test]
+fn a_mirror_keeps_its_records_when_a_restored_source_has_deleted_others_at_their_offsets() -> Result<()> {
+    let mut source = Broker::start_default()?;
+    let copy = Launcher::default().setting("mirror.source.old.bootstrap.servers", source.bootstrap()).start()?;
+    let operator = Operator::new(&source.bootstrap(), &copy.bootstrap());
+    operator.run("original topic create t --partitions 1; echo common | original produce t");
+    let backup = Backup::of(&source, "")?;
+    operator.run("echo lost | original produce t; copy mirror create old");
+    operator.wait_for("old", |_| run(&copy, CONSUME, "").is_ok_and(|copied| copied.contains("lost")));
+    operator.run("copy mirror pause old");
+
+    source.kill()?;
+    backup.restore()?;
+    recover(&source)?;
+    source.start()?;
+    operator
+        .run("seq 5 | original produce t; original topic delete-records t --before 4 --yes; copy mirror resume old");
+    copy.wait_for_log("the source was truncated at offset 2");
+    assert_eq!(run(&copy, CONSUME, "")?, "common\nlost\n");
+    Ok(())
+}
+
+#[test]
 fn a_pause_of_deletion_in_the_source_outlasts_a_failover() -> Result<()> {
     let mut source = Broker::start_default()?;
     let copy = Launcher::default().setting("mirror.source.old.bootstrap.servers", source.bootstrap()).start()?;

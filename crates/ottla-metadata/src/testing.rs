@@ -66,17 +66,23 @@ impl Cluster {
         request.decide(&Context { image: &self.image, entropy: &self.entropy, defaults: &self.defaults })
     }
 
-    /// Decides and applies a request that comes from another node.
-    pub(crate) fn submit<R: RequestType + Clone>(&mut self, request: &R) -> R::Response {
-        let sent: Request = request.clone().into();
-        let received = Request::decode(&sent.encode()).expect("encoded a moment ago");
-        assert_eq!(received, sent);
-        let Decision { records, response } = self.decide(&received);
+    /// Decides and applies a request of the controller itself.
+    pub(crate) fn submit_locally<R: Decide>(&mut self, request: &R) -> R::Response {
+        let Decision { records, response } = self.decide(request);
         if !records.is_empty() {
             self.image = self.image.apply(&records, self.image.metadata_offset + 1);
             self.entries.push(records);
         }
         check_invariants(&self.image);
+        response
+    }
+
+    /// Decides and applies a request that comes from another node.
+    pub(crate) fn submit<R: RequestType + Clone>(&mut self, request: &R) -> R::Response {
+        let sent: Request = request.clone().into();
+        let received = Request::decode(&sent.encode()).expect("encoded a moment ago");
+        assert_eq!(received, sent);
+        let response = self.submit_locally(&received);
         let received = Response::decode(&response.encode()).expect("encoded a moment ago");
         assert_eq!(received, response);
         R::response_from(received).expect("a response is of its request's type")

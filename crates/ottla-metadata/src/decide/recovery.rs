@@ -218,7 +218,7 @@ mod tests {
         cluster.submit(&RecoverQuorum { now: NOW, seen });
 
         let newer = SeenStart { start_counter: before[0].start_counter + 1, ..before[0] };
-        cluster.submit(&AddSeenStarts { starts: vec![newer, before[1]] });
+        cluster.submit_locally(&AddSeenStarts { starts: vec![newer, before[1]] });
         assert_eq!(cluster.image.recovered_starts(), [SeenStart { is_chosen: true, ..before[0] }, before[1], newer]);
 
         cluster.submit(&RecoverQuorum::at(NOW));

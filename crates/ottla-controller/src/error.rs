@@ -68,6 +68,15 @@ pub enum StartError {
         /// The quorum's folder.
         directory: PathBuf,
     },
+    /// The settings are those of a single node, and the metadata is a cluster's.
+    #[error(
+        "the metadata has the controllers {voters:?}, but this node is configured to run alone: put \
+         controller.quorum.voters and the CONTROLLER listener back into its configuration"
+    )]
+    NotSoleVoter {
+        /// The node ids of all voters.
+        voters: Vec<u64>,
+    },
     /// The log and the snapshot do not fit together, or Raft could not start.
     #[error("start the metadata quorum: {reason}")]
     Raft {

@@ -44,6 +44,8 @@ impl Handle {
         let election_max = options.request_timeout;
         let handle = Handle::start_voter(options, seams, Arc::new(NoPeers)).await?;
         handle.found(&voters).await?;
+        handle.check_sole_voter().await?;
+
         let elected =
             handle.inner.raft.wait(Some(election_max)).state(ServerState::Leader, "a sole voter elects itself").await;
         elected.map_err(|error| StartError::Raft { reason: error.to_string() })?;
@@ -166,6 +168,15 @@ impl Handle {
     /// The voters of the quorum, as far as this one knows, each with the directory of its log.
     pub fn voters(&self) -> BTreeMap<BrokerId, DirectoryId> {
         voters(&self.inner.raft)
+    }
+
+    /// A voter that reaches no other would wait for its election in vain.
+    async fn check_sole_voter(&self) -> Result<(), StartError> {
+        let voter_ids = |state: &RaftState<TypeConfig>| Vec::from_iter(state.membership_state.effective().voter_ids());
+        match self.inner.raft.with_raft_state(voter_ids).await {
+            Ok(voters) if voters.len() > 1 => Err(StartError::NotSoleVoter { voters }),
+            _ => Ok(()),
+        }
     }
 
     /// The error of a start whose first request has failed.

@@ -236,6 +236,8 @@ pub(crate) fn check_has_metadata(settings: &BrokerSettings, directories: &LogDir
 
 /// Names the rebuild in the error of a controller that may be a single node's, and has failed to start.
 pub(crate) fn with_rebuild_remedy(settings: &BrokerSettings, error: anyhow::Error) -> anyhow::Error {
-    let lacks_remedy = error.downcast_ref().is_some_and(|error| !matches!(error, StartError::VoteLost { .. }));
+    let has_remedy =
+        |error: &StartError| matches!(error, StartError::VoteLost { .. } | StartError::NotSoleVoter { .. });
+    let lacks_remedy = error.downcast_ref().is_some_and(|error| !has_remedy(error));
     if may_be_single(settings) && lacks_remedy { anyhow!("{error:#}; {REMEDY}") } else { error }
 }

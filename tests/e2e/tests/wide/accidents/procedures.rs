@@ -173,6 +173,19 @@ fn controllers_that_were_all_recovered_are_reunited() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn a_controller_with_the_settings_of_a_single_node_names_those_that_it_lacks() -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3).start()?;
+    cluster.node(1).stop()?;
+
+    let alone = Launcher::default().data_dir(cluster.node(1).data_dir()).start();
+    let error = format!("{:#}", alone.expect_err("it has no majority"));
+    assert!(error.contains("put controller.quorum.voters") && !error.contains("quorum rebuild"), "{error}");
+
+    cluster.node(1).start()?;
+    cluster.wait_until_joined()
+}
+
 /// Runs `ottla quorum` with the configuration of `node`, which the flags in `command` override.
 fn run_offline(node: &Broker, command: &[&str]) -> Result<String> {
     let mut arguments = ["quorum", command[0], "--yes"].map(str::to_owned).to_vec();

@@ -39,7 +39,7 @@ impl Admin {
             loads.retain(|id, _| topology.brokers.get(id).is_some_and(|broker| broker.is_eligible()));
         }
         let mut survey = self.survey(topology).await?;
-        survey.prioritized.extend(self.priorities().await.topics().cloned());
+        survey.priorities = self.priorities().await.into_topics();
         let steps = survey.next_steps(&Policy { disk_percent_max: 100, ..Policy::DEFAULT });
 
         if let Some(uneven) = of_counts(&counts)

@@ -34,8 +34,8 @@ impl Admin {
 }
 
 impl Priorities {
-    pub(crate) fn topics(&self) -> impl Iterator<Item = &String> {
-        self.0.values().flatten()
+    pub(crate) fn into_topics(self) -> Vec<Vec<String>> {
+        self.0.into_values().collect()
     }
 
     /// Keeps a rebalance off the partitions that one broker leads for a queue.

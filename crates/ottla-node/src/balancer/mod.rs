@@ -137,7 +137,7 @@ impl Balancer {
         Some(TopicSettings::of_existing(&self.context.live_settings.layers(), &topic.configs).0.file_delete_delay)
     }
 
-    /// Cancels the moves in progress if one of them should not end.
+    /// Cancels the moves in progress if one of them should not end, or others are more urgent.
     async fn supervise(&self, image: &Image, settings: &BrokerSettings) -> ottla_admin::Result<Balance> {
         if self.observations.are_several_down() {
             return Ok(cancel("has cancelled its moves, because several brokers are down".to_owned()));
@@ -162,6 +162,15 @@ impl Balancer {
         if let Some(id) = gone.filter(|_| gone != self.observations.planned_without) {
             let status = Some(format!("has changed its moves {}", Reason::BrokerGone(id)));
             return Ok(Balance { action: BalanceAction::Replace(BrokerId(id)), status });
+        }
+
+        let sources = image.balancing_moves().flat_map(|(.., partition)| &partition.removing).map(|id| id.0).collect();
+        let policy = policy(settings);
+        let plan = move || survey.waiting_for_relief(&sources, &policy);
+        if self.observations.reason_to_rest(settings, timer::now()).is_none()
+            && let Some(id) = offload(&*self.context.environment.workers, Lane::Reports, plan).await
+        {
+            return Ok(cancel(format!("has cancelled its moves {}", Reason::DiskFilling(id))));
         }
         Ok(Balance { action: BalanceAction::Report, status: image.balancing_status().map(str::to_owned) })
     }

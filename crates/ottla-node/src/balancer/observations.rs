@@ -22,7 +22,7 @@ pub(super) struct Observations {
     /// The targets that this broker has given partitions since `image`.
     own_targets: BTreeMap<(TopicId, PartitionIndex), Vec<BrokerId>>,
     /// True if this broker has changed its moves since `image`, in ways that only the controller knows.
-    has_replaced: bool,
+    has_changed_moves: bool,
     /// The broker that was gone when the moves in progress were planned.
     pub(super) planned_without: Option<i32>,
     /// The time for which the moves in progress leave their files on a disk that they relieve.
@@ -45,7 +45,7 @@ impl Observations {
             image,
             down: BTreeMap::new(),
             own_targets: BTreeMap::new(),
-            has_replaced: false,
+            has_changed_moves: false,
             planned_without: None,
             relief_delay: None,
             relieved_at: None,
@@ -55,7 +55,7 @@ impl Observations {
 
     pub(super) fn on_image(&mut self, image: &Arc<Image>, now: Instant) {
         if image.count_reassignments() > image.balancing_moves().count()
-            || (!self.has_replaced && self.has_foreign_targets(image))
+            || (!self.has_changed_moves && self.has_foreign_targets(image))
         {
             self.yielded_at = Some(now);
         }
@@ -65,7 +65,7 @@ impl Observations {
             self.relieved_at = Some(now + delay.min(RELIEF_DELAY_MAX));
         }
         self.own_targets.clear();
-        self.has_replaced = false;
+        self.has_changed_moves = false;
         self.image = image.clone();
 
         let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
@@ -86,8 +86,9 @@ impl Observations {
             BalanceAction::Start(moves) => {
                 self.own_targets.extend(moves.iter().map(|it| ((it.topic_id, it.partition), it.replicas.clone())));
             }
-            BalanceAction::Replace(gone) => (self.has_replaced, self.planned_without) = (true, Some(gone.0)),
-            BalanceAction::Cancel | BalanceAction::Report => {}
+            BalanceAction::Replace(gone) => (self.has_changed_moves, self.planned_without) = (true, Some(gone.0)),
+            BalanceAction::Cancel => self.has_changed_moves = true,
+            BalanceAction::Report => {}
         }
     }
 

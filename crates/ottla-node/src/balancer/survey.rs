@@ -16,7 +16,7 @@ pub(super) async fn take(admin: &Admin, image: &Image) -> Result<Survey> {
     }
 
     let priorities = image.group_configs.values().filter_map(|configs| configs.get("share.topic.priorities"));
-    survey.prioritized.extend(priorities.flat_map(|topics| topics.split(',')).map(|topic| topic.trim().to_owned()));
+    survey.priorities = priorities.map(|topics| topics.split(',').map(|it| it.trim().to_owned()).collect()).collect();
     Ok(survey)
 }
 

@@ -35,8 +35,8 @@ pub struct Survey {
     pub gone: Option<i32>,
     /// The partitions that never move, because a replica may have records that the leader lacks.
     pub in_doubt: BTreeSet<TopicPartition>,
-    /// The topics among which a queue has priorities. They move only away from a broker that is gone.
-    pub prioritized: BTreeSet<String>,
+    /// For each queue with priorities, their topics. They move only away from a broker that is gone.
+    pub priorities: Vec<Vec<String>>,
     pub(super) topology: Topology,
     log_dirs: BTreeMap<i32, Vec<LogDir>>,
     /// The size of each partition's largest replica.
@@ -119,9 +119,15 @@ impl Survey {
         }
         if let Some((id, log_dir, _)) = self.full_disks(policy).first() {
             let path = log_dir.path.display();
-            return Some(format!(
-                "cannot relieve {path} of broker {id}: add a broker or disk space, or run `ottla partition relocate`"
-            ));
+            let remedy = match log_dir.replicas.iter().find(|it| self.is_prioritized(&it.partition)) {
+                Some(replica) => format!(
+                    "it does not move {} and the other topics of share.topic.priorities; move them together with \
+                     `ottla partition reassign`, or add disk space",
+                    replica.partition.topic
+                ),
+                None => "add a broker or disk space, or run `ottla partition relocate`".to_owned(),
+            };
+            return Some(format!("cannot relieve {path} of broker {id}: {remedy}"));
         }
 
         let id = self.log_dirs.keys().find(|id| self.room(**id, policy) <= 0)?;
@@ -134,6 +140,23 @@ impl Survey {
     /// True if a disk of `broker` is so full that it is relieved.
     pub fn is_filling(&self, broker: i32, policy: &Policy) -> bool {
         self.full_disks(policy).iter().any(|(id, ..)| *id == broker)
+    }
+
+    /// A broker whose disk can be relieved, and is not by any of the moves in progress, which remove replicas from `sources`.
+    pub fn waiting_for_relief(&self, sources: &BTreeSet<i32>, policy: &Policy) -> Option<i32> {
+        let is_urgent = |id: &i32| self.is_filling(*id, policy) || !self.log_dirs.contains_key(id);
+        if self.full_disks(policy).is_empty() || sources.iter().any(is_urgent) {
+            return None;
+        }
+
+        self.next_steps(policy).iter().find_map(|step| match step.reason {
+            Reason::DiskFilling(id) => Some(id),
+            _ => None,
+        })
+    }
+
+    pub(super) fn is_prioritized(&self, partition: &TopicPartition) -> bool {
+        self.priorities.iter().any(|topics| topics.contains(&partition.topic))
     }
 
     pub(super) fn size_of(&self, partition: &TopicPartition) -> u64 {

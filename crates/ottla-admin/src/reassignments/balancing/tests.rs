@@ -65,8 +65,8 @@ impl Model {
         }
 
         let in_doubt = self.in_doubt.iter().copied().map(name).collect();
-        let prioritized = self.prioritized.iter().map(ToString::to_string).collect();
-        Survey { gone: self.gone, in_doubt, prioritized, ..Survey::new(topology, log_dirs) }
+        let priorities = vec![self.prioritized.iter().map(ToString::to_string).collect()];
+        Survey { gone: self.gone, in_doubt, priorities, ..Survey::new(topology, log_dirs) }
     }
 
     /// Checks the rules of each step, and returns the number of copies.
@@ -137,6 +137,31 @@ fn topics_with_priorities_leave_only_a_broker_that_is_gone_and_partitions_in_dou
     assert_eq!(model.balance(&POLICY), 5);
     assert_eq!(Vec::from_iter(model.partitions.iter().map(|(replicas, _)| replicas[0])), [0, 1, 1, 1, 1, 1]);
     assert!(model.survey().obstacle(&POLICY).unwrap().starts_with("cannot restore all replicas of broker 0"));
+}
+
+#[test]
+fn topics_with_priorities_get_one_leader_in_the_place_of_one_that_is_gone() {
+    for replicas in [[vec![0, 1, 2], vec![0, 2, 1]], [vec![0, 1], vec![0, 2]], [vec![0, 3, 2], vec![0, 1, 2]]] {
+        let partitions = replicas.iter().cycle().take(6).map(|replicas| (replicas.clone(), 100)).collect();
+        let mut model = Model { gone: Some(0), prioritized: vec!["t0", "t1"], ..Model::new(5, partitions) };
+
+        assert_eq!(model.balance(&POLICY), 6);
+        let leaders = BTreeSet::from_iter(model.partitions.iter().map(|(replicas, _)| replicas[0]));
+        assert_eq!(leaders.len(), 1, "{replicas:?} became {:?}", model.partitions);
+    }
+}
+
+#[test]
+fn a_full_disk_goes_before_moves_that_are_not_urgent_or_names_its_obstacle() {
+    let mut model = Model::new(4, vec![(vec![0], 100); 10]);
+    model.brokers[0].1 = 1050;
+    model.gone = Some(3);
+    let waiting = |model: &Model, source| model.survey().waiting_for_relief(&[source].into(), &POLICY);
+    assert_eq!([0, 1, 3].map(|source| waiting(&model, source)), [None, Some(0), None]);
+
+    (model.gone, model.prioritized) = (None, vec!["t0", "t1"]);
+    assert_eq!(waiting(&model, 1), None);
+    assert!(model.survey().obstacle(&POLICY).unwrap().contains("t0 and the other topics of share.topic.priorities"));
 }
 
 #[test]

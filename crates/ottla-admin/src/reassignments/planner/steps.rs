@@ -59,7 +59,7 @@ fn placements(survey: &Survey, policy: &Policy) -> Vec<Placement> {
     let placements = survey.topology.partitions.iter().map(|(name, state)| {
         let bytes = Some(survey.size_of(name)).filter(|bytes| *bytes >= policy.tolerance_bytes / NEGLIGIBLE);
         let is_in_sync = state.replicas.iter().all(|id| state.in_sync_replicas.contains(id));
-        let is_pinned = !is_in_sync || survey.in_doubt.contains(name) || survey.prioritized.contains(&name.topic);
+        let is_pinned = !is_in_sync || survey.in_doubt.contains(name) || survey.is_prioritized(name);
         Placement { is_pinned, ..Placement::new(name, state, bytes.unwrap_or(0)) }
     });
     placements.collect()
@@ -68,15 +68,39 @@ fn placements(survey: &Survey, policy: &Policy) -> Vec<Placement> {
 impl Planner<'_> {
     fn restore_replicas(&mut self) {
         let Some(gone) = self.survey.gone else { return };
+        let mut shared_leaders = BTreeMap::new();
+        for topics in &self.survey.priorities {
+            let leader = self.shared_leader(topics, gone);
+            shared_leaders.extend(topics.iter().filter_map(|topic| Some((topic, leader?))));
+        }
+
         for at in 0..self.drafts.len() {
             let draft = &self.drafts[at];
+            let leader = shared_leaders.get(&draft.before.name.topic).copied();
             let keeps_racks = |to| self.layout.keeps_racks(draft, gone, to);
+            let wishes: [&dyn Fn(i32) -> bool; 3] =
+                [&|to| Some(to) == leader && keeps_racks(to), &keeps_racks, &|_| true];
             if self.may_leave(draft, gone)
-                && let Some(to) = self.best_target(draft, &keeps_racks).or_else(|| self.best_target(draft, &|_| true))
+                && let Some(to) = wishes.iter().find_map(|is_allowed| self.best_target(draft, is_allowed))
             {
-                self.take(at, gone, to, Reason::BrokerGone(gone));
+                self.take(at, gone, to, Reason::BrokerGone(gone)).replicas.sort_by_key(|id| Some(*id) != leader);
             }
         }
+    }
+
+    /// The broker that is to lead all partitions of `topics`: the one that some of them prefer already, or else the one that
+    /// has most of them. `None` if they are apart anyway.
+    fn shared_leader(&self, topics: &[String], gone: i32) -> Option<i32> {
+        let own = self.drafts.iter().filter(|draft| topics.contains(&draft.before.name.topic));
+        let replicas = Vec::from_iter(own.map(|draft| &draft.replicas));
+        let mut preferred = BTreeSet::from_iter(replicas.iter().filter_map(|ids| ids.first().copied()));
+        preferred.remove(&gone);
+        if !preferred.is_empty() {
+            return preferred.pop_first().filter(|_| preferred.is_empty());
+        }
+
+        let survivors = replicas.iter().copied().flatten().copied().filter(|id| *id != gone);
+        survivors.min_by_key(|id| replicas.iter().filter(|ids| !ids.contains(id)).count())
     }
 
     fn relieve_disks(&mut self) {
@@ -85,7 +109,7 @@ impl Planner<'_> {
             for at in self.largest_first(from) {
                 let draft = &self.drafts[at];
                 let Placement { name, bytes, .. } = draft.before;
-                let is_useful = excess > 0 && on_disk.contains(name) && !self.survey.prioritized.contains(&name.topic);
+                let is_useful = excess > 0 && on_disk.contains(name) && !self.survey.is_prioritized(name);
                 if is_useful
                     && self.may_leave(draft, from)
                     && let Some(to) = self.best_target(draft, &|to| self.layout.keeps_racks(draft, from, to))
@@ -238,13 +262,13 @@ impl Planner<'_> {
         self.policy.moves_max - self.steps.len()
     }
 
-    /// The new replica comes last, so partitions that had their leaders together still have.
-    fn take(&mut self, at: usize, from: i32, to: i32, reason: Reason) {
+    /// The new replica comes last in the step.
+    fn take(&mut self, at: usize, from: i32, to: i32, reason: Reason) -> &mut Step {
         let draft = &mut self.drafts[at];
         self.layout.remove(draft, from);
         self.layout.add(draft, to);
         *self.room.entry(to).or_default() -= i128::from(self.survey.size_of(&draft.before.name));
-        self.steps.push(step(draft, reason));
+        self.steps.push_mut(step(draft, reason))
     }
 }
 

@@ -265,10 +265,21 @@ impl Housekeeping {
 
     fn write_all_checkpoints(&self) -> Result<(), ReplaceError> {
         self.write_recovery_points()?;
-        self.logs.checkpoints().write_spare()?;
+        self.write_spares()?;
         self.write_log_start_offsets()?;
         self.write_high_watermarks()?;
         self.cluster_clock.store_jumps(self.directory(), 0).map(drop)
+    }
+
+    fn write_spares(&self) -> Result<(), ReplaceError> {
+        let checkpoints = self.logs.checkpoints();
+        if !self.published.get().may_have_version_0_4()
+            && !self.is_offline()
+            && let Err(error) = checkpoints.make_spares_permanent()
+        {
+            tracing::debug!(%error, "failed to rename the spares of the checkpoints; retrying");
+        }
+        checkpoints.write_spare()
     }
 
     /// The partitions' progress now. Takes no log's lock, and so never waits for a disk.
@@ -457,7 +468,7 @@ impl Schedule {
         self.checkpointed = is_all_written.then_some(progress);
         if now >= self.presence_at {
             self.presence_at = now + PRESENCE_INTERVAL;
-            self.is_written(self.housekeeping.logs.checkpoints().write_spare());
+            self.is_written(self.housekeeping.write_spares());
             self.is_written(self.housekeeping.logs.forget_departures(&self.housekeeping.published.get()));
             self.check_presence();
             self.store_clock_jumps();

@@ -14,7 +14,7 @@ use ottla_base::{Offset, TopicPartition};
 use ottla_replica::Partition;
 use ottla_storage::directory::log_start_limits::LogStartLimits;
 use ottla_storage::directory::spare_recovery_points::SpareRecoveryPoints;
-use ottla_storage::disk::Open;
+use ottla_storage::disk::{self, Open};
 use ottla_storage::{Checkpoint, CheckpointError, DirectoryFailure, LogDirectory, ReplaceError};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -173,6 +173,15 @@ impl Checkpoints {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Takes the spares out of reach of a clean-up of temporary files. No older version may use the directory afterwards.
+    pub(crate) fn make_spares_permanent(&self) -> disk::Result<()> {
+        for file in self.files.lock().values_mut() {
+            file.limits.iter_mut().try_for_each(|limits| limits.make_permanent(&self.directory))?;
+            file.spare.iter_mut().try_for_each(|spare| spare.make_permanent(&self.directory))?;
+        }
+        Ok(())
     }
 
     /// Gives each of `names` a recovery point of zero, durably, unless it has one.

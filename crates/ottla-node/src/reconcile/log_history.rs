@@ -70,6 +70,26 @@ pub(super) fn prepare_claim(
     Ok(LogHistory { durable_offset: known_end + i64::from(!is_end_exact), was_clean: is_end_exact, ..history })
 }
 
+/// The log start offset that is known to have been decided, for a log in `logs` that has lost its marker. `None` if the log may
+/// be from Kafka or from an older version, and never had one.
+pub(super) fn decided_log_start(
+    node_logs: &NodeLogs,
+    logs: &DirectoryLogs,
+    name: &TopicPartition,
+    topic_id: TopicId,
+    expected: Expected,
+) -> Option<Offset> {
+    let checkpoints = logs.checkpoints();
+    let checkpointed = checkpoints
+        .contains(Checkpoint::LogStartOffset, name)
+        .then(|| checkpoints.get(Checkpoint::LogStartOffset, name));
+    match node_logs.all().iter().filter_map(|it| it.deleted_end(name, topic_id)).max() {
+        Some(deleted_end) => checkpointed.max(Some(deleted_end)),
+        // The other replicas would follow a guess. They tell the log start instead.
+        None => (expected.is_replicated && checkpointed.is_none()).then_some(Offset::ZERO),
+    }
+}
+
 /// Extends the `history` of a replica in an old copy of a log directory, unless there is a newer one. Its checkpoints are as old
 /// as its records, so nothing tells how many offsets it has issued since.
 pub(super) fn allow_for_old_copy(

@@ -9,7 +9,9 @@ use ottla_settings::LiveSettings;
 use ottla_storage::{Checkpoint, Condition, RecoveryReport, ReplaceError, disk};
 use parking_lot::Mutex;
 
-use super::log_history::{allow_for_old_copy, allow_for_other_directory, prepare_claim, with_unknown_end};
+use super::log_history::{
+    allow_for_old_copy, allow_for_other_directory, decided_log_start, prepare_claim, with_unknown_end,
+};
 use super::partition_config::holds_jobs;
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, NodeLogs, PlacementError, RecoveredLog, Storage};
@@ -146,6 +148,10 @@ impl ReplicaStore {
         let now = self.clock.wall();
         let mut history = prepare_claim(logs, name, topic_id, expected)?;
         let mut found = logs.claim(name, topic_id, &config.log)?;
+        if let Some(start) = decided_log_start(&self.logs, logs, name, topic_id, expected).filter(|_| expected.is_old) {
+            found.log.restore_start_marker(start).inspect_err(give_up)?;
+        }
+
         let is_queue = holds_jobs(config);
         while found.log.correct_gaps(&found.recovered, history.redundancy, is_queue).inspect_err(give_up)? {
             drop(found);

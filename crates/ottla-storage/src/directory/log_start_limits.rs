@@ -1,29 +1,30 @@
-//! The file `.log_start_limits.tmp`: the highest log start offset that each log was given, by topic id.
+//! The file `.log_start_limits`: the highest log start offset that each log was given, by topic id.
 //!
 //! `log-start-offset-checkpoint` knows only names. An older copy of it, or a partition that is moved here by hand,
 //! could pair a log with the offset of an earlier topic, and erase it. So this file is written first, and limits it.
 //!
-//! It has the [format of the checkpoints](checkpoint_file), without entries of zero. Its suffix makes an older version,
-//! which would not keep it current, remove it at startup. Without it, the checkpoint's offsets are *unconfirmed*:
-//! they hide records, but delete no segment (`log/confirmed_start.rs`).
+//! It has the [format of the checkpoints](checkpoint_file), without entries of zero. An older version
+//! [removes it](SpareFile). Without it, the checkpoint's offsets are *unconfirmed*: they hide records, but delete no
+//! segment (`log/confirmed_start.rs`).
 
 use std::collections::BTreeMap;
 
 use ottla_base::{Offset, TopicName, TopicPartition};
 
+use super::spare_file::SpareFile;
 use super::{LogDirectory, ReplaceError};
-use crate::disk::{self, read_file};
-use crate::formats::checkpoint_file::{self, CHECKPOINT_LEN_MAX};
+use crate::disk;
 use crate::formats::partition_metadata::read_topic_id;
-use crate::formats::unconfirmed_start;
+use crate::formats::{checkpoint_file, unconfirmed_start};
 
-pub(super) const FILE_NAME: &str = ".log_start_limits.tmp";
+pub(super) const FILE_NAME: &str = ".log_start_limits";
 
 type Offsets = BTreeMap<TopicPartition, Offset>;
 
 /// The limits of the log start offsets of one log directory. Its methods block.
 #[derive(Debug)]
 pub struct LogStartLimits {
+    file: SpareFile,
     /// `None` without a valid file, and after a failed write.
     on_file: Option<Offsets>,
     /// The key in the file for each partition name, as far as it has been read.
@@ -33,9 +34,15 @@ pub struct LogStartLimits {
 impl LogStartLimits {
     /// Reads the file of `directory`.
     pub fn read(directory: &LogDirectory) -> LogStartLimits {
-        let bytes = read_file(&*directory.disk, &directory.path.join(FILE_NAME), CHECKPOINT_LEN_MAX).ok().flatten();
-        let on_file = bytes.and_then(|bytes| checkpoint_file::decode_offsets(&bytes).ok());
-        LogStartLimits { on_file, keys: BTreeMap::new() }
+        let file = SpareFile::find(directory, FILE_NAME);
+        let on_file =
+            file.read(directory).ok().flatten().and_then(|bytes| checkpoint_file::decode_offsets(&bytes).ok());
+        LogStartLimits { file, on_file, keys: BTreeMap::new() }
+    }
+
+    /// Gives the file its permanent name. No older version may use the directory afterwards.
+    pub fn make_permanent(&mut self, directory: &LogDirectory) -> disk::Result<()> {
+        self.file.make_permanent(directory)
     }
 
     /// True if there is a valid file.
@@ -76,7 +83,7 @@ impl LogStartLimits {
             limits.insert(self.keys.get(partition).unwrap_or(partition).clone(), *offset);
         }
         if self.on_file.take().as_ref() != Some(&limits) {
-            directory.replace_file(FILE_NAME, &checkpoint_file::encode_offsets(&limits))?;
+            self.file.replace(directory, &checkpoint_file::encode_offsets(&limits))?;
         }
         self.on_file = Some(limits);
         Ok(())

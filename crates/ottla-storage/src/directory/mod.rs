@@ -30,6 +30,7 @@ mod revisions;
 pub(crate) mod runs;
 mod scrub_checkpoint;
 pub(crate) mod space_guard;
+mod spare_file;
 pub mod spare_losses;
 pub mod spare_recovery_points;
 pub(crate) mod spare_topic_id;
@@ -50,6 +51,7 @@ use crate::directory::lock::LockedDirectory;
 use crate::directory::partition_folder::PartitionFolder;
 use crate::directory::revisions::Revisions;
 use crate::directory::space_guard::SpaceGuard;
+use crate::directory::spare_file::SpareFile;
 use crate::directory::start_counter::StartCounter;
 use crate::disk::{self, Disk, FileSystem, Lock, atomic_write, read_file};
 use crate::formats::checkpoint_file;
@@ -201,6 +203,7 @@ impl LogDirectory {
             // Hidden files survive `rm -r data/*`.
             for name in [
                 spare_recovery_points::FILE_NAME,
+                &SpareFile::temporary_name(spare_recovery_points::FILE_NAME),
                 held_partitions::FILE_NAME,
                 spare_losses::FILE_NAME,
                 epoch_jumps::FILE_NAME,
@@ -466,10 +469,9 @@ fn last_active_at(disk: &dyn Disk, directory: &Path) -> Option<Timestamp> {
 
 /// Removes the temporary files that a crash left while a file was being replaced.
 fn remove_temporary_files(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
+    let spares = [log_start_limits::FILE_NAME, spare_recovery_points::FILE_NAME].map(SpareFile::temporary_name);
     let mut entries = disk.list(directory)?;
-    entries.retain(|entry| {
-        ![log_start_limits::FILE_NAME, spare_recovery_points::FILE_NAME].contains(&entry.name.as_str())
-    });
+    entries.retain(|entry| !spares.contains(&entry.name));
     for entry in entries.iter().filter(|entry| !entry.is_dir && own_files::is_temporary_of_log_directory(&entry.name)) {
         disk.remove_file(&directory.join(&entry.name))?;
     }

@@ -1,26 +1,27 @@
-//! The file `.recovery_points.tmp`: a hidden copy of `recovery-point-offset-checkpoint`.
+//! The file `.recovery_points`: a hidden copy of `recovery-point-offset-checkpoint`.
 //!
 //! Whoever removes or restores a partition's files tends to do the same to the checkpoints, which are the evidence that the
 //! log was longer. This copy may lag behind, but it is lowered first, so it never names records that were removed on purpose.
 //!
-//! It has the [format of the checkpoints](checkpoint_file). Its suffix makes an older version, which would not keep it
-//! current, remove it at startup.
+//! It has the [format of the checkpoints](checkpoint_file). An older version [removes it](SpareFile).
 
 use std::collections::BTreeMap;
 
 use ottla_base::{CollectMap as _, Offset, TopicPartition};
 
+use super::spare_file::SpareFile;
 use super::{LogDirectory, ReplaceError};
-use crate::disk::read_file;
-use crate::formats::checkpoint_file::{self, CHECKPOINT_LEN_MAX};
+use crate::disk;
+use crate::formats::checkpoint_file;
 
-pub(super) const FILE_NAME: &str = ".recovery_points.tmp";
+pub(super) const FILE_NAME: &str = ".recovery_points";
 
 type Offsets = BTreeMap<TopicPartition, Offset>;
 
 /// The spare of the recovery points of one log directory. Its methods block.
 #[derive(Debug)]
 pub struct SpareRecoveryPoints {
+    file: SpareFile,
     /// `None` if the file is unreadable, and after a failed write.
     on_file: Option<Offsets>,
 }
@@ -28,9 +29,17 @@ pub struct SpareRecoveryPoints {
 impl SpareRecoveryPoints {
     /// Reads the file of `directory`.
     pub fn read(directory: &LogDirectory) -> SpareRecoveryPoints {
-        let read = read_file(&*directory.disk, &directory.path.join(FILE_NAME), CHECKPOINT_LEN_MAX);
-        let on_file = read.ok().and_then(|bytes| checkpoint_file::decode_offsets(&bytes.unwrap_or_default()).ok());
-        SpareRecoveryPoints { on_file }
+        let file = SpareFile::find(directory, FILE_NAME);
+        let on_file = file
+            .read(directory)
+            .ok()
+            .and_then(|bytes| checkpoint_file::decode_offsets(&bytes.unwrap_or_default()).ok());
+        SpareRecoveryPoints { file, on_file }
+    }
+
+    /// Gives the file its permanent name. No older version may use the directory afterwards.
+    pub fn make_permanent(&mut self, directory: &LogDirectory) -> disk::Result<()> {
+        self.file.make_permanent(directory)
     }
 
     /// Raises the checkpointed `offsets` to those of the spare. Returns true if the checkpoint was behind.
@@ -64,7 +73,7 @@ impl SpareRecoveryPoints {
         }
 
         self.on_file = None;
-        directory.replace_file(FILE_NAME, &checkpoint_file::encode_offsets(offsets))?;
+        self.file.replace(directory, &checkpoint_file::encode_offsets(offsets))?;
         self.on_file = Some(offsets.clone());
         Ok(())
     }

@@ -132,6 +132,22 @@ impl Log {
         self.sync_now()
     }
 
+    /// Gives a log without a marker the log start `offset` that its owner knows. Otherwise it would pass for a log of Kafka, which
+    /// begins with its first segment. The owner calls this before [`Log::correct_gaps`]. Errors: `Disk`.
+    pub fn restore_start_marker(&mut self, offset: Offset) -> Result<()> {
+        if matches!(self.head, Head::Marked(_)) {
+            return Ok(());
+        }
+
+        let offset = offset.min(self.segments()[0].base_offset());
+        self.head = Head::Marked(offset);
+        self.dirty_files.mark_folder();
+        match log_start_marker::create(self.disk(), &self.directory, offset) {
+            Err(error) if error.is_no_space() => Ok(()),
+            created => Ok(created?),
+        }
+    }
+
     /// True at the first start on a compacted log of Kafka. Unlike ours, its compaction leaves gaps between segments.
     pub(super) fn is_compacted_by_kafka(&self) -> bool {
         let is_from_kafka = matches!(self.head, Head::Unmarked { .. }) && !self.journaling.has_marker();

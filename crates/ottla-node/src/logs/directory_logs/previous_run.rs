@@ -50,7 +50,12 @@ impl PreviousRun {
 impl DirectoryLogs {
     /// True if the previous run had this partition here, so that the checkpoints under its name are its own.
     pub(crate) fn has_held(&self, name: &TopicPartition, topic_id: TopicId) -> bool {
-        self.previous_run.found.held.contains_key(&(topic_id, name.partition))
+        self.deleted_end(name, topic_id).is_some()
+    }
+
+    /// The offset below which the previous run had deleted the segments of this partition, if it had it here.
+    pub(crate) fn deleted_end(&self, name: &TopicPartition, topic_id: TopicId) -> Option<Offset> {
+        self.previous_run.found.held.get(&(topic_id, name.partition)).copied()
     }
 
     /// True if the previous run had only an empty log in the place of this partition's, whose disk was missing.
@@ -123,9 +128,8 @@ impl DirectoryLogs {
         }
 
         let topic_id = read_topic_id(&**self.directory.disk(), &self.directory.partition_path(name))?;
-        let deleted_end = topic_id.and_then(|id| self.previous_run.found.held.get(&(id, name.partition)));
-        match deleted_end {
-            Some(end) if *end > Offset::ZERO => Ok(self.directory.restore_deleted_end(name, log_start.min(*end))?),
+        match topic_id.and_then(|id| self.deleted_end(name, id)) {
+            Some(end) if end > Offset::ZERO => Ok(self.directory.restore_deleted_end(name, log_start.min(end))?),
             _ => Ok(()),
         }
     }

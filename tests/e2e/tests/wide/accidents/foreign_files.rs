@@ -49,7 +49,7 @@ fn records_that_an_unconfirmed_checkpoint_hides_return_without_it() -> Result<()
     for (offset, records) in [(9, "a\nb\n"), (2, "")] {
         broker.stop()?;
         fs::write(&checkpoint, format!("0\n1\nt 0 {offset}\n"))?;
-        fs::remove_file(broker.data_dir().join(".log_start_limits.tmp"))?;
+        fs::remove_file(broker.data_dir().join(".log_start_limits"))?;
         broker.start()?;
         assert_eq!(cli.run(&CONSUME, b"")?, records);
     }

@@ -1,6 +1,7 @@
 //! Accidents of an operator, each followed by the remedy that the manual or the error message names.
 
 mod abandoned_files;
+mod clean_ups;
 mod foreign_files;
 mod losses;
 mod manual_moves;

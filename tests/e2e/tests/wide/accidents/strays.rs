@@ -68,7 +68,7 @@ fn a_lost_sole_controller_is_replaced_although_a_consumer_has_gone_on() -> Resul
     for entry in fs::read_dir(&old)? {
         let name = entry?.file_name().into_string().unwrap();
         if name.starts_with("__consumer_offsets-")
-            || ["t-0", "log-start-offset-checkpoint", ".log_start_limits.tmp"].contains(&&*name)
+            || ["t-0", "log-start-offset-checkpoint", ".log_start_limits"].contains(&&*name)
         {
             _ = fs::remove_dir_all(data.join(&name));
             fs::rename(old.join(&name), data.join(&name))?;

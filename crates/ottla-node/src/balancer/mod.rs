@@ -170,7 +170,7 @@ impl Balancer {
         if self.observations.reason_to_rest(settings, timer::now()).is_none()
             && let Some(id) = offload(&*self.context.environment.workers, Lane::Reports, plan).await
         {
-            return Ok(cancel(format!("has cancelled its moves {}", Reason::DiskFilling(id))));
+            return Ok(cancel(format!("has cancelled its moves, because a disk of broker {id} needs relief first")));
         }
         Ok(Balance { action: BalanceAction::Report, status: image.balancing_status().map(str::to_owned) })
     }

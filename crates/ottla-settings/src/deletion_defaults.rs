@@ -5,7 +5,7 @@
 //! broker would delete. Brokers without a replica count too, or a reassignment would change a topic's retention.
 //!
 //! A missing line is no decision to delete. A value that has vanished from a broker's configuration still counts for
-//! that broker, if the built-in default or a weaker line that it had overridden would delete more.
+//! that broker, if the built-in default, a weaker synonym, or a line that it had overridden would delete more.
 //!
 //! **The metadata stores** these entries for `log.retention.ms=-1` in a file that also has `log.retention.hours=168`:
 //!
@@ -13,6 +13,7 @@
 //!   log.retention.ms                -1                     by the name and the unit of the strongest synonym
 //!   line of log.retention.ms        log.retention.ms=-1    the line that takes effect
 //!   over log.retention.hours=168    -1                     one for each line that it overrides
+//!   over log.retention.hours        -1                     one for each weaker synonym, whatever value it gets
 //! ```
 //!
 //! The dynamic config of an unregistered broker stays with the others as `log.retention.ms of broker 3`.
@@ -31,8 +32,7 @@ type Configs = BTreeMap<String, String>;
 /// The only such default that is not that of a topic setting. It cannot be altered at runtime.
 pub(crate) const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
 
-/// The line of Kafka's sample configuration. It counts as overridden by its synonyms even where it is absent, because that file
-/// may replace the operator's.
+/// The line of Kafka's sample configuration, which may have replaced the operator's in an upgrade.
 const STOCK_RETENTION: &str = "log.retention.hours=168";
 
 /// The topic settings whose defaults decide what is deleted.
@@ -94,6 +94,8 @@ impl Layers {
             if setting.name == "retention.ms" && !strongest.starts_with("log.retention.hours=") {
                 defaults.insert(override_key(STOCK_RETENTION), value.clone());
             }
+            let weaker = setting.synonyms.iter().skip_while(|it| it.name != name_in(&strongest)).skip(1);
+            defaults.extend(weaker.map(|synonym| (override_key(synonym.name), value.clone())));
             defaults.insert(line_key(setting), strongest);
             defaults.extend(lines.map(|line| (override_key(&line), value.clone())));
             defaults.insert(broker_name(setting).to_owned(), value);
@@ -188,7 +190,7 @@ impl BrokerValue {
 
         let current = read(&broker.configured, name).unwrap_or_else(|| built_in.clone());
         let earlier = match broker.configured.get(&line_key(setting)) {
-            Some(line) => read(&broker.dropped, &override_key(line)),
+            Some(line) => [name_in(line), line].into_iter().find_map(|it| read(&broker.dropped, &override_key(it))),
             None => read(&broker.dropped, name),
         };
         let (own, origin) = match earlier.map(|earlier| most_lenient(earlier, current.clone())) {
@@ -208,8 +210,12 @@ fn line_key(setting: &'static Setting) -> String {
     format!("line of {}", broker_name(setting))
 }
 
-fn override_key(line: &str) -> String {
-    format!("over {line}")
+fn override_key(line_or_name: &str) -> String {
+    format!("over {line_or_name}")
+}
+
+fn name_in(line: &str) -> &str {
+    line.split_once('=').map_or(line, |(name, _)| name)
 }
 
 fn settings(layers: &Layers) -> impl Iterator<Item = &'static Setting> {
@@ -275,7 +281,7 @@ fn describe(name: &str, applied: &Value, brokers: &[BrokerValue]) -> String {
 }
 
 fn remedy(name: &str, brokers: &[BrokerValue]) -> String {
-    let in_files = "state the same value in the configuration of every broker";
+    let in_files = format!("state the same {name} in the configuration of every broker");
     let for_cluster = format!("run `ottla config alter --cluster --set {name}=VALUE`");
     let first_with = |origin| brokers.iter().find(|broker| broker.origin == origin);
 
@@ -285,7 +291,7 @@ fn remedy(name: &str, brokers: &[BrokerValue]) -> String {
     if first_with(Origin::Unregistered).is_some() {
         return for_cluster;
     }
-    if name == OFFSETS_RETENTION { in_files.to_owned() } else { format!("{in_files}, or {for_cluster}") }
+    if name == OFFSETS_RETENTION { in_files } else { format!("{in_files}, or {for_cluster}") }
 }
 
 fn shown(value: &Value) -> String {
@@ -384,10 +390,14 @@ mod tests {
             ("log.retention.hours=1 log.retention.ms=-1", "log.retention.hours=1", "-1", 1),
             ("log.retention.hours=1 log.retention.hours=-1", "log.retention.hours=1", "-1", 1),
             ("log.retention.hours=1 log.retention.ms=5", "log.retention.hours=1", "3600000", 0),
-            ("log.retention.hours=1 log.retention.ms=-1", "log.retention.hours=2", "7200000", 0),
+            ("log.retention.hours=1 log.retention.ms=-1", "log.retention.hours=2", "-1", 1),
+            ("log.retention.hours=-1", "log.retention.hours=2", "7200000", 0),
+            ("log.retention.hours=-1", "log.retention.minutes=2", "120000", 0),
             ("log.retention.hours=1 log.retention.ms=-1", "log.retention.hours=1 log.retention.ms=5", "5", 0),
             ("log.retention.ms=5 log.retention.ms=-1", "log.retention.ms=5 log.retention.ms=5", "5", 0),
-            ("log.retention.ms=-1", "log.retention.hours=1", "3600000", 0),
+            ("log.retention.ms=-1", "log.retention.minutes=1", "-1", 1),
+            ("log.retention.minutes=61", "log.retention.hours=1", "3660000", 1),
+            ("log.retention.minutes=60", "log.retention.hours=1", "3600000", 0),
             ("log.retention.ms=-1", "log.retention.hours=168", "-1", 1),
             ("log.retention.ms=-1", "log.retention.ms=604800000", "604800000", 0),
         ] {

@@ -133,6 +133,11 @@ fn show_notes(outcome: &AdoptedTopic) {
 }
 
 fn advise(error: ottla_admin::Error) -> anyhow::Error {
+    if error.is_network_failure() {
+        let cause = ottla_client::with_causes(&error);
+        return anyhow!("the adoption is unfinished, and can be run again: {cause}");
+    }
+
     let ottla_admin::Error::Adoption(cause) = &error else { return error.into() };
     let advice = match cause {
         Error::NameTaken(name) if name == "__consumer_offsets" => {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ottla_admin::mirrors::{Caveat, CaveatKind, PlannedTopic};
-use ottla_metadata::MirrorSpec;
+use ottla_metadata::{MirrorSpec, Selection};
 use ottla_settings::TopicSettings;
 
 /// A cautious guess of the bytes per second of a first copy.
@@ -39,7 +39,8 @@ pub(super) struct TopicFacts {
 
 /// All caveats but those about groups.
 pub(super) fn find(facts: &Facts<'_>) -> Vec<Caveat> {
-    [facts.of_settings(), facts.of_records(), facts.of_state(), facts.of_cluster()].concat()
+    [facts.of_settings(), facts.of_records(), facts.of_state(), facts.of_unselected_queues(), facts.of_cluster()]
+        .concat()
 }
 
 impl Facts<'_> {
@@ -96,6 +97,15 @@ impl Facts<'_> {
             self.about(CaveatKind::Schedules, schedules, is_queue),
         ];
         caveats.into_iter().flatten().collect()
+    }
+
+    fn of_unselected_queues(&self) -> Vec<Caveat> {
+        let message = "retention here will not wait for the jobs of groups that are not selected: select them too, or \
+                       create their queues here before other workers start";
+        let selects_groups = self.spec.groups != Selection::default();
+        Vec::from_iter(
+            self.about(CaveatKind::Queues, message, |it| selects_groups && it.settings.retention_until_finished),
+        )
     }
 
     fn of_cluster(&self) -> Vec<Caveat> {
@@ -193,6 +203,15 @@ mod tests {
             "Schedules: jobs",
         ];
         assert_eq!(named(&MirrorSpec::of("s"), &topics), expected);
+    }
+
+    #[test]
+    fn a_selection_of_groups_names_the_topics_that_keep_jobs_for_all() {
+        let topics = [topic("jobs", "retention.until.finished=true", 1), topic("plain", "", 1)];
+        let groups = Selection { names: vec!["jobs".to_owned()], ..Selection::default() };
+        let [all, some] = [Selection::default(), groups].map(|groups| MirrorSpec { groups, ..MirrorSpec::of("s") });
+
+        assert_eq!(named(&some, &topics), [named(&all, &topics), vec!["Queues: jobs".to_owned()]].concat());
     }
 
     #[test]

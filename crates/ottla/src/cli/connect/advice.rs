@@ -43,7 +43,10 @@ fn remedy(error: &AdminError, protocol: &str) -> Option<String> {
             "pass a --command-config with security.protocol=SASL_{protocol}, sasl.mechanism ({}) and sasl.jaas.config",
             mechanisms.join(" or ")
         ),
-        AdminError::UnknownTopic(topic) => format!("create it with `ottla topic create {topic}`"),
+        // The brokers create internal topics when they need them.
+        AdminError::UnknownTopic(topic) if !topic.starts_with("__") => {
+            format!("create it with `ottla topic create {topic}`")
+        }
         AdminError::OnlyVoter(_) => "first add another with `ottla quorum add`".to_owned(),
         AdminError::NotAdvertised(entries) => {
             format!(

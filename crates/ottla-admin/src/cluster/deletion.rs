@@ -1,6 +1,6 @@
 //! The end of a pause of deletion, and a preview of what the cluster deletes afterwards.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ottla_base::Timestamp;
@@ -21,6 +21,8 @@ pub struct DeletionPreview {
     pub topics: Vec<TopicDeletion>,
     /// The groups without members. Their offsets expire once they have been empty for `offsets.retention.minutes`.
     pub empty_groups: Vec<String>,
+    /// The topics that do not exist although groups have committed offsets in them.
+    pub missing_topics: BTreeSet<String>,
 }
 
 /// A topic's policy, and the data beyond it. Retention deletes whole segments and may wait for queues, so the amounts
@@ -79,10 +81,18 @@ impl Admin {
             }
             preview.topics.push(deletion);
         }
+
+        let existing = BTreeSet::from_iter(preview.topics.iter().map(|it| it.topic.clone()));
         for listing in self.list_groups().await? {
             if listing.is_share_group() {
                 self.note_queues(&listing.group, &mut preview.topics).await?;
-            } else if listing.state == "Empty" {
+                continue;
+            }
+
+            let committed = self.committed_offsets(&listing.group).await.unwrap_or_default();
+            let read = committed.into_keys().map(|partition| partition.topic);
+            preview.missing_topics.extend(read.filter(|topic| !existing.contains(topic)));
+            if listing.state == "Empty" {
                 preview.empty_groups.push(listing.group);
             }
         }

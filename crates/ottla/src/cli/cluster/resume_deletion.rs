@@ -77,7 +77,7 @@ pub(super) fn run(ResumeDeletion { dry_run, yes, connect, output }: &ResumeDelet
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let DeletionPreview { topics, empty_groups } = &self.preview;
+        let DeletionPreview { topics, empty_groups, missing_topics } = &self.preview;
         if topics.is_empty() {
             writeln!(f, "no topic is compacted, or has records beyond its retention")?;
         } else {
@@ -94,6 +94,13 @@ impl fmt::Display for Report {
         }
         for warning in topics.iter().filter_map(warning_about_jobs) {
             writeln!(f, "warning: {warning}")?;
+        }
+        for topic in missing_topics.iter().filter(|topic| !self.unadopted_topics.contains(topic)) {
+            writeln!(
+                f,
+                "warning: topic {topic} does not exist, but groups have read it: unless you have deleted it, its records are \
+                 lost, and a new one starts at offset 0"
+            )?;
         }
         if !self.unadopted_topics.is_empty() {
             writeln!(

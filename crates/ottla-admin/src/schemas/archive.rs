@@ -26,6 +26,9 @@ pub struct Archive {
     /// The registry's mode.
     #[serde(default)]
     pub mode: Mode,
+    /// The id that the registry would assign next, if it has issued or skipped higher ones than the subjects have.
+    #[serde(default, rename = "nextId", skip_serializing_if = "Option::is_none")]
+    pub next_id: Option<SchemaId>,
     /// The subjects, including soft-deleted ones.
     pub subjects: Vec<ArchivedSubject>,
 }
@@ -79,7 +82,12 @@ impl Admin {
     pub async fn export_schemas(&self) -> Result<Archive> {
         let names = self.schema_subjects("", Deleted::Include).await?.into_iter().map(|latest| latest.subject);
         let subjects = self.export_subjects(names.collect()).await?;
-        Ok(Archive { config: self.schema_config(None).await?, mode: self.schema_mode(None).await?, subjects })
+
+        // The right to read schemas does not include the cluster's configs.
+        let next_id = self.next_schema_id().await.ok().flatten();
+        let highest = subjects.iter().flat_map(|subject| &subject.versions).map(|it| it.id.0).max().unwrap_or(0);
+        let next_id = next_id.filter(|next| next.0 - 1 > highest);
+        Ok(Archive { config: self.schema_config(None).await?, mode: self.schema_mode(None).await?, next_id, subjects })
     }
 
     /// Reads the subjects with these names. One that does not exist has no versions.

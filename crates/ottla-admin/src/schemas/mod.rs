@@ -4,6 +4,7 @@
 //! - `operations.rs`: the common calls, with typed results. `warnings.rs`: flaws that the registry accepts.
 //! - `codec.rs`: [`Codec`], which converts keys and values to and from JSON.
 //! - `archive.rs`: [`Archive`], the content of a whole registry. `import/` copies one into this cluster.
+//! - `next_id.rs`: carries the ids that are used up from one registry to another.
 //!
 //! These operations fail with the registry's own [`Error`], whose kinds are the codes of its REST interface.
 //!
@@ -14,6 +15,7 @@ mod call;
 mod codec;
 mod connections;
 mod import;
+mod next_id;
 mod operations;
 #[cfg(test)]
 mod tests;

@@ -12,7 +12,7 @@ use ottla_admin::schemas::{Archive, ImportReport};
 use ottla_admin::text::first_few;
 use ottla_base::CollectMap as _;
 use ottla_broker::registry::SchemaIds;
-use ottla_metadata::{AlterMirroredTopics, Ending, Mirror, MirrorState, TopicState, TopicsChange};
+use ottla_metadata::{AlterMirroredTopics, Mirror, MirrorState, TopicState, TopicsChange};
 use ottla_protocol::registry::{Call, Deleted, Error, ErrorKind, Mode, Summary};
 
 use super::{COMPARISON_INTERVAL, checked_source};
@@ -81,7 +81,7 @@ pub(crate) async fn release_registry(context: &Context, mirror: &Mirror) -> Resu
     if !mirror.spec.copies_schemas || mirror.state == MirrorState::Promoted {
         return Ok(());
     }
-    skip_ids_after_failover(context, mirror).await?;
+    skip_ids_after_promotion(context, mirror).await?;
     if is_needed {
         return Ok(());
     }
@@ -91,11 +91,11 @@ pub(crate) async fn release_registry(context: &Context, mirror: &Mirror) -> Resu
     })
 }
 
-/// After a failover, copied records and the caches of clients may have ids whose schemas were not copied.
-async fn skip_ids_after_failover(context: &Context, mirror: &Mirror) -> Result<(), Problem> {
+/// Copied records and the caches of clients may have ids whose schemas were not copied: the source has lost or permanently
+/// deleted them, or has issued them just before a failover.
+async fn skip_ids_after_promotion(context: &Context, mirror: &Mirror) -> Result<(), Problem> {
     let image = context.cluster.image();
-    let failed_over = TopicState::Promoted(Ending::Failover);
-    if !image.topics_of_mirror(mirror.mirror_id).any(|(_, copy)| copy.topic.state == failed_over) {
+    if !image.topics_of_mirror(mirror.mirror_id).any(|(_, copy)| matches!(copy.topic.state, TopicState::Promoted(_))) {
         return Ok(());
     }
     let ids = SchemaIds::new(&context.cluster, &context.controller);
@@ -156,7 +156,7 @@ async fn export(source: &Admin, names: Vec<String>) -> Result<Archive, Error> {
         // READWRITE would exempt the subject from the registry's IMPORT mode.
         subject.mode.take_if(|mode| *mode == Mode::ReadWrite);
     }
-    Ok(Archive { config: source.schema_config(None).await?, mode: Mode::default(), subjects })
+    Ok(Archive { config: source.schema_config(None).await?, subjects, ..Archive::default() })
 }
 
 fn names(subjects: &[Summary]) -> BTreeSet<&str> {

@@ -106,6 +106,13 @@ impl<'a> Import<'a> {
         }
         let copied = self.copy_registry_config(archive).await;
         self.tolerate(None, None, copied)?;
+        if let Some(next_id) = archive.next_id
+            && let Err(error) = self.admin.raise_next_schema_id(next_id).await
+        {
+            let message = format!("the ids below {} may be assigned again: {error}", next_id.0);
+            self.report.problems.push(Problem { subject: None, version: None, message });
+        }
+
         let mut steps = order::steps(archive);
         steps.retain(|step| self.subjects.contains_key(step.subject));
         steps.iter().for_each(|step| self.progress(step.subject).steps_left += 1);

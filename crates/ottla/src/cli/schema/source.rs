@@ -94,7 +94,7 @@ impl Source {
         let (config, unsupported) = self.config("/config").await?;
         let mode = self.mode("/mode").await?.unwrap_or_default();
         let mut subjects = stream::iter(names).map(|name| self.subject(name, mode)).buffered(CONCURRENT_SUBJECTS);
-        let mut archive = Archive { config, mode, subjects: Vec::new() };
+        let mut archive = Archive { config, mode, ..Archive::default() };
         let mut dropped = Dropped::new();
         for setting in unsupported {
             dropped.entry(setting).or_default().push("the registry's settings".to_owned());

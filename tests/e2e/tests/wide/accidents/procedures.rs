@@ -124,6 +124,48 @@ fn a_mirror_keeps_its_records_when_a_restored_source_has_deleted_others_at_their
 }
 
 #[test]
+fn a_registry_that_moves_does_not_assign_the_id_of_a_deleted_schema() -> Result<()> {
+    let source = Broker::start_default()?;
+    run(&source, "produce t", "a")?;
+    register(&source, "kept")?;
+    let deleted_id = register(&source, "debit")?;
+    run(&source, "schema delete debit --yes", "")?;
+    run(&source, "schema delete debit --permanent --yes", "")?;
+
+    let imported = Broker::start_default()?;
+    run(&imported, "schema import -", &run(&source, "schema export", "")?)?;
+    assert_eq!(register(&imported, "credit")?, deleted_id + 1);
+
+    let copy = Launcher::default().setting("mirror.source.old.bootstrap.servers", source.bootstrap()).start()?;
+    let operator = Operator::new(&source.bootstrap(), &copy.bootstrap());
+    operator.run("copy mirror create old --schemas");
+    operator.wait_for("old", |mirror| mirror["lag"] == 0);
+    operator.run("copy mirror promote old");
+    assert!(wait::until("the registry is open", || register(&copy, "credit").ok()) > deleted_id);
+    Ok(())
+}
+
+#[test]
+fn a_topic_that_is_lost_with_its_metadata_is_named_by_its_committed_offsets() -> Result<()> {
+    let mut node = Broker::start_default()?;
+    run(&node, "produce other", "a")?;
+    run(&node, "consume other --group g --from beginning --exit", "")?;
+    let metadata = Backup::of(&node, "__cluster_metadata-0")?;
+    run(&node, "produce t", "a")?;
+    run(&node, "consume t --group g --from beginning --exit", "")?;
+
+    node.stop()?;
+    metadata.restore()?;
+    fs::remove_dir_all(node.data_dir().join("t-0"))?;
+    recover(&node)?;
+    node.start()?;
+
+    let preview = run(&node, "cluster resume-deletion --dry-run", "")?;
+    assert!(preview.contains("topic t does not exist") && !preview.contains("topic other"), "{preview}");
+    Ok(())
+}
+
+#[test]
 fn a_pause_of_deletion_in_the_source_outlasts_a_failover() -> Result<()> {
     let mut source = Broker::start_default()?;
     let copy = Launcher::default().setting("mirror.source.old.bootstrap.servers", source.bootstrap()).start()?;

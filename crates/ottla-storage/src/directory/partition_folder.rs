@@ -24,6 +24,9 @@ const KEPT_SUFFIX: &str = "-kept";
 /// The folder of the metadata quorum's files in a log directory. It is named like a partition, as in Kafka, but is not one.
 pub const QUORUM_FOLDER: &str = "__cluster_metadata-0";
 
+/// The fewest digits of an id in a folder's name. That of a deleted stray has lost one.
+const ID_LEN_MIN: usize = 31;
+
 /// The longest file name of the common file systems, in bytes.
 const NAME_LEN_MAX: usize = 255;
 
@@ -44,9 +47,10 @@ impl PartitionFolder {
     /// Returns the kind of the folder called `name`; `None` if it is not a partition's folder.
     pub fn parse(name: &str) -> Option<PartitionFolder> {
         let has_id = || name.rsplit_once('.').is_some();
-        // A start removes these two kinds, and must not take `orders-0.do-not-delete` for one.
+        // A start removes these two kinds, and must not take `orders-0.do-not-delete` or `orders-0.0412-delete` for one.
+        let is_id = |id: &str| id.len() >= ID_LEN_MIN && is_hex(id);
         let has_own_id =
-            |suffix| name.strip_suffix(suffix).and_then(|rest| rest.rsplit_once('.')).is_some_and(|(_, id)| is_hex(id));
+            |suffix| name.strip_suffix(suffix).and_then(|rest| rest.rsplit_once('.')).is_some_and(|(_, id)| is_id(id));
         if has_own_id(DELETE_SUFFIX) {
             return Some(PartitionFolder::Delete);
         }
@@ -162,6 +166,7 @@ mod tests {
         check("orders-3.0123456789abcdef0123456789abcdef-stray", Some(PartitionFolder::Stray));
         check("orders-3.0123456789abcdef0123456789abcdef-future", Some(PartitionFolder::Future));
         check("orders-3.do-not-delete", None);
+        check("orders-3.0412-delete", None);
         check("orders-3.for-the-future", None);
         for name in ["orders", "orders-", "orders-03", "orders-+3", "-3", "lost+found", "orders-4294967296"] {
             check(name, None);
@@ -177,6 +182,8 @@ mod tests {
             let names = [PartitionFolder::delete_name(&partition, &entropy), PartitionFolder::stray_name(&partition, &entropy)];
             prop_assert_eq!(PartitionFolder::parse(&names[0]), Some(PartitionFolder::Delete));
             prop_assert_eq!(PartitionFolder::parse(&names[1]), Some(PartitionFolder::Stray));
+            let deleted_stray = PartitionFolder::deleted_stray(Path::new(&names[1]));
+            prop_assert_eq!(PartitionFolder::parse(&deleted_stray.to_string_lossy()), Some(PartitionFolder::Delete));
             prop_assert!(names.iter().all(|name| name.len() <= 255));
         }
     }

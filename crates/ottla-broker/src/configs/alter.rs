@@ -44,6 +44,9 @@ const KEPT: [&str; 11] = [
     "unclean.leader.election.enable",
 ];
 
+/// The settings in which the cluster notes what must not happen twice, or too early. Nobody has set them, so they look like litter.
+const MAINTAINED: [&str; 3] = ["deletion.resumed.at", "recovered.start.counters", "schema.registry.id.min"];
+
 /// The least limit on connections, for each broker of the cluster: other brokers and a tool must still fit in.
 const CONNECTIONS_PER_BROKER_MIN: usize = 4;
 
@@ -172,6 +175,7 @@ impl Plan {
         queue_settings::check(&image, &alteration)?;
         check_queue_state_stays_compacted(&resource, &based_on, &alteration)?;
         if owner == Owner::Cluster {
+            check_maintained_stay(&based_on, &alteration)?;
             deletion::record_resumption(&image, &mut alteration, manager.clock.wall());
         }
         if owner == Owner::Topic {
@@ -223,6 +227,14 @@ impl Plan {
     fn end(self, outcome: Result<(), Failure>) -> Result<(), Failure> {
         self.attempt.into_iter().for_each(|attempt| settle(attempt, &outcome));
         outcome
+    }
+}
+
+fn check_maintained_stay(based_on: &BTreeMap<String, String>, alteration: &Alteration) -> Result<(), Failure> {
+    let is_deleted = |name: &&str| based_on.contains_key(*name) && alteration.changes.get(*name) == Some(&None);
+    match MAINTAINED.into_iter().find(is_deleted) {
+        Some(name) => invalid(format!("{name} cannot be deleted: the cluster maintains it to protect its records")),
+        None => Ok(()),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Clean-ups that remove a node's evidence along with its records: empty files, temporary files, checkpoints.
+//! Clean-ups that remove the evidence of a loss: empty files, temporary files, checkpoints, settings.
 
 use std::path::Path;
 use std::process::Command;
@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use testkit::{Broker, ClusterPlan, Launcher, OttlaCli};
 
 use super::losses::wait_for_description;
-use super::state::run;
+use super::state::{register, run};
 
 const CONSUME: &str = "consume t --from beginning --exit";
 
@@ -92,5 +92,17 @@ fn an_older_checkpoint_hides_no_record_of_a_recreated_topic_without_temporary_fi
     shell(broker.data_dir(), &["mv ../log-start-offset-checkpoint .", "find . -name '*.tmp' -delete"])?;
     broker.start()?;
     assert_eq!(run(&broker, CONSUME, "")?, "a\nb\n");
+    Ok(())
+}
+
+#[test]
+fn the_setting_with_the_next_schema_id_cannot_be_deleted() -> Result<()> {
+    let broker = Broker::start_default()?;
+    let delete = || run(&broker, "config alter --cluster --delete schema.registry.id.min", "");
+    delete()?;
+
+    register(&broker, "debit")?;
+    let error = format!("{:#}", delete().expect_err("it is above an id now"));
+    assert!(error.contains("cannot be deleted"), "{error}");
     Ok(())
 }

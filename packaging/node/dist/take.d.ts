@@ -34,5 +34,6 @@ export declare class Taker {
     /** Sends acknowledgements by themselves, after so many `failures` in a row. Resolves with the error of each. */
     acknowledge(acknowledge: wire.Acknowledgement[], issuer: Endpoint | undefined, failures: number): Promise<(RequestError | undefined)[]>;
 }
+export declare function defaultWorkerName(): string;
 /** True if a request with receipts should be repeated. An `issuer` that does not listen has exited, and lost them. */
 export declare function isWorthRepeating(error: RequestError, issuer: Endpoint | undefined): boolean;

@@ -15,7 +15,7 @@ export class Taker {
     cluster;
     #api;
     #name;
-    constructor(api, name = `${hostname()}-${process.pid}-${randomBytes(2).toString("hex")}`) {
+    constructor(api, name = defaultWorkerName()) {
         this.cluster = api.cluster;
         this.#api = api;
         this.#name = name;
@@ -64,6 +64,9 @@ export class Taker {
             failure: errorOf(response.take_failure ?? { status: 200 }),
         };
     }
+}
+export function defaultWorkerName() {
+    return `${hostname()}-${process.pid}-${randomBytes(2).toString("hex")}`;
 }
 /** True if a request with receipts should be repeated. An `issuer` that does not listen has exited, and lost them. */
 export function isWorthRepeating(error, issuer) {

@@ -73,13 +73,14 @@ export interface Take {
     acknowledged?: Status[];
     take_failure?: Status;
 }
+export interface Rate {
+    max: number;
+    window_ms: number;
+}
 export interface Settings {
     order_by_key?: boolean;
     lock_ms?: number;
-    rate?: {
-        max: number;
-        window_ms: number;
-    };
+    rate?: Rate;
 }
 export interface Queue {
     waiting: number;
@@ -93,6 +94,7 @@ export interface Queue {
     http_workers?: {
         name: string | null;
         host: string;
+        seen_at: number;
     }[];
     settings: {
         order_by_key: boolean;

@@ -26,4 +26,4 @@ export declare class WorkLoop {
 export declare function encodeLimiter(limiter: {
     max: number;
     duration: number;
-}): wire.Settings["rate"];
+}): wire.Rate;

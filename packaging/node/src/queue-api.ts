@@ -98,9 +98,13 @@ export class QueueApi {
   async #setUp(): Promise<void> {
     const path = this.path("");
     const queue = await unless([403, 404], this.cluster.send<wire.Queue>({ method: "GET", path }));
-    if (queue && this.#isSatisfiedBy(queue.settings)) return;
+    const put = (settings: wire.Settings) =>
+      this.cluster.send<Pick<wire.Queue, "settings">>({ method: "PUT", path, body: JSON.stringify(settings) });
+    const { rate, ...others } = this.#settings;
     try {
-      await this.cluster.send({ method: "PUT", path, body: JSON.stringify(this.#settings) });
+      // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
+      const { settings } = queue && this.#isSatisfiedBy(queue.settings) ? queue : await put(others);
+      if (rate && this.#shouldStore(rate, settings)) await put({ rate });
     } catch (error) {
       // A user who may only add or take jobs cannot see the queue or its settings, and has to trust them.
       if (!hasStatus(error, 403) || queue?.settings) throw error;
@@ -108,9 +112,20 @@ export class QueueApi {
   }
 
   #isSatisfiedBy(actual: wire.Queue["settings"]): boolean {
-    const { order_by_key, rate, lock_ms } = this.#settings;
+    const { order_by_key, lock_ms } = this.#settings;
     const hasOrder = order_by_key === undefined || order_by_key === actual?.order_by_key;
-    const hasRate = !rate || (rate.max === actual?.rate_max && rate.window_ms === (actual.rate_window_ms ?? 1000));
-    return hasOrder && hasRate && (lock_ms === undefined || lock_ms === actual?.lock_ms);
+    return hasOrder && (lock_ms === undefined || lock_ms === actual?.lock_ms);
+  }
+
+  /** A queue has one rate, which may be an operator's. So a worker only lowers it, and warns if it asks for more. */
+  #shouldStore(rate: wire.Rate, actual: wire.Queue["settings"]): boolean {
+    if (!actual?.rate_max) return true;
+    const window_ms = actual.rate_window_ms ?? 1000;
+    const excess = rate.max * window_ms - actual.rate_max * rate.window_ms;
+    if (excess > 0) {
+      const limits = `its rate limit of ${actual.rate_max} in ${window_ms} ms, not the limiter of ${rate.max} in ${rate.window_ms} ms`;
+      process.emitWarning(`the queue ${this.topic} keeps ${limits}; \`ottla queue create --rate\` raises it`);
+    }
+    return excess < 0;
   }
 }

@@ -50,7 +50,7 @@ export class Taker {
   readonly #api: QueueApi;
   readonly #name: string;
 
-  constructor(api: QueueApi, name = `${hostname()}-${process.pid}-${randomBytes(2).toString("hex")}`) {
+  constructor(api: QueueApi, name = defaultWorkerName()) {
     this.cluster = api.cluster;
     this.#api = api;
     this.#name = name;
@@ -99,6 +99,10 @@ export class Taker {
       failure: errorOf(response.take_failure ?? { status: 200 }),
     };
   }
+}
+
+export function defaultWorkerName(): string {
+  return `${hostname()}-${process.pid}-${randomBytes(2).toString("hex")}`;
 }
 
 /** True if a request with receipts should be repeated. An `issuer` that does not listen has exited, and lost them. */

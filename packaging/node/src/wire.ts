@@ -84,10 +84,15 @@ export interface Take {
   take_failure?: Status;
 }
 
+export interface Rate {
+  max: number;
+  window_ms: number;
+}
+
 export interface Settings {
   order_by_key?: boolean;
   lock_ms?: number;
-  rate?: { max: number; window_ms: number };
+  rate?: Rate;
 }
 
 export interface Queue {
@@ -99,7 +104,7 @@ export interface Queue {
   dead: number | null;
   paused: boolean | null;
   unavailable_partitions: number[];
-  http_workers?: { name: string | null; host: string }[];
+  http_workers?: { name: string | null; host: string; seen_at: number }[];
   settings: {
     order_by_key: boolean;
     rate_max: number | null;

@@ -129,7 +129,7 @@ export class WorkLoop {
   }
 }
 
-export function encodeLimiter(limiter: { max: number; duration: number }): wire.Settings["rate"] {
+export function encodeLimiter(limiter: { max: number; duration: number }): wire.Rate {
   checkOptions("limiter", limiter, ["max", "duration"]);
   return {
     max: integer("limiter.max", limiter.max, 1, 2 ** 31 - 1),

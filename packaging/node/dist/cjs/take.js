@@ -2,6 +2,7 @@
 // The one request of a worker: it acknowledges or renews jobs, and then takes others.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Taker = exports.JOBS_MAX = void 0;
+exports.defaultWorkerName = defaultWorkerName;
 exports.isWorthRepeating = isWorthRepeating;
 const node_crypto_1 = require("node:crypto");
 const node_os_1 = require("node:os");
@@ -19,7 +20,7 @@ class Taker {
     cluster;
     #api;
     #name;
-    constructor(api, name = `${(0, node_os_1.hostname)()}-${process.pid}-${(0, node_crypto_1.randomBytes)(2).toString("hex")}`) {
+    constructor(api, name = defaultWorkerName()) {
         this.cluster = api.cluster;
         this.#api = api;
         this.#name = name;
@@ -70,6 +71,9 @@ class Taker {
     }
 }
 exports.Taker = Taker;
+function defaultWorkerName() {
+    return `${(0, node_os_1.hostname)()}-${process.pid}-${(0, node_crypto_1.randomBytes)(2).toString("hex")}`;
+}
 /** True if a request with receipts should be repeated. An `issuer` that does not listen has exited, and lost them. */
 function isWorthRepeating(error, issuer) {
     return error.status === MISDIRECTED || (error.retriable && !(issuer && error.code === "ECONNREFUSED"));

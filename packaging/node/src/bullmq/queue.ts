@@ -9,6 +9,7 @@ import { BASE_OPTIONS, type QueueBaseOptions } from "./base.js";
 import type { FinishedState } from "./finished.js";
 import { QueueGetters } from "./getters.js";
 import { Job, jobOfStatus } from "./job.js";
+import { listedLimiter } from "./limiter.js";
 import { type JobType, Listing, readAll } from "./listing.js";
 import { type DefaultJobOptions, encodeJob, type JobsOptions, labelOf, normalize } from "./options.js";
 import { type JobSchedulerJson, type JobTemplate, type RepeatOptions, Schedulers } from "./schedulers.js";
@@ -144,13 +145,15 @@ export class Queue<Data = Untyped, Result = Untyped, Name extends string = strin
     this.#emit("resumed");
   }
 
-  /** It is the same setting as a worker's `limiter`. */
+  /** Replaces the queue's rate, also that of a worker's `limiter`. */
   async setGlobalRateLimit(max: number, duration: number): Promise<void> {
     await this.store.api.call("PUT", "", JSON.stringify({ rate: encodeLimiter({ max, duration }) }));
   }
 
+  /** The `limiter` of the queue's workers applies again, if they have one. */
   async removeGlobalRateLimit(): Promise<void> {
-    await this.store.api.call("PUT", "", JSON.stringify({ rate: { max: 0 } }));
+    const rate = listedLimiter(await new Listing(this.store).queue()) ?? { max: 0 };
+    await this.store.api.call("PUT", "", JSON.stringify({ rate }));
   }
 
   /** Creates or replaces a scheduler, and resolves with its next job. */

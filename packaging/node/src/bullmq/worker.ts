@@ -5,11 +5,13 @@ import type { EventEmitter } from "node:events";
 
 import { integer, optional, text } from "../check.js";
 import type { Untyped } from "../job.js";
+import { defaultWorkerName } from "../take.js";
 import { encodeLimiter, WorkLoop } from "../work-loop.js";
 import { Attempt, type BackoffStrategy, type Context } from "./attempt.js";
 import { BASE_OPTIONS, QueueBase, type QueueBaseOptions } from "./base.js";
 import { RateLimitError } from "./errors.js";
 import type { Job, JobProgress } from "./job.js";
+import { nameWithLimiter } from "./limiter.js";
 import { type KeepJobs, keepOf, STALLS_MAX } from "./options.js";
 import { Store } from "./store.js";
 import { checkKnown, refuse, unsupported, WORKER_MEMBERS } from "./unsupported.js";
@@ -19,7 +21,7 @@ export interface WorkerOptions extends QueueBaseOptions {
   name?: string;
   autorun?: boolean;
   concurrency?: number;
-  /** It is stored as a setting of the queue, and spreads the jobs evenly over the `duration`. */
+  /** It is stored as the rate of the queue, unless that is lower. It spreads the jobs evenly over the `duration`. */
   limiter?: { max: number; duration: number };
   /** From 15,000 to 60,000. It is stored as a setting of the queue. */
   lockDuration?: number;
@@ -87,8 +89,9 @@ export class Worker<Data = Untyped, Result = Untyped, Name extends string = stri
       throw unsupported("a processor that is no function", "there are no sandboxed processors and no getNextJob");
     }
     this.opts = { ...options, concurrency: options.concurrency ?? 1, autorun: options.autorun ?? true };
+    const rate = optional(options.limiter, encodeLimiter);
     this.#store = new Store(name, options, {
-      rate: optional(options.limiter, encodeLimiter),
+      rate,
       lock_ms: optional(options.lockDuration, (duration) => integer("lockDuration", duration, 15_000, 60_000)),
     });
     const context: Context = {
@@ -102,10 +105,11 @@ export class Worker<Data = Untyped, Result = Untyped, Name extends string = stri
       notify: (event, ...values) => this.#loop.notify(event, ...values),
       report: (error) => this.#loop.report(error),
     };
+    // Workers of the same name would be listed as one.
+    const listedName = context.name ? `${context.name}#${this.id.slice(0, 8)}` : defaultWorkerName();
     this.#loop = new WorkLoop(this.#store.api, this as EventEmitter, {
       run: (taken) => new Attempt(context, taken).run(),
-      // Workers of the same name would be listed as one.
-      name: optional(context.name, (given) => `${given}#${this.id.slice(0, 8)}`),
+      name: nameWithLimiter(listedName, rate),
       recreates: true,
     });
     this.concurrency = options.concurrency ?? 1;

@@ -49,8 +49,9 @@ export declare class Queue<Data = Untyped, Result = Untyped, Name extends string
     }): Promise<void>;
     pause(): Promise<void>;
     resume(): Promise<void>;
-    /** It is the same setting as a worker's `limiter`. */
+    /** Replaces the queue's rate, also that of a worker's `limiter`. */
     setGlobalRateLimit(max: number, duration: number): Promise<void>;
+    /** The `limiter` of the queue's workers applies again, if they have one. */
     removeGlobalRateLimit(): Promise<void>;
     /** Creates or replaces a scheduler, and resolves with its next job. */
     upsertJobScheduler(id: string, repeat: RepeatOptions, template?: JobTemplate<Data, Name>): Promise<Job<Data, Result, Name>>;

@@ -6,6 +6,7 @@ const work_loop_js_1 = require("../work-loop.js");
 const base_js_1 = require("./base.js");
 const getters_js_1 = require("./getters.js");
 const job_js_1 = require("./job.js");
+const limiter_js_1 = require("./limiter.js");
 const listing_js_1 = require("./listing.js");
 const options_js_1 = require("./options.js");
 const schedulers_js_1 = require("./schedulers.js");
@@ -120,12 +121,14 @@ class Queue extends getters_js_1.QueueGetters {
         await this.store.api.call("POST", "/resume");
         this.#emit("resumed");
     }
-    /** It is the same setting as a worker's `limiter`. */
+    /** Replaces the queue's rate, also that of a worker's `limiter`. */
     async setGlobalRateLimit(max, duration) {
         await this.store.api.call("PUT", "", JSON.stringify({ rate: (0, work_loop_js_1.encodeLimiter)({ max, duration }) }));
     }
+    /** The `limiter` of the queue's workers applies again, if they have one. */
     async removeGlobalRateLimit() {
-        await this.store.api.call("PUT", "", JSON.stringify({ rate: { max: 0 } }));
+        const rate = (0, limiter_js_1.listedLimiter)(await new listing_js_1.Listing(this.store).queue()) ?? { max: 0 };
+        await this.store.api.call("PUT", "", JSON.stringify({ rate }));
     }
     /** Creates or replaces a scheduler, and resolves with its next job. */
     async upsertJobScheduler(id, repeat, template = {}) {

@@ -8,7 +8,7 @@ export interface WorkerOptions extends QueueBaseOptions {
     name?: string;
     autorun?: boolean;
     concurrency?: number;
-    /** It is stored as a setting of the queue, and spreads the jobs evenly over the `duration`. */
+    /** It is stored as the rate of the queue, unless that is lower. It spreads the jobs evenly over the `duration`. */
     limiter?: {
         max: number;
         duration: number;

@@ -4,10 +4,12 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Worker = void 0;
 const node_crypto_1 = require("node:crypto");
 const check_js_1 = require("../check.js");
+const take_js_1 = require("../take.js");
 const work_loop_js_1 = require("../work-loop.js");
 const attempt_js_1 = require("./attempt.js");
 const base_js_1 = require("./base.js");
 const errors_js_1 = require("./errors.js");
+const limiter_js_1 = require("./limiter.js");
 const options_js_1 = require("./options.js");
 const store_js_1 = require("./store.js");
 const unsupported_js_1 = require("./unsupported.js");
@@ -34,8 +36,9 @@ class Worker extends base_js_1.QueueBase {
             throw (0, unsupported_js_1.unsupported)("a processor that is no function", "there are no sandboxed processors and no getNextJob");
         }
         this.opts = { ...options, concurrency: options.concurrency ?? 1, autorun: options.autorun ?? true };
+        const rate = (0, check_js_1.optional)(options.limiter, work_loop_js_1.encodeLimiter);
         this.#store = new store_js_1.Store(name, options, {
-            rate: (0, check_js_1.optional)(options.limiter, work_loop_js_1.encodeLimiter),
+            rate,
             lock_ms: (0, check_js_1.optional)(options.lockDuration, (duration) => (0, check_js_1.integer)("lockDuration", duration, 15_000, 60_000)),
         });
         const context = {
@@ -49,10 +52,11 @@ class Worker extends base_js_1.QueueBase {
             notify: (event, ...values) => this.#loop.notify(event, ...values),
             report: (error) => this.#loop.report(error),
         };
+        // Workers of the same name would be listed as one.
+        const listedName = context.name ? `${context.name}#${this.id.slice(0, 8)}` : (0, take_js_1.defaultWorkerName)();
         this.#loop = new work_loop_js_1.WorkLoop(this.#store.api, this, {
             run: (taken) => new attempt_js_1.Attempt(context, taken).run(),
-            // Workers of the same name would be listed as one.
-            name: (0, check_js_1.optional)(context.name, (given) => `${given}#${this.id.slice(0, 8)}`),
+            name: (0, limiter_js_1.nameWithLimiter)(listedName, rate),
             recreates: true,
         });
         this.concurrency = options.concurrency ?? 1;

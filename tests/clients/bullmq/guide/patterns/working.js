@@ -139,6 +139,21 @@ export default {
     await queue.removeGlobalRateLimit();
     return [limit, await queue.getGlobalRateLimit()];
   },
+  async "a limiter does not lift the global rate limit"(t, queue) {
+    await queue.setGlobalRateLimit(1, 10_000);
+    await t.worker(undefined, { limiter: { max: 100, duration: 1000 } }).waitUntilReady();
+    return queue.getGlobalRateLimit();
+  },
+  async "a limiter outlasts the global rate limit"(t, queue) {
+    const worker = t.worker(undefined, { limiter: { max: 1, duration: 300 } });
+    await emitted(worker, "drained");
+    await queue.setGlobalRateLimit(1, HOUR);
+    await queue.removeGlobalRateLimit();
+    const [completed, began] = [emitted(worker, "completed", 3), Date.now()];
+    await queue.addBulk([..."abc"].map((name) => ({ name, data: {} })));
+    await completed;
+    return Date.now() - began >= 300;
+  },
 
   async "moveToDelayed uses no attempt"(t, queue) {
     await queue.add("a", {});

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { tickAfter } from "../dist/cjs/bullmq/cron.js";
 import { encodeEnding, endingOf } from "../dist/cjs/bullmq/notes.js";
 import { Store } from "../dist/cjs/bullmq/store.js";
 
@@ -37,4 +38,17 @@ test("an ending fits a note, and gives up its result last", () => {
 
 test("the truncated result of another worker counts as too long", () => {
   assert.equal(endingOf({ state: "completed", result: '"xx', result_truncated: true }).isTooLong, true);
+});
+
+test("the tick after a startDate follows the pattern and its zone", () => {
+  const check = (pattern, zone, start, expected) =>
+    assert.equal(tickAfter(pattern, zone, Date.parse(start)), expected && Date.parse(expected), pattern);
+
+  check("*/20 * * * * *", "UTC", "2030-01-01T00:00:20Z", "2030-01-01T00:00:40Z");
+  check("5/15 9-17 * * *", "Asia/Kolkata", "2030-01-01T03:36Z", "2030-01-01T03:50Z");
+  check("0 8 * JUL sat-sun", "America/New_York", "2030-01-01T00:00Z", "2030-07-06T12:00Z");
+  check("0 0 13 * 5", "UTC", "2030-01-12T00:00Z", "2030-01-13T00:00Z");
+  check("0 0 * * 7", "UTC", "2030-01-01T00:00Z", "2030-01-06T00:00Z");
+  check("@monthly", "UTC", "2030-01-01T00:00Z", "2030-02-01T00:00Z");
+  check("0 0 30 2 *", "UTC", "2030-01-01T00:00Z", undefined);
 });

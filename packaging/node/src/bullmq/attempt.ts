@@ -3,12 +3,12 @@
 import { toError, UnrecoverableError, unless } from "../errors.js";
 import type { Outcome } from "../exchange.js";
 import type { Untyped } from "../job.js";
-import { headerValue } from "../job-options.js";
 import { scheduleRoute } from "../scheduler.js";
 import type * as wire from "../wire.js";
 import { type Delivery, deliveries, type Job, jobOfRecord, restore } from "./job.js";
 import { type Ending, encodeEnding, encodeInterim, endingOf, type Interim, interimOf, STALLED } from "./notes.js";
 import { type BackoffOptions, type KeepJobs, keepOf, type Label, labelOf } from "./options.js";
+import { jobKey, tickOf } from "./schedulers.js";
 import type { Store } from "./store.js";
 import { unsupported } from "./unsupported.js";
 
@@ -57,7 +57,7 @@ export class Attempt implements Delivery {
   async run(): Promise<Outcome> {
     const [job, context] = [this.#job, this.#context];
     try {
-      if (await this.#isOutsideItsDates()) return this.#skip();
+      if (await this.#isSurplusTick()) return this.#skip();
       // A first delivery has no past, and so needs no request.
       this.#recall(this.#taken.attempt > 1 ? await context.store.at(this.#taken) : undefined);
     } catch (error) {
@@ -124,12 +124,21 @@ export class Attempt implements Delivery {
   }
 
   /** A schedule has no dates, so a worker keeps them. It also deletes the schedule after its end. */
-  async #isOutsideItsDates(): Promise<boolean> {
-    const { key, startDate = 0, endDate = Infinity } = this.#label?.repeat ?? {};
-    const header = (name: string) => Number(headerValue(this.#taken.headers, name) ?? Number.NaN);
-    const due = header("ottla-tick") + (header("ottla-delay-ms") || 0);
-    if (due > endDate) await this.#deleteIfEnded(key as string, due).catch(this.#context.report);
-    return due < startDate || due > endDate;
+  async #isSurplusTick(): Promise<boolean> {
+    if (!this.#label?.repeat || this.#label.past) return false;
+    const { key, endDate = Infinity } = this.#label.repeat;
+    const { due, isEarly } = tickOf(this.#taken.headers);
+    if (due > endDate) await this.#deleteIfEnded(key, due).catch(this.#context.report);
+    if (due > endDate || (isEarly && Date.now() < due)) return true;
+    // A schedule does not know the job that `upsertJobScheduler` has added, so one of its own may wait behind that.
+    const mayHaveSuccessor = (isEarly || Number.isNaN(due)) && this.#taken.attempt === 1;
+    return mayHaveSuccessor && (await this.#hasDueSuccessor(key, endDate));
+  }
+
+  async #hasDueSuccessor(key: string, endDate: number): Promise<boolean> {
+    const last = await this.#context.store.search(jobKey(key));
+    if (!last || last.id === this.#taken.id || !["waiting", "active"].includes(last.state)) return false;
+    return tickOf(last.record?.headers ?? []).due <= Math.min(endDate, Date.now());
   }
 
   async #deleteIfEnded(key: string, due: number): Promise<void> {

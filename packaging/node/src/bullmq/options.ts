@@ -69,8 +69,8 @@ export interface Label {
   id?: string;
   /** The last attempt of the job that this record replaces. */
   past?: Ending;
-  /** Present in the jobs of a scheduler. */
-  repeat?: { key: string; startDate?: number; endDate?: number };
+  /** Present in the jobs of a scheduler. `firstTick` is the one after a `startDate` that was in the future. */
+  repeat?: { key: string; startDate?: number; endDate?: number; firstTick?: number };
 }
 
 export const TEMPLATE_OPTIONS = [

@@ -77,12 +77,16 @@ export class Queue<Data = Untyped, Result = Untyped, Name extends string = strin
     return 1;
   }
 
-  /** Removes the waiting and the prioritized jobs, and with `delayed` those too that are not from a scheduler. */
+  /** Removes the waiting and the prioritized jobs, and with `delayed` those too. A scheduler keeps its next job. */
   async drain(delayed = false): Promise<void> {
     const listing = new Listing(this.store);
     const jobs: Place[] = [];
-    for await (const { partition, offset } of listing.backlog("waiting")) jobs.push({ partition, offset });
-    const later = delayed ? (await readAll(await listing.all("delayed"))).filter(isUnscheduled) : [];
+    const isScheduled = this.#scheduledTest();
+    for await (const job of listing.backlog("waiting")) {
+      const status = job.record?.truncated ? await job.read() : job;
+      if (status && !(await isScheduled(status))) jobs.push({ partition: job.partition, offset: job.offset });
+    }
+    const later = delayed ? await this.#unscheduled(await readAll(await listing.all("delayed"))) : [];
     await inBatches([...jobs, ...later], (job) => this.store.cancel(job));
   }
 
@@ -95,7 +99,7 @@ export class Queue<Data = Untyped, Result = Untyped, Name extends string = strin
     const isOld = (status: Status) => jobOfStatus(this.store, status).timestamp <= before;
     const old = isFinished
       ? await readAll(items.filter(({ finishedOn = 0 }) => finishedOn <= before).slice(0, limit || undefined))
-      : (await readAll(items)).filter((it) => isOld(it) && (type !== "delayed" || isUnscheduled(it)));
+      : await this.#unscheduled((await readAll(items)).filter(isOld));
 
     // The jobs that a rule has dropped would be the latest again.
     const dropped = isFinished && old.length > 0 ? [...(await listing.finished()).dropped[type].values()] : [];
@@ -186,6 +190,22 @@ export class Queue<Data = Untyped, Result = Untyped, Name extends string = strin
     return this.closing;
   }
 
+  async #unscheduled(jobs: Status[]): Promise<Status[]> {
+    const scheduled = await Promise.all(jobs.map(this.#scheduledTest()));
+    return jobs.filter((_, index) => !scheduled[index]);
+  }
+
+  /** Returns a test for the next job of an existing scheduler. It reads the schedulers at most once. */
+  #scheduledTest(): (job: Status) => Promise<boolean> {
+    let keys: Promise<Set<string>> | undefined;
+    return async ({ record, attempts }) => {
+      const { repeat, past } = labelOf(record?.headers) ?? {};
+      if (!repeat || past || attempts) return false;
+      keys ??= this.#schedulers.list().then((all) => new Set(all.map(({ key }) => key)));
+      return (await keys).has(repeat.key);
+    };
+  }
+
   /** Dead letters must end one after the other, because they share one committed offset. */
   async #each(jobs: Status[], type: JobType, change: (job: Status) => Promise<boolean>): Promise<boolean[]> {
     if (type !== "failed") return inBatches(jobs, change);
@@ -200,7 +220,3 @@ export class Queue<Data = Untyped, Result = Untyped, Name extends string = strin
 }
 
 refuse(Queue.prototype, "Queue", QUEUE_MEMBERS);
-
-function isUnscheduled({ record }: Status): boolean {
-  return !labelOf(record?.headers)?.repeat;
-}

@@ -2,6 +2,9 @@
 //
 // The ticks of an interval are its multiples since 1970, but BullMQ counts from the call. So the first job is added here,
 // and the schedule delays the others by the difference.
+//
+// A schedule has no dates, so it also ticks before `startDate`. A worker drops such an *early* job, unless that has waited
+// beyond the first real tick, which the schedule has then skipped.
 
 import { integer, optional, text } from "../check.js";
 import { unless } from "../errors.js";
@@ -9,6 +12,7 @@ import { parseOrKeep, type Untyped } from "../job.js";
 import { headersWithRetries, headerValue } from "../job-options.js";
 import { scheduleRoute } from "../scheduler.js";
 import type * as wire from "../wire.js";
+import { tickAfter } from "./cron.js";
 import { Job } from "./job.js";
 import { type DefaultJobOptions, encodeJob, type Label, labelOf, normalize, TEMPLATE_OPTIONS } from "./options.js";
 import type { Store } from "./store.js";
@@ -66,10 +70,11 @@ export class Schedulers {
   async upsert(key: string, repeat: RepeatOptions, template: JobTemplate, defaults: DefaultJobOptions): Promise<Job> {
     const route = scheduleRoute(key);
     const { every, pattern } = checkRepeat(repeat);
+    const zone = pattern && (repeat.tz ?? Intl.DateTimeFormat().resolvedOptions().timeZone);
     const content = {
       name: template.name ?? key,
       data: template.data ?? {},
-      label: labelFor(key, repeat, template, defaults),
+      label: labelFor(key, { ...repeat, tz: zone }, template, defaults),
     };
     const job = { ...encodeJob(content.name, content.data, content.label), id: jobKey(key) };
     if (job.priority && every) throw unsupported("a scheduler with both every and priority", "use a pattern");
@@ -80,7 +85,6 @@ export class Schedulers {
     const own = Object.entries({ "ottla-id": job.id, "ottla-priority": job.priority, [DELAY]: delay });
     const extras = own.filter(([, value]) => value).map(([key, value]) => ({ key, value: String(value) }));
     const headers = [...headersWithRetries(job), ...extras];
-    const zone = pattern && (repeat.tz ?? Intl.DateTimeFormat().resolvedOptions().timeZone);
     const body: wire.NewSchedule = {
       cron: pattern,
       zone,
@@ -120,15 +124,24 @@ export class Schedulers {
     return optional(await this.#store.schedule(key), decode);
   }
 
-  /** Cancels the job of a tick that is not due yet, and resolves with the time at which it would have been. */
+  /** Cancels the job of a tick that is not due yet. Resolves with the end of its delay, if it had one. */
   async #cancelDelayed(key: string): Promise<number | undefined> {
     const last = await this.#store.search(jobKey(key));
+    const tick = tickOf(last?.record?.headers ?? []);
+    if (last?.state === "waiting" && tick.isEarly && Date.now() < tick.due) await this.#store.cancel(last);
     return last?.state === "delayed" && (await this.#store.cancel(last)) ? (last.until ?? undefined) : undefined;
   }
 }
 
+/** The time for which a job is due, which is NaN unless a schedule has added it. */
+export function tickOf(headers: wire.Header[]): { due: number; isEarly: boolean } {
+  const { startDate = 0, firstTick = startDate } = labelOf(headers)?.repeat ?? {};
+  const due = Number(headerValue(headers, "ottla-tick") ?? Number.NaN) + Number(headerValue(headers, DELAY) ?? 0);
+  return due <= startDate ? { due: firstTick, isEarly: true } : { due, isEarly: false };
+}
+
 /** The id by which a node finds the latest job of a scheduler. */
-function jobKey(key: string): string {
+export function jobKey(key: string): string {
   return `repeat:${key}`;
 }
 
@@ -151,8 +164,11 @@ function labelFor(key: string, repeat: RepeatOptions, template: JobTemplate, def
     optional(repeat[name], (it) => integer(name, new Date(it).getTime(), 0));
   const dates = { startDate: time("startDate"), endDate: time("endDate") };
   if ((dates.endDate ?? Infinity) < Date.now()) throw new Error("End date must be greater than current timestamp");
+  const { startDate = 0 } = dates;
+  const { pattern, tz } = repeat;
+  const firstTick = pattern && tz && startDate > Date.now() ? tickAfter(pattern, tz, startDate) : undefined;
   const inherited = Object.entries(defaults).filter(([name]) => TEMPLATE_OPTIONS.includes(name));
-  return { opts: normalize(Object.fromEntries(inherited), template.opts), repeat: { key, ...dates } };
+  return { opts: normalize(Object.fromEntries(inherited), template.opts), repeat: { key, ...dates, firstTick } };
 }
 
 function phaseOf(every: number | undefined): number {
@@ -165,6 +181,8 @@ function delayOf({ headers }: wire.Schedule): number {
 
 function nextOf(schedule: wire.Schedule): number | undefined {
   if (schedule.next_tick === null) return undefined;
+  const { startDate = 0, firstTick } = labelOf(schedule.headers)?.repeat ?? {};
+  if (firstTick && schedule.next_tick <= startDate) return firstTick;
   const next = schedule.next_tick + delayOf(schedule);
   // The job of the last tick may not be due yet.
   const previous = next - (schedule.every_ms ?? 0);

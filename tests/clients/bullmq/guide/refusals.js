@@ -30,6 +30,7 @@ export default {
   limit: schedule({ every: 1000, limit: 3 }),
   every: schedule({ every: 100 }),
   "every and startDate": schedule({ every: 1000, startDate: Date.now() + 5000 }),
+  "startDate with the pattern": schedule({ pattern: "0 8 L * *", startDate: Date.now() + 3_600_000 }),
   'event "waiting"': listen("waiting"),
   'event "active"': listen("active"),
   lastEventId: (t) => t.events({ lastEventId: "0-0" }),

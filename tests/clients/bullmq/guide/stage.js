@@ -75,6 +75,11 @@ export function emitted(emitter, event, count = 1) {
   return new Promise((resolve) => emitter.on(event, (...values) => seen.push(values) === count && resolve([...seen])));
 }
 
+/** Resolves once `condition` does with true. */
+export async function until(condition) {
+  while (!(await condition())) await sleep(50);
+}
+
 /** A promise with its method `open`, which resolves it. */
 export function gate() {
   let open;

@@ -3,11 +3,11 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Attempt = void 0;
 const errors_js_1 = require("../errors.js");
-const job_options_js_1 = require("../job-options.js");
 const scheduler_js_1 = require("../scheduler.js");
 const job_js_1 = require("./job.js");
 const notes_js_1 = require("./notes.js");
 const options_js_1 = require("./options.js");
+const schedulers_js_1 = require("./schedulers.js");
 const unsupported_js_1 = require("./unsupported.js");
 const DELAY_MS_MAX = 30 * 24 * 3600 * 1000;
 class Attempt {
@@ -31,7 +31,7 @@ class Attempt {
     async run() {
         const [job, context] = [this.#job, this.#context];
         try {
-            if (await this.#isOutsideItsDates())
+            if (await this.#isSurplusTick())
                 return this.#skip();
             // A first delivery has no past, and so needs no request.
             this.#recall(this.#taken.attempt > 1 ? await context.store.at(this.#taken) : undefined);
@@ -100,13 +100,24 @@ class Attempt {
             this.#context.notify("stalled", job.id, "active");
     }
     /** A schedule has no dates, so a worker keeps them. It also deletes the schedule after its end. */
-    async #isOutsideItsDates() {
-        const { key, startDate = 0, endDate = Infinity } = this.#label?.repeat ?? {};
-        const header = (name) => Number((0, job_options_js_1.headerValue)(this.#taken.headers, name) ?? Number.NaN);
-        const due = header("ottla-tick") + (header("ottla-delay-ms") || 0);
+    async #isSurplusTick() {
+        if (!this.#label?.repeat || this.#label.past)
+            return false;
+        const { key, endDate = Infinity } = this.#label.repeat;
+        const { due, isEarly } = (0, schedulers_js_1.tickOf)(this.#taken.headers);
         if (due > endDate)
             await this.#deleteIfEnded(key, due).catch(this.#context.report);
-        return due < startDate || due > endDate;
+        if (due > endDate || (isEarly && Date.now() < due))
+            return true;
+        // A schedule does not know the job that `upsertJobScheduler` has added, so one of its own may wait behind that.
+        const mayHaveSuccessor = (isEarly || Number.isNaN(due)) && this.#taken.attempt === 1;
+        return mayHaveSuccessor && (await this.#hasDueSuccessor(key, endDate));
+    }
+    async #hasDueSuccessor(key, endDate) {
+        const last = await this.#context.store.search((0, schedulers_js_1.jobKey)(key));
+        if (!last || last.id === this.#taken.id || !["waiting", "active"].includes(last.state))
+            return false;
+        return (0, schedulers_js_1.tickOf)(last.record?.headers ?? []).due <= Math.min(endDate, Date.now());
     }
     async #deleteIfEnded(key, due) {
         const schedule = await this.#context.store.schedule(key);

@@ -22,7 +22,7 @@ export interface Ending {
     isExhausted?: boolean;
     /** The rule by which this ending removes finished jobs. */
     keep?: KeepJobs;
-    /** True for a tick outside its scheduler's dates, which no processor has seen. */
+    /** True for a tick that is outside its scheduler's dates or has a successor. No processor has seen it. */
     isSkipped?: boolean;
     stacktrace?: string[];
 }

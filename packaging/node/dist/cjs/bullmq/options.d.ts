@@ -50,11 +50,12 @@ export interface Label {
     id?: string;
     /** The last attempt of the job that this record replaces. */
     past?: Ending;
-    /** Present in the jobs of a scheduler. */
+    /** Present in the jobs of a scheduler. `firstTick` is the one after a `startDate` that was in the future. */
     repeat?: {
         key: string;
         startDate?: number;
         endDate?: number;
+        firstTick?: number;
     };
 }
 export declare const TEMPLATE_OPTIONS: string[];

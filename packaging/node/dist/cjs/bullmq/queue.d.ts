@@ -29,7 +29,7 @@ export declare class Queue<Data = Untyped, Result = Untyped, Name extends string
     remove(jobId: string, options?: {
         removeChildren?: boolean;
     }): Promise<number>;
-    /** Removes the waiting and the prioritized jobs, and with `delayed` those too that are not from a scheduler. */
+    /** Removes the waiting and the prioritized jobs, and with `delayed` those too. A scheduler keeps its next job. */
     drain(delayed?: boolean): Promise<void>;
     /** Removes up to `limit` jobs (0 for all) that are older than `grace` milliseconds, and resolves with their ids. */
     clean(grace: number, limit: number, type?: JobType): Promise<string[]>;

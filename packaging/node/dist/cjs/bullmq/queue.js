@@ -61,13 +61,17 @@ class Queue extends getters_js_1.QueueGetters {
         this.#emit("removed", jobId);
         return 1;
     }
-    /** Removes the waiting and the prioritized jobs, and with `delayed` those too that are not from a scheduler. */
+    /** Removes the waiting and the prioritized jobs, and with `delayed` those too. A scheduler keeps its next job. */
     async drain(delayed = false) {
         const listing = new listing_js_1.Listing(this.store);
         const jobs = [];
-        for await (const { partition, offset } of listing.backlog("waiting"))
-            jobs.push({ partition, offset });
-        const later = delayed ? (await (0, listing_js_1.readAll)(await listing.all("delayed"))).filter(isUnscheduled) : [];
+        const isScheduled = this.#scheduledTest();
+        for await (const job of listing.backlog("waiting")) {
+            const status = job.record?.truncated ? await job.read() : job;
+            if (status && !(await isScheduled(status)))
+                jobs.push({ partition: job.partition, offset: job.offset });
+        }
+        const later = delayed ? await this.#unscheduled(await (0, listing_js_1.readAll)(await listing.all("delayed"))) : [];
         await (0, store_js_1.inBatches)([...jobs, ...later], (job) => this.store.cancel(job));
     }
     /** Removes up to `limit` jobs (0 for all) that are older than `grace` milliseconds, and resolves with their ids. */
@@ -80,7 +84,7 @@ class Queue extends getters_js_1.QueueGetters {
         const isOld = (status) => (0, job_js_1.jobOfStatus)(this.store, status).timestamp <= before;
         const old = isFinished
             ? await (0, listing_js_1.readAll)(items.filter(({ finishedOn = 0 }) => finishedOn <= before).slice(0, limit || undefined))
-            : (await (0, listing_js_1.readAll)(items)).filter((it) => isOld(it) && (type !== "delayed" || isUnscheduled(it)));
+            : await this.#unscheduled((await (0, listing_js_1.readAll)(items)).filter(isOld));
         // The jobs that a rule has dropped would be the latest again.
         const dropped = isFinished && old.length > 0 ? [...(await listing.finished()).dropped[type].values()] : [];
         const hidden = await (0, listing_js_1.readAll)(dropped.map((place) => ({ ...place, read: () => this.store.at(place) })));
@@ -154,6 +158,21 @@ class Queue extends getters_js_1.QueueGetters {
         this.closing ??= this.store.close();
         return this.closing;
     }
+    async #unscheduled(jobs) {
+        const scheduled = await Promise.all(jobs.map(this.#scheduledTest()));
+        return jobs.filter((_, index) => !scheduled[index]);
+    }
+    /** Returns a test for the next job of an existing scheduler. It reads the schedulers at most once. */
+    #scheduledTest() {
+        let keys;
+        return async ({ record, attempts }) => {
+            const { repeat, past } = (0, options_js_1.labelOf)(record?.headers) ?? {};
+            if (!repeat || past || attempts)
+                return false;
+            keys ??= this.#schedulers.list().then((all) => new Set(all.map(({ key }) => key)));
+            return (await keys).has(repeat.key);
+        };
+    }
     /** Dead letters must end one after the other, because they share one committed offset. */
     async #each(jobs, type, change) {
         if (type !== "failed")
@@ -169,6 +188,3 @@ class Queue extends getters_js_1.QueueGetters {
 }
 exports.Queue = Queue;
 (0, unsupported_js_1.refuse)(Queue.prototype, "Queue", unsupported_js_1.QUEUE_MEMBERS);
-function isUnscheduled({ record }) {
-    return !(0, options_js_1.labelOf)(record?.headers)?.repeat;
-}

@@ -1,4 +1,5 @@
 import { type Untyped } from "../job.js";
+import type * as wire from "../wire.js";
 import { Job } from "./job.js";
 import { type DefaultJobOptions } from "./options.js";
 import type { Store } from "./store.js";
@@ -47,3 +48,10 @@ export declare class Schedulers {
     list(): Promise<JobSchedulerJson[]>;
     get(key: string): Promise<JobSchedulerJson | undefined>;
 }
+/** The time for which a job is due, which is NaN unless a schedule has added it. */
+export declare function tickOf(headers: wire.Header[]): {
+    due: number;
+    isEarly: boolean;
+};
+/** The id by which a node finds the latest job of a scheduler. */
+export declare function jobKey(key: string): string;

@@ -3,13 +3,19 @@
 //
 // The ticks of an interval are its multiples since 1970, but BullMQ counts from the call. So the first job is added here,
 // and the schedule delays the others by the difference.
+//
+// A schedule has no dates, so it also ticks before `startDate`. A worker drops such an *early* job, unless that has waited
+// beyond the first real tick, which the schedule has then skipped.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Schedulers = void 0;
+exports.tickOf = tickOf;
+exports.jobKey = jobKey;
 const check_js_1 = require("../check.js");
 const errors_js_1 = require("../errors.js");
 const job_js_1 = require("../job.js");
 const job_options_js_1 = require("../job-options.js");
 const scheduler_js_1 = require("../scheduler.js");
+const cron_js_1 = require("./cron.js");
 const job_js_2 = require("./job.js");
 const options_js_1 = require("./options.js");
 const unsupported_js_1 = require("./unsupported.js");
@@ -26,10 +32,11 @@ class Schedulers {
     async upsert(key, repeat, template, defaults) {
         const route = (0, scheduler_js_1.scheduleRoute)(key);
         const { every, pattern } = checkRepeat(repeat);
+        const zone = pattern && (repeat.tz ?? Intl.DateTimeFormat().resolvedOptions().timeZone);
         const content = {
             name: template.name ?? key,
             data: template.data ?? {},
-            label: labelFor(key, repeat, template, defaults),
+            label: labelFor(key, { ...repeat, tz: zone }, template, defaults),
         };
         const job = { ...(0, options_js_1.encodeJob)(content.name, content.data, content.label), id: jobKey(key) };
         if (job.priority && every)
@@ -40,7 +47,6 @@ class Schedulers {
         const own = Object.entries({ "ottla-id": job.id, "ottla-priority": job.priority, [DELAY]: delay });
         const extras = own.filter(([, value]) => value).map(([key, value]) => ({ key, value: String(value) }));
         const headers = [...(0, job_options_js_1.headersWithRetries)(job), ...extras];
-        const zone = pattern && (repeat.tz ?? Intl.DateTimeFormat().resolvedOptions().timeZone);
         const body = {
             cron: pattern,
             zone,
@@ -77,13 +83,22 @@ class Schedulers {
     async get(key) {
         return (0, check_js_1.optional)(await this.#store.schedule(key), decode);
     }
-    /** Cancels the job of a tick that is not due yet, and resolves with the time at which it would have been. */
+    /** Cancels the job of a tick that is not due yet. Resolves with the end of its delay, if it had one. */
     async #cancelDelayed(key) {
         const last = await this.#store.search(jobKey(key));
+        const tick = tickOf(last?.record?.headers ?? []);
+        if (last?.state === "waiting" && tick.isEarly && Date.now() < tick.due)
+            await this.#store.cancel(last);
         return last?.state === "delayed" && (await this.#store.cancel(last)) ? (last.until ?? undefined) : undefined;
     }
 }
 exports.Schedulers = Schedulers;
+/** The time for which a job is due, which is NaN unless a schedule has added it. */
+function tickOf(headers) {
+    const { startDate = 0, firstTick = startDate } = (0, options_js_1.labelOf)(headers)?.repeat ?? {};
+    const due = Number((0, job_options_js_1.headerValue)(headers, "ottla-tick") ?? Number.NaN) + Number((0, job_options_js_1.headerValue)(headers, DELAY) ?? 0);
+    return due <= startDate ? { due: firstTick, isEarly: true } : { due, isEarly: false };
+}
 /** The id by which a node finds the latest job of a scheduler. */
 function jobKey(key) {
     return `repeat:${key}`;
@@ -109,8 +124,11 @@ function labelFor(key, repeat, template, defaults) {
     const dates = { startDate: time("startDate"), endDate: time("endDate") };
     if ((dates.endDate ?? Infinity) < Date.now())
         throw new Error("End date must be greater than current timestamp");
+    const { startDate = 0 } = dates;
+    const { pattern, tz } = repeat;
+    const firstTick = pattern && tz && startDate > Date.now() ? (0, cron_js_1.tickAfter)(pattern, tz, startDate) : undefined;
     const inherited = Object.entries(defaults).filter(([name]) => options_js_1.TEMPLATE_OPTIONS.includes(name));
-    return { opts: (0, options_js_1.normalize)(Object.fromEntries(inherited), template.opts), repeat: { key, ...dates } };
+    return { opts: (0, options_js_1.normalize)(Object.fromEntries(inherited), template.opts), repeat: { key, ...dates, firstTick } };
 }
 function phaseOf(every) {
     return every ? Math.floor(Math.min(Date.now() % every, every * DELAY_SHARE_MAX, DELAY_MS_MAX)) : 0;
@@ -121,6 +139,9 @@ function delayOf({ headers }) {
 function nextOf(schedule) {
     if (schedule.next_tick === null)
         return undefined;
+    const { startDate = 0, firstTick } = (0, options_js_1.labelOf)(schedule.headers)?.repeat ?? {};
+    if (firstTick && schedule.next_tick <= startDate)
+        return firstTick;
     const next = schedule.next_tick + delayOf(schedule);
     // The job of the last tick may not be due yet.
     const previous = next - (schedule.every_ms ?? 0);

@@ -1,7 +1,7 @@
 // Job schedulers.
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { boom, HOUR, messageOf, names, pick } from "../stage.js";
+import { boom, HOUR, messageOf, names, pick, until } from "../stage.js";
 
 const YEARLY = { pattern: "0 8 1 1 *" };
 const EACH_SECOND = { pattern: "* * * * * *" };
@@ -59,6 +59,38 @@ export default {
     const startDate = Date.now() + 2500;
     await queue.upsertJobScheduler("sync", { ...EACH_SECOND, startDate });
     return (await t.work(1))[0].processedOn >= startDate;
+  },
+  async "a scheduler's next job is the first after its startDate"(_, queue) {
+    const repeat = { pattern: "30 8 * * mon-fri", tz: "Europe/Berlin", startDate: "2099-07-03T06:30:00Z" };
+    const job = await queue.upsertJobScheduler("sync", repeat);
+    return [new Date((await queue.getJobScheduler("sync")).next), job.delay > 24 * HOUR];
+  },
+  async "a run after the startDate waits for a worker"(t, queue) {
+    await queue.waitUntilReady();
+    const startDate = Date.now() + 1200;
+    await queue.upsertJobScheduler("sync", { ...EACH_SECOND, startDate });
+    await until(async () => Date.now() > startDate + 1100 && (await queue.count()) > 0);
+    // No later tick can stand in for the run.
+    await queue.promoteJobs();
+    await queue.removeJobScheduler("sync");
+    return names(await t.work(1));
+  },
+  async "every leaves one run for a late worker"(t, queue) {
+    await queue.upsertJobScheduler("sync", { every: 1000 });
+    const began = Date.now();
+    await until(() => Date.now() > began + 1200);
+    await queue.removeJobScheduler("sync");
+    await queue.add("last", {});
+    const ran = [];
+    t.worker(async (job) => void ran.push(job.name));
+    await until(() => ran.includes("last"));
+    return ran;
+  },
+  async "drain and clean leave the job of a scheduler, until that is removed"(t, queue) {
+    for (const key of ["kept", "removed"]) await queue.upsertJobScheduler(key, { ...YEARLY, immediately: true });
+    await queue.removeJobScheduler("removed");
+    await queue.drain(true);
+    return [await queue.clean(0, 0, "wait"), await queue.count(), names(await t.work(1))];
   },
   async "a scheduler stops at its endDate"(t, queue) {
     await queue.waitUntilReady();

@@ -80,7 +80,7 @@ export class Attempt implements Delivery {
     }
   }
 
-  async note(change: Pick<Interim, "progress" | "data">, method: string): Promise<void> {
+  async note(change: Pick<Interim, "progress" | "data" | "delay">, method: string): Promise<void> {
     const { id: jobId, attemptsStarted } = this.#job;
     const reports = (this.#interim.reports ?? 0) + ("progress" in change ? 1 : 0);
     const interim = { ...this.#interim, ...change, jobId, attemptsStarted, reports };
@@ -176,9 +176,10 @@ export class Attempt implements Delivery {
     const end = { attemptsMade, failedReason: String(error.message), stacktrace };
     const final = pause === -1 ? { finishedOn: Date.now() } : undefined;
     const keep = final && (keepOf("removeOnFail", job.opts.removeOnFail) ?? this.#context.removeOnFail);
-    const reason = this.#ending({ ...end, ...final, keep, isExhausted: isExhausted || undefined });
+    const delay = final ? undefined : pause;
+    const reason = this.#ending({ ...end, ...final, delay, keep, isExhausted: isExhausted || undefined });
     const onConfirmed = () => {
-      Object.assign(job, end, final, { delay: Math.max(0, pause ?? 0) });
+      Object.assign(job, end, final, { delay: delay ?? 0 });
       this.#context.notify("failed", job, error, "active");
     };
     const verdict: wire.Verdict = final
@@ -209,10 +210,12 @@ export class Attempt implements Delivery {
   /** The first time it is a release, after which the node's count of deliveries tells that the job has a past. */
   async #putOff(until: number): Promise<Outcome> {
     const isFirst = this.#label !== undefined && this.#taken.attempt === 1;
-    if (!isFirst) await this.note({}, "moveToDelayed").catch((error) => this.#context.report(error));
-    const delay_ms = Math.max(0, Math.ceil(until - Date.now()));
-    const verdict: wire.Verdict = isFirst ? { verdict: "release", reason: this.#ending({}) } : { verdict: "defer" };
-    return { verdict: { ...verdict, delay_ms }, onConfirmed() {} };
+    const delay = Math.max(0, Math.ceil(until - Date.now()));
+    if (!isFirst) await this.note({ delay }, "moveToDelayed").catch((error) => this.#context.report(error));
+    const verdict: wire.Verdict = isFirst
+      ? { verdict: "release", reason: this.#ending({ delay }) }
+      : { verdict: "defer" };
+    return { verdict: { ...verdict, delay_ms: delay }, onConfirmed() {} };
   }
 
   #ending(change: Partial<Ending>): string {

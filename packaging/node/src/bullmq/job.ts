@@ -33,7 +33,7 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
   timestamp: number;
   delay: number;
   priority: number;
-  progress: JobProgress = 0;
+  progress: JobProgress;
   /** The attempts that have ended: 0 during the first. */
   attemptsMade = 0;
   attemptsStarted = 0;
@@ -56,7 +56,7 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
   /** Jobs come from a `Queue` or a `Worker`. */
   constructor(store: Store, id: string, content: { name: Name; data: Data; label: Label }, dead?: Status) {
     if (!content?.label) throw unsupported("new Job", "use `queue.add`");
-    const { opts, timestamp = 0, repeat } = content.label;
+    const { opts, timestamp = 0, repeat, progress } = content.label;
     this.#store = store;
     this.#dead = dead;
     this.id = id;
@@ -65,6 +65,7 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
     this.opts = opts;
     this.timestamp = timestamp;
     this.delay = opts.delay ?? 0;
+    this.progress = (progress ?? 0) as JobProgress;
     this.priority = opts.priority ?? 0;
     this.deduplicationId = opts.deduplication?.id;
     this.repeatJobKey = repeat?.key;
@@ -210,7 +211,8 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
     if (!old) throw unsupported("retry of another producer's job", "use `ottla queue redrive`, or add another");
     const { repeat } = old;
     const opts = normalize(stored.opts, { delay: undefined });
-    return encodeJob(stored.name, stored.data, { opts, timestamp: stored.timestamp, id: this.id, past, repeat });
+    const { name, data, timestamp, progress } = stored;
+    return encodeJob(name, data, { opts, timestamp, id: this.id, past, progress, repeat });
   }
 
   #delivery(method: string): Delivery {
@@ -261,7 +263,10 @@ export function jobOfRecord(store: Store, place: wire.Place, record: wire.Record
 
 export function jobOfStatus(store: Store, status: Status): Job {
   const job = jobOfRecord(store, status, status.record, status.letter && status);
-  restore(job, pastOf(status), interimOf(status));
+  const [past, interim] = [pastOf(status), interimOf(status)];
+  restore(job, past, interim);
+  const latest = (interim.attemptsStarted ?? 0) > past.attemptsStarted ? interim : past;
+  if (stateOf(status) === "delayed") job.delay = latest.delay ?? job.delay;
   job.finishedOn ??= status.diedOn;
   if (status.state === "active") job.attemptsStarted = Math.max(job.attemptsStarted, job.attemptsMade + 1);
   return job;
@@ -272,7 +277,7 @@ export function restore(job: Job, ending: Ending, interim: Partial<Interim>): vo
   const { attemptsMade, stalledCounter, failedReason, stacktrace = [], processedOn, processedBy, finishedOn } = ending;
   Object.assign(job, { attemptsMade, stalledCounter, failedReason, stacktrace, processedOn, processedBy, finishedOn });
   job.attemptsStarted = Math.max(ending.attemptsStarted, interim.attemptsStarted ?? 0);
-  job.progress = (interim.progress ?? 0) as JobProgress;
+  job.progress = (interim.progress ?? job.progress) as JobProgress;
   if ("data" in interim) job.data = interim.data;
   if (job.attemptsStarted > 0) job.delay = 0;
   setReturnvalue(job, job.id, ending);

@@ -69,6 +69,8 @@ export interface Label {
   id?: string;
   /** The last attempt of the job that this record replaces. */
   past?: Ending;
+  /** The progress of that job. */
+  progress?: unknown;
   /** Present in the jobs of a scheduler. `firstTick` is the one after a `startDate` that was in the future. */
   repeat?: { key: string; startDate?: number; endDate?: number; firstTick?: number };
 }

@@ -151,9 +151,10 @@ class Attempt {
         const end = { attemptsMade, failedReason: String(error.message), stacktrace };
         const final = pause === -1 ? { finishedOn: Date.now() } : undefined;
         const keep = final && ((0, options_js_1.keepOf)("removeOnFail", job.opts.removeOnFail) ?? this.#context.removeOnFail);
-        const reason = this.#ending({ ...end, ...final, keep, isExhausted: isExhausted || undefined });
+        const delay = final ? undefined : pause;
+        const reason = this.#ending({ ...end, ...final, delay, keep, isExhausted: isExhausted || undefined });
         const onConfirmed = () => {
-            Object.assign(job, end, final, { delay: Math.max(0, pause ?? 0) });
+            Object.assign(job, end, final, { delay: delay ?? 0 });
             this.#context.notify("failed", job, error, "active");
         };
         const verdict = final
@@ -184,11 +185,13 @@ class Attempt {
     /** The first time it is a release, after which the node's count of deliveries tells that the job has a past. */
     async #putOff(until) {
         const isFirst = this.#label !== undefined && this.#taken.attempt === 1;
+        const delay = Math.max(0, Math.ceil(until - Date.now()));
         if (!isFirst)
-            await this.note({}, "moveToDelayed").catch((error) => this.#context.report(error));
-        const delay_ms = Math.max(0, Math.ceil(until - Date.now()));
-        const verdict = isFirst ? { verdict: "release", reason: this.#ending({}) } : { verdict: "defer" };
-        return { verdict: { ...verdict, delay_ms }, onConfirmed() { } };
+            await this.note({ delay }, "moveToDelayed").catch((error) => this.#context.report(error));
+        const verdict = isFirst
+            ? { verdict: "release", reason: this.#ending({ delay }) }
+            : { verdict: "defer" };
+        return { verdict: { ...verdict, delay_ms: delay }, onConfirmed() { } };
     }
     #ending(change) {
         const { id, attemptsMade, attemptsStarted, stalledCounter, processedOn, processedBy, failedReason } = this.#job;

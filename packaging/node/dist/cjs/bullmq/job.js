@@ -26,7 +26,7 @@ class Job {
     timestamp;
     delay;
     priority;
-    progress = 0;
+    progress;
     /** The attempts that have ended: 0 during the first. */
     attemptsMade = 0;
     attemptsStarted = 0;
@@ -48,7 +48,7 @@ class Job {
     constructor(store, id, content, dead) {
         if (!content?.label)
             throw (0, unsupported_js_1.unsupported)("new Job", "use `queue.add`");
-        const { opts, timestamp = 0, repeat } = content.label;
+        const { opts, timestamp = 0, repeat, progress } = content.label;
         this.#store = store;
         this.#dead = dead;
         this.id = id;
@@ -57,6 +57,7 @@ class Job {
         this.opts = opts;
         this.timestamp = timestamp;
         this.delay = opts.delay ?? 0;
+        this.progress = (progress ?? 0);
         this.priority = opts.priority ?? 0;
         this.deduplicationId = opts.deduplication?.id;
         this.repeatJobKey = repeat?.key;
@@ -187,7 +188,8 @@ class Job {
             throw (0, unsupported_js_1.unsupported)("retry of another producer's job", "use `ottla queue redrive`, or add another");
         const { repeat } = old;
         const opts = (0, options_js_1.normalize)(stored.opts, { delay: undefined });
-        return (0, options_js_1.encodeJob)(stored.name, stored.data, { opts, timestamp: stored.timestamp, id: this.id, past, repeat });
+        const { name, data, timestamp, progress } = stored;
+        return (0, options_js_1.encodeJob)(name, data, { opts, timestamp, id: this.id, past, progress, repeat });
     }
     #delivery(method) {
         const delivery = exports.deliveries.get(this);
@@ -232,7 +234,11 @@ function jobOfRecord(store, place, record, dead) {
 }
 function jobOfStatus(store, status) {
     const job = jobOfRecord(store, status, status.record, status.letter && status);
-    restore(job, pastOf(status), (0, notes_js_1.interimOf)(status));
+    const [past, interim] = [pastOf(status), (0, notes_js_1.interimOf)(status)];
+    restore(job, past, interim);
+    const latest = (interim.attemptsStarted ?? 0) > past.attemptsStarted ? interim : past;
+    if (stateOf(status) === "delayed")
+        job.delay = latest.delay ?? job.delay;
     job.finishedOn ??= status.diedOn;
     if (status.state === "active")
         job.attemptsStarted = Math.max(job.attemptsStarted, job.attemptsMade + 1);
@@ -243,7 +249,7 @@ function restore(job, ending, interim) {
     const { attemptsMade, stalledCounter, failedReason, stacktrace = [], processedOn, processedBy, finishedOn } = ending;
     Object.assign(job, { attemptsMade, stalledCounter, failedReason, stacktrace, processedOn, processedBy, finishedOn });
     job.attemptsStarted = Math.max(ending.attemptsStarted, interim.attemptsStarted ?? 0);
-    job.progress = (interim.progress ?? 0);
+    job.progress = (interim.progress ?? job.progress);
     if ("data" in interim)
         job.data = interim.data;
     if (job.attemptsStarted > 0)

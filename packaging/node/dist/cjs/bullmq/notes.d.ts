@@ -18,6 +18,8 @@ export interface Ending {
     processedOn?: number;
     processedBy?: string;
     finishedOn?: number;
+    /** The pause before the next delivery. */
+    delay?: number;
     /** True if the job has failed in its last attempt. */
     isExhausted?: boolean;
     /** The rule by which this ending removes finished jobs. */
@@ -31,6 +33,8 @@ export interface Interim {
     progress?: unknown;
     /** From `updateData`. */
     data?: unknown;
+    /** From `moveToDelayed`, if that has left no ending. */
+    delay?: number;
     jobId: string;
     attemptsStarted: number;
     /** Counts the calls of `updateProgress`, so that a repeated value is an event too. */

@@ -1,5 +1,5 @@
 // Failures: attempts, backoffs, and retries by hand.
-import { addAll, boom, HOUR, messageOf, names, pick } from "../stage.js";
+import { addAll, boom, HOUR, messageOf, names, pick, until } from "../stage.js";
 
 /** Fails a job with `options` in each attempt, and tells whether its pauses were at least `least`. */
 async function pausesOf(t, queue, options, least, workerOptions) {
@@ -60,6 +60,22 @@ export default {
     await job.promote();
     return [during, (await t.work(1))[0].attemptsMade];
   },
+  async "a job has the delay of its backoff, or of moveToDelayed"(t, queue) {
+    const job = await queue.add("a", {}, { attempts: 3, backoff: { type: "exponential", delay: HOUR } });
+    const hours = [];
+    const look = async () => hours.push(Math.round((await queue.getJob(job.id)).delay / HOUR));
+    t.worker(async (it, token) => {
+      if (it.attemptsMade < 2) return boom();
+      await it.moveToDelayed(Date.now() + 5 * HOUR, token);
+      throw new t.library.DelayedError();
+    });
+    for (const started of [1, 2, 3]) {
+      if (started > 1) await job.promote();
+      await until(async () => (await queue.getJob(job.id)).attemptsStarted === started && job.isDelayed());
+      await look();
+    }
+    return hours;
+  },
   async "a custom backoff strategy"(t, queue) {
     const calls = [];
     const backoffStrategy = async (attemptsMade, type, error, job) => {
@@ -80,6 +96,12 @@ export default {
     await (await queue.getJob(id)).retry();
     const between = [await queue.getJobState(id), await queue.getFailedCount(), (await queue.getJob(id)).failedReason];
     return [between, pick((await t.work(1))[0], "id", "data", "attemptsMade"), await queue.getJobState(id)];
+  },
+  async "retry keeps the progress"(t, queue) {
+    const job = await queue.add("a", {});
+    await t.fail(1, (it) => it.updateProgress(50).then(boom));
+    await job.retry();
+    return [(await queue.getJob(job.id)).progress, (await t.work(1))[0].progress];
   },
   async "retry does not renew the attempts"(t, queue) {
     const job = await queue.add("a", {}, { attempts: 2, jobId: "x" });

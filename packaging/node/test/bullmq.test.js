@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { applyChanges, changesBetween } from "../dist/cjs/bullmq/changes.js";
 import { tickAfter } from "../dist/cjs/bullmq/cron.js";
 import { encodeEnding, endingOf } from "../dist/cjs/bullmq/notes.js";
 import { Store } from "../dist/cjs/bullmq/store.js";
@@ -51,4 +52,30 @@ test("the tick after a startDate follows the pattern and its zone", () => {
   check("0 0 * * 7", "UTC", "2030-01-01T00:00Z", "2030-01-06T00:00Z");
   check("@monthly", "UTC", "2030-01-01T00:00Z", "2030-02-01T00:00Z");
   check("0 0 30 2 *", "UTC", "2030-01-01T00:00Z", undefined);
+});
+
+test("the changes between any two values give the second, and leave out what is the same", () => {
+  const long = "x".repeat(500);
+  const values = [
+    null,
+    0,
+    "a",
+    [],
+    {},
+    [long],
+    [long, null],
+    [long, { a: 1 }],
+    { 0: long },
+    { long },
+    { long, a: null },
+  ];
+  values.push({ long, a: { long, b: [1, 2] } }, { long, a: { long, b: [1] } }, { long, ["__proto__"]: { a: 1 } });
+  for (const old of values) {
+    for (const now of values) {
+      const stored = JSON.stringify(changesBetween(old, now));
+      assert.deepEqual(applyChanges(structuredClone(old), JSON.parse(stored)), now, stored);
+    }
+  }
+
+  assert.deepEqual(changesBetween({ a: [long], b: 1 }, { a: [long, 2] }), [[["b"]], [["a", "1"], 2]]);
 });

@@ -5,7 +5,8 @@ import type { Outcome } from "../exchange.js";
 import type { Untyped } from "../job.js";
 import { scheduleRoute } from "../scheduler.js";
 import type * as wire from "../wire.js";
-import { type Delivery, deliveries, type Job, jobOfRecord, restore } from "./job.js";
+import { changesBetween } from "./changes.js";
+import { type Delivery, dataOf, deliveries, type Job, jobOfRecord, restore } from "./job.js";
 import { type Ending, encodeEnding, encodeInterim, endingOf, type Interim, interimOf, STALLED } from "./notes.js";
 import { type BackoffOptions, type KeepJobs, keepOf, type Label, labelOf } from "./options.js";
 import { jobKey, tickOf } from "./schedulers.js";
@@ -80,7 +81,7 @@ export class Attempt implements Delivery {
     }
   }
 
-  async note(change: Pick<Interim, "progress" | "data" | "delay">, method: string): Promise<void> {
+  async note(change: Pick<Interim, "progress" | "changes" | "delay">, method: string): Promise<void> {
     const { id: jobId, attemptsStarted } = this.#job;
     const reports = (this.#interim.reports ?? 0) + ("progress" in change ? 1 : 0);
     const interim = { ...this.#interim, ...change, jobId, attemptsStarted, reports };
@@ -92,6 +93,12 @@ export class Attempt implements Delivery {
     this.#noting = noting.catch(() => {});
     await noting;
     if ("progress" in change) this.#context.notify("progress", this.#job, change.progress);
+  }
+
+  updateData(data: unknown): Promise<void> {
+    // The original is parsed again, because the processor may have changed `job.data` in place.
+    const changes = changesBetween(dataOf(this.#taken), JSON.parse(JSON.stringify(data) ?? "{}"));
+    return this.note({ changes }, "updateData");
   }
 
   putOff(until: number): void {

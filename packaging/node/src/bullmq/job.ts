@@ -3,6 +3,7 @@
 import { parseOrKeep, type Untyped } from "../job.js";
 import { decodeHeaders, headerValue } from "../job-options.js";
 import type * as wire from "../wire.js";
+import { applyChanges } from "./changes.js";
 import { type FinishedState, finishedState } from "./finished.js";
 import { type Ending, endingOf, type Interim, interimOf, setReturnvalue } from "./notes.js";
 import { encodeJob, type JobsOptions, type Label, labelOf, normalize } from "./options.js";
@@ -18,7 +19,8 @@ const WAIT_MAX = 15;
 
 /** The delivery of a job, as its processor can change it. */
 export interface Delivery {
-  note(change: Pick<Interim, "progress" | "data">, method: string): Promise<void>;
+  note(change: Pick<Interim, "progress">, method: string): Promise<void>;
+  updateData(data: unknown): Promise<void>;
   putOff(until: number): void;
 }
 
@@ -83,8 +85,10 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
     return `${this.prefix}:${this.queueName}`;
   }
 
+  /** A result that was too long to be stored leaves `returnvalueTooLong`, so that one job does not fail a whole list. */
   toJSON(): Record<string, unknown> {
-    return { ...(this as object), returnvalue: this.returnvalue };
+    const fields = { ...(this as object) };
+    return "returnvalue" in fields ? fields : { ...fields, returnvalueTooLong: true };
   }
 
   async getState(): Promise<JobState | "unknown"> {
@@ -124,7 +128,7 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
 
   /** Only for the job's processor. Its later attempts get the new data. */
   async updateData(data: Data): Promise<void> {
-    await this.#delivery("updateData").note({ data }, "updateData");
+    await this.#delivery("updateData").updateData(data);
     this.data = data;
   }
 
@@ -257,8 +261,11 @@ export function jobOfRecord(store: Store, place: wire.Place, record: wire.Record
   const { attempts = 0, backoff, delay } = opts;
   const foreign = { opts: { attempts, backoff, delay, priority: priorityOf({ record }) } };
   const label = { timestamp: record?.timestamp, ...(labelOf(record?.headers) ?? foreign) };
-  const data = record?.value_base64 ? Buffer.from(record.value_base64, "base64") : parseOrKeep(record?.value);
-  return new Job(store, idOf(place, record), { name, data, label }, dead);
+  return new Job(store, idOf(place, record), { name, data: dataOf(record), label }, dead);
+}
+
+export function dataOf(record: wire.Record | null): unknown {
+  return record?.value_base64 ? Buffer.from(record.value_base64, "base64") : parseOrKeep(record?.value);
 }
 
 export function jobOfStatus(store: Store, status: Status): Job {
@@ -278,7 +285,7 @@ export function restore(job: Job, ending: Ending, interim: Partial<Interim>): vo
   Object.assign(job, { attemptsMade, stalledCounter, failedReason, stacktrace, processedOn, processedBy, finishedOn });
   job.attemptsStarted = Math.max(ending.attemptsStarted, interim.attemptsStarted ?? 0);
   job.progress = (interim.progress ?? job.progress) as JobProgress;
-  if ("data" in interim) job.data = interim.data;
+  if (interim.changes) job.data = applyChanges(job.data, interim.changes);
   if (job.attemptsStarted > 0) job.delay = 0;
   setReturnvalue(job, job.id, ending);
 }

@@ -4,6 +4,7 @@
 
 import { parseOrKeep } from "../job.js";
 import type * as wire from "../wire.js";
+import type { Change } from "./changes.js";
 import type { KeepJobs } from "./options.js";
 import { unsupported } from "./unsupported.js";
 
@@ -42,8 +43,8 @@ export interface Ending {
 /** What a processor has stored while it ran. */
 export interface Interim {
   progress?: unknown;
-  /** From `updateData`. */
-  data?: unknown;
+  /** From `updateData`, against the data of the record. */
+  changes?: Change[];
   /** From `moveToDelayed`, if that has left no ending. */
   delay?: number;
   jobId: string;
@@ -71,7 +72,7 @@ export function encodeEnding(whole: Ending): string {
 export function encodeInterim(interim: Interim, method: string): string {
   const json = JSON.stringify(interim);
   if (Buffer.byteLength(json) <= NOTE_BYTES_MAX) return json;
-  throw unsupported(`${method} with this much`, `progress and changed data share ${NOTE_BYTES_MAX} bytes`);
+  throw unsupported(`${method} with this much`, `progress and the changes to the data share ${NOTE_BYTES_MAX} bytes`);
 }
 
 /** The ending of a job, also if another kind of worker has had it. */

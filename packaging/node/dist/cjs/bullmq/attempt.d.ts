@@ -24,6 +24,7 @@ export declare class Attempt implements Delivery {
     constructor(context: Context, taken: wire.TakenJob);
     /** Never rejects. */
     run(): Promise<Outcome>;
-    note(change: Pick<Interim, "progress" | "data" | "delay">, method: string): Promise<void>;
+    note(change: Pick<Interim, "progress" | "changes" | "delay">, method: string): Promise<void>;
+    updateData(data: unknown): Promise<void>;
     putOff(until: number): void;
 }

@@ -4,6 +4,7 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Attempt = void 0;
 const errors_js_1 = require("../errors.js");
 const scheduler_js_1 = require("../scheduler.js");
+const changes_js_1 = require("./changes.js");
 const job_js_1 = require("./job.js");
 const notes_js_1 = require("./notes.js");
 const options_js_1 = require("./options.js");
@@ -71,6 +72,11 @@ class Attempt {
         await noting;
         if ("progress" in change)
             this.#context.notify("progress", this.#job, change.progress);
+    }
+    updateData(data) {
+        // The original is parsed again, because the processor may have changed `job.data` in place.
+        const changes = (0, changes_js_1.changesBetween)((0, job_js_1.dataOf)(this.#taken), JSON.parse(JSON.stringify(data) ?? "{}"));
+        return this.note({ changes }, "updateData");
     }
     putOff(until) {
         if (!(until - Date.now() <= DELAY_MS_MAX))

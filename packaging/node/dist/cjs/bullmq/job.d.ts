@@ -9,7 +9,8 @@ export type JobState = "waiting" | "prioritized" | "delayed" | "active" | "compl
 export type JobProgress = string | boolean | number | object;
 /** The delivery of a job, as its processor can change it. */
 export interface Delivery {
-    note(change: Pick<Interim, "progress" | "data">, method: string): Promise<void>;
+    note(change: Pick<Interim, "progress">, method: string): Promise<void>;
+    updateData(data: unknown): Promise<void>;
     putOff(until: number): void;
 }
 /** The jobs whose processors are running. */
@@ -48,6 +49,7 @@ export declare class Job<Data = Untyped, Result = Untyped, Name extends string =
     get queueName(): string;
     get prefix(): string;
     get queueQualifiedName(): string;
+    /** A result that was too long to be stored leaves `returnvalueTooLong`, so that one job does not fail a whole list. */
     toJSON(): Record<string, unknown>;
     getState(): Promise<JobState | "unknown">;
     isCompleted(): Promise<boolean>;
@@ -79,6 +81,7 @@ export declare function stateOf(status: Status | undefined): JobState | "unknown
 export declare function priorityOf({ record }: Pick<Status, "record">): number;
 /** The job in `record`. Without one, because retention has deleted it, the job has neither name nor data. */
 export declare function jobOfRecord(store: Store, place: wire.Place, record: wire.Record | null, dead?: Status): Job;
+export declare function dataOf(record: wire.Record | null): unknown;
 export declare function jobOfStatus(store: Store, status: Status): Job;
 /** Gives `job` what its workers have stored. */
 export declare function restore(job: Job, ending: Ending, interim: Partial<Interim>): void;

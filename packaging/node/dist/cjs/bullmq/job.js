@@ -5,10 +5,12 @@ exports.Job = exports.deliveries = void 0;
 exports.stateOf = stateOf;
 exports.priorityOf = priorityOf;
 exports.jobOfRecord = jobOfRecord;
+exports.dataOf = dataOf;
 exports.jobOfStatus = jobOfStatus;
 exports.restore = restore;
 const job_js_1 = require("../job.js");
 const job_options_js_1 = require("../job-options.js");
+const changes_js_1 = require("./changes.js");
 const finished_js_1 = require("./finished.js");
 const notes_js_1 = require("./notes.js");
 const options_js_1 = require("./options.js");
@@ -71,8 +73,10 @@ class Job {
     get queueQualifiedName() {
         return `${this.prefix}:${this.queueName}`;
     }
+    /** A result that was too long to be stored leaves `returnvalueTooLong`, so that one job does not fail a whole list. */
     toJSON() {
-        return { ...this, returnvalue: this.returnvalue };
+        const fields = { ...this };
+        return "returnvalue" in fields ? fields : { ...fields, returnvalueTooLong: true };
     }
     async getState() {
         return stateOf(await this.#find());
@@ -103,7 +107,7 @@ class Job {
     }
     /** Only for the job's processor. Its later attempts get the new data. */
     async updateData(data) {
-        await this.#delivery("updateData").note({ data }, "updateData");
+        await this.#delivery("updateData").updateData(data);
         this.data = data;
     }
     /** Only for the job's processor, which then throws a `DelayedError`. The job moves when the processor ends. */
@@ -229,8 +233,10 @@ function jobOfRecord(store, place, record, dead) {
     const { attempts = 0, backoff, delay } = opts;
     const foreign = { opts: { attempts, backoff, delay, priority: priorityOf({ record }) } };
     const label = { timestamp: record?.timestamp, ...((0, options_js_1.labelOf)(record?.headers) ?? foreign) };
-    const data = record?.value_base64 ? Buffer.from(record.value_base64, "base64") : (0, job_js_1.parseOrKeep)(record?.value);
-    return new Job(store, (0, store_js_1.idOf)(place, record), { name, data, label }, dead);
+    return new Job(store, (0, store_js_1.idOf)(place, record), { name, data: dataOf(record), label }, dead);
+}
+function dataOf(record) {
+    return record?.value_base64 ? Buffer.from(record.value_base64, "base64") : (0, job_js_1.parseOrKeep)(record?.value);
 }
 function jobOfStatus(store, status) {
     const job = jobOfRecord(store, status, status.record, status.letter && status);
@@ -250,8 +256,8 @@ function restore(job, ending, interim) {
     Object.assign(job, { attemptsMade, stalledCounter, failedReason, stacktrace, processedOn, processedBy, finishedOn });
     job.attemptsStarted = Math.max(ending.attemptsStarted, interim.attemptsStarted ?? 0);
     job.progress = (interim.progress ?? job.progress);
-    if ("data" in interim)
-        job.data = interim.data;
+    if (interim.changes)
+        job.data = (0, changes_js_1.applyChanges)(job.data, interim.changes);
     if (job.attemptsStarted > 0)
         job.delay = 0;
     (0, notes_js_1.setReturnvalue)(job, job.id, ending);

@@ -1,4 +1,5 @@
 import type * as wire from "../wire.js";
+import type { Change } from "./changes.js";
 import type { KeepJobs } from "./options.js";
 /** The reason of a job that is dead although no worker has failed it. */
 export declare const STALLED = "job stalled more than allowable limit";
@@ -31,8 +32,8 @@ export interface Ending {
 /** What a processor has stored while it ran. */
 export interface Interim {
     progress?: unknown;
-    /** From `updateData`. */
-    data?: unknown;
+    /** From `updateData`, against the data of the record. */
+    changes?: Change[];
     /** From `moveToDelayed`, if that has left no ending. */
     delay?: number;
     jobId: string;

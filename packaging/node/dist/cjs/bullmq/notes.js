@@ -39,7 +39,7 @@ function encodeInterim(interim, method) {
     const json = JSON.stringify(interim);
     if (Buffer.byteLength(json) <= NOTE_BYTES_MAX)
         return json;
-    throw (0, unsupported_js_1.unsupported)(`${method} with this much`, `progress and changed data share ${NOTE_BYTES_MAX} bytes`);
+    throw (0, unsupported_js_1.unsupported)(`${method} with this much`, `progress and the changes to the data share ${NOTE_BYTES_MAX} bytes`);
 }
 /** The ending of a job, also if another kind of worker has had it. */
 function endingOf(status) {

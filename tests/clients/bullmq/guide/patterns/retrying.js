@@ -97,6 +97,18 @@ export default {
     const between = [await queue.getJobState(id), await queue.getFailedCount(), (await queue.getJob(id)).failedReason];
     return [between, pick((await t.work(1))[0], "id", "data", "attemptsMade"), await queue.getJobState(id)];
   },
+  async "updateData changes a part of large data, for later attempts and a retry"(t, queue) {
+    const html = "x".repeat(5000);
+    const job = await queue.add("a", { mail: { html, draft: true }, steps: [] }, { attempts: 2 });
+    await t.fail(2, async (it) => {
+      delete it.data.mail.draft;
+      await it.updateData({ ...it.data, steps: [...it.data.steps, it.attemptsMade] });
+      await boom();
+    });
+    await job.retry();
+    const [{ data }] = await t.work(1);
+    return [data.mail.html === html, Object.keys(data.mail), data.steps];
+  },
   async "retry keeps the progress"(t, queue) {
     const job = await queue.add("a", {});
     await t.fail(1, (it) => it.updateProgress(50).then(boom));

@@ -9,6 +9,12 @@ async function abandon(t, options) {
 }
 
 export default {
+  async "a list with a large result can be written as JSON"(t, queue) {
+    await addAll(queue, "ab");
+    await t.work(2, async (job) => (job.name === "a" ? "x".repeat(5000) : "short"));
+    const jobs = JSON.parse(JSON.stringify(await queue.getCompleted()));
+    return [names(jobs), jobs[0].returnvalue];
+  },
   async "a result is stored"(t, queue) {
     const { id } = await queue.add("a", {});
     await t.work(1, async () => ({ sent: [1, "ü"] }));

@@ -2,6 +2,8 @@
 
 import json
 import logging
+import subprocess
+import sys
 import unittest
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from typing import Any
@@ -133,6 +135,26 @@ class TransportTest(unittest.TestCase):
         deferral.give()
         closing.result(PATIENCE)
         self.assertEqual(renewal.verdicts + deferral.verdicts, [("r0", "renew"), ("r0", "defer")])
+
+    def test_a_cold_shutdown_uses_an_attempt_so_that_the_task_is_redelivered(self) -> None:
+        self.connect()
+        self.consume(1)
+        self.node.next().give(job(0))
+        self.receive()
+        with mock.patch("celery.worker.state.should_terminate", True):
+            closing = self.threads.submit(self.connection.close)
+            release = self.node.next()
+            release.give()
+            closing.result(PATIENCE)
+        self.assertEqual(release.verdicts, [("r0", "release")])
+
+    def test_the_command_celery_knows_the_scheme_without_an_application(self) -> None:
+        command = [sys.executable, "-m", "celery", "-b", self.node.url, "call", "shop.add"]
+        called = self.threads.submit(subprocess.run, command, capture_output=True, check=True, timeout=PATIENCE)
+        add = self.node.next()
+        add.respond({})
+        called.result()
+        self.assertEqual(add.path, "/api/v1/queues/celery/jobs")
 
     def test_queues_share_the_prefetch_count_and_take_turns(self) -> None:
         self.connect()

@@ -4,6 +4,7 @@
 - `worker`: the threads that take, renew and acknowledge jobs. `ledger` is their state.
 - `broadcast`: remote control, events and fanout exchanges, over plain topics.
 - `queues`, `cluster`: the HTTP API. `envelope` and `names` map messages to jobs, and queues to topics.
+- `command`: makes the command `celery` import this package.
 """
 
 from kombu.transport import TRANSPORT_ALIASES

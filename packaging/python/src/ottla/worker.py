@@ -11,6 +11,7 @@ They retry for ever: an error would make Celery reconnect, and give up the tasks
 import atexit
 import logging
 import os
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -117,14 +118,16 @@ class Worker:
                 self.settle(hold.tag, verdict)
 
     def close(self) -> None:
-        """Gives back all jobs without using their attempts, and waits until every verdict is on disk."""
+        """Gives back all jobs, and waits until every verdict is on disk. Only a cold shutdown uses their attempts."""
         atexit.unregister(self.close)
         if self._pid != os.getpid() or self._stopped.is_set():
             return
         with self._lock:
             for source in list(self._sources):
                 self.cancel(source.topic)
-            self.settle_all(Verdict(verdict="defer"))
+            # Any task that Celery holds may have been interrupted, and only a used attempt marks it as redelivered.
+            interrupted = Verdict(verdict="release", reason="cold shutdown of its worker", delay_ms=0)
+            self.settle_all(interrupted if _is_cold_shutdown() else Verdict(verdict="defer"))
             # The jobs of a failed take risk only an attempt, but a lost verdict makes its task run again.
             self._progressed.wait_for(lambda: not self._sources, 2 * self._settings.request_timeout)
             self._progressed.wait_for(lambda: not self._ledger.unconfirmed, self._settings.retry_timeout)
@@ -265,6 +268,12 @@ class Worker:
             is_complete = self._ledger.on_statuses(entries, taken.statuses, sent)
             self._progressed.notify_all()
         return taken, is_complete
+
+
+def _is_cold_shutdown() -> bool:
+    # Celery sets this to True or to an exit code, which may be 0.
+    flag = getattr(sys.modules.get("celery.worker.state"), "should_terminate", None)
+    return flag is not None and flag is not False
 
 
 def _spawn(name: str, target: Callable[[], None]) -> None:

@@ -29,6 +29,7 @@ pub(crate) mod removal;
 mod revisions;
 pub(crate) mod runs;
 mod scrub_checkpoint;
+pub(crate) mod shared_files;
 pub(crate) mod space_guard;
 mod spare_file;
 pub mod spare_losses;
@@ -198,6 +199,7 @@ impl LogDirectory {
         remove_temporary_files(&*disk, &path)?;
         links::claim_targets(&*disk, &path)?;
         hard_links::claim(&*disk, &path)?;
+        shared_files::separate_all(&*disk, &path).map_err(OpenError::SharedFile)?;
         let is_new = existing.is_none();
         if is_new {
             // Hidden files survive `rm -r data/*`.

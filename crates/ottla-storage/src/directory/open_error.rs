@@ -46,6 +46,9 @@ pub enum OpenError {
         /// The directory.
         path: PathBuf,
     },
+    /// A file that is a link could not be replaced with a copy.
+    #[error("a file is a link, and must be copied before it is written: {0}")]
+    SharedFile(disk::Error),
     /// Two partitions are symbolic links with one target.
     #[error("{} and {} lead to the same files: correct or remove the wrong link", first.display(), second.display())]
     LinkedTwice {

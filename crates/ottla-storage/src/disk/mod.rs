@@ -113,6 +113,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
         Ok(1)
     }
 
+    /// True if the file at `path` is known to have another name: it is a hard link or a symbolic one.
+    fn is_shared(&self, _path: &Path) -> bool {
+        false
+    }
+
     /// Removes a file's name. Open handles keep working; the disk space is freed when the last one is closed.
     fn remove_file(&self, path: &Path) -> Result<()>;
 

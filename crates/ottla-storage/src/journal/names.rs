@@ -32,7 +32,7 @@ impl Names {
         Ok(Names::Usual)
     }
 
-    pub(super) fn paths(self, directory: &Path) -> [PathBuf; 2] {
+    pub(crate) fn paths(self, directory: &Path) -> [PathBuf; 2] {
         let names = match self {
             Names::Usual => ["journal-0", "journal-1"],
             Names::Alternate => ["journal_0", "journal_1"],

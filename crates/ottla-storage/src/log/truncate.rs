@@ -72,7 +72,7 @@ impl Log {
         self.log_truncation(cut.end_offset, reason);
         let _token = FileToken::seize(self);
         let before = self.hide_from_readers(&segments[..kept], &cut);
-        if self.shared.mapped_end.get() <= cut.end_offset {
+        if self.shared.mapped_end.get() <= cut.end_offset && !self.disk().is_shared(&last.path(LOG)) {
             self.truncate_in_place(last, cut.position).map_err(half_removed)?;
         } else {
             self.replace_with_copy(last, &cut).inspect_err(|_| self.show_to_readers(before))?;

@@ -36,6 +36,7 @@ use self::presence::Presence;
 use self::recent::RecentBatches;
 pub(crate) use self::written_file::WrittenFile;
 use crate::LogConfig;
+use crate::directory::shared_files;
 use crate::disk::{self, Disk, File, Map, Open, file_len, remove_if_there};
 use crate::error::Result;
 use crate::formats::file_names;
@@ -225,6 +226,10 @@ impl Segment {
         let mut handles = self.handles.lock();
         if let Some(file) = &handles.file {
             return Ok(file.clone());
+        }
+        if self.published().size == 0 && self.synced_len.load(Ordering::SeqCst) == 0 {
+            // Empty files are all alike, so a duplicate finder may have linked this one since the start.
+            shared_files::separate(disk, &self.path(LOG), 0)?;
         }
         let file = cache.open(disk, &self.path(LOG))?;
         handles.file = Some(file.clone());

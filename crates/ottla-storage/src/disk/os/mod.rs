@@ -128,6 +128,11 @@ impl Disk for OsDisk {
         Ok(call("stat", path, || fs::metadata(path))?.nlink())
     }
 
+    fn is_shared(&self, path: &Path) -> bool {
+        fs::symlink_metadata(path)
+            .is_ok_and(|it| if it.is_symlink() { path.is_file() } else { it.is_file() && it.nlink() > 1 })
+    }
+
     fn remove_file(&self, path: &Path) -> Result<()> {
         mounts::check("remove", path)?;
         call("remove", path, || fs::remove_file(path))

@@ -1,0 +1,96 @@
+//! Files with a second name, as a duplicate finder or `cp -al` leaves them. A write through one name would change the other
+//! partition, node or backup too, so a file that is written in place gets a copy of its own first.
+
+use std::path::Path;
+
+use super::list_folders;
+use crate::disk::file_copy::copy_to_new_file;
+use crate::disk::{self, Disk, Open, TEMPORARY_SUFFIX};
+use crate::formats::file_names::{LOG, OF_SEGMENT, offset_of};
+use crate::formats::partition_metadata;
+use crate::journal::names::Names;
+
+/// The controller writes this file beside the metadata log.
+const QUORUM_PROGRESS: &str = "quorum-progress";
+
+/// Separates the files of the log `directory` that its node may write, durably. No file may be open.
+pub(super) fn separate_all(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
+    for path in Names::find(disk, directory)?.paths(directory) {
+        // An operator may have linked the journal to a faster disk.
+        if !disk.is_link(&path)? {
+            separate(disk, &path, u64::MAX)?;
+        }
+    }
+
+    for name in list_folders(disk, directory)?.live {
+        let folder = directory.join(name.to_string());
+        // Recovery takes a partition offline that cannot be listed.
+        let names = Vec::from_iter(disk.list(&folder).unwrap_or_default().into_iter().map(|entry| entry.name));
+        let active = names.iter().filter_map(|name| offset_of(name, LOG)).max();
+        for name in &names {
+            let path = folder.join(name);
+            let is_written = match OF_SEGMENT.iter().find_map(|suffix| offset_of(name, suffix)) {
+                // The journal may have the records of an empty segment.
+                Some(offset) => Some(offset) == active || (disk.is_shared(&path) && disk.stat(&path)?.len == 0),
+                None => [partition_metadata::FILE_NAME, QUORUM_PROGRESS].contains(&name.as_str()),
+            };
+            if is_written {
+                separate(disk, &path, u64::MAX)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Replaces the file at `path` with a copy of its first `len_max` bytes, durably, if it has another name.
+pub(crate) fn separate(disk: &dyn Disk, path: &Path, len_max: u64) -> disk::Result<()> {
+    if !disk.is_shared(path) {
+        return Ok(());
+    }
+
+    let (shared, copy) = (disk.open(path, Open::Read)?, path.with_added_extension(&TEMPORARY_SUFFIX[1..]));
+    disk::remove_if_there(disk, &copy)?;
+    // A partial copy would keep a full disk full.
+    copy_to_new_file(disk, &*shared, 0..shared.len()?.min(len_max), &copy)
+        .inspect_err(|_| _ = disk.remove_file(&copy))?;
+    disk.rename(&copy, path)?;
+    disk.sync_dir(path.parent().expect("a file has a parent directory"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+    use crate::disk::{OsDisk, atomic_write, ensure_dir, read_file};
+
+    #[test]
+    fn files_that_are_written_get_a_copy_and_closed_segments_stay_shared() {
+        let root = tempfile::tempdir().unwrap();
+        let [own, other] = ["own", "other"].map(|name| root.path().join(name));
+        let files = [
+            ("journal-0", "j", false),
+            ("t-0/00000000000000000000.log", "closed", true),
+            ("t-0/00000000000000000005.log", "", false),
+            ("t-0/00000000000000000007.log", "active", false),
+            ("t-0/00000000000000000007.index", "i", false),
+            ("t-0/partition.metadata", "m", false),
+        ];
+        for folder in [&own, &other, &own.join("t-0"), &other.join("t-0")] {
+            ensure_dir(&OsDisk, folder).unwrap();
+        }
+        for (name, content, _) in files {
+            atomic_write(&OsDisk, &other.join(name), content.as_bytes()).unwrap();
+            match name.ends_with(".index") {
+                true => symlink(other.join(name), own.join(name)).unwrap(),
+                false => assert!(OsDisk.hard_link(&other.join(name), &own.join(name))),
+            }
+        }
+
+        separate_all(&OsDisk, &own).unwrap();
+        for (name, content, stays_shared) in files {
+            assert_eq!(OsDisk.is_shared(&own.join(name)), stays_shared, "{name}");
+            assert_eq!(read_file(&OsDisk, &own.join(name), 100).unwrap().unwrap(), content.as_bytes(), "{name}");
+        }
+    }
+}

@@ -114,9 +114,12 @@ impl Checkpoints {
 
     /// The checkpointed offset of a partition, or zero if there is none.
     pub(crate) fn get(&self, checkpoint: Checkpoint, topic_partition: &TopicPartition) -> Offset {
-        let files = self.files.lock();
-        let offsets = files.get(&checkpoint).map(|file| &file.offsets);
-        offsets.and_then(|offsets| offsets.get(topic_partition)).copied().unwrap_or(Offset::ZERO)
+        self.entry(checkpoint, topic_partition).unwrap_or(Offset::ZERO)
+    }
+
+    /// The checkpointed offset of a partition.
+    pub(crate) fn entry(&self, checkpoint: Checkpoint, topic_partition: &TopicPartition) -> Option<Offset> {
+        self.files.lock().get(&checkpoint)?.offsets.get(topic_partition).copied()
     }
 
     /// The checkpointed recovery points.
@@ -139,7 +142,7 @@ impl Checkpoints {
 
     /// Returns true if the checkpoint has an entry for the partition.
     pub(crate) fn contains(&self, checkpoint: Checkpoint, topic_partition: &TopicPartition) -> bool {
-        self.files.lock().get(&checkpoint).is_some_and(|file| file.offsets.contains_key(topic_partition))
+        self.entry(checkpoint, topic_partition).is_some()
     }
 
     /// Writes the offsets that `gather` returns, durably, if they differ from those in the file. Returns true if they did. `gather` must

@@ -36,7 +36,7 @@ pub(super) fn prepare_claim(
         has_lost_recovery_point: false,
         redundancy,
     };
-    let entry = |checkpoint| checkpoints.contains(checkpoint, name).then(|| checkpoints.get(checkpoint, name));
+    let entry = |checkpoint| checkpoints.entry(checkpoint, name);
     let log_start_offset = entry(Checkpoint::LogStartOffset);
     let high_watermark = entry(Checkpoint::HighWatermark);
     let known_end = entry(Checkpoint::RecoveryPoint).max(high_watermark).max(log_start_offset);
@@ -70,23 +70,19 @@ pub(super) fn prepare_claim(
     Ok(LogHistory { durable_offset: known_end + i64::from(!is_end_exact), was_clean: is_end_exact, ..history })
 }
 
-/// The log start offset that is known to have been decided, for a log in `logs` that has lost its marker. `None` if the log may
-/// be from Kafka or from an older version, and never had one.
+/// The log start offset that is known to have been decided, for a log in `logs` that has lost its marker. `None` if only the
+/// checkpoint knows the log, as after a run of an older version, which had no markers.
 pub(super) fn decided_log_start(
     node_logs: &NodeLogs,
     logs: &DirectoryLogs,
     name: &TopicPartition,
     topic_id: TopicId,
-    expected: Expected,
 ) -> Option<Offset> {
-    let checkpoints = logs.checkpoints();
-    let checkpointed = checkpoints
-        .contains(Checkpoint::LogStartOffset, name)
-        .then(|| checkpoints.get(Checkpoint::LogStartOffset, name));
+    let checkpointed = logs.checkpoints().entry(Checkpoint::LogStartOffset, name);
     match node_logs.all().iter().filter_map(|it| it.deleted_end(name, topic_id)).max() {
         Some(deleted_end) => checkpointed.max(Some(deleted_end)),
-        // The other replicas would follow a guess. They tell the log start instead.
-        None => (expected.is_replicated && checkpointed.is_none()).then_some(Offset::ZERO),
+        // No deletion is on record, so whatever is missing below the first segment is a loss.
+        None => checkpointed.is_none().then_some(Offset::ZERO),
     }
 }
 

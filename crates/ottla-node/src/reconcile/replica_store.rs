@@ -148,7 +148,7 @@ impl ReplicaStore {
         let now = self.clock.wall();
         let mut history = prepare_claim(logs, name, topic_id, expected)?;
         let mut found = logs.claim(name, topic_id, &config.log)?;
-        if let Some(start) = decided_log_start(&self.logs, logs, name, topic_id, expected).filter(|_| expected.is_old) {
+        if let Some(start) = decided_log_start(&self.logs, logs, name, topic_id).filter(|_| expected.is_old) {
             found.log.restore_start_marker(start).inspect_err(give_up)?;
         }
 

@@ -132,8 +132,8 @@ impl Log {
         self.sync_now()
     }
 
-    /// Gives a log without a marker the log start `offset` that its owner knows. Otherwise it would pass for a log of Kafka, which
-    /// begins with its first segment. The owner calls this before [`Log::correct_gaps`]. Errors: `Disk`.
+    /// Gives a log without a marker the log start `offset` that its owner knows. Otherwise it would begin with its first
+    /// segment. The owner calls this before [`Log::correct_gaps`]. Errors: `Disk`.
     pub fn restore_start_marker(&mut self, offset: Offset) -> Result<()> {
         if matches!(self.head, Head::Marked(_)) {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Clean-ups that remove the evidence of a loss: empty files, temporary files, checkpoints, settings.
+//! Clean-ups that remove the evidence of a loss (empty files, temporary files, checkpoints, settings), or link duplicates.
 
 use std::path::Path;
 use std::process::Command;
@@ -47,7 +47,7 @@ fn a_replica_that_has_lost_its_head_and_every_note_of_its_log_start_is_repaired(
 
 #[test]
 fn a_sole_replica_reports_its_lost_head_without_its_marker_and_its_checkpoint() -> Result<()> {
-    for accident in ["rm a/*-checkpoint", "mv a/t-0 b"] {
+    for accident in ["rm a/*-checkpoint", "rm a/*-checkpoint a/.held_partitions", "mv a/t-0 b"] {
         let disks = tempfile::tempdir()?;
         let [a, b] = ["a", "b"].map(|name| disks.path().join(name).display().to_string());
         let mut broker = Launcher::default().setting("log.dirs", format!("{a},{b}")).start()?;
@@ -92,6 +92,30 @@ fn an_older_checkpoint_hides_no_record_of_a_recreated_topic_without_temporary_fi
     shell(broker.data_dir(), &["mv ../log-start-offset-checkpoint .", "find . -name '*.tmp' -delete"])?;
     broker.start()?;
     assert_eq!(run(&broker, CONSUME, "")?, "a\nb\n");
+    Ok(())
+}
+
+#[test]
+fn segments_that_a_duplicate_finder_has_linked_keep_their_own_records() -> Result<()> {
+    for (link, is_running) in [("ln -f", false), ("ln -fsr", false), ("ln -f", true)] {
+        let mut broker = Broker::start_default()?;
+        run(&broker, "topic create t --partitions 1", "")?;
+        run(&broker, "topic create u --partitions 1", "")?;
+        if !is_running {
+            broker.stop()?;
+        }
+        shell(broker.data_dir(), &[&format!("{link} t-0/*.log u-0/")])?;
+        if !is_running {
+            broker.start()?;
+        }
+
+        run(&broker, "produce t", "a")?;
+        run(&broker, "produce u", "b")?;
+        broker.stop()?;
+        broker.start()?;
+        assert_eq!(run(&broker, CONSUME, "")?, "a\n", "{link}");
+        assert_eq!(run(&broker, "consume u --from beginning --exit", "")?, "b\n", "{link}");
+    }
     Ok(())
 }
 

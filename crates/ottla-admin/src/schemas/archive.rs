@@ -82,12 +82,16 @@ impl Admin {
     pub async fn export_schemas(&self) -> Result<Archive> {
         let names = self.schema_subjects("", Deleted::Include).await?.into_iter().map(|latest| latest.subject);
         let subjects = self.export_subjects(names.collect()).await?;
+        let (config, mode) = (self.schema_config(None).await?, self.schema_mode(None).await?);
+        Ok(Archive { config, mode, next_id: None, subjects })
+    }
 
-        // The right to read schemas does not include the cluster's configs.
-        let next_id = self.next_schema_id().await.ok().flatten();
-        let highest = subjects.iter().flat_map(|subject| &subject.versions).map(|it| it.id.0).max().unwrap_or(0);
-        let next_id = next_id.filter(|next| next.0 - 1 > highest);
-        Ok(Archive { config: self.schema_config(None).await?, mode: self.schema_mode(None).await?, next_id, subjects })
+    /// Adds [`Archive::next_id`] to an export. This needs the right to describe the cluster's configs.
+    pub async fn export_next_schema_id(&self, archive: &mut Archive) -> crate::Result<()> {
+        let ids = archive.subjects.iter().flat_map(|subject| &subject.versions).map(|it| it.id.0);
+        let highest = ids.max().unwrap_or(0);
+        archive.next_id = self.next_schema_id().await?.filter(|next| next.0 - 1 > highest);
+        Ok(())
     }
 
     /// Reads the subjects with these names. One that does not exist has no versions.

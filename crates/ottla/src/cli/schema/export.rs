@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{file, with_registry};
 use crate::cli::connect::Connect;
 use crate::cli::secure::private_files::NewFiles;
-use crate::cli::terminal::output::{Output, write_to_stdout};
+use crate::cli::terminal::output::{Output, note, write_to_stdout};
 
 /// The version of the file's format.
 const FORMAT_VERSION: u32 = 1;
@@ -47,7 +47,13 @@ struct Content<A> {
 }
 
 pub(super) fn run(export: &Export) -> anyhow::Result<()> {
-    let archive = with_registry(&export.connect, async |admin| Ok(admin.export_schemas().await?))?;
+    let archive = with_registry(&export.connect, async |admin| {
+        let mut archive = admin.export_schemas().await?;
+        if let Err(error) = admin.export_next_schema_id(&mut archive).await {
+            note(format_args!("warning: after an import, the ids of deleted schemas may be assigned again: {error}"));
+        }
+        Ok(archive)
+    })?;
     let text = encode(&archive)?;
     let Some(path) = export.file.as_ref().filter(|path| *path != Path::new("-")) else {
         return write_to_stdout(text.as_bytes());

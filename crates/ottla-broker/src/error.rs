@@ -91,9 +91,11 @@ impl From<ottla_replica::Error> for Failure {
             Error::WouldBlock | Error::LogEndMoved => ErrorCode::UnknownServerError.into(),
             Error::NoTransaction { .. } => Failure::new(ErrorCode::InvalidTxnState, error),
             Error::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange.into(),
-            Error::OnlyCompacted | Error::SegmentsMissing | Error::QueueFull { .. } | Error::Mirrored => {
-                Failure::new(ErrorCode::PolicyViolation, error)
-            }
+            Error::OnlyCompacted
+            | Error::SegmentsMissing
+            | Error::SegmentsNotLoaded
+            | Error::QueueFull { .. }
+            | Error::Mirrored => Failure::new(ErrorCode::PolicyViolation, error),
             Error::StreamAhead => Failure::new(ErrorCode::InvalidTimestamp, error),
             Error::OffsetNotAvailable { .. } => ErrorCode::OffsetNotAvailable.into(),
             Error::DirectoryOffline(_) => ErrorCode::KafkaStorageError.into(),

@@ -61,6 +61,8 @@ pub struct AcknowledgeLosses {
 pub struct AcknowledgedLosses {
     /// The error that has ended the request.
     pub error_code: i16,
+    /// Its explanation.
+    pub error_message: Option<String>,
     /// The losses that it has acknowledged.
     pub losses: Vec<LostRecords>,
 }

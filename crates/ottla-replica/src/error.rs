@@ -79,8 +79,13 @@ pub enum Error {
     #[error("the topic's cleanup.policy does not allow deleting records")]
     OnlyCompacted,
     /// The replica cannot move while missing segments may be put back: those of its copy could have their names.
-    #[error("the partition lacks segments: put them back, or run `ottla partition acknowledge-loss`")]
+    #[error(
+        "the partition lacks segments: put them back and restart the node, or run `ottla partition acknowledge-loss`"
+    )]
     SegmentsMissing,
+    /// A missing segment is back on the disk, and only a start loads it.
+    #[error("a segment was put back while the node was running: restart the node")]
+    SegmentsNotLoaded,
     /// The offset is outside of the log.
     #[error("offset {requested} is not within {log_start}..={end}")]
     OffsetOutOfRange {

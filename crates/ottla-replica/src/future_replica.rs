@@ -84,7 +84,7 @@ impl Partition {
     }
 
     /// Begins a move to `directory`, durably, in place of one to elsewhere. If the replica is there already, that only cancels the other
-    /// move. Errors: `Deleted`, `DirectoryOffline`, `SegmentsMissing`, `Log`.
+    /// move. Errors: `Deleted`, `DirectoryOffline`, `SegmentsMissing`, `SegmentsNotLoaded`, `Log`.
     pub fn begin_move(&self, directory: &Arc<LogDirectory>, now: Timestamp) -> Result<(), Error> {
         let mut copy = self.moving.copy.lock();
         self.has_role()?;
@@ -98,6 +98,7 @@ impl Partition {
         if self.lock().log.has_reported_gap() {
             return Err(Error::SegmentsMissing);
         }
+        self.lock_folder().and_then(|_folder| self.check_all_loaded())?;
         check_takes(directory, 1, now)?;
 
         let (name, config) = ((self.topic_partition(), self.topic_id()), self.config().log.clone());
@@ -141,6 +142,7 @@ impl Partition {
         self.sync_in(source)?;
 
         let mut switch = Switch { partition: self, _folder: self.lock_folder()?, copy };
+        self.check_all_loaded()?;
         self.lock().is_switching = true;
         // Records are acknowledged as soon as the log goes on in the copy, when a crash would still bring the original back.
         self.sync_in(source)?;

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
+use ottla_storage::disk::Cause;
 
 use crate::partition::State;
 use crate::{Error, Partition};
@@ -48,14 +49,24 @@ impl Partition {
         from.map_or(Ok(()), |from| self.inherit_loss(from..end + i64::from(is_replicated)))
     }
 
-    /// Acknowledges [`Partition::losses`] durably, and returns them. Blocks. Errors: `Deleted`, `Log`.
+    /// Acknowledges [`Partition::losses`] durably, and returns them. Blocks. Errors: `Deleted`, `SegmentsNotLoaded`,
+    /// `Log`.
     pub fn acknowledge_losses(&self) -> Result<Vec<Range<Offset>>, Error> {
         let _folder = self.lock_folder()?;
+        self.check_all_loaded()?;
         let losses = self.losses();
         let sync = self.lock().log.acknowledge_losses();
         sync.and_then(|sync| sync()).map_err(|error| self.on_log_error(error))?;
         self.with_log(|log| *self.losses.lock() = log.losses());
         Ok(losses)
+    }
+
+    /// See [`Log::check_all_loaded`](ottla_storage::Log::check_all_loaded). The caller holds the folder's lock.
+    pub(crate) fn check_all_loaded(&self) -> Result<(), Error> {
+        self.with_log(|log| log.check_all_loaded()).map_err(|error| match error.cause() {
+            Cause::NotLoaded => Error::SegmentsNotLoaded,
+            _ => self.on_log_error(error.into()),
+        })
     }
 
     /// Notes that the leader of `epoch` was not known to have all acknowledged records. The caller does this before it

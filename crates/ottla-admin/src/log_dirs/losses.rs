@@ -36,8 +36,8 @@ impl Admin {
         // Only the last version has tagged fields.
         let versions = *ALTER_VERSIONS.end()..=*ALTER_VERSIONS.end();
         let response = self.connect_to_broker(broker).await?.call(versions, &request.to_request()).await?;
-        let AcknowledgedLosses { error_code, losses } = AcknowledgedLosses::of(&response);
-        Rejection::check(error_code, None)?;
+        let AcknowledgedLosses { error_code, error_message, losses } = AcknowledgedLosses::of(&response);
+        Rejection::check(error_code, error_message.map(Into::into).as_ref())?;
         Ok(losses)
     }
 }

@@ -23,7 +23,8 @@ const DESCRIBE_VERSIONS: RangeInclusive<i16> = 1..=4;
 
 const ALTER_VERSIONS: RangeInclusive<i16> = 1..=2;
 
-const SEGMENTS_MISSING: &str = "the replica lacks segments: put them back, or acknowledge the loss";
+const SEGMENTS_MISSING: &str =
+    "the replica lacks segments: put them back and restart the node, or acknowledge the loss";
 
 /// A log directory of a broker.
 #[derive(Debug)]

@@ -188,8 +188,8 @@ fn lost_records(broker: i32, losses: &[LostRecords]) -> String {
 
     format!(
         "broker {broker} has lost records that no replica has supplied ({}): find out what removed their files, and \
-         accept the loss with `ottla partition acknowledge-loss TOPIC`; if you have copied files in, first check that their \
-         records belong to this partition, which is neither compacted nor reassigned until then; \
+         accept the loss with `ottla partition acknowledge-loss TOPIC`; if you have copied files in, restart the broker and \
+         first check that their records belong to this partition; \
          if you have put back the files of a queue, \
          first run its skipped jobs with `ottla group reset-offsets`; if the topic has transactions, review those in doubt \
          with `ottla consume --isolation read_uncommitted`{further}",

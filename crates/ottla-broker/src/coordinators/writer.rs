@@ -87,6 +87,7 @@ fn rejection(error: Error) -> AppendError {
         | Error::NoTransaction { .. }
         | Error::OnlyCompacted
         | Error::SegmentsMissing
+        | Error::SegmentsNotLoaded
         | Error::QueueFull { .. }
         | Error::StreamNotLoaded
         | Error::StreamAhead

@@ -123,9 +123,16 @@ impl ReplicaStore {
         let has_losses = replica
             .as_ref()
             .is_some_and(|replica| !replica.losses().is_empty() || replica.with_log(|log| log.has_pending_loss()));
+        // The files of an earlier loss may have come back after the new replica has copied past them.
+        let has_had_losses = || {
+            let former = replica.as_ref().map(|replica| replica.with_log(|log| log.unreported_losses()));
+            former.is_some_and(|former| former.map_or(true, |losses| !losses.is_empty()))
+        };
         let is_empty = || !has_losses && !self.logs.all().iter().any(|logs| logs.may_have_records(name));
         match removed.disposal {
-            Disposal::Delete(DeletionReason::Reassigned(_)) if has_losses => self.retire(removed, None),
+            Disposal::Delete(DeletionReason::Reassigned(_)) if has_losses || has_had_losses() => {
+                self.retire(removed, None)
+            }
             Disposal::Delete(reason) => return Some(reason),
             Disposal::SetAside(StrayReason::Reassigned) | Disposal::Retire { .. } if is_empty() => {
                 return Some(DeletionReason::Empty);

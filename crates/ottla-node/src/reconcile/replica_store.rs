@@ -176,7 +176,7 @@ impl ReplicaStore {
         if expected.is_old {
             history = allow_for_old_copy(logs, &found.log, expected, history).inspect_err(give_up)?;
         }
-        if is_queue {
+        if is_queue || expected.is_replicated {
             found.log.report_filled_gaps().inspect_err(give_up)?;
         }
         found.log.find_losses(&mut found.recovered, history, now).inspect_err(give_up)?;

@@ -33,6 +33,8 @@ pub enum Cause {
     Corrupt,
     /// The name leads to another file than the one that was written.
     Replaced,
+    /// The file was put there while its log was open.
+    NotLoaded,
     /// A volume was mounted over the log directory, or unmounted from it, while it was in use.
     OtherMount,
     /// The two names of a rename are in different folders.
@@ -130,6 +132,7 @@ impl fmt::Display for Cause {
             Cause::TooLarge { len, len_max } => write!(f, "it has {len} bytes, more than the {len_max} that are read"),
             Cause::Corrupt => f.write_str("it does not have the bytes that were written"),
             Cause::Replaced => f.write_str("another file has replaced the one that was written"),
+            Cause::NotLoaded => f.write_str("the file was put back while the node was running: restart the node"),
             Cause::OtherMount => f.write_str("its log directory is on another mount than at startup: restart the node"),
             Cause::OtherFolder => f.write_str("the new name is in another directory"),
             Cause::PowerLost => f.write_str("the simulated power is gone"),

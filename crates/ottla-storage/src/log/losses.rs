@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   pending ──► re-replicated: forgotten
-//!      ├──► gap ──► acknowledged       (either is forgotten if the records come back, except in a queue)
+//!      ├──► gap ──► acknowledged       (either is forgotten if the records come back, but see `report_filled_gaps`)
 //!      └──► truncated ──► acknowledged: forgotten
 //!   salvaged ──► re-replicated: forgotten, or else truncated
 //! ```
@@ -149,8 +149,8 @@ impl Log {
         Ok(self.disk().sync_dir(&self.directory)?)
     }
 
-    /// Keeps reporting the gaps whose records are back, durably, because queues have passed them as finished. The owner
-    /// calls this before [`Log::find_losses`], which would forget them. Errors: `Disk`.
+    /// Keeps reporting the gaps whose records are back, durably, because queues have passed them as finished, or other
+    /// replicas have copied past them. The owner calls this before [`Log::find_losses`], which would forget them. Errors: `Disk`.
     pub fn report_filled_gaps(&mut self) -> Result<()> {
         if self.losses.is_empty() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Gives transactions their true outcome when an operator has put missing segments back.
+//! Missing segments that an operator has put back. Only a start loads them, and gives transactions their true outcome.
 //!
 //! Meanwhile the log has continued with restored markers (`lost_markers.rs`), and has written producer snapshots that
 //! know nothing of those segments. Reads verify the transaction indexes against the snapshots, so they follow.
@@ -9,7 +9,7 @@ use ottla_base::Offset;
 
 use super::{Head, Log};
 use crate::SetAsideReason;
-use crate::disk::{Open, remove_if_there};
+use crate::disk::{self, Cause, Open, file_len, remove_if_there};
 use crate::error::Result;
 use crate::formats::file_names::{self, LOG, REBUILDING, SNAPSHOT, TXN_INDEX};
 use crate::formats::loss_marker::LossState;
@@ -17,6 +17,28 @@ use crate::producers::snapshot_file;
 use crate::segment::{Published, segments_from};
 
 impl Log {
+    /// Checks that the log may be replaced by what it has loaded. It reads the directory only if it has lost records.
+    /// Errors: [`Cause::NotLoaded`] if a file has come back since the start, and those of the disk.
+    pub fn check_all_loaded(&self) -> disk::Result<()> {
+        if self.final_gaps().is_empty() {
+            return Ok(());
+        }
+
+        let segments = self.segments();
+        let closed = segments[0].base_offset()..self.active.base_offset();
+        let entries = self.disk().list(&self.directory)?;
+        let offsets = entries.iter().filter_map(|entry| file_names::offset_of(&entry.name, LOG));
+        for offset in offsets.filter(|offset| closed.contains(offset)) {
+            let (segment, path) =
+                (&segments_from(&segments, offset)[0], file_names::path(&self.directory, offset, LOG));
+            let loaded_len = if segment.base_offset() == offset { segment.published().size } else { 0 };
+            if file_len(self.disk(), &path)? > Some(loaded_len) {
+                return Err(disk::Error::new("load", &path, Cause::NotLoaded));
+            }
+        }
+        Ok(())
+    }
+
     /// Removes a segment of restored markers whose offsets a neighbour has again. Returns true if there was one.
     pub(super) fn remove_overlapped_markers(&self) -> Result<bool> {
         let gaps = self.final_gaps();

@@ -70,7 +70,11 @@ fn acknowledge(broker: &Broker, request: &AcknowledgeLosses, principal: &str) ->
     }
 
     for (partition, result) in results {
-        let losses = result.inspect_err(|failure| response.error_code = failure.code.code()).unwrap_or_default();
+        let losses = result.unwrap_or_else(|Failure { code, message, .. }| {
+            response.error_code = code.code();
+            response.error_message = message.map(|message| format!("{partition}: {message}"));
+            Vec::new()
+        });
         for (from, to) in losses.into_iter().map(|lost| (lost.start.0, lost.end.0)) {
             tracing::info!(%partition, from, to, principal, "acknowledged the loss of records");
             response.losses.push(LostRecords { partition: partition.clone(), from, to });
@@ -122,7 +126,7 @@ fn begin(broker: &Broker, topic: &str, index: i32, target: Option<&Arc<LogDirect
 
 fn refusal(request: &AlterReplicaLogDirsRequest, failure: Failure, _: i16) -> AlterReplicaLogDirsResponse {
     if AcknowledgeLosses::of(request).is_some() {
-        return AcknowledgedLosses { error_code: failure.code.code(), losses: Vec::new() }.to_response();
+        return AcknowledgedLosses { error_code: failure.code.code(), ..AcknowledgedLosses::default() }.to_response();
     }
     let refused = AlterReplicaLogDirPartitionResult::default().with_error_code(failure.code.code());
     let topics = request.dirs.iter().flat_map(|named| &named.topics).map(|topic| {

@@ -206,7 +206,9 @@ impl Compaction {
         let (directory, from) = (self.token.directory().display(), staged.segment().base_offset().0);
         tracing::debug!(%directory, from, reason = ?self.reason, "replacing segments with a compacted one");
         let disk = &*self.environment.disk;
-        if let Err(error) = self.void_fingerprints(staged).and_then(|()| self.prepare_markers(staged)) {
+        let loaded = lock().check_all_loaded();
+        let prepared = loaded.and_then(|()| self.void_fingerprints(staged)).and_then(|()| self.prepare_markers(staged));
+        if let Err(error) = prepared {
             self.abandon();
             return Err(SwapError::Harmless(error));
         }

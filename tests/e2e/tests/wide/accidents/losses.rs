@@ -177,6 +177,47 @@ fn a_replica_with_a_missing_segment_moves_only_once_the_loss_is_acknowledged() -
 }
 
 #[test]
+fn a_segment_that_is_put_into_a_running_node_is_kept_until_the_restart() -> Result<()> {
+    for is_acknowledged in [false, true] {
+        let root = tempfile::tempdir()?;
+        let [a, b, away] = ["a", "b", "away"].map(|name| root.path().join(name).display().to_string());
+        let launcher = Launcher::default().setting("log.cleaner.backoff.ms", "100");
+        let mut broker = launcher.setting("log.dirs", format!("{a},{b}")).start()?;
+        let cli = OttlaCli::new(broker.bootstrap());
+        let run = |command: &str, input: &str| cli.run(&Vec::from_iter(command.split(' ')), input.as_bytes());
+        let assert_rejected = |command: &str| {
+            let error = format!("{:#}", run(command, "").expect_err(command));
+            assert!(error.contains("restart the node"), "{error}");
+        };
+        run("topic create t --partitions 1 --config segment.ms=1", "")?;
+        run(&format!("partition relocate t --broker 1 --to {a}"), "")?;
+        ["a:1", "b:2", "c:3", "d:4"].iter().try_for_each(|it| run("produce t --key-separator :", it).map(drop))?;
+
+        let segment = format!("{a}/t-0/00000000000000000001.log");
+        broker.stop()?;
+        fs::rename(&segment, &away)?;
+        broker.start()?;
+        wait_for_description(&cli, 1, "t-0 at offsets 1 to 1");
+        if is_acknowledged {
+            run("partition acknowledge-loss t", "")?;
+        }
+        fs::rename(&away, &segment)?;
+
+        if is_acknowledged {
+            assert_rejected(&format!("partition relocate t --broker 1 --to {b}"));
+            run("topic alter t --set cleanup.policy=compact --yes", "")?;
+            broker.wait_for_log("was put back while the node was running");
+        } else {
+            assert_rejected("partition acknowledge-loss t");
+        }
+        broker.stop()?;
+        broker.start()?;
+        assert_eq!(cli.run(&CONSUME, b"")?, "1\n2\n3\n4\n");
+    }
+    Ok(())
+}
+
+#[test]
 fn the_directory_of_a_deleted_namesake_does_not_hide_a_loss() -> Result<()> {
     let mut broker = Broker::start_default()?;
     let cli = OttlaCli::new(broker.bootstrap());

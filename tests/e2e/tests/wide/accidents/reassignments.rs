@@ -79,6 +79,46 @@ fn a_loss_is_reported_after_its_replica_has_moved() -> Result<()> {
 }
 
 #[test]
+fn a_segment_that_comes_back_behind_the_new_replica_is_kept() -> Result<()> {
+    let mut cluster = two_replicas()?;
+    let bootstrap = cluster.bootstrap();
+    ottla(&bootstrap, "partition reassign t --to 1", "")?;
+    cluster.node(2).wait_for_log("deleting stray directory");
+    let path = cluster.node(1).data_dir().join(SEGMENT);
+    let segment = fs::read(&path)?;
+    lose_segment(&mut cluster, 1)?;
+    ottla(&bootstrap, "produce t", "third")?;
+    ottla(&bootstrap, "partition acknowledge-loss t", "")?;
+
+    fs::write(path, segment)?;
+    ottla(&bootstrap, "partition reassign t --to 2", "")?;
+    wait_for_description(&cluster, 1, PROBLEM);
+    ottla(&bootstrap, "log stray adopt t --as saved", "")?;
+    assert_eq!(ottla(&bootstrap, "consume saved --exit", "")?, "first\nsecond\nthird\n");
+    Ok(())
+}
+
+#[test]
+fn a_loss_stays_reported_if_only_one_replica_gets_its_segment_back() -> Result<()> {
+    let mut cluster = two_replicas()?;
+    let bootstrap = cluster.bootstrap();
+    ottla(&bootstrap, "partition reassign t --to 1", "")?;
+    cluster.node(2).wait_for_log("deleting stray directory");
+    let path = cluster.node(1).data_dir().join(SEGMENT);
+    let segment = fs::read(&path)?;
+    lose_segment(&mut cluster, 1)?;
+    ottla(&bootstrap, "produce t", "third")?;
+    ottla(&bootstrap, "partition acknowledge-loss t", "")?;
+    ottla(&bootstrap, "partition reassign t --to 1,2", "")?;
+
+    cluster.node(1).stop()?;
+    fs::write(path, segment)?;
+    cluster.node(1).start()?;
+    wait_for_description(&cluster, 1, "t-0 at offsets 0 to 1");
+    Ok(())
+}
+
+#[test]
 fn records_that_were_deleted_since_the_move_raise_no_alarm() -> Result<()> {
     let mut cluster = two_replicas()?;
     cluster.node(1).stop()?;

@@ -13,6 +13,9 @@ const NOTE_OVERHEAD_BYTES: usize = 128;
 /// Finished jobs get one in this many bytes of a history. The rest is for reasons that dead letters may yet need.
 const FINISHED_SHARE: usize = 4;
 
+/// Replaces a reason for which there is no room. Without any, a worker could not tell a failure from a crash.
+pub(crate) const REASON_FORGOTTEN: &str = "(forgotten)";
+
 /// The way in which a job was finished.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
@@ -40,9 +43,20 @@ pub(crate) struct Note {
 #[derive(Debug, Default)]
 pub(crate) struct History {
     pub(crate) notes: StoredMap<Note>,
-    open: Ages,
-    finished: Ages,
+    /// By [`Rank`].
+    ages: [Ages; 4],
     last_sequence: u64,
+}
+
+/// The kinds of notes, in the order in which they give way.
+#[derive(Clone, Copy)]
+enum Rank {
+    Finished,
+    /// An open job's reason, which shrinks to [`REASON_FORGOTTEN`].
+    Reason,
+    Rest,
+    /// An open job's progress, from which a worker resumes.
+    Progress,
 }
 
 /// Some notes by their age, and their size.
@@ -55,6 +69,15 @@ struct Ages {
 impl Note {
     fn size_in_bytes(&self) -> usize {
         NOTE_OVERHEAD_BYTES + self.text.iter().chain(&self.progress).map(String::len).sum::<usize>()
+    }
+
+    fn rank(&self) -> Rank {
+        match self {
+            Note { outcome: Some(_), .. } => Rank::Finished,
+            Note { text: Some(reason), .. } if reason.len() > REASON_FORGOTTEN.len() => Rank::Reason,
+            Note { progress: Some(_), .. } => Rank::Progress,
+            Note { .. } => Rank::Rest,
+        }
     }
 }
 
@@ -70,8 +93,8 @@ impl History {
 
     /// The sequence numbers and offsets of the first `count` notes that were set after the number `sequence`.
     pub(crate) fn set_after(&self, sequence: u64, count: usize) -> Vec<(u64, Offset)> {
-        let later = [&self.open, &self.finished].map(|ages| ages.order.range((sequence, Offset::MAX)..).take(count));
-        let mut later = Vec::from_iter(later.into_iter().flatten().copied());
+        let later = self.ages.iter().flat_map(|ages| ages.order.range((sequence, Offset::MAX)..).take(count));
+        let mut later = Vec::from_iter(later.copied());
         later.sort_unstable();
         later.truncate(count);
         later
@@ -93,7 +116,7 @@ impl History {
 
     pub(crate) fn remove(&mut self, offset: Offset) -> Option<Note> {
         let note = self.notes.remove(offset)?;
-        let ages = self.ages_of(&note);
+        let ages = &mut self.ages[note.rank() as usize];
         ages.order.remove(&(note.sequence, offset));
         ages.bytes -= note.size_in_bytes();
         Some(note)
@@ -107,29 +130,39 @@ impl History {
         }
     }
 
-    /// Removes the oldest notes beyond `bytes_max`, those of finished jobs first. Returns the highest offset of a
-    /// finished job that it has forgotten.
+    /// Removes the oldest notes beyond `bytes_max`, by their [`Rank`]. Returns the highest offset of a finished job that it
+    /// has forgotten.
     pub(crate) fn evict(&mut self, bytes_max: usize) -> Option<Offset> {
         let mut forgotten = None;
-        let finished_max = (bytes_max / FINISHED_SHARE).min(bytes_max.saturating_sub(self.open.bytes));
-        while let Some(&(_, offset)) = self.finished.order.first().filter(|_| self.finished.bytes > finished_max) {
+        while let Some(offset) = self.oldest_surplus(Rank::Finished, bytes_max) {
             self.remove(offset);
             forgotten = forgotten.max(Some(offset));
         }
-        while let Some(&(_, offset)) = self.open.order.first().filter(|_| self.open.bytes > bytes_max) {
-            self.remove(offset);
+
+        while let Some(offset) = self.oldest_surplus(Rank::Reason, bytes_max) {
+            let note = Note { text: Some(REASON_FORGOTTEN.to_owned()), ..self.remove(offset).unwrap_or_default() };
+            self.link(offset, &note);
+            self.notes.insert(offset, note);
+        }
+        for rank in [Rank::Rest, Rank::Progress] {
+            while let Some(offset) = self.oldest_surplus(rank, bytes_max) {
+                self.remove(offset);
+            }
         }
         forgotten
     }
 
-    fn link(&mut self, offset: Offset, note: &Note) {
-        self.last_sequence = self.last_sequence.max(note.sequence);
-        let ages = self.ages_of(note);
-        ages.order.insert((note.sequence, offset));
-        ages.bytes += note.size_in_bytes();
+    /// The oldest note of `rank`, if the history is beyond its limits.
+    fn oldest_surplus(&self, rank: Rank, bytes_max: usize) -> Option<Offset> {
+        let is_full = self.ages.iter().map(|ages| ages.bytes).sum::<usize>() > bytes_max
+            || self.ages[Rank::Finished as usize].bytes > bytes_max / FINISHED_SHARE;
+        self.ages[rank as usize].order.first().filter(|_| is_full).map(|(_, offset)| *offset)
     }
 
-    fn ages_of(&mut self, note: &Note) -> &mut Ages {
-        if note.outcome.is_some() { &mut self.finished } else { &mut self.open }
+    fn link(&mut self, offset: Offset, note: &Note) {
+        self.last_sequence = self.last_sequence.max(note.sequence);
+        let ages = &mut self.ages[note.rank() as usize];
+        ages.order.insert((note.sequence, offset));
+        ages.bytes += note.size_in_bytes();
     }
 }

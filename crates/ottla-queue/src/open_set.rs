@@ -142,9 +142,11 @@ impl OpenSet {
         clipped.filter(|(part, _)| !part.is_empty())
     }
 
-    /// The ready runs that begin at `from` or later, ascending.
+    /// The ready offsets from `from` on, ascending.
     pub(crate) fn ready(&self, from: Offset) -> impl Iterator<Item = (Range<Offset>, &Condition)> {
-        self.ready.range(from..).map(|start| self.run(*start))
+        let runs = self.ready.range(..from).next_back().into_iter().chain(self.ready.range(from..));
+        let parts = runs.map(|start| self.run(*start)).map(move |(run, it)| (run.start.max(from)..run.end, it));
+        parts.filter(|(part, _)| !part.is_empty())
     }
 
     /// The held runs, by the end of their locks.

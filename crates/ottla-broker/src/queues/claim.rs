@@ -257,7 +257,8 @@ impl Claim {
     /// keys.
     fn prepare_order(&mut self, end: Offset, terms: &ClaimTerms) -> Result<(), Failure> {
         let facts = self.with_queue(|queue, now| {
-            queue.is_ordered().then(|| (queue.counts().ready < terms.records_max, queue.may_have_due(now)))
+            let is_short = queue.counts().ready < terms.records_max || queue.is_round_due();
+            queue.is_ordered().then(|| (is_short, queue.may_have_due(now)))
         });
         let Some((is_short, may_have_due)) = facts.flatten() else { return Ok(()) };
         if is_short || may_have_due {
@@ -295,7 +296,7 @@ impl Claim {
     ) -> Result<(), Failure> {
         let wants = self.with_queue(|queue, now| {
             let count = count.min(queue.policy().locks_max);
-            let may_take_in = queue.counts().ready < count || queue.may_have_due(now);
+            let may_take_in = queue.counts().ready < count || queue.may_have_due(now) || queue.is_in_round();
             let cursors = queue.delayed_from().filter(|_| may_take_in).map(|_| queue.cursors());
             (count, cursors, queue.lookahead_sizes(count as usize))
         });

@@ -120,7 +120,7 @@ fn next_offset(queue: &Queue, count: u64, now: Now) -> Option<Offset> {
     let ready = queue.counts().ready;
     match queue.is_ordered() {
         _ if queue.may_have_due(now) => None,
-        true => queue.first_ready().filter(|_| ready >= count),
+        true => queue.first_ready().filter(|_| ready >= count && !queue.is_in_round()),
         false => (ready == 0).then(|| queue.cursors().offset),
     }
 }

@@ -202,6 +202,9 @@ impl Queue {
         if condition.count >= self.policy.attempts(condition.retry) {
             return self.give_up(offsets, condition, Cause::Exhausted);
         }
+        if condition.state == State::Ready {
+            self.count_return();
+        }
         self.open.insert(offsets, condition);
     }
 

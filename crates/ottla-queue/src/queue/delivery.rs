@@ -173,11 +173,15 @@ impl Queue {
     /// Reserves the first ready records, or those from `from` on for a fetch that has some already.
     fn reserve_from(&mut self, from: Option<Offset>, ticket: Ticket, want: Want<'_>, now: Now) -> Vec<Range<Offset>> {
         let count = want.count.min(self.allowance(now));
+        let start = from.unwrap_or_else(|| self.start_of_turn(count, &want, now));
         let lacking = count.saturating_sub(self.counts().ready);
         if lacking > 0 && !self.is_ordered() {
             self.take_in(lacking, want.end, want.index, now);
         }
-        let reserved = self.choose(count, from, &want);
+        let reserved = self.choose(count, start, from.is_some(), &want);
+        if let Some(last) = reserved.last() {
+            self.end_turn(last.end);
+        }
         for offsets in &reserved {
             for (part, ready) in self.open.take(offsets.clone(), |_| true) {
                 self.open.insert(part, Condition { state: State::Reserved(ticket), ..ready });
@@ -187,12 +191,12 @@ impl Queue {
         reserved
     }
 
-    fn choose(&self, mut count: u64, from: Option<Offset>, want: &Want<'_>) -> Vec<Range<Offset>> {
+    fn choose(&self, mut count: u64, from: Offset, has_some: bool, want: &Want<'_>) -> Vec<Range<Offset>> {
         let mut chosen = Vec::new();
-        for (run, condition) in self.open.ready(from.unwrap_or_default()) {
+        for (run, condition) in self.open.ready(from) {
             let run = run.start..run.end.min(want.end);
             let portion = self.suspect_portion(&run, condition);
-            let has_others = from.is_some() || !chosen.is_empty() || (want.has_others && self.policy.is_strict);
+            let has_others = has_some || !chosen.is_empty() || (want.has_others && self.policy.is_strict);
             if count == 0 || run.is_empty() || (portion.is_some() && has_others) {
                 break;
             }

@@ -7,7 +7,7 @@
 //! - `intake.rs`: moves the cursors. `priorities.rs`: moves the lanes. `delivery.rs`: hands records to a fetch.
 //! - `acknowledge.rs`: ends holds, by acknowledgements, deadlines and the ends of sessions.
 //! - `order.rs`: holds records back behind others of their key. `jobs.rs`: finds, cancels and promotes single ones.
-//! - `outcomes.rs`: finishes records, and remembers how.
+//! - `outcomes.rs`: finishes records, and remembers how. `rounds.rs`: keeps returning records from starving others.
 //! - `suspects.rs`: keeps records that may crash a member apart from others.
 //! - `upkeep.rs`: dead letters, changes of the log, and the commands of operators.
 
@@ -18,6 +18,7 @@ mod jobs;
 mod order;
 mod outcomes;
 mod priorities;
+mod rounds;
 mod suspects;
 mod upkeep;
 
@@ -34,6 +35,7 @@ pub(crate) use jobs::Override;
 pub use jobs::{Corrections, NoRoom};
 pub use priorities::Lane;
 pub(crate) use priorities::Lanes;
+use rounds::Rounds;
 pub use suspects::Suspicion;
 pub use upkeep::DlqPending;
 
@@ -92,6 +94,7 @@ pub struct Queue {
     /// The records whose next delivery is [`Suspicion::Abandoned`]. They are not stored.
     abandoned: BTreeSet<Offset>,
     rate: Rate,
+    rounds: Rounds,
     totals: QueueTotals,
     last_accepted: Option<(Offset, Timestamp)>,
 }
@@ -129,6 +132,7 @@ impl Queue {
             skipped_balance: 0,
             abandoned: BTreeSet::new(),
             rate: Rate::new(now.monotonic),
+            rounds: Rounds::default(),
             totals: QueueTotals::default(),
             last_accepted: None,
         }

@@ -3,8 +3,9 @@
 use ottla_base::RetryOverride;
 
 use super::*;
-use crate::AckKind::{Accept, Reject, Release};
+use crate::AckKind::{Accept, Reject, Release, Renew};
 use crate::Corrections;
+use crate::history::REASON_FORGOTTEN;
 
 const QUEUE: Policy = Policy { is_strict: true, ..POLICY };
 
@@ -46,6 +47,36 @@ fn a_full_history_forgets_finished_jobs_before_reasons_and_claims_nothing_about_
     leader.queues.delete(GROUP);
     leader.write();
     assert!(leader.stored.is_empty());
+}
+
+#[test]
+fn a_full_history_forgets_reasons_before_the_progress_of_open_jobs() {
+    let reason = "e".repeat(500);
+    let mut leader = Leader::new(Policy { history_bytes_max: 2000, ..QUEUE }, 20);
+    leader.fetch("a", 20);
+    leader.acknowledge_with(0, Renew, Some("step 1"), None);
+    (0..8).for_each(|offset| leader.acknowledge_with(offset, Release, Some(&reason), None));
+    assert_eq!([1, 7].map(|offset| leader.job(offset).reason), [Some(REASON_FORGOTTEN.into()), Some(reason.clone())]);
+
+    (8..20).for_each(|offset| leader.acknowledge_with(offset, Release, Some(&reason), None));
+    leader.fail_over();
+    assert_eq!((leader.job(0).progress.as_deref(), leader.job(1).reason), (Some("step 1"), None));
+}
+
+#[test]
+fn jobs_that_always_come_back_starve_no_others() {
+    let mut ordered = Leader::new(Policy { orders_by_key: true, delivery_count_limit: 1000, ..QUEUE }, 6);
+    ordered.keys.extend((0..6).map(|offset| (Offset(offset), offset as u64)));
+    for mut leader in [Leader::new(Policy { delivery_count_limit: 1000, ..QUEUE }, 6), ordered] {
+        let mut accepted = Vec::new();
+        for _ in 0..40 {
+            for (offset, _) in leader.fetch("a", 2) {
+                leader.acknowledge_with(offset, if offset < 2 { Release } else { Accept }, None, None);
+                accepted.extend((offset >= 2).then_some(offset));
+            }
+        }
+        assert_eq!(accepted, [2, 3, 4, 5]);
+    }
 }
 
 #[test]

@@ -31,7 +31,7 @@ pub(super) async fn run(admin: Arc<Admin>, target: Target, mut queue: mpsc::Rece
         tokio::select! {
             biased;
             1.. = queue.recv_many(&mut jobs, QUEUE_LEN), if writer.pending.len() < PENDING_MAX => {
-                match writer.prepare().await {
+                match writer.prepare(&jobs).await {
                     Ok(()) => writer.accept(&mut jobs),
                     Err(error) => reject_all(&mut queue, &mut jobs, error).await,
                 }
@@ -98,12 +98,13 @@ impl<'a> Writer<'a> {
         })
     }
 
-    /// Has a producer with recent metadata.
-    async fn prepare(&mut self) -> Result<()> {
+    /// Has a producer with recent metadata. A partition that `jobs` name may have been added just now.
+    async fn prepare(&mut self, jobs: &[Job]) -> Result<()> {
         let now = timer::now();
+        let lacks_partition = jobs.iter().any(|job| self.check_partitions(job).is_err());
         if !self.is_producer_sound && self.pending.is_empty() {
             *self = Writer::new(self.admin, self.target).await?;
-        } else if now >= self.metadata_at + METADATA_AGE_MAX {
+        } else if lacks_partition || now >= self.metadata_at + METADATA_AGE_MAX {
             check_exists(self.admin, self.target).await?;
             self.producer.refresh().await?;
             self.metadata_at = timer::now();

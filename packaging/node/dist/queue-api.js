@@ -14,8 +14,10 @@ export class QueueApi {
     #group;
     #settings;
     #recreates;
+    #keepsLowerRate;
     #ready;
-    constructor(name, options, { recreates = false, ...settings } = {}) {
+    constructor(name, options, setUp = {}) {
+        const { recreates = false, keepsLowerRate = false, ...settings } = setUp;
         if (typeof name !== "string" || !TOPIC_NAME.test(name)) {
             throw new TypeError(`a queue's name has up to 249 letters, digits, ".", "_" and "-", unlike ${inspect(name)}`);
         }
@@ -24,6 +26,7 @@ export class QueueApi {
         this.#group = optional(options.shareGroup, (group) => text("shareGroup", group));
         this.#settings = { order_by_key: optional(options.orderByKey, Boolean), ...settings };
         this.#recreates = recreates;
+        this.#keepsLowerRate = keepsLowerRate;
     }
     /** Resolves once the queue is set up. After a failure, the next call begins again. */
     ready() {
@@ -71,10 +74,11 @@ export class QueueApi {
         const queue = await unless([403, 404], this.cluster.send({ method: "GET", path }));
         const put = (settings) => this.cluster.send({ method: "PUT", path, body: JSON.stringify(settings) });
         const { rate, ...others } = this.#settings;
+        const wanted = this.#keepsLowerRate ? others : this.#settings;
         try {
             // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
-            const { settings } = queue && this.#isSatisfiedBy(queue.settings) ? queue : await put(others);
-            if (rate && this.#shouldStore(rate, settings))
+            const { settings } = queue && isSatisfied(wanted, queue.settings) ? queue : await put(wanted);
+            if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings))
                 await put({ rate });
         }
         catch (error) {
@@ -82,11 +86,6 @@ export class QueueApi {
             if (!hasStatus(error, 403) || queue?.settings)
                 throw error;
         }
-    }
-    #isSatisfiedBy(actual) {
-        const { order_by_key, lock_ms } = this.#settings;
-        const hasOrder = order_by_key === undefined || order_by_key === actual?.order_by_key;
-        return hasOrder && (lock_ms === undefined || lock_ms === actual?.lock_ms);
     }
     /** A queue has one rate, which may be an operator's. So a worker only lowers it, and warns if it asks for more. */
     #shouldStore(rate, actual) {
@@ -100,4 +99,9 @@ export class QueueApi {
         }
         return excess < 0;
     }
+}
+function isSatisfied({ order_by_key, rate, lock_ms }, actual) {
+    const hasOrder = order_by_key === undefined || order_by_key === actual?.order_by_key;
+    const hasRate = !rate || (rate.max === actual?.rate_max && rate.window_ms === (actual.rate_window_ms ?? 1000));
+    return hasOrder && hasRate && (lock_ms === undefined || lock_ms === actual?.lock_ms);
 }

@@ -31,6 +31,8 @@ export type Query = Record<string, string | number | undefined>;
 export interface SetUp extends Pick<wire.Settings, "rate" | "lock_ms"> {
   /** True to create the queue again after its deletion. */
   recreates?: boolean;
+  /** True to keep a lower rate, which may be BullMQ's global rate limit. */
+  keepsLowerRate?: boolean;
 }
 
 export class QueueApi {
@@ -39,9 +41,11 @@ export class QueueApi {
   readonly #group: string | undefined;
   readonly #settings: wire.Settings;
   readonly #recreates: boolean;
+  readonly #keepsLowerRate: boolean;
   #ready: Promise<void> | undefined;
 
-  constructor(name: string, options: QueueBaseOptions, { recreates = false, ...settings }: SetUp = {}) {
+  constructor(name: string, options: QueueBaseOptions, setUp: SetUp = {}) {
+    const { recreates = false, keepsLowerRate = false, ...settings } = setUp;
     if (typeof name !== "string" || !TOPIC_NAME.test(name)) {
       throw new TypeError(`a queue's name has up to 249 letters, digits, ".", "_" and "-", unlike ${inspect(name)}`);
     }
@@ -50,6 +54,7 @@ export class QueueApi {
     this.#group = optional(options.shareGroup, (group) => text("shareGroup", group));
     this.#settings = { order_by_key: optional(options.orderByKey, Boolean), ...settings };
     this.#recreates = recreates;
+    this.#keepsLowerRate = keepsLowerRate;
   }
 
   /** Resolves once the queue is set up. After a failure, the next call begins again. */
@@ -101,20 +106,15 @@ export class QueueApi {
     const put = (settings: wire.Settings) =>
       this.cluster.send<Pick<wire.Queue, "settings">>({ method: "PUT", path, body: JSON.stringify(settings) });
     const { rate, ...others } = this.#settings;
+    const wanted = this.#keepsLowerRate ? others : this.#settings;
     try {
       // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
-      const { settings } = queue && this.#isSatisfiedBy(queue.settings) ? queue : await put(others);
-      if (rate && this.#shouldStore(rate, settings)) await put({ rate });
+      const { settings } = queue && isSatisfied(wanted, queue.settings) ? queue : await put(wanted);
+      if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings)) await put({ rate });
     } catch (error) {
       // A user who may only add or take jobs cannot see the queue or its settings, and has to trust them.
       if (!hasStatus(error, 403) || queue?.settings) throw error;
     }
-  }
-
-  #isSatisfiedBy(actual: wire.Queue["settings"]): boolean {
-    const { order_by_key, lock_ms } = this.#settings;
-    const hasOrder = order_by_key === undefined || order_by_key === actual?.order_by_key;
-    return hasOrder && (lock_ms === undefined || lock_ms === actual?.lock_ms);
   }
 
   /** A queue has one rate, which may be an operator's. So a worker only lowers it, and warns if it asks for more. */
@@ -128,4 +128,10 @@ export class QueueApi {
     }
     return excess < 0;
   }
+}
+
+function isSatisfied({ order_by_key, rate, lock_ms }: wire.Settings, actual: wire.Queue["settings"]): boolean {
+  const hasOrder = order_by_key === undefined || order_by_key === actual?.order_by_key;
+  const hasRate = !rate || (rate.max === actual?.rate_max && rate.window_ms === (actual.rate_window_ms ?? 1000));
+  return hasOrder && hasRate && (lock_ms === undefined || lock_ms === actual?.lock_ms);
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import * as bullmq from "../dist/cjs/bullmq/index.js";
 import { UnrecoverableError, Worker } from "../dist/index.js";
 import { events, gate, MockNode, startWorker } from "./mock.js";
 
@@ -263,18 +264,23 @@ test("a paused worker takes nothing until it resumes", async (t) => {
   await Promise.all([overtaken, events(worker, "completed")]);
 });
 
-test("a limiter lowers the rate of its queue, and warns instead of raising it", async (t) => {
+test("a limiter replaces the rate of its queue, but one of ottla/bullmq warns instead of raising it", async (t) => {
   const node = await MockNode.start(t);
   node.intercept = ({ route }) =>
     route === "GET" ? [200, { settings: { rate_max: 60, rate_window_ms: 6000 } }] : undefined;
   const warn = t.mock.method(process, "emitWarning", () => {});
   for (const max of [11, 10, 9]) {
-    await startWorker(t, node.address, () => {}, { limiter: { max, duration: 1000 }, autorun: false }).waitUntilReady();
+    const options = { connection: node.address, limiter: { max, duration: 1000 }, autorun: false };
+    const worker = new bullmq.Worker("mail", async () => {}, options);
+    t.after(() => worker.close());
+    await worker.waitUntilReady();
   }
+  const limiter = { max: 12, duration: 1000 };
+  await startWorker(t, node.address, () => {}, { limiter, autorun: false }).waitUntilReady();
 
   assert.deepEqual(
     node.sent("PUT").map(({ body }) => body),
-    [{ rate: { max: 9, window_ms: 1000 } }],
+    [{ rate: { max: 9, window_ms: 1000 } }, { rate: { max: 12, window_ms: 1000 } }],
   );
   assert.equal(warn.mock.callCount(), 1);
   assert.match(warn.mock.calls[0].arguments[0], /60 in 6000 ms, not the limiter of 11 in 1000 ms/);

@@ -16,12 +16,14 @@ export type Query = Record<string, string | number | undefined>;
 export interface SetUp extends Pick<wire.Settings, "rate" | "lock_ms"> {
     /** True to create the queue again after its deletion. */
     recreates?: boolean;
+    /** True to keep a lower rate, which may be BullMQ's global rate limit. */
+    keepsLowerRate?: boolean;
 }
 export declare class QueueApi {
     #private;
     readonly topic: string;
     readonly cluster: Cluster;
-    constructor(name: string, options: QueueBaseOptions, { recreates, ...settings }?: SetUp);
+    constructor(name: string, options: QueueBaseOptions, setUp?: SetUp);
     /** Resolves once the queue is set up. After a failure, the next call begins again. */
     ready(): Promise<void>;
     /** Makes the next call look for the queue again. */

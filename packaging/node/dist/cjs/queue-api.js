@@ -17,8 +17,10 @@ class QueueApi {
     #group;
     #settings;
     #recreates;
+    #keepsLowerRate;
     #ready;
-    constructor(name, options, { recreates = false, ...settings } = {}) {
+    constructor(name, options, setUp = {}) {
+        const { recreates = false, keepsLowerRate = false, ...settings } = setUp;
         if (typeof name !== "string" || !TOPIC_NAME.test(name)) {
             throw new TypeError(`a queue's name has up to 249 letters, digits, ".", "_" and "-", unlike ${(0, node_util_1.inspect)(name)}`);
         }
@@ -27,6 +29,7 @@ class QueueApi {
         this.#group = (0, check_js_1.optional)(options.shareGroup, (group) => (0, check_js_1.text)("shareGroup", group));
         this.#settings = { order_by_key: (0, check_js_1.optional)(options.orderByKey, Boolean), ...settings };
         this.#recreates = recreates;
+        this.#keepsLowerRate = keepsLowerRate;
     }
     /** Resolves once the queue is set up. After a failure, the next call begins again. */
     ready() {
@@ -74,10 +77,11 @@ class QueueApi {
         const queue = await (0, errors_js_1.unless)([403, 404], this.cluster.send({ method: "GET", path }));
         const put = (settings) => this.cluster.send({ method: "PUT", path, body: JSON.stringify(settings) });
         const { rate, ...others } = this.#settings;
+        const wanted = this.#keepsLowerRate ? others : this.#settings;
         try {
             // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
-            const { settings } = queue && this.#isSatisfiedBy(queue.settings) ? queue : await put(others);
-            if (rate && this.#shouldStore(rate, settings))
+            const { settings } = queue && isSatisfied(wanted, queue.settings) ? queue : await put(wanted);
+            if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings))
                 await put({ rate });
         }
         catch (error) {
@@ -85,11 +89,6 @@ class QueueApi {
             if (!(0, errors_js_1.hasStatus)(error, 403) || queue?.settings)
                 throw error;
         }
-    }
-    #isSatisfiedBy(actual) {
-        const { order_by_key, lock_ms } = this.#settings;
-        const hasOrder = order_by_key === undefined || order_by_key === actual?.order_by_key;
-        return hasOrder && (lock_ms === undefined || lock_ms === actual?.lock_ms);
     }
     /** A queue has one rate, which may be an operator's. So a worker only lowers it, and warns if it asks for more. */
     #shouldStore(rate, actual) {
@@ -105,3 +104,8 @@ class QueueApi {
     }
 }
 exports.QueueApi = QueueApi;
+function isSatisfied({ order_by_key, rate, lock_ms }, actual) {
+    const hasOrder = order_by_key === undefined || order_by_key === actual?.order_by_key;
+    const hasRate = !rate || (rate.max === actual?.rate_max && rate.window_ms === (actual.rate_window_ms ?? 1000));
+    return hasOrder && hasRate && (lock_ms === undefined || lock_ms === actual?.lock_ms);
+}

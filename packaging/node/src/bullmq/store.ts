@@ -40,7 +40,7 @@ export class Store {
     this.name = name;
     this.prefix = text("prefix", prefix);
     const topic = prefix === DEFAULT_PREFIX ? escaped(name) : `${escaped(prefix)}--${escaped(name)}`;
-    this.api = new QueueApi(topic, { connection, orderByKey }, { ...setUp, recreates: true });
+    this.api = new QueueApi(topic, { connection, orderByKey }, { ...setUp, recreates: true, keepsLowerRate: true });
     this.adder = new Adder(this.api);
   }
 

@@ -36,7 +36,7 @@ class Store {
         this.name = name;
         this.prefix = (0, check_js_1.text)("prefix", prefix);
         const topic = prefix === base_js_1.DEFAULT_PREFIX ? escaped(name) : `${escaped(prefix)}--${escaped(name)}`;
-        this.api = new queue_api_js_1.QueueApi(topic, { connection, orderByKey }, { ...setUp, recreates: true });
+        this.api = new queue_api_js_1.QueueApi(topic, { connection, orderByKey }, { ...setUp, recreates: true, keepsLowerRate: true });
         this.adder = new adder_js_1.Adder(this.api);
     }
     /** The job at `place`, in any state, after waiting up to `wait` seconds for its end. */

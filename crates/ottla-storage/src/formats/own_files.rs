@@ -2,7 +2,7 @@
 //! kind of file needs its name here.
 
 use super::closed_marker::ClosedMarker;
-use super::file_names::{CUT, DELETED, EPOCHS, OF_SEGMENT, REBUILDING, SNAPSHOT, STAGED, TRUNCATION, offset_of};
+use super::file_names::{CUT, DELETED, EPOCHS, LOG, OF_SEGMENT, REBUILDING, SNAPSHOT, STAGED, TRUNCATION, offset_of};
 use super::fingerprint::{self, Fingerprint};
 use super::loss_marker::Loss;
 use super::{log_start_marker, partition_metadata, unconfirmed_start, unfinished_marker};
@@ -41,6 +41,10 @@ const FIXED_NAMES: [&str; 16] = [
 /// True if a partition's directory or a stray one may have a file called `name`.
 pub(crate) fn is_of_partition(name: &str) -> bool {
     let has_offset = |suffix: &&str| offset_of(name, suffix).is_some();
+    // A person may have parked a segment under this name. Ours is replaced by the next attempt.
+    if has_offset(&[LOG, TEMPORARY_SUFFIX].concat().as_str()) {
+        return false;
+    }
 
     FIXED_NAMES.contains(&name)
         || OF_SEGMENT.iter().chain(&[SNAPSHOT, REBUILDING, CUT]).any(has_offset)
@@ -99,7 +103,7 @@ mod tests {
         check("N-N.swap N-N.00000000000000ff.due N-00000000000000ff.journal loss-N-N.gap log-start-N", true);
         check("partition-3 partition.metadata.tmp unconfirmed-start-N reason .lock closed-7-42 unfinished-42", true);
         check(
-            "N.log.bak N.log.gz N 42.log server.log notes.tmp old.deleted bills.due partition-map topic-notes .tmp",
+            "N.log.bak N.log.tmp N.log.gz N 42.log server.log notes.tmp old.deleted bills.due partition-map topic-notes .tmp",
             false,
         );
     }

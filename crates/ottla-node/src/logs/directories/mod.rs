@@ -252,7 +252,8 @@ fn check_ids_differ(locked: &[LockedDirectory]) -> anyhow::Result<()> {
         if let Some(other) = seen.insert(id, directory.path()) {
             let (one, two) = (other.display(), directory.path().display());
             bail!(
-                "log directories {one} and {two} have the same id ({id}): one is a copy of the other, remove it from log.dirs"
+                "log directories {one} and {two} have the same id ({id}): if one is a copy of the other, remove it from \
+                 log.dirs; if it only has the other's meta.properties, put its own back"
             );
         }
     }

@@ -145,6 +145,12 @@ pub struct Content {
     pub epochs: Vec<(LeaderEpoch, Range<Offset>)>,
     /// The other bytes, which are corrupt or repeat offsets.
     pub skipped_bytes: u64,
+    /// The offsets whose files a replica lacks, also before and behind `offsets`.
+    #[serde(default)]
+    pub missing: Vec<Range<Offset>>,
+    /// The offsets of its known losses, whether or not they are acknowledged.
+    #[serde(default)]
+    pub lost: Vec<Range<Offset>>,
     /// True if the last records have `LogAppendTime`.
     #[serde(default)]
     pub has_append_time: bool,

@@ -55,6 +55,7 @@ impl Admin {
                 end_offset: content.offsets.end.0,
                 committed_offset: reached.0,
                 skipped_bytes: content.skipped_bytes,
+                missing_offsets: content.missing.iter().map(|gap| gap.start.0..gap.end.0).collect(),
                 open_transactions: 0,
             };
             if !adoption.dry_run {

@@ -6,6 +6,8 @@
 mod adopt;
 mod plan;
 
+use std::ops::Range;
+
 use ottla_base::TopicId;
 use serde::Serialize;
 
@@ -67,6 +69,8 @@ pub struct AdoptedPartition {
     pub committed_offset: i64,
     /// The bytes that were left out, because they are corrupt or repeat offsets.
     pub skipped_bytes: u64,
+    /// The offsets whose files the copy lacks.
+    pub missing_offsets: Vec<Range<i64>>,
     /// The number of transactions that had no marker, and were aborted. A dry run does not count them.
     pub open_transactions: usize,
 }

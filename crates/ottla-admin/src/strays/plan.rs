@@ -107,6 +107,11 @@ fn is_older_state(replica: &LiveReplica, stray: &Content) -> bool {
     if replica.offsets.start > stray.offsets.start || replica.offsets.end > stray.offsets.end {
         return false;
     }
+    // The replica would keep those records only until it is replaced.
+    let mut gaps = stray.missing.iter().chain(&stray.lost);
+    if gaps.any(|gap| gap.start < replica.offsets.end && replica.offsets.start < gap.end) {
+        return false;
+    }
     stray.epochs.iter().all(|(epoch, offsets)| match epoch.cmp(&last_epoch) {
         Ordering::Less => offsets.end < replica.offsets.end,
         Ordering::Equal => true,
@@ -140,7 +145,9 @@ pub(super) fn rank(candidates: &mut [Candidate]) {
     candidates.sort_by_key(|Candidate { content, .. }| {
         let is_whole = content.is_replica && !content.offsets.is_empty();
         let length = (Some(content.offsets.end) >= end_min, is_whole, content.leader_epoch, content.offsets.end);
-        (Reverse(length), content.skipped_bytes, content.offsets.start)
+        let gaps = content.missing.iter().chain(&content.lost);
+        let missing = gaps.fold(0, |sum: i64, gap| sum.saturating_add(gap.end - gap.start));
+        (Reverse(length), missing, content.skipped_bytes, content.offsets.start)
     });
 }
 
@@ -168,6 +175,8 @@ mod tests {
             offsets,
             leader_epoch,
             skipped_bytes,
+            missing: Vec::new(),
+            lost: Vec::new(),
             has_append_time: false,
         }
     }
@@ -218,6 +227,9 @@ mod tests {
         for older in [live(0, 4, 0), live(0, 10, 1), live(5, 11, 3), live(5, 30, 3)] {
             assert!(is_older_state(&older, &stray), "{older:?}");
             assert!(!is_older_state(&older, &Content { skipped_bytes: 1, ..stray.clone() }));
+            let gaps = Vec::from([older.offsets.clone()]);
+            assert!(!is_older_state(&older, &Content { missing: gaps.clone(), ..stray.clone() }));
+            assert!(!is_older_state(&older, &Content { lost: gaps, ..stray.clone() }));
             assert!(!is_older_state(&older, &Content { is_replica: false, ..stray.clone() }));
             assert!(!is_older_state(&LiveReplica { last_epoch: None, ..older }, &stray));
         }
@@ -228,11 +240,17 @@ mod tests {
 
     #[test]
     fn the_longest_intact_replica_leads() {
-        let contents =
-            [content(false, 3, 99, 0), content(true, 1, 50, 0), content(true, 2, 9, 7), content(true, 2, 9, 0)];
+        let with_gap = Content { missing: Vec::from([Offset(3)..Offset(5)]), ..content(true, 2, 9, 0) };
+        let contents = [
+            content(false, 3, 99, 0),
+            content(true, 1, 50, 0),
+            with_gap,
+            content(true, 2, 9, 7),
+            content(true, 2, 9, 0),
+        ];
         let candidate = |(broker, content)| Candidate { broker, location: location(), content };
         let mut candidates = Vec::from_iter((1..).zip(contents).map(candidate));
         rank(&mut candidates);
-        assert_eq!(Vec::from_iter(candidates.iter().map(|it| it.broker)), [4, 3, 2, 1]);
+        assert_eq!(Vec::from_iter(candidates.iter().map(|it| it.broker)), [5, 4, 3, 2, 1]);
     }
 }

@@ -4,7 +4,7 @@
 use ottla_base::{LeaderEpoch, TopicPartition};
 use ottla_metadata::skip_epoch;
 use ottla_protocol::strays::{Content, Location, Reply, Target, Task};
-use ottla_storage::{Staging, StrayContent, StraySource, Verification};
+use ottla_storage::{Staging, StraySource, Verification};
 
 use super::listing::is_stray_name;
 use super::{Rejection, Strays};
@@ -104,15 +104,15 @@ impl Strays {
         match progress {
             Progress::Measuring(source) => {
                 let Some(content) = source.measure()? else { return Ok(Reply::Unfinished) };
-                let StrayContent { is_replica, offsets, leader_epoch, epochs, skipped_bytes, has_append_time, .. } =
-                    content;
                 Ok(Reply::Measured(Content {
-                    is_replica,
-                    offsets,
-                    leader_epoch,
-                    epochs,
-                    skipped_bytes,
-                    has_append_time,
+                    is_replica: content.is_replica,
+                    offsets: content.offsets,
+                    leader_epoch: content.leader_epoch,
+                    epochs: content.epochs,
+                    skipped_bytes: content.skipped_bytes,
+                    missing: content.missing,
+                    lost: content.lost,
+                    has_append_time: content.has_append_time,
                 }))
             }
             Progress::Staging(staging) => {

@@ -33,7 +33,7 @@ impl StraySource {
         if self.content().skipped_bytes > 0 || is_cut_file(&self.path) {
             return Ok(Verification::Kept);
         }
-        // The new log does not know of the loss, so only the stray still reports it.
+        // The missing files may yet turn up, and they fit only here.
         if Loss::list(&*self.disk, &self.path)?.iter().any(|loss| loss.state != LossState::Acknowledged) {
             return Ok(Verification::Kept);
         }

@@ -11,6 +11,7 @@ use ottla_base::{LeaderEpoch, Offset};
 use ottla_records::{Header, TimestampType};
 
 use super::STEP_BYTES;
+use super::traces::Traces;
 use crate::directory::stray_listing::{self, base_offset, is_cut_file};
 use crate::disk::Disk;
 use crate::error::Result;
@@ -33,6 +34,10 @@ pub struct StrayContent {
     pub bytes: u64,
     /// The bytes that are corrupt, or repeat the offsets of earlier batches.
     pub skipped_bytes: u64,
+    /// The offsets whose files a replica lacks, also before and behind `offsets`.
+    pub missing: Vec<Range<Offset>>,
+    /// The offsets of its known losses, whether or not they are acknowledged.
+    pub lost: Vec<Range<Offset>>,
     /// True if the last records have `LogAppendTime`.
     pub has_append_time: bool,
 }
@@ -41,6 +46,7 @@ pub struct StrayContent {
 pub struct StraySource {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) path: PathBuf,
+    pub(super) traces: Traces,
     log_start_offset: Offset,
     unread: VecDeque<(Offset, PathBuf)>,
     current: Option<IntactBatches>,
@@ -73,6 +79,9 @@ impl StraySource {
             unread.retain(|(_, file)| !is_cut_file(file));
         }
         let start = unread.front().map_or(Offset::ZERO, |(offset, _)| *offset).max(log_start_offset);
+
+        let traces = if is_replica { Traces::read(&*disk, path)? } else { Traces::default() };
+        let head = traces.deleted_end.map(|deleted_end| deleted_end.max(log_start_offset)..start);
         let content = StrayContent {
             is_replica,
             offsets: start..start,
@@ -80,11 +89,14 @@ impl StraySource {
             epochs: Vec::new(),
             bytes: 0,
             skipped_bytes: 0,
+            missing: Vec::from_iter(head.filter(|head| !head.is_empty())),
+            lost: [&traces.reported[..], &traces.accepted, &traces.former].concat(),
             has_append_time: false,
         };
         Ok(StraySource {
             disk,
             path: path.to_owned(),
+            traces,
             log_start_offset,
             unread,
             current: None,
@@ -101,7 +113,9 @@ impl StraySource {
         let step_end = self.content.bytes + STEP_BYTES;
         while self.content.bytes < step_end {
             if self.peek()?.is_none() {
-                return Ok(Some(self.content.clone()));
+                let mut content = self.content.clone();
+                content.missing.extend(self.missing_end());
+                return Ok(Some(content));
             }
             self.consume();
         }
@@ -115,6 +129,11 @@ impl StraySource {
 
     pub(super) fn content(&self) -> &StrayContent {
         &self.content
+    }
+
+    /// The offsets behind the last batch whose files are missing. All batches must have been read.
+    pub(super) fn missing_end(&self) -> Option<Range<Offset>> {
+        Some(self.content.offsets.end..self.traces.known_end).filter(|end| !end.is_empty())
     }
 
     /// The next batch, which stays the next until [`StraySource::consume`].
@@ -158,8 +177,10 @@ impl StraySource {
             content.skipped_bytes += header.size_in_bytes() as u64;
         } else if header.last_offset() >= self.log_start_offset {
             let has_skipped = mem::replace(&mut self.skipped_before, content.skipped_bytes) < content.skipped_bytes;
-            let has_lost = mem::take(&mut self.lacks_file) || has_skipped;
+            let lacks_file = mem::take(&mut self.lacks_file);
+            let has_lost = lacks_file || has_skipped;
             self.gap = Some(content.offsets.end..header.base_offset).filter(|gap| has_lost && !gap.is_empty());
+            content.missing.extend(self.gap.clone().filter(|_| lacks_file && content.is_replica));
 
             content.offsets.end = header.next_offset();
             content.leader_epoch = content.leader_epoch.max(header.leader_epoch);

@@ -140,12 +140,24 @@ impl Staging {
         self.log.append_replicated(reset.with_position(self.log.log_end_offset(), epoch).bytes(), now).map(drop)
     }
 
+    /// Has the copy report what the stray lacks. No start could find that, because the copy has no gaps between its files.
+    fn inherit_losses(&mut self) -> Result<()> {
+        let traces = &self.source.traces;
+        let missing = self.source.content().missing.iter().filter(|gap| !traces.has_accepted(gap));
+        traces.reported.iter().chain(missing).try_for_each(|lost| self.log.inherit_loss(lost.clone()).map(drop))
+    }
+
     fn finish(&mut self, now: Timestamp) -> Result<StagedLog> {
         self.aborted_at_end = self.open_transactions();
+        self.inherit_losses()?;
+
         let end = self.log.log_end_offset();
-        let least_end = (self.may_be_outdated || self.reached > end).then_some(self.reached.max(end));
+        let missing_end = self.source.missing_end();
+        let reached = self.reached.max(missing_end.as_ref().map_or(Offset::ZERO, |missing| missing.end));
+        let least_end = (self.may_be_outdated || reached > end).then_some(reached.max(end));
         let StraySource { disk, path, .. } = &self.source;
         if is_cut_file(path) || read_topic_id(&**disk, path)? != Some(self.staged.topic_id) {
+            missing_end.into_iter().try_for_each(|missing| self.log.inherit_loss(missing).map(drop))?;
             self.forget_producers(now)?;
         } else if let Some(known_end) = unfinished_marker::read(&**disk, path)?.max(least_end) {
             // Groups that have read further would skip new records at the same offsets.

@@ -127,6 +127,11 @@ fn show_notes(outcome: &AdoptedTopic) {
             ));
         }
     }
+    for AdoptedPartition { partition, missing_offsets, .. } in &outcome.partitions {
+        for gap in missing_offsets {
+            note(format!("{topic}-{partition} lacks the files of offsets {} to {}", gap.start, gap.end - 1));
+        }
+    }
     for kept in &outcome.kept {
         note(format!("broker {} keeps {}: {}", kept.broker, kept.name, kept.cause));
     }

@@ -46,6 +46,33 @@ fn forgotten_topics_return_with_their_offsets_and_their_groups() -> Result<()> {
 }
 
 #[test]
+fn an_adoption_reports_the_segments_that_a_stray_lacks() -> Result<()> {
+    let topics = [("head", 0, "b\nc\n"), ("middle", 1, "a\nc\n"), ("tail", 2, "a\nb\n")];
+    let mut node = Broker::start_default()?;
+    let bootstrap = node.bootstrap();
+    let backup = Backup::of(&node, "__cluster_metadata-0")?;
+    for (topic, ..) in topics {
+        ottla(&bootstrap, &format!("topic create {topic} --partitions 1 --config segment.ms=1"), "")?;
+        ["a", "b", "c"].iter().try_for_each(|it| ottla(&bootstrap, &format!("produce {topic}"), it).map(drop))?;
+    }
+    node.stop()?;
+    backup.restore()?;
+    recover(&node)?;
+    node.start()?;
+    wait_for_advice(&bootstrap);
+
+    for (topic, offset, left) in topics {
+        let mut paths = fs::read_dir(node.data_dir())?.flatten().map(|entry| entry.path());
+        let stray = paths.find(|path| path.file_stem().is_some_and(|stem| *stem == *format!("{topic}-0"))).unwrap();
+        fs::remove_file(stray.join(format!("{offset:020}.log")))?;
+        ottla(&bootstrap, &format!("log stray adopt {topic}"), "")?;
+        wait_for_description(&OttlaCli::new(&bootstrap), 1, &format!("{topic}-0 at offsets {offset} to "));
+        assert_eq!(ottla(&bootstrap, &format!("consume {topic} --exit"), "")?, left);
+    }
+    Ok(())
+}
+
+#[test]
 fn a_lost_sole_controller_is_replaced_although_a_consumer_has_gone_on() -> Result<()> {
     const CONTROLLER: u8 = 2;
     let mut cluster = ClusterPlan::dedicated(1, 1).start()?;

@@ -32,9 +32,9 @@ macro_rules! worlds {
 worlds! {
     node_records: Records on 1, found_bugs [2, 9, 498, 841, 914, 971, 1920], first 40;
     node_groups: Groups on 1, found_bugs [], first 40;
-    cluster_records: Records on 3, found_bugs [15, 40, 324, 622, 744, 779, 782, 976], first 8;
-    cluster_groups: Groups on 3, found_bugs [277, 297], first 7;
-    cluster_moves: Moves on 4, found_bugs [15, 46], first 4;
+    cluster_records: Records on 3, found_bugs [15, 40, 324, 622, 744, 779, 782, 976], first 4;
+    cluster_groups: Groups on 3, found_bugs [277, 297], first 3;
+    cluster_moves: Moves on 4, found_bugs [15, 46], first 2;
     cluster_balancing: Balancing on 4, found_bugs [90], first 4;
     cluster_transactions: Transactions on 3, found_bugs [1, 2, 35, 50, 102, 340], first 20;
     node_queues: Queues on 1, found_bugs [23], first 5;

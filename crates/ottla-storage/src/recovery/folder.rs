@@ -64,11 +64,27 @@ impl Folder {
             // `Log::correct_gaps` needs the aborted transactions of a partition's lost segment.
             let is_needed = marker.is_some()
                 && folder.segments.first().is_some_and(|first| offset_of(&entry.name, TXN_INDEX) > Some(*first));
-            if !entry.is_dir && (is_rubbish || is_orphan) && !is_needed {
+            if !entry.is_dir
+                && (is_rubbish || is_orphan)
+                && !is_needed
+                && !folder.is_parked(disk, directory, &entry.name)?
+            {
                 disk.remove_file(&directory.join(&entry.name))?;
             }
         }
         Ok(folder)
+    }
+
+    /// True if somebody has renamed a segment to `name`. A log's own leftover is below its marker, or a part of another file.
+    fn is_parked(&self, disk: &dyn Disk, directory: &Path, name: &str) -> Result<bool> {
+        let base_offset = offset_of(name.strip_suffix(DELETED).unwrap_or_default(), LOG).or(offset_of(name, CLEANED));
+        let (Some(base_offset), Head::Marked(first)) = (base_offset, self.head) else { return Ok(false) };
+        if base_offset < first {
+            return Ok(false);
+        }
+
+        let segment_len = file_len(disk, &file_names::path(directory, base_offset, LOG))?.unwrap_or(0);
+        Ok(file_len(disk, &directory.join(name))? > Some(segment_len))
     }
 
     /// Removes the empty segments that stand in for lost ones and are not needed. An operator may have put back a file

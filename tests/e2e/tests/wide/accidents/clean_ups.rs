@@ -120,6 +120,27 @@ fn segments_that_a_duplicate_finder_has_linked_keep_their_own_records() -> Resul
 }
 
 #[test]
+fn a_segment_that_is_renamed_like_a_leftover_can_be_put_back() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    run(&broker, &format!("topic create t {SEGMENTED}"), "")?;
+    ["a", "b", "c", "d"].iter().try_for_each(|record| run(&broker, "produce t", record).map(drop))?;
+    let names = ["tmp", "deleted", "cleaned"].iter().zip(0..).map(|(suffix, at)| (format!("t-0/{at:020}.log"), suffix));
+
+    broker.stop()?;
+    names.clone().try_for_each(|(name, suffix)| shell(broker.data_dir(), &[&format!("mv {name} {name}.{suffix}")]))?;
+    for _ in 0..2 {
+        broker.start()?;
+        assert_eq!(run(&broker, CONSUME, "")?, "d\n");
+        broker.stop()?;
+    }
+
+    names.clone().try_for_each(|(name, suffix)| shell(broker.data_dir(), &[&format!("mv {name}.{suffix} {name}")]))?;
+    broker.start()?;
+    assert_eq!(run(&broker, CONSUME, "")?, "a\nb\nc\nd\n");
+    Ok(())
+}
+
+#[test]
 fn the_setting_with_the_next_schema_id_cannot_be_deleted() -> Result<()> {
     let broker = Broker::start_default()?;
     let delete = || run(&broker, "config alter --cluster --delete schema.registry.id.min", "");

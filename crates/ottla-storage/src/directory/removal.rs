@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use crate::PartitionFolder;
 use crate::disk::{self, Disk};
-use crate::formats::own_files;
+use crate::formats::file_names::{LOG, offset_of};
+use crate::formats::{log_start_marker, own_files};
 
 /// The files that a removal has kept, because they are not a log's.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,16 +59,39 @@ pub fn remove_log_folder(disk: &dyn Disk, folder: &Path) -> disk::Result<KeptFil
 
 /// Returns the names that are left.
 fn remove_own_files(disk: &dyn Disk, folder: &Path) -> disk::Result<Vec<String>> {
+    let put_back = put_back_files(disk, folder)?;
     let mut others = Vec::new();
     for entry in disk.list(folder)? {
         let path = folder.join(&entry.name);
-        if own_files::is_of_partition(&entry.name) && (!entry.is_dir || disk.is_link(&path)?) {
+        let is_own = own_files::is_of_partition(&entry.name) && !put_back.contains(&entry.name);
+        if is_own && (!entry.is_dir || disk.is_link(&path)?) {
             disk::remove_if_there(disk, &path)?;
         } else {
             others.push(entry.name);
         }
     }
     Ok(others)
+}
+
+/// The names of the segments that the log had deleted and an operator has put back, and of the marker that proves it. No
+/// copy of the log has their records.
+pub(crate) fn put_back_files(disk: &dyn Disk, folder: &Path) -> disk::Result<Vec<String>> {
+    let names = Vec::from_iter(disk.list(folder)?.into_iter().map(|entry| entry.name));
+    let markers = names.iter().filter_map(|name| Some((log_start_marker::offset_of(name)?, name)));
+    let Some((deleted_end, marker)) = markers.max().filter(|(_, name)| !log_start_marker::is_deleting(name)) else {
+        return Ok(Vec::new());
+    };
+
+    let mut put_back = Vec::new();
+    for name in names.iter().filter(|name| offset_of(name, LOG).is_some_and(|offset| offset < deleted_end)) {
+        if disk::file_len(disk, &folder.join(name))? > Some(0) {
+            put_back.push(name.clone());
+        }
+    }
+    if !put_back.is_empty() {
+        put_back.push(marker.clone());
+    }
+    Ok(put_back)
 }
 
 /// True if another name in the log directory leads to the target of `link`. The files may be a live partition's then.
@@ -115,6 +139,23 @@ mod tests {
         for _ in 0..2 {
             assert_eq!(remove_log_folder(&OsDisk, &folder), Ok(KeptFiles::None));
             assert_eq!(names(data.path()), [""; 0]);
+        }
+    }
+
+    #[test]
+    fn a_segment_that_was_put_back_below_the_log_start_stays() {
+        for (suffix, stays) in [("", true), (".deleting", false)] {
+            let data = tempfile::tempdir().unwrap();
+            let (folder, marker) = (data.path().join(DELETED), format!("log-start-{:020}{suffix}", 5));
+            create(&folder, &[&marker]);
+            for name in [SEGMENT, "00000000000000000005.log"] {
+                disk::atomic_write(&OsDisk, &folder.join(name), b"records").unwrap();
+            }
+
+            match remove_log_folder(&OsDisk, &folder).unwrap() {
+                KeptFiles::In(kept) => assert!(stays && names(&kept) == [SEGMENT, &marker]),
+                _ => assert!(!stays),
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 //! missing one.
 
 use super::{STEP_BYTES, StraySource};
+use crate::directory::removal::put_back_files;
 use crate::directory::stray_listing::is_cut_file;
 use crate::error::Result;
 use crate::formats::loss_marker::{Loss, LossState};
@@ -31,6 +32,9 @@ impl StraySource {
         }
         // A `.cut` file belongs to its log, which may append to it, and lets it expire.
         if self.content().skipped_bytes > 0 || is_cut_file(&self.path) {
+            return Ok(Verification::Kept);
+        }
+        if !put_back_files(&*self.disk, &self.path)?.is_empty() {
             return Ok(Verification::Kept);
         }
         // The missing files may yet turn up, and they fit only here.

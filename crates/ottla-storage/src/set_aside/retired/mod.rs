@@ -17,6 +17,7 @@ use ottla_base::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName, TopicP
 
 use super::{REASON, SetAside, StrayDeletion, StrayReason, cut_files, delete_stray};
 use crate::LogDirectory;
+use crate::directory::removal::put_back_files;
 use crate::directory::stray_listing;
 use crate::disk::{self, Disk, atomic_write, read_file, remove_if_there};
 use crate::error::Result;
@@ -160,10 +161,13 @@ impl RetiredReplica {
             self.delete(StrayDeletion::VerifiedCopy)?;
             return Ok(true);
         }
+        let put_back = put_back_files(self.disk(), &self.path)?;
         for entry in self.disk().list(&self.path)? {
             let path = self.path.join(&entry.name);
-            let stays =
-                entry.name == RETIRED || Loss::parse(&entry.name).is_some() || stray_listing::is_cut_file(&path);
+            let stays = entry.name == RETIRED
+                || put_back.contains(&entry.name)
+                || Loss::parse(&entry.name).is_some()
+                || stray_listing::is_cut_file(&path);
             if !stays && !entry.is_dir && own_files::is_of_partition(&entry.name) {
                 if stray_listing::base_offset(&path).is_some() {
                     tracing::info!(path = %path.display(), "deleting segment that another replica has intact");

@@ -117,6 +117,9 @@ pub struct Stray {
     pub partition: PartitionIndex,
     /// True if it is a health problem.
     pub has_reason: bool,
+    /// If it only stands in for a replica that has vanished, the offset that this one had reached.
+    #[serde(default)]
+    pub vanished_end: Offset,
 }
 
 /// A replica that the metadata assigns to the broker.
@@ -145,7 +148,7 @@ pub struct Content {
     pub epochs: Vec<(LeaderEpoch, Range<Offset>)>,
     /// The other bytes, which are corrupt or repeat offsets.
     pub skipped_bytes: u64,
-    /// The offsets whose files a replica lacks, also before and behind `offsets`.
+    /// The offsets whose files it lacks. Those of a replica may also lie before and behind `offsets`.
     #[serde(default)]
     pub missing: Vec<Range<Offset>>,
     /// The offsets of its known losses, whether or not they are acknowledged.

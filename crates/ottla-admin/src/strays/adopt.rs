@@ -32,8 +32,13 @@ impl Admin {
         }
         let mut plan = self.plan_adoption(adoption).await?;
         let read_up_to = self.highest_commits(adoption).await?;
+        let mut known_ends = read_up_to.clone();
+        for (partition, end) in &plan.vanished_ends {
+            let known = known_ends.entry(*partition).or_default();
+            *known = (*end).max(*known);
+        }
         if !adoption.dry_run {
-            self.add_stand_ins(&mut plan, &read_up_to).await?;
+            self.add_stand_ins(&mut plan, &known_ends).await?;
         }
 
         let mut outcome =
@@ -46,14 +51,14 @@ impl Admin {
                 outcome.occupied_partitions.push(partition.0);
                 continue;
             }
-            let reached = read_up_to.get(partition).copied().unwrap_or_default();
+            let reached = known_ends.get(partition).copied().unwrap_or_default();
             let mut adopted = AdoptedPartition {
                 partition: partition.0,
                 leader: *broker,
                 outdated_replicas: plan.brokers_with_records(*partition),
                 start_offset: content.offsets.start.0,
                 end_offset: content.offsets.end.0,
-                committed_offset: reached.0,
+                committed_offset: read_up_to.get(partition).map_or(0, |offset| offset.0),
                 skipped_bytes: content.skipped_bytes,
                 missing_offsets: content.missing.iter().map(|gap| gap.start.0..gap.end.0).collect(),
                 open_transactions: 0,
@@ -127,11 +132,11 @@ impl Admin {
         Ok(highest)
     }
 
-    /// Gives a stray to each partition of a forgotten topic that has none, although a group has read it. It would begin at offset 0.
-    async fn add_stand_ins(&self, plan: &mut Plan, read_up_to: &BTreeMap<PartitionIndex, Offset>) -> Result<()> {
+    /// Gives a stray to each partition of a forgotten topic that has none, although it has had records. It would begin at offset 0.
+    async fn add_stand_ins(&self, plan: &mut Plan, known_ends: &BTreeMap<PartitionIndex, Offset>) -> Result<()> {
         let first = plan.strays.values().flatten().next().filter(|_| plan.creates_topic);
         let Some(&(broker, _)) = first else { return Ok(()) };
-        for (partition, offset) in read_up_to {
+        for (partition, offset) in known_ends {
             if *offset > Offset::ZERO && !plan.strays.contains_key(partition) {
                 let reply = self.call_about_strays(broker, Call::CreateStandIn(plan.target(*partition))).await?;
                 let Reply::Created(location) = reply else { return Err(MISMATCH) };

@@ -3,7 +3,7 @@
 use std::cmp::{Ordering, Reverse};
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_base::{LeaderEpoch, PartitionIndex, TopicId, TopicName};
+use ottla_base::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName};
 use ottla_protocol::strays::{Content, Listing, LiveReplica, Location, Stray, Target};
 
 use super::{Adoption, Error};
@@ -16,6 +16,8 @@ pub(super) struct Plan {
     pub(super) creates_topic: bool,
     /// The strays of each partition, with their brokers.
     pub(super) strays: BTreeMap<PartitionIndex, Vec<(i32, Location)>>,
+    /// The offsets that vanished replicas of a forgotten topic had reached.
+    pub(super) vanished_ends: BTreeMap<PartitionIndex, Offset>,
     replicas: Vec<(i32, LiveReplica)>,
 }
 
@@ -40,6 +42,12 @@ impl Plan {
         }
 
         let target_id = listings.iter().find_map(|(_, listing)| listing.target_id);
+        let mut vanished_ends = BTreeMap::<_, Offset>::new();
+        for (_, stray) in found.iter().filter(|_| target_id.is_none() && adoption.new_name.is_none()) {
+            let end = vanished_ends.entry(stray.partition).or_default();
+            *end = stray.vanished_end.max(*end);
+        }
+
         let mut source_id = None;
         if is_single {
             found.retain(|(broker, _)| adoption.broker.is_none_or(|wanted| wanted == *broker));
@@ -72,7 +80,7 @@ impl Plan {
         }
         let replicas =
             listings.iter().flat_map(|(id, it)| it.replicas.iter().map(|live| (*id, live.clone()))).collect();
-        Ok(Plan { name, topic_id, creates_topic: target_id.is_none(), strays, replicas })
+        Ok(Plan { name, topic_id, creates_topic: target_id.is_none(), strays, vanished_ends, replicas })
     }
 
     pub(super) fn target(&self, partition: PartitionIndex) -> Target {
@@ -153,7 +161,7 @@ pub(super) fn rank(candidates: &mut [Candidate]) {
 
 #[cfg(test)]
 mod tests {
-    use ottla_base::{DirectoryId, Offset, Uuid};
+    use ottla_base::{DirectoryId, Uuid};
 
     use super::*;
 
@@ -187,6 +195,7 @@ mod tests {
             topic_id: Some(id(byte)),
             partition: PARTITION,
             has_reason,
+            vanished_end: Offset::ZERO,
         };
         let replicas = vec![LiveReplica {
             partition: PARTITION,

@@ -70,7 +70,13 @@ fn find(directory: &LogDirectory, source: &str) -> Result<Vec<Stray>, Rejection>
     let location = |name: &str| Location { directory: directory.id(), name: name.to_owned() };
     if is_stray_name(source) && disk.entry(&directory.path().join(source))?.is_some() {
         let partition = PartitionIndex(0);
-        return Ok(vec![Stray { location: location(source), topic_id: None, partition, has_reason: false }]);
+        return Ok(vec![Stray {
+            location: location(source),
+            topic_id: None,
+            partition,
+            has_reason: false,
+            vanished_end: Offset::ZERO,
+        }]);
     }
     let staged = directory.staged();
     let mut found = Vec::new();
@@ -79,7 +85,8 @@ fn find(directory: &LogDirectory, source: &str) -> Result<Vec<Stray>, Rejection>
         let Some(partition) = PartitionFolder::future_index(&name) else { continue };
         if PartitionFolder::is_of_topic(&name, source) && !staged.iter().any(|it| it.path == stray.path) {
             let topic_id = read_topic_id(disk, &stray.path)?;
-            found.push(Stray { location: location(&name), topic_id, partition, has_reason: stray.reason.is_some() });
+            let (has_reason, vanished_end) = (stray.reason.is_some(), directory.vanished_end(&stray.path)?);
+            found.push(Stray { location: location(&name), topic_id, partition, has_reason, vanished_end });
         }
     }
     Ok(found)

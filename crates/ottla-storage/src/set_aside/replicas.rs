@@ -6,6 +6,7 @@ use ottla_base::{Entropy, Offset, TopicId, TopicPartition};
 
 use super::REASON;
 use crate::disk::{self, Disk, atomic_write, read_file};
+use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::partition_metadata::{self, PartitionMetadata};
 use crate::{Condition, KeptFiles, LogDirectory, PartitionFolder, remove_log_folder};
 
@@ -106,21 +107,32 @@ impl LogDirectory {
         self.move_to_stray(partition, entropy)
     }
 
-    /// Creates a stray directory without records, durably, so that `reason` is a health problem until it is deleted. Returns
-    /// its name.
+    /// Creates an empty stray for a replica that has vanished after it had reached `end`, durably. It is a health problem until
+    /// it is deleted. Returns its name.
     pub fn create_empty_stray(
         &self,
         partition: &TopicPartition,
-        reason: StrayReason,
+        end: Offset,
         entropy: &dyn Entropy,
     ) -> disk::Result<String> {
         let name = PartitionFolder::stray_name(partition, entropy);
         let (disk, stray) = (&**self.disk(), self.path().join(&name));
         self.ballast().with_room(|| {
             disk::ensure_dir(disk, &stray)?;
-            atomic_write(disk, &stray.join(REASON), format!("{}\n", reason.text()).as_bytes())
+            if end > Offset::ZERO {
+                Loss { offsets: Offset::ZERO..end, state: LossState::Gap }.create(disk, &stray)?;
+            }
+            atomic_write(disk, &stray.join(REASON), format!("{}\n", StrayReason::Vanished.text()).as_bytes())
         })?;
         Ok(name)
+    }
+
+    /// The `end` of the stray at `path`, if [`LogDirectory::create_empty_stray`] has made it; otherwise zero.
+    pub fn vanished_end(&self, path: &Path) -> disk::Result<Offset> {
+        if !has_reason(&**self.disk(), path, &[StrayReason::Vanished]) {
+            return Ok(Offset::ZERO);
+        }
+        Ok(Loss::list(&**self.disk(), path)?.iter().map(|loss| loss.offsets.end).max().unwrap_or_default())
     }
 
     /// Creates an empty stray that can be adopted in place of a vanished replica of the topic with `topic_id`. Returns its name.
@@ -130,7 +142,7 @@ impl LogDirectory {
         topic_id: TopicId,
         entropy: &dyn Entropy,
     ) -> crate::error::Result<String> {
-        let name = self.create_empty_stray(partition, StrayReason::Vanished, entropy)?;
+        let name = self.create_empty_stray(partition, Offset::ZERO, entropy)?;
         let metadata = PartitionMetadata { topic_id, condition: Condition::Lacking };
         partition_metadata::write(&**self.disk(), &self.path().join(&name), metadata)?;
         Ok(name)

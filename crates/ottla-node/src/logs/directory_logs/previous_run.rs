@@ -191,7 +191,7 @@ impl DirectoryLogs {
         }
 
         for (name, end) in self.previous_run.vanished.iter().filter(|(name, _)| !has_log(name)) {
-            let stray = self.directory.create_empty_stray(name, StrayReason::Vanished, &*self.entropy);
+            let stray = self.directory.create_empty_stray(name, *end, &*self.entropy);
             tracing::error!(
                 code = "segments-missing",
                 partition = %name,

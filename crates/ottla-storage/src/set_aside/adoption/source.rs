@@ -34,7 +34,7 @@ pub struct StrayContent {
     pub bytes: u64,
     /// The bytes that are corrupt, or repeat the offsets of earlier batches.
     pub skipped_bytes: u64,
-    /// The offsets whose files a replica lacks, also before and behind `offsets`.
+    /// The offsets whose files it lacks. Those of a replica may also lie before and behind `offsets`.
     pub missing: Vec<Range<Offset>>,
     /// The offsets of its known losses, whether or not they are acknowledged.
     pub lost: Vec<Range<Offset>>,
@@ -180,7 +180,7 @@ impl StraySource {
             let lacks_file = mem::take(&mut self.lacks_file);
             let has_lost = lacks_file || has_skipped;
             self.gap = Some(content.offsets.end..header.base_offset).filter(|gap| has_lost && !gap.is_empty());
-            content.missing.extend(self.gap.clone().filter(|_| lacks_file && content.is_replica));
+            content.missing.extend(self.gap.clone().filter(|_| lacks_file && !is_cut_file(&self.path)));
 
             content.offsets.end = header.next_offset();
             content.leader_epoch = content.leader_epoch.max(header.leader_epoch);

@@ -144,7 +144,10 @@ impl Staging {
     fn inherit_losses(&mut self) -> Result<()> {
         let traces = &self.source.traces;
         let missing = self.source.content().missing.iter().filter(|gap| !traces.has_accepted(gap));
-        traces.reported.iter().chain(missing).try_for_each(|lost| self.log.inherit_loss(lost.clone()).map(drop))
+        // A loss at the end is reported together with the skipped offsets.
+        let end = self.log.log_end_offset();
+        let reported = traces.reported.iter().filter(|lost| lost.start < end);
+        reported.chain(missing).try_for_each(|lost| self.log.inherit_loss(lost.clone()).map(drop))
     }
 
     fn finish(&mut self, now: Timestamp) -> Result<StagedLog> {

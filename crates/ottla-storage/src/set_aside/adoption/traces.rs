@@ -41,6 +41,8 @@ impl Traces {
                 None => {}
             }
         }
+
+        traces.known_end = traces.reported.iter().map(|lost| lost.end).fold(traces.known_end, Ord::max);
         Ok(traces)
     }
 

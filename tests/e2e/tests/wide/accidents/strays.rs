@@ -73,6 +73,31 @@ fn an_adoption_reports_the_segments_that_a_stray_lacks() -> Result<()> {
 }
 
 #[test]
+fn an_adoption_skips_the_offsets_of_an_older_or_a_vanished_directory() -> Result<()> {
+    let mut node = Broker::start_default()?;
+    let bootstrap = node.bootstrap();
+    let metadata = Backup::of(&node, "__cluster_metadata-0")?;
+    ottla(&bootstrap, "topic create t --partitions 2", "")?;
+    ottla(&bootstrap, "produce t --partition 0", "a")?;
+    let older = Backup::of(&node, "t-0")?;
+    ottla(&bootstrap, "produce t --partition 0", "b")?;
+    ottla(&bootstrap, "produce t --partition 1", "c")?;
+
+    node.stop()?;
+    older.restore()?;
+    fs::remove_dir_all(node.data_dir().join("t-1"))?;
+    metadata.restore()?;
+    recover(&node)?;
+    node.start()?;
+    wait_for_description(&OttlaCli::new(&bootstrap), 1, "stray adopt TOPIC` for t");
+    ottla(&bootstrap, "log stray adopt t", "")?;
+    for skipped in ["t-0 at offsets 1 to 100000001", "t-1 at offsets 0 to 100000000"] {
+        wait_for_description(&OttlaCli::new(&bootstrap), 1, skipped);
+    }
+    Ok(())
+}
+
+#[test]
 fn a_lost_sole_controller_is_replaced_although_a_consumer_has_gone_on() -> Result<()> {
     const CONTROLLER: u8 = 2;
     let mut cluster = ClusterPlan::dedicated(1, 1).start()?;

@@ -87,7 +87,10 @@ impl Recovery<'_> {
         for older in segments_from(older, replay.snapshot_offset()) {
             replay.replay_segment(older, false, Offset::MAX)?;
         }
-        replay.replay_segment(segment, true, Offset::MAX)?;
+        if replay.replay_segment(segment, true, Offset::MAX)?.is_some() {
+            // Newer records may lie behind the damage, so retention must not trust the timestamps before it.
+            segment.forget_largest_timestamp();
+        }
         segment.write_indexes(self.disk(), true)?;
         segment.sync_indexes(self.disk())?;
         self.disk().sync_dir(self.directory)?;

@@ -4,6 +4,7 @@ use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId, Uuid};
 
 use super::fixture::*;
 use crate::directory::stray_listing;
+use crate::disk::Disk as _;
 use crate::{AgeExceptions, Error, Log, LogConfig, StraySource};
 
 fn delete(log: &mut Log, high_watermark: i64, now: i64) -> usize {
@@ -173,4 +174,18 @@ fn deleted_segments_are_renamed_first_and_stay_deleted_after_a_crash() {
     assert_eq!(recovered.corrupt_at, None);
     assert_eq!(log.log_start_offset(), Offset(2));
     assert!(!after.names().iter().any(|name| name.ends_with(".deleted")));
+}
+
+#[test]
+fn an_index_that_was_rebuilt_up_to_a_corrupt_batch_does_not_tell_the_age_of_its_segment() {
+    const SEGMENT: &str = "00000000000000000000.log";
+    const MAGIC_AT: u64 = 16;
+    let fixture = Fixture::with(LogConfig { retention_ms: Some(10), ..LogConfig::default() });
+    three_segments(&fixture).close().unwrap();
+    let second_batch_at = fixture.read_file(SEGMENT).len() as u64 / 2;
+    fixture.disk.rot(&fixture.path(SEGMENT), second_batch_at + MAGIC_AT, 1).unwrap();
+    fixture.disk.remove_file(&fixture.path("00000000000000000000.timeindex")).unwrap();
+
+    let (mut log, _) = fixture.recover(6);
+    assert_eq!([111, 114].map(|now| delete(&mut log, 6, now)), [0, 2]);
 }

@@ -41,6 +41,7 @@ impl Kcat {
     pub fn run(&self, arguments: &[&str], input: &[u8]) -> Result<Vec<u8>> {
         let mut command = self.command(LIMIT_SECONDS, arguments);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        crate::wait::on_program_started();
         let mut child = command.spawn().context("run kcat: is the package installed?")?;
         child.stdin.take().expect("it was asked for").write_all(input).context("give kcat its input")?;
         let output = child.wait_with_output().context("wait for kcat")?;

@@ -83,6 +83,7 @@ impl OttlaCli {
         }
         command.args(&arguments[own..]);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        crate::wait::on_program_started();
         Ok(RunningCommand { child: command.spawn().context("run ottla")? })
     }
 }

@@ -31,7 +31,7 @@ pub struct Policy {
     pub allows_renew: bool,
     /// True if `share.isolation.level` is `read_committed`.
     pub is_read_committed: bool,
-    /// True if the group has a dead-letter topic.
+    /// True if records that are rejected or out of attempts wait for a dead letter.
     pub has_dead_letters: bool,
     /// The topic's `queue.headers`.
     pub obeys_headers: bool,

@@ -41,6 +41,8 @@ pub struct ShareGroupSettings {
     pub record_locks_max: u32,
     /// `share.auto.offset.reset`.
     pub offset_reset: OffsetReset,
+    /// False if that is only the default.
+    pub has_own_offset_reset: bool,
     /// True if `share.isolation.level` is `read_committed`.
     pub is_read_committed: bool,
     /// `share.assign.all.partitions`.
@@ -107,6 +109,7 @@ impl ShareGroups {
             record_locks_max: limit("share.partition.max.record.locks")
                 .unwrap_or(self.group_share_partition_max_record_locks),
             offset_reset: text("share.auto.offset.reset").and_then(OffsetReset::parse).unwrap_or(OffsetReset::Latest),
+            has_own_offset_reset: text("share.auto.offset.reset").is_some(),
             is_read_committed: text("share.isolation.level") == Some("read_committed"),
             assigns_all_partitions: flag("share.assign.all.partitions").unwrap_or(false),
             is_strict: flag("share.delivery.strict").unwrap_or(false),
@@ -258,6 +261,7 @@ mod tests {
             delivery_count_limit: 3,
             record_locks_max: 150,
             offset_reset: OffsetReset::Earliest,
+            has_own_offset_reset: true,
             is_read_committed: true,
             assigns_all_partitions: true,
             is_strict: true,

@@ -124,6 +124,11 @@ async fn write_batch(host: &Arc<Queues>, leader: &Arc<LeaderQueues>, group_id: &
     let rewinds = leader.rewinds();
     let settings = settings_of(host, group_id);
     let Some(topic) = settings.dead_letter_topic else {
+        if host.cluster.image().is_deletion_paused() {
+            let message =
+                "deletion is paused, and the group has no dead-letter topic: `ottla queue create` gives it one";
+            return Err(Failure::new(ErrorCode::PolicyViolation, message));
+        }
         leader.with_queue(group_id, |queue, _| queue.archive_dlq_pending());
         leader.write().request();
         return Ok(());

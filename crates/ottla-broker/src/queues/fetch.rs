@@ -14,7 +14,7 @@ use ottla_net::{offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_queue::Acquired;
 use ottla_security::acl::{Resource, Rights};
-use ottla_settings::ShareGroupSettings;
+use ottla_settings::{OffsetReset, ShareGroupSettings};
 use tokio::sync::Notify;
 
 use super::claim::{Claim, ClaimTerms};
@@ -217,10 +217,15 @@ impl Fetched {
         let bytes_max = terms.bytes_max.min(RESPONSE_BYTES_MAX).saturating_sub(bytes);
         let records_left = terms.records_max.min(cap.unwrap_or(u64::MAX)).saturating_sub(self.record_count());
         let is_full = bytes_max == 0 || self.claims.iter().any(|(claim, _)| claim.is_exclusive());
+
+        // A recovery may have lost the group's settings, and the default would skip its jobs.
+        let is_deletion_paused = host.cluster.image().is_deletion_paused();
+        let may_lack_settings = is_deletion_paused && !terms.settings.has_own_offset_reset;
+        let offset_reset = if may_lack_settings { OffsetReset::Earliest } else { terms.settings.offset_reset };
         ClaimTerms {
             policy: turn.policy,
-            offset_reset: (!terms.is_outsider || terms.added.contains(&id)).then_some(terms.settings.offset_reset),
-            is_deletion_paused: host.cluster.image().is_deletion_paused(),
+            offset_reset: (!terms.is_outsider || terms.added.contains(&id)).then_some(offset_reset),
+            is_deletion_paused,
             records_max: if is_full { 0 } else { records_left.min(turn.share.unwrap_or(u64::MAX)) },
             rounds_up: terms.rounds_up && !terms.settings.is_strict && cap.is_none() && turn.share.is_none(),
             bytes_max,

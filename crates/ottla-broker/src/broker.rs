@@ -164,7 +164,7 @@ impl Broker {
                 streams: streams.clone(),
             }),
             config_manager: ConfigManager::new(&parts, state_store.clone()),
-            strays: Arc::new(Strays::new(&parts)),
+            strays: Arc::new(Strays::new(&parts, &inter_broker)),
             fetch: Arc::new(FetchState::new(&parts)),
             transactions: Arc::new(Transactions::new(&parts, &inter_broker)),
             held_sequences: HeldSequences::default(),

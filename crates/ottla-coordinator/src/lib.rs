@@ -54,7 +54,7 @@ pub use group::shard::{
 pub use group::share::{DescribedShareGroup, DescribedShareMember, QueueChange, QueueWork, ShareHeartbeat};
 pub use ottla_base::Now;
 pub use partitions::{PartitionId, Partitions, by_topic};
-pub use queue_state::{LeasedState, QueueStateError, QueueStateShard, StateWrite};
+pub use queue_state::{LeasedState, QueueStateError, QueueStateShard, StateWrite, split_state_key};
 pub use record::consumer::{
     ClassicMember, ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, Held, Progress, ResolvedExpression,
     TargetEpoch,

@@ -18,6 +18,8 @@ pub enum Call {
         /// The topic that is to get the records.
         target: TopicName,
     },
+    /// Lists what this broker's coordinators and strays know of partitions.
+    Trace(Scope),
     /// Creates an empty stray for a partition without any copy, so that its adoption reports the loss.
     CreateStandIn(Target),
     /// Works on one stray for a short time. The caller repeats it while the reply is [`Reply::Unfinished`].
@@ -50,6 +52,8 @@ pub enum Task {
 pub enum Reply {
     /// To [`Call::List`].
     Listed(Listing),
+    /// To [`Call::Trace`].
+    Traced(Traces),
     /// To [`Call::CreateStandIn`].
     Created(Location),
     /// The work has advanced.
@@ -71,6 +75,37 @@ pub enum Reply {
     Released,
     /// To [`Task::Release`]: the stray has bytes that the replica lacks.
     Kept,
+}
+
+/// The partitions of a [`Call::Trace`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Scope {
+    /// Those of one topic, whether or not the metadata has it.
+    Topic(TopicName, TopicId),
+    /// Those that groups have read beyond the last partition of an existing topic.
+    Forgotten,
+}
+
+/// The traces that one broker has.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Traces {
+    /// The partitions.
+    pub partitions: Vec<Trace>,
+    /// True if a coordinator of this broker has not loaded its state.
+    pub is_loading: bool,
+    /// True if some of that state is offline or set aside.
+    pub is_offline: bool,
+}
+
+/// A partition that is known to have existed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trace {
+    /// The topic.
+    pub topic: TopicName,
+    /// The partition.
+    pub partition: PartitionIndex,
+    /// The highest offset that a group, a queue or a Redis stream has reached in it.
+    pub reached: Offset,
 }
 
 /// The place of a stray on its broker.
@@ -100,6 +135,9 @@ pub struct Listing {
     pub strays: Vec<Stray>,
     /// The id of the target, if it exists.
     pub target_id: Option<TopicId>,
+    /// The number of its partitions.
+    #[serde(default)]
+    pub partition_count: usize,
     /// The target's replicas here.
     pub replicas: Vec<LiveReplica>,
     /// A random id, in case a new topic needs one.

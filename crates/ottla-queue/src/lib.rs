@@ -45,4 +45,4 @@ pub use queue::{
 };
 pub use rate::RateLimit;
 pub use schedule::{CheckedSchedule, IntendedJob, Intent, InvalidSchedule, ScheduleId, Schedules};
-pub use stored::{Change, Malformed, head_key};
+pub use stored::{Change, Malformed, head_key, reached_offset};

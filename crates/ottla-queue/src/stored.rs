@@ -185,6 +185,15 @@ pub fn head_key(group_id: &str) -> Vec<u8> {
     Key { group_id, part: Part::Head }.encode()
 }
 
+/// The offset that the partition had reached, as far as this one entry proves it.
+pub fn reached_offset(key: &[u8], value: &[u8]) -> Option<Offset> {
+    match Key::decode(key).ok()?.part {
+        Part::Head => Some(decode_head(value).ok()?.0.cursors.offset),
+        Part::Note(offset) | Part::Override(offset) => offset.0.checked_add(1).map(Offset),
+        Part::Lanes | Part::Page(_) => None,
+    }
+}
+
 pub(crate) fn encode_head(head: &Head, leader_epoch: LeaderEpoch) -> Vec<u8> {
     let stored = StoredHead {
         floor: head.floor.0,

@@ -42,6 +42,6 @@ pub use format::ID_HEADER;
 pub use id::EntryId;
 pub use keys::{key_of, topic_of};
 pub use log::{AppendError, Appended, Explicit, IdKind, Log, Tail, Window};
-pub use stored::{Change, GROUP_KEY_PREFIX, LoadError, copy};
+pub use stored::{Change, GROUP_KEY_PREFIX, LoadError, copy, reached_offset};
 pub use stream::{Job, Stream};
 pub use writer::{Protocol, Writer};

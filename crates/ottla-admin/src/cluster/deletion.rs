@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ottla_base::Timestamp;
+use ottla_protocol::strays::Scope;
 use serde::Serialize;
 
 use crate::configs::{Config, Operation, Resource};
@@ -23,6 +24,8 @@ pub struct DeletionPreview {
     pub empty_groups: Vec<String>,
     /// The topics that do not exist although groups have committed offsets in them.
     pub missing_topics: BTreeSet<String>,
+    /// The topics that have fewer partitions than their groups or queues have read.
+    pub shrunk_topics: BTreeSet<String>,
 }
 
 /// A topic's policy, and the data beyond it. Retention deletes whole segments and may wait for queues, so the amounts
@@ -47,6 +50,8 @@ pub struct TopicDeletion {
     pub keeps_unfinished_jobs: bool,
     /// The share groups that have a queue in it.
     pub queues: Vec<String>,
+    /// Those of them without a dead-letter topic. They keep their failed jobs only while deletion is paused.
+    pub queues_without_dead_letters: Vec<String>,
 }
 
 impl Admin {
@@ -97,15 +102,22 @@ impl Admin {
             }
         }
 
+        // A user who may not adopt them still gets the rest.
+        let forgotten = self.trace_partitions(Scope::Forgotten).await.unwrap_or_default();
+        preview.shrunk_topics.extend(forgotten.iter().map(|trace| trace.topic.to_string()));
+
         preview.topics.retain(TopicDeletion::may_delete);
         Ok(preview)
     }
 
     async fn note_queues(&self, group: &str, topics: &mut [TopicDeletion]) -> Result<()> {
         let offsets = self.share_offsets(group).await?;
+        // The user may have no right to read the group's configs.
+        let drops_failed_jobs = self.queue_settings(group).await.is_ok_and(|it| it.dead_letter_topic.is_none());
         for deletion in topics.iter_mut().filter(|it| it.mirror.is_none()) {
             if offsets.iter().any(|offset| offset.name.topic == deletion.topic) {
                 deletion.queues.push(group.to_owned());
+                deletion.queues_without_dead_letters.extend(drops_failed_jobs.then(|| group.to_owned()));
             }
         }
         Ok(())
@@ -153,13 +165,15 @@ impl TopicDeletion {
             keeps_unfinished_jobs: value(configs, "retention.until.finished")
                 .is_some_and(|it| it.eq_ignore_ascii_case("true")),
             queues: Vec::new(),
+            queues_without_dead_letters: Vec::new(),
             mirror,
         }
     }
 
     fn may_delete(&self) -> bool {
         // After a rebuild, a queue keeps its jobs only until the operator sets its retention again.
-        let has_unprotected_jobs = !self.queues.is_empty() && !self.keeps_unfinished_jobs;
+        let has_unprotected_jobs =
+            (!self.queues.is_empty() && !self.keeps_unfinished_jobs) || !self.queues_without_dead_letters.is_empty();
         has_unprotected_jobs || self.compacted || self.expired_records != Some(0) || self.excess_bytes != Some(0)
     }
 }

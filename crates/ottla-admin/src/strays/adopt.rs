@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use ottla_base::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicName};
 use ottla_client::Retry;
 use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
-use ottla_protocol::strays::{Call, Location, Reply, StagedPartition, Task};
+use ottla_protocol::strays::{Call, Location, Reply, Scope, StagedPartition, Task, Trace};
 use ottla_protocol::{ApiKey, ErrorCode, tags};
 
 use super::plan::{Candidate, Plan, rank};
@@ -16,7 +16,8 @@ use crate::{Admin, Rejection, Result};
 
 const VERSIONS: RangeInclusive<i16> = 1..=2;
 
-const OFFSETS_TOPIC: &str = "__consumer_offsets";
+/// The topics with the positions of groups, and of queues and Redis streams.
+const POSITION_TOPICS: [&str; 2] = ["__consumer_offsets", "__queue_state"];
 
 /// The error for a reply that does not fit its call.
 const MISMATCH: crate::Error = crate::Error::InvalidResponse(ApiKey::ShareAcknowledge);
@@ -27,22 +28,35 @@ impl Admin {
     ///
     /// Errors: [`Error`].
     pub async fn adopt_strays(&self, adoption: &Adoption) -> Result<AdoptedTopic> {
-        if adoption.source == OFFSETS_TOPIC && adoption.new_name.is_some() {
-            return Err(Error::OffsetsRenamed.into());
+        if POSITION_TOPICS.contains(&&*adoption.source) && adoption.new_name.is_some() {
+            return Err(Error::PositionsRenamed(adoption.source.clone()).into());
         }
         let mut plan = self.plan_adoption(adoption).await?;
-        let read_up_to = self.highest_commits(adoption).await?;
+        let read_up_to = self.read_positions(adoption, &plan).await?;
         let mut known_ends = read_up_to.clone();
         for (partition, end) in &plan.vanished_ends {
             let known = known_ends.entry(*partition).or_default();
             *known = (*end).max(*known);
         }
+
+        let lost = Vec::from_iter(known_ends.keys().copied().filter(|it| plan.has_no_copy_of(*it)));
+        if plan.strays.is_empty() && lost.is_empty() {
+            return Err(Error::NotFound(adoption.source.clone()).into());
+        }
         if !adoption.dry_run {
-            self.add_stand_ins(&mut plan, &known_ends).await?;
+            for partition in &lost {
+                self.add_stand_in(&mut plan, *partition).await?;
+                // It may have had records that nobody has read.
+                known_ends.entry(*partition).and_modify(|end| *end = Offset(end.0.max(1)));
+            }
         }
 
-        let mut outcome =
-            AdoptedTopic { topic: plan.name.to_string(), created: plan.creates_topic, ..AdoptedTopic::default() };
+        let mut outcome = AdoptedTopic {
+            topic: plan.name.to_string(),
+            created: plan.creates_topic,
+            lost_partitions: lost.iter().map(|partition| partition.0).collect(),
+            ..AdoptedTopic::default()
+        };
         let mut staged = Vec::new();
         for (partition, strays) in &plan.strays {
             let candidates = self.measure_strays(strays).await?;
@@ -106,43 +120,55 @@ impl Admin {
         Ok(Plan::new(adoption, name, &listings, gathered.unresponsive)?)
     }
 
-    /// The highest offset that a group has committed in each partition, as far as the coordinators tell. An adoption must not
-    /// depend on them: it may be the only way to bring them back.
-    async fn highest_commits(&self, adoption: &Adoption) -> Result<BTreeMap<PartitionIndex, Offset>> {
+    /// The highest offset that a group, a queue or a stream has reached in each partition.
+    async fn read_positions(&self, adoption: &Adoption, plan: &Plan) -> Result<BTreeMap<PartitionIndex, Offset>> {
         let mut highest = BTreeMap::<_, Offset>::new();
         if adoption.new_name.is_some() || adoption.source.starts_with("__") {
             return Ok(highest);
         }
-        let are_set_aside = match self.plan_adoption(&Adoption::of(OFFSETS_TOPIC)).await {
-            Ok(plan) => plan.creates_topic,
-            // A client has had the topic created again.
-            Err(error) => matches!(error, crate::Error::Adoption(Error::NameTaken(_) | Error::SeveralTopics(_))),
-        };
-        if are_set_aside {
-            return Err(Error::OffsetsFirst.into());
+        for topic in POSITION_TOPICS {
+            let is_set_aside = match self.plan_adoption(&Adoption::of(topic)).await {
+                Ok(plan) => plan.creates_topic,
+                // A client has had the topic created again.
+                Err(error) => matches!(error, crate::Error::Adoption(Error::NameTaken(_) | Error::SeveralTopics(_))),
+            };
+            if is_set_aside {
+                return Err(Error::PositionsFirst(topic).into());
+            }
         }
 
-        for listing in self.list_groups().await.unwrap_or_default().iter().filter(|it| !it.is_share_group()) {
-            let committed = self.committed_offsets(&listing.group).await.unwrap_or_default();
-            for (name, offset) in committed.iter().filter(|(name, _)| name.topic == adoption.source) {
-                let known = highest.entry(PartitionIndex(name.partition)).or_default();
-                *known = Offset(*offset).max(*known);
-            }
+        for trace in self.trace_partitions(Scope::Topic(plan.name.clone(), plan.topic_id)).await? {
+            let known = highest.entry(trace.partition).or_default();
+            *known = trace.reached.max(*known);
         }
         Ok(highest)
     }
 
-    /// Gives a stray to each partition of a forgotten topic that has none, although it has had records. It would begin at offset 0.
-    async fn add_stand_ins(&self, plan: &mut Plan, known_ends: &BTreeMap<PartitionIndex, Offset>) -> Result<()> {
-        let first = plan.strays.values().flatten().next().filter(|_| plan.creates_topic);
-        let Some(&(broker, _)) = first else { return Ok(()) };
-        for (partition, offset) in known_ends {
-            if *offset > Offset::ZERO && !plan.strays.contains_key(partition) {
-                let reply = self.call_about_strays(broker, Call::CreateStandIn(plan.target(*partition))).await?;
-                let Reply::Created(location) = reply else { return Err(MISMATCH) };
-                plan.strays.insert(*partition, vec![(broker, location)]);
+    /// The traces on the brokers that are up. It waits a while for coordinators that are loading, but does not depend on them:
+    /// they may never load.
+    pub(crate) async fn trace_partitions(&self, scope: Scope) -> Result<Vec<Trace>> {
+        let request = request_of(&Call::Trace(scope));
+        let mut retry = Retry::within(self.timeout());
+        loop {
+            let (mut partitions, mut is_loading) = (Vec::new(), false);
+            for (broker, reply) in self.gather(VERSIONS, &request, |response| reply_in(&response)).await?.results {
+                let reply = reply.map_err(|message| Error::Failed { broker, message })?;
+                let Reply::Traced(traces) = reply else { return Err(MISMATCH) };
+                partitions.extend(traces.partitions);
+                is_loading |= traces.is_loading;
+            }
+            if !is_loading || !retry.pause().await {
+                return Ok(partitions);
             }
         }
+    }
+
+    /// Gives an empty stray to a partition without a copy, so that it reports its loss and does not begin at offset 0.
+    async fn add_stand_in(&self, plan: &mut Plan, partition: PartitionIndex) -> Result<()> {
+        let broker = plan.first_broker;
+        let reply = self.call_about_strays(broker, Call::CreateStandIn(plan.target(partition))).await?;
+        let Reply::Created(location) = reply else { return Err(MISMATCH) };
+        plan.strays.insert(partition, vec![(broker, location)]);
         Ok(())
     }
 

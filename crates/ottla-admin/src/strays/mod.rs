@@ -46,6 +46,8 @@ pub struct AdoptedTopic {
     pub partitions: Vec<AdoptedPartition>,
     /// The partitions that were created empty, because no broker has a copy.
     pub empty_partitions: Vec<i32>,
+    /// The partitions that are known to have existed, and have no copy. They report a loss, and skip offsets.
+    pub lost_partitions: Vec<i32>,
     /// The partitions that were left as they are, because they have other records or later offsets.
     pub occupied_partitions: Vec<i32>,
     /// The strays that remain. The others were verified and deleted.
@@ -65,7 +67,7 @@ pub struct AdoptedPartition {
     pub start_offset: i64,
     /// The log end offset.
     pub end_offset: i64,
-    /// The highest offset that a group has committed. If it is beyond the end, the partition reports a loss and skips offsets.
+    /// The highest offset that a group or a queue has reached. If it is beyond the end, the partition reports a loss and skips offsets.
     pub committed_offset: i64,
     /// The bytes that were left out, because they are corrupt or repeat offsets.
     pub skipped_bytes: u64,
@@ -110,12 +112,12 @@ pub enum Error {
     /// Another topic has the target's name.
     #[error("another topic named {0} exists")]
     NameTaken(String),
-    /// Without the committed offsets, a copy that is too short would pass for complete.
-    #[error("the committed offsets are set aside too, and only they show whether records are missing")]
-    OffsetsFirst,
-    /// The committed offsets would become an ordinary topic, and so be lost.
-    #[error("groups find their committed offsets only in __consumer_offsets")]
-    OffsetsRenamed,
+    /// Without the positions in this internal topic, a copy that is too short would pass for complete.
+    #[error("{0} is set aside too, and only the groups' positions in it show whether records are missing")]
+    PositionsFirst(&'static str),
+    /// This internal topic would become an ordinary one, and its positions would be lost.
+    #[error("groups find their positions only in {0}")]
+    PositionsRenamed(String),
     /// A broker could not take a step.
     #[error("broker {broker}: {message}")]
     Failed {

@@ -16,8 +16,12 @@ pub(super) struct Plan {
     pub(super) creates_topic: bool,
     /// The strays of each partition, with their brokers.
     pub(super) strays: BTreeMap<PartitionIndex, Vec<(i32, Location)>>,
-    /// The offsets that vanished replicas of a forgotten topic had reached.
+    /// The offsets that vanished replicas of forgotten partitions had reached.
     pub(super) vanished_ends: BTreeMap<PartitionIndex, Offset>,
+    /// A broker that is up.
+    pub(super) first_broker: i32,
+    /// The number of partitions that the metadata has.
+    partition_count: usize,
     replicas: Vec<(i32, LiveReplica)>,
 }
 
@@ -42,10 +46,13 @@ impl Plan {
         }
 
         let target_id = listings.iter().find_map(|(_, listing)| listing.target_id);
+        let partition_count = listings.iter().map(|(_, listing)| listing.partition_count).max().unwrap_or(0);
         let mut vanished_ends = BTreeMap::<_, Offset>::new();
-        for (_, stray) in found.iter().filter(|_| target_id.is_none() && adoption.new_name.is_none()) {
-            let end = vanished_ends.entry(stray.partition).or_default();
-            *end = stray.vanished_end.max(*end);
+        for (_, stray) in found.iter().filter(|(_, stray)| stray.vanished_end > Offset::ZERO) {
+            if adoption.new_name.is_none() && stray.partition.0 as usize >= partition_count {
+                let end = vanished_ends.entry(stray.partition).or_default();
+                *end = stray.vanished_end.max(*end);
+            }
         }
 
         let mut source_id = None;
@@ -53,9 +60,16 @@ impl Plan {
             found.retain(|(broker, _)| adoption.broker.is_none_or(|wanted| wanted == *broker));
         } else {
             source_id = choose_topic(&found, adoption.topic_id, target_id)?;
+            if found.is_empty() || !vanished_ends.is_empty() {
+                source_id = source_id.or(target_id);
+            }
             found.retain(|(_, stray)| stray.topic_id == source_id);
         }
-        let Some((_, first)) = found.first() else { return Err(Error::NotFound(adoption.source.clone())) };
+        // An existing topic may have forgotten partitions of which no copy is left.
+        let is_existing = adoption.new_name.is_none() && source_id.is_some() && source_id == target_id;
+        if found.is_empty() && !is_existing {
+            return Err(Error::NotFound(adoption.source.clone()));
+        }
         if is_single && found.len() > 1 {
             return Err(Error::SeveralBrokers(found.iter().map(|(broker, _)| *broker).collect()));
         }
@@ -63,12 +77,13 @@ impl Plan {
         let topic_id = match source_id {
             _ if adoption.new_name.is_some() && (is_single || source_id.is_some()) => listings[0].1.unused_id,
             Some(topic_id) => topic_id,
-            None => return Err(Error::NeedsNewTopic(first.location.name.clone())),
+            None => return Err(Error::NeedsNewTopic(found[0].1.location.name.clone())),
         };
         if target_id.is_some_and(|existing| existing != topic_id) {
             return Err(Error::NameTaken(name.to_string()));
         }
 
+        let first_broker = found.first().map_or(listings[0].0, |(broker, _)| *broker);
         let mut strays = BTreeMap::<PartitionIndex, Vec<_>>::new();
         for (broker, stray) in found {
             strays.entry(stray.partition).or_default().push((broker, stray.location.clone()));
@@ -80,7 +95,21 @@ impl Plan {
         }
         let replicas =
             listings.iter().flat_map(|(id, it)| it.replicas.iter().map(|live| (*id, live.clone()))).collect();
-        Ok(Plan { name, topic_id, creates_topic: target_id.is_none(), strays, vanished_ends, replicas })
+        Ok(Plan {
+            name,
+            topic_id,
+            creates_topic: target_id.is_none(),
+            strays,
+            vanished_ends,
+            first_broker,
+            partition_count,
+            replicas,
+        })
+    }
+
+    /// True if `partition` is neither in the metadata nor set aside.
+    pub(super) fn has_no_copy_of(&self, partition: PartitionIndex) -> bool {
+        partition.0 as usize >= self.partition_count && !self.strays.contains_key(&partition)
     }
 
     pub(super) fn target(&self, partition: PartitionIndex) -> Target {
@@ -204,7 +233,13 @@ mod tests {
             last_epoch: None,
         }];
         let strays = strays.iter().map(stray).collect();
-        let listing = Listing { strays, target_id: target.map(id), replicas, unused_id: id(9) };
+        let listing = Listing {
+            strays,
+            target_id: target.map(id),
+            partition_count: target.iter().len(),
+            replicas,
+            unused_id: id(9),
+        };
         Plan::new(&Adoption::of("t"), TopicName::new("t").unwrap(), &[(1, listing)], down.to_vec())
     }
 

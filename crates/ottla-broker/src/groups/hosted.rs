@@ -66,7 +66,7 @@ impl GroupSettings {
 
 /// A loaded shard of groups, with its parked requests.
 pub struct GroupCoordinator {
-    pub(super) shard: GroupShard<ReplicaWriter>,
+    pub(crate) shard: GroupShard<ReplicaWriter>,
     parked: Parked,
     queue_tasks: Arc<QueueTasks>,
 }

@@ -31,6 +31,7 @@ impl Strays {
         Ok(Listing {
             strays,
             target_id: topic.map(|topic| topic.topic_id),
+            partition_count: topic.map_or(0, |topic| topic.partitions.len()),
             replicas: topic.map_or(Ok(Vec::new()), |topic| self.live_replicas(topic))?,
             unused_id: TopicId(Uuid::random(&*self.entropy)),
         })
@@ -65,7 +66,7 @@ fn epoch_before(log: &LogReader, end: Offset) -> Option<LeaderEpoch> {
 }
 
 /// The stray that is called `source`, or those of the topic of that name.
-fn find(directory: &LogDirectory, source: &str) -> Result<Vec<Stray>, Rejection> {
+pub(super) fn find(directory: &LogDirectory, source: &str) -> Result<Vec<Stray>, Rejection> {
     let disk = &**directory.disk();
     let location = |name: &str| Location { directory: directory.id(), name: name.to_owned() };
     if is_stray_name(source) && disk.entry(&directory.path().join(source))?.is_some() {

@@ -2,9 +2,12 @@
 //!
 //! - `listing.rs`: finds strays, and the replicas that they would replace.
 //! - `tasks.rs`: measures, stages and releases one stray.
+//! - `traces.rs`: what is left of forgotten partitions, mostly the [`ReadPositions`] of `positions.rs`.
 
 mod listing;
+mod positions;
 mod tasks;
+mod traces;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,9 +22,13 @@ use ottla_protocol::strays::{Call, Location, Reply, StagedPartition, Task};
 use ottla_security::acl::{Resource, Rights};
 use parking_lot::Mutex;
 
+pub use self::positions::ReadPositions;
 use self::tasks::Progress;
+use crate::cluster::inter_broker::InterBroker;
 use crate::coordinators::new_topic;
-use crate::{BrokerConfig, BrokerParts, ClusterView, ControllerChannel, LogDirs, Partitions, is_internal};
+use crate::{
+    BrokerConfig, BrokerParts, ClusterView, ControllerChannel, Coordinators, LogDirs, Partitions, is_internal,
+};
 
 /// The longest wait for the controller.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -34,6 +41,8 @@ pub struct Strays {
     config: BrokerConfig,
     cluster: ClusterView,
     controller: ControllerChannel,
+    brokers: InterBroker,
+    coordinators: Arc<Coordinators>,
     partitions: Partitions,
     log_dirs: LogDirs,
     clock: Arc<dyn Clock>,
@@ -44,11 +53,13 @@ pub struct Strays {
 }
 
 impl Strays {
-    pub(crate) fn new(parts: &BrokerParts) -> Strays {
+    pub(crate) fn new(parts: &BrokerParts, brokers: &InterBroker) -> Strays {
         Strays {
             config: parts.config.clone(),
             cluster: parts.cluster.clone(),
             controller: parts.controller.clone(),
+            brokers: brokers.clone(),
+            coordinators: parts.coordinators.clone(),
             partitions: parts.partitions.clone(),
             log_dirs: parts.log_dirs.clone(),
             clock: parts.clock.clone(),
@@ -76,15 +87,15 @@ impl Strays {
     async fn serve(self: Arc<Self>, call: Call, principal: &Principal) -> Result<Reply, Rejection> {
         // The previous step may have gone through another broker.
         self.controller.catch_up(TIMEOUT).await;
-        let workers = self.workers.clone();
         match call {
             Call::List { source, target } => {
-                offload(&*workers, Lane::Background, move || self.list(&source, &target).map(Reply::Listed)).await
+                self.on_worker(move |it| it.list(&source, &target).map(Reply::Listed)).await
             }
+            Call::Trace(scope) => self.on_worker(move |it| it.traces(&scope).map(Reply::Traced)).await,
             Call::CreateStandIn(target) => {
-                offload(&*workers, Lane::Background, move || self.create_stand_in(&target).map(Reply::Created)).await
+                self.on_worker(move |it| it.create_stand_in(&target).map(Reply::Created)).await
             }
-            Call::Work(location, task) => offload(&*workers, Lane::Background, move || self.work(location, task)).await,
+            Call::Work(location, task) => self.on_worker(move |it| it.work(location, task)).await,
             Call::Commit { name, topic_id, partitions } => {
                 let count = partitions.len();
                 let decided = self.controller.decide(self.request(&name, topic_id, partitions), TIMEOUT).await;
@@ -94,6 +105,11 @@ impl Strays {
                 Ok(Reply::Committed(empty))
             }
         }
+    }
+
+    async fn on_worker<T: Send + 'static>(self: Arc<Self>, work: impl FnOnce(&Strays) -> T + Send + 'static) -> T {
+        let workers = self.workers.clone();
+        offload(&*workers, Lane::Background, move || work(&self)).await
     }
 
     fn request(&self, name: &TopicName, topic_id: TopicId, partitions: Vec<StagedPartition>) -> AdoptPartitions {

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId};
 
+pub use self::record::split_state_key;
 use self::record::{Lease, Record};
 use crate::record::{DecodeError, Encoded};
 use crate::runtime::{Journal, StateMachine};
@@ -84,6 +85,11 @@ impl<W: PartitionWriter> QueueStateShard<W> {
     /// The offset after the last applied record.
     pub fn end_offset(&self) -> Offset {
         self.journal.end_offset()
+    }
+
+    /// The partitions that have state.
+    pub fn partitions(&self) -> impl Iterator<Item = PartitionId> {
+        self.partitions.0.keys().copied()
     }
 
     /// Each partition with those of its keys that begin with `prefix`. They need not be durable yet.

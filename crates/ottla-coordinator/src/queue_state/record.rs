@@ -70,6 +70,11 @@ impl Record {
     }
 }
 
+/// Splits the key of a record into its partition and the key of its entry, which is empty for a lease.
+pub fn split_state_key(key: &[u8]) -> Option<(PartitionId, &[u8])> {
+    decode_key(key.strip_prefix(&VERSION.to_be_bytes())?)
+}
+
 fn split_version(mut bytes: &[u8]) -> Result<(i16, &[u8]), DecodeError> {
     Ok((bytes.try_get_i16().map_err(|_| DecodeError::Truncated)?, bytes))
 }

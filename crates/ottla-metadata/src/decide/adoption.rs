@@ -92,7 +92,10 @@ impl AdoptPartitions {
                 let state = Partition { durable_acks, ..log.state(context.image, old, placed, &mut placer)? };
                 records.push(Record::Partition(PartitionRecord { topic_id: self.topic_id, partition: index, state }));
             } else if old.is_none() {
-                records.push(Record::Partition(placer.partition(self.topic_id, index, placed, durable_acks)?));
+                let mut record = placer.partition(self.topic_id, index, placed, durable_acks)?;
+                // It has existed before, and its epochs must not repeat.
+                record.state.leader_epoch = logs[last].leader_epoch;
+                records.push(Record::Partition(record));
                 empty.push(index);
             }
         }
@@ -198,6 +201,7 @@ mod tests {
         let adopted = cluster.image.partition(topic_id, PartitionIndex(1)).unwrap();
         assert_eq!(roles(adopted), (Some(3), vec![3], vec![]));
         assert_eq!((&adopted.replicas, adopted.leader_epoch), (&brokers(&[3, 1]), LeaderEpoch(5000)));
+        assert_eq!(cluster.partition("t").leader_epoch, LeaderEpoch(5000));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! CreatePartitions: adds partitions to a topic, which never shrinks.
 
-use ottla_base::{BrokerId, PartitionIndex, TopicName};
+use ottla_base::{BrokerId, LeaderEpoch, PartitionIndex, TopicName};
 use serde::{Deserialize, Serialize};
 
 use super::placement::{Placer, check_assignment};
@@ -90,9 +90,16 @@ fn add_partitions(
     let indexes = (current as i32..request.count).map(PartitionIndex);
     let assignments = assignments(context, placer, topic, added, request)?;
     let durable_acks = !write_caching(context.image, context.defaults, &topic.configs);
-    let partition = |(index, replicas)| placer.partition(topic.topic_id, index, replicas, durable_acks);
-    let records: Result<Vec<_>, _> = indexes.zip(assignments).map(partition).collect();
-    Ok(records?.into_iter().map(Record::Partition).collect())
+
+    // Queues and consumers tell the records of a forgotten partition of the same number by their lower epochs.
+    let leader_epoch = topic.skipped_epoch().unwrap_or(LeaderEpoch(0));
+    let mut records = Vec::new();
+    for (index, replicas) in indexes.zip(assignments) {
+        let mut record = placer.partition(topic.topic_id, index, replicas, durable_acks)?;
+        record.state.leader_epoch = leader_epoch;
+        records.push(Record::Partition(record));
+    }
+    Ok(records)
 }
 
 fn assignments(

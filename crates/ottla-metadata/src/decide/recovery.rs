@@ -316,4 +316,19 @@ mod tests {
         assert!(epochs > MARGIN);
         assert_eq!(cluster.through_snapshot(), cluster.image);
     }
+
+    #[test]
+    fn a_partition_that_is_added_after_a_rollback_repeats_no_epoch() {
+        let mut cluster = Cluster::of(1);
+        cluster.create_on("t", &[1], &[]);
+        let add_partition = |cluster: &mut Cluster, count| {
+            let topics = vec![crate::NewPartitions { name: crate::testing::name("t"), count, assignments: None }];
+            assert_eq!(cluster.submit(&crate::CreatePartitions { topics, validate_only: false }), [Ok(())]);
+            cluster.image.topics.by_name("t").unwrap().partitions.last().unwrap().leader_epoch
+        };
+        assert_eq!(add_partition(&mut cluster, 2), LeaderEpoch(0));
+
+        cluster.submit(&RestoreCluster { now: NOW });
+        assert_eq!(add_partition(&mut cluster, 3), LeaderEpoch(crate::skip_epoch(0, NOW)));
+    }
 }

@@ -6,7 +6,7 @@
 
 use ottla_base::{Entropy, LeaderEpoch, PartitionEpoch, ProducerId, Timestamp};
 
-use crate::{Image, Partition};
+use crate::{Image, Partition, Topic};
 
 /// The time at which the floors are zero: the beginning of 2025.
 const ORIGIN: Timestamp = Timestamp(1_735_689_600_000);
@@ -35,6 +35,14 @@ impl Image {
     /// is wider than all the ids that a cluster ever allocates.
     pub fn producer_id_min(&self) -> ProducerId {
         ProducerId(self.next_producer_id.0.saturating_sub(PRODUCER_ID_MARGIN))
+    }
+}
+
+impl Topic {
+    /// The highest leader epoch, if a rollback or an adoption may have skipped to it. The topic may then have had more
+    /// partitions, all in lower epochs.
+    pub fn skipped_epoch(&self) -> Option<LeaderEpoch> {
+        self.partitions.iter().map(|partition| partition.leader_epoch).max().filter(|epoch| epoch.0 >= MARGIN)
     }
 }
 

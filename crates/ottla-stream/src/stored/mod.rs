@@ -8,7 +8,7 @@ pub mod copy;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_base::Timestamp;
+use ottla_base::{Offset, Timestamp};
 
 pub use self::codec::GROUP_KEY_PREFIX;
 use self::codec::Key;
@@ -84,6 +84,17 @@ impl Writes {
         } else {
             self.deletions.insert(key);
         }
+    }
+}
+
+/// The offset that the partition had reached, as far as this one key and value prove it.
+pub fn reached_offset(key: &[u8], value: &[u8]) -> Option<Offset> {
+    match Key::decode(key).ok()? {
+        Key::Head => Some(codec::decode_head(value).ok()?.0.records_end),
+        Key::Deleted { page } => codec::decode_deleted(page, value).ok()?.iter().map(|range| range.end).max(),
+        Key::Group { .. } => codec::decode_progress(value).ok()?.next_offset,
+        Key::Pending { page, .. } => codec::decode_pending(page, value).ok()?.iter().map(|(_, it)| it.offset + 1).max(),
+        Key::Consumer { .. } => None,
     }
 }
 

@@ -132,7 +132,8 @@ async fn adopt(story: &mut Story, problems: &[Problem]) -> Result<bool, String> 
     });
     let forgotten =
         disks.flat_map(|disk| disk.findings.strays.iter().filter(|it| it.is_forgotten).map(move |it| (disk, it)));
-    let first = forgotten.min_by_key(|(_, stray)| topic_of(&stray.name) != "__consumer_offsets");
+    let first =
+        forgotten.min_by_key(|(_, stray)| !matches!(topic_of(&stray.name), "__consumer_offsets" | "__queue_state"));
     let Some((disk, stray)) = first else { return Ok(false) };
     let topic = topic_of(&stray.name);
 

@@ -1,13 +1,13 @@
 //! [`rebuild_metadata`]: gives a single node new metadata after the old one was corrupted or lost.
 //!
 //! - `survey.rs`: the topics that the log directories have. `logged_ids.rs`: the epochs and producer ids in their logs.
-//! - `committed_offsets.rs`: the partitions that groups have read.
+//! - `read_positions.rs`: the partitions that groups, queues and streams have read.
 //! - `identities.rs`: the log directories that are empty, or have lost their `meta.properties`.
 //! - `unfinished.rs`: the file that marks an interrupted rebuild.
 
-mod committed_offsets;
 mod identities;
 mod logged_ids;
+mod read_positions;
 mod survey;
 mod unfinished;
 
@@ -24,7 +24,6 @@ use ottla_security::tls::Usage;
 use ottla_settings::{BrokerSettings, Configuration};
 use ottla_storage::{META_PROPERTIES_FILE, MetaProperties, QUORUM_FOLDER};
 
-use self::committed_offsets::CommittedOffsets;
 use self::identities::Identities;
 use self::logged_ids::LoggedIds;
 use self::survey::Survey;
@@ -133,7 +132,7 @@ fn rebuild(
         check_confirmed(settings, stored.as_ref(), confirmed)?;
         let mut survey = Survey::run(directories, settings, &context)?;
         let LoggedIds { leader_epoch_max, producer_id_max, with_append_time } = LoggedIds::read(directories)?;
-        survey.add_committed(&CommittedOffsets::read(directories)?, directories);
+        survey.add_positions(&read_positions::read(directories)?, directories);
         // Clients also remember the epochs in which nothing was written.
         let seen = checkpoint::read_seen(directories)?.leader_epoch_max;
         let leader_epoch_max = seen.map_or(leader_epoch_max, |seen| seen.max(leader_epoch_max));

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{anyhow, ensure};
 use ottla_base::{CollectMap as _, DirectoryId, Offset, PartitionIndex, TopicId, TopicName, TopicPartition, Uuid};
 use ottla_broker::coordinators::new_topic;
+use ottla_broker::strays::ReadPositions;
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_metadata::{Context, RebuiltTopic};
 use ottla_settings::BrokerSettings;
 use ottla_storage::{Checkpoint, Error, LogDirectory, read_topic_id};
 
-use super::committed_offsets::CommittedOffsets;
 use crate::logs::LogDirectories;
 
 /// The most partitions of a topic that may be missing. A name such as `backup-20250101` must not create millions.
@@ -27,7 +27,7 @@ pub(super) struct Survey {
     pub(super) missing_partitions: Vec<TopicPartition>,
     pub(super) dropped_topics: Vec<TopicName>,
     /// The offsets that groups have reached.
-    committed: BTreeMap<TopicPartition, Offset>,
+    positions: BTreeMap<TopicPartition, Offset>,
 }
 
 /// The traces of one topic.
@@ -86,12 +86,12 @@ impl Survey {
         Ok(survey)
     }
 
-    /// Adds the last partitions of each topic that only a commit still names.
-    pub(super) fn add_committed(&mut self, offsets: &CommittedOffsets, directories: &LogDirectories) {
+    /// Adds the last partitions of each topic that only their readers still name.
+    pub(super) fn add_positions(&mut self, positions: &ReadPositions, directories: &LogDirectories) {
         for topic in &mut self.topics {
             let partition = |index| TopicPartition::new(topic.name.clone(), index);
-            for (index, offset) in offsets.of(topic.topic_id) {
-                self.committed.insert(partition(index), offset);
+            for (index, offset) in positions.of(topic.topic_id) {
+                self.positions.insert(partition(index), offset);
                 for missing in topic.directories.len() as i32..=index.0 {
                     self.missing_partitions.push(partition(PartitionIndex(missing)));
                     topic.directories.push(directories.data()[0].id());
@@ -109,7 +109,7 @@ impl Survey {
             let reached = checkpointed(directory);
             for missing in &self.missing_partitions {
                 if assigned[&missing.topic][missing.partition.0 as usize] == directory.id() {
-                    let known_ends = reached.get(missing).into_iter().chain(self.committed.get(missing));
+                    let known_ends = reached.get(missing).into_iter().chain(self.positions.get(missing));
                     points.entry(missing.clone()).or_insert(known_ends.copied().fold(UNKNOWN_END, Offset::max));
                 }
             }

@@ -4,7 +4,7 @@
 //! serve the new partitions. Results are in the order of the request, one for each name.
 //!
 //! Unlike in Kafka, `__consumer_offsets` cannot get more partitions. The number of partitions decides which of them a group belongs to, so
-//! groups and their offsets would be looked up in the wrong partition.
+//! groups and their offsets would be looked up in the wrong partition. Nor can a new partition replace one that a recovery has forgotten.
 
 use std::sync::Arc;
 
@@ -43,21 +43,29 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreatePartitionsRequest
         |topic| new_partitions(&call.rights, topic).and_then(|new| check_not_a_stream(&broker.image(), new)),
     );
     let mut mutations = Mutations::new(&broker.quotas, &call, QUOTA_ERROR_FROM);
-    if !request.validate_only {
-        mutations.charge(&mut changes, |new| added_partitions(&broker.image(), new));
-    }
-    let topics = valid_changes(&changes);
-    if topics.is_empty() {
-        mutations.settle::<()>(&[]);
-        return Outcome::Done(response(changes, Ok(Vec::new())));
-    }
     let broker = broker.clone();
     let (timeout, validate_only, memory) = (wire::millis(request.timeout_ms), request.validate_only, call.memory);
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
-        let decided =
-            broker.topic_creator.add_partitions(CreatePartitionsDecision { topics, validate_only }, timeout).await;
+        for TopicChange { change, .. } in &mut changes {
+            if let Ok(new) = change
+                && added_partitions(&broker.image(), new) > 0
+                && let Err(failure) = broker.strays.check_growth(&new.name).await
+            {
+                *change = Err(failure);
+            }
+        }
+        if !validate_only {
+            mutations.charge(&mut changes, |new| added_partitions(&broker.image(), new));
+        }
+
+        let topics = valid_changes(&changes);
+        let decided = if topics.is_empty() {
+            Ok(Vec::new())
+        } else {
+            broker.topic_creator.add_partitions(CreatePartitionsDecision { topics, validate_only }, timeout).await
+        };
         mutations.settle(decided.as_deref().unwrap_or_default());
         response(changes, decided)
     })

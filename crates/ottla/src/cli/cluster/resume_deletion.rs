@@ -77,7 +77,7 @@ pub(super) fn run(ResumeDeletion { dry_run, yes, connect, output }: &ResumeDelet
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let DeletionPreview { topics, empty_groups, missing_topics } = &self.preview;
+        let DeletionPreview { topics, empty_groups, missing_topics, shrunk_topics } = &self.preview;
         if topics.is_empty() {
             writeln!(f, "no topic is compacted, or has records beyond its retention")?;
         } else {
@@ -92,7 +92,7 @@ impl fmt::Display for Report {
         if !empty_groups.is_empty() {
             writeln!(f, "the committed offsets of these empty groups may expire: {}", empty_groups.join(", "))?;
         }
-        for warning in topics.iter().filter_map(warning_about_jobs) {
+        for warning in topics.iter().flat_map(warnings_about_jobs) {
             writeln!(f, "warning: {warning}")?;
         }
         for topic in missing_topics.iter().filter(|topic| !self.unadopted_topics.contains(topic)) {
@@ -100,6 +100,13 @@ impl fmt::Display for Report {
                 f,
                 "warning: topic {topic} does not exist, but groups have read it: unless you have deleted it, its records are \
                  lost, and a new one starts at offset 0"
+            )?;
+        }
+        for topic in shrunk_topics.iter().filter(|topic| !self.unadopted_topics.contains(topic)) {
+            writeln!(
+                f,
+                "warning: topic {topic} has had more partitions, of which no replica is left: `ottla log stray adopt {topic}` \
+                 brings them back empty, so that keys keep their partitions"
             )?;
         }
         if !self.unadopted_topics.is_empty() {
@@ -114,24 +121,27 @@ impl fmt::Display for Report {
     }
 }
 
-fn warning_about_jobs(deletion: &TopicDeletion) -> Option<String> {
+/// The accident that has paused deletion may have lost queues, or the settings of their topic and groups.
+fn warnings_about_jobs(deletion: &TopicDeletion) -> Vec<String> {
     let (topic, groups) = (&deletion.topic, deletion.queues.join(", "));
-    if groups.is_empty() {
-        return None;
-    }
+    let Some(first) = deletion.queues.first() else { return Vec::new() };
+    let create = |group: &str| format!("`ottla queue create {topic} --group {group}`");
 
-    // The accident that has paused deletion may have lost queues, or the topic's settings.
-    Some(if deletion.keeps_unfinished_jobs && !deletion.compacted {
+    let mut warnings = vec![if deletion.compacted {
+        let alter = format!("`ottla topic alter {topic} --set cleanup.policy=delete`");
+        format!("unfinished jobs of {groups} may be deleted: to keep them, run {alter} and {}", create(first))
+    } else if deletion.keeps_unfinished_jobs {
+        let remedy = create("GROUP");
         format!(
-            "topic {topic} keeps the unfinished jobs of only these groups: {groups}; if one is missing, first run `ottla queue \
-             create {topic} --group GROUP`"
+            "topic {topic} keeps the unfinished jobs of only these groups: {groups}; if one is missing, first run {remedy}"
         )
     } else {
-        format!(
-            "unfinished jobs of {groups} may be deleted: to keep them, run `ottla topic alter {topic} --set \
-             retention.until.finished=true --set cleanup.policy=delete`"
-        )
-    })
+        format!("unfinished jobs of {groups} may be deleted: to keep them, run {}", create(first))
+    }];
+    for group in &deletion.queues_without_dead_letters {
+        warnings.push(format!("failed jobs of {group} get no dead letter: to keep them, run {}", create(group)));
+    }
+    warnings
 }
 
 fn policy(topic: &TopicDeletion) -> String {

@@ -88,7 +88,8 @@ fn show_notes(outcome: &AdoptedTopic) {
     if outcome.created && !topic.starts_with("__") {
         note(format!(
             "the former settings are not known, so {topic} keeps all records: set its retention and cleanup policy with \
-             `ottla topic alter`, and check its number of partitions and replicas"
+             `ottla topic alter`, and check its number of partitions and replicas; a queue needs `ottla queue create` again, \
+             once its dead-letter topic is adopted too"
         ));
     }
     if !outcome.created && !outcome.partitions.is_empty() {
@@ -101,6 +102,12 @@ fn show_notes(outcome: &AdoptedTopic) {
         note(format!(
             "no broker has a copy of these partitions, so they are empty: {}",
             list(&outcome.empty_partitions)
+        ));
+    }
+    if !outcome.lost_partitions.is_empty() {
+        note(format!(
+            "no broker has a copy of these partitions, so they report a loss and skip offsets: {}",
+            list(&outcome.lost_partitions)
         ));
     }
     if !outcome.occupied_partitions.is_empty() {
@@ -149,10 +156,14 @@ fn advise(error: ottla_admin::Error) -> anyhow::Error {
             "stop all consumers, and run `ottla topic delete __consumer_offsets`, which drops what they have committed since; \
              or keep that, and drop the older offsets with `ottla log stray delete`"
         }
+        Error::NameTaken(name) if name == "__queue_state" => {
+            "stop all workers and Redis clients, and run `ottla topic delete __queue_state`, which drops their progress since; \
+             or keep that, and drop the older state with `ottla log stray delete`"
+        }
         Error::NeedsNewTopic(_) | Error::NameTaken(_) => "pass --as with an unused name",
         Error::Unresponsive(_) => "start them, or run `ottla broker unregister` for those that are permanently lost",
-        Error::OffsetsFirst => "run `ottla log stray adopt __consumer_offsets` first",
-        Error::OffsetsRenamed => "leave out --as",
+        Error::PositionsFirst(topic) => &format!("run `ottla log stray adopt {topic}` first"),
+        Error::PositionsRenamed(_) => "leave out --as",
         Error::SeveralTopics(_) => "choose one with --topic-id",
         Error::SeveralBrokers(_) => "choose one with --broker",
         Error::InvalidName(_) | Error::NotFound(_) | Error::Failed { .. } => return error.into(),

@@ -3,6 +3,7 @@
 mod abandoned_files;
 mod clean_ups;
 mod foreign_files;
+mod forgotten_partitions;
 mod losses;
 mod manual_moves;
 mod policy;

@@ -294,7 +294,7 @@ fn a_rebuild_skips_leader_epochs_that_no_log_has() -> Result<()> {
     Ok(())
 }
 
-fn on_two_disks(root: &Path) -> Launcher {
+pub(super) fn on_two_disks(root: &Path) -> Launcher {
     Launcher::default().setting("log.dirs", format!("{0}/a,{0}/b", root.display()))
 }
 
@@ -313,7 +313,7 @@ fn run(broker: &Broker, command: &str, input: &str) -> Result<String> {
     OttlaCli::new(broker.bootstrap()).run(&Vec::from_iter(command.split(' ')), input.as_bytes())
 }
 
-fn rebuild(broker: &Broker, flags: &[&str]) -> Result<String> {
+pub(super) fn rebuild(broker: &Broker, flags: &[&str]) -> Result<String> {
     let overrides = broker.overrides();
     let mut arguments = [&["quorum", "rebuild", "--yes"], flags].concat();
     arguments.extend(overrides.iter().map(String::as_str));

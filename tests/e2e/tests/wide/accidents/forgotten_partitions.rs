@@ -1,0 +1,153 @@
+//! The metadata forgets a partition that groups, queues or Redis streams have read. None of them may skip its new records.
+#![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
+
+use std::fs;
+
+use anyhow::Result;
+use testkit::{Broker, Kcat, Launcher, OttlaCli, wait};
+
+use super::losses::wait_for_description;
+use super::rollback::{Backup, recover};
+use super::sync::{on_two_disks, rebuild};
+use crate::queues::support::ottla;
+
+const QUORUM: &str = "__cluster_metadata-0";
+const WORK: &str = "queue work q --max-jobs 1 -- cat";
+
+#[test]
+fn a_rebuild_reports_a_partition_that_only_a_queue_or_a_stream_names() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let mut node = small(on_two_disks(root.path())).setting("log.segment.delete.delay.ms", 0).redis()?.start()?;
+    run(&node, "queue create q --partitions 2", "")?;
+    run(&node, "produce q --partition 1", "old")?;
+    run(&node, WORK, "")?;
+    run(&node, "topic create s --partitions 2", "")?;
+    node.redis_client()?.run("XGROUP CREATE s#1 g 0")?;
+
+    let kept = ["__consumer_offsets", "__queue_state", "q --partition 0", "s --partition 0"].map(|it| (it, "b"));
+    for (partitions, disk) in kept.into_iter().chain([("q --partition 1", "a"), ("s --partition 1", "a")]) {
+        run(&node, &format!("partition relocate {partitions} --broker 1 --to {}/{disk}", root.path().display()), "")?;
+    }
+    node.stop()?;
+    fs::remove_dir_all(root.path().join("a"))?;
+
+    let report = rebuild(&node, &["--allow-empty-log-dirs"])?;
+    assert!(report.contains("are gone: q-1, s-1\n"), "{report}");
+    node.start()?;
+    run(&node, "produce q --partition 1", "new")?;
+    assert!(run(&node, WORK, "")?.contains("new"));
+    Ok(())
+}
+
+#[test]
+fn a_forgotten_partition_is_adopted_instead_of_added_again() -> Result<()> {
+    let mut node = small(Launcher::default()).start()?;
+    run(&node, "queue create q --partitions 1", "")?;
+    run(&node, "topic create t --partitions 1", "")?;
+    let metadata = Backup::of(&node, QUORUM)?;
+    let readers = [("q", WORK), ("t", "consume t --group g --max-messages 1")];
+    for (topic, read) in readers {
+        run(&node, &format!("topic alter {topic} --partitions 2"), "")?;
+        run(&node, &format!("produce {topic} --partition 1"), "old")?;
+        run(&node, read, "")?;
+    }
+    roll_back(&mut node, &metadata)?;
+
+    for (topic, read) in readers {
+        let advice = format!("`ottla log stray adopt {topic}`");
+        let grow = |count| run(&node, &format!("topic alter {topic} --partitions {count}"), "");
+        assert!(format!("{:#}", grow(2).unwrap_err()).contains(&advice));
+
+        fs::remove_dir_all(stray_of(&node, &format!("{topic}-1"))?)?;
+        assert!(format!("{:#}", grow(2).unwrap_err()).contains(&advice), "its readers are the only trace");
+        let preview = || run(&node, "cluster resume-deletion --dry-run", "").ok();
+        wait::until("the preview warns", || preview().filter(|it| it.contains(&advice)));
+
+        run(&node, &format!("log stray adopt {topic}"), "")?;
+        wait_for_description(&OttlaCli::new(&node.bootstrap()), 1, &format!("{topic}-1 at offsets 0 to "));
+        run(&node, &format!("produce {topic} --partition 1"), "new")?;
+        assert!(run(&node, read, "")?.contains("new"));
+        grow(3)?;
+    }
+    Ok(())
+}
+
+#[test]
+fn a_copy_that_ends_before_a_queue_or_a_stream_reports_a_loss() -> Result<()> {
+    let mut node = small(Launcher::default()).redis()?.start()?;
+    let metadata = Backup::of(&node, QUORUM)?;
+    run(&node, "queue create q --partitions 1", "")?;
+    node.redis_client()?.run("XGROUP CREATE s g 0 MKSTREAM")?;
+    let add_and_read = || {
+        run(&node, "produce q", "job").and_then(|_| run(&node, WORK, ""))?;
+        let mut redis = node.redis_client()?;
+        redis.run("XADD s * k v").and_then(|_| redis.run("XREADGROUP GROUP g c STREAMS s >"))
+    };
+    add_and_read()?;
+    let short_copies = [("q", Backup::of(&node, "q-0")?), ("s", Backup::of(&node, "s-0")?)];
+    add_and_read()?;
+    roll_back(&mut node, &metadata)?;
+
+    for internal in ["__consumer_offsets", "__queue_state"] {
+        let error = run(&node, "log stray adopt q", "").unwrap_err();
+        assert!(format!("{error:#}").contains(&format!("`ottla log stray adopt {internal}` first")), "{error:#}");
+        run(&node, &format!("log stray adopt {internal}"), "")?;
+    }
+    for (topic, copy) in short_copies {
+        let partition = format!("{topic}-0");
+        let stray = stray_of(&node, &partition)?;
+        fs::remove_dir_all(&stray)?;
+        copy.restore()?;
+        fs::rename(node.data_dir().join(&partition), stray)?;
+
+        run(&node, &format!("log stray adopt {topic}"), "")?;
+        wait_for_description(&OttlaCli::new(&node.bootstrap()), 1, &format!("{partition} at offsets 1 to "));
+    }
+    Ok(())
+}
+
+#[test]
+fn a_queue_that_has_lost_its_settings_neither_skips_nor_drops_a_job() -> Result<()> {
+    let mut node = small(Launcher::default()).start()?;
+    run(&node, "queue create other", "")?;
+    let metadata = Backup::of(&node, QUORUM)?;
+    run(&node, "queue create q", "")?;
+    roll_back(&mut node, &metadata)?;
+
+    // The application goes on, and so has the topic created again.
+    Kcat::new(node.bootstrap()).run(&["-P", "-t", "q", "-p", "0"], b"job\n")?;
+    run(&node, "queue work q --max-jobs 5 -- false", "")?;
+    let preview = run(&node, "cluster resume-deletion --dry-run", "")?;
+    assert!(preview.contains("get no dead letter: to keep them, run `ottla queue create q --group q`"), "{preview}");
+
+    run(&node, "log stray adopt dlq.q", "")?;
+    run(&node, "queue create q --group q", "")?;
+    wait::until("the job has its letter", || run(&node, "consume dlq.q --exit", "").ok().filter(|it| !it.is_empty()));
+    Ok(())
+}
+
+fn small(launcher: Launcher) -> Launcher {
+    launcher.settings([
+        "offsets.topic.num.partitions=1",
+        "share.coordinator.state.topic.num.partitions=1",
+        "group.initial.rebalance.delay.ms=0",
+    ])
+}
+
+fn roll_back(node: &mut Broker, metadata: &Backup) -> Result<()> {
+    node.stop()?;
+    metadata.restore()?;
+    recover(node)?;
+    node.start()?;
+    wait_for_description(&OttlaCli::new(&node.bootstrap()), 1, "stray adopt");
+    Ok(())
+}
+
+fn stray_of(node: &Broker, partition: &str) -> Result<std::path::PathBuf> {
+    let mut paths = fs::read_dir(node.data_dir())?.flatten().map(|entry| entry.path());
+    Ok(paths.find(|path| path.file_stem().is_some_and(|stem| stem == partition)).expect("it is set aside"))
+}
+
+fn run(node: &Broker, command: &str, input: &str) -> Result<String> {
+    ottla(&node.bootstrap(), command, input)
+}

@@ -82,6 +82,8 @@ pub(crate) struct Leader {
     handover: Option<Box<handover::Handover>>,
     /// See [`crate::Partition::on_recovered`].
     has_recovered: bool,
+    /// False while no follower may join the ISR, however far it has got.
+    pub(crate) admits_followers: bool,
 }
 
 impl Leader {
@@ -101,6 +103,7 @@ impl Leader {
             append_times: Box::default(),
             handover: None,
             has_recovered: false,
+            admits_followers: true,
         };
         leader.assign_followers(now);
         leader
@@ -320,10 +323,11 @@ impl Leader {
             return Some(handover);
         }
         let deleted = self.low_watermark.get().max(self.first_log_start);
+        let admits_followers = self.admits_followers;
         let belongs = |follower: &FollowerState| {
-            let has_deleted =
-                follower.replica().is_in_sync || follower.log_start().is_none_or(|start| start >= deleted);
-            has_deleted && follower.belongs_in_isr(level, high_watermark, end, lag_time_max, now)
+            let may_join = admits_followers && follower.log_start().is_none_or(|start| start >= deleted);
+            (follower.replica().is_in_sync || may_join)
+                && follower.belongs_in_isr(level, high_watermark, end, lag_time_max, now)
         };
         // A follower that was proposed and does not belong there any more may be accepted still, unless another proposal is.
         let changes = |f: &FollowerState| belongs(f) != f.replica().is_in_sync || (f.is_proposed() && !belongs(f));

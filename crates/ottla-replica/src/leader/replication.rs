@@ -193,7 +193,13 @@ impl Partition {
         let mut state = self.try_lock()?;
         let (local, high_watermark) = (state.progress(), state.high_watermark);
         let wants_durable_acks = state.wants_durable_acks();
-        let change = state.leader()?.isr_change(local, high_watermark, wants_durable_acks, lag_time_max, now);
+        // A follower that has caught up with a corrupt end would take over, and issue the offsets behind it again. A mirror
+        // copies them again instead.
+        let admits_followers = state.log.unreadable_end().is_none() || self.is_mirrored();
+
+        let leader = state.leader()?;
+        leader.admits_followers = admits_followers;
+        let change = leader.isr_change(local, high_watermark, wants_durable_acks, lag_time_max, now);
         self.publish_progress(state);
         change
     }

@@ -23,6 +23,11 @@ impl Log {
         self.integrity.corruption().map(|corruption| corruption.at)
     }
 
+    /// The durable offsets behind [`Log::corrupt_at`], if the files still have bytes there that a salvage may save.
+    pub fn unreadable_end(&self) -> Option<Range<Offset>> {
+        self.integrity.corruption().filter(|it| !it.ends_early).map(|it| it.at..it.recovery_point)
+    }
+
     /// The condition of the log since it was opened.
     pub fn condition(&self) -> Condition {
         self.integrity.condition()

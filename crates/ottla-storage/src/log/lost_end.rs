@@ -22,8 +22,7 @@ impl Log {
         let end = self.log_end_offset();
         let pending = self.losses.iter().filter(|loss| loss.state == LossState::Pending);
         let known_end = pending.map(|loss| loss.offsets.end).max().unwrap_or(end);
-        let has_unreadable_records = self.integrity.corruption().is_some_and(|it| !it.ends_early);
-        if known_end <= end || has_unreadable_records {
+        if known_end <= end || self.unreadable_end().is_some() {
             return Ok(());
         }
 

@@ -94,6 +94,12 @@ impl Log {
             recovered.missing.push(tail);
         }
         recovered.missing.iter().try_for_each(|gap| self.add_loss(gap.clone(), LossState::Pending))?;
+        if history.redundancy == Redundancy::Replicas
+            && let Some(unreadable) = self.unreadable_end()
+        {
+            // A follower truncates these offsets, although its leader may lack them too.
+            self.add_loss(unreadable, LossState::Pending)?;
+        }
         if original_end.is_some() {
             unfinished_marker::remove(self.disk(), &self.directory)?;
         }

@@ -317,6 +317,38 @@ fn replication_repairs_the_loss_of_one_replica_and_reports_that_of_all() -> Resu
 }
 
 #[test]
+fn replicas_that_are_all_corrupt_at_their_end_reuse_no_offset() -> Result<()> {
+    let mut cluster = ClusterPlan::combined(3).start()?;
+    let cli = OttlaCli::new(cluster.bootstrap());
+    cli.run(&["topic", "create", "t", "--partitions", "1", "--replication-factor", "3"], b"")?;
+    cli.run(&PRODUCE, b"a\n")?;
+    cli.run(&PRODUCE, b"b\n")?;
+    for id in cluster.ids() {
+        cluster.node(id).stop()?;
+        let segment = fs::File::options().write(true).open(cluster.node(id).data_dir().join(SEGMENT))?;
+        segment.set_len(segment.metadata()?.len() - 5)?;
+    }
+    cluster.ids().try_for_each(|id| cluster.node(id).spawn())?;
+    cluster.wait_until_joined()?;
+    wait_for_description(&cli, 1, "t-0 at offsets 1 to 1");
+    cli.run(&[&PRODUCE[..], &["--timeout", "3"]].concat(), b"early\n").expect_err("no follower takes over");
+
+    let leader = cluster.leader("t", 0);
+    wait_for_description(&cli, 1, &format!("broker {leader} rejects writes to 1 corrupt replica"));
+    let node = cluster.node(leader);
+    node.stop()?;
+    let salvage = ["log", "salvage", "t-0", "--yes"].map(String::from);
+    OttlaCli::offline().run(&[&salvage[..], &node.overrides()].concat(), b"")?;
+    node.start()?;
+    cluster.wait_until_in_sync("t");
+
+    cli.run(&PRODUCE, b"c\n")?;
+    let read = testkit::Kcat::new(cluster.bootstrap()).run_text(&["-Ce", "-t", "t", "-f", "%o=%s "], b"")?;
+    assert_eq!(read, "0=a 2=c ");
+    Ok(())
+}
+
+#[test]
 fn the_report_of_a_loss_outlives_the_broker_that_has_found_it() -> Result<()> {
     let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
     let cli = OttlaCli::new(cluster.bootstrap());

@@ -1,6 +1,7 @@
 """kombu's channel: decides whether a message is a job or a broadcast, and turns acknowledgements into verdicts."""
 
 import logging
+import os
 import re
 import time
 from collections.abc import Callable
@@ -151,6 +152,10 @@ class Channel(virtual.Channel):
         super().close()
         if self._worker:
             self._worker.close()
+
+    def _next_delivery_tag(self) -> str:
+        """As unique as kombu's UUID, in a fraction of the time."""
+        return os.urandom(16).hex()
 
     def _put(self, queue: str, message: Any, **kwargs: Any) -> None:
         self._session.queues.add(self._topic(queue), envelope.to_job(message, self._settings, time.time()))

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import urlencode
 
-from .connection import Connection
+from .connection import Connection, Response
 from .errors import RejectedError, UnavailableError
 from .settings import Settings
 
@@ -23,7 +23,9 @@ _IDLE_SECONDS_MAX = 60
 # A node may take 15 s to respond during a failover, so timeouts in a row grow up to this factor.
 _PATIENCE_MAX = 4
 _RETRIABLE = (408, 500, 502, 503, 504)
-_to_json = json.JSONEncoder(separators=(",", ":")).encode
+_to_json = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
+_from_json = json.JSONDecoder().decode
+_UNWATCHED = contextlib.nullcontext()
 
 
 def pause_seconds(failures: int) -> float:
@@ -65,7 +67,7 @@ class Hangup:
                 self._socket = None
 
 
-@dataclass
+@dataclass(slots=True)
 class Request:
     method: str
     path: str
@@ -86,6 +88,7 @@ class Cluster:
         self._headers = {"Content-Type": "application/json"}
         if settings.authorization:
             self._headers["Authorization"] = settings.authorization
+        self._names = [f"{host}:{port}" for host, port in settings.nodes]
         self._turn = 0
         self._patience = 1
         self._is_closed = False
@@ -95,9 +98,14 @@ class Cluster:
     def connect(self) -> None:
         """Opens a connection to the first node that accepts one. Tries each once, because kombu retries by itself."""
         for left in reversed(range(len(self._settings.nodes))):
-            with contextlib.suppress(*([UnavailableError] if left else [])), self._current_node(None) as turn:
+            turn = self._turn
+            try:
                 self._idle.append((turn, time.monotonic(), self._connect(turn, self._settings.request_timeout)))
                 return
+            except OSError as error:
+                failure = self._on_network_error(turn, error, None)
+                if not left:
+                    raise failure from error
 
     def send(self, request: Request) -> Any:
         """Sends `request` to one node after the other, each at least once, until one serves or rejects it."""
@@ -114,8 +122,14 @@ class Cluster:
 
     def send_once(self, request: Request) -> Any:
         """Returns the response's JSON. After an `UnavailableError`, the next request goes to the next node."""
-        with self._current_node(request.hangup) as turn:
-            return _parse(*self._exchange(turn, request), self._name(turn))
+        turn = self._turn
+        try:
+            return _parse(self._exchange(turn, request), self._names[turn])
+        except UnavailableError:
+            self._leave(turn)
+            raise
+        except (OSError, http.client.HTTPException) as error:
+            raise self._on_network_error(turn, error, request.hangup) from error
 
     def close(self) -> None:
         self._is_closed = True
@@ -126,44 +140,32 @@ class Cluster:
         for _, _, connection in idle:
             connection.close()
 
-    @contextlib.contextmanager
-    def _current_node(self, hangup: Hangup | None) -> Iterator[int]:
-        """Yields the node's index. Translates the errors of the network, and leaves a node that has failed."""
-        turn = self._turn
-        try:
-            yield turn
-        except ssl.SSLCertVerificationError as error:
+    def _on_network_error(self, turn: int, error: Exception, hangup: Hangup | None) -> UnavailableError | RejectedError:
+        """Leaves a node that has failed, and returns the error for the caller."""
+        if not (hangup and hangup.is_set()):
             self._leave(turn)
+
+        if isinstance(error, ssl.SSLCertVerificationError):
             # Other nodes may have a valid certificate.
             kind = UnavailableError if len(self._settings.nodes) > 1 else RejectedError
-            raise kind(f"{self._name(turn)}: {error}; ca_certs in broker_use_ssl names the authority") from error
-        except (OSError, http.client.HTTPException) as error:
-            if not (hangup and hangup.is_set()):
-                self._leave(turn)
-            if isinstance(error, TimeoutError):
-                self._patience = min(self._patience * 2, _PATIENCE_MAX)
-            raise UnavailableError(f"no HTTP response from {self._name(turn)}: {error!r}") from error
-        except UnavailableError:
-            self._leave(turn)
-            raise
-
-    def _name(self, turn: int) -> str:
-        host, port = self._settings.nodes[turn]
-        return f"{host}:{port}"
+            return kind(f"{self._names[turn]}: {error}; ca_certs in broker_use_ssl names the authority")
+        if isinstance(error, TimeoutError):
+            self._patience = min(self._patience * 2, _PATIENCE_MAX)
+        return UnavailableError(f"no HTTP response from {self._names[turn]}: {error!r}")
 
     def _leave(self, turn: int) -> None:
         # Another failed request may have turned already.
         if self._turn == turn:
             self._turn = (turn + 1) % len(self._settings.nodes)
 
-    def _exchange(self, turn: int, request: Request) -> tuple[int, bytes]:
+    def _exchange(self, turn: int, request: Request) -> Response:
         query = {**request.query, "wait": request.wait} if request.wait else request.query
         url = f"{self._settings.path_prefix}/api/v1{request.path}" + (f"?{urlencode(query)}" if query else "")
         body = b"" if request.body is None else _to_json(request.body).encode()
         timeout = min(self._settings.request_timeout * self._patience, request.timeout_max)
         connection = self._idle_connection(turn) or self._connect(turn, timeout)
         try:
-            with request.hangup.watching(connection.socket) if request.hangup else contextlib.nullcontext():
+            with request.hangup.watching(connection.socket) if request.hangup else _UNWATCHED:
                 response = connection.exchange(request.method, url, body, timeout + request.wait)
         except BaseException:
             # This includes a task's time limit, which would leave its response to the next request.
@@ -174,7 +176,7 @@ class Cluster:
             connection.close()
         else:
             self._idle.append((turn, time.monotonic(), connection))
-        return response.status, response.body
+        return response
 
     def _idle_connection(self, turn: int) -> Connection | None:
         if self._pid != os.getpid():
@@ -197,9 +199,10 @@ def error_of(status: int, message: str) -> UnavailableError | RejectedError:
     return UnavailableError(message) if status in _RETRIABLE else RejectedError(message, status)
 
 
-def _parse(status: int, body: bytes, node: str) -> Any:
+def _parse(response: Response, node: str) -> Any:
+    status, body, _ = response
     try:
-        content = json.loads(body)
+        content = _from_json(body.decode())
     except ValueError:
         content = None
     if not isinstance(content, dict):

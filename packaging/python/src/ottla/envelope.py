@@ -11,6 +11,8 @@ from .settings import Settings
 Message = dict[str, Any]
 
 _ID_BYTES_MAX = 1024
+# kombu's `dumps` would build an encoder for each message.
+_to_json = json.JSONEncoder(separators=(",", ":")).encode
 
 
 def to_job(message: Message, settings: Settings, now: float) -> dict[str, Any]:
@@ -18,7 +20,7 @@ def to_job(message: Message, settings: Settings, now: float) -> dict[str, Any]:
     # The tag is new for each message, unlike a task's id, which its retries share.
     tag = message["properties"]["delivery_tag"]
     job = {
-        "value": json.dumps(message),
+        "value": _to_json(message),
         # The field `unique` would also look up whether this is a repeat, which takes time and is of no interest.
         "key": tag,
         "headers": [{"key": "ottla-unique", "value": tag}],

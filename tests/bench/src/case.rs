@@ -173,10 +173,20 @@ pub(crate) enum Queue {
     Keys { is_ordered: bool },
     /// One `Worker` in Node.js finishes a backlog: that of Ottla's package, or BullMQ's.
     NodeWorker(NodeWorker),
-    /// One program adds Celery tasks one by one, and then a worker finishes them. The rate is that of one of the two.
-    Celery { measures_adding: bool },
+    /// One program adds Celery tasks one by one, and a worker finishes them.
+    Celery(CeleryPart),
     /// HTTP workers hold many jobs, and many more wait for one.
     Crowd,
+}
+
+/// The part of a task's way that is measured.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum CeleryPart {
+    /// The worker runs while the tasks are added, and the window ends with the last one.
+    Whole,
+    Adding,
+    /// The worker finishes a backlog.
+    Working,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -231,7 +241,7 @@ impl Case {
             Load::Registry(_) | Load::Schedules | Load::Queue(Queue::Keys { .. } | Queue::Crowd) => return vec![Ottla],
             Load::Mirror(Mirror::CaughtUp) => return vec![Ottla],
             Load::Mirror(_) => return vec![Ottla, MirrorMaker],
-            Load::Queue(Queue::NodeWorker(_) | Queue::Celery { .. }) => return vec![Ottla, Redis],
+            Load::Queue(Queue::NodeWorker(_) | Queue::Celery(_)) => return vec![Ottla, Redis],
             Load::Distance | Load::Http(_) | Load::Unmirrored => &[],
             Load::Stream(_) => &[Redis],
             Load::Queue(_) => &[Kafka, Redis],
@@ -254,7 +264,7 @@ impl Case {
     }
 
     pub(crate) fn uses_http(&self) -> bool {
-        matches!(self.load, Load::Http(_) | Load::Queue(Queue::NodeWorker(_) | Queue::Celery { .. } | Queue::Crowd))
+        matches!(self.load, Load::Http(_) | Load::Queue(Queue::NodeWorker(_) | Queue::Celery(_) | Queue::Crowd))
     }
 
     pub(crate) fn is_tls(&self) -> bool {

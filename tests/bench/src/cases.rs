@@ -185,8 +185,9 @@ fn jobs() -> Vec<Case> {
         queue("jobs-bullmq-10", "`ottla/bullmq`, a concurrency of 10", bullmq(10, 0)),
         queue("jobs-bullmq-100", "`ottla/bullmq`, a concurrency of 100", bullmq(100, 0)),
         queue("jobs-bullmq-failures", "the same, with 2 % slow failures", bullmq(100, 2)),
-        queue("jobs-celery-add", "Celery, adding one by one", Queue::Celery { measures_adding: true }),
-        queue("jobs-celery-work", "Celery, a worker with 4 processes", Queue::Celery { measures_adding: false }),
+        queue("jobs-celery", "Celery, a producer and a worker", Queue::Celery(CeleryPart::Whole)),
+        queue("jobs-celery-add", "Celery, adding one by one", Queue::Celery(CeleryPart::Adding)),
+        queue("jobs-celery-work", "Celery, a worker with 4 processes", Queue::Celery(CeleryPart::Working)),
         queue("jobs-crowd", "10,000 running jobs and 5,000 idle workers", Queue::Crowd),
         case("jobs-schedules", "10,000 schedules between ticks", Table::Jobs, Load::Schedules),
     ]

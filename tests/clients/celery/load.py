@@ -2,8 +2,8 @@
 
     load.py BROKER_URL QUEUE SECONDS
 
-It prints 0 when its worker is ready. After a line of input it adds tasks for SECONDS and prints their number; after
-another the worker finishes them all, and it prints that number again.
+It prints 0 when its worker is ready. Then it follows the lines of its input, and prints the number of tasks after each:
+`add` adds tasks for SECONDS, `work` has the worker begin, and `finish` also waits until it has run them all.
 """
 
 import ctypes
@@ -42,8 +42,8 @@ def main(url: str, queue: str, seconds: str) -> None:
         os.environ["PYTHONWARNINGS"] = "ignore"  # the benchmark runs as root
         os.environ["LOAD_COUNTER"] = f"/proc/{os.getpid()}/fd/{counter.fileno()}"
 
-        def finished() -> int:
-            return os.fstat(counter.fileno()).st_size
+        def await_tasks(total: int) -> None:
+            until(f"{total} tasks have ended", lambda: os.fstat(counter.fileno()).st_size >= total)
 
         # The worker begins on another queue, so that its start is not measured.
         options = ["--concurrency=4", f"--queues={queue}-first", f"--hostname={queue}", "--without-mingle"]
@@ -51,20 +51,22 @@ def main(url: str, queue: str, seconds: str) -> None:
         subprocess.Popen(command, cwd=Path(__file__).parent, stdout=subprocess.DEVNULL, preexec_fn=end_with_parent)
         count.apply_async(("",), queue=f"{queue}-first")
         count.apply_async(("",), queue=queue)
-        until("the worker is ready", finished)
+        await_tasks(1)
         print(0, flush=True)
 
-        input()
-        end, added = time.monotonic() + float(seconds), 0
-        while time.monotonic() < end:
-            count.apply_async(("x" * 100,), queue=queue)
-            added += 1
-        print(added, flush=True)
-
-        input()
-        app.control.add_consumer(queue)
-        until("the tasks have ended", lambda: finished() >= added + 2)
-        print(added, flush=True)
+        added, is_working = 0, False
+        for step in map(str.strip, sys.stdin):
+            if step == "add":
+                end = time.monotonic() + float(seconds)
+                while time.monotonic() < end:
+                    count.apply_async(("x" * 100,), queue=queue)
+                    added += 1
+            else:
+                if not is_working:
+                    app.control.add_consumer(queue)
+                    is_working = True
+                await_tasks(added + 2 if step == "finish" else 2)
+            print(added, flush=True)
 
 
 if __name__ == "__main__":

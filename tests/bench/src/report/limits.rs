@@ -29,6 +29,7 @@ const LIMITS: &[(&str, Metric, &[Bound])] = &[
     ("jobs-node-10", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-node-100", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-bullmq-failures", RecordsPerS, &[Times(1.0, Redis)]),
+    ("jobs-celery", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-celery-add", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-celery-work", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-crowd", ResidentMb, &[Absolute(200.0)]),

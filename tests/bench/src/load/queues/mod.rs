@@ -16,7 +16,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 
 pub(super) use self::schedules::with_schedules;
 use super::{ACK_LATENCY, Driver};
-use crate::case::Queue;
+use crate::case::{CeleryPart, Queue};
 use crate::cluster::{Cluster, Server};
 use crate::meter::Meter;
 use crate::metric::{Metric, Round, latency_histogram, nanoseconds};
@@ -80,8 +80,9 @@ impl Driver for Jobs<'_> {
                 self.throughput(meter, keys::KeyedJobs::open(self.cluster, is_ordered, span)?)
             }
             Queue::NodeWorker(worker) => self.throughput(meter, bullmq::one_worker(self.cluster, worker, span)?),
-            Queue::Celery { measures_adding: true } => self.adding(meter, celery::start(self.cluster, span)?),
-            Queue::Celery { measures_adding: false } => self.throughput(meter, celery::start(self.cluster, span)?),
+            Queue::Celery(CeleryPart::Whole) => self.adding_and_finishing(meter, celery::start(self.cluster, span)?),
+            Queue::Celery(CeleryPart::Adding) => self.adding(meter, celery::start(self.cluster, span)?),
+            Queue::Celery(CeleryPart::Working) => self.throughput(meter, celery::start(self.cluster, span)?),
             Queue::Crowd => crowd::measure(self.cluster, meter, span),
         }
     }
@@ -102,6 +103,16 @@ impl Jobs<'_> {
     fn adding(&self, meter: &Meter, mut clients: impl Clients) -> Result<Round> {
         let (added, mut usage) = meter.measure(&self.cluster.pids(), || clients.add())?;
         usage.add_count(Metric::RecordsPerS, Metric::CpuUsPerRecord, added);
+        Ok(usage.round)
+    }
+
+    fn adding_and_finishing(&self, meter: &Meter, mut program: Program) -> Result<Round> {
+        program.0.send("work")?;
+        program.0.receive::<u64>()?;
+
+        let run = || program.add().and_then(|added| program.finish(added));
+        let (finished, mut usage) = meter.measure(&self.cluster.pids(), run)?;
+        usage.add_count(Metric::RecordsPerS, Metric::CpuUsPerRecord, finished);
         Ok(usage.round)
     }
 

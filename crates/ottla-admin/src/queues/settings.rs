@@ -6,9 +6,9 @@ use ottla_protocol::ErrorCode;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::Rate;
 use super::rate::second_ms;
-use crate::configs::{Config, Resource};
+use super::{QueueName, Rate};
+use crate::configs::{Config, Resource, Source};
 use crate::{Admin, Result, queues};
 
 pub(super) const ATTEMPTS: &str = "share.delivery.count.limit";
@@ -59,7 +59,18 @@ impl Admin {
         Ok(QueueSettings::read(&configs.map_err(|error| error.about(format!("the configs of group {group}")))?))
     }
 
-    /// The same, or `None` if the user may not read them.
+    /// True if the group was set up as a queue, but its topic has no value for `retention.until.finished`, as after the topic was
+    /// created again.
+    pub async fn has_lost_job_retention(&self, queue: &QueueName) -> Result<bool> {
+        let topic = self.describe_configs(&Resource::Topic(queue.topic.clone())).await?;
+        if topic.iter().any(|config| config.name == "retention.until.finished" && config.source == Source::Topic) {
+            return Ok(false);
+        }
+        let group = self.describe_configs(&Resource::Group(queue.group.clone())).await?;
+        Ok(SAFEGUARDS.into_iter().all(|name| value(&group, name) == Some(true)))
+    }
+
+    /// [`Admin::queue_settings`], or `None` if the user may not read them.
     pub(super) async fn visible_settings(&self, group: &str) -> Result<Option<QueueSettings>> {
         match self.queue_settings(group).await {
             Err(error) if error.code() == Some(ErrorCode::GroupAuthorizationFailed) => Ok(None),

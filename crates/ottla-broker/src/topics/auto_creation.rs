@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ottla_base::{CollectMap as _, TopicName};
-use ottla_metadata::{CreateTopics, Error, NewTopic};
+use ottla_metadata::{CreateTopics, Error, Image, NewTopic};
 use ottla_net::{TaskScope, timer};
 use ottla_protocol::ErrorCode;
 use tokio::sync::Semaphore;
@@ -22,6 +22,9 @@ use crate::topics::internal::{CLUSTER_METADATA, is_internal};
 
 /// The longest time that the response waits for the topics, which is well below clients' request timeouts.
 const WAIT_MAX: Duration = Duration::from_secs(5);
+
+const QUEUE_CONFIGS: [(&str, &str); 3] =
+    [("cleanup.policy", "delete"), ("queue.headers", "true"), ("retention.until.finished", "true")];
 
 /// The state of a broker's automatic creations.
 #[derive(Debug)]
@@ -70,12 +73,13 @@ pub async fn create(creator: &Arc<TopicCreator>, names: Vec<TopicName>) -> BTree
 }
 
 async fn attempt(creator: &TopicCreator, names: Vec<TopicName>) -> BTreeMap<TopicName, ErrorCode> {
+    let image = creator.cluster().image();
     let new_topic = |name: &TopicName| NewTopic {
         name: name.clone(),
         partitions: -1,
         replication_factor: -1,
         assignments: Vec::new(),
-        configs: BTreeMap::new(),
+        configs: configs_of(&image, name),
     };
     let request = CreateTopics { topics: names.iter().map(new_topic).collect(), validate_only: false };
     let began_at = timer::now();
@@ -93,6 +97,16 @@ async fn attempt(creator: &TopicCreator, names: Vec<TopicName>) -> BTreeMap<Topi
             BTreeMap::new()
         }
     }
+}
+
+/// Empty, unless a group from `ottla queue create` has outlived the topic of its name. Its workers go on as before, so the new
+/// topic must keep unfinished jobs too.
+fn configs_of(image: &Image, name: &TopicName) -> BTreeMap<String, String> {
+    let strictness = image.group_configs.get(name.as_str()).and_then(|group| group.get("share.delivery.strict"));
+    if strictness.is_none_or(|value| value != "true") {
+        return BTreeMap::new();
+    }
+    QUEUE_CONFIGS.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect_map()
 }
 
 fn rejection<T>(result: Result<T, Error>) -> Option<ErrorCode> {

@@ -7,7 +7,7 @@ use ottla_admin::text::{counted, span, time};
 use ottla_base::Timestamp;
 
 use super::list::{cells, warn};
-use super::{Named, advise, arguments, jobs, millis, printable, title};
+use super::{Named, advise, arguments, jobs, millis, printable, title, warn_of_retention};
 use crate::cli::connect::Connect;
 use crate::cli::group::describe::assignment;
 use crate::cli::terminal::output::Output;
@@ -66,6 +66,7 @@ pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
     describe.connect.run(async |admin| {
         let queue = admin.describe_queue(&name).await.map_err(|error| advise(error, &name))?;
         warn(&queue.summary);
+        warn_of_retention(admin, &name).await;
         match describe {
             Describe { waiting: true, .. } => jobs::show_list(admin, &name, JobList::Waiting, limit, output).await,
             Describe { delayed: true, .. } => jobs::show_list(admin, &name, JobList::Delayed, limit, output).await,

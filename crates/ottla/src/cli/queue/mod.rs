@@ -19,9 +19,11 @@ use anyhow::anyhow;
 use ottla_admin::queues::{self, QueueName};
 use ottla_admin::records::ReadLimits;
 use ottla_admin::text::span;
-use ottla_admin::{Error, Rejection};
+use ottla_admin::{Admin, Error, Rejection};
 use ottla_base::{ThreadWorkers, Timestamp};
 use ottla_protocol::ErrorCode;
+
+use crate::cli::terminal::output::note;
 
 /// The largest dead letter that is read, which is the largest response that the client reads.
 const LETTER_BYTES_MAX: usize = 127 << 20;
@@ -144,6 +146,16 @@ fn advise(error: Error, name: &QueueName) -> anyhow::Error {
             anyhow!("this cluster has not switched share groups on: run `ottla cluster upgrade`")
         }
         _ => error.into(),
+    }
+}
+
+/// Prints nothing for a user who may not read the configs.
+async fn warn_of_retention(admin: &Admin, name: &QueueName) {
+    if admin.has_lost_job_retention(name).await.unwrap_or(false) {
+        let (topic, arguments) = (&name.topic, arguments(name));
+        note(format_args!(
+            "warning: retention may delete unfinished jobs of topic {topic}: run `ottla queue create {arguments}`"
+        ));
     }
 }
 

@@ -29,7 +29,7 @@ use tokio::sync::watch;
 
 use self::runner::Runner;
 use self::worker::Worker;
-use super::advise;
+use super::{advise, warn_of_retention};
 use crate::cli::args::duration;
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::{Output, note};
@@ -117,6 +117,7 @@ pub(super) fn run(work: &Work) -> anyhow::Result<()> {
     work.connect.run(async |session| {
         for queue in &queues {
             check_queue(session, queue).await.map_err(|error| advise(error, queue))?;
+            warn_of_retention(session, queue).await;
         }
         if let Some(topic) = &work.results {
             create_results_topic(session, topic).await.map_err(|error| anyhow!("topic {topic}: {error:#}"))?;

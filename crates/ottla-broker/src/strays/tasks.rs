@@ -85,12 +85,16 @@ impl Strays {
         }
     }
 
-    /// True if the partition waits for a replica that is newer than `stray`. With one that a recovery has forgotten, it is
-    /// the other way round.
+    /// True if the partition may have had more records than `stray`, which nobody can tell any more. Only a replica that a
+    /// recovery has forgotten is known to have been live to the end.
     fn may_have_continued(&self, target: &Target, stray: &StraySource) -> bool {
         let image = self.cluster.image();
-        let is_offline = image.partition(target.topic_id, target.partition).is_some_and(|it| it.leader.is_none());
-        is_offline && !(image.is_deletion_paused() && stray.is_forgotten())
+        match image.partition(target.topic_id, target.partition) {
+            // An offline one waits for a newer replica.
+            Some(partition) => partition.leader.is_none() && !(image.is_deletion_paused() && stray.is_forgotten()),
+            // A deletion has taken the positions of its readers along.
+            None => !stray.is_forgotten(),
+        }
     }
 
     fn next_epoch(&self, target: &Target, in_logs: LeaderEpoch) -> LeaderEpoch {

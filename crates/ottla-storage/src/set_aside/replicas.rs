@@ -18,6 +18,8 @@ pub(super) const LOG_START: &str = "stray-log-start";
 pub enum StrayReason {
     /// The metadata may have gone back to a time before the replica existed.
     Forgotten,
+    /// An operator has put it here, so it may be of any age.
+    BroughtIn,
     /// It was reassigned while the ISR could not be trusted.
     Reassigned,
     /// An adoption has replaced it, and it may have taken records until then.
@@ -37,6 +39,7 @@ impl StrayReason {
     pub fn text(self) -> &'static str {
         match self {
             StrayReason::Forgotten => "a replica that the recovered or restored metadata does not have",
+            StrayReason::BroughtIn => "a replica that was put here by hand, and that the metadata does not have",
             StrayReason::Reassigned => "a replica that was reassigned after a recovery, a restore or an adoption",
             StrayReason::Replaced => "a replica that an adoption has replaced",
             StrayReason::Duplicate => "a replica with records that its successor in another log directory lacks",

@@ -63,7 +63,7 @@ impl DirectoryLogs {
     fn set_unclaimed_aside(&self, name: &TopicPartition, log: Log) -> disk::Result<()> {
         let (topic_id, last_epoch) = (log.topic_id(), log.epoch_at(log.log_end_offset() + -1));
         drop(log);
-        let reason = self.reason_of_unknown().or(self.was_brought_in(name).then_some(StrayReason::Forgotten));
+        let reason = self.reason_of_unknown().or(self.was_brought_in(name).then_some(StrayReason::BroughtIn));
         let Some(topic_id) = topic_id.filter(|_| reason.is_none()) else { return self.move_to_stray(name, reason) };
         // It may have been reassigned while the broker was down.
         let retirement = self.checkpointed_retirement(name, topic_id, last_epoch);

@@ -370,7 +370,7 @@ fn a_sync_from_before_a_replica_was_set_aside_does_not_miss_its_files() {
 
 #[test]
 fn only_an_unknown_log_that_no_checkpoint_names_counts_as_forgotten() {
-    for (was_brought_in, reason) in [(false, None), (true, Some(StrayReason::Forgotten.text()))] {
+    for (was_brought_in, reason) in [(false, None), (true, Some(StrayReason::BroughtIn.text()))] {
         let disk = SimDisk::new(SimOptions::default());
         let before = old_topic(&disk);
         if was_brought_in {

@@ -73,7 +73,7 @@ impl Staging {
         })
     }
 
-    /// Has the copy end with a reported loss, because its partition has continued on a disk that is missing.
+    /// Has the copy end with a reported loss, because its partition may have continued without it.
     pub fn expect_lost_end(&mut self) {
         self.may_be_outdated = true;
     }

@@ -68,7 +68,7 @@ pub(super) fn run(adopt: &Adopt) -> anyhow::Result<()> {
         )
     };
     adopt.output.show(&outcome, &String::from_iter(outcome.partitions.iter().map(line)))?;
-    show_notes(&outcome);
+    show_notes(&outcome, adopt.new_name.is_some());
     ensure!(
         outcome.occupied_partitions.is_empty() || outcome.kept.is_empty(),
         "some set-aside data was not adopted: pass --as NAME to serve it as a new topic"
@@ -83,7 +83,7 @@ fn name_in_log_dir(source: &str) -> String {
     parts[parts.len().saturating_sub(depth)..].join("/")
 }
 
-fn show_notes(outcome: &AdoptedTopic) {
+fn show_notes(outcome: &AdoptedTopic, is_renamed: bool) {
     let topic = &outcome.topic;
     if outcome.created && !topic.starts_with("__") {
         note(format!(
@@ -92,7 +92,7 @@ fn show_notes(outcome: &AdoptedTopic) {
              once its dead-letter topic is adopted too"
         ));
     }
-    if !outcome.created && !outcome.partitions.is_empty() {
+    if !is_renamed && !outcome.partitions.is_empty() {
         note(format!(
             "a copy may be older than its partition was: unless `ottla cluster describe` reports a loss for {topic}, \
              any later offsets are reused, so restart the consumers"

@@ -1,4 +1,4 @@
-//! The metadata forgets a partition that groups, queues or Redis streams have read. None of them may skip its new records.
+//! A recovery or a deletion takes a partition from its groups, queues or Redis streams. None of them may skip its new records.
 #![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
 
 use std::fs;
@@ -64,7 +64,7 @@ fn a_forgotten_partition_is_adopted_instead_of_added_again() -> Result<()> {
         wait::until("the preview warns", || preview().filter(|it| it.contains(&advice)));
 
         run(&node, &format!("log stray adopt {topic}"), "")?;
-        wait_for_description(&OttlaCli::new(&node.bootstrap()), 1, &format!("{topic}-1 at offsets 0 to "));
+        wait_for_description(&OttlaCli::new(node.bootstrap()), 1, &format!("{topic}-1 at offsets 0 to "));
         run(&node, &format!("produce {topic} --partition 1"), "new")?;
         assert!(run(&node, read, "")?.contains("new"));
         grow(3)?;
@@ -101,7 +101,7 @@ fn a_copy_that_ends_before_a_queue_or_a_stream_reports_a_loss() -> Result<()> {
         fs::rename(node.data_dir().join(&partition), stray)?;
 
         run(&node, &format!("log stray adopt {topic}"), "")?;
-        wait_for_description(&OttlaCli::new(&node.bootstrap()), 1, &format!("{partition} at offsets 1 to "));
+        wait_for_description(&OttlaCli::new(node.bootstrap()), 1, &format!("{partition} at offsets 1 to "));
     }
     Ok(())
 }
@@ -126,6 +126,46 @@ fn a_queue_that_has_lost_its_settings_neither_skips_nor_drops_a_job() -> Result<
     Ok(())
 }
 
+#[test]
+fn a_deleted_topic_that_is_adopted_from_a_backup_reuses_no_offset() -> Result<()> {
+    let mut node = Broker::start_default()?;
+    run(&node, "produce t --partition 0", "a")?;
+    let backup = Backup::of(&node, "t-0")?;
+    run(&node, "produce t --partition 0", "b")?;
+    run(&node, "topic delete t", "")?;
+    node.stop()?;
+    backup.restore()?;
+    node.start()?;
+
+    wait::until("it is adopted", || run(&node, "log stray adopt t", "").ok());
+    wait_for_description(&OttlaCli::new(node.bootstrap()), 1, "t-0 at offsets 1 to ");
+    run(&node, "produce t --partition 0", "c")?;
+    assert_eq!(Kcat::new(node.bootstrap()).run_text(&["-Ce", "-t", "t", "-f", "%o=%s "], b"")?, "0=a 100000001=c ");
+    Ok(())
+}
+
+#[test]
+fn the_new_topic_of_a_queue_keeps_its_jobs_or_is_warned_of() -> Result<()> {
+    let node = small(Launcher::default()).start()?;
+    let warns = || {
+        Kcat::new(node.bootstrap()).run(&["-P", "-t", "q"], b"job\n")?;
+        let worked = OttlaCli::new(node.bootstrap()).run_to_end(&Vec::from_iter(WORK.split(' ')), b"")?;
+        assert!(worked.stdout.contains("job"), "{}", worked.stderr);
+        anyhow::Ok(worked.stderr.contains("run `ottla queue create q`"))
+    };
+    run(&node, "queue create q", "")?;
+    run(&node, "topic delete q", "")?;
+    assert!(!warns()?);
+    assert!(run(&node, "topic describe q", "")?.contains("retention.until.finished"));
+
+    run(&node, "topic delete q", "")?;
+    run(&node, "topic create q", "")?;
+    assert!(warns()?);
+    run(&node, "queue create q", "")?;
+    assert!(!warns()?);
+    Ok(())
+}
+
 fn small(launcher: Launcher) -> Launcher {
     launcher.settings([
         "offsets.topic.num.partitions=1",
@@ -139,7 +179,7 @@ fn roll_back(node: &mut Broker, metadata: &Backup) -> Result<()> {
     metadata.restore()?;
     recover(node)?;
     node.start()?;
-    wait_for_description(&OttlaCli::new(&node.bootstrap()), 1, "stray adopt");
+    wait_for_description(&OttlaCli::new(node.bootstrap()), 1, "stray adopt");
     Ok(())
 }
 

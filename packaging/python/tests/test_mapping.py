@@ -85,6 +85,12 @@ class EnvelopeTest(unittest.TestCase):
                 job = envelope.to_job(message(eta=eta), DEFAULTS, NOW)
                 self.assertEqual(job.get("at"), seconds and (NOW + seconds) * 1000)
 
+    def test_a_task_is_not_delayed_beyond_its_expiry(self) -> None:
+        task = message(eta="2026-01-01T00:10:00")
+        for expires, seconds in [("2026-01-01T00:00:10", 10), ("2025-01-01T00:00:00", 0), ("2027-01-01T00:00:00", 600)]:
+            task["headers"]["expires"] = expires
+            self.assertEqual(envelope.delay_seconds(task, DEFAULTS, NOW), seconds)
+
     def test_priorities_are_clamped_and_rounded_down_to_a_step(self) -> None:
         def levels(chosen: Settings) -> list[int]:
             given = (None, -1, 2, 3, 8, 200, "high")

@@ -50,16 +50,24 @@ def from_value(value: str | None) -> Message:
 
 def delay_seconds(message: Message, settings: Settings, now: float) -> float:
     """The part of the time until the task's `eta` that one delay in the broker can cover."""
-    if not (text := message["headers"].get("eta")):
+    if (due := _time_of(message, "eta")) is None:
         return 0
+    # Only a worker can report that the task has expired.
+    if (expires := _time_of(message, "expires")) is not None:
+        due = min(due, expires)
+    return max(0, min(due - now, settings.delay_max))
+
+
+def _time_of(message: Message, header: str) -> float | None:
+    if not (text := message["headers"].get(header)):
+        return None
     try:
-        eta = datetime.fromisoformat(text)
+        time = datetime.fromisoformat(text)
         # Celery's workers read a time without a zone as UTC.
-        due = eta.replace(tzinfo=eta.tzinfo or UTC).timestamp()
+        return time.replace(tzinfo=time.tzinfo or UTC).timestamp()
     except (ValueError, TypeError):
         # The worker reports a malformed one.
-        return 0
-    return max(0, min(due - now, settings.delay_max))
+        return None
 
 
 def _priority(message: Message, steps: tuple[int, ...]) -> int:

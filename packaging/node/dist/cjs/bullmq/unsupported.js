@@ -13,7 +13,7 @@ const REDIS = "there is no Redis behind the queue";
 const METRICS = "the nodes export the metrics of queues to Prometheus";
 const LOCKS = "locks are renewed automatically, and the queue's leader ends them";
 const RATES = "put the job off with `job.moveToDelayed`, or set a `limiter`";
-const KEYS = "remove the job, which frees its id";
+const KEYS = "remove the job, which frees its id unless `removeOnComplete` or `removeOnFail` has dropped it";
 const REPLACE = "a stored job does not change; remove it, and add it again";
 exports.QUEUE_MEMBERS = {
     "getWaitingChildren getWaitingChildrenCount getDependencies": FLOWS,

@@ -96,7 +96,7 @@ impl Quorum {
             self.submit(RestoreCluster { now: context.environment.clock.wall() }).await?;
             tracing::warn!(
                 code = "restored-from-backup",
-                "paused deletion after a restore: run `ottla cluster resume-deletion`, and leave out --restored at the next start"
+                "paused deletion after a restore: run `ottla cluster resume-deletion`, and do not pass --restored at the next start"
             );
         }
 

@@ -79,7 +79,9 @@ fn replay(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Resu
     replay.place_groups(scan.groups)?;
     replay.sync()?;
     replay.mark_lackings(partitions);
-    if replay.outcome.is_damaged {
+    // The journal is newer than the files around it, as under an unpacked backup, and does not have all that they lack.
+    let is_overwritten = Some(id) != named && !replay.suspects.is_empty();
+    if replay.outcome.is_damaged || is_overwritten {
         directory.mark_old_copy()?;
     }
     if replay.has_unexplained_entries {
@@ -169,7 +171,10 @@ impl<'a> Replay<'a> {
             Some(_) if may_overwrite || runs.overlap(self.disk, &path)? == Overlap::Complete => {
                 return self.write(path, runs);
             }
-            Some(_) => "the journal had records that may be outdated, and that the segment lacks",
+            Some(_) => {
+                self.record_lost_end(partition, base_offset, runs)?;
+                "the journal had records that may be outdated, and that the segment lacks"
+            }
         };
         self.suspects.insert(partition);
         self.set_aside(partition, log_id, runs, reason)
@@ -185,6 +190,7 @@ impl<'a> Replay<'a> {
                 // The bytes may be only in the page cache.
                 Overlap::Complete => self.write(path, runs)?,
                 Overlap::Incomplete => {
+                    self.record_lost_end(partition, base_offset, runs)?;
                     self.suspects.insert(partition);
                     owner = Some(partition);
                 }
@@ -200,6 +206,17 @@ impl<'a> Replay<'a> {
                 Ok(())
             }
         }
+    }
+
+    /// Keeps `partition` from issuing the offsets of `runs` again. Its checkpoints may be as old as its segment.
+    fn record_lost_end(&self, partition: &TopicPartition, base_offset: Offset, runs: &Runs) -> disk::Result<()> {
+        let folder = self.directory.partition_path(partition);
+        let len = disk::file_len(self.disk, &file_names::path(&folder, base_offset, LOG))?.unwrap_or(0);
+        let Some(offsets) = runs.offsets_beyond(len) else { return Ok(()) };
+
+        let loss = Loss { offsets, state: LossState::Pending };
+        self.directory.ballast().with_room(|| loss.create(self.disk, &folder))?;
+        self.disk.sync_dir(&folder)
     }
 
     fn write(&mut self, path: PathBuf, runs: &Runs) -> disk::Result<()> {

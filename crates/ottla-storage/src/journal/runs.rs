@@ -1,6 +1,7 @@
 //! [`Runs`]: the journal's bytes for one segment, on their way into it or into a stray directory.
 
 use std::io::IoSlice;
+use std::ops::Range;
 use std::path::Path;
 
 use ottla_base::Offset;
@@ -46,6 +47,21 @@ impl Runs {
 
     pub(super) fn checksums(&self) -> impl Iterator<Item = Checksum> {
         self.0.iter().map(|(position, run)| Checksum { position: *position, len: run.len(), crc: crc32c::crc32c(run) })
+    }
+
+    /// The offsets of the batches that a segment of `len` bytes is too short for.
+    pub(super) fn offsets_beyond(&self, len: u64) -> Option<Range<Offset>> {
+        let mut offsets: Option<Range<Offset>> = None;
+        for (position, run) in &self.0 {
+            let mut end = 0;
+            while let Some(Ok(header)) = run.get(end..).map(Header::read) {
+                end += header.size_in_bytes();
+                if position + end as u64 > len {
+                    offsets = Some(offsets.map_or(header.base_offset, |it| it.start)..header.next_offset());
+                }
+            }
+        }
+        offsets.filter(|offsets| !offsets.is_empty())
     }
 
     /// Writes the runs into the existing segment at `path`, without a sync.

@@ -95,7 +95,7 @@ fn show_notes(outcome: &AdoptedTopic, is_renamed: bool) {
     if !is_renamed && !outcome.partitions.is_empty() {
         note(format!(
             "a copy may be older than its partition was: unless `ottla cluster describe` reports a loss for {topic}, \
-             any later offsets are reused, so restart the consumers"
+             any later offsets are reused, so restart the consumers, and reset the groups whose lag is negative"
         ));
     }
     if !outcome.empty_partitions.is_empty() {

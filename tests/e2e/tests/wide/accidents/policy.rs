@@ -131,6 +131,25 @@ fn a_backup_that_is_laid_over_the_directory_pauses_deletion() -> Result<()> {
 }
 
 #[test]
+fn a_backup_that_is_laid_over_a_crashed_node_reuses_no_offset() -> Result<()> {
+    let mut broker = Launcher::default().start()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    let backup = tempfile::tempdir()?;
+    let copy = |from: &Path, to: &Path| Command::new("cp").arg("-a").arg(from.join(".")).arg(to).status();
+    cli.run(&["produce", "t"], b"kept\n")?;
+    broker.stop()?;
+    assert!(copy(broker.data_dir(), backup.path())?.success());
+    broker.start()?;
+    cli.run(&["produce", "t"], b"lost\n")?;
+    broker.kill()?;
+
+    assert!(copy(backup.path(), broker.data_dir())?.success());
+    broker.start()?;
+    wait_for_description(&cli, 1, "t-0 at offsets 1 to 10000000");
+    Ok(())
+}
+
+#[test]
 fn a_default_of_compaction_spares_the_jobs_of_a_queue() -> Result<()> {
     let broker = Launcher::default().settings(EAGER).start()?;
     let cli = OttlaCli::new(broker.bootstrap());

@@ -25,7 +25,7 @@ pub(crate) type Offsets = BTreeMap<TopicPartition, Offset>;
 const ALL: [Checkpoint; 3] = [Checkpoint::RecoveryPoint, Checkpoint::LogStartOffset, Checkpoint::HighWatermark];
 
 /// An empty file that outlasts the loss of all partitions with their checkpoints. It follows the first recovery point.
-const USED_FILE: &str = ".has_had_logs";
+pub(crate) const USED_FILE: &str = ".has_had_logs";
 
 /// The checkpoint files of one log directory. Reading and writing them blocks.
 #[derive(Debug)]

@@ -36,6 +36,7 @@ use self::failures::FailureState;
 use crate::lifecycle::NodeContext;
 use crate::quorum::Quorum;
 
+pub(crate) use checkpoints::USED_FILE;
 pub(crate) use deletion_reason::{DeletionReason, Recorded};
 pub(crate) use directories::LogDirectories;
 pub(crate) use directory_logs::{DirectoryLogs, RecoveredLog};

@@ -10,7 +10,7 @@ use ottla_base::{BrokerId, DirectoryId, Uuid};
 use ottla_controller::Remains;
 use ottla_metadata::Image;
 use ottla_settings::BrokerSettings;
-use ottla_storage::disk::Disk;
+use ottla_storage::disk::{Disk, atomic_write};
 use ottla_storage::{
     AnonymousDirectory, LockedDirectory, LogDirectory, LogDirectoryOptions, META_PROPERTIES_FILE, MetaProperties,
     QUORUM_FOLDER,
@@ -18,12 +18,15 @@ use ottla_storage::{
 
 use super::{MAY_HAVE_PEERS, RebuildOptions, check_owner};
 use crate::Environment;
+use crate::logs::USED_FILE;
 
 /// The log directories of the node. The used ones are locked.
 #[derive(Default)]
 pub(super) struct Identities {
     known: Vec<LockedDirectory>,
     anonymous: Vec<AnonymousDirectory>,
+    /// Those with only their hidden files left. These name the lost partitions, and would be removed from a new directory.
+    emptied: Vec<PathBuf>,
 }
 
 impl Identities {
@@ -47,6 +50,7 @@ impl Identities {
             }
             if disk.entry(&path.join(META_PROPERTIES_FILE))?.is_none() {
                 empty.push(path.display().to_string());
+                identities.emptied.extend(disk.entry(&path.join(USED_FILE))?.map(|_| path.to_owned()));
                 continue;
             }
             let options = LogDirectoryOptions { path: path.to_owned(), node_id, ballast_bytes: 0 };
@@ -97,14 +101,17 @@ impl Identities {
         settings: &BrokerSettings,
         confirmed: RebuildOptions,
     ) -> anyhow::Result<Vec<(PathBuf, MetaProperties)>> {
-        if self.anonymous.is_empty() {
+        if self.anonymous.is_empty() && self.emptied.is_empty() {
             return Ok(Vec::new());
         }
         let node_id = BrokerId(settings.node.node_id);
         let random = || Uuid::random(&*environment.entropy);
         let quorum = settings.metadata_log_dir().join(QUORUM_FOLDER);
         let remains = Remains::read(&environment.disk, &quorum).context("read the old metadata")?;
-        ensure!(remains.image.cluster_id.is_some() || confirmed.is_single_node, MAY_HAVE_PEERS);
+        ensure!(
+            self.anonymous.is_empty() || remains.image.cluster_id.is_some() || confirmed.is_single_node,
+            MAY_HAVE_PEERS
+        );
 
         let of_others = self.known.iter().find_map(|known| known.cluster_id().map(str::to_owned));
         let cluster_id = of_others
@@ -121,6 +128,12 @@ impl Identities {
             let properties = MetaProperties { cluster_id: cluster_id.clone(), node_id, directory_id: Some(id) };
             directory.identify(&*environment.disk, &properties)?;
             restored.push((directory.path.clone(), properties));
+        }
+        for path in self.emptied {
+            let directory_id = Some(DirectoryId(random()));
+            let properties = MetaProperties { cluster_id: cluster_id.clone(), node_id, directory_id };
+            atomic_write(&*environment.disk, &path.join(META_PROPERTIES_FILE), &properties.encode())?;
+            restored.push((path, properties));
         }
         Ok(restored)
     }

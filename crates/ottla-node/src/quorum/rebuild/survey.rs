@@ -10,6 +10,7 @@ use ottla_broker::strays::ReadPositions;
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_metadata::{Context, RebuiltTopic};
 use ottla_settings::BrokerSettings;
+use ottla_storage::directory::spare_recovery_points::SpareRecoveryPoints;
 use ottla_storage::{Checkpoint, Error, LogDirectory, read_topic_id};
 
 use crate::logs::LogDirectories;
@@ -182,11 +183,13 @@ impl Traces {
     }
 }
 
-/// The first checkpoint that has entries. The later ones are written less often, and name deleted partitions longer.
+/// The first checkpoint that has entries, with the hidden spare. The later ones are written less often, and name deleted partitions longer.
 fn checkpointed(directory: &LogDirectory) -> BTreeMap<TopicPartition, Offset> {
     let checkpoints = [Checkpoint::RecoveryPoint, Checkpoint::HighWatermark, Checkpoint::LogStartOffset];
     let mut readable = checkpoints.into_iter().filter_map(|checkpoint| directory.read_checkpoint(checkpoint).ok());
-    readable.find(|offsets| !offsets.is_empty()).unwrap_or_default()
+    let mut offsets = readable.find(|offsets| !offsets.is_empty()).unwrap_or_default();
+    SpareRecoveryPoints::read(directory).apply(&mut offsets);
+    offsets
 }
 
 /// The names of the partitions whose directories wait for their removal.

@@ -3,9 +3,12 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use anyhow::Result;
 use testkit::{Broker, Launcher, OttlaCli, wait};
+
+use super::losses::wait_for_description;
 
 const QUORUM: &str = "__cluster_metadata-0";
 const SEGMENT: &str = "00000000000000000000.log";
@@ -227,6 +230,25 @@ fn a_partition_that_only_a_commit_names_is_a_loss_and_its_group_skips_nothing() 
     broker.start()?;
     run(&broker, "produce t --partition 1", "new\n")?;
     assert_eq!(run(&broker, consume, "")?, "new\n");
+    Ok(())
+}
+
+#[test]
+fn a_topic_that_only_the_hidden_files_of_an_emptied_disk_name_is_a_loss() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let mut broker = on_two_disks(root.path()).start()?;
+    for topic in ["s", "t"] {
+        run(&broker, &format!("produce {topic}"), "record\n")?;
+    }
+    broker.stop()?;
+    let emptied = root.path().join("a");
+    let lost = if emptied.join("s-0").exists() { "s-0" } else { "t-0" };
+    assert!(Command::new("sh").args(["-c", "rm -r ./*"]).current_dir(emptied).status()?.success());
+
+    let report = rebuild(&broker, &["--allow-empty-log-dirs"])?;
+    assert!(report.contains(&format!("are gone: {lost}\n")), "{report}");
+    broker.start()?;
+    wait_for_description(&OttlaCli::new(broker.bootstrap()), 1, &format!("{lost} at offsets 0 to "));
     Ok(())
 }
 

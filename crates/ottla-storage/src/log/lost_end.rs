@@ -22,7 +22,7 @@ impl Log {
         let end = self.log_end_offset();
         let pending = self.losses.iter().filter(|loss| loss.state == LossState::Pending);
         let known_end = pending.map(|loss| loss.offsets.end).max().unwrap_or(end);
-        if known_end <= end || self.unreadable_end().is_some() {
+        if known_end <= end || (self.unreadable_end().is_some() && !self.set_torn_end_aside(now)?) {
             return Ok(());
         }
 

@@ -93,6 +93,20 @@ impl Log {
         Ok(files.iter().try_for_each(|file| self.disk().remove_file(&file.path))?)
     }
 
+    /// Moves the unreadable end of the log to a stray directory, durably. Returns false and changes nothing if it has an intact
+    /// batch, which a salvage would keep in the log.
+    pub(super) fn set_torn_end_aside(&mut self, now: Timestamp) -> Result<bool> {
+        let end = self.log_end_offset();
+        for Removed { path, base_offset, bytes } in self.files_from(end)? {
+            if find_whole_batch(&*self.disk().open(&path, Open::Read)?, bytes, base_offset)?.is_some() {
+                return Ok(false);
+            }
+        }
+
+        let truncate = |log: &mut Log, preserved| log.truncate_to(end, preserved, now).map(drop);
+        self.preserving(end, Offset::MAX, SetAsideReason::BehindLoss, truncate).map(|_| true)
+    }
+
     /// Saves a file that somebody has put under the name of the next segment, durably, and removes it.
     pub(super) fn clear_next_segment(&self) -> Result<()> {
         let base_offset = self.log_end_offset();

@@ -316,8 +316,8 @@ fn replication_repairs_the_loss_of_one_replica_and_reports_that_of_all() -> Resu
     Ok(())
 }
 
-#[test]
-fn replicas_that_are_all_corrupt_at_their_end_reuse_no_offset() -> Result<()> {
+/// A cluster with two batches in `t`, which has restarted after `damage` to each replica's segment.
+fn damage_all_replicas(damage: fn(&mut Vec<u8>)) -> Result<(testkit::Cluster, OttlaCli)> {
     let mut cluster = ClusterPlan::combined(3).start()?;
     let cli = OttlaCli::new(cluster.bootstrap());
     cli.run(&["topic", "create", "t", "--partitions", "1", "--replication-factor", "3"], b"")?;
@@ -325,12 +325,34 @@ fn replicas_that_are_all_corrupt_at_their_end_reuse_no_offset() -> Result<()> {
     cli.run(&PRODUCE, b"b\n")?;
     for id in cluster.ids() {
         cluster.node(id).stop()?;
-        let segment = fs::File::options().write(true).open(cluster.node(id).data_dir().join(SEGMENT))?;
-        segment.set_len(segment.metadata()?.len() - 5)?;
+        let segment = cluster.node(id).data_dir().join(SEGMENT);
+        let mut bytes = fs::read(&segment)?;
+        damage(&mut bytes);
+        fs::write(segment, bytes)?;
     }
     cluster.ids().try_for_each(|id| cluster.node(id).spawn())?;
     cluster.wait_until_joined()?;
+    Ok((cluster, cli))
+}
+
+fn read_with_offsets(cluster: &testkit::Cluster) -> Result<String> {
+    testkit::Kcat::new(cluster.bootstrap()).run_text(&["-Ce", "-t", "t", "-f", "%o=%s "], b"")
+}
+
+#[test]
+fn replicas_that_all_have_a_torn_end_continue_behind_it() -> Result<()> {
+    let (cluster, cli) = damage_all_replicas(|bytes| bytes.truncate(bytes.len() - 5))?;
     wait_for_description(&cli, 1, "t-0 at offsets 1 to 1");
+    cluster.wait_until_in_sync("t");
+    cli.run(&PRODUCE, b"c\n")?;
+    assert_eq!(read_with_offsets(&cluster)?, "0=a 100000002=c ");
+    Ok(())
+}
+
+#[test]
+fn replicas_that_are_all_corrupt_before_an_intact_batch_wait_for_a_salvage() -> Result<()> {
+    let (mut cluster, cli) = damage_all_replicas(|bytes| bytes[..20].fill(0))?;
+    wait_for_description(&cli, 1, "t-0 at offsets 0 to 1");
     cli.run(&[&PRODUCE[..], &["--timeout", "3"]].concat(), b"early\n").expect_err("no follower takes over");
 
     let leader = cluster.leader("t", 0);
@@ -343,8 +365,7 @@ fn replicas_that_are_all_corrupt_at_their_end_reuse_no_offset() -> Result<()> {
     cluster.wait_until_in_sync("t");
 
     cli.run(&PRODUCE, b"c\n")?;
-    let read = testkit::Kcat::new(cluster.bootstrap()).run_text(&["-Ce", "-t", "t", "-f", "%o=%s "], b"")?;
-    assert_eq!(read, "0=a 2=c ");
+    assert_eq!(read_with_offsets(&cluster)?, "1=b 2=c ");
     Ok(())
 }
 

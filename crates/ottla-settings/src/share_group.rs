@@ -221,7 +221,8 @@ mod tests {
         let ours = GROUP.settings().filter(|setting| !setting.name.starts_with("streams."));
         let defaults: Vec<_> = ours.filter_map(|setting| Some((setting.name, setting.default?))).collect();
         assert_eq!(defaults.len(), 17);
-        assert_eq!(set(&defaults).unwrap(), load(None, &[]).unwrap().broker.share_groups.of_group(None));
+        let expected = ShareGroupSettings { has_own_offset_reset: false, ..set(&defaults).unwrap() };
+        assert_eq!(load(None, &[]).unwrap().broker.share_groups.of_group(None), expected);
     }
 
     #[test]

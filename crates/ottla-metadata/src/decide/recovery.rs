@@ -320,7 +320,7 @@ mod tests {
     #[test]
     fn a_partition_that_is_added_after_a_rollback_repeats_no_epoch() {
         let mut cluster = Cluster::of(1);
-        cluster.create_on("t", &[1], &[]);
+        cluster.create_on("t", &[0], &[]);
         let add_partition = |cluster: &mut Cluster, count| {
             let topics = vec![crate::NewPartitions { name: crate::testing::name("t"), count, assignments: None }];
             assert_eq!(cluster.submit(&crate::CreatePartitions { topics, validate_only: false }), [Ok(())]);

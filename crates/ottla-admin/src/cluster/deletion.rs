@@ -26,6 +26,8 @@ pub struct DeletionPreview {
     pub missing_topics: BTreeSet<String>,
     /// The topics that have fewer partitions than their groups or queues have read.
     pub shrunk_topics: BTreeSet<String>,
+    /// The share groups that have no queue in any existing topic.
+    pub groups_without_queues: Vec<String>,
 }
 
 /// A topic's policy, and the data beyond it. Retention deletes whole segments and may wait for queues, so the amounts
@@ -90,7 +92,7 @@ impl Admin {
         let existing = BTreeSet::from_iter(preview.topics.iter().map(|it| it.topic.clone()));
         for listing in self.list_groups().await? {
             if listing.is_share_group() {
-                self.note_queues(&listing.group, &mut preview.topics).await?;
+                self.note_queues(&listing.group, &mut preview).await?;
                 continue;
             }
 
@@ -110,11 +112,15 @@ impl Admin {
         Ok(preview)
     }
 
-    async fn note_queues(&self, group: &str, topics: &mut [TopicDeletion]) -> Result<()> {
+    async fn note_queues(&self, group: &str, preview: &mut DeletionPreview) -> Result<()> {
         let offsets = self.share_offsets(group).await?;
+        if offsets.is_empty() {
+            preview.groups_without_queues.push(group.to_owned());
+        }
+
         // The user may have no right to read the group's configs.
         let drops_failed_jobs = self.queue_settings(group).await.is_ok_and(|it| it.dead_letter_topic.is_none());
-        for deletion in topics.iter_mut().filter(|it| it.mirror.is_none()) {
+        for deletion in preview.topics.iter_mut().filter(|it| it.mirror.is_none()) {
             if offsets.iter().any(|offset| offset.name.topic == deletion.topic) {
                 deletion.queues.push(group.to_owned());
                 deletion.queues_without_dead_letters.extend(drops_failed_jobs.then(|| group.to_owned()));

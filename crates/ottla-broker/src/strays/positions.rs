@@ -3,7 +3,7 @@
 //! Their state outlives a partition that the metadata has forgotten, and may be its only trace. If the partition then issued the
 //! same offsets again, they would skip its new records.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,9 +17,16 @@ use crate::topics::internal::{CONSUMER_OFFSETS, QUEUE_STATE};
 /// The longest wait for the lock of a shard.
 const LOCK_WAIT_MAX: Duration = Duration::from_millis(200);
 
-/// The highest offset that each partition is known to have reached. Zero only proves that it has existed.
+/// The positions, and their kinds of readers.
 #[derive(Debug, Default)]
-pub struct ReadPositions(pub(super) BTreeMap<PartitionId, Offset>);
+pub struct ReadPositions {
+    /// The highest offset that each partition is known to have reached. Zero only proves that it has existed.
+    pub(super) reached: BTreeMap<PartitionId, Offset>,
+    /// The topics that Redis clients have used.
+    pub streams: BTreeSet<TopicId>,
+    /// The groups that have had queues.
+    pub share_groups: BTreeSet<String>,
+}
 
 impl ReadPositions {
     /// The topics that store them.
@@ -28,7 +35,7 @@ impl ReadPositions {
     /// The positions in one topic, by partition.
     pub fn of(&self, topic_id: TopicId) -> impl Iterator<Item = (PartitionIndex, Offset)> {
         let partitions = (topic_id, PartitionIndex(0))..=(topic_id, PartitionIndex(i32::MAX));
-        self.0.range(partitions).map(|((_, index), offset)| (*index, *offset))
+        self.reached.range(partitions).map(|((_, index), offset)| (*index, *offset))
     }
 
     /// Adds a record of one of [`ReadPositions::TOPICS`].
@@ -79,14 +86,17 @@ impl ReadPositions {
     }
 
     pub(super) fn raise(&mut self, id: PartitionId, offset: Offset) {
-        let highest = self.0.entry(id).or_default();
+        let highest = self.reached.entry(id).or_default();
         *highest = offset.max(*highest);
     }
 
     fn add_state(&mut self, state_id: PartitionId, key: &[u8], value: &[u8]) {
-        match stream_of(state_id) {
-            Some(id) => self.raise(id, ottla_stream::reached_offset(key, value).unwrap_or_default()),
-            None => self.raise(state_id, ottla_queue::reached_offset(key, value).unwrap_or_default()),
+        if let Some(id @ (topic_id, _)) = stream_of(state_id) {
+            self.streams.insert(topic_id);
+            self.raise(id, ottla_stream::reached_offset(key, value).unwrap_or_default());
+        } else {
+            self.share_groups.extend(ottla_queue::copy::group_of(key));
+            self.raise(state_id, ottla_queue::reached_offset(key, value).unwrap_or_default());
         }
     }
 }

@@ -85,7 +85,7 @@ impl Strays {
         if let Scope::Topic(name, _) = scope {
             self.strays_of(name.as_str())?.into_iter().for_each(|id| positions.raise(id, Offset::ZERO));
         }
-        let partitions = positions.0.into_iter().filter_map(|(id @ (_, partition), reached)| {
+        let partitions = positions.reached.into_iter().filter_map(|(id @ (_, partition), reached)| {
             Some(Trace { topic: name_in(scope, &image, id)?.clone(), partition, reached })
         });
         Ok(Traces {

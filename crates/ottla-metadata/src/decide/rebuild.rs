@@ -52,6 +52,8 @@ pub struct Rebuild {
     pub topics: Vec<RebuiltTopic>,
     /// Those whose last records have `LogAppendTime`.
     pub with_append_time: BTreeSet<TopicName>,
+    /// The groups that have had queues.
+    pub share_groups: BTreeSet<String>,
     /// The highest epoch in any log.
     pub leader_epoch_max: LeaderEpoch,
     /// The highest producer id in any log.
@@ -70,6 +72,7 @@ impl Rebuild {
         records.retain(|record| is_safe_if_outdated(old, record));
         records.extend(self.bootstrap.decide(context).records);
         records.extend(newest_features(old));
+        records.extend(self.share_groups.iter().map(|group| start_at_earliest(group)));
         if self.denies_all {
             records.extend(
                 AclResourceType::ALL.iter().map(|it| denial(*it)).filter(|it| !old.acls.contains(it)).map(Record::Acl),
@@ -150,6 +153,12 @@ fn newest_features(old: &Image) -> Vec<Record> {
     levels.map(|(name, level)| feature_level(name, level)).collect()
 }
 
+/// A topic without a directory gets a new id, and so new queues. By default these would skip the jobs before their first worker.
+fn start_at_earliest(group: &str) -> Record {
+    let (name, value) = ("share.auto.offset.reset".to_owned(), Some("earliest".to_owned()));
+    Record::Config(ConfigRecord { resource: ConfigResource::Group(group.into()), name, value })
+}
+
 fn denial(resource_type: AclResourceType) -> Acl {
     let resource_name = if resource_type == AclResourceType::Cluster { CLUSTER_NAME } else { Acl::WILDCARD };
     Acl {
@@ -182,6 +191,7 @@ mod tests {
             bootstrap: Bootstrap::of_one(),
             topics: vec![topic("t", 1, None), topic(REGISTRY_TOPIC, 2, Some(BTreeMap::new()))],
             with_append_time: BTreeSet::new(),
+            share_groups: BTreeSet::new(),
             leader_epoch_max: LeaderEpoch(500_000),
             producer_id_max: ProducerId(1 << 50),
             denies_all: true,

@@ -22,6 +22,8 @@ pub(super) struct LoggedIds {
     pub(super) producer_id_max: ProducerId,
     /// The topics whose last records have `LogAppendTime`, of which streams make their IDs.
     pub(super) with_append_time: BTreeSet<TopicName>,
+    /// The topics that have any records.
+    pub(super) with_records: BTreeSet<TopicName>,
 }
 
 impl LoggedIds {
@@ -31,6 +33,7 @@ impl LoggedIds {
             leader_epoch_max: LeaderEpoch(0),
             producer_id_max: ProducerId(0),
             with_append_time: BTreeSet::new(),
+            with_records: BTreeSet::new(),
         };
         for directory in directories.data() {
             let partitions = directory.folders()?.live;
@@ -39,7 +42,13 @@ impl LoggedIds {
                 match ids.read_log(&**directory.disk(), &directory.partition_path(partition)) {
                     // One damaged log must not keep all others offline. The clock gives a floor too.
                     Err(error) if error.is_loss() => {}
-                    read => ids.with_append_time.extend(read?.then(|| partition.topic.clone())),
+                    read => {
+                        let Some(last_type) = read? else { continue };
+                        ids.with_records.insert(partition.topic.clone());
+                        if last_type == TimestampType::LogAppendTime {
+                            ids.with_append_time.insert(partition.topic.clone());
+                        }
+                    }
                 }
             }
         }
@@ -47,8 +56,8 @@ impl LoggedIds {
     }
 
     /// Reads the files from the newest back to a segment with records, and to a snapshot of the producers before them.
-    /// Returns true if the last records have `LogAppendTime`.
-    fn read_log(&mut self, disk: &dyn Disk, folder: &Path) -> disk::Result<bool> {
+    /// Returns the timestamp type of the last records, if there are any.
+    fn read_log(&mut self, disk: &dyn Disk, folder: &Path) -> disk::Result<Option<TimestampType>> {
         let (mut has_producers, mut last_type) = (false, None);
         for entry in disk.list(folder)?.iter().rev() {
             let path = folder.join(&entry.name);
@@ -64,7 +73,7 @@ impl LoggedIds {
                 _ => {}
             }
         }
-        Ok(last_type == Some(TimestampType::LogAppendTime))
+        Ok(last_type)
     }
 
     /// Returns false if the snapshot is corrupt.

@@ -131,8 +131,13 @@ fn rebuild(
     } else {
         check_confirmed(settings, stored.as_ref(), confirmed)?;
         let mut survey = Survey::run(directories, settings, &context)?;
-        let LoggedIds { leader_epoch_max, producer_id_max, with_append_time } = LoggedIds::read(directories)?;
-        survey.add_positions(&read_positions::read(directories)?, directories);
+        let LoggedIds { leader_epoch_max, producer_id_max, mut with_append_time, with_records } =
+            LoggedIds::read(directories)?;
+        let positions = read_positions::read(directories)?;
+        survey.add_positions(&positions, directories);
+        // With `CreateTime`, the next IDs of an empty stream may lie below those that its clients have seen.
+        let streams = survey.topics.iter().filter(|it| positions.streams.contains(&it.topic_id));
+        with_append_time.extend(streams.map(|it| it.name.clone()).filter(|name| !with_records.contains(name)));
         // Clients also remember the epochs in which nothing was written.
         let seen = checkpoint::read_seen(directories)?.leader_epoch_max;
         let leader_epoch_max = seen.map_or(leader_epoch_max, |seen| seen.max(leader_epoch_max));
@@ -155,6 +160,7 @@ fn rebuild(
             bootstrap,
             topics: survey.topics,
             with_append_time,
+            share_groups: positions.share_groups,
             leader_epoch_max,
             producer_id_max,
             denies_all,

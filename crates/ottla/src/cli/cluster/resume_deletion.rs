@@ -77,7 +77,8 @@ pub(super) fn run(ResumeDeletion { dry_run, yes, connect, output }: &ResumeDelet
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let DeletionPreview { topics, empty_groups, missing_topics, shrunk_topics } = &self.preview;
+        let DeletionPreview { topics, empty_groups, missing_topics, shrunk_topics, groups_without_queues } =
+            &self.preview;
         if topics.is_empty() {
             writeln!(f, "no topic is compacted, or has records beyond its retention")?;
         } else {
@@ -94,6 +95,13 @@ impl fmt::Display for Report {
         }
         for warning in topics.iter().flat_map(warnings_about_jobs) {
             writeln!(f, "warning: {warning}")?;
+        }
+        for group in groups_without_queues {
+            writeln!(
+                f,
+                "warning: share group {group} has no queue, so its workers may skip or drop jobs: if it had one, first run \
+                 `ottla queue create TOPIC --group {group}`"
+            )?;
         }
         for topic in missing_topics.iter().filter(|topic| !self.unadopted_topics.contains(topic)) {
             writeln!(

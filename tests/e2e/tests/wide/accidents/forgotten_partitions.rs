@@ -166,6 +166,25 @@ fn the_new_topic_of_a_queue_keeps_its_jobs_or_is_warned_of() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn a_rebuild_lets_neither_a_lost_queue_nor_an_empty_stream_skip_new_records() -> Result<()> {
+    let mut node = small(Launcher::default()).redis()?.start()?;
+    run(&node, "queue create q", "")?;
+    run(&node, "produce q", "old")?;
+    node.redis_client()?.run("XGROUP CREATE s g 0 MKSTREAM")?;
+    node.stop()?;
+    [QUORUM, "q-0"].iter().try_for_each(|lost| fs::remove_dir_all(node.data_dir().join(lost)))?;
+    rebuild(&node, &[])?;
+    node.start()?;
+
+    let preview = wait::until("deletion is resumed", || run(&node, "cluster resume-deletion --yes", "").ok());
+    assert!(preview.contains("share group q has no queue"), "{preview}");
+    run(&node, "produce q", "new")?;
+    assert!(run(&node, WORK, "")?.contains("new"));
+    assert!(run(&node, "topic describe s", "")?.contains("LogAppendTime"));
+    Ok(())
+}
+
 fn small(launcher: Launcher) -> Launcher {
     launcher.settings([
         "offsets.topic.num.partitions=1",

@@ -28,6 +28,8 @@ pub struct DeletionPreview {
     pub shrunk_topics: BTreeSet<String>,
     /// The share groups that have no queue in any existing topic.
     pub groups_without_queues: Vec<String>,
+    /// The consumer groups with a committed offset beyond the end of its partition. They would skip new records.
+    pub groups_beyond_end: Vec<String>,
 }
 
 /// A topic's policy, and the data beyond it. Retention deletes whole segments and may wait for queues, so the amounts
@@ -97,6 +99,9 @@ impl Admin {
             }
 
             let committed = self.committed_offsets(&listing.group).await.unwrap_or_default();
+            if self.is_beyond_end(&committed, &existing).await {
+                preview.groups_beyond_end.push(listing.group.clone());
+            }
             let read = committed.into_keys().map(|partition| partition.topic);
             preview.missing_topics.extend(read.filter(|topic| !existing.contains(topic)));
             if listing.state == "Empty" {
@@ -110,6 +115,21 @@ impl Admin {
 
         preview.topics.retain(TopicDeletion::may_delete);
         Ok(preview)
+    }
+
+    async fn is_beyond_end(&self, committed: &ByPartition<i64>, existing: &BTreeSet<String>) -> bool {
+        let mut by_topic = BTreeMap::<_, Vec<_>>::new();
+        for name in committed.keys().filter(|name| existing.contains(&name.topic)) {
+            by_topic.entry(&name.topic).or_default().push(name.partition);
+        }
+
+        for (topic, partitions) in by_topic {
+            let ends = self.look_up_available(topic, &partitions, OffsetSpec::Latest).await;
+            if ends.iter().any(|(index, end)| committed.get(&TopicPartition::new(topic, *index)) > Some(end)) {
+                return true;
+            }
+        }
+        false
     }
 
     async fn note_queues(&self, group: &str, preview: &mut DeletionPreview) -> Result<()> {

@@ -77,8 +77,14 @@ pub(super) fn run(ResumeDeletion { dry_run, yes, connect, output }: &ResumeDelet
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let DeletionPreview { topics, empty_groups, missing_topics, shrunk_topics, groups_without_queues } =
-            &self.preview;
+        let DeletionPreview {
+            topics,
+            empty_groups,
+            missing_topics,
+            shrunk_topics,
+            groups_without_queues,
+            groups_beyond_end,
+        } = &self.preview;
         if topics.is_empty() {
             writeln!(f, "no topic is compacted, or has records beyond its retention")?;
         } else {
@@ -95,6 +101,13 @@ impl fmt::Display for Report {
         }
         for warning in topics.iter().flat_map(warnings_about_jobs) {
             writeln!(f, "warning: {warning}")?;
+        }
+        for group in groups_beyond_end {
+            writeln!(
+                f,
+                "warning: group {group} has read beyond the end of a partition, and would skip new records: see `ottla group \
+                 describe {group}`, and reset it there before producers continue"
+            )?;
         }
         for group in groups_without_queues {
             writeln!(

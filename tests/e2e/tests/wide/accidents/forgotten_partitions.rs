@@ -185,6 +185,23 @@ fn a_rebuild_lets_neither_a_lost_queue_nor_an_empty_stream_skip_new_records() ->
     Ok(())
 }
 
+#[test]
+fn the_preview_names_a_group_whose_offsets_are_newer_than_the_backup() -> Result<()> {
+    let mut node = small(Launcher::default()).start()?;
+    let add_and_read = || run(&node, "produce t", "a").and_then(|_| run(&node, "consume t --group g --exit", ""));
+    add_and_read()?;
+    let backup = Backup::of(&node, "")?;
+    add_and_read()?;
+    let newer_offsets = Backup::of(&node, "__consumer_offsets-0")?;
+    node.kill()?;
+    backup.restore().and_then(|()| newer_offsets.restore())?;
+
+    let node = small(Launcher::default()).setting("restored.from.backup", true).data_dir(node.data_dir()).start()?;
+    let preview = || run(&node, "cluster resume-deletion --dry-run", "").ok();
+    wait::until("the preview warns", || preview().filter(|it| it.contains("group g has read beyond the end")));
+    Ok(())
+}
+
 fn small(launcher: Launcher) -> Launcher {
     launcher.settings([
         "offsets.topic.num.partitions=1",

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::{CollectMap as _, Offset, SeededEntropy, TopicPartition, memory};
 
-use super::marker::LogId;
+use super::marker::{LogId, Marker};
 use super::runs::{Checksum, Overlap, Runs};
 use super::scan::{LocatedGroup, Scan};
 use super::targets::{Targets, was_deleted};
@@ -21,7 +21,7 @@ use crate::disk::{self, Cause, Disk, File, Open, atomic_write, ensure_dir, sync_
 use crate::formats::file_names::{self, LOG};
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::set_aside::REASON;
-use crate::{DirectoryFailure, Error, LogDirectory, PartitionFolder, mark_lacking};
+use crate::{Checkpoint, DirectoryFailure, Error, LogDirectory, PartitionFolder, mark_lacking};
 
 /// The bytes that are collected before they are written. Each segment is then opened once for many entries.
 const COLLECTED_MAX: usize = 32 << 20;
@@ -60,7 +60,12 @@ fn replay(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Resu
     let mut scan = named.map_or(Ok(Scan::default()), |id| Scan::run(disk, &paths(directory), id))?;
     // A journal that the start counter does not name is either left over from its removal, or the counter is corrupt.
     let in_files = if scan.groups.is_empty() { id_in_files(disk, directory.path())? } else { None };
-    let Some(id) = in_files.or(named) else { return Ok(Replayed::default()) };
+    let Some(id) = in_files.or(named) else {
+        if has_only_partitions_left(directory, partitions)? {
+            directory.mark_old_copy()?;
+        }
+        return Ok(Replayed::default());
+    };
     if Some(id) != named {
         scan.groups = Scan::run(disk, &paths(directory), id)?.groups;
     }
@@ -95,6 +100,20 @@ fn replay(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Resu
         replay.keep_files()?;
     }
     Ok(replay.outcome)
+}
+
+/// True if logs have used a journal, and all files are gone that would tell whether they still need it.
+fn has_only_partitions_left(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Result<bool> {
+    let disk = &**directory.disk();
+    if directory.clean_shutdown().is_some()
+        || disk.entry(&directory.path().join(Checkpoint::RecoveryPoint.file_name()))?.is_some()
+        || !directory.read_held_partitions().is_empty()
+    {
+        return Ok(false);
+    }
+
+    let mut markers = partitions.iter().filter_map(|it| Marker::list(disk, &directory.partition_path(it)).ok());
+    Ok(markers.any(|markers| !markers.is_empty()))
 }
 
 struct Replay<'a> {

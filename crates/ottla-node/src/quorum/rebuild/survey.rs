@@ -173,11 +173,11 @@ impl Traces {
         self.directories.insert(partition.partition.0, directory.id());
 
         let topic_id = match read_topic_id(&**directory.disk(), &path) {
-            Ok(Some(topic_id)) => topic_id,
-            // The start deals with such a directory, as it does without a rebuild.
-            Ok(None) | Err(Error::InvalidFile { .. }) => return Ok(()),
-            Err(error) => return Err(error.into()),
+            Ok(None) | Err(Error::InvalidFile { .. }) => directory.read_spare_topic_id(partition)?,
+            read => read?,
         };
+        // The start deals with a directory without any, as it does without a rebuild.
+        let Some(topic_id) = topic_id else { return Ok(()) };
         let (known, other) = self.topic_id.get_or_insert((topic_id, path.clone()));
         if *known == topic_id { Ok(()) } else { Err(conflict(other, &path, "have different topic ids")) }
     }

@@ -253,6 +253,22 @@ fn a_topic_that_only_the_hidden_files_of_an_emptied_disk_name_is_a_loss() -> Res
 }
 
 #[test]
+fn partitions_that_are_rescued_without_their_journal_report_a_loss() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    run(&broker, "produce t", "kept\n")?;
+    broker.kill()?;
+    let accident = format!("find . -maxdepth 1 -type f -delete && rm -r {QUORUM} t-0/partition.metadata");
+    assert!(Command::new("sh").args(["-c", &accident]).current_dir(broker.data_dir()).status()?.success());
+
+    fs::write(broker.data_dir().join(".start_counter"), "1\n")?;
+    rebuild(&broker, &["--single-node"])?;
+    broker.start()?;
+    wait_for_description(&OttlaCli::new(broker.bootstrap()), 1, "t-0 at offsets 1 to ");
+    assert_eq!(run(&broker, "consume t --from beginning --exit", "")?, "kept\n");
+    Ok(())
+}
+
+#[test]
 fn a_rebuild_asks_about_a_disk_that_may_not_be_mounted() -> Result<()> {
     let root = tempfile::tempdir()?;
     let mut broker = stopped_on_two_disks(root.path())?;

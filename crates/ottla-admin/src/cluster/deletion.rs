@@ -9,6 +9,8 @@ use serde::Serialize;
 
 use crate::configs::{Config, Operation, Resource};
 use crate::offsets::OffsetSpec;
+use crate::queues::default_dead_letter_topic;
+use crate::text::problems::forgotten_topics;
 use crate::text::time;
 use crate::topics::Topic;
 use crate::{Admin, ByPartition, Error, Result, TopicPartition};
@@ -28,8 +30,10 @@ pub struct DeletionPreview {
     pub shrunk_topics: BTreeSet<String>,
     /// The share groups that have no queue in any existing topic.
     pub groups_without_queues: Vec<String>,
-    /// The consumer groups with a committed offset beyond the end of its partition. They would skip new records.
-    pub groups_beyond_end: Vec<String>,
+    /// The share groups whose settings are lost: `dlq.GROUP` exists, but they have no dead-letter topic.
+    pub groups_without_settings: Vec<String>,
+    /// The topics whose set-aside replicas wait for an adoption.
+    pub unadopted_topics: Vec<String>,
 }
 
 /// A topic's policy, and the data beyond it. Retention deletes whole segments and may wait for queues, so the amounts
@@ -77,7 +81,9 @@ impl Admin {
             Err(Error::MirrorsUnsupported) => BTreeMap::new(),
             mirrors => mirrors?,
         };
-        let mut preview = DeletionPreview::default();
+        let unadopted_topics =
+            forgotten_topics(&self.health().await?.log_dirs).into_iter().map(str::to_owned).collect();
+        let mut preview = DeletionPreview { unadopted_topics, ..DeletionPreview::default() };
         for topic in self.list_topics().await? {
             let configs = self.describe_configs(&Resource::Topic(topic.name.clone())).await?;
             let mut deletion = TopicDeletion::new(&topic, &configs, mirrors.remove(&topic.name));
@@ -99,9 +105,6 @@ impl Admin {
             }
 
             let committed = self.committed_offsets(&listing.group).await.unwrap_or_default();
-            if self.is_beyond_end(&committed, &existing).await {
-                preview.groups_beyond_end.push(listing.group.clone());
-            }
             let read = committed.into_keys().map(|partition| partition.topic);
             preview.missing_topics.extend(read.filter(|topic| !existing.contains(topic)));
             if listing.state == "Empty" {
@@ -117,21 +120,6 @@ impl Admin {
         Ok(preview)
     }
 
-    async fn is_beyond_end(&self, committed: &ByPartition<i64>, existing: &BTreeSet<String>) -> bool {
-        let mut by_topic = BTreeMap::<_, Vec<_>>::new();
-        for name in committed.keys().filter(|name| existing.contains(&name.topic)) {
-            by_topic.entry(&name.topic).or_default().push(name.partition);
-        }
-
-        for (topic, partitions) in by_topic {
-            let ends = self.look_up_available(topic, &partitions, OffsetSpec::Latest).await;
-            if ends.iter().any(|(index, end)| committed.get(&TopicPartition::new(topic, *index)) > Some(end)) {
-                return true;
-            }
-        }
-        false
-    }
-
     async fn note_queues(&self, group: &str, preview: &mut DeletionPreview) -> Result<()> {
         let offsets = self.share_offsets(group).await?;
         if offsets.is_empty() {
@@ -140,6 +128,13 @@ impl Admin {
 
         // The user may have no right to read the group's configs.
         let drops_failed_jobs = self.queue_settings(group).await.is_ok_and(|it| it.dead_letter_topic.is_none());
+        let letters = default_dead_letter_topic(group);
+        let has_had_letters =
+            preview.unadopted_topics.contains(&letters) || preview.topics.iter().any(|it| it.topic == letters);
+        if drops_failed_jobs && has_had_letters {
+            preview.groups_without_settings.push(group.to_owned());
+        }
+
         for deletion in preview.topics.iter_mut().filter(|it| it.mirror.is_none()) {
             if offsets.iter().any(|offset| offset.name.topic == deletion.topic) {
                 deletion.queues.push(group.to_owned());

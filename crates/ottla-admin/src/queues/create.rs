@@ -30,6 +30,11 @@ const PREFIX_DEFAULT: &str = "dlq.";
 /// The time within which every broker knows a new topic.
 const METADATA_WAIT: Duration = Duration::from_secs(5);
 
+/// The dead-letter topic of a group whose creation names none.
+pub(crate) fn default_dead_letter_topic(group: &str) -> String {
+    format!("{PREFIX_DEFAULT}{group}")
+}
+
 /// A queue to create. A setting that is `None` keeps the value that the group has, or else gets a default that suits jobs.
 #[derive(Debug, Clone)]
 pub struct NewQueue {
@@ -217,7 +222,7 @@ impl Admin {
         let group = Resource::Group(name.group.clone());
         let configs = self.describe_configs(&group).await?;
         let dead_letter_topic = (queue.dead_letter_topic.clone().or(QueueSettings::read(&configs).dead_letter_topic))
-            .unwrap_or_else(|| format!("{PREFIX_DEFAULT}{}", name.group));
+            .unwrap_or_else(|| default_dead_letter_topic(&name.group));
         if dead_letter_topic == name.topic {
             return Err(queues::Error::OwnDeadLetterTopic(dead_letter_topic).into());
         }

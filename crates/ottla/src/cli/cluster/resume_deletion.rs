@@ -2,9 +2,8 @@
 
 use std::fmt;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use ottla_admin::cluster::{DeletionPreview, TopicDeletion};
-use ottla_admin::text::problems::forgotten_topics;
 use ottla_admin::text::{size, span};
 use ottla_base::{Clock as _, SystemClock};
 use serde::Serialize;
@@ -36,6 +35,10 @@ pub(super) struct ResumeDeletion {
     #[arg(short, long)]
     yes: bool,
 
+    /// Resume even though queues have lost their settings
+    #[arg(long)]
+    force: bool,
+
     #[command(flatten)]
     connect: Connect,
 
@@ -48,23 +51,24 @@ pub(super) struct ResumeDeletion {
 struct Report {
     was_paused: bool,
     resumed: bool,
-    unadopted_topics: Vec<String>,
     #[serde(flatten)]
     preview: DeletionPreview,
 }
 
-pub(super) fn run(ResumeDeletion { dry_run, yes, connect, output }: &ResumeDeletion) -> anyhow::Result<()> {
+pub(super) fn run(ResumeDeletion { dry_run, yes, force, connect, output }: &ResumeDeletion) -> anyhow::Result<()> {
     connect.run(async |admin| {
         if !admin.is_deletion_paused().await? {
             return output.show(&Report::default(), &"deletion is not paused\n");
         }
         let preview = admin.preview_deletion(SystemClock::new().wall()).await.context(PREVIEW_FAILED)?;
-        let log_dirs = admin.health().await.context(PREVIEW_FAILED)?.log_dirs;
-        let unadopted_topics = forgotten_topics(&log_dirs).into_iter().map(str::to_owned).collect();
-        let report = Report { was_paused: true, resumed: !dry_run, unadopted_topics, preview };
+        let report = Report { was_paused: true, resumed: !dry_run, preview };
         if *dry_run {
             return output.show(&report, &format_args!("{report}deletion is still paused\n"));
         }
+        if !force {
+            check_queues(&report.preview)?;
+        }
+
         let mut unshown = report.to_string();
         if !yes {
             note(format_args!("the current policies apply as follows:\n{}", std::mem::take(&mut unshown)));
@@ -75,6 +79,26 @@ pub(super) fn run(ResumeDeletion { dry_run, yes, connect, output }: &ResumeDelet
     })
 }
 
+/// Rejects the end of a pause that is all that keeps a queue from skipping or dropping jobs.
+fn check_queues(preview: &DeletionPreview) -> anyhow::Result<()> {
+    let mut remedies = Vec::new();
+    for group in &preview.groups_without_settings {
+        let topics =
+            Vec::from_iter(preview.topics.iter().filter(|it| it.queues.contains(group)).map(|it| it.topic.as_str()));
+        let topics = if topics.is_empty() { vec!["TOPIC"] } else { topics };
+        remedies.extend(topics.iter().map(|topic| format!("`ottla queue create {topic} --group {group}`")));
+    }
+    if remedies.is_empty() {
+        return Ok(());
+    }
+
+    let adoption = if preview.unadopted_topics.is_empty() { "" } else { "adopt their topics and " };
+    bail!(
+        "queues have lost their settings, and would skip or drop jobs: {adoption}run {}, or pass --force",
+        remedies.join(", ")
+    )
+}
+
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let DeletionPreview {
@@ -83,7 +107,8 @@ impl fmt::Display for Report {
             missing_topics,
             shrunk_topics,
             groups_without_queues,
-            groups_beyond_end,
+            unadopted_topics,
+            ..
         } = &self.preview;
         if topics.is_empty() {
             writeln!(f, "no topic is compacted, or has records beyond its retention")?;
@@ -102,13 +127,6 @@ impl fmt::Display for Report {
         for warning in topics.iter().flat_map(warnings_about_jobs) {
             writeln!(f, "warning: {warning}")?;
         }
-        for group in groups_beyond_end {
-            writeln!(
-                f,
-                "warning: group {group} has read beyond the end of a partition, and would skip new records: see `ottla group \
-                 describe {group}`, and reset it there before producers continue"
-            )?;
-        }
         for group in groups_without_queues {
             writeln!(
                 f,
@@ -116,26 +134,26 @@ impl fmt::Display for Report {
                  `ottla queue create TOPIC --group {group}`"
             )?;
         }
-        for topic in missing_topics.iter().filter(|topic| !self.unadopted_topics.contains(topic)) {
+        for topic in missing_topics.iter().filter(|topic| !unadopted_topics.contains(topic)) {
             writeln!(
                 f,
                 "warning: topic {topic} does not exist, but groups have read it: unless you have deleted it, its records are \
                  lost, and a new one starts at offset 0"
             )?;
         }
-        for topic in shrunk_topics.iter().filter(|topic| !self.unadopted_topics.contains(topic)) {
+        for topic in shrunk_topics.iter().filter(|topic| !unadopted_topics.contains(topic)) {
             writeln!(
                 f,
                 "warning: topic {topic} has had more partitions, of which no replica is left: `ottla log stray adopt {topic}` \
                  brings them back empty, so that keys keep their partitions"
             )?;
         }
-        if !self.unadopted_topics.is_empty() {
+        if !unadopted_topics.is_empty() {
             writeln!(
                 f,
                 "warning: set-aside replicas are not adopted yet, and deletion can prevent that: run `ottla log stray \
                  adopt TOPIC` for {}",
-                self.unadopted_topics.join(", ")
+                unadopted_topics.join(", ")
             )?;
         }
         Ok(())

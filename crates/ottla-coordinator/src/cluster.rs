@@ -29,6 +29,9 @@ pub trait Cluster: Debug + Send + Sync {
     /// The end of the last pause of deletion. It is known by the time that [`Topics::is_deletion_paused`] turns false.
     fn deletion_resumed_at(&self) -> Option<Timestamp>;
 
+    /// The time of the last recovery or restore; [`Timestamp::NONE`] without one.
+    fn recovered_at(&self) -> Timestamp;
+
     /// The part of the wall-clock time that does not count for expiry, because it may be a wrong jump.
     fn clock_lead(&self) -> Duration;
 }

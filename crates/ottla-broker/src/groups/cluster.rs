@@ -59,6 +59,10 @@ impl Cluster for NodeCluster {
         Some(Timestamp(self.sources().1.get().storage.deletion_resumed_at)).filter(|at| *at != Timestamp::NONE)
     }
 
+    fn recovered_at(&self) -> Timestamp {
+        Timestamp(self.sources().1.get().storage.recovered_at)
+    }
+
     fn clock_lead(&self) -> Duration {
         self.clock.unconfirmed_lead()
     }

@@ -3,7 +3,7 @@
 //!
 //! - `lag.rs`: measures the lag of the groups that this node coordinates, from the positions of their offsets.
 //! - `positions.rs`: looks those up in this node's logs, or asks the leaders. `dead_jobs.rs`: counts dead jobs in the
-//!   same way.
+//!   same way. `rewind.rs`: corrects the offsets that a rollback has left beyond their partitions.
 //! - `readers.rs`: measures queues and Redis groups. `monitor.rs`: shares a measurement between those who ask.
 //! - `doubts.rs`: finds the reasons for which readers may be missing.
 //! - `void_tails.rs`: remembers which logs end with aborted transactions.
@@ -18,6 +18,7 @@ mod lag;
 mod monitor;
 mod positions;
 mod readers;
+mod rewind;
 mod topics;
 mod void_tails;
 
@@ -43,6 +44,7 @@ pub use self::lag::{Lags, lags_within};
 use self::monitor::Monitor;
 use self::positions::Positions;
 pub use self::readers::{Readers, redis_groups_within};
+pub use self::rewind::Rewind;
 use crate::cluster::inter_broker::InterBroker;
 use crate::log_dirs::LogDirs;
 use crate::streams::Streams;

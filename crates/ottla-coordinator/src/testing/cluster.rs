@@ -24,6 +24,7 @@ struct TestTopics {
     changes: i64,
     is_deletion_paused: bool,
     deletion_resumed_at: Option<Timestamp>,
+    recovered_at: Option<Timestamp>,
     clock_lead: Duration,
     by_name: BTreeMap<Arc<str>, (TopicId, i32)>,
 }
@@ -78,6 +79,10 @@ impl TestCluster {
         topics.deletion_resumed_at = Some(now);
     }
 
+    pub(crate) fn recover(&self, now: Timestamp) {
+        self.topics.lock().unwrap().recovered_at = Some(now);
+    }
+
     pub(crate) fn set_clock_lead(&self, lead: Duration) {
         self.topics.lock().unwrap().clock_lead = lead;
     }
@@ -104,6 +109,10 @@ impl Cluster for TestCluster {
 
     fn deletion_resumed_at(&self) -> Option<Timestamp> {
         self.topics.lock().unwrap().deletion_resumed_at
+    }
+
+    fn recovered_at(&self) -> Timestamp {
+        self.topics.lock().unwrap().recovered_at.unwrap_or(Timestamp::NONE)
     }
 
     fn clock_lead(&self) -> Duration {

@@ -136,3 +136,16 @@ fn nothing_expires_while_deletion_is_paused_nor_for_one_period_after_it() {
     coordinator.advance(3 * CHECK_INTERVAL);
     assert_eq!(coordinator.groups(), []);
 }
+
+#[test]
+fn a_slow_clock_dates_no_commit_before_the_last_recovery() {
+    let cluster = Arc::new(TestCluster::default());
+    let mut coordinator = Coordinator::new();
+    let recovered_at = ottla_base::Timestamp(coordinator.now.wall.0 + 60_000);
+    cluster.recover(recovered_at);
+    coordinator.shard.reconfigure(crate::Config { cluster, ..crate::testing::config() });
+
+    coordinator.commit(&committing(partition("orders", 0), 5)).unwrap();
+    let fetched = coordinator.shard.fetch_offsets(crate::testing::GROUP, None).response.remove(0);
+    assert_eq!(fetched.committed.unwrap().commit_timestamp, recovered_at);
+}

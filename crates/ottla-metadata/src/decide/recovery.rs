@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::levels::new_generation;
 use super::skipped_ids::{skip_epochs, skip_logged_epoch, skip_producer_id, skip_schema_id};
 use super::{Context, Decide, Decision};
+use crate::image::RECOVERED_AT;
 use crate::image::recovered_starts::RECOVERED_START_COUNTERS;
 use crate::{
     BrokerRegistrationChangeRecord, ConfigRecord, ConfigResource, DELETION_PAUSED, Image, Mirror, MirrorState,
@@ -149,6 +150,7 @@ fn after_rollback(context: &Context<'_>, now: Timestamp, change: impl Fn(Partiti
     let next_producer_id = skip_producer_id(image.next_producer_id, now, entropy);
     let mut records = vec![
         cluster_setting(DELETION_PAUSED, true),
+        cluster_setting(RECOVERED_AT, now.0.max(0)),
         cluster_setting(SCHEMA_ID_MIN, skip_schema_id(image.schema_id_min(), now, entropy)),
         Record::ProducerIds(ProducerIdsRecord { next_producer_id }),
     ];

@@ -46,6 +46,16 @@ impl Topic {
     }
 }
 
+impl Partition {
+    /// An epoch that is at least as high as all from before the rollback at `recovered_at`, so that any higher one has only newer
+    /// records; `None` if the partition was created since.
+    pub fn epoch_before(&self, recovered_at: Timestamp) -> Option<LeaderEpoch> {
+        let (epoch, floor) = (self.leader_epoch.0, seconds_at(recovered_at));
+        // Above the floor, the skip of a forgotten rollback may be as near as one step.
+        (epoch >= floor.max(MARGIN)).then(|| LeaderEpoch((floor - 1).max(epoch - CYCLE_STEP)))
+    }
+}
+
 /// The first producer id of a new cluster. A producer may keep its id from another cluster at the same address, and
 /// its batches would pass for duplicates of a namesake's. The id is too low to count as a skip.
 pub(super) fn draw_first_producer_id(entropy: &dyn Entropy) -> ProducerId {

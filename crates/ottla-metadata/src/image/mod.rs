@@ -35,6 +35,9 @@ use crate::{
 /// The setting of the cluster that suspends all deletion by policy.
 pub const DELETION_PAUSED: &str = "deletion.paused";
 
+/// The setting of the cluster that has the time of the last recovery or restore.
+pub(crate) const RECOVERED_AT: &str = "recovered.at";
+
 /// The setting of the cluster that has the lowest id for new schemas.
 pub const SCHEMA_ID_MIN: &str = "schema.registry.id.min";
 

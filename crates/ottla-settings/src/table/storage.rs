@@ -37,6 +37,10 @@ settings! {
         deletion_resumed_at: i64 = Setting::long("deletion.resumed.at").default("-1").at_least(-1)
             .dynamic_only().ours();
 
+        /// The time of the last quorum recovery or restore, in milliseconds since 1970. The cluster sets it. An offset that
+        /// was committed earlier does not let its group skip the records since.
+        recovered_at: i64 = Setting::long("recovered.at").default("-1").at_least(-1).dynamic_only().ours();
+
         /// Interval between retention checks.
         log_retention_check_interval: Duration = Setting::long("log.retention.check.interval.ms").default("300000")
             .at_least(1);

@@ -101,6 +101,7 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "log.write.caching",
         "max.decompressed.message.bytes",
         "queue.max.open.records",
+        "recovered.at",
         "recovered.start.counters",
         "redis.flush.enable",
         "redis.multi.cross.stream.enable",

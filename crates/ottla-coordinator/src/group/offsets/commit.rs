@@ -49,6 +49,9 @@ impl CommitOffsets {
         if self.group_id.len() > STRING_LEN_MAX {
             return Err(Error::FieldTooLong { field: "group id" });
         }
+
+        // By a slow clock, the commit would pass for one from before the recovery, and its group would be rewound.
+        let now = now.max(config.cluster.recovered_at());
         let group_id: Arc<str> = self.group_id.as_str().into();
         let mut records = Vec::with_capacity(self.offsets.len());
         let results = self.offsets.iter().map(|offset| {

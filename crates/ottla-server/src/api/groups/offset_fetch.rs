@@ -10,9 +10,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use ottla_base::{PartitionIndex, TopicName, TopicPartition};
 use ottla_broker::coordinators::{Query, partition_of};
 use ottla_broker::error::Failure;
+use ottla_broker::reports::Rewind;
 use ottla_broker::topics::internal::CONSUMER_OFFSETS;
 use ottla_broker::{Broker, wire};
 use ottla_coordinator::{CommittedOffset, FetchedOffset};
@@ -76,6 +78,9 @@ struct Topic<P> {
 /// A partition with its committed offset, if there is one, or with its error.
 type PartitionOffset = (PartitionIndex, Result<Option<CommittedOffset>, ErrorCode>);
 
+/// A coordinator's reply for one group.
+type Reply = Result<Result<Vec<FetchedOffset>, ottla_coordinator::Error>, ErrorCode>;
+
 /// The offsets of one group by topic, or the coordinator's error.
 type GroupOffsets = Result<Vec<Topic<PartitionOffset>>, ErrorCode>;
 
@@ -112,8 +117,9 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetFetchRequest) -> 
             Err(code) => Query::rejected(code),
         }
     };
-    let queries = groups.iter().map(query).collect();
-    respond_to_all(queries, move |replies| {
+    let queries = Vec::from_iter(groups.iter().map(query));
+
+    let response = move |replies: Vec<Reply>| {
         let mut results = groups.into_iter().zip(replies).map(|(group, reply)| {
             let fetched = reply.and_then(|fetched| fetched.map_err(|error| Failure::from(error).code));
             let offsets = fetched.map(|fetched| view.offsets(group.topics.as_deref(), fetched));
@@ -124,6 +130,14 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetFetchRequest) -> 
         }
         let (group, offsets) = results.next().expect("the request names one group");
         single_response(version, group, offsets)
+    };
+
+    let Some(rewind) = Rewind::of(broker) else { return respond_to_all(queries, response) };
+    Outcome::begun(async move {
+        let mut replies = join_all(queries.into_iter().map(Query::acknowledged)).await;
+        let fetched = replies.iter_mut().flatten().flatten().flatten().collect();
+        rewind.apply(fetched).await;
+        response(replies)
     })
 }
 

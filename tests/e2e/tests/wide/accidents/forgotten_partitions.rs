@@ -120,8 +120,12 @@ fn a_queue_that_has_lost_its_settings_neither_skips_nor_drops_a_job() -> Result<
     let preview = run(&node, "cluster resume-deletion --dry-run", "")?;
     assert!(preview.contains("get no dead letter: to keep them, run `ottla queue create q --group q`"), "{preview}");
 
-    run(&node, "log stray adopt dlq.q", "")?;
-    run(&node, "queue create q --group q", "")?;
+    for remedy in ["log stray adopt dlq.q", "queue create q --group q"] {
+        let error = run(&node, "cluster resume-deletion --yes", "").unwrap_err();
+        assert!(format!("{error:#}").contains("`ottla queue create q --group q`"), "{error:#}");
+        run(&node, remedy, "")?;
+    }
+    run(&node, "cluster resume-deletion --yes", "")?;
     wait::until("the job has its letter", || run(&node, "consume dlq.q --exit", "").ok().filter(|it| !it.is_empty()));
     Ok(())
 }
@@ -177,7 +181,7 @@ fn a_rebuild_lets_neither_a_lost_queue_nor_an_empty_stream_skip_new_records() ->
     rebuild(&node, &[])?;
     node.start()?;
 
-    let preview = wait::until("deletion is resumed", || run(&node, "cluster resume-deletion --yes", "").ok());
+    let preview = wait::until("deletion is resumed", || run(&node, "cluster resume-deletion --yes --force", "").ok());
     assert!(preview.contains("share group q has no queue"), "{preview}");
     run(&node, "produce q", "new")?;
     assert!(run(&node, WORK, "")?.contains("new"));
@@ -186,9 +190,10 @@ fn a_rebuild_lets_neither_a_lost_queue_nor_an_empty_stream_skip_new_records() ->
 }
 
 #[test]
-fn the_preview_names_a_group_whose_offsets_are_newer_than_the_backup() -> Result<()> {
+fn a_group_whose_offsets_are_newer_than_the_backup_skips_no_new_record() -> Result<()> {
     let mut node = small(Launcher::default()).start()?;
-    let add_and_read = || run(&node, "produce t", "a").and_then(|_| run(&node, "consume t --group g --exit", ""));
+    let add_and_read =
+        || run(&node, "produce t --partition 0", "a").and_then(|_| run(&node, "consume t --group g --exit", ""));
     add_and_read()?;
     let backup = Backup::of(&node, "")?;
     add_and_read()?;
@@ -197,8 +202,10 @@ fn the_preview_names_a_group_whose_offsets_are_newer_than_the_backup() -> Result
     backup.restore().and_then(|()| newer_offsets.restore())?;
 
     let node = small(Launcher::default()).setting("restored.from.backup", true).data_dir(node.data_dir()).start()?;
-    let preview = || run(&node, "cluster resume-deletion --dry-run", "").ok();
-    wait::until("the preview warns", || preview().filter(|it| it.contains("group g has read beyond the end")));
+    for records in ["b\nc\n", "d\n"] {
+        run(&node, "produce t --partition 0", records)?;
+        assert_eq!(Kcat::new(node.bootstrap()).run_text(&["-G", "g", "-eq", "t"], b"")?, records);
+    }
     Ok(())
 }
 

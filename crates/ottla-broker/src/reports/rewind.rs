@@ -1,0 +1,63 @@
+//! [`Rewind`]: keeps the offsets from before a recovery or a restore from skipping the records since.
+//!
+//! `__consumer_offsets` may be newer than a restored partition, which then issues a committed offset again. Nothing is stored: an
+//! adoption may still bring the old records back, and the group's next commit settles it.
+
+use std::sync::Arc;
+
+use ottla_base::{Offset, Timestamp};
+use ottla_coordinator::FetchedOffset;
+use ottla_protocol::report::Probe;
+
+use super::{Reports, positions};
+use crate::Broker;
+
+/// The check of fetched offsets against the last rollback.
+pub struct Rewind {
+    reports: Arc<Reports>,
+    recovered_at: Timestamp,
+}
+
+impl Rewind {
+    /// `None` if the cluster has never been rolled back.
+    pub fn of(broker: &Broker) -> Option<Rewind> {
+        let recovered_at = Timestamp(broker.config.live().get().storage.recovered_at);
+        (recovered_at != Timestamp::NONE).then(|| Rewind { reports: broker.reports.clone(), recovered_at })
+    }
+
+    /// Moves each old offset back to the first one that its partition has issued since. If the leader does not respond, the offset
+    /// counts as pending, so that consumers retry.
+    pub async fn apply(&self, fetched: Vec<&mut FetchedOffset>) {
+        let (probes, old): (Vec<_>, Vec<_>) = fetched.into_iter().filter_map(|it| Some((self.probe(it)?, it))).unzip();
+        for (fetched, position) in old.into_iter().zip(positions::in_cluster(&self.reports, probes).await) {
+            let position = position.filter(|it| !it.is_stale);
+            fetched.is_pending |= position.is_none();
+
+            if let Some(first_new) = position.and_then(|it| it.epoch_end).map(Offset)
+                && let Some(committed) = fetched.committed.as_mut().filter(|it| it.offset > first_new)
+            {
+                (committed.offset, committed.leader_epoch) = (first_new, None);
+            }
+        }
+    }
+
+    fn probe(&self, FetchedOffset { topic_partition, committed, .. }: &FetchedOffset) -> Option<Probe> {
+        let committed = committed.as_ref().filter(|it| it.commit_timestamp < self.recovered_at)?;
+        let image = self.reports.cluster.image();
+        // A mirror copies the same records again.
+        let topic = image.topics.by_name(topic_partition.topic.as_str()).filter(|topic| !topic.is_mirrored())?;
+        let partition = topic.partition(topic_partition.partition)?;
+        // An offline partition holds up its consumers' other partitions too, so it does that only until the recovery is over.
+        if partition.leader.is_none() && !image.is_deletion_paused() {
+            return None;
+        }
+
+        Some(Probe {
+            topic: topic.name.to_string(),
+            partition: topic_partition.partition.0,
+            committed: committed.offset.0,
+            processed: None,
+            leader_epoch: Some(partition.epoch_before(self.recovered_at)?.0),
+        })
+    }
+}

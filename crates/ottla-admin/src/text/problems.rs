@@ -187,7 +187,7 @@ fn lost_records(broker: i32, losses: &[LostRecords]) -> String {
         String::from_iter(further.into_iter().filter(|(topic, _)| has_lost(*topic)).map(|(_, advice)| advice));
 
     format!(
-        "broker {broker} has lost records that no replica has supplied ({}): find out what removed their files, and \
+        "broker {broker} has lost records that no replica has supplied ({}): find out the cause, and \
          accept the loss with `ottla partition acknowledge-loss TOPIC`; if you have copied files in, restart the broker and \
          first check that their records belong to this partition; \
          if you have put back the files of a queue, \

@@ -165,7 +165,13 @@ impl Checkpoints {
         if !file.is_in_doubt && file.offsets == offsets {
             return Ok(false);
         }
-        file.write(&self.directory, checkpoint, offsets).map(|()| true)
+        file.write(&self.directory, checkpoint, offsets)?;
+
+        // The spare may lag behind, but without an entry the loss of a young partition would go unnoticed.
+        if let Some(spare) = file.spare.as_mut().filter(|spare| spare.lacks_any(&file.offsets)) {
+            spare.write(&self.directory, &file.offsets)?;
+        }
+        Ok(true)
     }
 
     /// Brings the spare of the recovery points up to date, durably.

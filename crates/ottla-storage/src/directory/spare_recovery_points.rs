@@ -54,6 +54,12 @@ impl SpareRecoveryPoints {
         has_raised
     }
 
+    /// True if a partition has records by the checkpointed `offsets`, and none by the spare.
+    pub fn lacks_any(&self, offsets: &Offsets) -> bool {
+        let is_known = |name| self.on_file.as_ref().and_then(|spare| spare.get(name)) > Some(&Offset::ZERO);
+        offsets.iter().any(|(name, offset)| *offset > Offset::ZERO && !is_known(name))
+    }
+
     /// Makes sure, durably, that the spare is not ahead of the `offsets` that are about to be checkpointed.
     pub fn lower_to(&mut self, directory: &LogDirectory, offsets: &Offsets) -> Result<(), ReplaceError> {
         let Some(on_file) = &self.on_file else { return self.write(directory, &Offsets::new()) };

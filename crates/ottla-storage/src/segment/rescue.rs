@@ -14,6 +14,7 @@ use std::sync::atomic::Ordering;
 
 use super::Segment;
 use super::presence::is_displaced;
+use crate::directory::START_COUNTER_FILE;
 use crate::disk::file_copy::{append_to_file, begin_alike};
 use crate::disk::{self, Disk, File, Open, atomic_write};
 use crate::error::{Error, Result};
@@ -156,8 +157,9 @@ impl Rescue<'_> {
         let Some(PartitionFolder::Live(partition)) = name else {
             return Err(Error::invalid_file(segment.directory(), "it is not the directory of a partition"));
         };
-        // Without this file, the path may be the empty mount point of a disk that is gone.
-        self.disk.stat(&segment.directory().with_file_name(META_PROPERTIES_FILE))?;
+        // Without either file, the path may be the empty mount point of a disk that is gone. The second survives `rm -r data/*`.
+        let find = |name| self.disk.stat(&segment.directory().with_file_name(name));
+        find(META_PROPERTIES_FILE).or_else(|_| find(START_COUNTER_FILE))?;
 
         let stray =
             segment.directory().with_file_name(PartitionFolder::stray_name(&partition, &*self.environment.entropy));

@@ -253,6 +253,39 @@ fn a_topic_that_only_the_hidden_files_of_an_emptied_disk_name_is_a_loss() -> Res
 }
 
 #[test]
+fn a_topic_that_is_lost_with_the_checkpoints_after_its_first_records_is_reported() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    // The second checkpoint proves that the first one is complete.
+    for topic in ["young", "other"] {
+        run(&broker, &format!("produce {topic}"), "record\n")?;
+        let checkpoint = || fs::read_to_string(broker.data_dir().join("recovery-point-offset-checkpoint")).ok();
+        wait::until("it is checkpointed", || checkpoint().filter(|it| it.contains(&format!("{topic} 0 1"))));
+    }
+    broker.kill()?;
+    let accident = format!("rm -r {QUORUM} young-0 *-checkpoint journal-?");
+    assert!(Command::new("sh").args(["-c", &accident]).current_dir(broker.data_dir()).status()?.success());
+
+    let report = rebuild(&broker, &[])?;
+    assert!(report.contains("are gone: young-0\n"), "{report}");
+    Ok(())
+}
+
+#[test]
+fn a_running_node_saves_its_open_segments_when_its_directory_is_emptied() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    run(&broker, "produce t", "kept\n")?;
+    let accident = format!("kill -STOP {0} && rm -r ./* && kill -CONT {0}", broker.pid());
+    assert!(Command::new("sh").args(["-c", &accident]).current_dir(broker.data_dir()).status()?.success());
+    wait::until("the node exits", || (!broker.is_running()).then_some(()));
+
+    let broker = Launcher::default().data_dir(broker.data_dir()).start()?;
+    wait_for_description(&OttlaCli::new(broker.bootstrap()), 1, "stray adopt");
+    run(&broker, "log stray adopt t", "")?;
+    assert_eq!(run(&broker, "consume t --from beginning --exit", "")?, "kept\n");
+    Ok(())
+}
+
+#[test]
 fn partitions_that_are_rescued_without_their_journal_report_a_loss() -> Result<()> {
     let mut broker = Broker::start_default()?;
     run(&broker, "produce t", "kept\n")?;

@@ -15,6 +15,12 @@ use crate::state_store::StateLease;
 /// The distance between the place of a state and that of its turns, which no partition has.
 const TURN_DISTANCE: i32 = 1 << 30;
 
+/// True if this place in `__queue_state` is that of turns.
+pub(crate) fn is_place_of_turns((_, PartitionIndex(index)): PartitionId) -> bool {
+    // The places of streams are negative.
+    index > TURN_DISTANCE / 2
+}
+
 /// The right to import what is read from the source from now on, until the next turn is taken. So a copy that has been slow never
 /// replaces a newer one.
 pub struct Turn {

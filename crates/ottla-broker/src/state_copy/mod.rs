@@ -13,6 +13,7 @@ use ottla_coordinator::PartitionId;
 use ottla_protocol::ErrorCode;
 
 pub use self::import::Turn;
+pub(crate) use self::import::is_place_of_turns;
 pub use self::messages::{EXPORTS_MAX, ExportRequest, Exported, exports_of};
 use crate::cluster::ClusterView;
 use crate::queues::Queues;

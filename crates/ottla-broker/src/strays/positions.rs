@@ -11,6 +11,7 @@ use ottla_base::{Offset, PartitionIndex, TopicId, TopicName};
 use ottla_coordinator::{PartitionId, Record, split_state_key};
 
 use crate::Coordinators;
+use crate::state_copy::is_place_of_turns;
 use crate::streams::groups::stream_of;
 use crate::topics::internal::{CONSUMER_OFFSETS, QUEUE_STATE};
 
@@ -94,7 +95,7 @@ impl ReadPositions {
         if let Some(id @ (topic_id, _)) = stream_of(state_id) {
             self.streams.insert(topic_id);
             self.raise(id, ottla_stream::reached_offset(key, value).unwrap_or_default());
-        } else {
+        } else if !is_place_of_turns(state_id) {
             self.share_groups.extend(ottla_queue::copy::group_of(key));
             self.raise(state_id, ottla_queue::reached_offset(key, value).unwrap_or_default());
         }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_base::Lane;
-use ottla_metadata::{CopyEnd, CopyEvent, CopyReport, Image, TopicState};
+use ottla_metadata::{CopyEnd, CopyEvent, CopyReport, Ending, Image, TopicState};
 use ottla_net::{offload, timer};
 use ottla_replica::{MirrorEnd, Partition};
 
@@ -102,12 +102,22 @@ async fn append_missing_markers(context: &Context, replicas: &Replicas, markers:
         return;
     }
 
-    let now = context.clock.wall();
+    let (image, now) = (context.cluster.image(), context.clock.wall());
     let appended = offload(&*context.workers, Lane::Append, move || {
         // A partition that fails lacks replicas or disk space, which has its own warning.
-        Vec::from_iter(unmarked.iter().filter_map(|(id, replica)| Some((*id, replica.end_mirror(now).ok()?))))
+        Vec::from_iter(
+            unmarked
+                .iter()
+                .filter_map(|(id, replica)| Some((*id, replica.end_mirror(may_be_short(&image, *id), now).ok()?))),
+        )
     });
     markers.extend(appended.await);
+}
+
+/// A promotion has found all that the source has in the copy. But after a recovery, it may have had the records of clients too.
+fn may_be_short(image: &Image, id: PartitionId) -> bool {
+    let state = image.topics.by_id(id.topic_id).and_then(|topic| topic.mirror_state());
+    state == Some(TopicState::Stopping(Ending::Failover)) || image.is_deletion_paused()
 }
 
 fn is_replicated(replica: &Partition, marker: &MirrorEnd) -> bool {

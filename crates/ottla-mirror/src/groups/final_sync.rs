@@ -48,7 +48,7 @@ pub(crate) async fn sync_finally(
     Ok(FinalSync { obstacles, changed: outcome.changed })
 }
 
-/// Copies the groups in `topics` if the source responds at once, and then raises the offsets that are out of range.
+/// Copies the groups in `topics` if the source responds at once, and then corrects the offsets that are out of range.
 pub(crate) async fn salvage(context: &Context, mirror: &Mirror, topics: &BTreeSet<String>) {
     // A paused mirror leaves its source alone.
     if mirror.state == MirrorState::Mirroring {
@@ -56,5 +56,5 @@ pub(crate) async fn salvage(context: &Context, mirror: &Mirror, topics: &BTreeSe
         let both = join(sync_finally(context, mirror, topics, true), states.round(context, mirror, topics));
         let _ = timer::timeout(SALVAGE_MAX, Box::pin(both)).await;
     }
-    let _ = timer::timeout(SALVAGE_MAX, renewal::raise(context, mirror, topics)).await;
+    let _ = timer::timeout(SALVAGE_MAX, renewal::clamp(context, mirror, topics)).await;
 }

@@ -1,8 +1,9 @@
-//! Commits the copied offsets again, so that they neither expire nor stay below the log start. It needs no source.
+//! Commits the copied offsets again, so that they neither expire nor stay out of range. It needs no source.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures_util::future::join;
 use ottla_admin::mirrors::Problem;
 use ottla_base::CollectMap as _;
 use ottla_metadata::Mirror;
@@ -27,8 +28,8 @@ pub(super) async fn renew(context: &Context, mirror: &Mirror, topics: &BTreeSet<
     rewrite(context, mirror, topics, true).await
 }
 
-/// Renews only the offsets that are below the log start.
-pub(super) async fn raise(context: &Context, mirror: &Mirror, topics: &BTreeSet<String>) -> Result<(), Problem> {
+/// Renews only the offsets that are out of range.
+pub(super) async fn clamp(context: &Context, mirror: &Mirror, topics: &BTreeSet<String>) -> Result<(), Problem> {
     rewrite(context, mirror, topics, false).await
 }
 
@@ -41,14 +42,17 @@ async fn rewrite(
     let groups = matcher(&mirror.spec.groups)?;
     let local = Local::now(context, mirror).await?;
     let listed = local.list_groups(Query { groups: &groups, topics, requires_stable: false }).await;
-    let log_starts = local.log_starts(&Vec::from_iter(partitions_of(&listed))).await;
+    let partitions = Vec::from_iter(partitions_of(&listed));
+    let (log_starts, high_watermarks) = join(local.log_starts(&partitions), local.high_watermarks(&partitions)).await;
+
     let mut problems = Vec::from_iter(listed.failures.iter().map(|error| failure("list the groups", error)));
     let mut writes = Vec::new();
     for (id, group) in listed.groups {
         match group.offsets {
             Ok(offsets) if !rules::is_in_use(Kind::Simple, group.listing.kind, &offsets) => {
                 let renewed = offsets.positions.into_iter().filter_map(|(name, position)| {
-                    let renewed = rules::renewed(&position, log_starts.get(&name).copied());
+                    let renewed =
+                        rules::renewed(&position, log_starts.get(&name).copied(), high_watermarks.get(&name).copied());
                     (takes_all || renewed != position).then_some((name, renewed))
                 });
                 writes.push(Write {

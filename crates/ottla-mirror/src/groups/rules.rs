@@ -73,9 +73,9 @@ pub(super) fn is_in_use(kind: Kind, local: Kind, offsets: &Offsets) -> bool {
 
 /// A copied position that consumers can use. One below the log start is out of range, and with
 /// `auto.offset.reset=latest` they would skip the whole log. The log start passes a clamped offset when a copy begins
-/// above 0, and when it follows the source's.
-pub(super) fn renewed(position: &Position, log_start: Option<i64>) -> Position {
-    moved(position, position.offset.max(log_start.unwrap_or(0)))
+/// above 0, and when it follows the source's. The high watermark falls below one if the copy loses its end.
+pub(super) fn renewed(position: &Position, log_start: Option<i64>, high_watermark: Option<i64>) -> Position {
+    moved(position, position.offset.min(high_watermark.unwrap_or(i64::MAX)).max(log_start.unwrap_or(0)))
 }
 
 /// An offset above the high watermark would skip the records that clients write after a failover. A copy that has not
@@ -116,8 +116,9 @@ mod tests {
     fn an_offset_of_a_copy_that_had_not_begun_is_raised_to_the_log_start() {
         let early = target(Kind::Classic, &at(1500, "m"), Bounds { log_start: 0, high_watermark: 0, ..BOUNDS });
         assert_eq!(early, at(0, ""));
-        assert_eq!(renewed(&early, Some(1000)), at(1000, ""));
-        assert_eq!(renewed(&at(1500, "m"), Some(1000)), at(1500, "m"));
+        assert_eq!(renewed(&early, Some(1000), None), at(1000, ""));
+        assert_eq!(renewed(&at(1500, "m"), Some(1000), Some(1500)), at(1500, "m"));
+        assert_eq!(renewed(&at(1500, "m"), Some(1000), Some(1200)), at(1200, ""));
     }
 
     #[test]

@@ -26,10 +26,10 @@ pub struct MirrorEnd {
 }
 
 impl Partition {
-    /// Appends the markers of a promotion. The disk's reserve does not hold them up. Blocks.
+    /// Appends the markers of a promotion, behind any lost end if the copy `may_be_short`. The disk's reserve does not hold them up. Blocks.
     ///
     /// Errors: `NotLeader`, also if no promotion is under way, `Deleted`, `DirectoryOffline`, `NotEnoughReplicas`, `Log`.
-    pub fn end_mirror(self: &Arc<Self>, now: Timestamp) -> Result<MirrorEnd, Error> {
+    pub fn end_mirror(self: &Arc<Self>, may_be_short: bool, now: Timestamp) -> Result<MirrorEnd, Error> {
         let mut state = self.lock_for_append(true)?;
         let leader_epoch = self.leader_epoch()?;
         let State { log, replica_role: ReplicaRole::Lead(leader), .. } = &mut *state else {
@@ -42,10 +42,14 @@ impl Partition {
         leader.check_in_sync_replicas()?;
         let last_mirrored = log.end_offset_for_epoch(LeaderEpoch(stop_epoch.0 - 1));
         let mirrored_end = last_mirrored.map_or(log.log_end_offset(), |(_, end)| end);
-        let appended = append_markers(log, leader_epoch, Offset::ZERO, now);
+
+        let skipped = if may_be_short { log.skip_unmirrored_end(leader_epoch, now) } else { Ok(()) };
+        *self.losses.lock() = log.losses();
+        let appended = skipped.and_then(|()| append_markers(log, leader_epoch, Offset::ZERO, now));
         let writable_from = log.log_end_offset();
         self.publish_and_flush(state);
         appended.map_err(|error| self.on_append_error(error, now))?;
+
         let aborted = self.log().aborted_transactions(mirrored_end..writable_from)?;
         let aborted = aborted.iter().map(|it| (it.producer_id, it.first_offset)).collect();
         Ok(MirrorEnd { leader_epoch, mirrored_end, writable_from, aborted })

@@ -176,14 +176,14 @@ fn promotion_aborts_open_transactions_and_forgets_the_producers() {
     fixture.copy(0, &[source_batch(0, 0, false), source_batch(2, 7, true)]).unwrap();
     assert_eq!(fixture.partition.last_stable_offset(), Offset(2));
     fixture.assign(3, PROMOTION);
-    let first = fixture.partition.end_mirror(NOW).unwrap();
+    let first = fixture.partition.end_mirror(true, NOW).unwrap();
     let aborted = vec![(ProducerId(7), Offset(2))];
     let leader_epoch = LeaderEpoch(3);
     assert_eq!(first, MirrorEnd { leader_epoch, mirrored_end: Offset(4), writable_from: Offset(6), aborted });
 
     // The next leader finds the same end, and the same transactions.
     fixture.assign(4, PROMOTION);
-    let second = fixture.partition.end_mirror(NOW).unwrap();
+    let second = fixture.partition.end_mirror(true, NOW).unwrap();
     assert_eq!(second, MirrorEnd { leader_epoch: LeaderEpoch(4), writable_from: Offset(7), ..first });
 
     fixture.assign(4, promoted(7));

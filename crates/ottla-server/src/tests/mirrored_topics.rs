@@ -99,7 +99,7 @@ impl Story {
 
     /// Ends the promotion that [`Story::stop`] has begun.
     async fn promote(&self) {
-        let ended = self.led.partition.end_mirror(NOW).unwrap();
+        let ended = self.led.partition.end_mirror(true, NOW).unwrap();
         self.pass(Duration::from_millis(10)).await;
         let writable_from = ended.writable_from;
         self.led.lead_for(

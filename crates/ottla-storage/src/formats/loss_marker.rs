@@ -4,7 +4,7 @@
 //! the next sync of the directory.
 //!
 //! A final loss that has ended leaves `former-loss-<first offset>-<end offset>`, because a mirror may still lack its
-//! records. Nothing else depends on that file, and older versions ignore it.
+//! records. So does the lost end of a mirrored log. Older versions ignore that file.
 
 use std::io::IoSlice;
 use std::ops::Range;

@@ -49,11 +49,30 @@ impl Log {
         self.append_empty_batches(skipped.end, epoch, now)
     }
 
+    /// Reports and skips what a mirrored log has lost of its end and not copied again, because its mirror ends. The next flush makes
+    /// that durable. Errors: those of an append.
+    pub fn skip_unmirrored_end(&mut self, epoch: LeaderEpoch, now: Timestamp) -> Result<()> {
+        let losses = self.unreported_losses()?.into_iter().chain(self.losses());
+        match losses.map(|offsets| offsets.end).max() {
+            Some(known_end) if known_end > self.log_end_offset() => self.skip_uncopied_end(known_end, epoch, now),
+            _ => Ok(()),
+        }
+    }
+
+    /// Ends the losses that the mirror will copy again. Their offsets are remembered, in case that a failover comes first.
+    fn leave_end_to_mirror(&mut self) -> Result<()> {
+        let end = self.log_end_offset();
+        for loss in self.losses.iter().filter(|loss| loss.offsets.start >= end && !loss.offsets.is_empty()) {
+            loss.mark_as_former(self.disk(), &self.directory)?;
+        }
+        self.update_losses(|_, loss| (loss.offsets.start < end).then_some(loss.state))
+    }
+
     /// Continues behind all offsets that the log may have issued.
     pub(super) fn continue_alone(&mut self, history: LogHistory, now: Timestamp) -> Result<()> {
         let end = self.log_end_offset();
         if history.redundancy == Redundancy::MirrorSource {
-            return self.update_losses(|_, loss| (loss.offsets.start < end).then_some(loss.state));
+            return self.leave_end_to_mirror();
         }
         let gaps = self.losses.iter().filter(|loss| loss.state != LossState::Truncated);
         let Some(known_end) = gaps.map(|loss| loss.offsets.end).max().filter(|known| *known >= end) else {

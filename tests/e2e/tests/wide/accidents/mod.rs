@@ -10,6 +10,7 @@ mod policy;
 mod procedures;
 mod reassignments;
 mod rollback;
+mod standbys;
 mod state;
 mod strays;
 mod sync;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use ottla_base::{Offset, Timestamp};
 use ottla_storage::{
-    AgeExceptions, Compaction, CompactionOptions, CompactionStep, Deletion, DirectoryFailure, Log, RecoveryPoint,
-    SwapError, disk,
+    AgeExceptions, Compaction, CompactionOptions, CompactionReason, CompactionStep, Deletion, DirectoryFailure, Log,
+    RecoveryPoint, SwapError, disk,
 };
 use parking_lot::MutexGuard;
 
@@ -136,17 +136,22 @@ impl Partition {
     }
 
     /// Returns the compaction that is due, if there is one. Blocks. Errors: as for [`Partition::roll_for_compaction`].
-    pub fn plan_compaction(&self, options: CompactionOptions) -> Result<Option<Compaction>, Error> {
+    pub fn plan_compaction(&self, mut options: CompactionOptions) -> Result<Option<Compaction>, Error> {
         if self.kept_after_promotion(options.now).is_some() {
             return Ok(None);
         }
         if let Some(config) = self.config().log.compaction.filter(|config| config.lag_ms_min > 0) {
             self.log().check_time_indexes(config.lag_ms_min, options.now);
         }
+
         let mut state = self.lock();
         self.replica_epoch()?;
-        let high_watermark = state.high_watermark;
-        Ok(state.log.plan_compaction(high_watermark, options)?)
+        let mut end = state.high_watermark;
+        if self.is_mirrored() && options.reason == CompactionReason::CleanupPolicy {
+            let Some((confirmed_end, confirmed_at)) = state.confirmed_policy else { return Ok(None) };
+            (end, options.now) = (end.min(confirmed_end), options.now.min(confirmed_at));
+        }
+        Ok(state.log.plan_compaction(end, options)?)
     }
 
     /// Takes the next step of `compaction`, or ends it if it is of no use any more. Blocks, but holds the partition's

@@ -55,6 +55,7 @@ use crate::context::Context;
 use crate::health::Subject;
 use crate::jobs::Task;
 use crate::selection::Matcher;
+use crate::topics::confirm_policies;
 
 /// The interval between look-ups of the source's leaders while all is well, and its minimum.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
@@ -83,6 +84,8 @@ pub(crate) async fn run(context: Arc<Context>, mirror: Arc<Mirror>) {
         timer::sleep(REFRESH_INTERVAL).await;
     };
     context.health.set_problems(mirror.mirror_id, Subject::Records, Vec::new());
+
+    let _policies = Task::spawn(&context.scope, confirm_policies(context.clone(), mirror.clone()));
     let link = Arc::new(Link::new(context, mirror, source));
     let _checks = Task::spawn(&link.context.scope, first_copy::check_all(link.clone()));
     Copier::new(link).run().await;

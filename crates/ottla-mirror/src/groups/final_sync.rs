@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures_util::future::join;
+use futures_util::future::join3;
 use ottla_admin::mirrors::{GroupObstacle, Obstacle, Problem};
 use ottla_metadata::{Mirror, MirrorState};
 use ottla_net::timer;
@@ -11,6 +11,7 @@ use ottla_net::timer;
 use super::round::Round;
 use super::{members, renewal, settings};
 use crate::context::Context;
+use crate::topics::copy_settings;
 use crate::{problem, state};
 
 /// The time for each of the steps of [`salvage`].
@@ -48,13 +49,17 @@ pub(crate) async fn sync_finally(
     Ok(FinalSync { obstacles, changed: outcome.changed })
 }
 
-/// Copies the groups in `topics` if the source responds at once, and then corrects the offsets that are out of range.
+/// Copies settings and the groups in `topics` if the source responds at once, and then corrects the offsets that are out of range.
 pub(crate) async fn salvage(context: &Context, mirror: &Mirror, topics: &BTreeSet<String>) {
     // A paused mirror leaves its source alone.
     if mirror.state == MirrorState::Mirroring {
         let mut states = state::Copier::default();
-        let both = join(sync_finally(context, mirror, topics, true), states.round(context, mirror, topics));
-        let _ = timer::timeout(SALVAGE_MAX, Box::pin(both)).await;
+        let all = join3(
+            copy_settings(context, mirror),
+            sync_finally(context, mirror, topics, true),
+            states.round(context, mirror, topics),
+        );
+        let _ = timer::timeout(SALVAGE_MAX, Box::pin(all)).await;
     }
     let _ = timer::timeout(SALVAGE_MAX, renewal::clamp(context, mirror, topics)).await;
 }

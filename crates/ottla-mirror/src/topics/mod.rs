@@ -4,13 +4,14 @@
 //! - `source_topics.rs`: the selected topics of the source, and their counterparts here.
 //! - `configs.rs`: reads their settings. `settings.rs`: translates them.
 //! - `changes.rs`: creates, grows and configures topics. `problems.rs`: the topics for which that fails.
-//! - `rollback.rs`: the topics whose settings may have gone back in the source.
+//! - `rollback.rs`: the topics whose settings may have gone back in the source. `compaction.rs`: the check before a compaction.
 //! - `acls.rs`, `schemas.rs`: the things that are copied on request.
 //! - `creation.rs`: checks and creates a mirror. `dry_run.rs` and `caveats.rs`: the plan for one.
 
 mod acls;
 mod caveats;
 mod changes;
+mod compaction;
 mod configs;
 mod creation;
 mod dry_run;
@@ -31,6 +32,7 @@ use ottla_client::Topics;
 use ottla_metadata::{AlterMirror, Image, Mirror, MirrorChange, MirrorState};
 use ottla_net::timer;
 
+pub(crate) use self::compaction::confirm_policies;
 pub(crate) use self::creation::{alter, create, is_ottla};
 pub(crate) use self::dry_run::plan;
 pub(crate) use self::schemas::release_registry;
@@ -76,6 +78,15 @@ pub(crate) async fn sync(context: &Context, mirror: &Mirror) -> Result<Vec<Probl
     Ok(problems)
 }
 
+/// Gives the topics of `mirror` the settings of the source now, unless the source cannot be used.
+pub(crate) async fn copy_settings(context: &Context, mirror: &Mirror) -> Result<Vec<Problem>, Problem> {
+    // The search for new topics reports such a source.
+    let Ok(source_topics) = SourceTopics::fetch(context, &mirror.spec, Some(mirror)).await else {
+        return Ok(Vec::new());
+    };
+    changes::configure(context, mirror, &source_topics).await
+}
+
 /// The topics of the source that `mirror` selects and has not created, each with the reason.
 pub(crate) async fn unmirrored(context: &Context, mirror: &Mirror) -> Result<BTreeMap<String, String>, Problem> {
     let source_topics = SourceTopics::fetch(context, &mirror.spec, Some(mirror)).await?;
@@ -113,13 +124,7 @@ async fn follow(context: &Context, mirror_id: Uuid) {
         let source_topics = SourceTopics::fetch(context, &mirror.spec, Some(&mirror)).await?;
         changes::extend(context, &mirror, &source_topics).await
     };
-    let settings = |mirror: Arc<Mirror>| async move {
-        // The loop above reports a source that cannot be used.
-        let Ok(source_topics) = SourceTopics::fetch(context, &mirror.spec, Some(&mirror)).await else {
-            return Ok(Vec::new());
-        };
-        changes::configure(context, &mirror, &source_topics).await
-    };
+    let settings = |mirror: Arc<Mirror>| async move { copy_settings(context, &mirror).await };
     let acls = |mirror: Arc<Mirror>| async move { acls::copy(context, &mirror).await };
     let schemas = |mirror: Arc<Mirror>| async move { schemas::copy(context, &mirror).await };
     tokio::join!(

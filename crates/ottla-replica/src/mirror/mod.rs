@@ -15,7 +15,7 @@ mod tests;
 
 use std::sync::atomic::Ordering;
 
-use ottla_base::{LeaderEpoch, Offset};
+use ottla_base::{LeaderEpoch, Offset, Timestamp};
 use ottla_storage::Log;
 
 pub use append::MirrorPosition;
@@ -76,6 +76,11 @@ impl Partition {
     #[inline]
     pub fn is_mirrored(&self) -> bool {
         self.is_mirrored.load(Ordering::Acquire)
+    }
+
+    /// Lets a mirrored replica compact its records below `end` as of the time `at`, after which the source still had its settings. Blocks.
+    pub fn confirm_policy(&self, end: Offset, at: Timestamp) {
+        self.lock().confirmed_policy = Some((end, at));
     }
 
     /// Checks that clients may change the records, before work that precedes an append. Errors: `Mirrored`, and

@@ -175,6 +175,7 @@ impl Partition {
                 replica_role: ReplicaRole::None,
                 is_switching: false,
                 source_log_start: Offset::ZERO,
+                confirmed_policy: None,
                 refused: None,
                 high_watermark,
                 checkpointed_high_watermark,

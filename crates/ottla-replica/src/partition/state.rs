@@ -35,6 +35,8 @@ pub(crate) struct State {
     pub(crate) is_switching: bool,
     /// In a mirrored partition, the offset below which the source is known to have deleted its records.
     pub(crate) source_log_start: Offset,
+    /// In a mirrored partition, the high watermark and the time at which the source was last seen to have its cleanup policy.
+    pub(crate) confirmed_policy: Option<(Offset, Timestamp)>,
     /// The offset of the last fetched records that found no room, and the time at which they first did, under whichever leader.
     pub(crate) refused: Option<(Offset, Timestamp)>,
 }

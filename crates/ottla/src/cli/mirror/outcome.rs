@@ -66,7 +66,10 @@ fn missing_summary(outcome: &Outcome) -> String {
         Some(age_ms) => format!("since its last response, for some partitions {} before the failover", millis(age_ms)),
         None => "since its last response".to_owned(),
     };
-    format!("missing here: {missing}\nthe source may have taken more {since}; groups may read some records again\n")
+    format!(
+        "missing here: {missing}\nthe source may have taken more {since}; groups may read some records again\n\
+         its last changes of settings may be missing too: repeat at once those that have raised a retention or ended compaction\n"
+    )
 }
 
 fn missing_table(partitions: &[&EndedPartition]) -> Table {

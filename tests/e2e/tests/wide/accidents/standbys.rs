@@ -1,4 +1,4 @@
-//! The standby of a mirror has an accident, and its source is gone before it could copy anything again.
+//! The standby of a mirror has an accident, or has outdated settings.
 #![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
 
 use std::fs;
@@ -56,6 +56,35 @@ fn a_standby_with_copied_state_is_rebuilt() -> Result<()> {
     run(&standby, "topic alter q --partitions 2", "")?;
     run(&standby, "schema config --mode READWRITE", "")?;
     assert_group_reads_new_records(&standby)
+}
+
+#[test]
+fn a_copy_is_not_compacted_by_a_policy_that_its_source_has_ended() -> Result<()> {
+    let source = Broker::start_default()?;
+    let configs = "--partitions 1 --config cleanup.policy=compact --config max.compaction.lag.ms=1";
+    ["ended", "witness"]
+        .iter()
+        .try_for_each(|it| run(&source, &format!("topic create {it} {configs}"), "").map(drop))?;
+    let standby = Launcher::default().setting("mirror.source.main.bootstrap.servers", source.bootstrap());
+    let standby = standby.setting("log.cleaner.backoff.ms", 50).start()?;
+    run(&standby, "mirror create main", "")?;
+
+    let overwrite =
+        |topic, value| run(&source, &format!("produce {topic} --key-separator :"), &format!("k:old\nk:{value}"));
+    let copied = |topic| run(&standby, &format!("consume {topic} --from beginning --exit"), "").unwrap_or_default();
+    let wait_for_cleaner = |value| {
+        overwrite("witness", value)
+            .map(|_| wait::until("it is compacted", || (copied("witness") == value).then_some(())))
+    };
+    wait_for_cleaner("first\n")?;
+    run(&source, "topic alter ended --set cleanup.policy=delete", "")?;
+    overwrite("ended", "new\n")?;
+    wait_for_cleaner("second\n")?;
+
+    run(&standby, FAILOVER, "")?;
+    assert_eq!(copied("ended"), "old\nnew\n");
+    assert!(!run(&standby, "topic describe ended --json", "")?.contains(r#""compact""#));
+    Ok(())
 }
 
 /// It has the queue `q`, and three records in `t` that the group `g` has read.

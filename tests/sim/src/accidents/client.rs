@@ -7,7 +7,7 @@ use bytes::Bytes;
 use ottla_admin::{Admin, Options};
 use ottla_net::timer;
 use ottla_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use ottla_protocol::messages::{GroupId, InitProducerIdRequest, OffsetCommitRequest, StrBytes};
+use ottla_protocol::messages::{GroupId, InitProducerIdRequest, OffsetCommitRequest, OffsetFetchRequest, StrBytes};
 use ottla_protocol::registry::{Candidate, Definition};
 use testkit::requests::topic_name;
 
@@ -22,6 +22,7 @@ use crate::world::World;
 pub(super) const GROUP: &str = "readers";
 
 const OFFSET_COMMIT: i16 = 8;
+const OFFSET_FETCH: i16 = 7;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A client that has just started, and so remembers no epochs.
@@ -68,8 +69,9 @@ impl Client {
         .await
     }
 
-    pub(super) async fn commit(&mut self, topic: &str, offset: i64) -> Option<()> {
-        let partitions = vec![OffsetCommitRequestPartition::default().with_committed_offset(offset)];
+    pub(super) async fn commit(&mut self, topic: &str, offset: i64, number: u64) -> Option<()> {
+        let partition = OffsetCommitRequestPartition::default().with_committed_offset(offset);
+        let partitions = vec![partition.with_committed_metadata(Some(StrBytes::from_string(number.to_string())))];
         let topic = OffsetCommitRequestTopic::default().with_name(topic_name(topic)).with_partitions(partitions);
         let request = OffsetCommitRequest::default()
             .with_group_id(GroupId(StrBytes::from_static_str(GROUP)))
@@ -79,6 +81,20 @@ impl Client {
             let node = find_coordinator(cluster, &Subject::Group(GROUP.to_owned())).await?;
             let response = cluster.call_node(node, OFFSET_COMMIT, &request, RESPONSE_TIMEOUT).await.ok()?;
             (response.topics.first()?.partitions.first()?.error_code == 0).then_some(())
+        })
+        .await
+    }
+
+    /// The group's committed offsets, each with its metadata.
+    pub(super) async fn committed(&mut self) -> Option<Vec<(i64, String)>> {
+        let request =
+            OffsetFetchRequest::default().with_group_id(GroupId(StrBytes::from_static_str(GROUP))).with_topics(None);
+        self.retry("", async |cluster| {
+            let node = find_coordinator(cluster, &Subject::Group(GROUP.to_owned())).await?;
+            let response = cluster.call_node(node, OFFSET_FETCH, &request, RESPONSE_TIMEOUT).await.ok()?;
+            let partitions = response.topics.into_iter().flat_map(|topic| topic.partitions);
+            let offsets = partitions.map(|it| (it.committed_offset, it.metadata.unwrap_or_default().to_string()));
+            (response.error_code == 0).then(|| offsets.collect())
         })
         .await
     }

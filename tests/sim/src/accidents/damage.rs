@@ -160,8 +160,8 @@ pub(super) async fn damage_state(story: &mut Story) -> Result<(), String> {
 
     // The flip leaves a record that still decodes, to another offset or another name.
     let (number, bytes) = if topic == OFFSETS {
-        let number = *story.ledger.commits.keys().last().expect("the group has committed");
-        (number, [&number.to_be_bytes()[..], &[0xff; 4]].concat())
+        let (number, commit) = story.ledger.commits.last_key_value().expect("the group has committed");
+        (*number, [&commit.offset.to_be_bytes()[..], &[0xff; 4]].concat())
     } else {
         let number = pick(&story.entropy, &Vec::from_iter(story.ledger.schemas.values().map(|it| it.number)));
         (number, schema_name(number).into_bytes())

@@ -13,8 +13,8 @@ pub(super) struct Ledger {
     pub(super) producer_ids: BTreeSet<i64>,
     /// The schemas by their ids.
     pub(super) schemas: BTreeMap<i32, Schema>,
-    /// The offsets that the group has tried to commit.
-    pub(super) commits: BTreeMap<u64, Due>,
+    /// The offsets that the group has tried to commit, by the numbers in their metadata.
+    pub(super) commits: BTreeMap<u64, Commit>,
     /// The topics to which an ACL denies writes.
     pub(super) denied: BTreeSet<String>,
     /// The topics that a health problem has named, as lacking records, since the last incident began.
@@ -57,6 +57,11 @@ pub(super) struct Sent {
     pub(super) offset: Option<i64>,
     /// `None` until it was seen on a disk.
     pub(super) leader_epoch: Option<i32>,
+    pub(super) due: Due,
+}
+
+pub(super) struct Commit {
+    pub(super) offset: i64,
     pub(super) due: Due,
 }
 
@@ -110,7 +115,7 @@ impl Ledger {
 
     fn dues(&mut self, topic: &str) -> Vec<(u64, &mut Due)> {
         match topic {
-            OFFSETS => self.commits.iter_mut().map(|(number, due)| (*number, due)).collect(),
+            OFFSETS => self.commits.iter_mut().map(|(number, commit)| (*number, &mut commit.due)).collect(),
             SCHEMAS => self.schemas.values_mut().map(|schema| (schema.number, &mut schema.due)).collect(),
             _ => self.topic(topic).records.iter_mut().map(|(number, sent)| (*number, &mut sent.due)).collect(),
         }

@@ -94,7 +94,7 @@ pub(crate) async fn run(seed: u64, brokers: u8, prints: bool) -> Outcome {
     let records = ledger.topics.values().flat_map(|topic| topic.records.values());
     report.measures.acknowledged = records.filter(|sent| sent.offset.is_some()).count();
     report.measures.faults = fault_count(&journal);
-    let committed = ledger.commits.values().filter(|due| **due == Due::Served).count();
+    let committed = ledger.commits.values().filter(|commit| commit.due == Due::Served).count();
     outcome(seed, &cluster.world, Some(report), committed)
 }
 
@@ -174,7 +174,7 @@ impl Story {
             let brokers = self.cluster.plan.brokers;
             self.cluster.during(acls::check(&mut client, brokers, &self.ledger.denied, stage)).await??;
         }
-        self.cluster.during(verdict::check_state(&client, &mut self.ledger, stage)).await?
+        self.cluster.during(verdict::check_state(&mut client, &mut self.ledger, stage)).await?
     }
 
     /// Waits for a few seconds at most, until all partitions that have a leader are in sync.

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use ottla_protocol::registry::{ErrorKind, SchemaId, SchemaKey};
 
-use super::client::{Client, GROUP, schema_name};
+use super::client::{Client, schema_name};
 use super::cluster::Cluster;
-use super::ledger::{Due, Ledger, OFFSETS, SCHEMAS, Topic};
+use super::ledger::{Commit, Due, Ledger, OFFSETS, SCHEMAS, Topic};
 use super::record::{self, LOG_DIRECTORY, Place, Records};
 use crate::storage::files;
 
@@ -95,25 +95,28 @@ pub(super) async fn check_records(client: &mut Client, ledger: &mut Ledger) -> R
 }
 
 /// Checks the group's committed offset, and the schema of each id.
-pub(super) async fn check_state(client: &Client, ledger: &mut Ledger, stage: Stage) -> Result<(), String> {
+pub(super) async fn check_state(client: &mut Client, ledger: &mut Ledger, stage: Stage) -> Result<(), String> {
     check_commit(client, ledger, stage).await?;
     check_schemas(client, ledger, stage).await
 }
 
-async fn check_commit(client: &Client, ledger: &mut Ledger, stage: Stage) -> Result<(), String> {
-    let committed = match client.admin.committed_offsets(GROUP).await {
-        Ok(offsets) => offsets.into_values().next().map(|offset| offset as u64),
-        Err(_) if stage == Stage::Impaired => return Ok(()),
-        Err(error) => return Err(format!("the committed offset cannot be read: {error}")),
+async fn check_commit(client: &mut Client, ledger: &mut Ledger, stage: Stage) -> Result<(), String> {
+    let fetched = match client.committed().await {
+        Some(mut offsets) => offsets.pop(),
+        None if stage == Stage::Impaired => return Ok(()),
+        None => return Err("the committed offset cannot be read".to_owned()),
     };
-    if let Some(offset) = committed.filter(|offset| !ledger.commits.contains_key(offset)) {
-        return Err(format!("the group is at offset {offset}, which it has never committed"));
-    }
+    let number_of = |(offset, metadata): (i64, String)| {
+        let is_known = |number: &u64| ledger.commits.get(number).is_some_and(|commit| commit.offset == offset);
+        let number = metadata.parse().ok().filter(is_known);
+        number.ok_or(format!("the group is at offset {offset}, which it has never committed as {metadata}"))
+    };
+    let committed = fetched.map(number_of).transpose()?;
 
-    for (number, due) in &mut ledger.commits {
+    for (number, Commit { due, .. }) in &mut ledger.commits {
         if stage == Stage::Remedied || *due == Due::Served {
             settle(due, committed >= Some(*number), ledger.reported.contains(OFFSETS))
-                .map_err(|what| format!("the committed offset {number} {what}: the group is at {committed:?}"))?;
+                .map_err(|what| format!("commit {number} {what}: the group is at {committed:?}"))?;
         }
     }
     Ok(())

@@ -12,7 +12,7 @@ use ottla_protocol::ErrorCode;
 use ottla_records::{BatchBuilder, Compression};
 
 use super::client::Client;
-use super::ledger::{Due, Ledger, Schema, Sent, Topic};
+use super::ledger::{Commit, Due, Ledger, Schema, Sent, Topic};
 use super::record::timestamp_of;
 use crate::journal::Journal;
 use crate::storage::pick;
@@ -220,12 +220,16 @@ impl Workload<'_> {
         Ok(())
     }
 
+    /// Commits the end of [`KEPT`], as a consumer that has read it.
     pub(super) async fn commit(&mut self) -> Result<(), String> {
         let number = self.journal.new_number();
-        self.ledger.commits.insert(number, Due::Nothing);
-        self.client.commit(KEPT, number as i64).await.ok_or("no offset is committed")?;
-        self.journal.trace(format_args!("the group has committed {number}"));
-        self.ledger.commits.insert(number, Due::Served);
+        let served = self.ledger.topic(KEPT).records.values().filter(|sent| sent.due == Due::Served);
+        let offset = served.filter_map(|sent| sent.offset).max().map_or(0, |last| last + 1);
+
+        self.ledger.commits.insert(number, Commit { offset, due: Due::Nothing });
+        self.client.commit(KEPT, offset, number).await.ok_or("no offset is committed")?;
+        self.journal.trace(format_args!("the group has committed offset {offset} as {number}"));
+        self.ledger.commits.insert(number, Commit { offset, due: Due::Served });
         Ok(())
     }
 

@@ -82,7 +82,7 @@ pub enum OpenError {
         "{} is a log directory of Apache Kafka: it holds {META_PROPERTIES_FILE} (node {node_id} of cluster {cluster_id}), {partitions} \
          partitions and no {START_COUNTER_FILE}. Nothing in it was touched. Ottla cannot read Kafka's metadata: use another log \
          directory, and copy the records with MirrorMaker 2. If Ottla wrote it, copy its hidden files too; if {START_COUNTER_FILE} \
-         was lost, recreate that file with a number larger than its last value",
+         was lost, recreate that file with a number larger than its last value, such as the output of `date +%s%6N`",
         path.display()
     )]
     Foreign {
@@ -98,7 +98,7 @@ pub enum OpenError {
     /// The directory has a journal but no start counter, as after a copy that left out hidden files.
     #[error(
         "log directory {} has a journal but no {START_COUNTER_FILE}: restore that file, or recreate it with the text \"N{journal}\", where N \
-         is a number larger than its last value",
+         is a number larger than its last value, such as the output of `date +%s%6N`",
         path.display()
     )]
     StartCounterLost {

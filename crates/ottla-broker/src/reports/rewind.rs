@@ -10,7 +10,7 @@ use ottla_coordinator::FetchedOffset;
 use ottla_protocol::report::Probe;
 
 use super::{Reports, positions};
-use crate::Broker;
+use crate::BrokerConfig;
 
 /// The check of fetched offsets against the last rollback.
 pub struct Rewind {
@@ -20,25 +20,26 @@ pub struct Rewind {
 
 impl Rewind {
     /// `None` if the cluster has never been rolled back.
-    pub fn of(broker: &Broker) -> Option<Rewind> {
-        let recovered_at = Timestamp(broker.config.live().get().storage.recovered_at);
-        (recovered_at != Timestamp::NONE).then(|| Rewind { reports: broker.reports.clone(), recovered_at })
+    pub fn new(reports: &Arc<Reports>, config: &BrokerConfig) -> Option<Rewind> {
+        let recovered_at = Timestamp(config.live().get().storage.recovered_at);
+        (recovered_at != Timestamp::NONE).then(|| Rewind { reports: reports.clone(), recovered_at })
     }
 
-    /// Moves each old offset back to the first one that its partition has issued since. If the leader does not respond, the offset
-    /// counts as pending, so that consumers retry.
-    pub async fn apply(&self, fetched: Vec<&mut FetchedOffset>) {
-        let (probes, old): (Vec<_>, Vec<_>) = fetched.into_iter().filter_map(|it| Some((self.probe(it)?, it))).unzip();
-        for (fetched, position) in old.into_iter().zip(positions::in_cluster(&self.reports, probes).await) {
-            let position = position.filter(|it| !it.is_stale);
-            fetched.is_pending |= position.is_none();
+    /// Moves each old offset back to the first one that its partition has issued since. Returns false if a leader cannot tell now.
+    pub async fn apply(&self, fetched: &mut [FetchedOffset]) -> bool {
+        let (probes, old): (Vec<_>, Vec<_>) = fetched.iter_mut().filter_map(|it| Some((self.probe(it)?, it))).unzip();
 
+        let mut is_complete = true;
+        for (fetched, position) in old.into_iter().zip(positions::in_cluster(&self.reports, probes).await) {
+            let position = position.filter(|it| !it.is_stale && (it.epoch_end.is_some() || !it.is_shallow));
+            is_complete &= position.is_some();
             if let Some(first_new) = position.and_then(|it| it.epoch_end).map(Offset)
                 && let Some(committed) = fetched.committed.as_mut().filter(|it| it.offset > first_new)
             {
                 (committed.offset, committed.leader_epoch) = (first_new, None);
             }
         }
+        is_complete
     }
 
     fn probe(&self, FetchedOffset { topic_partition, committed, .. }: &FetchedOffset) -> Option<Probe> {

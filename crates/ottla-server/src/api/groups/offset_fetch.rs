@@ -79,7 +79,7 @@ struct Topic<P> {
 type PartitionOffset = (PartitionIndex, Result<Option<CommittedOffset>, ErrorCode>);
 
 /// A coordinator's reply for one group.
-type Reply = Result<Result<Vec<FetchedOffset>, ottla_coordinator::Error>, ErrorCode>;
+type Fetched = Result<Vec<FetchedOffset>, ottla_coordinator::Error>;
 
 /// The offsets of one group by topic, or the coordinator's error.
 type GroupOffsets = Result<Vec<Topic<PartitionOffset>>, ErrorCode>;
@@ -118,8 +118,10 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetFetchRequest) -> 
         }
     };
     let queries = Vec::from_iter(groups.iter().map(query));
+    // Consumers name their partitions. A tool that lists offsets must work while a partition is offline.
+    let needs_certainty = view.requires_stable || groups.iter().any(|group| group.topics.is_some());
 
-    let response = move |replies: Vec<Reply>| {
+    let response = move |replies: Vec<Result<Fetched, ErrorCode>>| {
         let mut results = groups.into_iter().zip(replies).map(|(group, reply)| {
             let fetched = reply.and_then(|fetched| fetched.map_err(|error| Failure::from(error).code));
             let offsets = fetched.map(|fetched| view.offsets(group.topics.as_deref(), fetched));
@@ -132,13 +134,22 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetFetchRequest) -> 
         single_response(version, group, offsets)
     };
 
-    let Some(rewind) = Rewind::of(broker) else { return respond_to_all(queries, response) };
+    let Some(rewind) = Rewind::new(&broker.reports, &broker.config) else { return respond_to_all(queries, response) };
     Outcome::begun(async move {
-        let mut replies = join_all(queries.into_iter().map(Query::acknowledged)).await;
-        let fetched = replies.iter_mut().flatten().flatten().flatten().collect();
-        rewind.apply(fetched).await;
-        response(replies)
+        let replies = Vec::from_iter(queries.into_iter().map(|query| rewound(query, &rewind, needs_certainty)));
+        response(join_all(replies).await)
     })
+}
+
+async fn rewound(query: Query<Fetched>, rewind: &Rewind, needs_certainty: bool) -> Result<Fetched, ErrorCode> {
+    let mut reply = query.acknowledged().await?;
+    if let Ok(fetched) = &mut reply
+        && !rewind.apply(fetched).await
+        && needs_certainty
+    {
+        return Err(ErrorCode::CoordinatorLoadInProgress);
+    }
+    Ok(reply)
 }
 
 /// The partition that holds a group, if it has further replicas, one of which may have become the coordinator.

@@ -4,6 +4,10 @@
 use std::fs;
 
 use anyhow::Result;
+use ottla_protocol::ErrorCode;
+use ottla_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
+use ottla_protocol::messages::{GroupId, OffsetFetchRequest};
+use testkit::requests::topic_name;
 use testkit::{Broker, Kcat, Launcher, OttlaCli, wait};
 
 use super::losses::wait_for_description;
@@ -206,6 +210,33 @@ fn a_group_whose_offsets_are_newer_than_the_backup_skips_no_new_record() -> Resu
         run(&node, "produce t --partition 0", records)?;
         assert_eq!(Kcat::new(node.bootstrap()).run_text(&["-G", "g", "-eq", "t"], b"")?, records);
     }
+    Ok(())
+}
+
+#[test]
+fn a_consumer_waits_for_the_leader_that_can_check_its_old_offset() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let mut node = small(on_two_disks(root.path())).start()?;
+    run(&node, "produce t", "old").and_then(|_| run(&node, "consume t --group g --exit", ""))?;
+    for (topic, disk) in [("__consumer_offsets", "a"), ("t", "b")] {
+        run(&node, &format!("partition relocate {topic} --broker 1 --to {}/{disk}", root.path().display()), "")?;
+    }
+    node.stop()?;
+    recover(&node)?;
+    fs::rename(root.path().join("b"), root.path().join("unmounted"))?;
+    node.start()?;
+
+    let mut client = node.client()?;
+    let mut error_code = |topics| {
+        let request = OffsetFetchRequest::default().with_group_id(GroupId("g".into())).with_topics(topics);
+        client.call(5, &request).unwrap().error_code
+    };
+    let named = vec![OffsetFetchRequestTopic::default().with_name(topic_name("t")).with_partition_indexes(vec![0])];
+    wait::until("the offsets are listed", || (error_code(None) == 0).then_some(()));
+    assert_eq!(error_code(Some(named.clone())), ErrorCode::CoordinatorLoadInProgress.code());
+
+    run(&node, "config alter --cluster --set deletion.paused=false", "")?;
+    wait::until("its other partitions can be read", || (error_code(Some(named.clone())) == 0).then_some(()));
     Ok(())
 }
 

@@ -26,7 +26,8 @@ pub struct MirrorEnd {
 }
 
 impl Partition {
-    /// Appends the markers of a promotion, behind any lost end if the copy `may_be_short`. The disk's reserve does not hold them up. Blocks.
+    /// Appends the markers of a promotion, behind any lost end if the copy `may_be_short`. The disk's reserve does not hold them up.
+    /// Blocks.
     ///
     /// Errors: `NotLeader`, also if no promotion is under way, `Deleted`, `DirectoryOffline`, `NotEnoughReplicas`, `Log`.
     pub fn end_mirror(self: &Arc<Self>, may_be_short: bool, now: Timestamp) -> Result<MirrorEnd, Error> {

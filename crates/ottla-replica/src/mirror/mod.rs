@@ -78,7 +78,8 @@ impl Partition {
         self.is_mirrored.load(Ordering::Acquire)
     }
 
-    /// Lets a mirrored replica compact its records below `end` as of the time `at`, after which the source still had its settings. Blocks.
+    /// Lets a mirrored replica compact its records below `end` as of the time `at`, after which the source still had its settings.
+    /// Blocks.
     pub fn confirm_policy(&self, end: Offset, at: Timestamp) {
         self.lock().confirmed_policy = Some((end, at));
     }

@@ -1,5 +1,7 @@
 //! [`Case`]: the description of one measurement.
 
+use ottla_records::Compression;
+
 use crate::subject::Subject;
 
 /// A single small record.
@@ -14,8 +16,13 @@ pub(crate) const LARGE: BatchShape = BatchShape { records: 960, value_bytes: 102
 /// The records per second of the standard workload.
 pub(crate) const RATE: u32 = 5_000;
 /// The standard workload.
-pub(crate) const STANDARD: Keyed =
-    Keyed { rate: Some(RATE), producers: 1, consumers: Consumers::One, has_neighbour: false };
+pub(crate) const STANDARD: Keyed = Keyed {
+    rate: Some(RATE),
+    producers: 1,
+    consumers: Consumers::One,
+    compression: Compression::None,
+    has_neighbour: false,
+};
 pub(crate) const FOUR_MB: Fetch = Fetch { batch: LARGE, batches_per_fetch: 4, source: Source::Cache, is_tls: false };
 
 /// One measurement that the subjects take turns at.
@@ -42,6 +49,7 @@ pub(crate) enum Table {
     Sustained,
     Offered,
     Flood,
+    Compressed,
     Java,
     Conditions,
     Replay,
@@ -81,6 +89,8 @@ pub(crate) enum Acks {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Load {
     Keyed(Keyed),
+    /// librdkafka sends keyed JSON without a rate limit.
+    Librdkafka(Compression),
     /// One Produce request with acks=all, repeated over a blocking socket.
     Replay(Replay),
     /// A blocking consumer that reads new data once.
@@ -115,6 +125,8 @@ pub(crate) struct Keyed {
     pub(crate) rate: Option<u32>,
     pub(crate) producers: usize,
     pub(crate) consumers: Consumers,
+    /// With a codec, the values are JSON.
+    pub(crate) compression: Compression,
     /// True if another program writes to the file system meanwhile.
     pub(crate) has_neighbour: bool,
 }
@@ -249,7 +261,7 @@ impl Case {
             Load::Keyed(_) if matches!(self.table, Table::Sustained | Table::Flood) => &[Kafka, Floor],
             Load::Replay(_) if self.acks == Acks::Defaults && !self.is_tls() => &[Kafka, Floor],
             Load::Keyed(_) | Load::Replay(_) | Load::Fetch(_) | Load::CatchUp(_) => &[Kafka],
-            Load::Transactions(_) | Load::Compaction => &[Kafka],
+            Load::Librdkafka(_) | Load::Transactions(_) | Load::Compaction => &[Kafka],
         };
         [&[Ottla, Baseline], others].concat()
     }

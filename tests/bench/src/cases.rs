@@ -1,6 +1,7 @@
 //! The cases, in the order in which they run.
 
 use anyhow::{Context, Result};
+use ottla_records::Compression;
 
 use crate::case::Acks::{Cached, Defaults, Synced};
 use crate::case::Site::{Distant, OneNode, ThreeNodes};
@@ -17,6 +18,7 @@ const PEAK_SECONDS: f64 = 20.0;
 /// Three cycles of the journal, each of 128 MiB or 40 s at the standard rate.
 const SUSTAINED_SECONDS: f64 = 120.0;
 
+const UNLIMITED: Keyed = Keyed { rate: None, consumers: Consumers::None, ..STANDARD };
 const LONE: Replay = Replay { batch: ONE_RECORD, in_flight: 1, is_tls: false };
 const BULK: Replay = Replay { batch: LARGE, in_flight: 5, is_tls: false };
 
@@ -24,7 +26,8 @@ const BULK: Replay = Replay { batch: LARGE, in_flight: 5, is_tls: false };
 pub(crate) fn all() -> Vec<Case> {
     let distance = case("distance", "a new follower, 20 ms away", Table::Fetch, Load::Distance);
     let one_node =
-        [common(OneNode), conditions(), features(), hot_path(), queues_and_streams(), jobs(), registry()].concat();
+        [common(OneNode), compressed(), conditions(), features(), hot_path(), queues_and_streams(), jobs(), registry()]
+            .concat();
     let failover = Load::Registry(Registry::Failover);
     let failover = case("registry-failover", "3 nodes: `kill -9` of its leader", Table::Registry, failover);
     let rest = vec![Case { site: ThreeNodes, ..failover }, Case { site: Distant, ..distance }];
@@ -47,7 +50,7 @@ pub(crate) fn warm_up(site: Site, chosen: &[&Case]) -> Vec<Case> {
     ];
     let has_own_code = |case: &Case| match case.table {
         Table::Transactions | Table::Queues => true,
-        Table::Flood => case.partitions <= 10,
+        Table::Flood | Table::Compressed => case.partitions <= 10,
         _ => case.is_tls() || case.acks == Synced,
     };
     cases.extend(chosen.iter().copied().filter(|case| has_own_code(case)).cloned());
@@ -68,9 +71,8 @@ pub(crate) fn offered_name(rate: u32) -> String {
 fn common(site: Site) -> Vec<Case> {
     let standard = |prefix, table, partitions| keyed(prefix, table, site, partitions, STANDARD);
     let sustained = |count| Case { seconds: SUSTAINED_SECONDS, ..standard("sustained", Table::Sustained, count) };
-    let unlimited = Keyed { rate: None, consumers: Consumers::None, ..STANDARD };
     let flood =
-        |partitions| Case { seconds: PEAK_SECONDS, ..keyed("flood", Table::Flood, site, partitions, unlimited) };
+        |partitions| Case { seconds: PEAK_SECONDS, ..keyed("flood", Table::Flood, site, partitions, UNLIMITED) };
     let bulk = |acks| replay("bulk", "1 MB batches", site, acks, BULK);
     let mut cases = vec![
         Case { seconds: PEAK_SECONDS, ..bulk(Defaults) },
@@ -82,6 +84,22 @@ fn common(site: Site) -> Vec<Case> {
     cases.extend([10, 1_000].map(flood));
     cases.extend(PARTITIONS.map(|partitions| standard("keyed", Table::Keyed, partitions)));
     cases.extend(PARTITIONS.map(sustained));
+    cases
+}
+
+/// Peak throughput with compressed JSON.
+fn compressed() -> Vec<Case> {
+    let mut cases = Vec::new();
+    for partitions in [10, 1_000] {
+        for compression in [Compression::Lz4, Compression::Zstd] {
+            let java = ("java", "Java's batches", Load::Keyed(Keyed { compression, ..UNLIMITED }));
+            for (prefix, client, load) in [java, ("rdkafka", "librdkafka", Load::Librdkafka(compression))] {
+                let name = name(&format!("{compression}-{prefix}"), OneNode, partitions);
+                let title = format!("{client}, {compression}, {} partitions", number(partitions as f64));
+                cases.push(Case { partitions, seconds: PEAK_SECONDS, ..case(&name, &title, Table::Compressed, load) });
+            }
+        }
+    }
     cases
 }
 

@@ -22,6 +22,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
 
 const ROUND_TRIP: Duration = Duration::from_millis(20);
 
+const KAFKA_VERSION: &str = "4.4.0";
 const KAFKA_SETTINGS: [&str; 4] = [
     // The files of a deleted topic go at once, and not during a later window.
     "log.segment.delete.delay.ms=100",
@@ -145,7 +146,8 @@ impl Cluster {
             settings.push("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL".to_owned());
             settings.extend(tls.settings());
         }
-        let kafkas = Kafka::start_cluster(&KafkaTools::get()?, site.nodes() as u8, &settings.join("\n"))?;
+        let kafkas =
+            Kafka::start_cluster(&KafkaTools::of_release(KAFKA_VERSION)?, site.nodes() as u8, &settings.join("\n"))?;
         let log_dirs = (1..).map(|id: u8| directory.path().join(id.to_string()));
         let node = |(it, log_dir): (&Kafka, _)| Node { address: it.address(), pid: it.pid(), log_dir };
         let nodes = kafkas.iter().zip(log_dirs).map(node).collect();

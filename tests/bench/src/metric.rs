@@ -18,6 +18,7 @@ pub(crate) enum Metric {
     RecordsPerS,
     RequestsPerS,
     MbPerS,
+    RecordsPerBatch,
     /// The time to the response; for keyed records, from their intended send time.
     P50Ms,
     P99Ms,
@@ -75,6 +76,7 @@ impl Metric {
             Metric::RecordsPerS => "records/s",
             Metric::RequestsPerS => "requests/s",
             Metric::MbPerS => "MB/s",
+            Metric::RecordsPerBatch => "records per batch",
             Metric::P50Ms => "p50, ms",
             Metric::P99Ms => "p99, ms",
             Metric::P999Ms => "p99.9, ms",

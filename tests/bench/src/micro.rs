@@ -11,11 +11,12 @@ use ottla_protocol::messages::fetch_response::{FetchableTopicResponse, Partition
 use ottla_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use ottla_protocol::messages::{FetchRequest, FetchResponse, ProduceRequest, ProduceResponse};
 use ottla_protocol::{Request, RequestHeader, Response};
-use ottla_records::{Header, Rules, validate};
+use ottla_records::{BatchBuilder, Compression, Header, Rules, validate};
 use testkit::requests::{self, FETCH_VERSION, PRODUCE_VERSION, topic_name};
 
 use crate::batches;
 use crate::case::{BatchShape, LARGE, LARGE_OF_SMALL, MEDIUM, ONE_RECORD};
+use crate::load::json;
 
 /// The approximate duration of one sample.
 const SAMPLE: Duration = Duration::from_millis(20);
@@ -40,6 +41,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     {
         batch_steps(&bench, name, shape)?;
     }
+    compressed_steps(&bench)?;
     produce_steps(&bench)?;
     fetch_steps(&bench)
 }
@@ -53,6 +55,22 @@ fn batch_steps(bench: &Bench<'_>, name: &str, shape: BatchShape) -> Result<()> {
     bench.step(&format!("validate a batch, CRC included, {name}"), batch.len(), || {
         validate(batch.clone(), &rules, now).is_ok()
     });
+    Ok(())
+}
+
+fn compressed_steps(bench: &Bench<'_>) -> Result<()> {
+    let (now, rules) = (batches::now()?, Rules::default());
+    for codec in [Compression::Lz4, Compression::Zstd] {
+        for len in [100, 500] {
+            let mut builder = BatchBuilder::new(codec);
+            json::values(len)[..100].iter().for_each(|value| builder.append(now, Some(b"key"), Some(value)));
+            let (raw_bytes, batch) = (builder.size_in_bytes(), builder.build().bytes());
+
+            validate(batch.clone(), &rules, now).context("validate a batch")?;
+            let name = format!("validate 100 JSON records of {len} B in {codec}");
+            bench.step(&name, raw_bytes, || validate(batch.clone(), &rules, now).is_ok());
+        }
+    }
     Ok(())
 }
 

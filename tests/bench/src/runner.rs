@@ -216,6 +216,11 @@ mod tests {
         check("groups-10", Metric::EndToEndP50Ms);
     }
 
+    #[test]
+    fn compressed_batches_are_accepted() {
+        check("zstd-java-1x10", Metric::RecordsPerBatch);
+    }
+
     // A turn fails unless the topic has a record for each request.
     #[test]
     fn every_http_request_stores_a_record() {

@@ -34,7 +34,12 @@ pub struct KafkaTools {
 impl KafkaTools {
     /// Returns the tools, after downloading them if necessary.
     pub fn get() -> Result<Self> {
-        Self::download(VERSION, &ARTIFACTS.map(of_kafka).concat())
+        Self::of_release(VERSION)
+    }
+
+    /// The tools of another release than the tests use.
+    pub fn of_release(version: &str) -> Result<Self> {
+        Self::download(version, &ARTIFACTS.map(|artifact| dependency("org.apache.kafka", artifact, version)).concat())
     }
 
     /// The tools with MirrorMaker, Connect's file connectors and Streams. Unlike the tools alone, they write their log to standard error.

@@ -36,7 +36,7 @@ impl<'c> Workload<'c> {
     /// Connects the clients. Each producer first writes to each partition, so that no window pays for what happens only
     /// once.
     pub(super) fn new(topic: &Topic<'c>, keyed: Keyed) -> Result<Workload<'c>> {
-        let mut producers = Producers::connect(topic, keyed.producers)?;
+        let mut producers = Producers::connect(topic, keyed.producers, keyed.compression)?;
         producers.run(Schedule::EachPartition, Instant::now(), PATIENCE).context("write to each partition")?;
         let count = match keyed.consumers {
             _ if topic.cluster.server == Server::Floor => 0,
@@ -102,6 +102,7 @@ impl Driver for Workload<'_> {
         })?;
         let records = produced.latency.len();
         usage.add_count(Metric::RecordsPerS, Metric::CpuUsPerRecord, records);
+        usage.add(Metric::RecordsPerBatch, records as f64 / produced.batches as f64);
         usage.add(Metric::RequestsPerS, produced.requests as f64 / usage.seconds);
         usage.add(Metric::CpuUsPerBatch, usage.cpu_seconds * 1e6 / (produced.batches + consumed.batches) as f64);
         if self.keyed.rate.is_some() {

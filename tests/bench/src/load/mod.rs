@@ -9,7 +9,9 @@ mod http;
 mod http_clients;
 mod idle;
 mod java;
+pub(crate) mod json;
 mod keyed;
+mod librdkafka;
 mod mirror;
 mod neighbour;
 mod producer;
@@ -66,6 +68,7 @@ pub(crate) fn prepare<'c>(
 ) -> Result<Box<dyn Driver + 'c>> {
     Ok(match case.load {
         Load::Keyed(keyed) => Box::new(keyed::Workload::new(topic, keyed)?),
+        Load::Librdkafka(compression) => Box::new(librdkafka::Librdkafka::new(topic, compression)),
         Load::CatchUp(source) => Box::new(keyed::CatchUp::new(topic, source, seconds)?),
         Load::Replay(replay) => Box::new(bulk::Producing::new(topic, replay)?),
         Load::Fetch(fetch) => Box::new(bulk::Fetching::new(topic, fetch)?),

@@ -20,12 +20,12 @@ use ottla_base::{ProducerEpoch, ProducerId, Timestamp};
 use ottla_protocol::Response;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::{InitProducerIdRequest, ProduceRequest, ProduceResponse, TopicName, TransactionalId};
-use ottla_records::BatchBuilder;
+use ottla_records::{BatchBuilder, Compression};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use testkit::Client;
 use testkit::requests::{self, PRODUCE_VERSION};
 
-use super::Overloaded;
+use super::{Overloaded, json};
 use crate::batches;
 use crate::cluster::wait_for;
 use crate::metric::{latency_histogram, nanoseconds};
@@ -81,6 +81,16 @@ pub(super) struct Producers {
     /// The node that leads each partition.
     leaders: Vec<usize>,
     producers: Vec<Producer>,
+    content: Content,
+}
+
+/// The values, and the form in which they are sent.
+#[derive(Debug)]
+struct Content {
+    values: Vec<Vec<u8>>,
+    compression: Compression,
+    /// The uncompressed bytes that fill a batch. Java's producer also estimates them from the compression ratio.
+    batch_capacity: usize,
 }
 
 #[derive(Debug)]
@@ -104,6 +114,7 @@ struct Partition {
 #[derive(Debug)]
 struct Batch {
     builder: BatchBuilder,
+    capacity: usize,
     /// The time at which each record was due.
     due: Vec<Duration>,
 }
@@ -128,7 +139,7 @@ struct Request {
 }
 
 impl Producers {
-    pub(super) fn connect(topic: &Topic<'_>, count: usize) -> Result<Producers> {
+    pub(super) fn connect(topic: &Topic<'_>, count: usize, compression: Compression) -> Result<Producers> {
         let leaders: Vec<usize> = topic.positions()?.iter().map(|position| position.leader).collect();
         let mut client = topic.cluster.connect(0)?;
         let mut producers = Vec::new();
@@ -142,7 +153,12 @@ impl Producers {
                 is_exhausted: false,
             });
         }
-        Ok(Producers { topic: requests::topic_name(&topic.name), leaders, producers })
+        Ok(Producers {
+            topic: requests::topic_name(&topic.name),
+            leaders,
+            producers,
+            content: Content::new(compression),
+        })
     }
 
     /// The number of records of a paced schedule that go to `node`.
@@ -204,6 +220,7 @@ impl Producers {
     /// Returns false if the producer's buffer is exhausted, which blocks the application.
     fn append(&mut self, number: u64, key: u64, due: Duration, start_ms: Timestamp) -> bool {
         let index = self.partition_of(key);
+        let Content { values, compression, batch_capacity } = &mut self.content;
         let turn = number as usize % self.producers.len();
         let producer = &mut self.producers[turn];
         let partition = &mut producer.partitions[index];
@@ -216,14 +233,16 @@ impl Producers {
             if partition.unsent.is_empty() {
                 connection.waiting.push_back(index);
             }
-            let builder = BatchBuilder::default().producer(producer.id.0, producer.id.1, partition.next_sequence);
-            partition.unsent.push_back(Batch { builder, due: Vec::new() });
+            let builder =
+                BatchBuilder::new(*compression).producer(producer.id.0, producer.id.1, partition.next_sequence);
+            partition.unsent.push_back(Batch { builder, capacity: *batch_capacity, due: Vec::new() });
             producer.batches += 1;
         }
-        let mut value = [b'v'; VALUE_BYTES];
+        let nth = number as usize % values.len();
+        let value = &mut values[nth];
         value[..8].copy_from_slice(&nanoseconds(due).to_be_bytes());
         let batch = partition.unsent.back_mut().expect("a batch with space was found or added");
-        batch.builder.append(Timestamp(start_ms.0 + due.as_millis() as i64), Some(&key.to_be_bytes()), Some(&value));
+        batch.builder.append(Timestamp(start_ms.0 + due.as_millis() as i64), Some(&key.to_be_bytes()), Some(value));
         batch.due.push(due);
         partition.next_sequence += 1;
         connection.ready_at = connection.ready_at.min(partition.ready_at());
@@ -245,6 +264,22 @@ impl Producers {
         let timeout = Timespec::try_from(timeout).context("convert a timeout")?;
         rustix::io::retry_on_intr(|| poll(&mut sockets, Some(&timeout))).context("wait for responses")?;
         Ok(owners.into_iter().zip(sockets).filter(|(_, it)| !it.revents().is_empty()).map(|(owner, _)| owner).collect())
+    }
+}
+
+impl Content {
+    fn new(compression: Compression) -> Content {
+        if compression == Compression::None {
+            return Content { values: vec![vec![b'v'; VALUE_BYTES]], compression, batch_capacity: BATCH_BYTES };
+        }
+
+        let values = json::values(VALUE_BYTES);
+        let mut sample = BatchBuilder::new(compression);
+        for (number, value) in (0..).zip(&values[..BATCH_BYTES / RECORD_BYTES]) {
+            sample.append(Timestamp(0), Some(&key(0, number).to_be_bytes()), Some(value));
+        }
+        let batch_capacity = BATCH_BYTES * sample.size_in_bytes() / sample.build().bytes().len();
+        Content { values, compression, batch_capacity }
     }
 }
 
@@ -305,7 +340,7 @@ impl Partition {
 
 impl Batch {
     fn is_full(&self) -> bool {
-        self.builder.size_in_bytes() + RECORD_BYTES > BATCH_BYTES
+        self.builder.size_in_bytes() + RECORD_BYTES > self.capacity
     }
 }
 
@@ -332,7 +367,7 @@ impl Connection {
         for _ in 0..self.waiting.len() {
             let index = self.waiting[0];
             let unsent = &mut partitions[index].unsent;
-            bytes += unsent[0].builder.size_in_bytes();
+            bytes += unsent[0].builder.size_in_bytes() * BATCH_BYTES / unsent[0].capacity;
             if bytes > REQUEST_BYTES {
                 break;
             }

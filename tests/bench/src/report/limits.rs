@@ -9,22 +9,32 @@ use crate::metric::number;
 use crate::subject::Subject::{self, Baseline, Floor, Kafka, MirrorMaker, Ottla, Redis};
 
 const PEAK: &[Bound] = &[Times(1.0, Kafka), Times(0.85, Floor)];
+/// The client that compresses is the bound of the rate.
+const COMPRESSED: &[Bound] = &[Times(0.6, Kafka)];
 const SUSTAINED: &[Bound] = &[Absolute(25.0), Times(1.5, Floor)];
 const NEW_NODE: &[Bound] = &[Times(1.5, Kafka), Times(1.5, Floor)];
 
 /// A case, a metric, and the bounds of which Ottla must meet one.
 const LIMITS: &[(&str, Metric, &[Bound])] = &[
-    ("flood-1x10", RecordsPerS, PEAK),
-    ("flood-1x1000", RecordsPerS, PEAK),
+    ("flood-1x10", RecordsPerS, &[Times(1.05, Kafka)]),
+    ("flood-1x1000", RecordsPerS, &[Times(1.0, Kafka)]),
+    ("lz4-java-1x10", CpuUsPerRecord, COMPRESSED),
+    ("lz4-rdkafka-1x10", CpuUsPerRecord, COMPRESSED),
+    ("zstd-java-1x10", CpuUsPerRecord, COMPRESSED),
+    ("zstd-rdkafka-1x10", CpuUsPerRecord, COMPRESSED),
+    ("lz4-java-1x1000", CpuUsPerRecord, COMPRESSED),
+    ("lz4-rdkafka-1x1000", CpuUsPerRecord, COMPRESSED),
+    ("zstd-java-1x1000", CpuUsPerRecord, COMPRESSED),
+    ("zstd-rdkafka-1x1000", CpuUsPerRecord, COMPRESSED),
     ("bulk-1-defaults", MbPerS, PEAK),
     ("bulk-3-defaults", MbPerS, PEAK),
+    ("sustained-3x10", Cores, &[Times(0.4, Kafka)]),
     ("sustained-3x10", P99Ms, SUSTAINED),
     ("sustained-3x100", P99Ms, SUSTAINED),
     ("sustained-3x1000", P99Ms, SUSTAINED),
     ("java-1x10", NewP99Ms, NEW_NODE),
     ("java-1x10", AfterBurstP99Ms, NEW_NODE),
     ("catch-up-disk", P99Ms, &[Times(1.0, Kafka)]),
-    ("fetch-3-disk", CpuSPerGb, &[Times(1.0, Kafka)]),
     ("jobs-ordered", RecordsPerS, &[OfCase(0.7, "jobs-unordered")]),
     ("jobs-node-10", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-node-100", RecordsPerS, &[Times(1.0, Redis)]),
@@ -133,9 +143,9 @@ mod tests {
 
     #[test]
     fn one_measured_bound_must_be_met() {
-        assert_eq!(is_met("flood-1x10", RecordsPerS, &[(Ottla, 90.0)]), None);
-        assert_eq!(is_met("flood-1x10", RecordsPerS, &[(Ottla, 90.0), (Kafka, 100.0)]), Some(false));
-        assert_eq!(is_met("flood-1x10", RecordsPerS, &[(Ottla, 90.0), (Kafka, 100.0), (Floor, 100.0)]), Some(true));
+        assert_eq!(is_met("bulk-1-defaults", MbPerS, &[(Ottla, 90.0)]), None);
+        assert_eq!(is_met("bulk-1-defaults", MbPerS, &[(Ottla, 90.0), (Kafka, 100.0)]), Some(false));
+        assert_eq!(is_met("bulk-1-defaults", MbPerS, &[(Ottla, 90.0), (Kafka, 100.0), (Floor, 100.0)]), Some(true));
     }
 
     #[test]

@@ -44,6 +44,7 @@ pub(super) fn layout(table: Table) -> Layout {
         Table::Offered => short("offered load", &[EndToEndP50Ms, EndToEndP99Ms, Cores]),
         Table::Sustained => long("sustained", &[P99Ms, P999Ms, Cores, DiskWritesPerS]),
         Table::Flood => long("no rate limit", &[RecordsPerS, CpuUsPerRecord]),
+        Table::Compressed => long("compressed", &[RecordsPerS, CpuUsPerRecord]),
         Table::Java => long("Java producer", &[NewP99Ms, AfterBurstP99Ms]),
         Table::Conditions => short("standard workload", &[P99Ms, Cores]),
         Table::Replay => long("produce", &[MbPerS, P99Ms, CpuUsPerRequest]),

@@ -7,7 +7,7 @@ use ottla_records::{BatchBuilder, Compression};
 use testkit::requests::{self, PRODUCE_VERSION};
 
 use crate::batches;
-use crate::load::producer;
+use crate::load::{json, producer};
 use crate::topic::{TIMEOUT_MS, Topic};
 
 const VALUE_BYTES: usize = 1_000;
@@ -54,21 +54,13 @@ fn batch(number: u64) -> Result<Bytes> {
     let timestamp = batches::now()?;
     let mut builder = BatchBuilder::new(Compression::Lz4);
     for record in number * RECORDS_PER_BATCH..(number + 1) * RECORDS_PER_BATCH {
-        builder.append(timestamp, Some(&producer::key(record, 0).to_be_bytes()), Some(&value(record)));
+        builder.append(
+            timestamp,
+            Some(&producer::key(record, 0).to_be_bytes()),
+            Some(&json::value(record, VALUE_BYTES)),
+        );
     }
     Ok(builder.build().bytes())
-}
-
-/// The lines of an order. Their field names repeat, and their values hardly do.
-fn value(record: u64) -> Vec<u8> {
-    let line = |number| {
-        let random = producer::key(record, number);
-        let sku = random >> 32;
-        let quantity = random % 20;
-        let cents = (random >> 8) % 100_000;
-        format!(r#"{{"sku":"{sku:08x}","quantity":{quantity},"cents":{cents},"state":"paid"}},"#)
-    };
-    (1..).flat_map(|number| line(number).into_bytes()).take(VALUE_BYTES).collect()
 }
 
 #[cfg(test)]

@@ -137,8 +137,10 @@ pub(super) fn renumber(raw: &[u8], record_count: i32) -> Result<Vec<u8>, RecordF
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::walk::RecordShape;
-    use crate::{BatchBuilder, Compression};
+    use crate::compression::spare::BUFFER_LEN;
+    use crate::compression::{Decoder, compress};
+    use crate::walk::{RecordShape, StreamCursor};
+    use crate::{Batch, BatchBuilder, Compression};
     use proptest::prelude::*;
 
     const NOW: Timestamp = Timestamp(1_700_000_000_000);
@@ -173,6 +175,15 @@ mod tests {
         prop_oneof![prop::collection::vec(record(), 1..150), similar]
     }
 
+    fn with_records(mut builder: BatchBuilder, records: &[(i64, bool, bool, usize)]) -> Batch {
+        for (off, has_key, has_headers, value_len) in records {
+            let (key, value) = (has_key.then_some(&b"key"[..]), vec![1; *value_len]);
+            let headers: &[(&str, Option<&[u8]>)] = if *has_headers { &[("h", None)] } else { &[] };
+            builder.append_with_headers(Timestamp(NOW.0 + off), key, Some(&value), headers);
+        }
+        builder.build()
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(512))]
 
@@ -184,13 +195,7 @@ mod tests {
             is_compacted in prop::bool::weighted(0.2),
             damage in prop::option::weighted(0.4, (any::<prop::sample::Index>(), any::<u8>())),
         ) {
-            let mut builder = BatchBuilder::new(Compression::None);
-            for (off, has_key, has_headers, value_len) in &records {
-                let (key, value) = (has_key.then_some(&b"key"[..]), vec![1; *value_len]);
-                let headers: &[(&str, Option<&[u8]>)] = if *has_headers { &[("h", None)] } else { &[] };
-                builder.append_with_headers(Timestamp(NOW.0 + off), key, Some(&value), headers);
-            }
-            let batch = builder.build();
+            let batch = with_records(BatchBuilder::new(Compression::None), &records);
             let mut payload = batch.payload().to_vec();
             if let Some((at, byte)) = damage {
                 let at = at.index(payload.len());
@@ -203,6 +208,20 @@ mod tests {
             let mut walk = RecordWalk::new(SliceCursor::new(&payload), &header, &rules, NOW);
             steps.iter().for_each(|step| walk.advance(step.index(payload.len())));
             prop_assert_eq!(walk.finish(), expected);
+        }
+
+        #[test]
+        fn the_end_of_a_decoders_buffer_may_divide_any_record(records in records(), room in 0..600_usize, is_compacted: bool) {
+            let mut builder = BatchBuilder::new(Compression::None);
+            builder.append(NOW, None, Some(&vec![0; BUFFER_LEN - room]));
+            let batch = with_records(builder, &records);
+            let mut compressed = Vec::new();
+            compress(Compression::Lz4, batch.payload(), &mut compressed);
+            let rules = Rules { is_compacted, ..Rules::default() };
+
+            let expected = RecordWalk::new(OneByOne(SliceCursor::new(batch.payload())), batch.header(), &rules, NOW).finish();
+            let stream = StreamCursor::new(Decoder::new(Compression::Lz4, &compressed, usize::MAX).unwrap());
+            prop_assert_eq!(RecordWalk::new(stream, batch.header(), &rules, NOW).finish(), expected);
         }
     }
 }

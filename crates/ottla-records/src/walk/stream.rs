@@ -1,6 +1,6 @@
 //! [`StreamCursor`]: a walk over compressed records while they are decompressed, so that they are never in memory as a whole.
 
-use super::{Cursor, RecordFault, RecordShape, RecordSource, check_length, decode_raw, length, walk_fields};
+use super::{CommonRun, Cursor, RecordFault, RecordShape, RecordSource, check_length, decode_raw, length, walk_fields};
 use crate::compression::Decoder;
 use crate::compression::spare::{BUFFER_LEN, Buffer};
 use crate::varint::{VARINT_LEN_MAX, VARLONG_LEN_MAX, unzigzag_32, unzigzag_64};
@@ -54,6 +54,12 @@ impl RecordSource for StreamCursor<'_> {
         let shape = walk_fields(self)?;
         check_length(declared, self.consumed() - start)?;
         Ok(shape)
+    }
+
+    /// The record that the buffer's end divides is no common one, so its walk refills the buffer.
+    fn walk_common(&mut self, run: &mut CommonRun, until: usize) {
+        let until = until.saturating_sub(self.consumed_before);
+        self.position = run.walk(&self.buffer[..self.filled], self.position, until);
     }
 
     fn is_at_end(&mut self) -> Result<bool, RecordFault> {

@@ -41,10 +41,10 @@ use crate::context::Context;
 use crate::health::Subject;
 use crate::problem;
 
-/// The interval at which new topics and partitions are looked for.
+/// The interval at which new topics, partitions and settings are looked for. After a failover, the copied settings decide what is deleted.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The interval at which settings, ACLs and schemas are compared.
+/// The interval at which ACLs and schemas are compared.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The interval at which the last step of a promotion is repeated.
@@ -130,7 +130,7 @@ async fn follow(context: &Context, mirror_id: Uuid) {
     tokio::join!(
         biased;
         repeat(context, mirror_id, Subject::Topics, DISCOVERY_INTERVAL, topics),
-        repeat(context, mirror_id, Subject::Settings, COMPARISON_INTERVAL, settings),
+        repeat(context, mirror_id, Subject::Settings, DISCOVERY_INTERVAL, settings),
         repeat(context, mirror_id, Subject::Acls, COMPARISON_INTERVAL, acls),
         repeat(context, mirror_id, Subject::Schemas, COMPARISON_INTERVAL, schemas),
     );

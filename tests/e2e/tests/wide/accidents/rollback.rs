@@ -145,8 +145,7 @@ fn a_recovery_reports_what_brokers_on_old_copies_lack() -> Result<()> {
     recover(cluster.node(CONTROLLER))?;
 
     wait::until("both losses are reported", || {
-        supervise(&mut cluster, "quorum describe");
-        let described = OttlaCli::new(&bootstrap).run_to_end(&["cluster", "describe"], b"").ok()?.stdout;
+        let described = describe_supervised(&mut cluster)?;
         ["t-0 at offsets 1 to", "unreplicated-0 at offsets 1 to"].iter().all(|it| described.contains(it)).then_some(())
     });
 
@@ -181,8 +180,7 @@ fn a_recovery_on_an_old_copy_learns_of_its_loss_from_the_other_controllers() -> 
     ottla(&cluster.node(owner).bootstrap(), "produce t", "at the lost offset")?;
 
     wait::until("the repeated offset and the rest are reported", || {
-        supervise(&mut cluster, "quorum describe");
-        let described = OttlaCli::new(&bootstrap).run_to_end(&["cluster", "describe"], b"").ok()?.stdout;
+        let described = describe_supervised(&mut cluster)?;
         ["1 to 1", "2 to 1000"].iter().all(|it| described.contains(it)).then_some(())
     });
     assert_eq!(consume(&bootstrap)?, "copied\nat the lost offset\n");
@@ -240,8 +238,7 @@ fn replicas_with_other_records_in_the_same_epoch_are_told_apart_after_a_recovery
     recover(cluster.node(CONTROLLER))?;
 
     wait::until("one side is set aside", || {
-        supervise(&mut cluster, "quorum describe");
-        let described = OttlaCli::new(&bootstrap).run_to_end(&["cluster", "describe"], b"").ok()?.stdout;
+        let described = describe_supervised(&mut cluster)?;
         described.contains("has set aside records").then_some(())
     });
     cluster.wait_until_in_sync("t");
@@ -274,8 +271,7 @@ fn a_recovered_node_that_was_out_of_sync_does_not_excuse_an_old_copy() -> Result
     cluster.node(behind).start()?;
 
     wait::until("the loss is reported", || {
-        supervise(&mut cluster, "quorum describe");
-        let described = OttlaCli::new(&bootstrap).run_to_end(&["cluster", "describe"], b"").ok()?.stdout;
+        let described = describe_supervised(&mut cluster)?;
         described.contains("t-0 at offsets 1 to").then_some(())
     });
     Ok(())
@@ -464,6 +460,13 @@ pub(super) fn supervise(cluster: &mut Cluster, command: &str) {
         }
         ottla(&cluster.node(1).bootstrap(), &format!("{command} --timeout 3"), "").ok()
     });
+}
+
+/// The output of `cluster describe`. It gives up soon: nodes may exit meanwhile, and only the next call starts them again.
+fn describe_supervised(cluster: &mut Cluster) -> Option<String> {
+    supervise(cluster, "quorum describe");
+    let described = OttlaCli::new(cluster.bootstrap()).run_to_end(&["cluster", "describe", "--timeout", "3"], b"");
+    Some(described.ok()?.stdout)
 }
 
 pub(super) fn resume_deletion(bootstrap: &str) {

@@ -51,8 +51,9 @@ impl Partition {
     /// records; `None` if the partition was created since.
     pub fn epoch_before(&self, recovered_at: Timestamp) -> Option<LeaderEpoch> {
         let (epoch, floor) = (self.leader_epoch.0, seconds_at(recovered_at));
-        // Above the floor, the skip of a forgotten rollback may be as near as one step.
-        (epoch >= floor.max(MARGIN)).then(|| LeaderEpoch((floor - 1).max(epoch - CYCLE_STEP)))
+        // Far above the floor, the skip of a forgotten rollback may be as near as one step.
+        let before = if epoch < floor + MARGIN / 2 { floor - 1 } else { epoch - CYCLE_STEP };
+        (epoch >= floor.max(MARGIN)).then_some(LeaderEpoch(before))
     }
 }
 

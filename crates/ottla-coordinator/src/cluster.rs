@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Offset, PartitionIndex, Timestamp, TopicId};
+use ottla_base::{LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId};
 use ottla_protocol::consumer::NamedPartitions;
 
 use crate::partitions::{PartitionId, Partitions, by_topic};
@@ -49,6 +49,9 @@ pub trait Topics {
 
     /// The name of the topic with this id.
     fn name_of(&self, topic_id: TopicId) -> Option<Arc<str>>;
+
+    /// The leader epoch of a partition, if a recovery may have skipped to it.
+    fn skipped_epoch(&self, partition: PartitionId) -> Option<LeaderEpoch>;
 
     /// The racks of a partition's replicas.
     fn racks(&self, partition: PartitionId) -> BTreeSet<String>;

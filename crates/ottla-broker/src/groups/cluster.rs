@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ottla_base::{Clock, Offset, Timestamp, TopicId};
+use ottla_base::{Clock, LeaderEpoch, Offset, Timestamp, TopicId};
 use ottla_coordinator::{Assignor, Cluster, ConsumerConfig, PartitionId, ShareConfig, Topics};
 use ottla_metadata::Image;
 use ottla_settings::{LiveSettings, Pattern};
@@ -121,6 +121,10 @@ impl Topics for ImageTopics {
 
     fn name_of(&self, topic_id: TopicId) -> Option<Arc<str>> {
         self.image.topics.by_id(topic_id).map(|topic| topic.name.as_str().into())
+    }
+
+    fn skipped_epoch(&self, (topic_id, index): PartitionId) -> Option<LeaderEpoch> {
+        self.image.partition(topic_id, index)?.skipped_epoch()
     }
 
     fn racks(&self, (topic_id, index): PartitionId) -> BTreeSet<String> {

@@ -1,7 +1,8 @@
 //! [`Rewind`]: keeps the offsets from before a recovery or a restore from skipping the records since.
 //!
-//! `__consumer_offsets` may be newer than a restored partition, which then issues a committed offset again. Nothing is stored: an
-//! adoption may still bring the old records back, and the group's next commit settles it.
+//! `__consumer_offsets` may be newer than a restored partition, which then issues a committed offset again. A commit cannot be
+//! about records of a later leader epoch, so it is limited to the end of its own. The result is not stored: an adoption may still bring
+//! the old records back, and the group's next commit settles it.
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use ottla_protocol::report::Probe;
 use super::{Reports, positions};
 use crate::BrokerConfig;
 
-/// The check of fetched offsets against the last rollback.
+/// The check of fetched offsets against the rollbacks since their commit.
 pub struct Rewind {
     reports: Arc<Reports>,
     recovered_at: Timestamp,
@@ -43,22 +44,25 @@ impl Rewind {
     }
 
     fn probe(&self, FetchedOffset { topic_partition, committed, .. }: &FetchedOffset) -> Option<Probe> {
-        let committed = committed.as_ref().filter(|it| it.commit_timestamp < self.recovered_at)?;
-        let image = self.reports.cluster.image();
+        let (committed, image) = (committed.as_ref()?, self.reports.cluster.image());
         // A mirror copies the same records again.
         let topic = image.topics.by_name(topic_partition.topic.as_str()).filter(|topic| !topic.is_mirrored())?;
-        let partition = topic.partition(topic_partition.partition)?;
-        // An offline partition holds up its consumers' other partitions too, so it does that only until the recovery is over.
-        if partition.leader.is_none() && !image.is_deletion_paused() {
+        let partition = topic.partition(topic_partition.partition).filter(|_| committed.is_for(topic.topic_id))?;
+
+        // The clock of the recovery may have been behind. Version 0.4 stores no epochs.
+        let has_old_epoch = !image.may_have_version_0_4() && partition.has_skipped_since(committed.commit_epoch);
+        if committed.commit_timestamp >= self.recovered_at && !has_old_epoch {
             return None;
         }
 
+        // The consumer may have known of an election before its coordinator did.
+        let then = committed.commit_epoch.map(|epoch| epoch.max(committed.leader_epoch.unwrap_or(epoch)));
         Some(Probe {
             topic: topic.name.to_string(),
             partition: topic_partition.partition.0,
             committed: committed.offset.0,
             processed: None,
-            leader_epoch: Some(partition.epoch_before(self.recovered_at)?.0),
+            leader_epoch: Some(partition.epoch_before_rollbacks(then)?.0),
         })
     }
 }

@@ -1,7 +1,8 @@
 //! Key and value of the OffsetCommit schemas: [`CommittedOffset`].
 //!
 //! Writes value version 4, as Kafka 4.3 does, or version 1 for an offset with its own expiry time, for which later versions have no field.
-//! Version 1 has none for the topic's id, which then follows the value. Kafka and earlier releases do not read beyond a value's fields.
+//! Version 1 has none for the topic's id, which then follows the value, and is followed by the commit's epoch. Kafka and earlier releases
+//! skip unknown tags, and do not read beyond a value's fields.
 
 use std::sync::Arc;
 
@@ -13,6 +14,9 @@ use super::codec::{DecodeError, Reader, put_compact_string, put_string, put_unsi
 const VALUE_VERSION: i16 = 4;
 const VALUE_VERSION_WITH_EXPIRY: i16 = 1;
 const TOPIC_ID_TAG: u32 = 0;
+
+/// Far above Kafka's own tags.
+const COMMIT_EPOCH_TAG: u32 = 10_000;
 
 /// The offset from which a group goes on reading a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +34,8 @@ pub struct CommittedOffset {
     pub expire_timestamp: Option<Timestamp>,
     /// The id that the topic had at the commit. `None` in records that were written without it.
     pub topic_id: Option<TopicId>,
+    /// The partition's leader epoch at the commit. It is stored only once a recovery has skipped epochs, and only with `topic_id`.
+    pub commit_epoch: Option<LeaderEpoch>,
 }
 
 impl CommittedOffset {
@@ -64,7 +70,10 @@ pub(super) fn encode(value: &CommittedOffset) -> Vec<u8> {
             put_string(&mut out, &value.metadata);
             out.put_i64(value.commit_timestamp.0);
             out.put_i64(expire_timestamp.0);
-            out.extend(value.topic_id.into_iter().flat_map(|TopicId(Uuid(id))| id));
+            if let Some(TopicId(Uuid(id))) = value.topic_id {
+                out.put_slice(&id);
+                out.extend(value.commit_epoch.into_iter().flat_map(|epoch| epoch.0.to_be_bytes()));
+            }
         }
         None => {
             out.put_i16(VALUE_VERSION);
@@ -72,18 +81,25 @@ pub(super) fn encode(value: &CommittedOffset) -> Vec<u8> {
             out.put_i32(value.leader_epoch.unwrap_or(LeaderEpoch::NONE).0);
             put_compact_string(&mut out, &value.metadata);
             out.put_i64(value.commit_timestamp.0);
-            put_topic_id(&mut out, value.topic_id);
+            put_tagged_fields(&mut out, value);
         }
     }
     out
 }
 
-fn put_topic_id(out: &mut Vec<u8>, topic_id: Option<TopicId>) {
-    let Some(TopicId(Uuid(id))) = topic_id else { return put_unsigned_varint(out, 0) };
-    put_unsigned_varint(out, 1);
-    put_unsigned_varint(out, TOPIC_ID_TAG as usize);
-    put_unsigned_varint(out, id.len());
-    out.put_slice(&id);
+fn put_tagged_fields(out: &mut Vec<u8>, value: &CommittedOffset) {
+    let Some(TopicId(Uuid(id))) = value.topic_id else { return put_unsigned_varint(out, 0) };
+    put_unsigned_varint(out, 1 + usize::from(value.commit_epoch.is_some()));
+    put_tagged_field(out, TOPIC_ID_TAG, &id);
+    if let Some(epoch) = value.commit_epoch {
+        put_tagged_field(out, COMMIT_EPOCH_TAG, &epoch.0.to_be_bytes());
+    }
+}
+
+fn put_tagged_field(out: &mut Vec<u8>, tag: u32, field: &[u8]) {
+    put_unsigned_varint(out, tag as usize);
+    put_unsigned_varint(out, field.len());
+    out.put_slice(field);
 }
 
 pub(super) fn decode(bytes: &[u8]) -> Result<CommittedOffset, DecodeError> {
@@ -95,9 +111,12 @@ pub(super) fn decode(bytes: &[u8]) -> Result<CommittedOffset, DecodeError> {
     let commit_timestamp = Timestamp(reader.i64()?);
     let expire_timestamp = if version == 1 { Timestamp(reader.i64()?) } else { Timestamp::NONE };
     let mut topic_id = if version == 1 { reader.uuid().map_or(Uuid::ZERO, Uuid) } else { Uuid::ZERO };
+    let mut commit_epoch = if version == 1 { reader.i32().ok() } else { None };
     reader.tagged_fields(|tag, field| {
-        if tag == TOPIC_ID_TAG {
-            topic_id = Uuid(Reader::new(field).uuid()?);
+        match tag {
+            TOPIC_ID_TAG => topic_id = Uuid(Reader::new(field).uuid()?),
+            COMMIT_EPOCH_TAG => commit_epoch = Some(Reader::new(field).i32()?),
+            _ => {}
         }
         Ok(())
     })?;
@@ -108,6 +127,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<CommittedOffset, DecodeError> {
         commit_timestamp,
         expire_timestamp: Some(expire_timestamp).filter(|timestamp| *timestamp != Timestamp::NONE),
         topic_id: Some(TopicId(topic_id)).filter(|id| id.0 != Uuid::ZERO),
+        commit_epoch: commit_epoch.map(LeaderEpoch),
     })
 }
 
@@ -122,14 +142,18 @@ pub(super) mod tests {
             id[0] |= 1;
             TopicId(Uuid(id))
         }));
-        (any::<i64>(), prop::option::of(0..i32::MAX), ".{0,20}", any::<i64>(), expiry, topic_id).prop_map(
-            |(offset, leader_epoch, metadata, commit_timestamp, expire_timestamp, topic_id)| CommittedOffset {
-                offset: Offset(offset),
-                leader_epoch: leader_epoch.map(LeaderEpoch).filter(|_| expire_timestamp.is_none()),
-                metadata: metadata.into(),
-                commit_timestamp: Timestamp(commit_timestamp),
-                expire_timestamp,
-                topic_id,
+        let epoch = || prop::option::of(0..i32::MAX);
+        (any::<i64>(), epoch(), ".{0,20}", any::<i64>(), expiry, topic_id, epoch()).prop_map(
+            |(offset, leader_epoch, metadata, commit_timestamp, expire_timestamp, topic_id, commit_epoch)| {
+                CommittedOffset {
+                    offset: Offset(offset),
+                    leader_epoch: leader_epoch.map(LeaderEpoch).filter(|_| expire_timestamp.is_none()),
+                    metadata: metadata.into(),
+                    commit_timestamp: Timestamp(commit_timestamp),
+                    expire_timestamp,
+                    topic_id,
+                    commit_epoch: topic_id.and(commit_epoch).map(LeaderEpoch),
+                }
             },
         )
     }
@@ -142,6 +166,7 @@ pub(super) mod tests {
             commit_timestamp: Timestamp(9),
             expire_timestamp: None,
             topic_id: None,
+            commit_epoch: None,
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ottla_base::{Offset, Timestamp, TopicId, Uuid};
+use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId, Uuid};
 
 use super::{RETENTION, SESSION};
 use crate::{Assignor, Cluster, ConsumerConfig, PartitionId, ShareConfig, Topics};
@@ -143,6 +143,10 @@ impl Topics for TestTopics {
 
     fn name_of(&self, topic_id: TopicId) -> Option<Arc<str>> {
         self.by_name.iter().find(|(_, (id, _))| *id == topic_id).map(|(name, _)| name.clone())
+    }
+
+    fn skipped_epoch(&self, _: PartitionId) -> Option<LeaderEpoch> {
+        None
     }
 
     fn racks(&self, (_, index): PartitionId) -> BTreeSet<String> {

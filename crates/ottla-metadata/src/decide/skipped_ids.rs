@@ -42,18 +42,32 @@ impl Topic {
     /// The highest leader epoch, if a rollback or an adoption may have skipped to it. The topic may then have had more
     /// partitions, all in lower epochs.
     pub fn skipped_epoch(&self) -> Option<LeaderEpoch> {
-        self.partitions.iter().map(|partition| partition.leader_epoch).max().filter(|epoch| epoch.0 >= MARGIN)
+        self.partitions.iter().filter_map(|partition| partition.skipped_epoch()).max()
     }
 }
 
 impl Partition {
-    /// An epoch that is at least as high as all from before the rollback at `recovered_at`, so that any higher one has only newer
-    /// records; `None` if the partition was created since.
-    pub fn epoch_before(&self, recovered_at: Timestamp) -> Option<LeaderEpoch> {
-        let (epoch, floor) = (self.leader_epoch.0, seconds_at(recovered_at));
-        // Far above the floor, the skip of a forgotten rollback may be as near as one step.
-        let before = if epoch < floor + MARGIN / 2 { floor - 1 } else { epoch - CYCLE_STEP };
-        (epoch >= floor.max(MARGIN)).then_some(LeaderEpoch(before))
+    /// The leader epoch, if a rollback or an adoption may have skipped to it.
+    pub fn skipped_epoch(&self) -> Option<LeaderEpoch> {
+        Some(self.leader_epoch).filter(|epoch| epoch.0 >= MARGIN)
+    }
+
+    /// True if epochs were skipped since the time at which [`Partition::skipped_epoch`] was `then`. A second restore of one backup may
+    /// go unnoticed.
+    pub fn has_skipped_since(&self, then: Option<LeaderEpoch>) -> bool {
+        self.leader_epoch.0.saturating_sub(then.map_or(0, |epoch| epoch.0)) >= MARGIN
+    }
+
+    /// An epoch below those of all rollbacks since [`Partition::skipped_epoch`] was `then`, so that any higher one has only newer
+    /// records; `None` if the partition has had no rollback.
+    pub fn epoch_before_rollbacks(&self, then: Option<LeaderEpoch>) -> Option<LeaderEpoch> {
+        let now = self.skipped_epoch()?;
+        Some(match then {
+            None => LeaderEpoch(MARGIN - 1),
+            Some(then) if then < now => then,
+            // An abandoned restore of the same backup had skipped further.
+            Some(_) => LeaderEpoch(now.0 - MARGIN),
+        })
     }
 }
 

@@ -62,6 +62,7 @@ mod tests {
                 commit_timestamp: Timestamp(at),
                 expire_timestamp: None,
                 topic_id: None,
+                commit_epoch: None,
             };
             Some(Entry::after(previous.as_ref(), committed))
         };

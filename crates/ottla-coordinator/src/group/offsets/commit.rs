@@ -9,7 +9,7 @@ use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId, TopicPartition};
 
 use super::Decision;
 use crate::record::{CommittedOffset, Record, STRING_LEN_MAX};
-use crate::{Config, Error};
+use crate::{Config, Error, Topics};
 
 /// An OffsetCommit request, or the offsets of a TxnOffsetCommit request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,6 +52,7 @@ impl CommitOffsets {
 
         // By a slow clock, the commit would pass for one from before the recovery, and its group would be rewound.
         let now = now.max(config.cluster.recovered_at());
+        let topics = config.cluster.topics();
         let group_id: Arc<str> = self.group_id.as_str().into();
         let mut records = Vec::with_capacity(self.offsets.len());
         let results = self.offsets.iter().map(|offset| {
@@ -59,7 +60,7 @@ impl CommitOffsets {
             records.push(Record::OffsetCommit {
                 group_id: group_id.clone(),
                 topic_partition: offset.topic_partition.clone(),
-                value: Some(self.committed(offset, now)),
+                value: Some(self.committed(offset, &*topics, now)),
             });
             Ok(())
         });
@@ -67,7 +68,7 @@ impl CommitOffsets {
         Ok(Decision { results, records })
     }
 
-    fn committed(&self, offset: &OffsetToCommit, now: Timestamp) -> CommittedOffset {
+    fn committed(&self, offset: &OffsetToCommit, topics: &dyn Topics, now: Timestamp) -> CommittedOffset {
         let retention_ms = self.retention.map(|retention| i64::try_from(retention.as_millis()).unwrap_or(i64::MAX));
         let expire_timestamp = retention_ms.map(|retention_ms| Timestamp(now.0.saturating_add(retention_ms)));
         CommittedOffset {
@@ -78,6 +79,7 @@ impl CommitOffsets {
             commit_timestamp: now,
             expire_timestamp,
             topic_id: offset.topic_id,
+            commit_epoch: offset.topic_id.and_then(|id| topics.skipped_epoch((id, offset.topic_partition.partition))),
         }
     }
 }

@@ -12,6 +12,17 @@ use crate::warning::Warning;
 const ERRORS_MAX: usize = 10;
 
 impl TopicSettings {
+    /// The names of the settings by which the topic deletes records.
+    pub fn deleting_settings(&self) -> Vec<&'static str> {
+        let policy = &self.cleanup_policy;
+        let settings = [
+            ("cleanup.policy", policy.compact),
+            ("retention.bytes", policy.delete && self.retention_bytes.is_some()),
+            ("retention.ms", policy.delete && self.retention.is_some()),
+        ];
+        settings.into_iter().filter(|(_, deletes)| *deletes).map(|(name, _)| name).collect()
+    }
+
     /// The settings of a topic with these configs. CreateTopics also calls it to check new configs.
     ///
     /// Errors: what is wrong with the configs, which Kafka answers with `INVALID_CONFIG`. The first is the one that Kafka reports: unknown

@@ -9,13 +9,13 @@ use serde::Serialize;
 
 use crate::configs::{Config, Operation, Resource};
 use crate::offsets::OffsetSpec;
-use crate::queues::default_dead_letter_topic;
 use crate::text::problems::forgotten_topics;
 use crate::text::time;
 use crate::topics::Topic;
 use crate::{Admin, ByPartition, Error, Result, TopicPartition};
 
 const DELETION_PAUSED: &str = "deletion.paused";
+const DELETION_PAUSED_AT: &str = "deletion.paused.at";
 
 /// The data that the cluster's current policies allow it to delete.
 #[derive(Debug, Default, Serialize)]
@@ -30,7 +30,7 @@ pub struct DeletionPreview {
     pub shrunk_topics: BTreeSet<String>,
     /// The share groups that have no queue in any existing topic.
     pub groups_without_queues: Vec<String>,
-    /// The share groups whose settings are lost: `dlq.GROUP` exists, but they have no dead-letter topic.
+    /// The share groups without a dead-letter topic. Nothing tells if they have lost that setting.
     pub groups_without_settings: Vec<String>,
     /// The topics whose set-aside replicas wait for an adoption.
     pub unadopted_topics: Vec<String>,
@@ -74,13 +74,28 @@ impl Admin {
         self.alter_configs(&Resource::Cluster, &[(DELETION_PAUSED.to_owned(), Operation::Delete)], false).await
     }
 
+    /// The topics in which a mirror's failover has paused deletion.
+    pub async fn topics_with_paused_deletion(&self) -> Result<Vec<String>> {
+        let (mirrors, mut paused) = (self.mirrors_by_topic().await?, Vec::new());
+        for Topic { name, .. } in self.list_topics().await? {
+            let configs = self.describe_configs(&Resource::Topic(name.clone())).await?;
+            if value(&configs, DELETION_PAUSED_AT).is_some() && !mirrors.contains_key(&name) {
+                paused.push(name);
+            }
+        }
+        Ok(paused)
+    }
+
+    /// Ends the pause of deletion in one topic.
+    pub async fn resume_topic_deletion(&self, topic: &str) -> Result<()> {
+        let operations = [(DELETION_PAUSED_AT.to_owned(), Operation::Delete)];
+        self.alter_configs(&Resource::Topic(topic.to_owned()), &operations, false).await
+    }
+
     /// Finds the data that may be deleted at the time `now`, in the topics and groups that the user can describe.
     pub async fn preview_deletion(&self, now: Timestamp) -> Result<DeletionPreview> {
         let sizes = self.largest_replica_sizes().await?;
-        let mut mirrors = match self.mirrored_topics().await {
-            Err(Error::MirrorsUnsupported) => BTreeMap::new(),
-            mirrors => mirrors?,
-        };
+        let mut mirrors = self.mirrors_by_topic().await?;
         let unadopted_topics =
             forgotten_topics(&self.health().await?.log_dirs).into_iter().map(str::to_owned).collect();
         let mut preview = DeletionPreview { unadopted_topics, ..DeletionPreview::default() };
@@ -120,6 +135,13 @@ impl Admin {
         Ok(preview)
     }
 
+    async fn mirrors_by_topic(&self) -> Result<BTreeMap<String, String>> {
+        match self.mirrored_topics().await {
+            Err(Error::MirrorsUnsupported) => Ok(BTreeMap::new()),
+            mirrors => mirrors,
+        }
+    }
+
     async fn note_queues(&self, group: &str, preview: &mut DeletionPreview) -> Result<()> {
         let offsets = self.share_offsets(group).await?;
         if offsets.is_empty() {
@@ -128,10 +150,7 @@ impl Admin {
 
         // The user may have no right to read the group's configs.
         let drops_failed_jobs = self.queue_settings(group).await.is_ok_and(|it| it.dead_letter_topic.is_none());
-        let letters = default_dead_letter_topic(group);
-        let has_had_letters =
-            preview.unadopted_topics.contains(&letters) || preview.topics.iter().any(|it| it.topic == letters);
-        if drops_failed_jobs && has_had_letters {
+        if drops_failed_jobs {
             preview.groups_without_settings.push(group.to_owned());
         }
 
@@ -166,6 +185,17 @@ impl Admin {
             count += u64::try_from(end - partition.start_offset?).unwrap_or(0);
         }
         Some(count)
+    }
+}
+
+impl DeletionPreview {
+    /// The part that the end of the pause in these topics would delete.
+    pub fn of_topics(self, names: &[String]) -> DeletionPreview {
+        let DeletionPreview { mut topics, mut groups_without_settings, .. } = self;
+        topics.retain(|it| names.contains(&it.topic));
+        groups_without_settings
+            .retain(|group| topics.iter().any(|it| it.keeps_unfinished_jobs && it.queues.contains(group)));
+        DeletionPreview { topics, groups_without_settings, ..DeletionPreview::default() }
     }
 }
 

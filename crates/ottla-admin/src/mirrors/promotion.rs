@@ -5,6 +5,7 @@ use std::time::Duration;
 use ottla_base::CollectMap as _;
 use ottla_client::Retry;
 use ottla_metadata::{CopyEnd, CopyFailure, MirrorState};
+use ottla_net::timer;
 use serde::Serialize;
 
 use super::merge::{newest, stored_partitions};
@@ -14,6 +15,9 @@ use super::{
     TopicStatus,
 };
 use crate::{Admin, Error, Result, TopicPartition};
+
+/// The time for which a failover waits for the list of groups.
+const LISTING_MAX: Duration = Duration::from_secs(2);
 
 /// The result of [`Admin::promote_mirror`].
 #[derive(Clone, Debug, PartialEq)]
@@ -104,8 +108,21 @@ impl Admin {
     pub async fn fail_over_mirror(&self, name: &str, topics: &[String], wait: Duration) -> Result<Outcome> {
         // Afterwards the leaders no longer know when the source last responded.
         let before = self.describe_mirror(name).await?;
+        let used_groups = self.used_groups().await;
         self.change_mirror(Call::Failover { name: name.to_owned(), topics: topics.to_vec() }).await?;
-        self.await_promotion(name, topics, Some(&before), wait).await
+
+        let mut outcome = self.await_promotion(name, topics, Some(&before), wait).await?;
+        let named = Vec::from_iter(used_groups.iter().map(|group| format!("group {group}")));
+        outcome.omissions.extend((!named.is_empty()).then(|| {
+            format!("no offsets are copied to groups that have had members here, so check theirs: {}", named.join(", "))
+        }));
+        Ok(outcome)
+    }
+
+    /// The consumer groups that a mirror leaves alone. It reports them only while it can compare them with its source.
+    async fn used_groups(&self) -> Vec<String> {
+        let Ok(Ok(groups)) = timer::timeout(LISTING_MAX, self.list_groups()).await else { return Vec::new() };
+        groups.into_iter().filter(|it| it.protocol_type == "consumer").map(|it| it.group).collect()
     }
 
     async fn await_promotion(

@@ -31,7 +31,7 @@ const PREFIX_DEFAULT: &str = "dlq.";
 const METADATA_WAIT: Duration = Duration::from_secs(5);
 
 /// The dead-letter topic of a group whose creation names none.
-pub(crate) fn default_dead_letter_topic(group: &str) -> String {
+fn default_dead_letter_topic(group: &str) -> String {
     format!("{PREFIX_DEFAULT}{group}")
 }
 

@@ -36,7 +36,6 @@ use serde::Serialize;
 pub use self::add::{AddedJob, BackoffType, JobNeeds, JobProducer, NewJob};
 pub use self::backlog::{JobCursor, JobList, JobPage, JobQuery};
 pub use self::changes::{ChangeCursor, Changes};
-pub(crate) use self::create::default_dead_letter_topic;
 pub use self::create::{CreatedQueue, NewQueue};
 pub use self::dead::{DeadJob, DeadPage, LetterId};
 pub use self::delete::{PartKind, QueueDeletion, QueuePart};

@@ -180,6 +180,11 @@ impl Plan {
             check_maintained_stay(&based_on, &alteration)?;
             deletion::record_resumption(&image, &mut alteration, manager.clock.wall());
         }
+        if let ConfigResource::Topic(name) = &resource
+            && let Some(topic) = image.topics.by_name(name.as_str())
+        {
+            deletion::resume_with_policy(&manager.config.layers(), topic, &operations, &mut alteration);
+        }
         if owner == Owner::Topic {
             validation::check_configs(&image, |name| alteration.changes.get(name)?.as_ref())?;
         }

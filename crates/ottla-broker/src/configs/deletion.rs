@@ -1,13 +1,49 @@
 //! The reasons why a broker deletes less than its configuration says.
 
+use std::collections::BTreeMap;
+
 use ottla_base::{BrokerId, Timestamp};
-use ottla_metadata::{ConfigResource, DELETION_PAUSED, DeletionDefaults, Image};
-use ottla_settings::{Alteration, BrokerDefaults};
+use ottla_metadata::{ConfigResource, DELETION_PAUSED, DELETION_PAUSED_AT, DeletionDefaults, Image, Topic};
+use ottla_settings::{Alteration, BrokerDefaults, Layers, TopicSettings};
+
+use super::request::Operations;
 
 /// The health problem of a cluster with `deletion.paused=true`, and its remedy.
 pub const DELETION_IS_PAUSED: &str = "deletion is paused, as after a quorum recovery, a restore or a loss in \
     __queue_state, so retention and compaction free no disk space: check the topics, their configs and their queues, then run \
     `ottla cluster resume-deletion`";
+
+/// The time after which a topic's pause is a health problem. The script of a failover may check the health before it moves clients.
+const FAILOVER_GRACE_MS: i64 = 3_600_000;
+
+/// The health problem of a cluster whose deletion is paused, wholly or in some topics.
+pub fn paused_deletion_problem(image: &Image, now: Timestamp) -> Option<String> {
+    if image.is_deletion_paused() {
+        return Some(DELETION_IS_PAUSED.to_owned());
+    }
+    let is_overdue = |(_, paused_at): (_, Timestamp)| now.0.saturating_sub(paused_at.0) >= FAILOVER_GRACE_MS;
+    image.topics_with_paused_deletion().any(is_overdue).then(|| {
+        "deletion is paused in topics whose settings a mirror's failover could not confirm, so they free no disk space: check \
+         their configs, then run `ottla cluster resume-deletion`"
+            .to_owned()
+    })
+}
+
+/// Ends a topic's pause if `operations` state every setting by which it is going to delete. That of a queue is also for the settings of
+/// its groups, and stays.
+pub(super) fn resume_with_policy(layers: &Layers, topic: &Topic, operations: &Operations, alteration: &mut Alteration) {
+    if topic.deletion_paused_at().is_none() || topic.keeps_unfinished_jobs() {
+        return;
+    }
+
+    let mut configs = BTreeMap::clone(&topic.configs);
+    configs.retain(|name, _| !alteration.changes.contains_key(name));
+    configs.extend(alteration.changes.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))));
+    let deleting = TopicSettings::of_existing(layers, &configs).0.deleting_settings();
+    if deleting.into_iter().all(|name| operations.contains_key(name)) {
+        alteration.changes.entry(DELETION_PAUSED_AT.to_owned()).or_insert(None);
+    }
+}
 
 /// Adds the time to a change of the cluster's settings that ends a pause, so that every later coordinator knows it.
 pub(super) fn record_resumption(image: &Image, alteration: &mut Alteration, now: Timestamp) {

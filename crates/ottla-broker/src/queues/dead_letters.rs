@@ -124,7 +124,7 @@ async fn write_batch(host: &Arc<Queues>, leader: &Arc<LeaderQueues>, group_id: &
     let rewinds = leader.rewinds();
     let settings = settings_of(host, group_id);
     let Some(topic) = settings.dead_letter_topic else {
-        if host.cluster.image().is_deletion_paused() {
+        if host.cluster.image().may_lack_queue_settings(leader.partition.topic_id()) {
             let message =
                 "deletion is paused, and the group has no dead-letter topic: `ottla queue create` gives it one";
             return Err(Failure::new(ErrorCode::PolicyViolation, message));

@@ -218,8 +218,8 @@ impl Fetched {
         let records_left = terms.records_max.min(cap.unwrap_or(u64::MAX)).saturating_sub(self.record_count());
         let is_full = bytes_max == 0 || self.claims.iter().any(|(claim, _)| claim.is_exclusive());
 
-        // A recovery may have lost the group's settings, and the default would skip its jobs.
-        let is_deletion_paused = host.cluster.image().is_deletion_paused();
+        // A recovery or a failover may have lost the group's settings, and the default would skip its jobs.
+        let is_deletion_paused = host.cluster.image().may_lack_queue_settings(id.0);
         let may_lack_settings = is_deletion_paused && !terms.settings.has_own_offset_reset;
         let offset_reset = if may_lack_settings { OffsetReset::Earliest } else { terms.settings.offset_reset };
         ClaimTerms {

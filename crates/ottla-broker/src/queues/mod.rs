@@ -269,8 +269,7 @@ fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition
         is_strict: settings.is_strict,
         allows_renew: settings.allows_renew,
         is_read_committed: settings.is_read_committed,
-        // A recovery may have lost the setting.
-        has_dead_letters: settings.dead_letter_topic.is_some() || image.is_deletion_paused(),
+        has_dead_letters: settings.dead_letter_topic.is_some() || image.may_lack_queue_settings(partition.topic_id()),
         obeys_headers: partition.config().queue.obeys_headers,
         obeys_priorities: image.feature_level(QUEUE_FEATURE) > 1,
         is_paused: partition.is_mirrored() || settings.paused_topics.iter().any(|paused| paused == topic),

@@ -16,7 +16,7 @@ mod topics;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ottla_base::{BrokerId, DirectoryId, Generation, Offset, PartitionIndex, ProducerId, TopicId, Uuid};
+use ottla_base::{BrokerId, DirectoryId, Generation, Offset, PartitionIndex, ProducerId, Timestamp, TopicId, Uuid};
 
 pub use acls::Acls;
 pub use brokers::{Broker, Brokers, DeletionDefaults};
@@ -34,6 +34,9 @@ use crate::{
 
 /// The setting of the cluster that suspends all deletion by policy.
 pub const DELETION_PAUSED: &str = "deletion.paused";
+
+/// The setting of a topic that suspends its retention and compaction.
+pub const DELETION_PAUSED_AT: &str = "deletion.paused.at";
 
 /// The setting of the cluster that has the time of the last recovery or restore.
 pub(crate) const RECOVERED_AT: &str = "recovered.at";
@@ -147,6 +150,20 @@ impl Image {
     /// Returns true while no policy may delete anything, as after a recovery or a restore.
     pub fn is_deletion_paused(&self) -> bool {
         self.cluster_setting(DELETION_PAUSED).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// The topics whose deletion waits for an operator since a failover, each with the time of that. O(topics).
+    pub fn topics_with_paused_deletion(&self) -> impl Iterator<Item = (&Arc<Topic>, Timestamp)> {
+        self.topics
+            .iter()
+            .filter(|topic| !topic.is_mirrored())
+            .filter_map(|topic| Some((topic, topic.deletion_paused_at()?)))
+    }
+
+    /// True while the queues in a topic may lack settings, so that no default may skip or drop a job.
+    pub fn may_lack_queue_settings(&self, topic_id: TopicId) -> bool {
+        let is_paused = |topic: &Arc<Topic>| topic.deletion_paused_at().is_some() && topic.keeps_unfinished_jobs();
+        self.is_deletion_paused() || self.topics.by_id(topic_id).is_some_and(is_paused)
     }
 
     /// The lowest id that a new schema may get.

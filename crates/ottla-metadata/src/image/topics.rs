@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ottla_base::{BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionIndex, TopicId, TopicName};
+use ottla_base::{BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionIndex, Timestamp, TopicId, TopicName};
 
 use super::Configs;
 use super::shards::Shards;
@@ -150,6 +150,17 @@ impl Topics {
 }
 
 impl Topic {
+    /// The time at which a mirror's failover has paused the topic's deletion, while that lasts.
+    pub fn deletion_paused_at(&self) -> Option<Timestamp> {
+        let paused_at = Timestamp(self.configs.get(super::DELETION_PAUSED_AT)?.trim().parse().ok()?);
+        (paused_at != Timestamp::NONE).then_some(paused_at)
+    }
+
+    /// True if it has `retention.until.finished=true`, as the topic of a queue does.
+    pub fn keeps_unfinished_jobs(&self) -> bool {
+        self.configs.get("retention.until.finished").is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+    }
+
     /// The partition with this index.
     pub fn partition(&self, partition: PartitionIndex) -> Option<&Arc<Partition>> {
         usize::try_from(partition.0).ok().and_then(|index| self.partitions.get(index))

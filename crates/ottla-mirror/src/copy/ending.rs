@@ -114,7 +114,8 @@ async fn append_missing_markers(context: &Context, replicas: &Replicas, markers:
     markers.extend(appended.await);
 }
 
-/// A promotion has found all that the source has in the copy. But after a recovery, it may have had the records of clients too.
+/// True if the log may lack offsets that were issued. A promotion has compared it with the source, but a recovery may have undone an
+/// earlier promotion, after which clients had written.
 fn may_be_short(image: &Image, id: PartitionId) -> bool {
     let state = image.topics.by_id(id.topic_id).and_then(|topic| topic.mirror_state());
     state == Some(TopicState::Stopping(Ending::Failover)) || image.is_deletion_paused()

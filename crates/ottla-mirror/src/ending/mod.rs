@@ -12,15 +12,18 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join;
 use ottla_admin::mirrors::{CallError, Obstacle, Problem, ProblemKind, Reply};
 use ottla_base::TopicName;
 use ottla_metadata::{AlterMirror, Ending, Mirror, MirrorChange, MirrorError, MirrorState, TopicState};
 use ottla_net::timer;
+use ottla_settings::TopicSettings;
 
 use self::checks::Checks;
 pub(crate) use self::watch::watch;
 use crate::context::Context;
 use crate::groups;
+use crate::topics::{copy_last_settings, pause_deletion};
 
 /// The time for the checks of one attempt, unless the caller waits longer. Its request times out after 30 s.
 const CHECKS_MAX: Duration = Duration::from_secs(20);
@@ -60,7 +63,20 @@ pub(crate) async fn failover(
     topics: Vec<String>,
 ) -> Result<Reply, CallError> {
     let Some(scope) = Scope::of(context, &mirror, &topics)? else { return Ok(Reply::Done) };
-    groups::salvage(context, &mirror, &scope.topics(context, &mirror)).await;
+    let topics = scope.topics(context, &mirror);
+    let (confirmed, are_groups_confirmed) =
+        join(copy_last_settings(context, &mirror, &topics), groups::salvage(context, &mirror, &topics)).await;
+
+    let (image, layers) = (context.cluster.image(), context.config.layers());
+    let mut in_doubt = Vec::new();
+    for topic in topics.iter().filter_map(|name| image.topics.by_name(name)) {
+        let deletes = !TopicSettings::of_existing(&layers, &topic.configs).0.deleting_settings().is_empty();
+        if (deletes && !confirmed.contains(&topic.name)) || (topic.keeps_unfinished_jobs() && !are_groups_confirmed) {
+            in_doubt.push(topic.name.clone());
+        }
+    }
+
+    pause_deletion(context, &mirror, &in_doubt).await?;
     stop(context, &mirror, scope, Ending::Failover).await
 }
 

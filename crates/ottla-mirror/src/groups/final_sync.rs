@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures_util::future::join3;
+use futures_util::future::join;
 use ottla_admin::mirrors::{GroupObstacle, Obstacle, Problem};
 use ottla_metadata::{Mirror, MirrorState};
 use ottla_net::timer;
@@ -11,7 +11,6 @@ use ottla_net::timer;
 use super::round::Round;
 use super::{members, renewal, settings};
 use crate::context::Context;
-use crate::topics::copy_settings;
 use crate::{problem, state};
 
 /// The time for each of the steps of [`salvage`].
@@ -49,17 +48,24 @@ pub(crate) async fn sync_finally(
     Ok(FinalSync { obstacles, changed: outcome.changed })
 }
 
-/// Copies settings and the groups in `topics` if the source responds at once, and then corrects the offsets that are out of range.
-pub(crate) async fn salvage(context: &Context, mirror: &Mirror, topics: &BTreeSet<String>) {
+/// Copies the groups in `topics` if the source responds at once, and then corrects the offsets that are out of range.
+/// Returns true if all groups have got their settings.
+pub(crate) async fn salvage(context: &Context, mirror: &Mirror, topics: &BTreeSet<String>) -> bool {
+    let mut is_complete = false;
     // A paused mirror leaves its source alone.
     if mirror.state == MirrorState::Mirroring {
         let mut states = state::Copier::default();
-        let all = join3(
-            copy_settings(context, mirror),
-            sync_finally(context, mirror, topics, true),
-            states.round(context, mirror, topics),
-        );
-        let _ = timer::timeout(SALVAGE_MAX, Box::pin(all)).await;
+        let both = join(sync_finally(context, mirror, topics, true), states.round(context, mirror, topics));
+        let copied = timer::timeout(SALVAGE_MAX, Box::pin(both)).await;
+        is_complete = matches!(copied, Ok((Ok(sync), _)) if sync.obstacles.is_empty());
     }
-    let _ = timer::timeout(SALVAGE_MAX, renewal::clamp(context, mirror, topics)).await;
+
+    if !matches!(timer::timeout(SALVAGE_MAX, renewal::clamp(context, mirror, topics)).await, Ok(Ok(()))) {
+        tracing::warn!(
+            code = "mirror-problem",
+            mirror = mirror.name,
+            "failed to check the copied offsets before a failover; compare them with the logs in `ottla group describe`"
+        );
+    }
+    is_complete
 }

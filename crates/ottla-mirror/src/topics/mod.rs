@@ -4,17 +4,17 @@
 //! - `source_topics.rs`: the selected topics of the source, and their counterparts here.
 //! - `configs.rs`: reads their settings. `settings.rs`: translates them.
 //! - `changes.rs`: creates, grows and configures topics. `problems.rs`: the topics for which that fails.
-//! - `rollback.rs`: the topics whose settings may have gone back in the source. `compaction.rs`: the check before a compaction.
+//! - `rollback.rs`: the topics whose settings may have gone back in the source. `policies.rs`: the checks before a copy deletes.
 //! - `acls.rs`, `schemas.rs`: the things that are copied on request.
 //! - `creation.rs`: checks and creates a mirror. `dry_run.rs` and `caveats.rs`: the plan for one.
 
 mod acls;
 mod caveats;
 mod changes;
-mod compaction;
 mod configs;
 mod creation;
 mod dry_run;
+mod policies;
 mod problems;
 mod rollback;
 mod schemas;
@@ -32,16 +32,16 @@ use ottla_client::Topics;
 use ottla_metadata::{AlterMirror, Image, Mirror, MirrorChange, MirrorState};
 use ottla_net::timer;
 
-pub(crate) use self::compaction::confirm_policies;
 pub(crate) use self::creation::{alter, create, is_ottla};
 pub(crate) use self::dry_run::plan;
+pub(crate) use self::policies::{confirm_policies, copy_last_settings, pause_deletion};
 pub(crate) use self::schemas::release_registry;
 use self::source_topics::SourceTopics;
 use crate::context::Context;
 use crate::health::Subject;
 use crate::problem;
 
-/// The interval at which new topics, partitions and settings are looked for. After a failover, the copied settings decide what is deleted.
+/// The interval at which new topics, partitions and settings are looked for.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The interval at which ACLs and schemas are compared.
@@ -79,7 +79,7 @@ pub(crate) async fn sync(context: &Context, mirror: &Mirror) -> Result<Vec<Probl
 }
 
 /// Gives the topics of `mirror` the settings of the source now, unless the source cannot be used.
-pub(crate) async fn copy_settings(context: &Context, mirror: &Mirror) -> Result<Vec<Problem>, Problem> {
+async fn copy_settings(context: &Context, mirror: &Mirror) -> Result<Vec<Problem>, Problem> {
     // The search for new topics reports such a source.
     let Ok(source_topics) = SourceTopics::fetch(context, &mirror.spec, Some(mirror)).await else {
         return Ok(Vec::new());

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use ottla_admin::TopicPartition;
 use ottla_admin::mirrors::Problem;
 use ottla_base::TopicName;
-use ottla_metadata::{CopyFailure, Mirror, Topic};
+use ottla_metadata::{CopyFailure, DELETION_PAUSED_AT, Mirror, Topic};
 
 use super::settings::Configs;
 use crate::context::Context;
@@ -15,7 +15,9 @@ use crate::groups::Local;
 
 /// True if the topic setting `name` has a part in what is deleted.
 pub(super) fn decides_deletion(name: &str) -> bool {
-    name == "cleanup.policy" || name.contains("retention.") || name.contains("compaction.lag.")
+    ["cleanup.policy", DELETION_PAUSED_AT].contains(&name)
+        || name.contains("retention.")
+        || name.contains("compaction.lag.")
 }
 
 /// `configs` without retention and compaction. In this form, the source's pause of deletion outlasts a failover.

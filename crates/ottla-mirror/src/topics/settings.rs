@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_base::CollectMap as _;
+use ottla_metadata::DELETION_PAUSED_AT;
 use ottla_settings::{Layers, TopicSettings, describe_topic};
 
 /// The configs of a topic, by name.
@@ -21,6 +22,9 @@ const TIMESTAMP_LIMITS: [&str; 2] = ["message.timestamp.after.max.ms", "message.
 
 /// The lowest values here of the settings that can be lower in an older Kafka.
 const MINIMUMS: [(&str, i64); 2] = [("retention.ms", -1), ("segment.bytes", 1 << 20)];
+
+/// The default of [`DELETION_PAUSED_AT`], which no source describes.
+const NOT_PAUSED: SourceValue<'_> = SourceValue { text: "-1", is_own: false };
 
 /// The value of one setting in the source.
 #[derive(Clone, Copy, Debug)]
@@ -49,7 +53,8 @@ pub(super) struct Translator {
 
 impl Translator {
     pub(super) fn new(layers: Arc<Layers>, copies_schemas: bool) -> Translator {
-        let described = describe_topic(&layers, &Configs::new()).expect("the layers were checked");
+        let hidden = Configs::from([(DELETION_PAUSED_AT.to_owned(), NOT_PAUSED.text.to_owned())]);
+        let described = describe_topic(&layers, &hidden).expect("the layers were checked");
         let defaults = described.into_iter().map(|entry| (entry.name, entry.value.unwrap_or_default())).collect_map();
         Translator { layers, defaults, copies_schemas }
     }
@@ -57,6 +62,7 @@ impl Translator {
     /// The configs of a copy that has `current` now. They are valid, whatever the source has.
     pub(super) fn translate(&self, mut source: SourceSettings<'_>, current: &Configs) -> Translation {
         replace_timestamp_difference(&mut source);
+        source.entry(DELETION_PAUSED_AT).or_insert(NOT_PAUSED);
         let mut translation = Translation { configs: current.clone(), deviations: Vec::new() };
         let mut wanted = Configs::new();
         for (name, SourceValue { text, is_own }) in source {

@@ -39,6 +39,9 @@ impl ReplicaStore {
         if holds_jobs(&config) && !topic.configs.contains_key("cleanup.policy") {
             (config.log.compaction, config.rules.is_compacted) = (None, false);
         }
+        if resolved.deletion_paused_at >= 0 {
+            pause_deletion(&mut config.log);
+        }
         if let Some(mirror) = topic.mirror.as_ref().filter(|_| topic.is_mirrored()) {
             apply_keep(&mut config.log, mirror.topic.keep_ms);
         }
@@ -71,6 +74,15 @@ fn apply_balancing(throttled: &mut Throttled, topic: &str, settings: &BrokerSett
 /// True for the topic of a queue, or of its dead letters.
 pub(super) fn holds_jobs(config: &PartitionConfig) -> bool {
     config.queue.obeys_headers || config.queue.retains_until_finished || config.queue.takes_dead_letters
+}
+
+/// The log remains a compacted one, whose gaps are no loss.
+fn pause_deletion(log: &mut LogConfig) {
+    (log.retention_ms, log.retention_bytes) = (None, None);
+    if let Some(compaction) = &mut log.compaction {
+        let forever = i64::MAX.unsigned_abs();
+        (compaction.lag_ms_min, compaction.lag_ms_max) = (forever, forever);
+    }
 }
 
 /// Has a mirrored log keep its records for `keep_ms`, whatever settings it has copied. Without that, the source decides

@@ -53,7 +53,7 @@ pub(super) async fn render(node: &NodeView) -> String {
     tls::write(&mut text, &node.security);
     partitions::write(&mut text, &mut cap, node);
     compaction::write(&mut text, &node.cleaner);
-    deletion::write(&mut text, &node.context.live_settings);
+    deletion::write(&mut text, &node.context.live_settings, &node.server.image());
     replication::write(&mut text, node);
     groups::write(&mut text, &mut cap, node, &lags.groups);
     queues::write(&mut text, &mut cap, node.server.queues.statuses(), node.context.environment.clock.wall());

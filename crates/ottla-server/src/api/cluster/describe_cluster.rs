@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use ottla_broker::cluster::endpoints::EndpointResolver;
-use ottla_broker::configs::DELETION_IS_PAUSED;
+use ottla_broker::configs::paused_deletion_problem;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, reports, wire};
 use ottla_metadata::{AclOperation, Image};
@@ -71,8 +71,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest)
         problems.0.extend(problems::of_settings(broker.settings(), &broker.config.layers()));
         problems.0.extend_from_slice(broker.config.layers().deletion_problems());
     }
-    if image.is_deletion_paused() && call.rights.allows(AclOperation::Describe, Resource::CLUSTER) {
-        problems.0.push(DELETION_IS_PAUSED.to_owned());
+    if call.rights.allows(AclOperation::Describe, Resource::CLUSTER) {
+        problems.0.extend(paused_deletion_problem(&image, broker.own_clock().wall()));
     }
     let mut response = problems.add_to(BrokerClock(broker.own_clock().wall()).add_to(response));
     if let Some(status) = balancing_status(broker, &image)

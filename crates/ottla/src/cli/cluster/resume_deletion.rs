@@ -19,7 +19,7 @@ const PREVIEW_FAILED: &str = "cannot show what would be deleted (to resume regar
 /// The arguments of `ottla cluster resume-deletion`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "A quorum recovery or a restore pauses deletion, because the metadata may have outdated configs.
+    after_help = "A quorum recovery, a restore or a mirror's failover pauses deletion, because configs may be outdated.
 Correct them with `ottla topic alter` before you resume. The amounts shown are upper bounds.
 
 Examples:
@@ -35,7 +35,7 @@ pub(super) struct ResumeDeletion {
     #[arg(short, long)]
     yes: bool,
 
-    /// Resume even though queues have lost their settings
+    /// Resume even though share groups have no dead-letter topic
     #[arg(long)]
     force: bool,
 
@@ -51,17 +51,25 @@ pub(super) struct ResumeDeletion {
 struct Report {
     was_paused: bool,
     resumed: bool,
+    /// The topics that a mirror's failover has paused.
+    paused_topics: Vec<String>,
     #[serde(flatten)]
     preview: DeletionPreview,
 }
 
 pub(super) fn run(ResumeDeletion { dry_run, yes, force, connect, output }: &ResumeDeletion) -> anyhow::Result<()> {
     connect.run(async |admin| {
-        if !admin.is_deletion_paused().await? {
+        let is_cluster_paused = admin.is_deletion_paused().await?;
+        let paused_topics = admin.topics_with_paused_deletion().await.context(PREVIEW_FAILED)?;
+        if !is_cluster_paused && paused_topics.is_empty() {
             return output.show(&Report::default(), &"deletion is not paused\n");
         }
-        let preview = admin.preview_deletion(SystemClock::new().wall()).await.context(PREVIEW_FAILED)?;
-        let report = Report { was_paused: true, resumed: !dry_run, preview };
+
+        let mut preview = admin.preview_deletion(SystemClock::new().wall()).await.context(PREVIEW_FAILED)?;
+        if !is_cluster_paused {
+            preview = preview.of_topics(&paused_topics);
+        }
+        let report = Report { was_paused: true, resumed: !dry_run, paused_topics, preview };
         if *dry_run {
             return output.show(&report, &format_args!("{report}deletion is still paused\n"));
         }
@@ -73,6 +81,9 @@ pub(super) fn run(ResumeDeletion { dry_run, yes, force, connect, output }: &Resu
         if !yes {
             note(format_args!("the current policies apply as follows:\n{}", std::mem::take(&mut unshown)));
             confirm("this resumes deletion, and deleted data cannot be recovered")?;
+        }
+        for topic in &report.paused_topics {
+            admin.resume_topic_deletion(topic).await?;
         }
         admin.resume_deletion().await?;
         output.show(&report, &format_args!("{unshown}resumed deletion\n"))
@@ -94,7 +105,8 @@ fn check_queues(preview: &DeletionPreview) -> anyhow::Result<()> {
 
     let adoption = if preview.unadopted_topics.is_empty() { "" } else { "adopt their topics and " };
     bail!(
-        "queues have lost their settings, and would skip or drop jobs: {adoption}run {}, or pass --force",
+        "share groups may have lost their settings, and would skip or drop jobs: {adoption}run {} (with --dead-letter-topic unless \
+         that was dlq.GROUP), or pass --force if they never had one",
         remedies.join(", ")
     )
 }
@@ -110,6 +122,13 @@ impl fmt::Display for Report {
             unadopted_topics,
             ..
         } = &self.preview;
+        if !self.paused_topics.is_empty() {
+            writeln!(
+                f,
+                "these topics may lack the last changes of a mirror's source: {}",
+                self.paused_topics.join(", ")
+            )?;
+        }
         if topics.is_empty() {
             writeln!(f, "no topic is compacted, or has records beyond its retention")?;
         } else {

@@ -68,7 +68,8 @@ fn missing_summary(outcome: &Outcome) -> String {
     };
     format!(
         "missing here: {missing}\nthe source may have taken more {since}; groups may read some records again\n\
-         its last changes of settings may be missing too: repeat at once those that have raised a retention or ended compaction\n"
+         a group that was new or reset there, or has been used here, may skip some: check its offsets before it starts\n\
+         deletion is paused in any topic whose settings it could not confirm: check with `ottla cluster resume-deletion`\n"
     )
 }
 

@@ -135,6 +135,20 @@ fn a_queue_that_has_lost_its_settings_neither_skips_nor_drops_a_job() -> Result<
 }
 
 #[test]
+fn a_lost_dead_letter_topic_of_any_name_holds_up_the_end_of_the_pause() -> Result<()> {
+    let mut node = small(Launcher::default()).start()?;
+    run(&node, "queue create other", "")?;
+    let metadata = Backup::of(&node, QUORUM)?;
+    run(&node, "queue create q --dead-letter-topic dlq.other", "")?;
+    roll_back(&mut node, &metadata)?;
+    run(&node, "log stray adopt q", "")?;
+
+    let error = run(&node, "cluster resume-deletion --yes", "").unwrap_err();
+    assert!(format!("{error:#}").contains("`ottla queue create q --group q`"), "{error:#}");
+    Ok(())
+}
+
+#[test]
 fn a_deleted_topic_that_is_adopted_from_a_backup_reuses_no_offset() -> Result<()> {
     let mut node = Broker::start_default()?;
     run(&node, "produce t --partition 0", "a")?;
@@ -214,6 +228,34 @@ fn a_group_whose_offsets_are_newer_than_the_backup_skips_no_new_record() -> Resu
 }
 
 #[test]
+fn a_group_that_is_idle_through_several_recoveries_neither_skips_nor_repeats() -> Result<()> {
+    let root = tempfile::tempdir()?;
+    let launcher = || small(Launcher::default()).data_dir(root.path());
+    let add = |node: &Broker, records| run(node, "produce t --partition 0", records);
+    let read = |node: &Broker| run(node, "consume t --group g --exit", "");
+
+    // In the second round, the epochs have been skipped before.
+    let mut node = launcher().start()?;
+    for _ in 0..2 {
+        add(&node, "kept").and_then(|_| read(&node))?;
+        let backup = Backup::of(&node, "")?;
+        add(&node, "lost")?;
+        assert_eq!(read(&node)?, "lost\n");
+        let newer_offsets = Backup::of(&node, "__consumer_offsets-0")?;
+        node.kill()?;
+        backup.restore().and_then(|()| newer_offsets.restore())?;
+
+        node = launcher().setting("restored.from.backup", true).start()?;
+        add(&node, "a\nb")?;
+        node.stop().and_then(|()| recover(&node))?;
+        node = launcher().start()?;
+        add(&node, "c")?;
+        assert_eq!(read(&node)?, "a\nb\nc\n");
+    }
+    Ok(())
+}
+
+#[test]
 fn a_consumer_waits_for_the_leader_that_can_check_its_old_offset() -> Result<()> {
     let root = tempfile::tempdir()?;
     let mut node = small(on_two_disks(root.path())).start()?;
@@ -236,7 +278,7 @@ fn a_consumer_waits_for_the_leader_that_can_check_its_old_offset() -> Result<()>
     assert_eq!(error_code(Some(named.clone())), ErrorCode::CoordinatorLoadInProgress.code());
 
     run(&node, "config alter --cluster --set deletion.paused=false", "")?;
-    wait::until("its other partitions can be read", || (error_code(Some(named.clone())) == 0).then_some(()));
+    assert_eq!(error_code(Some(named)), ErrorCode::CoordinatorLoadInProgress.code());
     Ok(())
 }
 

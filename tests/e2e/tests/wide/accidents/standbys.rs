@@ -84,6 +84,78 @@ fn a_copy_is_not_compacted_by_a_policy_that_its_source_has_ended() -> Result<()>
     run(&standby, FAILOVER, "")?;
     assert_eq!(copied("ended"), "old\nnew\n");
     assert!(!run(&standby, "topic describe ended --json", "")?.contains(r#""compact""#));
+    assert_eq!(run(&standby, "cluster resume-deletion", "")?, "deletion is not paused\n");
+    Ok(())
+}
+
+#[test]
+fn a_failover_without_the_source_deletes_nothing_until_the_policy_is_confirmed() -> Result<()> {
+    let mut source = Launcher::default().setting("log.cleaner.enable", false).start()?;
+    let policies = [("aged", "retention.ms=1"), ("compacted", "cleanup.policy=compact")];
+    let topics = Vec::from_iter(policies.iter().flat_map(|(topic, _)| [topic.to_string(), format!("{topic}-witness")]));
+    for (topic, policy) in topics.iter().zip(policies.iter().flat_map(|(_, policy)| [policy; 2])) {
+        run(
+            &source,
+            &format!("topic create {topic} --partitions 1 --config {policy} --config max.compaction.lag.ms=1"),
+            "",
+        )?;
+    }
+    let standby = Launcher::default().setting("mirror.source.main.bootstrap.servers", source.bootstrap());
+    let standby = standby.settings(["log.cleaner.backoff.ms=50", "log.retention.check.interval.ms=50"]).start()?;
+    run(&standby, "mirror create main", "")?;
+    source.kill()?;
+
+    assert!(run(&standby, FAILOVER, "")?.contains("`ottla cluster resume-deletion`"));
+    for topic in &topics {
+        run(&standby, &format!("produce {topic} --key-separator :"), "k:old\nk:new")?;
+    }
+    let has_all = |topic: &str| run(&standby, &format!("consume {topic} --exit"), "").ok().map(|it| it == "old\nnew\n");
+    let wait_for_deletion =
+        |topic: &str| wait::until("the policy applies", || has_all(topic).filter(|has_all| !has_all));
+    for (topic, policy) in policies {
+        run(&standby, &format!("topic alter {topic} --set retention.bytes=-1"), "")?;
+        run(&standby, &format!("config alter --topic {topic}-witness --set {policy} --yes"), "")?;
+        wait_for_deletion(&format!("{topic}-witness"));
+        assert_eq!(has_all(topic), Some(true), "{topic}");
+    }
+
+    run(&standby, "cluster describe", "")?;
+    run(&standby, "config alter --topic aged --set deletion.paused.at=0", "")?;
+    wait_for_description(&OttlaCli::new(standby.bootstrap()), 1, "`ottla cluster resume-deletion`");
+
+    assert!(run(&standby, "cluster resume-deletion --yes", "")?.contains("source: aged, compacted\n"));
+    for (topic, _) in policies {
+        wait_for_deletion(topic);
+    }
+    run(&standby, "cluster describe", "").map(drop)
+}
+
+#[test]
+fn a_failover_names_a_used_group_and_keeps_the_failed_jobs_of_a_queue_without_letters() -> Result<()> {
+    let small = ["offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0"];
+    let mut source = Launcher::default().settings(small).start()?;
+    run(&source, "queue create q", "")?;
+    let standby =
+        Launcher::default().settings(small).setting("mirror.source.main.bootstrap.servers", source.bootstrap());
+    let standby = standby.start()?;
+    run(&standby, "produce own", "a").and_then(|_| run(&standby, "consume own --group used --exit", ""))?;
+    run(&standby, "mirror create main --topic q", "")?;
+    let describe = || OttlaCli::new(standby.bootstrap()).run_to_end(&["mirror", "describe", "main"], b"").ok();
+    wait::until("the queue is copied", || describe().filter(|it| it.stdout.contains("dead jobs would be dropped")));
+    source.kill()?;
+
+    let report = run(&standby, FAILOVER, "")?;
+    assert!(report.contains("check theirs: group used\n"), "{report}");
+    run(&standby, "config alter --group q --set share.retry.enable=false", "")?;
+    run(&standby, "produce q", "job").and_then(|_| run(&standby, "queue work q --max-jobs 1 -- false", ""))?;
+
+    let error = run(&standby, "cluster resume-deletion --yes", "").unwrap_err();
+    assert!(format!("{error:#}").contains("`ottla queue create q --group q`"), "{error:#}");
+    run(&standby, "queue create q --group q", "")?;
+    run(&standby, "cluster resume-deletion --yes", "")?;
+    wait::until("the job has its letter", || {
+        run(&standby, "consume dlq.q --exit", "").ok().filter(|it| !it.is_empty())
+    });
     Ok(())
 }
 

@@ -12,7 +12,7 @@ use ottla_protocol::losses::{KnownLosses, LostRecords};
 use ottla_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use ottla_protocol::messages::{BrokerId, ListOffsetsRequest};
 
-use crate::{Admin, Error, Partitions, Rejection, Result, TopicPartition};
+use crate::{Admin, ByPartition, Error, Partitions, Rejection, Result, TopicPartition};
 
 /// The first version with tagged fields.
 const VERSIONS: RangeInclusive<i16> = 6..=6;
@@ -41,6 +41,29 @@ impl Admin {
     /// until the timeout. Other brokers that do not are left out.
     pub async fn losses(&self, partitions: &Partitions) -> Result<BTreeSet<Loss>> {
         self.retrying(|| self.try_losses(partitions)).await
+    }
+
+    /// The first offset of an unacknowledged loss, if any, in those of `partitions` whose leaders in the last metadata respond.
+    pub async fn first_reported_losses(&self, partitions: &[TopicPartition]) -> ByPartition<Option<i64>> {
+        let mut by_leader = BTreeMap::<_, Vec<_>>::new();
+        for name in partitions {
+            by_leader.entry(self.cluster.leader(&name.topic, name.partition)).or_default().push(name);
+        }
+        let calls = Vec::from_iter(by_leader.iter().map(|(leader, names)| self.first_reported_on(*leader, names)));
+        join_all(calls).await.into_iter().flatten().flatten().collect()
+    }
+
+    async fn first_reported_on(
+        &self,
+        leader: Option<BrokerId>,
+        names: &[&TopicPartition],
+    ) -> Option<ByPartition<Option<i64>>> {
+        let mut partitions = Partitions::new();
+        names.iter().for_each(|name| partitions.entry(name.topic.clone()).or_default().extend([name.partition]));
+        let reported = self.losses_on(leader?, true, &request(&partitions)).await.ok()?.reported;
+
+        let first_in = |name: String| reported.iter().filter(|lost| lost.partition == name).map(|lost| lost.from).min();
+        Some(names.iter().map(|&name| (name.clone(), first_in(name.to_string()))).collect())
     }
 
     async fn try_losses(&self, partitions: &Partitions) -> Result<BTreeSet<Loss>> {

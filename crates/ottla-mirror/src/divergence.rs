@@ -1,10 +1,11 @@
 //! Tells by leader epochs whether the source still has the records that were copied from it (KIP-320). Its offsets prove
 //! too little: it may have been truncated and written again a moment ago.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::future::join_all;
-use ottla_admin::{ByPartition, TopicPartition};
+use futures_util::future::{join, join_all};
+use ottla_admin::mirrors::{Problem, ProblemKind};
+use ottla_admin::{Admin, ByPartition, TopicPartition};
 use ottla_base::{CollectMap as _, LeaderEpoch, Offset, PartitionIndex};
 use ottla_client::ClusterClient;
 use ottla_metadata::{Image, SourceEpoch};
@@ -63,6 +64,40 @@ pub(crate) async fn check(
     let calls = Vec::from_iter(by_leader.into_iter().map(|(leader, copies)| check_at(source, leader, copies)));
     agreements.extend(join_all(calls).await.into_iter().flatten().flatten());
     agreements
+}
+
+/// The partitions in which the readers here may follow those of the source.
+#[derive(Default)]
+pub(crate) struct Followable {
+    /// Their source has all copied records.
+    pub(crate) partitions: BTreeSet<TopicPartition>,
+    /// The problem of the first one whose source has lost some.
+    pub(crate) loss: Option<Problem>,
+}
+
+/// Like [`check`], but also minds the losses that the source reports. Its readers pass a gap whose records the copy may have.
+pub(crate) async fn check_for_readers(
+    context: &Context,
+    source: &Admin,
+    high_watermarks: &ByPartition<i64>,
+) -> Followable {
+    let names = Vec::from_iter(high_watermarks.keys().cloned());
+    let (agreements, losses) =
+        join(check(context, source.client(), high_watermarks), source.first_reported_losses(&names)).await;
+
+    let mut followable = Followable::default();
+    for (name, lost_from) in losses {
+        if let Some(from) = lost_from.filter(|from| *from < high_watermarks[&name]) {
+            let message = format!(
+                "the source has lost records of {name} from offset {from} on, so its groups and queues do not advance here: after a \
+                 failover they would get those that the copy has"
+            );
+            followable.loss.get_or_insert(Problem::new(ProblemKind::SourceLoss, message));
+        } else if agreements.get(&name) == Some(&Agreement::Same) {
+            followable.partitions.insert(name);
+        }
+    }
+    followable
 }
 
 fn newest_epoch(image: &Image, name: &TopicPartition) -> Option<SourceEpoch> {

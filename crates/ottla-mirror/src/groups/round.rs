@@ -21,7 +21,7 @@ use super::local::{Local, Method, Presence, Write, failure};
 use super::rules::{self, Bounds, Changes, Logs};
 use super::{about, matcher};
 use crate::context::Context;
-use crate::divergence::{self, Agreement};
+use crate::divergence;
 use crate::selection::Matcher;
 use crate::{problem, state};
 
@@ -98,7 +98,7 @@ impl<'a> Round<'a> {
         let local = Local::now(self.context, self.mirror).await?;
         let is_needless = partitions.is_empty() && !self.requires_stable;
         let present = if is_needless { ListedGroups::default() } else { local.list_groups(query).await };
-        let logs = self.logs(&local, partitions, &topic_ids).await;
+        let (logs, loss) = self.logs(&local, partitions, &topic_ids).await;
 
         let has_queues = source.groups.values().any(|group| group.listing.kind == Kind::Share);
         let copies_queues = has_queues && state::is_copied(self.context, &self.source).await?;
@@ -115,7 +115,7 @@ impl<'a> Round<'a> {
         if source.failures.is_empty() {
             outcome.orphaned = orphaned(&source, &present);
         }
-        outcome.problems.extend(source.failures.iter().map(problem::of_client));
+        outcome.problems.extend(source.failures.iter().map(problem::of_client).chain(loss));
         outcome.problems.extend(local.write_all(writes).await);
         Ok(Outcome { source, ..outcome })
     }
@@ -140,8 +140,13 @@ impl<'a> Round<'a> {
             .collect_map())
     }
 
-    /// The logs of those of `partitions` in which an offset names the same record on both sides.
-    async fn logs(&self, local: &Local<'_>, partitions: BTreeSet<TopicPartition>, topic_ids: &TopicIds) -> Logs {
+    /// The logs of those of `partitions` in which an offset names the same record on both sides, and a loss in the source.
+    async fn logs(
+        &self,
+        local: &Local<'_>,
+        partitions: BTreeSet<TopicPartition>,
+        topic_ids: &TopicIds,
+    ) -> (Logs, Option<Problem>) {
         let mut partitions = Vec::from_iter(partitions);
         partitions.retain(|name| {
             let index = PartitionIndex(name.partition);
@@ -152,13 +157,13 @@ impl<'a> Round<'a> {
         });
         let log_starts = local.log_starts(&partitions).await;
         let high_watermarks = local.high_watermarks(&partitions).await;
-        let agreements = divergence::check(self.context, self.source.client(), &high_watermarks).await;
+        let followable = divergence::check_for_readers(self.context, &self.source, &high_watermarks).await;
         let log = |name: TopicPartition| {
             let ends = log_starts.get(&name).copied().zip(high_watermarks.get(&name).copied());
-            let is_in_source = agreements.get(&name) == Some(&Agreement::Same);
+            let is_in_source = followable.partitions.contains(&name);
             (name, ends.map(|(log_start, high_watermark)| Bounds { log_start, high_watermark, is_in_source }))
         };
-        partitions.into_iter().map(log).collect_map()
+        (partitions.into_iter().map(log).collect_map(), followable.loss)
     }
 }
 

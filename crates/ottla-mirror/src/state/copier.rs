@@ -21,7 +21,7 @@ use ottla_protocol::ErrorCode;
 
 use super::source;
 use crate::context::Context;
-use crate::divergence::{self, Agreement};
+use crate::divergence;
 use crate::groups::Local;
 use crate::problem;
 use crate::selection::Matcher;
@@ -146,13 +146,14 @@ impl Copier {
         let epochs: ByPartition<_> =
             self.waiting.keys().map(|it| (it.partition.clone(), it.source_epoch)).collect_map();
         let own_ends = round.local.high_watermarks(&Vec::from_iter(epochs.keys().cloned())).await;
-        let agreements = divergence::check(round.context, round.source.client(), &own_ends).await;
+        let followable = divergence::check_for_readers(round.context, round.source, &own_ends).await;
+        outcome.problems.extend(followable.loss.filter(|loss| !outcome.problems.contains(loss)));
         let source_ends = source::high_watermarks(round.source, &epochs).await;
 
         let is_reached = |State { partition, .. }: &State, snapshot: &mut Snapshot| {
             let Some(source_end) = source_ends.get(partition) else { return false };
             let end = *snapshot.end.get_or_insert(*source_end);
-            own_ends.get(partition) >= Some(&end) && agreements.get(partition) == Some(&Agreement::Same)
+            own_ends.get(partition) >= Some(&end) && followable.partitions.contains(partition)
         };
         let (mut states, mut imports) = (Vec::new(), Vec::new());
         for (state, snapshot) in self.waiting.extract_if(.., is_reached) {

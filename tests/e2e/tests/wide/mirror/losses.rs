@@ -7,6 +7,7 @@ use anyhow::Result;
 use testkit::{Broker, Launcher, wait};
 
 use super::operator::Operator;
+use crate::queues::support::ottla;
 
 const SEGMENT: &str = "t-0/00000000000000000001.log";
 
@@ -71,6 +72,32 @@ fn a_copy_does_not_take_the_outdated_retention_of_a_restored_source() -> Result<
     operator.run("copy mirror failover old --yes");
     let settings = operator.run("copy config describe --topic t --changed");
     assert!(settings.contains("-1") && !settings.contains("3600000"), "{settings}");
+    Ok(())
+}
+
+#[test]
+fn readers_of_a_copy_do_not_pass_the_records_that_its_source_has_lost() -> Result<()> {
+    let launcher =
+        || Launcher::default().settings(["offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0"]);
+    let mut source = launcher().start()?;
+    let copy = launcher().setting("mirror.source.old.bootstrap.servers", source.bootstrap()).start()?;
+    let operator = Operator::new(&source.bootstrap(), &copy.bootstrap());
+    let read = |node: &Broker| {
+        let commands = ["consume t --group g --exit", "queue work t --exit -- cat"];
+        commands.map(|command| ottla(&node.bootstrap(), command, "").unwrap()).concat()
+    };
+    operator.run("original queue create t; original topic alter t --set segment.ms=1; echo a | original produce t");
+    read(&source);
+    operator.run("for value in lost c; do echo $value | original produce t; done; copy mirror create old");
+    wait_for_records(&operator, "a\nlost\nc\n");
+    wait::until("the readers are copied", || operator.attempt("copy group describe g && copy queue describe t").ok());
+
+    remove(&mut source, SEGMENT)?;
+    assert!(!read(&source).contains("lost"));
+    assert_rejected(&operator, "the source has lost records of t");
+    operator.run("copy mirror failover old --yes");
+    let records = read(&copy);
+    assert_eq!(records.matches("lost").count(), 2, "{records}");
     Ok(())
 }
 

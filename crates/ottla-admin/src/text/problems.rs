@@ -83,7 +83,7 @@ fn set_aside_records(disk: &DiskUsage) -> String {
     if found.iter().any(is_of_live_partition) {
         parts.push(format!(
             "broker {broker} has set aside records that may have no other copy, {}; save them with `ottla log stray adopt \
-             PATH --as NAME` or `ottla log stray export` before any `ottla log stray delete`",
+             PATH --as NAME` or `ottla log stray export` before any `ottla log stray delete`, which accepts their loss",
             strays(disk, is_of_live_partition)
         ));
     }

@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
 
 use std::fs;
+use std::path::Path;
 
 use anyhow::Result;
 use testkit::{Broker, ClusterPlan, Launcher, OttlaCli, Page, wait};
@@ -90,16 +91,18 @@ fn the_report_of_a_loss_outlives_its_offsets_and_its_directory() -> Result<()> {
 }
 
 #[test]
-fn a_node_that_has_only_its_hidden_files_begins_a_new_cluster() -> Result<()> {
-    let mut broker = Broker::start_default()?;
+fn a_node_that_has_only_its_hidden_files_begins_a_new_cluster_until_the_others_are_back() -> Result<()> {
+    let (data, old, new) = (tempfile::tempdir()?, tempfile::tempdir()?, tempfile::tempdir()?);
+    let mut broker = Launcher::default().data_dir(data.path()).start()?;
     let cli = OttlaCli::new(broker.bootstrap());
+    let move_visible = |from: &Path, to: &Path| {
+        let names = fs::read_dir(from)?.flatten().map(|entry| entry.file_name());
+        let mut visible = names.filter(|name| !name.to_string_lossy().starts_with('.'));
+        visible.try_for_each(|name| fs::rename(from.join(&name), to.join(&name)))
+    };
     cli.run(&PRODUCE, b"old\n")?;
     broker.stop()?;
-    for entry in fs::read_dir(broker.data_dir())?.flatten() {
-        if !entry.file_name().to_string_lossy().starts_with('.') {
-            fs::remove_dir_all(entry.path()).or_else(|_| fs::remove_file(entry.path()))?;
-        }
-    }
+    move_visible(broker.data_dir(), old.path())?;
 
     broker.start()?;
     broker.wait_for_log("log-dirs-emptied");
@@ -108,6 +111,12 @@ fn a_node_that_has_only_its_hidden_files_begins_a_new_cluster() -> Result<()> {
     broker.start()?;
     assert_eq!(cli.run(&CONSUME, b"")?, "new\n");
     wait_for_description(&cli, 0, "cluster");
+
+    broker.stop()?;
+    move_visible(data.path(), new.path()).and_then(|()| move_visible(old.path(), data.path()))?;
+    super::rollback::recover(&broker)?;
+    broker.start()?;
+    assert_eq!(cli.run(&CONSUME, b"")?, "old\n");
     Ok(())
 }
 

@@ -3,6 +3,7 @@
 //! A log with unsynced data requests a flush. At most one sync runs at a time; requests that arrive meanwhile share the next one, so a
 //! busy directory syncs back to back and an idle one not at all. Small appends go through the directory's [`Journal`], if it has one
 //! (`route.rs`). Otherwise a single file is synced by fdatasync, and several by [`sync_together`](disk::sync_together) (`syncer.rs`).
+//! If a flush does both, the journaled logs are acknowledged before the files of the others are synced.
 //!
 //! A sync that fails, or that takes longer than `log.dir.failure.timeout.ms`, takes the directory offline until the next start. The flusher
 //! does not interpret offsets: it returns each log's ticket to that log.
@@ -21,6 +22,7 @@ use std::time::Duration;
 use ottla_base::{Clock, Completion, DurationCounts, DurationHistogram, Instant, Job, Lane, Offset, Workers, wakeups};
 use parking_lot::Mutex;
 
+pub(crate) use self::route::TAIL_LEN_MAX;
 use self::syncer::Syncer;
 use crate::directory::health::{DirectoryFailure, DirectoryHealth};
 use crate::disk::{self, Disk, File, FileSystem};
@@ -114,7 +116,7 @@ struct State {
 /// One sync, from the submission of its job until its completion.
 struct PendingSync {
     since: Instant,
-    /// The flushables that this sync covers. Empty until the job starts.
+    /// The flushables that still wait for this sync, in the order of its plans. Empty until the job starts.
     participants: Participants,
 }
 
@@ -231,11 +233,13 @@ impl Shared {
         }
         state.sync = Some(PendingSync { since: shared.clock.now(), participants: Vec::new() });
         drop(state);
-        let job: Job = Box::new({
-            let shared = shared.clone();
-            move || shared.run_sync()
-        });
-        shared.workers.submit(shared.lane, job).expect("a log directory has one sync under way at most");
+        shared.submit(Shared::run_sync);
+    }
+
+    fn submit(self: &Arc<Shared>, step: impl FnOnce(Arc<Shared>) -> Completion + Send + 'static) {
+        let shared = self.clone();
+        let job: Job = Box::new(move || step(shared));
+        self.workers.submit(self.lane, job).expect("a log directory has one sync under way at most");
     }
 
     /// The sync job: collects the plans and syncs their files. The completion that it returns notifies the flushables.
@@ -247,8 +251,44 @@ impl Shared {
         if let Err(participants) = self.register(participants) {
             return Box::new(move || self.notify_failed(participants));
         }
+
         let began_at = self.clock.now();
-        let synced = self.syncer.sync(&mut plans).map(|()| plans.iter().map(|plan| plan.ticket).collect());
+        if let Err(error) = self.syncer.journal_tails(&mut plans) {
+            return self.end_sync(&plans, Err(error), began_at);
+        }
+        let journaled = plans.iter().filter(|plan| plan.ticket.is_journaled).count();
+        if journaled == 0 || journaled == plans.len() {
+            return self.sync_files(&plans, began_at);
+        }
+        Box::new(move || self.finish_journaled(plans, began_at))
+    }
+
+    /// Notifies the flushables whose `plans` are journaled, and goes on with the others, whose files may take much longer.
+    fn finish_journaled(self: Arc<Shared>, mut plans: Vec<FlushPlan>, began_at: Instant) {
+        if self.health.failure().is_some() {
+            return self.notify_all();
+        }
+        let mut state = self.state.lock();
+        let Some(sync) = &mut state.sync else { return };
+        let tickets = std::mem::take(&mut sync.participants).into_iter().zip(plans.iter().map(|plan| plan.ticket));
+        let (finished, waiting): (Vec<_>, Vec<_>) = tickets.partition(|(_, ticket)| ticket.is_journaled);
+        sync.participants = waiting.into_iter().map(|(flushable, _)| flushable).collect();
+        drop(state);
+
+        wakeups::batch(|| finished.into_iter().for_each(|(flushable, ticket)| flushable.finish_flush(ticket)));
+        // The others come first, in the order of the remaining participants.
+        plans.sort_by_key(|plan| plan.ticket.is_journaled);
+        self.submit(move |shared| shared.sync_files(&plans, began_at));
+    }
+
+    fn sync_files(self: Arc<Shared>, plans: &[FlushPlan], began_at: Instant) -> Completion {
+        let synced = self.syncer.sync_files(plans);
+        self.end_sync(plans, synced, began_at)
+    }
+
+    /// The last step of a sync job.
+    fn end_sync(self: Arc<Shared>, plans: &[FlushPlan], synced: disk::Result<()>, began_at: Instant) -> Completion {
+        let synced = synced.map(|()| plans.iter().map(|plan| plan.ticket).collect());
         if !plans.is_empty() {
             self.read_pacer.on_sync(began_at);
         }

@@ -9,7 +9,7 @@ use super::FlushPlan;
 use crate::journal::Tail;
 
 /// The length from which on a log's new bytes skip the journal, whatever the other logs have.
-const TAIL_LEN_MAX: u64 = 256 << 10;
+pub(crate) const TAIL_LEN_MAX: u64 = 256 << 10;
 
 /// The average length of the logs' new bytes from which on they may be bulk data: a little less than a full batch of Kafka's producer.
 const BULK_TAIL_LEN: u64 = 12 << 10;

@@ -39,6 +39,8 @@ pub(super) struct History {
     /// The least time from then to the next one.
     interval: Duration,
     trials: Trials,
+    /// True if the last flush counts for them.
+    is_measured: bool,
     /// The start and the duration of the last sync of the journal.
     journal_sync: Option<(Instant, Duration)>,
 }
@@ -50,14 +52,15 @@ impl Syncer {
         interval.saturating_sub(self.clock.now().since(began_at))
     }
 
-    /// Makes `plans` durable, and marks the tickets of those that it has journaled.
-    pub(super) fn sync(&self, plans: &mut [FlushPlan]) -> disk::Result<()> {
+    /// Begins a flush: journals those of `plans` for which that is the better route, and marks their tickets.
+    pub(super) fn journal_tails(&self, plans: &mut [FlushPlan]) -> disk::Result<()> {
         let now = self.clock.now();
         let mut history = *self.history.lock();
         let tails: Vec<_> = plans.iter().filter_map(route::short_tail).collect();
         let bytes = tails.iter().map(|tail| tail.len()).sum();
         let route = route::choose(plans.len(), tails.len(), bytes, now.since(history.began_at));
         history.began_at = now;
+        history.is_measured = route == Route::Either;
         history.interval = Duration::ZERO;
         if (route == Route::Journal || (route == Route::Either && history.trials.uses_journal()))
             && let Some(journal) = self.journal.get()
@@ -69,17 +72,22 @@ impl Syncer {
             history.journal_sync = Some((now, self.clock.now().since(now)));
             plans.iter_mut().for_each(|plan| plan.ticket.is_journaled = route::short_tail(plan).is_some());
         }
-        let synced = self.sync_files(plans, &history);
-        if route == Route::Either {
-            let tails = plans.iter().filter_map(|plan| plan.tail.as_ref());
-            history.trials.record(tails.map(Tail::len).sum(), self.clock.now().since(now));
-        }
         *self.history.lock() = history;
+        Ok(())
+    }
+
+    /// Ends the flush: syncs the files of the plans that were not journaled.
+    pub(super) fn sync_files(&self, plans: &[FlushPlan]) -> disk::Result<()> {
+        let history = *self.history.lock();
+        let synced = self.sync_directly(plans, &history);
+        if history.is_measured {
+            let tails = plans.iter().filter_map(|plan| plan.tail.as_ref());
+            self.history.lock().trials.record(tails.map(Tail::len).sum(), self.clock.now().since(history.began_at));
+        }
         synced
     }
 
-    /// Syncs the files of the plans that were not journaled.
-    fn sync_files(&self, plans: &[FlushPlan], history: &History) -> disk::Result<()> {
+    fn sync_directly(&self, plans: &[FlushPlan], history: &History) -> disk::Result<()> {
         let direct: Vec<_> = plans.iter().filter(|plan| !plan.ticket.is_journaled).collect();
         let files: Vec<_> = direct.iter().flat_map(|plan| &plan.files).cloned().collect();
         let folders: BTreeSet<_> = direct.iter().flat_map(|plan| &plan.directories).cloned().collect();

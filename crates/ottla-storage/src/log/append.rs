@@ -172,7 +172,7 @@ impl Log {
             let header = batch.header();
             let longer = len + header.size_in_bytes();
             let can_share = longer <= RUN_BYTES_MAX
-                && self.bytes_since_snapshot + (longer as u64) < SNAPSHOT_INTERVAL_BYTES
+                && !self.is_snapshot_due_after(longer)
                 && header.base_offset == next_offset
                 && has_valid_offsets(header)
                 && !header.attributes.is_control()
@@ -209,7 +209,8 @@ impl Log {
         self.producers.on_appended(header, marker);
         if let Some(log_id) = self.journaling.log_id() {
             let mut recent = active.recent.lock();
-            recent.get_or_insert_with(|| environment.recent_batches(log_id)).push(header, position, slices);
+            let recent = recent.get_or_insert_with(|| environment.recent_batches(log_id));
+            recent.push(header, position, slices, self.dirty_files.expects_journal(position));
         }
         let is_new_epoch = self.epochs.assign(header.leader_epoch, header.base_offset);
         let of_readers = &self.shared.checks.epochs;
@@ -263,11 +264,16 @@ impl Log {
         Ok(())
     }
 
-    /// True if an append of `batch` has to sync first: the name of a new log, or the files that a roll syncs. Errors: `CorruptBatch`,
-    /// `Disk`.
+    /// True if an append of `batch` may have to sync: the name of a new log, or the files that a roll or a snapshot syncs. Errors:
+    /// `CorruptBatch`, `Disk`.
     pub fn append_needs_sync(&mut self, batch: &Batch, now: Timestamp) -> Result<bool> {
         let header = Header { base_offset: self.log_end_offset(), ..*batch.header() };
-        Ok(self.is_new || self.must_roll(&header, now)?)
+        Ok(self.is_new || self.is_snapshot_due_after(batch.size_in_bytes()) || self.must_roll(&header, now)?)
+    }
+
+    /// The first snapshot in a leader epoch syncs the checkpoint of the epochs.
+    fn is_snapshot_due_after(&self, len: usize) -> bool {
+        self.bytes_since_snapshot + len as u64 >= SNAPSHOT_INTERVAL_BYTES
     }
 
     /// True if [`Log::append_replicated`] of `bytes` is expected to write to the page cache and to do nothing else.
@@ -278,13 +284,16 @@ impl Log {
         let fits = size > 0 && size + bytes.len() as u64 <= u64::from(self.config.segment_bytes);
         is_whole
             && fits
+            && !self.is_snapshot_due_after(bytes.len())
             && first.base_offset == self.log_end_offset()
             && self.must_roll(&first, now).is_ok_and(|must| !must)
     }
 
     /// True if the active segment is expected to take batches of `len` bytes with the time `now`, so that their appends need no sync.
     pub fn has_room_without_roll(&mut self, len: usize, now: Timestamp) -> bool {
-        !self.is_new && self.must_roll_for(len, self.log_end_offset() + len as i64, now, now).is_ok_and(|must| !must)
+        !self.is_new
+            && !self.is_snapshot_due_after(len)
+            && self.must_roll_for(len, self.log_end_offset() + len as i64, now, now).is_ok_and(|must| !must)
     }
 
     fn must_roll(&mut self, header: &Header, now: Timestamp) -> Result<bool> {

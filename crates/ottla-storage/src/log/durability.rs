@@ -17,7 +17,7 @@ use super::Log;
 use crate::disk::File;
 use crate::disk::file_by_name::FileByName;
 use crate::error::{Error, Result};
-use crate::flush::{FlushPlan, FlushTicket};
+use crate::flush::{FlushPlan, FlushTicket, TAIL_LEN_MAX};
 use crate::formats::file_names::{OFFSET_INDEX, TIME_INDEX, TXN_INDEX};
 use crate::journal::Tail;
 use crate::segment::{Segment, WrittenFile};
@@ -28,6 +28,8 @@ pub(crate) struct DirtyFiles {
     unflushed: Unsynced,
     /// The files of the flush under way, with its ticket.
     flushing: Option<(FlushTicket, Unsynced)>,
+    /// The position in the active segment up to which the last flush has journaled it, if it did.
+    journaled_len: Option<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -75,6 +77,11 @@ impl DirtyFiles {
     /// Notes that the folder has file names that are not durable.
     pub(crate) fn mark_folder(&mut self) {
         self.unflushed.names = true;
+    }
+
+    /// True if the journal is likely to get the bytes at `position` of the active segment, as it got those shortly before.
+    pub(crate) fn expects_journal(&self, position: u64) -> bool {
+        self.journaled_len.is_some_and(|len| position < len + TAIL_LEN_MAX)
     }
 
     /// True if anything is not known to be durable.
@@ -253,6 +260,8 @@ impl Log {
         if !ticket.is_journaled {
             synced.segments.values().for_each(|dirty| dirty.segment.on_synced(dirty.flushed_len));
         }
+        self.dirty_files.journaled_len =
+            synced.segments.values().next().filter(|_| ticket.is_journaled).map(|dirty| dirty.flushed_len);
         let has_moved = ticket.up_to > self.durable_offset();
         if has_moved {
             self.shared.durable_offset.set(ticket.up_to);

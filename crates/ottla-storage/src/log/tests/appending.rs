@@ -393,3 +393,18 @@ fn a_log_that_is_opened_anew_repeats_no_generation() {
     drop(log);
     assert!(fixture.recover(0).0.generation() > before);
 }
+
+#[test]
+fn the_append_that_takes_a_snapshot_is_known_to_block() {
+    let fixture = Fixture::new();
+    let mut log = fixture.create();
+    append(&mut log, &["a"]);
+    let next = batch(&["b"]).batch.with_position(Offset(1), LeaderEpoch(0));
+
+    for (bytes_since_snapshot, blocks) in [(0, false), ((64 << 20) - 1, true)] {
+        log.bytes_since_snapshot = bytes_since_snapshot;
+        assert_eq!(log.append_needs_sync(&next, NOW).unwrap(), blocks);
+        assert_eq!(log.takes_without_sync(&next.bytes(), NOW), !blocks);
+        assert_eq!(log.has_room_without_roll(next.size_in_bytes(), NOW), !blocks);
+    }
+}

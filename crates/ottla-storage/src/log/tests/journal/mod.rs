@@ -346,3 +346,23 @@ fn an_erasure_leaves_no_earlier_record_in_either_file() {
         assert_eq!(read_all(&node.log(1).reader()), numbers(0..rounds + 1));
     }
 }
+
+#[test]
+fn journaled_logs_do_not_wait_for_the_files_of_others_in_their_flush() {
+    let node = start(&new_disk(), 4);
+    write(&node, 1);
+    for index in 0..4 {
+        if index % 2 == 1 {
+            node.log(index).roll(NOW).unwrap();
+        }
+        append_numbers(&mut node.log(index), index + 1);
+        node.request(index);
+    }
+    let durable = || [0, 1, 2, 3].map(|index| node.log(index).durable_offset().0);
+
+    node.workers.flush.run_job();
+    node.workers.flush.complete();
+    assert_eq!(durable(), [2, 1, 4, 1]);
+    node.workers.flush.run_all();
+    assert_eq!(durable(), [2, 3, 4, 5]);
+}

@@ -129,6 +129,23 @@ impl Partition {
         Ok(fetched(records))
     }
 
+    /// Like [`Partition::read_as_replica`], with a [wait for records](Partition::wait_for_log_end) if it finds none.
+    pub fn read_or_wait_as_replica(
+        &self,
+        fetch: &FollowerFetch,
+        now: Instant,
+    ) -> Result<(ReplicaRead, Option<Wait>), Error> {
+        let read = self.read_as_replica(fetch, now)?;
+        if !matches!(&read, ReplicaRead::Fetched(fetched) if fetched.records.is_empty()) {
+            return Ok((read, None));
+        }
+
+        let wait = self.wait_for_log_end(fetch.position.offset + 1)?;
+        // The wait would miss the end of a leadership that came before it.
+        self.check_leader_epoch(Some(fetch.position.leader_epoch))?;
+        Ok((read, Some(wait)))
+    }
+
     /// The answer to a follower's Fetch in `leader_epoch` that has found no records, and has waited since. Errors: those of
     /// [`Partition::check_leader_epoch`].
     pub fn offsets_for_follower(&self, leader_epoch: LeaderEpoch) -> Result<Fetched, Error> {

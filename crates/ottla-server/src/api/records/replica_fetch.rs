@@ -180,15 +180,13 @@ impl ReplicaFetch {
             // A throttled partition comes last, and its ration is often smaller than a batch.
             let at_least_one_batch = bytes == 0 || (ration.is_some() && bytes_max > 0);
             let fetch = FollowerFetch { bytes_max, at_least_one_batch, ..*fetch };
-            // The wait begins before the read, so that it does not miss the end of a leadership.
-            let wait = partition.wait_for_log_end(fetch.position.offset + 1);
-            match (partition.read_as_replica(&fetch, now), wait) {
-                (Ok(ReplicaRead::Fetched(fetched)), Ok(wait)) if fetched.records.is_empty() => {
+            match partition.read_or_wait_as_replica(&fetch, now) {
+                Ok((_, Some(wait))) => {
                     self.quiet.insert((topic_id, index), (partition.clone(), fetch.position.leader_epoch));
                     self.session.lock().insert(query, wait);
                 }
-                (read, wait) => {
-                    let data = partition_data(index, read.and_then(|read| wait.map(|_| read)));
+                read => {
+                    let data = partition_data(index, read.map(|(read, _)| read));
                     let read_bytes = data.records.as_ref().map_or(0, |records| records.len());
                     if ration.is_some() {
                         self.broker.partitions.replicas().throttles().leader.charge(read_bytes);

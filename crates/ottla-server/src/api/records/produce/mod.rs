@@ -11,6 +11,7 @@
 //! while a coordinator is asked about the first batch of a transaction (`produce/transaction.rs`), and while the registry is
 //! asked about a schema id (`produce/schemas.rs`).
 
+mod burst;
 mod schemas;
 mod transaction;
 
@@ -36,6 +37,7 @@ use ottla_protocol::{ErrorCode, tags};
 use ottla_replica::{AppendResult, Partition, ProduceOptions, RequiredAcks};
 use ottla_security::acl::{Resource, Rights};
 
+use self::burst::Burst;
 use self::schemas::Schemas;
 use self::transaction::Transaction;
 use crate::api::access::Access;
@@ -109,6 +111,7 @@ struct ProduceProgress {
     memory: MemoryPermit,
     /// The last partition whose append has waited for its Redis stream to load.
     loading: Option<Arc<Partition>>,
+    burst: Option<Burst>,
 }
 
 /// The reason for which appending has stopped.
@@ -166,6 +169,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outc
     let terms = required_acks.map(|acks| ProduceOptions { acks, zstd_is_allowed, may_block: false, now });
     let Call { connection, client_id, memory, rights, .. } = call;
     let schemas = Schemas::new(connection.id);
+    let batches = topics.iter().map(|topic| topic.remaining.len()).sum();
+    let burst = Burst::of(connection, batches, || remaining_bytes(&topics)).inspect(Burst::on_request);
     let mut progress = ProduceProgress {
         acks,
         timeout_ms,
@@ -177,6 +182,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outc
         client_id,
         memory,
         loading: None,
+        burst,
     };
     let Some(transaction) = progress.transaction.take_if(|transaction| transaction.needs_coordinator()) else {
         return progress.finish(broker, connection);
@@ -308,9 +314,10 @@ impl ProduceProgress {
 
     fn respond(self, connection: &ConnectionInfo) -> Outcome<ProduceResponse> {
         drop(self.memory);
+        let burst = self.burst.inspect(Burst::on_appended).map(|burst| (burst, timer::now()));
         match self.acks {
             0 => respond_without_acks(&self.topics, connection, self.client_id.as_deref()),
-            -1 => respond_when_acknowledged(self.topics, self.timeout_ms),
+            -1 => respond_when_acknowledged(self.topics, self.timeout_ms, burst),
             _ => Outcome::Done(response(self.topics)),
         }
     }
@@ -338,7 +345,11 @@ fn respond_without_acks(
     Outcome::Close
 }
 
-fn respond_when_acknowledged(mut outcomes: Vec<TopicOutcome>, timeout_ms: i32) -> Outcome<ProduceResponse> {
+fn respond_when_acknowledged(
+    mut outcomes: Vec<TopicOutcome>,
+    timeout_ms: i32,
+    burst: Option<(Burst, timer::Instant)>,
+) -> Outcome<ProduceResponse> {
     let has_appended = |topic: &TopicOutcome| topic.partitions.iter().any(|partition| partition.result.is_ok());
     if !outcomes.iter().any(has_appended) {
         return Outcome::Done(response(outcomes));
@@ -360,6 +371,9 @@ fn respond_when_acknowledged(mut outcomes: Vec<TopicOutcome>, timeout_ms: i32) -
                     outcome.result = Err(failure);
                 }
             }
+        }
+        if let Some((burst, appended_at)) = burst {
+            Box::pin(burst.ended(appended_at)).await;
         }
         response(outcomes)
     })

@@ -1,8 +1,8 @@
 //! [`Burst`]: acknowledges the requests of a saturated producer together, if they have many small batches.
 //!
-//! Java's producer has a fixed number of buffers, one for each batch. With many partitions, five such requests can use them up. Each response
-//! then frees just enough for another one of a record or two per batch, which costs five times the CPU of full batches. Responses that come
-//! together free a buffer for every partition, and the batches fill. A connection that the broker keeps up with never waits here.
+//! Java's producer has a fixed number of buffers, one for each batch. With many partitions, five such requests can use them up. Each
+//! response then frees just enough for another one of a record or two per batch, which costs five times the CPU of full batches. Responses
+//! that come together free a buffer for every partition, and the batches fill. A connection that the broker keeps up with never waits here.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -344,7 +344,12 @@ impl File for OsFile {
     }
 
     fn sync_data(&self) -> Result<()> {
-        call("sync", &self.path, || rustix::fs::fdatasync(&self.file))
+        call("sync", &self.path, || rustix::fs::fdatasync(&self.file))?;
+        // If ext4 is shut down during the call, it may report success for blocks that it has not recorded. Even an empty read fails then.
+        call("sync", &self.path, || match rustix::io::pread(&self.file, &mut [0_u8; 0], 0) {
+            Err(Errno::IO) => Err(Errno::IO),
+            _ => Ok(()),
+        })
     }
 
     #[expect(unsafe_code, reason = "rustix has no sync_file_range")]

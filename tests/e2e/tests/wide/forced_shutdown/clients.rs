@@ -39,7 +39,7 @@ pub(super) fn value(number: usize) -> String {
 }
 
 #[expect(clippy::disallowed_methods, reason = "retention compares the timestamps with the real time")]
-fn request(topic: &str, mut batch: BatchBuilder, key: &str, value: &str) -> ProduceRequest {
+pub(super) fn request(topic: &str, mut batch: BatchBuilder, key: &str, value: &str) -> ProduceRequest {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64;
     batch.append(Timestamp(now), Some(key.as_bytes()), Some(value.as_bytes()));
     requests::produce(topic, 0, batch.build().bytes(), -1)

@@ -2,6 +2,7 @@
 
 mod clients;
 mod disks;
+mod routes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -73,10 +73,7 @@ impl Partition {
     /// applies the role of that epoch or a later one.
     pub fn on_unclean_election(&self, epoch: LeaderEpoch) {
         let mut state = self.lock();
-        if state.unclean_epoch < Some(epoch) {
-            state.unclean_epoch = Some(epoch);
-            state.may_have_copied_gaps = true;
-        }
+        state.unclean_epoch = state.unclean_epoch.max(Some(epoch));
     }
 
     /// The offset from which on the last unclean election may have lost records that another replica had. `None` if

@@ -50,8 +50,6 @@ impl Partition {
         self.faults.set_spare(!own.is_in_sync && assignment.has_enough_in_sync());
         // The change that unfenced this broker has taken a replica with lost records out of the ISR. If it is a member now, it has joined.
         let is_sound = assignment.leader.is_some() && own.is_in_sync && own.is_active;
-        state.may_have_copied_gaps =
-            assignment.is_recovering || (state.may_have_copied_gaps && (!is_sound || self.has_set_aside()));
         let repaired = if is_sound { self.on_in_sync(&mut state) } else { Ok(false) };
         self.publish_and_flush(state);
         if is_new_epoch {

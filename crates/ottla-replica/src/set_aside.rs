@@ -91,7 +91,8 @@ fn verify_one(replica: &Partition, aside: &mut SetAside) -> Result<Verification,
         log: if is_only_replica { &verifying } else { replica.log() },
         durable_offset: durable_and_whole(&state.log),
         is_complete: has_caught_up && replica.is_in_sync() && state.log.condition() == Condition::Sound,
-        is_compacted: state.log.config().compaction.is_some() && !state.may_have_copied_gaps,
+        // The gaps of an uncleanly elected leader look like compaction, and stay after this replica has been in sync with it.
+        is_compacted: state.log.config().compaction.is_some() && state.unclean_epoch.is_none(),
     };
     drop(state);
     Ok(aside.verify(replacement)?)

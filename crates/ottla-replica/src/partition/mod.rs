@@ -182,7 +182,6 @@ impl Partition {
                 may_be_outdated: false,
                 first_epoch: None,
                 unclean_epoch: None,
-                may_have_copied_gaps: false,
                 accepts_unclean_losses: false,
                 partition_epoch: PartitionEpoch(0),
                 assigned_ack_level: AckLevel::Durable,

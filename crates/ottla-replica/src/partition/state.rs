@@ -21,8 +21,6 @@ pub(crate) struct State {
     pub(crate) first_epoch: Option<LeaderEpoch>,
     /// The last leader epoch whose leader was not known to have all acknowledged records.
     pub(crate) unclean_epoch: Option<LeaderEpoch>,
-    /// True if set-aside records may have been fetched again from a leader with gaps.
-    pub(crate) may_have_copied_gaps: bool,
     /// The topic's own `unclean.leader.election.enable`.
     pub(crate) accepts_unclean_losses: bool,
     /// The partition epoch of the metadata in force.

@@ -45,7 +45,7 @@ worlds! {
     clusters_mirror: Mirror on 3, found_bugs [133, 208, 237, 243], first 5;
     power_cut: PowerCut on 3, found_bugs [62], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], first 10;
-    storage_records: StorageRecords on 3, found_bugs [23, 27, 33], first 8;
+    storage_records: StorageRecords on 3, found_bugs [23, 27, 33, 263], first 8;
     storage_moves: StorageMoves on 4, found_bugs [6, 103], first 4;
     storage_transactions: StorageTransactions on 3, found_bugs [138], first 4;
     node_accidents: Accidents on 1, found_bugs [34], first 40;

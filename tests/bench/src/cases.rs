@@ -9,9 +9,9 @@ use crate::case::*;
 use crate::metric::number;
 
 /// The partition counts of the standard workload.
-pub(crate) const PARTITIONS: [usize; 4] = [10, 100, 1_000, 10_000];
+pub(crate) const PARTITIONS: [usize; 3] = [10, 100, 1_000];
 /// The offered loads of the latency curve, in records per second.
-pub(crate) const OFFERED: [u32; 5] = [1_000, RATE, 20_000, 50_000, 100_000];
+pub(crate) const OFFERED: [u32; 4] = [1_000, RATE, 20_000, 100_000];
 
 /// The window for peak throughput: long enough for the kernel to write back what Kafka leaves in the page cache.
 const PEAK_SECONDS: f64 = 20.0;
@@ -73,12 +73,8 @@ fn common(site: Site) -> Vec<Case> {
     let sustained = |count| Case { seconds: SUSTAINED_SECONDS, ..standard("sustained", Table::Sustained, count) };
     let flood =
         |partitions| Case { seconds: PEAK_SECONDS, ..keyed("flood", Table::Flood, site, partitions, UNLIMITED) };
-    let bulk = |acks| replay("bulk", "1 MB batches", site, acks, BULK);
     let mut cases = vec![
-        Case { seconds: PEAK_SECONDS, ..bulk(Defaults) },
-        bulk(Cached),
-        bulk(Synced),
-        fetch("cache", "4 MB fetches", site, FOUR_MB),
+        Case { seconds: PEAK_SECONDS, ..replay("bulk", "1 MB batches", site, Defaults, BULK) },
         fetch("disk", "4 MB fetches from disk", site, Fetch { source: Source::Disk, ..FOUR_MB }),
     ];
     cases.extend([10, 1_000].map(flood));
@@ -139,7 +135,10 @@ fn features() -> Vec<Case> {
         ..case(name, title, Table::Transactions, Load::Transactions(producers))
     };
     vec![
+        replay("bulk", "1 MB batches", OneNode, Synced, BULK),
+        replay("bulk", "1 MB batches", OneNode, Cached, BULK),
         replay("tls", "1 MB batches over TLS", OneNode, Cached, Replay { is_tls: true, ..BULK }),
+        fetch("cache", "4 MB fetches", OneNode, FOUR_MB),
         fetch("tls", "4 MB fetches over TLS", OneNode, Fetch { is_tls: true, ..FOUR_MB }),
         transactions("transactions-1", "1 transactional producer", 1),
         transactions("transactions-32", "32 transactional producers", 32),
@@ -150,24 +149,12 @@ fn features() -> Vec<Case> {
 fn hot_path() -> Vec<Case> {
     let cached = |name, title, load| Case { acks: Cached, ..case(name, title, Table::HotPath, load) };
     let hot = |name, title, load| cached(name, title, Load::HotPath(load));
-    let produce = |batch, requests_per_second| HotPath {
-        batch,
-        is_fetch: false,
-        connections: 1,
-        in_flight: 5,
-        requests_per_second,
-    };
-    let small = produce(ONE_RECORD, 12_500);
-    let many = HotPath { connections: 50, in_flight: 1, ..small };
-    let lone = HotPath { in_flight: 1, ..produce(ONE_RECORD, 1_000) };
-    let fetch = HotPath { is_fetch: true, in_flight: 1, ..produce(MEDIUM, 6_250) };
+    let produce =
+        HotPath { batch: ONE_RECORD, is_fetch: false, connections: 50, in_flight: 1, requests_per_second: 12_500 };
+    let fetch = HotPath { batch: MEDIUM, is_fetch: true, connections: 1, in_flight: 1, requests_per_second: 6_250 };
     vec![
-        hot("hot-small-1", "produce a record, 5 in flight", small),
-        Case { partitions: 10, ..hot("hot-small-50", "produce a record, 50 connections", many) },
+        Case { partitions: 10, ..hot("hot-small-50", "produce a record, 50 connections", produce) },
         Case { partitions: 10, ..cached("http-50", "POST a record over HTTP, 50 connections", Load::Http(50)) },
-        Case { acks: Synced, ..hot("hot-durable", "produce a lone record, both synced", lone) },
-        hot("hot-batch-16k", "produce 16 KB, 5 in flight", produce(MEDIUM, 3_750)),
-        hot("hot-batch-1m-100", "produce 1 MB, 5 in flight", produce(LARGE_OF_SMALL, 100)),
         hot("hot-fetch-16k", "fetch 16 KB", fetch),
     ]
 }
@@ -180,7 +167,6 @@ fn queues_and_streams() -> Vec<Case> {
         queue("queue-1x1", "1 worker, 1 job at a time", jobs(1, 1)),
         queue("queue-100x1", "100 workers, 1 job at a time", jobs(100, 1)),
         queue("queue-10x10", "10 workers, 10 jobs at a time", jobs(10, 10)),
-        queue("queue-100x100", "100 workers, 100 jobs at a time", jobs(100, 100)),
         queue("queue-latency", "from adding a job to an idle worker", Queue::Latency),
         stream("stream-add-1", "XADD", Stream::Add { pipelined: 1 }),
         stream("stream-add-16", "XADD, 16 in a pipeline", Stream::Add { pipelined: 16 }),

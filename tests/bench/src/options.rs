@@ -37,7 +37,7 @@ pub(crate) struct Options {
     /// The directory for the data, on a block device
     #[arg(long, default_value = "target/bench")]
     pub(crate) dir: PathBuf,
-    /// The file whose rows are replaced; any but the default leaves the documents alone
+    /// The file whose rows are replaced; only the default and tests/bench/results-xfs.json update the documents
     #[arg(long, value_name = "FILE", default_value = report::RESULTS)]
     pub(crate) results: PathBuf,
 }

@@ -16,7 +16,7 @@ use std::thread;
 
 use anyhow::{Context, Result};
 
-use crate::case::{Acks, Case, Load};
+use crate::case::{Case, Load};
 use crate::cases;
 use crate::process::Process;
 
@@ -39,7 +39,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let listeners = (0..case.site.nodes()).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<io::Result<Vec<_>>>()?;
     let addresses = listeners.iter().map(TcpListener::local_addr).collect::<io::Result<Vec<_>>>()?;
     addresses.iter().for_each(|address| println!("{address}"));
-    if let (Load::HotPath(load), Acks::Cached) = (case.load, case.acks) {
+    if let Load::HotPath(load) = case.load {
         let floor = cached::Floor::new(&case, load, &options.directory)?;
         accept(&listeners, &|socket| floor.serve(socket));
     } else {

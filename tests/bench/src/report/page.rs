@@ -11,6 +11,7 @@ use anyhow::{Context, Result};
 use super::plot::Plot;
 use super::results::Results;
 use super::tables::{self, layout};
+use super::{RESULTS, XFS_RESULTS};
 use crate::case::{Site, Table};
 use crate::cases::{self, OFFERED, PARTITIONS};
 
@@ -18,15 +19,19 @@ const PAGE: &str = "docs/benchmarks.md";
 const README: &str = "README.md";
 
 /// Updates the documents and their plots below the current directory.
-pub(super) fn write(results: &Results) -> Result<()> {
-    let files = files(Path::new("."), results)?;
+pub(super) fn write() -> Result<()> {
+    let files = files(Path::new("."))?;
     files.iter().try_for_each(|(path, text)| std::fs::write(path, text).with_context(|| format!("write {path}")))
 }
 
 /// The content of each file by its path in `workspace`.
-fn files(workspace: &Path, results: &Results) -> Result<BTreeMap<String, String>> {
-    let mut page =
-        BTreeMap::from([("machine", format!("{}.\n", results.machine)), ("losses", tables::losses(results))]);
+fn files(workspace: &Path) -> Result<BTreeMap<String, String>> {
+    let results = &Results::read(&workspace.join(RESULTS))?;
+    let mut page = BTreeMap::from([
+        ("machine", format!("{}.\n", results.machine)),
+        ("losses", tables::losses(results)),
+        ("XFS", tables::highlights(&Results::read(&workspace.join(XFS_RESULTS))?)),
+    ]);
     for case in cases::all().iter().filter(|case| !matches!(case.table, Table::Keyed | Table::Offered)) {
         page.entry(layout(case.table).name).or_insert_with(|| tables::table(results, case.table));
     }
@@ -73,12 +78,11 @@ mod tests {
     use testkit::build::workspace_dir;
 
     use super::*;
-    use crate::report::RESULTS;
 
     #[test]
     fn documents_show_the_stored_results() -> Result<()> {
         let workspace = workspace_dir();
-        for (path, text) in files(&workspace, &Results::read(&workspace.join(RESULTS))?)? {
+        for (path, text) in files(&workspace)? {
             let found = std::fs::read_to_string(workspace.join(&path))?;
             assert!(found == text, "{path} is stale: run `cargo xtask bench render`");
         }

@@ -32,50 +32,47 @@ pub(super) struct Layout {
     /// The name of its markers, and of its cases in other tables.
     pub(super) name: &'static str,
     pub(super) metrics: &'static [Metric],
-    /// True if its figures depend on the length of the window, which it then states.
-    has_windows: bool,
 }
 
 pub(super) fn layout(table: Table) -> Layout {
-    let short = |name, metrics| Layout { name, metrics, has_windows: false };
-    let long = |name, metrics| Layout { name, metrics, has_windows: true };
-    match table {
-        Table::Keyed => short("short windows", &[P50Ms, P99Ms, Cores]),
-        Table::Offered => short("offered load", &[EndToEndP50Ms, EndToEndP99Ms, Cores]),
-        Table::Sustained => long("sustained", &[P99Ms, P999Ms, Cores, DiskWritesPerS]),
-        Table::Flood => long("no rate limit", &[RecordsPerS, CpuUsPerRecord]),
-        Table::Compressed => long("compressed", &[RecordsPerS, CpuUsPerRecord]),
-        Table::Java => long("Java producer", &[NewP99Ms, AfterBurstP99Ms]),
-        Table::Conditions => short("standard workload", &[P99Ms, Cores]),
-        Table::Replay => long("produce", &[MbPerS, P99Ms, CpuUsPerRequest]),
-        Table::Fetch => short("fetch", &[MbPerS, CpuSPerGb]),
-        Table::Transactions => short("transactions", &[RecordsPerS, CpuUsPerRecord]),
-        Table::Compaction => short("compaction", &[CpuSPerGb]),
-        Table::HotPath => short("hot path", &[RequestsPerS, CpuUsPerRequest]),
-        Table::Queues => short("queues", &[RecordsPerS, CpuUsPerRecord, P50Ms]),
-        Table::Jobs => short("jobs", &[RecordsPerS, CpuUsPerRecord, Cores, ResidentMb]),
-        Table::Streams => short("streams", &[RecordsPerS, CpuUsPerRecord]),
-        Table::Registry => short("registry", &[RequestsPerS, CpuUsPerRequest, CpuRatio, FailoverMs]),
-        Table::Mirror => long("mirror", &[MbPerS, CpuSPerGb, SourceCpuSPerGb]),
-        Table::MirrorPartitions => long("mirrored partitions", &[ResidentMb, Cores]),
-    }
+    let (name, metrics): (_, &[Metric]) = match table {
+        Table::Keyed => ("short windows", &[P50Ms, P99Ms, Cores]),
+        Table::Offered => ("offered load", &[EndToEndP50Ms, EndToEndP99Ms, Cores]),
+        Table::Sustained => ("sustained", &[P99Ms, P999Ms, Cores, DiskWritesPerS]),
+        Table::Flood => ("no rate limit", &[RecordsPerS, CpuUsPerRecord]),
+        Table::Compressed => ("compressed", &[RecordsPerS, CpuUsPerRecord]),
+        Table::Java => ("Java producer", &[NewP99Ms, AfterBurstP99Ms]),
+        Table::Conditions => ("standard workload", &[P99Ms, Cores]),
+        Table::Replay => ("produce", &[MbPerS, P99Ms, CpuUsPerRequest]),
+        Table::Fetch => ("fetch", &[MbPerS, CpuSPerGb]),
+        Table::Transactions => ("transactions", &[RecordsPerS, CpuUsPerRecord]),
+        Table::Compaction => ("compaction", &[CpuSPerGb]),
+        Table::HotPath => ("small requests", &[RequestsPerS, CpuUsPerRequest]),
+        Table::Queues => ("queues", &[RecordsPerS, CpuUsPerRecord, P50Ms]),
+        Table::Jobs => ("jobs", &[RecordsPerS, CpuUsPerRecord, Cores, ResidentMb]),
+        Table::Streams => ("streams", &[RecordsPerS, CpuUsPerRecord]),
+        Table::Registry => ("registry", &[RequestsPerS, CpuUsPerRequest, CpuRatio, FailoverMs]),
+        Table::Mirror => ("mirror", &[MbPerS, CpuSPerGb, SourceCpuSPerGb]),
+        Table::MirrorPartitions => ("mirrored partitions", &[ResidentMb, Cores]),
+    };
+    Layout { name, metrics }
 }
 
 /// A row for each measured case of `table`, with the figures of all subjects side by side.
 pub(super) fn table(results: &Results, table: Table) -> String {
-    let Layout { metrics, has_windows, .. } = layout(table);
+    let metrics = layout(table).metrics;
     let mut cases = cases::all();
     cases.retain(|case| case.table == table && results.row(&case.name, Ottla).is_some());
     let mut subjects = vec![Ottla, Kafka, Redis, MirrorMaker, Floor];
     subjects.retain(|subject| cases.iter().any(|case| results.row(&case.name, *subject).is_some()));
     let legend = side_by_side(subjects.iter().map(Subject::to_string));
     let mut head = vec![legend.as_str()];
-    head.extend(metrics.iter().map(|metric| metric.title()).chain(has_windows.then_some("rounds")));
+    head.extend(metrics.iter().map(|metric| metric.title()).chain(["rounds"]));
     let line = |case: &Case| {
         let rows = Vec::from_iter(subjects.iter().map(|subject| results.row(&case.name, *subject)));
         let mut cells = vec![case.title.clone()];
         cells.extend(metrics.iter().map(|metric| side_by_side(rows.iter().map(|row| figure(*row, *metric)))));
-        cells.extend(has_windows.then(|| windows(&rows)));
+        cells.push(windows(&rows));
         cells
     };
     markdown(&head, cases.iter().map(line))
@@ -85,7 +82,7 @@ pub(super) fn table(results: &Results, table: Table) -> String {
 pub(super) fn losses(results: &Results) -> String {
     let mut lines = Vec::new();
     for case in cases::all() {
-        let Layout { name, metrics, .. } = layout(case.table);
+        let Layout { name, metrics } = layout(case.table);
         let Some(ottla) = results.row(&case.name, Ottla) else { continue };
         let mut title = format!("{name}: {}", case.title);
         for &metric in metrics {
@@ -99,9 +96,10 @@ pub(super) fn losses(results: &Results) -> String {
     markdown(&["", "", "Ottla", "Kafka"], lines)
 }
 
-/// The table of the README. Its rows are fixed, whoever wins them.
+/// The table of the README, as far as it was measured. Its rows are fixed, whoever wins them.
 pub(super) fn highlights(results: &Results) -> String {
-    let lines = HIGHLIGHTS.map(|(what, name, metric)| {
+    let measured = HIGHLIGHTS.into_iter().filter(|(_, name, _)| results.row(name, Kafka).is_some());
+    let lines = measured.map(|(what, name, metric)| {
         let case = cases::named(name).expect("a highlight names a case");
         let rows = [Ottla, Kafka].map(|subject| results.row(name, subject));
         vec![format!("{}: {what}", case.title), figure(rows[0], metric), figure(rows[1], metric), windows(&rows)]

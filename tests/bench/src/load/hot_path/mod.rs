@@ -13,7 +13,7 @@ use self::replay::Replayer;
 use super::bulk::Log;
 use super::{ACK_LATENCY, Driver};
 use crate::batches;
-use crate::case::{Acks, Case, HotPath};
+use crate::case::{Case, HotPath};
 use crate::cluster::Server;
 use crate::meter::Meter;
 use crate::metric::{Metric, Round};
@@ -76,8 +76,7 @@ impl Requests {
             let offsets = (0..WORKING_SET_BYTES / batch.len()).map(|index| Offset((index * load.batch.records) as i64));
             offsets.map(|offset| prebuilt::fetch(topic, offset, batch.len())).collect()
         } else {
-            let acks = if case.acks == Acks::Cached { 1 } else { -1 };
-            (0..case.partitions as i32).map(|index| prebuilt::produce(topic, index, batch.clone(), acks)).collect()
+            (0..case.partitions as i32).map(|index| prebuilt::produce(topic, index, batch.clone())).collect()
         };
         Ok(Requests { all: all?, batch_bytes: batch.len() })
     }

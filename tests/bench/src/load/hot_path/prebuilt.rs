@@ -60,9 +60,9 @@ impl ExpectedResponse {
     }
 }
 
-/// A Produce with one batch for one partition.
-pub(crate) fn produce(topic: &str, partition: i32, batch: Bytes, acks: i16) -> Result<PrebuiltRequest> {
-    PrebuiltRequest::new(PRODUCE_VERSION, &requests::produce(topic, partition, batch, acks), |error_code| {
+/// A Produce with `acks=1` and one batch for one partition.
+pub(crate) fn produce(topic: &str, partition: i32, batch: Bytes) -> Result<PrebuiltRequest> {
+    PrebuiltRequest::new(PRODUCE_VERSION, &requests::produce(topic, partition, batch, 1), |error_code| {
         let partition = PartitionProduceResponse::default().with_index(partition).with_error_code(error_code);
         let topic =
             TopicProduceResponse::default().with_name(topic_name(topic)).with_partition_responses(vec![partition]);
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn right_answer_passes_and_any_error_code_fails() {
-        let expected = produce("t", 0, Bytes::from_static(b"batch"), 1).unwrap().expected;
+        let expected = produce("t", 0, Bytes::from_static(b"batch")).unwrap().expected;
         let mut answer = vec![0; expected.length];
         assert_eq!(expected.error_bytes_at.len(), 2, "one error code of two bytes");
         expected.check(&answer, answer.len()).unwrap();

@@ -182,6 +182,16 @@ mod tests {
         ]
     }
 
+    /// The size of the topic id and the epoch that follow a committed offset of version 1. Kafka writes that value without them.
+    fn optional_bytes(record: &Record) -> usize {
+        match record {
+            Record::OffsetCommit { value: Some(value), .. } if value.expire_timestamp.is_some() => {
+                value.topic_id.map_or(0, |_| 16) + value.commit_epoch.map_or(0, |_| 4)
+            }
+            _ => 0,
+        }
+    }
+
     #[test]
     fn decode_refuses_unknown_key_versions() {
         for version in [-1, 4, 9, 17, i16::MAX] {
@@ -224,9 +234,7 @@ mod tests {
                 let Encoded { key, value } = damaged.encode();
                 prop_assert_eq!(Record::decode(Some(&key), value.as_deref()), Ok(damaged));
             }
-            // Only the topic's id that follows a value of version 1 may be missing.
-            let may_end = matches!(record, Record::OffsetCommit { .. }) && value[..2] == [0, 1] && at + 16 >= value.len();
-            prop_assert!(may_end || Record::decode(Some(&key), Some(&value[..at])).is_err());
+            prop_assert!(at + optional_bytes(&record) >= value.len() || Record::decode(Some(&key), Some(&value[..at])).is_err());
         }
     }
 }

@@ -120,14 +120,16 @@ pub(super) fn decode(bytes: &[u8]) -> Result<CommittedOffset, DecodeError> {
         }
         Ok(())
     })?;
+
+    let topic_id = Some(TopicId(topic_id)).filter(|id| id.0 != Uuid::ZERO);
     Ok(CommittedOffset {
         offset,
         leader_epoch: Some(leader_epoch).filter(|epoch| *epoch != LeaderEpoch::NONE),
         metadata,
         commit_timestamp,
         expire_timestamp: Some(expire_timestamp).filter(|timestamp| *timestamp != Timestamp::NONE),
-        topic_id: Some(TopicId(topic_id)).filter(|id| id.0 != Uuid::ZERO),
-        commit_epoch: commit_epoch.map(LeaderEpoch),
+        topic_id,
+        commit_epoch: topic_id.and(commit_epoch).map(LeaderEpoch),
     })
 }
 
@@ -208,6 +210,15 @@ pub(super) mod tests {
         let (offset, commit_timestamp) = (7_i64.to_be_bytes(), 9_i64.to_be_bytes());
         let tagged = fields(4, &[&offset, &(-1_i32).to_be_bytes(), b"\x02m", &commit_timestamp, b"\x01\x09\x02xy"]);
         assert_eq!(decode(&tagged), Ok(value()));
+    }
+
+    #[test]
+    fn a_commit_epoch_without_a_topic_id_is_ignored() {
+        for expire_timestamp in [None, Some(Timestamp(11))] {
+            let plain = CommittedOffset { expire_timestamp, ..value() };
+            let (topic_id, commit_epoch) = (Some(TopicId(Uuid::ZERO)), Some(LeaderEpoch(3)));
+            assert_eq!(decode(&encode(&CommittedOffset { topic_id, commit_epoch, ..plain.clone() })), Ok(plain));
+        }
     }
 
     #[test]

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 
 use super::*;
 
@@ -208,8 +207,6 @@ fn drain(leader: &mut Leader, seen: &mut Seen) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(932), failure_persistence: None, ..ProptestConfig::default() })]
-
     #[test]
     fn each_record_is_taken_in_once_and_finished_in_the_end(steps in prop::collection::vec(step(), 0..150)) {
         run(steps, false);

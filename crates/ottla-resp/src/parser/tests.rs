@@ -2,7 +2,6 @@ use std::path::Path;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 
 use super::*;
 
@@ -97,8 +96,6 @@ fn the_fuzz_target_passes_for_every_seed() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(29), ..ProptestConfig::default() })]
-
     #[test]
     fn any_commands_are_read_back_whatever_their_pieces(commands in vec(vec(vec(any::<u8>(), 0..30), 1..6), 0..6), piece in 1..99_usize) {
         let commands: Vec<Vec<Bytes>> = commands.into_iter().map(|args| args.into_iter().map(Bytes::from).collect()).collect();

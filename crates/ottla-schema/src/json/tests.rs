@@ -1,5 +1,4 @@
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
 
 use super::Schema;
@@ -225,8 +224,6 @@ fn names() -> impl Strategy<Value = &'static str> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(44), failure_persistence: None, ..ProptestConfig::default() })]
-
     #[test]
     fn returned_texts_keep_the_identity(schema in schemas(), number in "-?[1-9][0-9]{0,24}(\\.[0-9]{1,3})?(e-?[0-9])?", title: String) {
         let text = format!("{{\"title\": {}, \"default\": {number}, \"allOf\": [{schema:#}]}}", json!(title));

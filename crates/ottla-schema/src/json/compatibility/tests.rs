@@ -1,5 +1,4 @@
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
 
 use crate::json::Schema;
@@ -197,8 +196,6 @@ fn nested_trials_are_bounded() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(44), failure_persistence: None, ..ProptestConfig::default() })]
-
     // The unused definition makes the graphs differ, so the rules decide.
     #[test]
     fn schema_reads_itself(schema in schemas()) {

@@ -2,14 +2,9 @@
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use proptest::test_runner::{Config, RngSeed};
 use prost_reflect::prost_types::DescriptorProto;
 
 use super::*;
-
-fn config(cases: u32) -> Config {
-    Config { cases, rng_seed: RngSeed::Fixed(44), failure_persistence: None, ..Config::default() }
-}
 
 /// Writes a file from a list of choices.
 struct Generator {
@@ -79,7 +74,7 @@ fn mutate(mut bytes: Vec<u8>, edits: &[(prop::sample::Index, u8)]) -> Vec<u8> {
 }
 
 proptest! {
-    #![proptest_config(config(12))]
+    #![proptest_config(ProptestConfig::with_cases(12))]
 
     #[test]
     fn returned_forms_keep_the_identity_and_the_indexes(is_proto3: bool, choices in vec(any::<u8>(), 200)) {

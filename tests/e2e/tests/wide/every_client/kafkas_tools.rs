@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use e2e::Target;
 use serde_json::Value;
-use testkit::KafkaTools;
+use testkit::{KafkaTools, Kcat};
 
 const CONSOLE_PRODUCER: &str = "org.apache.kafka.tools.ConsoleProducer";
 const CONSOLE_CONSUMER: &str = "org.apache.kafka.tools.consumer.ConsoleConsumer";
@@ -15,6 +15,13 @@ const VERIFIABLE_CONSUMER: &str = "org.apache.kafka.tools.VerifiableConsumer";
 fn events(lines: &str, name: &str) -> Vec<Value> {
     let events = lines.lines().map(|line| serde_json::from_str::<Value>(line).expect("a line of JSON"));
     events.filter(|event| event["name"] == name).collect()
+}
+
+/// Sorts the lines by their keys, and keeps the order within each key.
+fn by_key(lines: &str) -> Vec<&str> {
+    let mut lines = Vec::from_iter(lines.lines());
+    lines.sort_by_key(|line| line.split('\t').next());
+    lines
 }
 
 #[test]
@@ -32,6 +39,27 @@ fn the_console_tools_write_and_read_in_a_group() {
     let group = ["--group", &topic, "--from-beginning", "--max-messages", "3"];
     let read = tools.run_class(CONSOLE_CONSUMER, &[&server[..], &print, &group].concat(), b"").expect("it reads");
     assert_eq!(read, lines);
+}
+
+/// Each round of the producer has more small batches than fit into one request. Its requests queue up, and are acknowledged together.
+#[test]
+fn a_saturated_producer_on_many_partitions_writes_each_record_once_and_in_order() {
+    let target = Target::start();
+    let topic = target.create_topic("saturated", 1_000, &[]);
+    let tools = KafkaTools::get().expect("Kafka's tools");
+    let lines: String = (0..20_000).map(|i| format!("{:04}\t{i}\n", i % 5_000)).collect();
+
+    let mut options = vec!["--bootstrap-server", target.bootstrap(), "--topic", &topic];
+    options.extend(["--reader-property", "parse.key=true"]);
+    for setting in ["acks=all", "linger.ms=50", "batch.size=128", "max.request.size=32768", "request.timeout.ms=30000"]
+    {
+        options.extend(["--command-property", setting]);
+    }
+    tools.run_class(CONSOLE_PRODUCER, &options, lines.as_bytes()).expect("it writes");
+
+    let read = Kcat::new(target.bootstrap()).run_text(&["-C", "-e", "-q", "-t", &topic, "-f", "%k\t%s\n"], b"");
+    let read = read.expect("kcat reads");
+    assert!(by_key(&read) == by_key(&lines), "{} records were read", read.lines().count());
 }
 
 #[test]

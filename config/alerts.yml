@@ -287,6 +287,24 @@ groups:
           summary: "Mirror {{ $labels.mirror }} has a problem, or does not know its lag: run `ottla mirror describe`."
           description: It shows the cause, such as an unreachable source or a missing ACL, and the remedy. The mirror retries.
 
+  - name: ottla-backup
+    rules:
+      - alert: OttlaBackupOverdue
+        expr: max by (job, namespace) (ottla_backup_age_seconds > 5 * ottla_backup_interval_seconds)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup has had no complete restore point for {{ $value | humanizeDuration }}: run `ottla backup status`."
+          description: Newer records are only on the brokers' disks. See docs/operating/backup.md.
+
+      - alert: OttlaBackupProblem
+        expr: max by (job, namespace) (ottla_backup_problems) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup has a problem: run `ottla backup status`."
+          description: It shows the cause, such as a wrong key or missing objects, and the remedy.
+
   - name: ottla-security
     rules:
       - alert: OttlaCertificateExpiring

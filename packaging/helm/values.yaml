@@ -76,6 +76,16 @@ redis:
   # Permits it with sasl and without tls. AUTH then sends passwords unencrypted.
   allowUnencrypted: false
 
+# The continuous backup. Its other settings, such as bucket.endpoint, go in `config`.
+backup:
+  # Such as s3://logs/prod.
+  bucket: ""
+  # A Secret whose keys are the store's variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  existingSecret: ""
+
+# An existing ServiceAccount of the pods, for example one that may write to the bucket.
+serviceAccountName: ""
+
 # Needs the Prometheus Operator.
 serviceMonitor:
   enabled: false

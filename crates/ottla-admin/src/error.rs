@@ -72,6 +72,9 @@ pub enum Error {
     /// An operation on a queue cannot be carried out.
     #[error(transparent)]
     Queue(#[from] queues::Error),
+    /// A call about the backup has failed.
+    #[error(transparent)]
+    Backup(#[from] crate::backup::CallError),
     /// A call about mirrors has failed.
     #[error(transparent)]
     Mirror(#[from] mirrors::CallError),
@@ -226,7 +229,9 @@ impl Error {
 
     /// Returns true if a retry may succeed, at this broker or another.
     pub(crate) fn is_transient(&self) -> bool {
-        self.is_network_failure() || self.rejection().is_some_and(Rejection::is_transient)
+        self.is_network_failure()
+            || self.rejection().is_some_and(Rejection::is_transient)
+            || matches!(self, Error::Backup(crate::backup::CallError::Unavailable(_)))
     }
 
     /// Returns true if no broker accepted a connection.

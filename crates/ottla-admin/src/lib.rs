@@ -18,6 +18,7 @@ mod partition;
 mod send;
 
 pub mod acls;
+pub mod backup;
 pub mod brokers;
 pub mod cluster;
 pub mod configs;

@@ -46,6 +46,11 @@ impl Authorization {
         self.authorizer.rights(connection, "Mirror", || Some(self.published.get().acls.clone()))
     }
 
+    /// The rights of a client in a call about the backup that arrives now.
+    pub fn rights_of_backup(&self, connection: &ConnectionInfo) -> Rights {
+        self.authorizer.rights(connection, "Backup", || Some(self.published.get().acls.clone()))
+    }
+
     /// The current rights of a request that has waited; `None` if the ACLs have not changed since it got `rights`.
     pub fn renew(&self, rights: &Rights) -> Option<Rights> {
         rights.renewed(|| self.published.get().acls.clone())

@@ -35,8 +35,8 @@ use crate::topics::creation::TopicCreator;
 use crate::transactions::Transactions;
 use crate::validation::HeldSequences;
 use crate::{
-    AuditTopic, Authorization, BrokerConfig, ClusterView, ControllerChannel, Coordinators, LogDirs, MirrorHook,
-    Partitions, Quotas, Reports, RequestMetrics, Telemetry,
+    AuditTopic, Authorization, BackupService, BrokerConfig, ClusterView, ControllerChannel, Coordinators, Hook,
+    LogDirs, MirrorService, Partitions, Quotas, Reports, RequestMetrics, Telemetry,
 };
 
 /// The parts that the request handlers share. A node has one.
@@ -80,7 +80,9 @@ pub struct Broker {
     /// The schema registry.
     pub registry: Arc<Registry>,
     /// The way to the service of mirrors.
-    pub mirrors: MirrorHook,
+    pub mirrors: Hook<dyn MirrorService>,
+    /// The way to the service of the backup.
+    pub backup: Hook<dyn BackupService>,
     /// The batches that producers must retry first, after the registry was unavailable.
     pub held_sequences: HeldSequences,
     /// The export and import of the state of queues and streams, for mirrors.
@@ -168,7 +170,8 @@ impl Broker {
             fetch: Arc::new(FetchState::new(&parts)),
             transactions: Arc::new(Transactions::new(&parts, &inter_broker)),
             held_sequences: HeldSequences::default(),
-            mirrors: MirrorHook::default(),
+            mirrors: Hook::default(),
+            backup: Hook::default(),
             telemetry: Telemetry::default(),
             share_groups: ShareGroups {
                 cluster: parts.cluster.clone(),

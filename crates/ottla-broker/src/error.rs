@@ -247,6 +247,7 @@ impl From<ottla_metadata::Error> for Failure {
         let code = match &error {
             Error::TopicExists { .. } => ErrorCode::TopicAlreadyExists,
             Error::TopicCollision { .. } => ErrorCode::InvalidTopic,
+            Error::Restoring => ErrorCode::LeaderNotAvailable,
             Error::MirroredTopic => ErrorCode::PolicyViolation,
             Error::DuplicateTopic | Error::CountsBesideAssignment | Error::RegistryTopic => ErrorCode::InvalidRequest,
             Error::UnknownTopic { .. } | Error::UnknownPartition { .. } => ErrorCode::UnknownTopicOrPartition,

@@ -23,7 +23,7 @@
 //! - `metrics/`: [`RequestMetrics`]. `reports/`: [`Reports`], lag, rates and their history.
 //! - `forwarding.rs`: [`Forwarder`], which reaches all brokers with the rights of an HTTP client.
 //! - `strays/`: the adoption of set-aside records.
-//! - `mirror_hook.rs`: [`MirrorHook`], which hands calls about mirrors to `ottla-mirror`.
+//! - `hooks.rs`: [`Hook`], which hands calls to `ottla-mirror` and `ottla-backup`.
 //!
 //! **Architecture invariant:** a service knows neither a handler nor the whole [`Broker`]. It knows no segment and no
 //! index, and keeps no state that must survive a restart.
@@ -39,10 +39,10 @@ pub mod error;
 pub mod fetch;
 pub mod forwarding;
 pub mod groups;
+mod hooks;
 mod internal_append;
 mod log_dirs;
 mod metrics;
-mod mirror_hook;
 mod node_coordinators;
 pub mod partitions;
 pub mod queues;
@@ -62,6 +62,7 @@ pub mod wire;
 pub use audit::topic::AuditTopic;
 pub use authorization::Authorization;
 pub use broker::{Broker, BrokerParts};
+pub use cluster::inter_broker::InterBroker;
 pub use cluster::lost_leaders::LostLeaders;
 pub use cluster::{ClusterView, PublishedImage};
 pub use configs::{BrokerConfig, Loggers, dynamic_configs};
@@ -69,13 +70,13 @@ pub use controller_channel::ControllerChannel;
 pub use coordinators::CoordinatorSeams;
 pub use forwarding::Forwarder;
 pub use groups::tend_queues;
+pub use hooks::{BackupService, Hook, MirrorService};
 pub use log_dirs::LogDirs;
 pub use log_dirs::move_queue::MoveQueue;
 pub use log_dirs::unserved::Unserved;
 pub use metrics::RequestMetrics;
 pub use metrics::request_errors::RequestErrors;
 pub use metrics::request_times::RequestTimes;
-pub use mirror_hook::{MirrorHook, MirrorService};
 pub use node_coordinators::Coordinators;
 pub use partitions::Partitions;
 pub use queues::{Queues, load_job_queues};

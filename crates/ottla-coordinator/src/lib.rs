@@ -60,7 +60,7 @@ pub use record::consumer::{
     TargetEpoch,
 };
 pub use record::share::{KnownTopic, QueueTopics, ShareAssignment, ShareMember, ShareRecord};
-pub use record::{CommittedOffset, DecodeError, Encoded, GroupMetadata, MemberMetadata, Record};
+pub use record::{CommittedOffset, DecodeError, Encoded, GroupMetadata, MemberMetadata, Record, TransactionRecord};
 pub use runtime::{LoadError, LoadReport, PartitionWriter, Producer, ReadError, SkippedRecord, partition_for};
 pub use transaction::{
     AddPartitions, EndTransaction, Ending, InitProducer, NewProducerId, Reply, Tally, Transaction, TransactionConfig,

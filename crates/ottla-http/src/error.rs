@@ -3,6 +3,7 @@
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HeaderValue, RETRY_AFTER};
+use ottla_admin::backup;
 use ottla_admin::mirrors::CallError;
 use ottla_admin::queues;
 use ottla_admin::text::with_causes;
@@ -103,9 +104,13 @@ impl From<ottla_admin::Error> for Error {
                 );
             }
             _ if error.is_read_only_mirror() => StatusCode::CONFLICT,
-            Cause::Mirror(CallError::Unauthorized) => StatusCode::FORBIDDEN,
+            Cause::Backup(backup::CallError::Unauthorized) | Cause::Mirror(CallError::Unauthorized) => {
+                StatusCode::FORBIDDEN
+            }
             Cause::Mirror(CallError::UnknownMirror(_)) => StatusCode::NOT_FOUND,
-            Cause::Network(_) | Cause::Mirror(CallError::Unavailable(_)) => StatusCode::SERVICE_UNAVAILABLE,
+            Cause::Network(_) | Cause::Backup(_) | Cause::Mirror(CallError::Unavailable(_)) => {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
             Cause::InvalidResponse(_) => StatusCode::BAD_GATEWAY,
             _ if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
                 return Error::new(StatusCode::NOT_FOUND, with_causes(&error)).with_code(40401);

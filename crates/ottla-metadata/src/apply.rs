@@ -82,6 +82,7 @@ impl Image {
             Record::MirroredTopic(r) => self.set_mirrored_topic(r),
             Record::MirroredPartition(r) => self.set_mirrored_partition(r),
             Record::Term(r) => self.begin_term(*r),
+            Record::Backup(backup) => self.backup = backup.clone(),
         }
     }
 

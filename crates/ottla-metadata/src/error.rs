@@ -112,6 +112,9 @@ pub enum Error {
         "This topic holds the schema registry. It cannot be deleted, and keeps one partition and cleanup.policy=compact."
     )]
     RegistryTopic,
+    /// A restore needs the name.
+    #[error("the topic cannot be created until the restore from the backup has finished")]
+    Restoring,
     /// The topic is a mirror's.
     #[error("the topic is a read-only mirror, whose partitions follow those of its source until it is promoted")]
     MirroredTopic,

@@ -47,6 +47,9 @@ pub const REGISTRY_FEATURE: &str = "ottla.registry.version";
 /// The feature of mirrors, whose records older nodes cannot read, and whose markers they would not obey.
 pub const MIRROR_FEATURE: &str = "ottla.mirror.version";
 
+/// The feature of the backup in a bucket, whose record older nodes cannot read.
+pub const BACKUP_FEATURE: &str = "ottla.backup.version";
+
 /// The name of the schema registry's topic.
 pub const REGISTRY_TOPIC: &str = "__schemas";
 
@@ -75,5 +78,10 @@ pub fn supported_features() -> LevelRanges {
 
 /// The highest level of each feature but that of the metadata.
 pub(crate) fn newest_levels() -> impl Iterator<Item = (&'static str, i16)> {
-    KAFKA_FEATURES.iter().copied().chain([(MIRROR_FEATURE, 1), (QUEUE_FEATURE, 2), (REGISTRY_FEATURE, 1)])
+    KAFKA_FEATURES.iter().copied().chain([
+        (BACKUP_FEATURE, 1),
+        (MIRROR_FEATURE, 1),
+        (QUEUE_FEATURE, 2),
+        (REGISTRY_FEATURE, 1),
+    ])
 }

@@ -7,6 +7,7 @@
 //! - `quota.rs`: the kinds of client quotas, and the entities that have them.
 //! - `credential.rs`: the credentials of SCRAM users, and delegation tokens.
 //! - `mirror.rs`: mirrors, and the states of the topics and partitions that they copy.
+//! - `backup.rs`: the cluster's knowledge of its bucket, and the restore that is under way.
 //! - `decide/`: the decisions of the active controller: from an image and a request to records and a response.
 //! - `request.rs`: any request, with its encoding between nodes.
 //! - `invariants.rs`: the invariants of every image.
@@ -16,6 +17,7 @@
 
 mod acl;
 mod apply;
+mod backup;
 mod credential;
 mod decide;
 mod error;
@@ -31,27 +33,28 @@ mod snapshot;
 mod testing;
 
 pub use acl::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, PatternType};
+pub use backup::{Backup, IssuedIds, Restore, RestoreBroker, RestoreScope, RestoredTopic, RootId};
 pub use credential::{DelegationToken, ScramCredential, ScramCredentials, ScramMechanism};
 pub use decide::{
-    AddInitialUsers, AddMissingReplicas, AddSeenStarts, AdoptPartitions, AdoptedLog, AllocateProducerIds,
+    AddInitialUsers, AddMissingReplicas, AddSeenStarts, AdoptPartitions, AdoptedLog, AllocateProducerIds, AlterBackup,
     AlterClientQuotas, AlterConfigs, AlterMirror, AlterMirroredTopics, AlterPartition, AlterPartitionReassignments,
     AlterUserScramCredentials, AssignDirectories, Balance, BalanceAction, BalancingMove, Bootstrap, ConfigChange,
     Context, CopyEvent, CopyReport, CreateAcls, CreateDelegationToken, CreateMirror, CreatePartitions, CreateTopics,
     CreatedTopic, Decide, Decision, Defaults, DeleteAcls, DeleteTopics, DeletedTopic, ElectLeaders, ElectionReason,
-    FenceBroker, IsrMember, MirrorChange, MirrorError, NewMirroredTopic, NewPartitions, NewTopic, OfflineDirectories,
-    PartitionAlteration, ProducerIdBlock, QuotaAlteration, RECORDS_PER_REQUEST_MAX, RaiseStartCounter, Reassignment,
-    Rebuild, RebuiltTopic, RecoverQuorum, RegisterBroker, RegisterController, RegisterDeletionDefaults,
-    RegisteredBroker, RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport,
-    ReportCopies, ReportReplicas, ResignReplicas, Resignation, ResourceChange, RestoreCluster, SeenMetadata,
-    SetTokenExpiry, SettleVote, ShutDownBroker, TopicReference, TopicsChange, UnfenceBroker, UnregisterBroker,
-    UnregisterController, UpdateFeatures, accepts_unclean_losses, configs_of_found_topic, effective_min_isr,
-    internal_replication_factor, skip_epoch, skip_schema_id,
+    FenceBroker, Import, IsrMember, MirrorChange, MirrorError, NewMirroredTopic, NewPartitions, NewTopic,
+    OfflineDirectories, PartitionAlteration, ProducerIdBlock, QuotaAlteration, RECORDS_PER_REQUEST_MAX,
+    RaiseStartCounter, Reassignment, Rebuild, RebuiltTopic, RecoverQuorum, RegisterBroker, RegisterController,
+    RegisterDeletionDefaults, RegisteredBroker, RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaFault,
+    ReplicaReport, ReportCopies, ReportReplicas, ResignReplicas, Resignation, ResourceChange, RestoreCluster,
+    SeenMetadata, SetTokenExpiry, SettleVote, ShutDownBroker, TopicReference, TopicsChange, UnfenceBroker,
+    UnregisterBroker, UnregisterController, UpdateFeatures, accepts_unclean_losses, configs_of_found_topic,
+    effective_min_isr, internal_replication_factor, skip_epoch, skip_schema_id,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{
-    FOUNDING_FEATURE, GROUP_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, MIRROR_FEATURE,
-    QUEUE_FEATURE, QUEUE_STATE_TOPIC, REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE, TRANSACTION_FEATURE,
-    supported_features,
+    BACKUP_FEATURE, FOUNDING_FEATURE, GROUP_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS,
+    MIRROR_FEATURE, QUEUE_FEATURE, QUEUE_STATE_TOPIC, REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE,
+    TRANSACTION_FEATURE, supported_features,
 };
 pub use image::recovered_starts::SeenStart;
 pub use image::{

@@ -7,13 +7,13 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AddInitialUsers, AddMissingReplicas, AdoptPartitions, AllocateProducerIds, AlterClientQuotas, AlterConfigs,
-    AlterMirror, AlterMirroredTopics, AlterPartition, AlterPartitionReassignments, AlterUserScramCredentials,
-    AssignDirectories, Balance, Bootstrap, Context, CreateAcls, CreateDelegationToken, CreateMirror, CreatePartitions,
-    CreateTopics, Decide, Decision, DeleteAcls, DeleteTopics, ElectLeaders, FenceBroker, OfflineDirectories,
-    RaiseStartCounter, RecoverQuorum, RegisterBroker, RegisterController, RegisterDeletionDefaults,
-    RemoveExpiredTokens, ReportCopies, ReportReplicas, ResignReplicas, RestoreCluster, SetTokenExpiry, ShutDownBroker,
-    UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures,
+    AddInitialUsers, AddMissingReplicas, AdoptPartitions, AllocateProducerIds, AlterBackup, AlterClientQuotas,
+    AlterConfigs, AlterMirror, AlterMirroredTopics, AlterPartition, AlterPartitionReassignments,
+    AlterUserScramCredentials, AssignDirectories, Balance, Bootstrap, Context, CreateAcls, CreateDelegationToken,
+    CreateMirror, CreatePartitions, CreateTopics, Decide, Decision, DeleteAcls, DeleteTopics, ElectLeaders,
+    FenceBroker, OfflineDirectories, RaiseStartCounter, RecoverQuorum, RegisterBroker, RegisterController,
+    RegisterDeletionDefaults, RemoveExpiredTokens, ReportCopies, ReportReplicas, ResignReplicas, RestoreCluster,
+    SetTokenExpiry, ShutDownBroker, UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures,
 };
 
 /// A type of request that [`Request`] has a variant for.
@@ -70,6 +70,7 @@ requests! {
     AddMissingReplicas,
     AdoptPartitions,
     AllocateProducerIds,
+    AlterBackup,
     AlterClientQuotas,
     AlterConfigs,
     AlterMirror,

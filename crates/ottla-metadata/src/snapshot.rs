@@ -39,6 +39,7 @@ impl Image {
         records.extend(self.acls.iter().cloned().map(Record::Acl));
         records.extend(self.credentials.records());
         records.extend(self.mirrors.values().cloned().map(Record::Mirror));
+        records.extend((self.backup != Default::default()).then(|| Record::Backup(self.backup.clone())));
         self.topics.iter().for_each(|topic| topic_records(topic, &mut records));
         records.push(Record::ProducerIds(ProducerIdsRecord { next_producer_id: self.next_producer_id }));
         records
@@ -50,7 +51,7 @@ impl Image {
     }
 }
 
-fn topic_records(topic: &Topic, records: &mut Vec<Record>) {
+pub(crate) fn topic_records(topic: &Topic, records: &mut Vec<Record>) {
     let topic_id = topic.topic_id;
     records.push(Record::Topic(TopicRecord { name: topic.name.clone(), topic_id }));
     if let Some(factor) = topic.wanted_replicas {

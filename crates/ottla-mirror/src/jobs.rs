@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use ottla_base::{BrokerId, Uuid};
 use ottla_metadata::{Image, MirrorState, Mirrors};
-use ottla_net::TaskScope;
-use tokio::task::JoinHandle;
+use ottla_net::Task;
 
 use crate::context::Context;
 use crate::health::Subject;
@@ -22,9 +21,6 @@ enum Job {
     State(Uuid),
     Ending(Uuid),
 }
-
-/// A task that is aborted when this value is dropped.
-pub(crate) struct Task<T>(JoinHandle<T>);
 
 /// Runs the jobs of each image, until the node stops.
 pub(crate) async fn follow_metadata(context: Arc<Context>) {
@@ -93,23 +89,6 @@ fn start(context: &Arc<Context>, image: &Image, job: Job) -> Task<()> {
         Job::Topics(mirror_id) => Task::spawn(scope, topics::run(context.clone(), mirror_id)),
         Job::Groups(mirror_id) => Task::spawn(scope, groups::run(context.clone(), mirror_id)),
         Job::Ending(mirror_id) => Task::spawn(scope, ending::watch(context.clone(), mirror_id)),
-    }
-}
-
-impl<T: Send + 'static> Task<T> {
-    pub(crate) fn spawn(scope: &TaskScope, future: impl Future<Output = T> + Send + 'static) -> Task<T> {
-        Task(scope.spawn(future))
-    }
-
-    /// Waits for the task's output; `None` if its scope has aborted it.
-    pub(crate) async fn join(mut self) -> Option<T> {
-        (&mut self.0).await.ok()
-    }
-}
-
-impl<T> Drop for Task<T> {
-    fn drop(&mut self) {
-        self.0.abort();
     }
 }
 

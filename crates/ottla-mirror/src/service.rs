@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use ottla_admin::mirrors::{Call, CallError, Reply};
 use ottla_broker::state_copy::StateCopy;
 use ottla_broker::{Authorization, BrokerConfig, ClusterView, ControllerChannel, Forwarder, MirrorService, Partitions};
-use ottla_net::{ConnectionInfo, TaskScope, timer};
+use ottla_net::{ConnectionInfo, Task, TaskScope, timer};
 use ottla_security::audit::Actor;
 use ottla_security::sasl::Seams;
 use ottla_settings::{ConfigurationReader, MirrorSource};
@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 use crate::context::Context;
-use crate::jobs::{self, Task};
+use crate::jobs;
 use crate::metrics::MirrorMetrics;
 use crate::{calls, status};
 

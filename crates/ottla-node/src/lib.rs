@@ -12,7 +12,7 @@
 //! - `coordinators.rs`: the group and transaction coordinators.
 //! - `server.rs`: the handlers of Kafka requests. `redis.rs`: the listeners for Redis clients.
 //! - `registry.rs`: the REST listener of the schema registry. `mirrors.rs`: the copies of other clusters.
-//! - `balancer/`: automatic balancing.
+//! - `balancer/`: automatic balancing. `backup.rs`: the backup in a bucket.
 //! - `listeners/`: sockets, advertised addresses, connection limits, and the [`DataThreads`].
 //! - `descriptors.rs`: the shares of segments and connections in the limit on open files.
 //! - `security/`: TLS, SASL, the authorizer, initial users and delegation tokens.
@@ -26,6 +26,7 @@
 mod admin;
 mod audit;
 mod background;
+mod backup;
 mod balancer;
 mod broker;
 mod coordinators;

@@ -23,6 +23,7 @@ pub(crate) fn environment(disk: &Arc<SimDisk>) -> Environment {
         open_files_max: 100,
         loggers: None,
         configuration_reader: None,
+        store: None,
         transport: Arc::new(network.host("node", IpAddr::V4(Ipv4Addr::LOCALHOST))),
         data: Arc::new([runtime.handle().clone()]),
         on_demand: RuntimeStarter::of(runtime.handle().clone()),

@@ -79,6 +79,10 @@ registry! {
     STATE_EXPORT = 10_008 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// A step of the adoption of set-aside records, and its reply: [`strays`](crate::strays).
     STRAY_CALL = 10_020 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
+    /// An operator's call about the backup, and its reply, as JSON.
+    BACKUP_CALL = 10_021 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
+    /// A broker's step of a restore point or a restore, and its reply, as JSON.
+    BACKUP_STEP = 10_022 in ShareAcknowledgeRequest, ShareAcknowledgeResponse;
     /// The 16 bytes of the id that a mirrored topic has at the beginning of its chain of mirrors.
     ORIGIN_TOPIC_ID = 10_000 in describe_configs_response::DescribeConfigsResult;
     /// An empty field that marks a topic whose retention and compaction are paused.

@@ -7,6 +7,7 @@
 //! - `log_start.rs`: deleting the records before an offset, durably.
 //! - `losses.rs`: lost records, until an operator acknowledges them.
 //! - `maintenance.rs`: retention, compaction, checkpoints and other background work.
+//! - `cut.rs`: a leader's part in a restore point.
 //! - `queue/`: the due index, and retention that waits for queues.
 //! - `stream/`: append times that never go back, and the reads and appends of Redis streams.
 //! - `mirror/`: the appends of a mirror, which keep their offsets, and the markers that end them.
@@ -23,6 +24,7 @@
 
 mod assignment;
 mod config;
+mod cut;
 mod error;
 mod fault;
 mod follower;
@@ -51,6 +53,7 @@ mod unsynced;
 
 pub use assignment::{AckLevel, AssignedReplica, Assignment};
 pub use config::{PartitionConfig, PayloadCheck, QueueConfig, SchemaValidation};
+pub use cut::{Cut, Hold, Pin};
 pub use error::Error;
 pub use follower::deferred_report::DeferredReport;
 pub use follower::{Divergence, FetchPosition, Fetched};

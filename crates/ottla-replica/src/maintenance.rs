@@ -75,7 +75,7 @@ impl Partition {
         let high_watermark = self.high_watermark();
         let mut state = self.lock();
         let kept_from = self.queue.kept_from(self).min(kept_by_age).min(state.kept_for_mirror());
-        let end = high_watermark.min(kept_from.max(state.log.log_start_offset()));
+        let end = high_watermark.min(kept_from.max(state.log.log_start_offset())).min(state.kept_for_backup());
         let deleted = roll_if_all_deleted(&mut state.log, now).and_then(|()| match state.replica_role {
             ReplicaRole::Lead(_) => as_leader(&mut state.log, end),
             ReplicaRole::Follow(_) | ReplicaRole::None => Ok(state.log.delete_below_log_start(high_watermark)),
@@ -146,7 +146,7 @@ impl Partition {
 
         let mut state = self.lock();
         self.replica_epoch()?;
-        let mut end = state.high_watermark;
+        let mut end = state.high_watermark.min(state.compaction_end());
         if self.is_mirrored() && options.reason == CompactionReason::CleanupPolicy {
             let Some((confirmed_end, confirmed_at)) = state.confirmed_policy else { return Ok(None) };
             (end, options.now) = (end.min(confirmed_end), options.now.min(confirmed_at));

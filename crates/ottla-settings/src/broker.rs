@@ -11,6 +11,7 @@ use crate::mirror_source::MirrorSource;
 use crate::resp::RespLogin;
 use crate::rules::Values;
 use crate::table::authorization::Authorization;
+use crate::table::bucket::Bucket;
 use crate::table::console::Console;
 use crate::table::consumer_groups::ConsumerGroups;
 use crate::table::credentials::Credentials;
@@ -67,6 +68,8 @@ pub struct BrokerSettings {
     pub resp_logins: BTreeMap<String, RespLogin>,
     /// The REST listener of the schema registry.
     pub registry: Registry,
+    /// The bucket and the backup.
+    pub bucket: Bucket,
     /// The clusters that mirrors can copy from, by name.
     pub mirror_sources: BTreeMap<String, MirrorSource>,
     /// The metrics of clients.
@@ -100,6 +103,7 @@ impl BrokerSettings {
             redis: Redis::read(view)?,
             resp_logins: BTreeMap::new(),
             registry: Registry::read(view)?,
+            bucket: Bucket::read(view)?,
             mirror_sources: MirrorSource::read_all(&layers.statics),
             metrics: Metrics::read(view)?,
             listener_connection_rates: read_listener_connection_rates(layers),

@@ -12,6 +12,7 @@
 //! - `protection.rs`: settings that ask for security and would have no effect.
 //! - `rules/`: settings that contradict each other, and values with consequences. `listeners.rs`: the same for addresses.
 //! - `membership.rs`: the node's place in its cluster. `resp.rs`: its listeners for Redis clients.
+//! - `bucket_url.rs`: the place of the backup.
 //! - `console.rs`, `registry.rs`: who can use the console, and the REST listener of the schema registry.
 //! - `layers.rs`: the layers of values. `broker.rs` and `topic.rs` resolve the settings of a node and of a topic from them.
 //! - `live.rs`: [`LiveSettings`], the settings that are in effect in a running node. `alter.rs` applies and checks changes of them.
@@ -31,6 +32,7 @@
 mod alter;
 mod bitnami;
 mod broker;
+mod bucket_url;
 mod console;
 mod deletion_defaults;
 mod describe;
@@ -74,6 +76,7 @@ mod warning;
 
 pub use alter::{Alteration, Operation, Owner, alter};
 pub use broker::BrokerSettings;
+pub use bucket_url::{BucketUrl, Cloud};
 pub use console::ConsoleAccess;
 pub use deletion_defaults::BrokerDefaults;
 pub use describe::{
@@ -101,6 +104,7 @@ pub use span::parse_span;
 pub use spec::Kind;
 pub use subscription::Subscription;
 pub use table::authorization::Authorization;
+pub use table::bucket::Bucket;
 pub use table::console::Console;
 pub use table::consumer_groups::ConsumerGroups;
 pub use table::credentials::Credentials;

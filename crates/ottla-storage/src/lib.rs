@@ -4,6 +4,7 @@
 //! - `segment/`, `index/`, `producers/`: the parts of a log. `formats/`: Kafka's small files, and the names of files.
 //! - `recovery/`: opens a log after a crash. `clean/`: retention and compaction.
 //! - `set_aside/`: [`SetAside`], the records that a truncation has taken out of a log.
+//! - `restore/`: [`RestoringLog`], which is filled from a backup.
 //! - `salvage/`: [`Salvage`], which removes the corrupt batches of a log that nothing can repair.
 //! - [`directory`]: one entry of `log.dirs`, with its lock, health and disk space. [`flush`]: makes its writes durable.
 //! - `journal/`: [`Journal`], with which one sync serves small appends to many logs.
@@ -29,6 +30,7 @@ mod log;
 mod producers;
 mod reader;
 mod recovery;
+mod restore;
 mod salvage;
 mod segment;
 mod set_aside;
@@ -70,6 +72,7 @@ pub use log::{
 pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadPacer, ReadRequest, RecordLocation, TimestampOffset};
 pub use recovery::{Cut, RecoveryReport};
+pub use restore::{RestoreKey, RestoredLog, RestoringLog};
 pub use salvage::{Salvage, SalvageReport};
 pub use segment::fingerprint::has_foreign_segment;
 pub use set_aside::{

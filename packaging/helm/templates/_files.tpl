@@ -58,6 +58,9 @@ listener.security.protocol.map=CLIENTS:{{ $protocol }},CONTROLLER:{{ $protocol }
 {{- if (.Values.redis).enabled }},REDIS:RESP{{ if .Values.tls.existingSecret }}_SSL{{ end }}{{ end }}
 # A subdirectory, because the root of a volume may contain lost+found.
 log.dirs=/var/lib/kafka/data/log
+{{- with (.Values.backup).bucket }}
+bucket.url={{ . }}
+{{- end }}
 {{ include "ottla.providers" . }}
 {{- if .Values.tls.existingSecret }}
 ssl.certificate.location=/etc/kafka/secrets/tls.crt

@@ -63,6 +63,8 @@ pub(crate) enum Table {
     Registry,
     Mirror,
     MirrorPartitions,
+    Backup,
+    Restore,
 }
 
 /// The nodes of a case.
@@ -116,6 +118,10 @@ pub(crate) enum Load {
     Mirror(Mirror),
     /// A node at rest that has the records of [`Mirror::CaughtUp`] in an ordinary topic.
     Unmirrored,
+    /// The standard workload on nodes with a bucket.
+    Backup,
+    /// An empty node restores the backup of another.
+    Restore,
 }
 
 /// Keyed records from producers that behave like Kafka's Java producer.
@@ -251,7 +257,8 @@ impl Case {
         let others: &[Subject] = match self.load {
             // Earlier builds lack these features.
             Load::Registry(_) | Load::Schedules | Load::Queue(Queue::Keys { .. } | Queue::Crowd) => return vec![Ottla],
-            Load::Mirror(Mirror::CaughtUp) => return vec![Ottla],
+            Load::Mirror(Mirror::CaughtUp) | Load::Backup | Load::Restore => return vec![Ottla],
+            Load::Keyed(_) if self.table == Table::Backup => return vec![Ottla],
             Load::Mirror(_) => return vec![Ottla, MirrorMaker],
             Load::Queue(Queue::NodeWorker(_) | Queue::Celery(_)) => return vec![Ottla, Redis],
             Load::Distance | Load::Http(_) | Load::Unmirrored => &[],
@@ -270,13 +277,14 @@ impl Case {
     pub(crate) fn offered_rate(&self) -> Option<u32> {
         match self.load {
             Load::Keyed(keyed) => keyed.rate,
-            Load::CatchUp(_) | Load::Java => Some(RATE),
+            Load::CatchUp(_) | Load::Java | Load::Backup => Some(RATE),
             _ => None,
         }
     }
 
     pub(crate) fn uses_http(&self) -> bool {
-        matches!(self.load, Load::Http(_) | Load::Queue(Queue::NodeWorker(_) | Queue::Celery(_) | Queue::Crowd))
+        self.table == Table::Backup
+            || matches!(self.load, Load::Http(_) | Load::Queue(Queue::NodeWorker(_) | Queue::Celery(_) | Queue::Crowd))
     }
 
     pub(crate) fn is_tls(&self) -> bool {

@@ -31,7 +31,7 @@ pub(crate) fn all() -> Vec<Case> {
     let failover = Load::Registry(Registry::Failover);
     let failover = case("registry-failover", "3 nodes: `kill -9` of its leader", Table::Registry, failover);
     let rest = vec![Case { site: ThreeNodes, ..failover }, Case { site: Distant, ..distance }];
-    [one_node, common(ThreeNodes), small_replicated(), rest, mirror()].concat()
+    [one_node, common(ThreeNodes), small_replicated(), rest, mirror(), backup()].concat()
 }
 
 pub(crate) fn named(name: &str) -> Result<Case> {
@@ -220,6 +220,18 @@ fn mirror() -> Vec<Case> {
         at_rest("mirror-partitions", "5,000 mirrored partitions", Load::Mirror(Mirror::CaughtUp)),
         at_rest("mirror-none", "the same in an ordinary topic", Load::Unmirrored),
     ]
+}
+
+/// A window is one interval, and so has one point.
+fn backup() -> Vec<Case> {
+    let mut cases = Vec::new();
+    for (site, partitions) in [(OneNode, 100), (OneNode, 1_000), (ThreeNodes, 100)] {
+        let standard = |prefix| Case { seconds: 60.0, ..keyed(prefix, Table::Backup, site, partitions, STANDARD) };
+        cases.push(standard("backup-off"));
+        cases.push(Case { title: "the same with a bucket".into(), load: Load::Backup, ..standard("backup-on") });
+    }
+    cases.push(Case { seconds: 16.0, ..case("restore", "2 GB in 4 partitions", Table::Restore, Load::Restore) });
+    cases
 }
 
 fn keyed(prefix: &str, table: Table, site: Site, partitions: usize, keyed: Keyed) -> Case {

@@ -51,6 +51,12 @@ pub(crate) enum Metric {
     DiskBytesPerByte,
     /// Bytes that the device read for each byte that was fetched.
     DiskReadsPerByte,
+    /// The longest time for which a restore point has held the high watermarks of the first node.
+    StallMs,
+    /// The objects that the first node has written.
+    PutsPerMinute,
+    /// The rate of a restore, divided by that of a plain download.
+    DownloadRatio,
     /// The metric of a limit that refers to another case, divided by that of the same round there.
     PairedRatio,
     /// CPU time of the load generator.
@@ -61,7 +67,7 @@ pub(crate) enum Metric {
 
 impl Metric {
     pub(crate) fn is_throughput(self) -> bool {
-        matches!(self, Metric::RecordsPerS | Metric::RequestsPerS | Metric::MbPerS)
+        matches!(self, Metric::RecordsPerS | Metric::RequestsPerS | Metric::MbPerS | Metric::DownloadRatio)
     }
 
     /// The share of `other` by which `own` is worse; negative if it is better.
@@ -97,6 +103,9 @@ impl Metric {
             Metric::DiskWritesPerS => "disk writes/s",
             Metric::DiskBytesPerByte => "disk bytes per byte",
             Metric::DiskReadsPerByte => "share read from disk",
+            Metric::StallMs => "longest stall, ms",
+            Metric::PutsPerMinute => "PUTs a minute",
+            Metric::DownloadRatio => "× a plain download",
             Metric::PairedRatio => "ratio to the other case",
             Metric::ClientCores => "client, cores",
             Metric::OtherCores => "others, cores",

@@ -131,6 +131,9 @@ impl<'a> Runner<'a> {
         if turn.case.offered_rate().is_some() {
             self.meter.settle_if_necessary()?;
         }
+        if let Load::Backup | Load::Restore = turn.case.load {
+            return load::backup::take(turn, &self.binary(), &self.directory, &self.meter);
+        }
         let cluster = match turn.subject {
             Subject::Kafka => return self.take_on_kafka(turn),
             Subject::Ottla => Cluster::ottla(&self.binary(), turn.case, &[], &self.directory)?,

@@ -12,6 +12,7 @@ export async function emptyStates(tab) {
     Groups: ["No groups yet", "ottla consume"],
     Queues: ["No queues yet", "ottla queue create"],
     Mirrors: ["No mirrors yet", "ottla mirror create"],
+    Backup: ["No backup yet", "ottla start --bucket"],
     Transactions: ["No transactions yet", "transactional.id"],
     Clients: ["No client is connected"],
     Security: ["No users yet", "ottla user add"],

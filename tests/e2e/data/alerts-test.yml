@@ -168,6 +168,20 @@ tests:
           - {labels: '{alertname="OttlaMirrorBlocked", mirror="far"}', value: 1}
           - {labels: '{alertname="OttlaMirrorBlocked", mirror="denied"}', value: 1}
 
+  - name: backup
+    interval: 1m
+    input_series:
+      - {series: 'ottla_backup_interval_seconds{instance="a"}', values: 60x30}
+      - {series: 'ottla_backup_age_seconds{instance="a"}', values: 300x9 301x20}
+      - {series: 'ottla_backup_problems{instance="a"}', values: 0x9 1x20}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 9m, exp_samples: []}
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="OttlaBackupOverdue"}', value: 1}
+          - {labels: '{alertname="OttlaBackupProblem"}', value: 1}
+
   - name: security
     interval: 1m
     input_series:

@@ -10,7 +10,7 @@
 //! - `power_cut.rs`: the options and the fault of worlds in which all nodes lose their power at once.
 //! - `storage/`: the faults and the verdict of worlds whose files are corrupted, lost and replaced by older copies.
 //! - `accidents/`: worlds in which an operator restores older metadata, removes files and forgets settings.
-//! - `mirror/`: worlds of two clusters, one of which mirrors the other.
+//! - `mirror/`: worlds of two clusters, one of which mirrors the other. `backup/`: worlds with a bucket, whose points are restored.
 //! - `journal.rs`: the recorded events. `invariants/`: the properties that must hold. `verdict.rs`: the history for the checker of
 //!   `tests/history`. `stored.rs`: reads the replicas from the disks after the end.
 //! - `run.rs`: the run of one seed. `seeds.rs`: the runs of many seeds, each with a limit of real time.
@@ -18,6 +18,7 @@
 //! To see the events of a seed: `cargo run -p sim -- --seed N --trace`, with `--kind groups` for a world of groups.
 
 mod accidents;
+mod backup;
 mod balancing_run;
 mod client;
 mod climate;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use ottla_backup::store::Store;
 use ottla_base::{Entropy, PartitionIndex, SeededEntropy, TopicName, TopicPartition};
 use ottla_net::timer;
 use ottla_net::transport::{SimNetwork, SimTransport};
@@ -63,6 +64,7 @@ pub struct SimNode {
     /// The start that has begun. It goes on while somebody awaits [`SimNode::next_event`].
     starting: Option<Pin<Box<dyn Future<Output = anyhow::Result<Node>>>>>,
     running: Option<Node>,
+    store: Option<Arc<dyn Store>>,
 }
 
 /// An event that a node causes by itself.
@@ -88,7 +90,7 @@ impl SimNode {
     ) -> SimNode {
         let transport = network.host(&format!("node-{address}"), address);
         let (network, workers, starting, running) = (network.clone(), None, None, None);
-        SimNode { network, transport, entropy, clock, options, disk, workers, starting, running }
+        SimNode { network, transport, entropy, clock, options, disk, workers, starting, running, store: None }
     }
 
     /// The address for clients.
@@ -110,6 +112,12 @@ impl SimNode {
     /// The settings of the next start, each as `name=value`. Of two with one name, the later one counts.
     pub fn settings_mut(&mut self) -> &mut Vec<String> {
         &mut self.options.settings
+    }
+
+    /// Gives the next starts a bucket in `store`.
+    pub(crate) fn set_store(&mut self, store: Arc<dyn Store>) {
+        self.options.settings.push("bucket.url=s3://simulated".to_owned());
+        self.store = Some(store);
     }
 
     /// The node, if one is running.
@@ -207,6 +215,7 @@ impl SimNode {
             open_files_max: OPEN_FILES_MAX,
             loggers: None,
             configuration_reader: None,
+            store: self.store.clone(),
             transport: Arc::new(self.transport.clone()),
             data: Arc::new([Handle::current(), Handle::current()]),
             on_demand: RuntimeStarter::of(Handle::current()),

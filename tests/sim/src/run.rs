@@ -7,7 +7,7 @@
 //!
 //! In a world of transactions, `transaction_run.rs` has the steps between the clients and the stop. In one of queues,
 //! `queue_run.rs` has them, in one of streams `stream_run.rs`, and in one of schemas `registry_run.rs`.
-//! `mirror/` has all steps of a world with two clusters, and `accidents/` those of its worlds.
+//! `mirror/` has all steps of a world with two clusters, and `accidents/` and `backup/` those of their worlds.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ use crate::storage::StorageRun;
 use crate::stream_run::StreamRun;
 use crate::transaction_run::TransactionRun;
 use crate::world::{World, simulate};
-use crate::{accidents, balancing_run, mirror, power_cut, stored, verdict};
+use crate::{accidents, backup, balancing_run, mirror, power_cut, stored, verdict};
 
 /// Time after the last fault within which every client must have been served.
 const SERVED_WITHIN: Duration = Duration::from_secs(60);
@@ -123,6 +123,8 @@ pub enum Kind {
     StorageTransactions,
     /// Older metadata, removed files, damaged internal topics and forgotten settings. It needs one node or three.
     Accidents,
+    /// Transactions, compaction and trimming with a backup in a faulty store, from which other clusters restore.
+    Backup,
 }
 
 /// The kind and size of a world.
@@ -149,6 +151,7 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
             Kind::Streams => Options::draw_with_stream(&entropy, workload.nodes),
             Kind::Registry => Options::draw_with_registry(&entropy, workload.nodes),
             Kind::Accidents => return Box::pin(accidents::run(seed, workload.nodes, prints)).await,
+            Kind::Backup => return Box::pin(backup::run(seed, workload.nodes, prints)).await,
             Kind::Mirror => return Box::pin(mirror::run(seed, workload.nodes, prints)).await,
             Kind::PowerCut | Kind::PowerCutWithLoss => power_cut::draw_options(&entropy, workload),
         };
@@ -218,7 +221,7 @@ impl Run {
             | Kind::Queues
             | Kind::Streams
             | Kind::Registry => Box::pin(nemesis.inject_faults(world, until)).await,
-            Kind::Mirror | Kind::Accidents => unreachable!("these worlds have a run of their own"),
+            Kind::Mirror | Kind::Accidents | Kind::Backup => unreachable!("these worlds have a run of their own"),
             Kind::PowerCut | Kind::PowerCutWithLoss => {
                 Box::pin(power_cut::inject(world, &mut nemesis, self.kind)).await
             }

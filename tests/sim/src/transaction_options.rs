@@ -32,6 +32,8 @@ pub struct ApplicationPlan {
     pub rest_max: Duration,
     /// The maximum time after which a new producer replaces one that still works.
     pub lifetime_max: Duration,
+    /// True if it commits offset 0 with its number as the metadata. A restore rewinds offsets that lie beyond the log.
+    pub commits_metadata: bool,
 }
 
 impl Options {
@@ -66,6 +68,7 @@ impl Options {
             delay_max: Duration::from_millis(one_of(&[30, 300, 2000])),
             rest_max: Duration::from_millis(one_of(&[100, 400, 1000])),
             lifetime_max: Duration::from_secs(one_of(&[4, 12, 60])),
+            commits_metadata: false,
         };
         let applications = (0..PRODUCERS).map(application).collect();
         let topic = TopicPlan {

@@ -98,6 +98,24 @@ impl TransactionRun {
         (report, ends.ok())
     }
 
+    /// The run as a cluster sees it that was restored from a point after the time `after`.
+    pub(crate) fn rewound(&self, world: &World, after: Duration) -> TransactionRun {
+        TransactionRun {
+            plan: self.plan.clone(),
+            ledger: self.ledger.rewound(after),
+            monitor: Monitor::new(world.journal.clone()),
+        }
+    }
+
+    /// Reads everything once, and runs the checker. Errors: the first anomaly.
+    pub(crate) async fn judge(&self, world: &mut World) -> anyhow::Result<Report> {
+        world.renew_clients();
+        self.read_all(world).await.map_err(|what| anyhow::anyhow!("{what} within {STEP_MAX:?}"))?;
+        let report = self.ledger.judge();
+        anyhow::ensure!(report.anomalies.is_empty(), "{}", report.anomalies[0]);
+        Ok(report)
+    }
+
     /// Waits until the cluster is whole, and has a new reader read all records and offsets. It has to wait for abandoned transactions.
     async fn read_all(&self, world: &mut World) -> Result<BTreeMap<PartitionId, i64>, &'static str> {
         let (_phase, healed) = watch::channel(Phase::Healed);

@@ -56,7 +56,12 @@ impl World {
 
     /// Creates the world of another cluster, which shares this one's network and journal.
     pub(crate) fn neighbour(&self, options: Options) -> World {
-        World::in_subnet(self.subnet + 1, options, self.entropy.fork(), self.network.clone(), self.journal.clone())
+        self.neighbour_in(self.subnet + 1, options)
+    }
+
+    /// Like [`World::neighbour`], for one of several.
+    pub(crate) fn neighbour_in(&self, subnet: u8, options: Options) -> World {
+        World::in_subnet(subnet, options, self.entropy.fork(), self.network.clone(), self.journal.clone())
     }
 
     fn in_subnet(subnet: u8, options: Options, entropy: SeededEntropy, network: SimNetwork, journal: Journal) -> World {

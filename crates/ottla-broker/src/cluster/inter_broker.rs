@@ -54,6 +54,21 @@ impl InterBroker {
         InterBroker { cluster, transport, scope, idle: Arc::default() }
     }
 
+    /// Makes the internal call with `tag` to the broker `to`, and returns the reply. Errors: the reason for which there is none.
+    pub async fn call(
+        &self,
+        to: BrokerId,
+        purpose: &'static str,
+        (tag, body): (i32, Bytes),
+        timeout: Duration,
+    ) -> Result<Bytes, String> {
+        let request = internal_call(&self.cluster, tag, body).ok_or("this broker is not registered")?;
+        let connection = self.connection(to, purpose, CONNECT_TIMEOUT).await?;
+        let mut response =
+            connection.call(INTERNAL_CALL_VERSION, &request, timeout).await.map_err(|it| it.to_string())?;
+        response.unknown_tagged_fields.remove(&tag).ok_or_else(|| format!("error code {}", response.error_code))
+    }
+
     /// Takes an idle connection to the broker `to`, or opens one. Errors: the cause, for the log.
     pub(crate) async fn connection(
         &self,

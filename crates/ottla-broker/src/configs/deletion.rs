@@ -23,8 +23,8 @@ pub fn paused_deletion_problem(image: &Image, now: Timestamp) -> Option<String> 
     }
     let is_overdue = |(_, paused_at): (_, Timestamp)| now.0.saturating_sub(paused_at.0) >= FAILOVER_GRACE_MS;
     image.topics_with_paused_deletion().any(is_overdue).then(|| {
-        "deletion is paused in topics whose settings a mirror's failover could not confirm, so they free no disk space: check \
-         their configs, then run `ottla cluster resume-deletion`"
+        "deletion is paused in topics that were restored, or whose settings a mirror's failover could not confirm, so they free no \
+         disk space: check their configs, then run `ottla cluster resume-deletion`"
             .to_owned()
     })
 }

@@ -18,7 +18,7 @@ use tokio::sync::{Mutex, Semaphore};
 use super::leader::Leader;
 use super::messages::{Request, Response, encode, unexpected};
 use super::unavailable;
-use crate::cluster::inter_broker::{CONNECT_TIMEOUT, INTERNAL_CALL_VERSION, InterBroker, internal_call};
+use crate::cluster::inter_broker::InterBroker;
 use crate::coordinators::create_topic;
 use crate::topics::creation::TopicCreator;
 use crate::topics::internal::is_users;
@@ -124,13 +124,8 @@ impl Route {
     /// Errors: the reason for which there is no response.
     async fn call(&self, to: BrokerId, request: Request) -> Result<Result<Response, Error>, String> {
         let _permit = self.forwarded.acquire().await;
-        let request = internal_call(&self.brokers.cluster, tags::REGISTRY_LEADER_CALL, encode(&request));
-        let request = request.ok_or("this broker is not registered")?;
-        let connection = self.brokers.connection(to, "registry", CONNECT_TIMEOUT).await?;
-        let response = connection.call(INTERNAL_CALL_VERSION, &request, WAIT_MAX).await.map_err(|it| it.to_string())?;
-        let body = response.unknown_tagged_fields.get(&tags::REGISTRY_LEADER_CALL);
-        let body = body.ok_or_else(|| format!("error code {}", response.error_code))?;
-        serde_json::from_slice(body).map_err(|error| error.to_string())
+        let reply = self.brokers.call(to, "registry", (tags::REGISTRY_LEADER_CALL, encode(&request)), WAIT_MAX).await?;
+        serde_json::from_slice(&reply).map_err(|error| error.to_string())
     }
 }
 

@@ -33,7 +33,7 @@ pub(crate) use consumer::{
 pub use group_metadata::{GroupMetadata, MemberMetadata};
 pub use offset_commit::CommittedOffset;
 pub(crate) use share::{KnownTopic, QueueTopics, ShareAssignment, ShareMember, ShareRecord};
-pub(crate) use transaction_log::TransactionRecord;
+pub use transaction_log::TransactionRecord;
 
 const LEGACY_OFFSET_COMMIT: i16 = 0;
 const OFFSET_COMMIT: i16 = 1;

@@ -21,9 +21,11 @@ const CLIENT_VERSION_TAG: u32 = 2;
 
 /// The state of a transactional id. Without a value it is a tombstone: the id has expired.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct TransactionRecord {
-    pub(crate) transactional_id: Arc<str>,
-    pub(crate) value: Option<Transaction>,
+pub struct TransactionRecord {
+    /// The key.
+    pub transactional_id: Arc<str>,
+    /// `None` in a tombstone.
+    pub value: Option<Transaction>,
 }
 
 impl TransactionRecord {
@@ -34,7 +36,8 @@ impl TransactionRecord {
         Encoded { key, value: self.value.as_ref().map(encode) }
     }
 
-    pub(crate) fn decode(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<TransactionRecord, DecodeError> {
+    /// Decodes the key and the value of a record.
+    pub fn decode(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<TransactionRecord, DecodeError> {
         let mut reader = Reader::new(key.ok_or(DecodeError::NoKey)?);
         match reader.i16()? {
             KEY_VERSION => {

@@ -1,6 +1,7 @@
 //! The JSON API under `/api/v1`. **The names of its fields are a stable interface.**
 
 pub(crate) mod actions;
+pub(crate) mod backup;
 pub(crate) mod jobs;
 pub(crate) mod mirrors;
 pub(crate) mod openapi;

@@ -10,13 +10,14 @@ use crate::gate::User;
 use crate::{Console, assets};
 
 /// The parts of the console, each with its path.
-const SECTIONS: [(&str, &str); 9] = [
+const SECTIONS: [(&str, &str); 10] = [
     ("Overview", "/"),
     ("Topics", "/topics"),
     ("Groups", "/groups"),
     ("Queues", "/queues"),
     ("Schemas", "/subjects"),
     ("Mirrors", "/mirrors"),
+    ("Backup", "/backup"),
     ("Transactions", "/transactions"),
     ("Clients", "/clients"),
     ("Security", "/users"),

@@ -2,6 +2,7 @@
 //! continues by itself.
 
 pub(crate) mod backlog;
+pub(crate) mod backup;
 pub(crate) mod clients;
 pub(crate) mod dialogs;
 pub(crate) mod group;

@@ -79,6 +79,8 @@ fn views() -> Vec<Route> {
         Route::json(GET, "/api/v1/topics/{topic}/configs", configs).about("A topic's settings with their source.", DESCRIBE_CONFIGS),
         Route::json(GET, "/api/v1/groups", groups).about("Groups with their lag.", NOTHING),
         Route::json(GET, "/api/v1/groups/{group}", group).about("A group with its members, offsets and lag curve.", DESCRIBE_GROUP),
+        Route::json(GET, "/api/v1/backup", api::backup::status).about("The backup with its problems.", DESCRIBE_CLUSTER),
+        Route::json(GET, "/api/v1/backup/points", api::backup::points).about("The newest 60 restore points.", DESCRIBE_CLUSTER),
         Route::json(GET, "/api/v1/mirrors", api::mirrors::list).about("Mirrors with their lag and problems.", DESCRIBE_CLUSTER),
         Route::json(GET, "/api/v1/mirrors/{name}", api::mirrors::mirror).about("A mirror with its partitions.", DESCRIBE_CLUSTER),
         Route::json(GET, "/api/v1/transactions", transactions).about("Transactional ids.", NOTHING),
@@ -237,6 +239,7 @@ fn console() -> Vec<Route> {
         Route::page(GET, "/subject/differences", schemas::subject::differences)
             .about("The differences between two versions of the subject `?name=`.", DESCRIBE_TOPIC),
         Route::page(GET, "/schema", schemas::schema::page).about("The schema `?id=`.", DESCRIBE_TOPIC),
+        Route::page(GET, "/backup", backup::page).about("The backup and its restore points.", DESCRIBE_CLUSTER),
         Route::page(GET, "/mirrors", mirrors::list).about("Mirrors.", DESCRIBE_CLUSTER),
         Route::page(GET, "/mirrors/{name}", mirrors::mirror::page).about("A mirror, or its topic `?topic=`.", DESCRIBE_CLUSTER),
         Route::page(GET, "/transactions", transactions::list).about("Transactional ids.", NOTHING),

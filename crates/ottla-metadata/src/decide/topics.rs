@@ -192,6 +192,9 @@ fn check_name(image: &Image, created: &CreatedNames, name: &TopicName) -> Result
     if image.topics.by_name(name.as_str()).is_some() {
         return Err(Error::TopicExists { name: name.clone() });
     }
+    if image.backup.reserves(name) {
+        return Err(Error::Restoring);
+    }
     let created = || created.get(&metric_name(name.as_str()).collect::<Vec<u8>>());
     match image.topics.collision(name).or_else(created) {
         Some(existing) => Err(Error::TopicCollision { name: name.clone(), existing: existing.clone() }),

@@ -85,6 +85,8 @@ pub struct Image {
     pub client_quotas: ClientQuotas,
     /// The links from other clusters.
     pub mirrors: Mirrors,
+    /// The state of the backup.
+    pub backup: Arc<crate::Backup>,
     /// The leader epochs of deleted topics.
     pub former_epochs: former_epochs::FormerEpochs,
 }
@@ -110,6 +112,7 @@ impl Image {
             credentials: Credentials::default(),
             client_quotas: Arc::default(),
             mirrors: Arc::default(),
+            backup: Arc::default(),
             former_epochs: Default::default(),
         }
     }

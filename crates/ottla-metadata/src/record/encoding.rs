@@ -19,7 +19,7 @@ use super::{
     BrokerRegistrationChangeRecord, ClientQuotaRecord, ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource,
     FeatureLevelRecord, GenerationRecord, LeaderRecoveryState, PartitionChangeRecord, PartitionRecord,
     ProducerIdsRecord, Record, RegisterControllerRecord, RemoveTopicRecord, TermRecord, TopicRecord,
-    UnregisterBrokerRecord, UnregisterControllerRecord, WantedReplicasRecord,
+    UnregisterBrokerRecord, UnregisterControllerRecord, WantedReplicasRecord, backup,
 };
 use crate::{
     Acl, AclOperation, AclPermission, AclResourceType, Broker, DeletionDefaults, EntityName, LevelRanges,
@@ -80,6 +80,7 @@ fn record_type(record: &Record) -> u64 {
         Record::MirroredTopic(_) => 25,
         Record::MirroredPartition(_) => 26,
         Record::Term(_) => 27,
+        Record::Backup(_) => 28,
     }
 }
 
@@ -138,7 +139,7 @@ pub(crate) fn level_of(record: &Record) -> i16 {
         | Record::Config(ConfigRecord {
             resource: ConfigResource::Group(_) | ConfigResource::ClientMetrics(_), ..
         }) => 3,
-        Record::Term(_) => 4,
+        Record::Term(_) | Record::Backup(_) => 4,
         _ if version(record) > 0 || record_type(record) > 10 => 2,
         _ => 1,
     }
@@ -209,6 +210,7 @@ fn encode_record(record: &Record, w: &mut Writer<'_>) {
         Record::RemoveMirror(r) => w.string(&r.name),
         Record::MirroredTopic(r) => mirrors::encode_topic(r, w),
         Record::MirroredPartition(r) => mirrors::encode_partition(r, w),
+        Record::Backup(state) => backup::encode(state, w),
         Record::Term(r) => {
             w.uuid(r.term_id);
             w.signed(r.after.0);
@@ -271,6 +273,7 @@ fn decode_record(bytes: &[u8]) -> Result<Record, DecodeError> {
         25 => Record::MirroredTopic(mirrors::decode_topic(r)?),
         26 => Record::MirroredPartition(mirrors::decode_partition(r, version)?),
         27 => Record::Term(TermRecord { term_id: r.uuid()?, after: Offset(r.signed()?) }),
+        28 => Record::Backup(backup::decode(r)?.into()),
         _ => return Err(DecodeError::UnknownType { record_type }),
     };
     match reader.0.len() {

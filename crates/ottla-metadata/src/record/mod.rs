@@ -8,6 +8,7 @@
 //! "Level 2", and is empty or absent at level 1. What came later is marked with its level too, and may be written if the
 //! [level of records](crate::Image::record_level) has reached that.
 
+mod backup;
 mod codec;
 mod credentials;
 mod encoding;
@@ -92,6 +93,8 @@ pub enum Record {
     MirroredPartition(MirroredPartitionRecord),
     /// A controller makes its first change since it became the active one. Level 4.
     Term(TermRecord),
+    /// The backup has another state. It needs level 4 and the [feature](crate::BACKUP_FEATURE).
+    Backup(Arc<crate::Backup>),
 }
 
 /// See [`Record::Term`].

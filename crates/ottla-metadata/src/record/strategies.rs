@@ -11,9 +11,10 @@ use proptest::sample::select;
 
 use super::*;
 use crate::{
-    Acl, AclOperation, AclPermission, AclResourceType, Configs, CopyEnd, CopyFailure, CopyStart, DeletionDefaults,
-    Ending, EntityName, LevelRange, MirrorSpec, MirrorState, MirroredPartition, MirroredTopic, PatternType,
-    ScramCredential, ScramMechanism, Selection, SourceEpoch, TopicState,
+    Acl, AclOperation, AclPermission, AclResourceType, Backup, Configs, CopyEnd, CopyFailure, CopyStart,
+    DeletionDefaults, Ending, EntityName, LevelRange, MirrorSpec, MirrorState, MirroredPartition, MirroredTopic,
+    PatternType, Restore, RestoreBroker, RestoreScope, RootId, ScramCredential, ScramMechanism, Selection, SourceEpoch,
+    TopicState,
 };
 
 /// Any record, sensible or not.
@@ -51,7 +52,37 @@ pub(crate) fn record() -> impl Strategy<Value = Record> {
         }),
         credential(),
         mirror_record(),
+        backup().prop_map(|backup| Record::Backup(backup.into())),
     ]
+}
+
+fn backup() -> impl Strategy<Value = Backup> {
+    let root = || (0..=i64::MAX.unsigned_abs(), uuid()).prop_map(|(number, id)| RootId { number, id });
+    let time = || any::<i64>().prop_map(Timestamp);
+    let scope = prop_oneof![
+        (any::<bool>(), option::of(topic_name()))
+            .prop_map(|(is_drill, audit_topic)| RestoreScope::Cluster { is_drill, audit_topic }),
+        (topic_id(), topic_name()).prop_map(|(source, name)| RestoreScope::Topic { source, name }),
+    ];
+    let broker = (broker(), option::of(".*"), directories()).prop_map(|(broker_id, rack, directories)| RestoreBroker {
+        broker_id,
+        rack,
+        directories,
+    });
+    let restore = (uuid(), root(), time(), scope, vec(broker, 0..3), vec(uuid(), 0..3)).prop_map(
+        |(id, root, began_at, scope, brokers, skipped)| Restore { id, root, began_at, scope, brokers, skipped },
+    );
+
+    (option::of(root()), vec(root(), 0..3), option::of(time()), any::<bool>(), option::of(restore), vec(uuid(), 0..3))
+        .prop_map(|(confirmed, announced, newest_point_at, is_detached, restore, restored)| Backup {
+            confirmed,
+            announced,
+            newest_point_at,
+            is_detached,
+            restore,
+            restored,
+        })
+        .boxed()
 }
 
 fn mirror_record() -> impl Strategy<Value = Record> {

@@ -41,6 +41,7 @@ use futures_util::{FutureExt, StreamExt};
 use ottla_admin::mirrors::Problem;
 use ottla_base::{PartitionIndex, TopicId};
 use ottla_metadata::{Image, Mirror, TopicState};
+use ottla_net::Task;
 use ottla_net::timer::{self, Instant};
 use ottla_replica::Partition;
 
@@ -53,7 +54,6 @@ pub(crate) use self::progress::ProgressTable;
 use self::routes::Routes;
 use crate::context::Context;
 use crate::health::Subject;
-use crate::jobs::Task;
 use crate::selection::Matcher;
 use crate::topics::confirm_policies;
 

@@ -101,7 +101,7 @@ impl Translator {
 
     fn reason_to_skip(&self, name: &str) -> Option<&'static str> {
         let starts_with = |prefixes: &[&str]| prefixes.iter().any(|prefix| name.starts_with(prefix));
-        if starts_with(&["min.insync.replicas", "unclean.leader.election.", "flush.", "write.caching"]) {
+        if starts_with(&["min.insync.replicas", "unclean.leader.election.", "flush.", "write.caching", "backup."]) {
             Some("each cluster chooses its own durability")
         } else if name.ends_with(".replication.throttled.replicas") {
             Some("throttles name the brokers of the source")

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ottla_backup::Backups;
 use ottla_base::BrokerEpoch;
 use ottla_broker::Broker;
 use ottla_metadata::Image;
@@ -27,6 +28,7 @@ pub(crate) struct NodeView {
     pub(crate) redis: RedisListeners,
     /// `None` on a controller-only node.
     pub(crate) mirrors: Option<Arc<Mirrors>>,
+    pub(crate) backup: Option<Arc<Backups>>,
     /// The state of the request handlers.
     pub(crate) server: Arc<Broker>,
     pub(crate) cleaner: Arc<CleanerMetrics>,

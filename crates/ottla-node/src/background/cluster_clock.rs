@@ -60,9 +60,9 @@ pub(crate) struct ClusterClock {
 
 /// The time by which records are deleted.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ExpiryTime {
+pub(crate) struct ExpiryTime {
     /// The wall time without `clock_lead`.
-    pub(super) now: Timestamp,
+    pub(crate) now: Timestamp,
     /// See [`Clock::unconfirmed_lead`].
     pub(super) clock_lead: Duration,
 }
@@ -126,7 +126,7 @@ impl ClusterClock {
     }
 
     /// The time by which records are deleted, if [`ClusterClock::is_own_trusted`].
-    pub(super) fn expiry_time(&self) -> ExpiryTime {
+    pub(crate) fn expiry_time(&self) -> ExpiryTime {
         // In this order, a jump between the two readings makes the time earlier.
         let (wall, clock_lead) = (self.wall(), self.unconfirmed_lead());
         ExpiryTime { now: Timestamp(wall.0.saturating_sub(clock_lead.as_millis() as i64)), clock_lead }

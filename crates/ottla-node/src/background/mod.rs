@@ -24,3 +24,4 @@ pub(crate) use cluster_clock::{ClockMonitor, ClusterClock};
 pub(crate) use due_indexer::DueIndexer;
 pub(crate) use housekeeping::Housekeeping;
 pub(crate) use mover::ReplicaMover;
+pub(crate) use pause::is_deletion_paused;

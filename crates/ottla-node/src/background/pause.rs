@@ -9,6 +9,6 @@ use crate::broker::MetadataLease;
 ///
 /// One image can change both the pause and the configs of topics. The node updates `settings` before its replicas get
 /// those configs, and `published` afterwards, so only the two together cover the whole time with outdated configs.
-pub(super) fn is_deletion_paused(settings: &LiveSettings, published: &PublishedImage, lease: &MetadataLease) -> bool {
+pub(crate) fn is_deletion_paused(settings: &LiveSettings, published: &PublishedImage, lease: &MetadataLease) -> bool {
     !lease.is_valid() || settings.get().storage.deletion_paused || published.get().is_deletion_paused()
 }

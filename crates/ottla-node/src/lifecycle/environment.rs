@@ -30,10 +30,12 @@ pub struct Environment {
     pub configuration_reader: Option<ConfigurationReader>,
     /// Sockets.
     pub transport: Arc<dyn Transport>,
+    /// Takes the place of the store that `bucket.url` names.
+    pub store: Option<Arc<dyn ottla_backup::store::Store>>,
     /// Runtimes for connections; each connection stays on one of them. They are apart from `control`, so that a disk that stalls a
     /// connection's runtime does not delay heartbeats.
     pub data: Arc<[runtime::Handle]>,
-    /// Starts the runtime of the console, or of the mirrors, when it is first needed.
+    /// Starts the runtime of the console, the mirrors or the backup when it is first needed.
     pub on_demand: RuntimeStarter,
     /// Runtime for the quorum and everything else. The node is started on it.
     pub control: runtime::Handle,

@@ -13,6 +13,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures_util::future::{LocalBoxFuture, OptionFuture};
+use ottla_backup::Backups;
 use ottla_broker::Coordinators;
 use ottla_controller::Submit;
 use ottla_metadata::Image;
@@ -52,6 +53,7 @@ pub struct Node {
     redis: RedisListeners,
     /// `None` on a controller-only node.
     mirrors: Option<Arc<Mirrors>>,
+    backup: Option<Arc<Backups>>,
 }
 
 impl Node {

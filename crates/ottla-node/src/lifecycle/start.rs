@@ -27,7 +27,7 @@ use crate::redis::RedisListeners;
 use crate::registry::{self, RegistryListeners};
 use crate::replication::{IsrProposer, ReplicationService};
 use crate::security::{Security, credentials};
-use crate::{Environment, balancer, coordinators, mirrors, server};
+use crate::{Environment, backup, balancer, coordinators, mirrors, server};
 
 /// Starts the units of a node.
 pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
@@ -95,6 +95,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     if let Some(audit_log) = &audit_log {
         audit_log.start_topic(&server);
     }
+    let backup = backup::start(&context, &server, &lease)?;
     let listeners = Listeners::start(&context, sockets, server::service(&server, &security, &quorum), published);
     let mirrors = mirrors::start(&context, &listeners, &server);
     let redis = RedisListeners::start(&context, redis_sockets, &listeners, &server, &security)?;
@@ -113,6 +114,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         listeners: listeners.clone(),
         redis: redis.clone(),
         mirrors: mirrors.clone(),
+        backup: backup.clone(),
         server,
         cleaner,
         quorum: QuorumMonitor::start(&context, &quorum, broker.as_ref()),
@@ -140,6 +142,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         listeners,
         redis,
         mirrors,
+        backup,
     })
 }
 

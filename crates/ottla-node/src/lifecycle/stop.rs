@@ -43,6 +43,9 @@ pub(super) async fn stop(node: &Node) {
     if let Some(broker) = &node.broker {
         broker.stop().await;
     }
+    if let Some(backup) = &node.backup {
+        backup.stop().await;
+    }
     if let Some(mirrors) = &node.mirrors {
         mirrors.stop().await;
     }

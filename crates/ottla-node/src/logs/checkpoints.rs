@@ -221,29 +221,35 @@ impl Checkpoints {
     /// Writes the entries of a partition whose complete copy is about to take its place here, durably. They stay until
     /// [`Checkpoints::end_arrival`].
     pub(crate) fn begin_arrival(&self, partition: &Partition) -> Result<(), ReplaceError> {
-        self.write_arriving(partition.topic_partition(), |checkpoint| match checkpoint {
+        self.write_arriving(&[(partition.topic_partition(), partition)], |partition, checkpoint| match checkpoint {
             Checkpoint::RecoveryPoint => partition.log().log_end_offset(),
             Checkpoint::LogStartOffset => partition.log().log_start_offset(),
             Checkpoint::HighWatermark => partition.high_watermark(),
         })
     }
 
-    /// Like [`Checkpoints::begin_arrival`], for an adopted log with `offsets`.
-    pub(crate) fn begin_adoption(&self, name: &TopicPartition, offsets: &Range<Offset>) -> Result<(), ReplaceError> {
-        self.write_arriving(name, |checkpoint| match checkpoint {
+    /// Like [`Checkpoints::begin_arrival`], for adopted or restored logs with their offsets.
+    pub(crate) fn begin_adoption(&self, logs: &[(&TopicPartition, &Range<Offset>)]) -> Result<(), ReplaceError> {
+        self.write_arriving(logs, |offsets, checkpoint| match checkpoint {
             Checkpoint::LogStartOffset => offsets.start,
             Checkpoint::RecoveryPoint | Checkpoint::HighWatermark => offsets.end,
         })
     }
 
-    fn write_arriving(&self, name: &TopicPartition, offset: impl Fn(Checkpoint) -> Offset) -> Result<(), ReplaceError> {
+    fn write_arriving<L>(
+        &self,
+        logs: &[(&TopicPartition, &L)],
+        offset: impl Fn(&L, Checkpoint) -> Offset,
+    ) -> Result<(), ReplaceError> {
         let mut files = self.files.lock();
-        self.arriving.lock().insert(name.clone());
+        self.arriving.lock().extend(logs.iter().map(|(name, _)| (*name).clone()));
         for (checkpoint, file) in &mut *files {
             let mut offsets = file.offsets.clone();
-            offsets.insert(name.clone(), offset(*checkpoint));
-            if let Some(limits) = &mut file.limits {
-                limits.on_replaced(name);
+            for &(name, log) in logs {
+                offsets.insert(name.clone(), offset(log, *checkpoint));
+                if let Some(limits) = &mut file.limits {
+                    limits.on_replaced(name);
+                }
             }
             file.write(&self.directory, *checkpoint, offsets)?;
         }

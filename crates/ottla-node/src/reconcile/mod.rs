@@ -5,7 +5,7 @@
 //! - `roles.rs`: makes them leaders and followers.
 //! - `log_history.rs`: the offsets that a log is known to have had.
 //! - `partition_config.rs`: turns a topic's configs into the configuration of its partitions.
-//! - `adoption.rs`: puts adopted logs in the place of replicas.
+//! - `adoption.rs`: puts adopted logs in the place of replicas. `restore.rs`: the same for those from the backup.
 
 mod adoption;
 mod log_history;
@@ -13,6 +13,7 @@ mod partition_config;
 mod publisher;
 mod removal;
 mod replica_store;
+mod restore;
 mod roles;
 
 use std::sync::Arc;
@@ -25,6 +26,7 @@ use crate::lifecycle::{DRAIN_MAX, NodeContext};
 use crate::logs::Storage;
 use crate::quorum::Quorum;
 
+pub(crate) use partition_config::partition_config;
 pub(crate) use publisher::MetadataPublisher;
 
 /// The task that applies each new image.

@@ -98,7 +98,7 @@ fn apply_keep(log: &mut LogConfig, keep_ms: Option<u64>) {
 }
 
 /// The configuration of `topic`'s partitions on a node with the settings `broker`.
-pub(super) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -> PartitionConfig {
+pub(crate) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -> PartitionConfig {
     PartitionConfig {
         rules: rules(topic, broker),
         log: log_config(topic, broker),

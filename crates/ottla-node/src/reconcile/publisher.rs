@@ -11,6 +11,7 @@ use std::time::Duration;
 use ottla_base::{
     BrokerEpoch, BrokerId, DirectoryId, Lane, LeaderEpoch, PartitionIndex, TopicId, TopicPartition, Workers,
 };
+use ottla_broker::topics::internal::is_internal;
 use ottla_broker::{Coordinators, PublishedImage, Unserved, dynamic_configs};
 use ottla_controller::Answer;
 use ottla_metadata::{
@@ -141,9 +142,16 @@ impl MetadataPublisher {
             let is_missing = |assigned: &Assigned<'_>| self.replica_of(assigned).is_none();
             missing.extend(self.assigned(topic).filter(is_missing).map(|assigned| (assigned, config.clone())));
         }
-        self.open(&image, missing);
+        let mut opened = self.open(&image, missing);
+        // A restored coordinator takes the topics that the published image lacks for deleted ones.
+        let is_restored = before.backup.restored != image.backup.restored && before.cluster_id.is_some();
+        let coordinators =
+            Vec::from_iter(opened.extract_if(.., |(it, _)| is_restored && is_internal(it.topic.name.as_str())));
+        opened.iter().for_each(|(assigned, replica)| self.take_role(replica, &image, assigned));
+
         self.unserved.set(self.unserved_in(&image));
-        self.published.send_replace(image);
+        self.published.send_replace(image.clone());
+        coordinators.iter().for_each(|(assigned, replica)| self.take_role(replica, &image, assigned));
         if recorded.is_some() {
             self.roles.coordinators.forget(changes.deleted.iter().map(|topic| &**topic));
         }
@@ -342,8 +350,16 @@ impl MetadataPublisher {
         }
     }
 
-    /// Opens or creates the replicas of partitions, and gives them their roles once they are durable.
-    fn open(&self, image: &Image, missing: Vec<(Assigned<'_>, PartitionConfig)>) {
+    /// Opens or creates the replicas of partitions, and returns them once they are durable.
+    fn open<'a>(
+        &self,
+        image: &Image,
+        missing: Vec<(Assigned<'a>, PartitionConfig)>,
+    ) -> Vec<(Assigned<'a>, Arc<Partition>)> {
+        let may_be_restored = missing.iter().filter(|_| !image.backup.restored.is_empty());
+        let may_be_restored = Vec::from_iter(may_be_restored.map(|(it, _)| (it.name.clone(), it.topic.topic_id)));
+        let uninstalled = self.store.install_restored(image, self.broker_id(), &may_be_restored);
+
         let mut opened = Vec::new();
         let is_startup = self.published.borrow().brokers.get(self.broker_id()).is_none();
         let admitted =
@@ -372,7 +388,7 @@ impl MetadataPublisher {
             let open = || self.store.open(name, topic.topic_id, &config, expected);
             let outcome = match self.adopted(&assigned) {
                 Some(adopted) => self.store.install(adopted, name, open),
-                None => open(),
+                None => uninstalled.get(&expected.directory).map_or_else(open, |cause| Err(anyhow::anyhow!("{cause}"))),
             };
             if is_startup && outcome.is_err() {
                 self.unreported.lock().insert(key);
@@ -410,9 +426,8 @@ impl MetadataPublisher {
         self.store.logs.flush_new(created.iter().copied());
         self.store.logs.checkpoint_new(&created);
         self.store.note_misplaced(image);
-        for (assigned, replica, _) in &opened {
-            self.take_role(replica, image, assigned);
-        }
+        self.store.end_arrivals(&may_be_restored);
+        opened.into_iter().map(|(assigned, replica, _)| (assigned, replica)).collect()
     }
 
     fn take_role(&self, replica: &Arc<Partition>, image: &Image, Assigned { topic, partition, .. }: &Assigned<'_>) {

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Instant, LeaderEpoch, Offset, OffsetWatch, PartitionEpoch};
 
+use crate::cut::Cuts;
 use crate::leader::follower_state::{FollowerState, LogProgress};
 use crate::stream::AppendTimes;
 use crate::transactions::Transactions;
@@ -84,6 +85,8 @@ pub(crate) struct Leader {
     has_recovered: bool,
     /// False while no follower may join the ISR, however far it has got.
     pub(crate) admits_followers: bool,
+    /// `None` until the first restore point.
+    pub(crate) cuts: Option<Box<Cuts>>,
 }
 
 impl Leader {
@@ -104,6 +107,7 @@ impl Leader {
             handover: None,
             has_recovered: false,
             admits_followers: true,
+            cuts: None,
         };
         leader.assign_followers(now);
         leader

@@ -501,7 +501,8 @@ impl Partition {
         let (end, durable) = (log.log_end_offset(), log.durable_offset());
         let (watch_of_duty, reached) = match replica_role {
             ReplicaRole::Lead(leader) => {
-                if let Some(replicated) = leader.replicated(LogProgress { end, durable }) {
+                let is_held = leader.cuts.as_ref().is_some_and(|cuts| cuts.holds_high_watermark());
+                if !is_held && let Some(replicated) = leader.replicated(LogProgress { end, durable }) {
                     *high_watermark = replicated.max(*high_watermark);
                 }
                 leader.advance_low_watermark(self.durable_log_start().min(self.log().confirmed_log_start()));

@@ -142,6 +142,10 @@ pub enum Change {
         action: &'static str,
         options: String,
     },
+    BackupAltered {
+        action: &'static str,
+        options: String,
+    },
     TopicDeleted {
         topic: String,
     },
@@ -184,6 +188,7 @@ impl Change {
             | Change::UserDeleted { .. }
             | Change::SchemasDeleted { .. }
             | Change::MirrorAltered { .. }
+            | Change::BackupAltered { .. }
             | Change::TopicDeleted { .. }
             | Change::RecordsDeleted { .. }
             | Change::GroupDeleted { .. }

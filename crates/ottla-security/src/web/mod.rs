@@ -1,8 +1,10 @@
 //! [`Web`]: a small client of HTTPS and HTTP, for identity providers and other schema registries.
 //!
 //! A few redirects are followed, but none from HTTPS to HTTP, and none with a secret. `proxy.rs` finds the proxy.
+//! `relay.rs` sends the requests of a library.
 
 pub(crate) mod proxy;
+mod relay;
 
 use std::fmt;
 use std::time::Duration;
@@ -13,9 +15,10 @@ use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, LOCATION, PROXY_A
 use hyper::{Method, Request as Message, Uri};
 use hyper_util::rt::TokioIo;
 use ottla_net::timer;
-use ottla_net::transport::{Endpoint, Transport};
+use ottla_net::transport::{Endpoint, Stream, Transport};
 
 use self::proxy::{Proxies, Proxy};
+pub use self::relay::Relay;
 use crate::tls;
 
 /// The longest time of one request, with its connections and redirects.
@@ -133,13 +136,7 @@ impl Web {
         proxy: Option<&Proxy>,
         request: &Request<'_>,
     ) -> Result<Outcome, Failure> {
-        let mut stream = transport.connect(proxy.map_or(&page.endpoint, |proxy| &proxy.endpoint)).await?;
-        if page.is_https {
-            if let Some(proxy) = proxy {
-                proxy.open_tunnel(&mut *stream, &page.endpoint).await?;
-            }
-            stream = self.tls.clone()?.connect(stream, &page.endpoint.host).await?;
-        }
+        let stream = page.connect(transport, proxy, &self.tls).await?;
         let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
         let message = page.request(proxy.filter(|_| !page.is_https), request)?;
         let exchange = async {
@@ -157,16 +154,20 @@ impl Web {
             let body = Limited::new(response.into_body(), request.response_bytes_max).collect().await?;
             Ok(Outcome::Response(Response { status, body: String::from_utf8(body.to_bytes().into())? }))
         };
-        // The connection moves the bytes. The exchange hears of its errors, and may have more to read after its end.
-        let driving = async {
-            let _ = connection.await;
-            std::future::pending().await
-        };
-        tokio::select! {
-            biased;
-            read = exchange => read,
-            never = driving => never,
-        }
+        while_driving(connection, exchange).await
+    }
+}
+
+/// The connection moves the bytes. The exchange hears of its errors, and may have more to read after its end.
+async fn while_driving<T>(connection: impl Future, exchange: impl Future<Output = T>) -> T {
+    let driving = async {
+        let _ = connection.await;
+        std::future::pending().await
+    };
+    tokio::select! {
+        biased;
+        read = exchange => read,
+        never = driving => never,
     }
 }
 
@@ -182,6 +183,22 @@ impl Page {
         };
         let endpoint = Endpoint::new(authority.host().trim_matches(['[', ']']), authority.port_u16().unwrap_or(port));
         Some(Page { uri, endpoint, is_https })
+    }
+
+    async fn connect(
+        &self,
+        transport: &dyn Transport,
+        proxy: Option<&Proxy>,
+        tls: &Result<tls::Connector, tls::Error>,
+    ) -> Result<Box<dyn Stream>, Failure> {
+        let mut stream = transport.connect(proxy.map_or(&self.endpoint, |proxy| &proxy.endpoint)).await?;
+        if self.is_https {
+            if let Some(proxy) = proxy {
+                proxy.open_tunnel(&mut *stream, &self.endpoint).await?;
+            }
+            stream = tls.clone()?.connect(stream, &self.endpoint.host).await?;
+        }
+        Ok(stream)
     }
 
     /// The page at `path` below this one.

@@ -55,7 +55,19 @@ const CALLS: &[InternalCall] = &[
         tag: tags::MIRROR_CALL,
         permission: Permission::BrokerOrAcls,
         schedule: Outcome::LaterAlone,
-        serve: |broker, client, _, body| broker.mirrors.serve(client, body),
+        serve: |broker, client, _, body| broker.mirrors.call(|it| it.serve(client.clone(), body)),
+    },
+    InternalCall {
+        tag: tags::BACKUP_CALL,
+        permission: Permission::BrokerOrAcls,
+        schedule: Outcome::LaterAlone,
+        serve: |broker, client, _, body| broker.backup.call(|it| it.serve(client.clone(), body)),
+    },
+    InternalCall {
+        tag: tags::BACKUP_STEP,
+        permission: Permission::Broker,
+        schedule: Outcome::Later,
+        serve: |broker, _, _, body| broker.backup.call(|it| it.serve_broker(body)),
     },
     InternalCall {
         tag: tags::STATE_EXPORT,

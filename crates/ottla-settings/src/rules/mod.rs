@@ -11,6 +11,7 @@
 //! The rules about addresses are in `listeners.rs`, and those about Redis Streams in `resp.rs`.
 
 mod authorization;
+mod bucket;
 mod cluster;
 mod consequences;
 mod console;
@@ -34,6 +35,7 @@ pub(crate) fn broker_conflicts(broker: &BrokerSettings, layers: &Layers) -> Vec<
         node::conflicts(values).into_iter().chain(node::dynamic_only(layers)).chain(cluster::conflicts(broker, values));
     let of_access = authorization::conflicts(broker, values).into_iter().chain(console::conflicts(broker, values));
     let of_services = broker.resp_conflicts(layers).into_iter().chain(registry::conflicts(broker, values));
+    let of_services = of_services.chain(bucket::conflicts(broker, values));
     of_node.chain(of_access).chain(of_services).chain(logs::broker_conflicts(layers)).collect()
 }
 

@@ -12,6 +12,7 @@
 //! defaults) belong in its `names`, with `_` for the field.
 
 pub(crate) mod authorization;
+pub(crate) mod bucket;
 pub(crate) mod console;
 pub(crate) mod consumer_groups;
 pub(crate) mod credentials;
@@ -127,6 +128,7 @@ pub(crate) const BROKER: &[Subject] = &[
     Subject { title: "TLS", fields: &[], names: tls::NAMES },
     Subject { title: "Users and delegation tokens", fields: credentials::FIELDS, names: credentials::NAMES },
     Subject { title: "Quotas", fields: quotas::FIELDS, names: quotas::NAMES },
+    Subject { title: "Backup", fields: bucket::FIELDS, names: bucket::NAMES },
     Subject { title: "Tiered storage", fields: &[], names: remote::NAMES },
     Subject { title: "Console and HTTP API", fields: console::FIELDS, names: console::NAMES },
     Subject { title: "Redis Streams", fields: redis::FIELDS, names: redis::NAMES },

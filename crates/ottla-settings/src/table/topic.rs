@@ -117,9 +117,13 @@ settings! {
             Setting::boolean("errors.deadletterqueue.group.enable").default("false").of_topic(&[]).ours();
 
         /// Pauses the topic's retention and compaction. A mirror's failover sets it to its time, in milliseconds since 1970, if it cannot
-        /// confirm the source's settings. `ottla cluster resume-deletion` removes it, and so does a request that states the topic's
-        /// whole policy.
+        /// confirm the source's settings. So does `ottla topic restore`. `ottla cluster resume-deletion` removes it, and so does a request
+        /// that states the topic's whole policy.
         deletion_paused_at: i64 = Setting::long("deletion.paused.at").default("-1").at_least(-1).of_topic(&[]).hidden().ours();
+
+        /// Includes the topic's records in the backup, if `bucket.url` is set. If false, a restore creates the topic without records.
+        /// Internal topics are always included.
+        backup_enable: bool = Setting::boolean("backup.enable").default("true").of_topic(&[]).ours();
 
         /// Marks the topic as a Redis stream, as XADD does with those that it creates. Its entries may have IDs that are ahead of the
         /// clock, and FLUSHALL deletes it. Needs `message.timestamp.type=LogAppendTime` on the topic.

@@ -489,6 +489,7 @@ pub(crate) fn list_folders(disk: &dyn Disk, directory: &Path) -> disk::Result<Pa
             Some(PartitionFolder::Delete) => folders.to_delete.push(path),
             Some(PartitionFolder::Stray) => folders.stray.push(path),
             Some(PartitionFolder::Future) => folders.future.push(path),
+            None if crate::RestoredLog::parse(directory, &entry.name).is_some() => {}
             None => folders.unknown.push(path),
         }
     }

@@ -4,8 +4,8 @@ use std::io::IoSlice;
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use ottla_base::{LeaderEpoch, Offset, ProducerId, Timestamp};
-use ottla_records::{Batch, EndTxnMarker, Header, Validated, batches};
+use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
+use ottla_records::{Batch, EndTxnMarker, Header, TransactionResult, Validated, batches};
 
 use super::{Log, SegmentAge};
 use crate::error::{Error, Result};
@@ -128,6 +128,14 @@ impl Log {
         }
         self.check_invariants();
         Ok(appended)
+    }
+
+    /// Appends the empty batch after which the log knows no producer.
+    pub(crate) fn append_producer_reset(&mut self, epoch: LeaderEpoch, now: Timestamp) -> Result<()> {
+        let marker = EndTxnMarker { result: TransactionResult::Abort, coordinator_epoch: 0 };
+        let reset =
+            EndTxnMarker::empty_reset(marker.to_batch(EndTxnMarker::PRODUCER_RESET, ProducerEpoch(0), now).header());
+        self.append_replicated(reset.with_position(self.log_end_offset(), epoch).bytes(), now).map(drop)
     }
 
     /// Appends a marker that begins at the log end offset, without checks and without a roll.

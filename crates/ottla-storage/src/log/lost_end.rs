@@ -112,7 +112,12 @@ impl Log {
     }
 
     /// Appends batches without records up to `end`. Only a batch takes consumers and followers across a gap.
-    fn append_empty_batches(&mut self, end: Offset, leader_epoch: LeaderEpoch, now: Timestamp) -> Result<()> {
+    pub(crate) fn append_empty_batches(
+        &mut self,
+        end: Offset,
+        leader_epoch: LeaderEpoch,
+        now: Timestamp,
+    ) -> Result<()> {
         while self.log_end_offset() < end {
             let base_offset = self.log_end_offset();
             let batch = Batch::without_records(&Header {

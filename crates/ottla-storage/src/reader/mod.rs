@@ -176,6 +176,8 @@ enum Scrutiny {
     None,
     /// See [`LogReader::strict`].
     Strict,
+    /// See [`LogReader::strict_from_first_segment`].
+    StrictFromFirstSegment,
     /// See [`LogReader::verifying`].
     Verifying,
 }
@@ -189,6 +191,11 @@ impl LogReader {
     /// CRC alone would not do: a corrupt offset would make the copy skip records.
     pub fn strict(&self) -> LogReader {
         LogReader { shared: self.shared.clone(), scrutiny: Scrutiny::Strict }
+    }
+
+    /// Like [`LogReader::strict`], and it also reads the batches below the log start offset that are still in a segment.
+    pub fn strict_from_first_segment(&self) -> LogReader {
+        LogReader { shared: self.shared.clone(), scrutiny: Scrutiny::StrictFromFirstSegment }
     }
 
     /// The environment that the log shares with others.
@@ -284,7 +291,9 @@ impl LogReader {
 
     fn read_batches(&self, segments: &[Arc<Segment>], request: &ReadRequest) -> Result<Read> {
         match self.scrutiny {
-            Scrutiny::None | Scrutiny::Strict => self.read_first_segment(segments, request),
+            Scrutiny::None | Scrutiny::Strict | Scrutiny::StrictFromFirstSegment => {
+                self.read_first_segment(segments, request)
+            }
             Scrutiny::Verifying => self.read_verified(segments, request),
         }
     }
@@ -305,7 +314,11 @@ impl LogReader {
     }
 
     fn available(&self) -> Range<Offset> {
-        self.log_start_offset()..self.log_end_offset()
+        let mut start = self.log_start_offset();
+        if self.scrutiny == Scrutiny::StrictFromFirstSegment {
+            start = start.min(self.first_segment_offset());
+        }
+        start..self.log_end_offset()
     }
 
     /// Runs `read` [consistently](LogReader::consistently). If it meets damage, the log counts as damaged from
@@ -383,7 +396,7 @@ impl LogReader {
         let bytes_possible = request.bytes_max.min((published.size - search_from) as usize);
         window.require(search_from..search_from + (LOOKUP_CHUNK + window.loaded_bytes(bytes_possible)) as u64)?;
         let searched = search_from..search_from + (LOOKUP_CHUNK + bytes_possible) as u64;
-        let extent = if self.scrutiny == Scrutiny::Strict {
+        let extent = if matches!(self.scrutiny, Scrutiny::Strict | Scrutiny::StrictFromFirstSegment) {
             checked::sound_extent(&self.shared, segment, &file, &request)?
         } else if !self.is_checked() || self.is_fresh(request.from) {
             window.prefetch(searched);

@@ -6,6 +6,7 @@
 
 mod acl;
 mod args;
+mod backup;
 mod broker;
 mod cluster;
 mod completion;
@@ -67,7 +68,7 @@ and then, from another terminal:
 enum Subcommands {
     /// Start a node (the default command)
     Start(start::Start),
-    /// Create, list, describe, alter and delete topics
+    /// Create, list, describe, alter, delete and restore topics
     Topic(topic::Topic),
     /// Produce a record for each line of standard input
     Produce(produce::Produce),
@@ -81,13 +82,15 @@ enum Subcommands {
     Schema(schema::Schema),
     /// Copy topics from Kafka or another cluster with identical offsets, and switch over
     Mirror(mirror::Mirror),
+    /// Show and check the backup in a bucket, and list its restore points
+    Backup(backup::Backup),
     /// Publish the rows of an outbox table in PostgreSQL
     Outbox(outbox::Outbox),
     /// List, describe and abort transactions, and find hanging ones
     Transaction(transaction::Transaction),
     /// Reassign partitions, and elect their leaders
     Partition(partition::Partition),
-    /// Describe the cluster and its health, rebalance it, or upgrade its metadata
+    /// Describe the cluster and its health, rebalance or restore it, or upgrade its metadata
     Cluster(cluster::Cluster),
     /// Drain a broker, or remove it from the cluster
     Broker(broker::Broker),
@@ -123,6 +126,7 @@ pub fn run(command: Command) -> anyhow::Result<()> {
         Some(Subcommands::Queue(queue)) => queue::run(queue),
         Some(Subcommands::Schema(schema)) => schema::run(schema),
         Some(Subcommands::Mirror(mirror)) => mirror::run(mirror),
+        Some(Subcommands::Backup(backup)) => backup::run(backup),
         Some(Subcommands::Outbox(outbox)) => outbox::run(outbox),
         Some(Subcommands::Transaction(transaction)) => transaction::run(transaction),
         Some(Subcommands::Partition(partition)) => partition::run(partition),

@@ -1,5 +1,6 @@
 //! The clients of each kind of case.
 
+pub(crate) mod backup;
 mod bulk;
 mod compaction;
 mod consumer;
@@ -82,6 +83,7 @@ pub(crate) fn prepare<'c>(
         Load::Stream(load) => Box::new(streams::Streams::connect(topic.cluster, load)?),
         Load::Http(connections) => Box::new(http::Posting::new(topic, connections)?),
         Load::Mirror(_) => bail!("a mirror's turn needs a source cluster"),
+        Load::Backup | Load::Restore => bail!("a backup's turn needs a store"),
         Load::Unmirrored => Box::new(mirror::unmirrored(topic)?),
         Load::Registry(Registry::LookUp) => Box::new(registry::LookingUp::new(topic.cluster, seconds)?),
         Load::Registry(Registry::Failover) => Box::new(registry::Failover::new(topic.cluster, seconds)?),

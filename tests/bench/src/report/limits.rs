@@ -51,6 +51,17 @@ const LIMITS: &[(&str, Metric, &[Bound])] = &[
     ("mirror", CpuSPerGb, &[Times(0.2, MirrorMaker)]),
     ("mirror-distant", MbPerS, &[Absolute(50.0)]),
     ("mirror-partitions", ResidentMb, &[AboveCase(100.0, "mirror-none")]),
+    ("backup-on-1x100", P99Ms, &[OfCase(1.1, "backup-off-1x100")]),
+    ("backup-on-1x100", Cores, &[OfCase(1.15, "backup-off-1x100")]),
+    ("backup-on-1x100", ResidentMb, &[AboveCase(128.0, "backup-off-1x100")]),
+    ("backup-on-1x1000", P99Ms, &[OfCase(1.1, "backup-off-1x1000")]),
+    ("backup-on-1x1000", Cores, &[OfCase(1.15, "backup-off-1x1000")]),
+    ("backup-on-1x1000", ResidentMb, &[AboveCase(128.0, "backup-off-1x1000")]),
+    ("backup-on-3x100", P99Ms, &[OfCase(1.1, "backup-off-3x100")]),
+    ("backup-on-3x100", Cores, &[OfCase(1.15, "backup-off-3x100")]),
+    ("backup-on-3x100", ResidentMb, &[AboveCase(128.0, "backup-off-3x100")]),
+    ("backup-on-1x1000", PutsPerMinute, &[Absolute(20.0)]),
+    ("restore", DownloadRatio, &[Absolute(0.7)]),
 ];
 
 /// The share by which any figure of the page may be worse than the baseline's.
@@ -68,7 +79,7 @@ enum Bound {
     AboveCase(f64, &'static str),
 }
 
-/// The other case of which a limit of `case` is a multiple, and the limit's metric.
+/// The other case of which the first such limit of `case` is a multiple, and the limit's metric.
 pub(crate) fn reference(case: &str) -> Option<(&'static str, Metric)> {
     LIMITS.iter().find_map(|limit| match *limit {
         (name, metric, &[OfCase(_, other)]) if name == case => Some((other, metric)),
@@ -102,10 +113,10 @@ fn verdict(results: &Results, case: &str, metric: Metric, bounds: &[Bound]) -> O
         Absolute(limit) => Some((limit, number(limit))),
         Times(factor, subject) => multiple(factor, &subject.to_string(), results.row(case, subject)?),
         OfCase(factor, other) => match ottla.median(metric).zip(ottla.median(PairedRatio)) {
-            Some((own, ratio)) => {
+            Some((own, ratio)) if reference(case) == Some((other, metric)) => {
                 Some((factor * own / ratio, format!("{factor} × {other} (paired rounds: {ratio} ×)")))
             }
-            None => multiple(factor, other, results.row(other, Ottla)?),
+            _ => multiple(factor, other, results.row(other, Ottla)?),
         },
         AboveCase(more, other) => compared(other, results.row(other, Ottla)?)
             .map(|(figure, text)| (more + figure, format!("{more} + {text}"))),

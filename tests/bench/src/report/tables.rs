@@ -54,6 +54,8 @@ pub(super) fn layout(table: Table) -> Layout {
         Table::Registry => ("registry", &[RequestsPerS, CpuUsPerRequest, CpuRatio, FailoverMs]),
         Table::Mirror => ("mirror", &[MbPerS, CpuSPerGb, SourceCpuSPerGb]),
         Table::MirrorPartitions => ("mirrored partitions", &[ResidentMb, Cores]),
+        Table::Backup => ("backup", &[P99Ms, Cores, ResidentMb, StallMs, PutsPerMinute]),
+        Table::Restore => ("restore", &[MbPerS, DownloadRatio, CpuSPerGb]),
     };
     Layout { name, metrics }
 }

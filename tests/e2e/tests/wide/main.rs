@@ -18,6 +18,7 @@ mod compose;
 mod console;
 mod console_scale;
 mod data_folders;
+mod disk_backup;
 mod disk_format;
 mod disk_full;
 mod disks;

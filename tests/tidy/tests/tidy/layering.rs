@@ -21,7 +21,7 @@ const LAYERS: &[&[&str]] = &[
     &["ottla-replica", "ottla-controller", "ottla-security", "ottla-client"],
     &["ottla-broker", "ottla-peer"],
     &["ottla-server", "ottla-resp", "ottla-admin"],
-    &["ottla-http", "ottla-mirror"],
+    &["ottla-http", "ottla-mirror", "ottla-backup"],
     &["ottla-node", "ottla-outbox"],
     &["ottla"],
 ];
@@ -29,6 +29,7 @@ const LAYERS: &[&[&str]] = &[
 /// Third-party crates that only these crates may use directly. They hide them behind an interface of their own.
 const WRAPPERS: &[(&str, &[&str])] = &[
     ("kafka-protocol", &["ottla-protocol"]),
+    ("object_store", &["ottla-backup"]),
     ("openraft", &["ottla-controller"]),
     ("openraft-rt", &["ottla-controller"]),
     ("openraft-rt-tokio", &["ottla-controller"]),

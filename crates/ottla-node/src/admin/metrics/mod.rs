@@ -5,6 +5,7 @@
 //! A scrape takes no lock that a disk can hold up.
 
 mod audit;
+mod backup;
 mod cap;
 mod clients;
 mod compaction;
@@ -62,6 +63,9 @@ pub(super) async fn render(node: &NodeView) -> String {
     redis::write_groups(&mut text, &mut cap, &redis_groups.items);
     transactions::write(&mut text, node.server.transactions.metrics());
     registry::write(&mut text, node.server.registry.usage());
+    if let Some(metrics) = node.backup.as_ref().and_then(|backup| backup.metrics()) {
+        backup::write(&mut text, &metrics);
+    }
     mirrors::write(&mut text, &mut cap, &node.mirrors.as_ref().map(|mirrors| mirrors.metrics()).unwrap_or_default());
     quotas::write(&mut text, &mut cap, node);
     audit::write(&mut text, node);

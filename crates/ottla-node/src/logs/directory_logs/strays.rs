@@ -1,5 +1,6 @@
 //! Sets replicas aside, and installs the logs that an adoption has staged.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -190,12 +191,26 @@ impl DirectoryLogs {
     /// Gives `staged` the vacated `name`, durably, so that the next claim opens it. The caller then ends its arrival in
     /// the checkpoints.
     pub(crate) fn install(&self, staged: &StagedLog, name: &TopicPartition) -> anyhow::Result<()> {
-        self.checkpoints.begin_adoption(name, &staged.offsets)?;
+        self.checkpoints.begin_adoption(&[(name, &staged.offsets)])?;
         self.directory.install(staged, name)?;
         self.checkpoints.set_unopened(name, true);
         let synced = self.directory.sync_names();
         synced.inspect_err(|error| self.directory.health().fail(DirectoryFailure::SyncFailed(error.clone())))?;
         tracing::info!(partition = %name, source = %staged.source.display(), "installed adopted log");
+        Ok(())
+    }
+
+    /// Like [`DirectoryLogs::install`], for the folders of a restore with their offsets.
+    pub(crate) fn install_restored(&self, logs: &[(&TopicPartition, PathBuf, Range<Offset>)]) -> anyhow::Result<()> {
+        self.checkpoints.begin_adoption(&Vec::from_iter(logs.iter().map(|(name, _, offsets)| (*name, offsets))))?;
+        let renamed = logs.iter().try_for_each(|(name, folder, _)| {
+            let renamed = self.directory.disk().rename(folder, &self.directory.partition_path(name));
+            renamed.map(|()| self.checkpoints.set_unopened(name, true))
+        });
+
+        self.directory.sync_restored()?;
+        renamed?;
+        tracing::info!(directory = %self.directory.path().display(), partitions = logs.len(), "installed restored logs");
         Ok(())
     }
 

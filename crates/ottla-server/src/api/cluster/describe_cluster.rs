@@ -73,6 +73,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest)
     }
     if call.rights.allows(AclOperation::Describe, Resource::CLUSTER) {
         problems.0.extend(paused_deletion_problem(&image, broker.own_clock().wall()));
+        problems.0.extend(broker.backup.service().iter().flat_map(|backup| backup.problems()));
     }
     let mut response = problems.add_to(BrokerClock(broker.own_clock().wall()).add_to(response));
     if let Some(status) = balancing_status(broker, &image)

@@ -4,8 +4,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ottla_base::{Entropy, LeaderEpoch, Offset, ProducerEpoch, Timestamp, TopicId, TopicPartition};
-use ottla_records::{EndTxnMarker, TransactionResult};
+use ottla_base::{Entropy, LeaderEpoch, Offset, Timestamp, TopicId, TopicPartition};
 
 use super::{STEP_BYTES, StagedLog, StraySource};
 use crate::directory::removal::remove_log_folder;
@@ -134,10 +133,7 @@ impl Staging {
         let epoch = self.source.content().leader_epoch;
         self.log.abort_open_transactions(epoch, now)?;
 
-        let marker = EndTxnMarker { result: TransactionResult::Abort, coordinator_epoch: 0 };
-        let reset =
-            EndTxnMarker::empty_reset(marker.to_batch(EndTxnMarker::PRODUCER_RESET, ProducerEpoch(0), now).header());
-        self.log.append_replicated(reset.with_position(self.log.log_end_offset(), epoch).bytes(), now).map(drop)
+        self.log.append_producer_reset(epoch, now)
     }
 
     /// Has the copy report what the stray lacks. No start could find that, because the copy has no gaps between its files.

@@ -5,6 +5,8 @@ mod rebalance;
 mod resume_deletion;
 mod upgrade;
 
+use super::backup::restore;
+
 /// The arguments of `ottla cluster`.
 #[derive(Debug, clap::Args)]
 pub(super) struct Cluster {
@@ -18,6 +20,8 @@ enum Action {
     Describe(describe::Describe),
     /// Balance replicas and leaders over the brokers, for example after adding one
     Rebalance(rebalance::Rebalance),
+    /// Restore the backup in a bucket onto this empty cluster
+    Restore(restore::RestoreCluster),
     /// Show what would be deleted after a recovery or a restore, and resume deletion
     ResumeDeletion(resume_deletion::ResumeDeletion),
     /// Upgrade the metadata version and feature levels, or prepare a single node to join others
@@ -28,6 +32,7 @@ pub(super) fn run(cluster: Cluster) -> anyhow::Result<()> {
     match cluster.action {
         Action::Describe(describe) => describe::run(&describe),
         Action::Rebalance(rebalance) => rebalance::run(&rebalance),
+        Action::Restore(arguments) => restore::cluster(&arguments),
         Action::ResumeDeletion(resume) => resume_deletion::run(&resume),
         Action::Upgrade(upgrade) => upgrade::run(&upgrade),
     }

@@ -40,6 +40,7 @@ const KILL_MAX: Duration = Duration::from_secs(2);
     ottla start server.properties --override num.partitions=6
     ottla start --redis                  # also for Redis clients, on localhost:6379
     ottla start --registry               # with the schema registry, on localhost:8081
+    ottla start --bucket s3://logs/prod  # with a continuous backup
     OTTLA_LOG=debug ottla start          # the log level: error, warn, info, debug, or per module: info,ottla_net=debug
     OTTLA_LOG_FORMAT=json ottla start    # one JSON object per line")]
 pub(super) struct Start {
@@ -52,6 +53,11 @@ pub(super) struct Start {
     /// A cluster that `ottla mirror create` can copy from; short for the setting mirror.source.NAME.bootstrap.servers
     #[arg(long = "mirror-source", value_name = "NAME=HOST:PORT", value_parser = parse_mirror_source)]
     mirror_sources: Vec<String>,
+
+    /// Back the cluster up to s3://BUCKET/PREFIX, az://CONTAINER/PREFIX, gs://BUCKET/PREFIX or file:///PATH; short for the setting
+    /// bucket.url
+    #[arg(long, value_name = "URL", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    bucket: Option<String>,
 
     /// All disks were restored from a backup: pause deletion, and skip the ids that were issued since; short for the setting
     /// restored.from.backup=true
@@ -75,6 +81,7 @@ fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
     tracing::info!("{}", screen::version());
     limits::follow_memory_limit();
     let mut overrides = start.mirror_sources.clone();
+    overrides.extend(start.bucket.iter().map(|url| format!("bucket.url={url}")));
     if start.restored {
         overrides.push("restored.from.backup=true".to_owned());
     }
@@ -116,6 +123,7 @@ pub(super) fn in_environment<T>(
         open_files_max,
         loggers: None,
         configuration_reader: None,
+        store: None,
         transport: Arc::new(TcpTransport),
         data: data.handles(),
         on_demand: data.starter(),

@@ -9,6 +9,8 @@ mod list;
 mod readers;
 pub(super) mod retention;
 
+use super::backup::restore;
+
 /// The arguments of `ottla topic`.
 #[derive(Debug, clap::Args)]
 pub(super) struct Topic {
@@ -30,6 +32,8 @@ enum Action {
     Delete(delete::Delete),
     /// Delete the oldest records of a topic
     DeleteRecords(delete_records::DeleteRecords),
+    /// Restore a topic from the backup in a bucket
+    Restore(restore::RestoreTopic),
 }
 
 pub(super) fn run(topic: Topic) -> anyhow::Result<()> {
@@ -40,5 +44,6 @@ pub(super) fn run(topic: Topic) -> anyhow::Result<()> {
         Action::Alter(alter) => alter::run(&alter),
         Action::Delete(delete) => delete::run(&delete),
         Action::DeleteRecords(delete) => delete_records::run(&delete),
+        Action::Restore(arguments) => restore::topic(&arguments),
     }
 }

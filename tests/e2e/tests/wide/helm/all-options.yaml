@@ -20,6 +20,8 @@ external:
 console: {enabled: true, allowUnauthenticated: false}
 registry: {enabled: true, allowUnencrypted: false}
 redis: {enabled: true, allowUnencrypted: false}
+backup: {bucket: "", existingSecret: passwords}
+serviceAccountName: default
 extraVolumes: [{name: extra, configMap: {name: ottla}}]
 extraVolumeMounts: [{name: extra, mountPath: /extra, readOnly: true}]
 serviceMonitor: {enabled: true, interval: 10s, labels: {release: prometheus}}

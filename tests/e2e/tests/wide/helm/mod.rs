@@ -130,6 +130,10 @@ fn the_chart_with_all_options_serves_authenticated_clients() {
             "--set external.serviceType=NodePort --set external.addresses={a:31000,a:31001,a:31002,a:31003}";
         api.helm(&format!("upgrade events packaging/helm {ALL_OPTIONS} {node_ports}")).expect("the chart upgrades");
         assert_eq!(api.get("service/ottla-3-external")["spec"]["ports"][0]["nodePort"], 31003);
+
+        api.helm(&format!("upgrade events packaging/helm {ALL_OPTIONS} --set backup.bucket=s3://logs/prod"))
+            .expect("the chart upgrades");
+        assert!(api.get("configmap/ottla")["data"].to_string().contains(r"\nbucket.url=s3://logs/prod\n"));
     });
 }
 

@@ -55,6 +55,22 @@ impl Ledger {
         self.state.lock().groups
     }
 
+    /// A copy for a cluster that has gone back to some time after `after`. Later commits may be undone, and later reads prove nothing.
+    pub(crate) fn rewound(&self, after: Duration) -> Ledger {
+        let (state, mut history) = (self.state.lock(), History::new());
+        for mut event in state.history.events().iter().cloned() {
+            let is_later = u128::from(event.time_ns) > after.as_nanos();
+            match &mut event.action {
+                Action::Heal { .. } => event.action = Action::Fault("disaster".to_owned()),
+                Action::Poll(seen) if is_later => seen.clear(),
+                Action::Txn(_) if is_later && event.outcome == Outcome::Ok => event.outcome = Outcome::Info,
+                _ => {}
+            }
+            history.push(event).expect("the form is unchanged");
+        }
+        Ledger { journal: self.journal.clone(), state: Arc::new(Mutex::new(State { history, ..*state })) }
+    }
+
     /// Runs the checker.
     pub(crate) fn judge(&self) -> Report {
         history::check(&self.state.lock().history)

@@ -204,7 +204,11 @@ impl Producer {
         if !self.plan.protocol.is_newer() {
             self.ask(self.subject(), Protocol::ADD, self.session.add_offsets(&group)).await?;
         }
-        let request = self.session.commit_offset(&group, (TOPIC, self.role.partition), value.0.cast_signed());
+        let mut request = self.session.commit_offset(&group, (TOPIC, self.role.partition), value.0.cast_signed());
+        if self.plan.commits_metadata {
+            let commit = &mut request.topics[0].partitions[0];
+            (commit.committed_offset, commit.committed_metadata) = (0, Some(value.0.to_string().into()));
+        }
         self.ask(Subject::Group(group), self.plan.protocol.offset_commit, request).await.map(drop)
     }
 

@@ -144,7 +144,8 @@ impl Reader {
         self.coordinator = response.is_some().then_some(node);
         let partitions = response.iter().flat_map(|response| &response.topics).flat_map(|topic| &topic.partitions);
         let stable = partitions.filter(|partition| partition.error_code == 0).map(|partition| {
-            let value = u64::try_from(partition.committed_offset).ok().map(Value);
+            let in_metadata = partition.metadata.as_ref().and_then(|text| text.parse().ok());
+            let value = in_metadata.or(u64::try_from(partition.committed_offset).ok()).map(Value);
             MicroOp::FetchOffset(FetchedOffset { key: offset_key(group, partition.partition_index), value })
         });
         let stable: Vec<_> = stable.collect();

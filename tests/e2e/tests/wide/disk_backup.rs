@@ -1,4 +1,4 @@
-//! The commands of `docs/operating/backup.md`, executed word for word.
+//! The commands of `docs/operating/disk-backup.md`, executed word for word.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use testkit::{Broker, ClusterPlan, Launcher, OttlaCli, free_port, wait};
 
 use crate::manual::{commands, run};
 
-const PAGE: &str = include_str!("../../../../docs/operating/backup.md");
+const PAGE: &str = include_str!("../../../../docs/operating/disk-backup.md");
 
 const AUTHORIZER: (&str, &str) = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
 const SUPER_USERS: (&str, &str) = ("super.users", "User:ANONYMOUS");

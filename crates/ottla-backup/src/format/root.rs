@@ -1,0 +1,198 @@
+//! [`Root`]: the object that describes a restore point, and the bucket as of then. It is three documents in a row.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use bytes::Bytes;
+use ottla_admin::backup::RestorePoint;
+use ottla_base::{Offset, Timestamp, TopicName, Uuid};
+use ottla_metadata::{Image, IssuedIds, RootId, decode_records, encode_records};
+use serde::{Deserialize, Serialize};
+
+use super::{Archive, Object, PartitionKey, document};
+use crate::error::{Error, Result};
+
+/// The directory of the roots.
+pub(crate) const ROOTS: &str = "points";
+
+/// The time for which points are kept until `backup.retention.ms` is first set.
+const RETENTION_MS: u64 = 86_400_000;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Root {
+    pub(crate) summary: Summary,
+    pub(crate) catalog: Catalog,
+    pub(crate) contents: Contents,
+}
+
+/// The first document, which a listing reads alone.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Summary {
+    pub(crate) root: RootId,
+    pub(crate) kind: RootKind,
+    pub(crate) timestamp: Timestamp,
+    pub(crate) cluster_id: Uuid,
+    pub(crate) topics: usize,
+    pub(crate) partitions: usize,
+    pub(crate) bytes: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RootKind {
+    /// All partitions at one instant.
+    Complete,
+    /// Some partitions are older.
+    Partial,
+    /// No point: a cluster has taken the bucket over, and continues from these contents.
+    Handover,
+}
+
+/// The state of the bucket. Only that of the newest root counts.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Catalog {
+    /// The roots before this one have expired, unless they are kept.
+    pub(crate) oldest: u64,
+    pub(crate) kept: BTreeMap<u64, Kept>,
+    /// The handovers that have not expired. Only they may refer to an older object that their predecessor lacks.
+    pub(crate) handovers: Vec<u64>,
+    pub(crate) deleted_topics: Vec<DeletedTopic>,
+    pub(crate) newest_complete: Option<Summary>,
+    pub(crate) retention_ms: u64,
+    pub(crate) issued: IssuedIds,
+}
+
+/// The reason for which a point does not expire.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Kept {
+    /// It has records that these partitions have lost.
+    LostRecords(Vec<String>),
+    /// A handover has continued without its records.
+    Abandoned,
+}
+
+/// A topic that later points lack.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct DeletedTopic {
+    pub(crate) name: TopicName,
+    /// The last complete point before its deletion.
+    pub(crate) point: u64,
+}
+
+/// The state of the cluster.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Contents {
+    /// The point at which they were taken, which a handover repeats.
+    pub(crate) point: Option<u64>,
+    /// The metadata records, in Base64.
+    pub(crate) metadata: String,
+    pub(crate) archives: BTreeMap<PartitionKey, Archive>,
+    /// The packs that the archives need, the oldest first.
+    pub(crate) packs: Vec<Object>,
+    /// The partitions whose archives are older than the point, or missing.
+    pub(crate) outdated: Vec<String>,
+}
+
+pub(crate) fn root_key(number: u64) -> String {
+    format!("{ROOTS}/{number:012}")
+}
+
+/// The number in `key`; `None` for an object of somebody else.
+pub(crate) fn root_number(key: &str) -> Option<u64> {
+    key.rsplit('/').next()?.parse().ok().filter(|number| root_key(*number) == key)
+}
+
+impl Root {
+    pub(crate) fn number(&self) -> u64 {
+        self.summary.root.number
+    }
+
+    pub(crate) fn encode(&self) -> Vec<Bytes> {
+        vec![document::encode(&self.summary), document::encode(&self.catalog), document::encode(&self.contents)]
+    }
+
+    pub(crate) fn decode(number: u64, mut bytes: &[u8]) -> Result<Root> {
+        let (key, bytes) = (root_key(number), &mut bytes);
+        let summary = Summary::decode(number, bytes)?;
+        let root = Root { summary, catalog: document::decode(&key, bytes)?, contents: document::decode(&key, bytes)? };
+        if bytes.is_empty() { Ok(root) } else { Err(Error::corrupt(&key)) }
+    }
+
+    /// The encoded metadata records.
+    pub(crate) fn snapshot(&self) -> Result<Vec<u8>> {
+        BASE64_STANDARD.decode(&self.contents.metadata).map_err(|_| Error::corrupt(&root_key(self.number())))
+    }
+
+    /// The metadata.
+    pub(crate) fn image(&self) -> Result<Image> {
+        if self.contents.point.is_none() {
+            return Ok(Image::empty());
+        }
+        let unreadable =
+            |error| Error::Rejected(format!("the metadata of point {} is unreadable: {error}", self.number()));
+        Ok(Image::from_snapshot(&decode_records(&self.snapshot()?).map_err(unreadable)?, Offset::ZERO))
+    }
+}
+
+impl Summary {
+    /// The bytes within which it ends.
+    pub(crate) const BYTES_MAX: u64 = 4096;
+
+    pub(crate) fn decode(number: u64, bytes: &mut &[u8]) -> Result<Summary> {
+        let key = root_key(number);
+        let summary: Summary = document::decode(&key, bytes)?;
+        if summary.root.number == number { Ok(summary) } else { Err(Error::corrupt(&key)) }
+    }
+}
+
+impl Catalog {
+    /// The catalog of a bucket whose first root has `number`.
+    pub(crate) fn new(number: u64, issued: IssuedIds) -> Catalog {
+        Catalog {
+            oldest: number,
+            kept: BTreeMap::new(),
+            handovers: Vec::new(),
+            deleted_topics: Vec::new(),
+            newest_complete: None,
+            retention_ms: RETENTION_MS,
+            issued,
+        }
+    }
+
+    /// True if the root with `number` has not expired.
+    pub(crate) fn retains(&self, number: u64) -> bool {
+        number >= self.oldest || self.kept.contains_key(&number)
+    }
+
+    pub(crate) fn expire_before(&mut self, oldest: u64) {
+        self.oldest = oldest;
+        self.handovers.retain(|number| *number >= oldest);
+        self.deleted_topics.retain(|topic| topic.point >= oldest || self.kept.contains_key(&topic.point));
+    }
+
+    /// A point as operators see it.
+    pub(crate) fn describe(&self, summary: &Summary) -> RestorePoint {
+        let Summary { root, kind, timestamp, cluster_id, topics, partitions, bytes } = *summary;
+        RestorePoint {
+            number: root.number,
+            timestamp: timestamp.0,
+            complete: kind == RootKind::Complete,
+            kept: self.kept.contains_key(&root.number),
+            topics,
+            partitions,
+            bytes,
+            cluster_id: cluster_id.to_string(),
+        }
+    }
+}
+
+impl Contents {
+    /// The contents of the point `number`, as yet without records.
+    pub(crate) fn new(number: u64, image: &Image) -> Contents {
+        let mut records = Vec::new();
+        encode_records(&image.snapshot_for_backup(), &mut records);
+        Contents { point: Some(number), metadata: BASE64_STANDARD.encode(records), ..Contents::default() }
+    }
+}

@@ -1,0 +1,194 @@
+//! The coordinator's work: a round after each interval, and whenever an operator asks for one.
+//!
+//! - `round.rs`: makes one point. `cut.rs`: finds its instant. `ownership.rs`: the right to write the next root.
+//! - `listing.rs`: finds points. `sweep.rs`: expires them, and deletes their objects. `verify.rs`: reads them.
+
+mod cut;
+mod listing;
+mod ownership;
+mod round;
+mod sweep;
+mod verify;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_admin::backup::RestorePoint;
+use ottla_metadata::AlterBackup;
+use ottla_net::{Backoff, timer};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, oneshot};
+
+pub(crate) use self::listing::Listing;
+pub(crate) use self::ownership::take_over;
+use self::round::Point;
+use self::sweep::Sweeper;
+pub(crate) use self::verify::verify;
+use crate::context::Context;
+use crate::error::{Error, Result};
+use crate::format::Catalog;
+use crate::upload::Damage;
+
+/// The pause after the first round without a complete point. It doubles up to the interval, or the longest pause.
+const RETRY_MIN: Duration = Duration::from_millis(500);
+const RETRY_MAX: Duration = Duration::from_secs(60);
+
+/// The number of rounds in a row without a complete point after which that is logged. A failover takes fewer.
+const QUIET_FAILURES: u32 = 5;
+
+/// The state that the rounds share with calls.
+#[derive(Default)]
+pub(crate) struct Rounds {
+    findings: Mutex<Findings>,
+    /// The calls that wait for the next round, each with a point to release in it.
+    waiting: Mutex<Vec<(Option<u64>, Waiter)>>,
+    requested: Notify,
+}
+
+type Waiter = oneshot::Sender<Result<Arc<Point>>>;
+
+/// The results of this broker's rounds. It forgets them when it ceases to be the coordinator.
+#[derive(Clone, Default)]
+pub(crate) struct Findings {
+    pub(crate) catalog: Option<Catalog>,
+    /// The causes for which the last round has made no complete point; `None` before the first.
+    pub(crate) delays: Option<Vec<Error>>,
+    /// The health problem of the last sweep.
+    pub(crate) upkeep: Option<String>,
+    /// The records that have to be uploaded again.
+    damage: BTreeSet<Damage>,
+}
+
+/// Forgets the findings when it is dropped.
+struct Tenure<'a>(&'a Rounds);
+
+impl Rounds {
+    pub(crate) fn findings(&self) -> Findings {
+        self.findings.lock().clone()
+    }
+
+    fn repair(&self, damage: impl IntoIterator<Item = Damage>) {
+        for damage in damage {
+            self.findings.lock().damage.insert(damage);
+            self.requested.notify_one();
+        }
+    }
+}
+
+impl Drop for Tenure<'_> {
+    fn drop(&mut self) {
+        *self.0.findings.lock() = Findings::default();
+    }
+}
+
+/// Makes points until it is dropped.
+pub(crate) async fn run(context: Arc<Context>) {
+    let (_tenure, mut sweeper, mut failures) = (Tenure(&context.rounds), Sweeper::default(), 0);
+    loop {
+        let began_at = timer::now();
+        let waiting = std::mem::take(&mut *context.rounds.waiting.lock());
+        let released = Vec::from_iter(waiting.iter().filter(|(_, it)| !it.is_closed()).filter_map(|(point, _)| *point));
+        let point = Box::pin(round::run(&context, &released, &mut sweeper)).await.map(Arc::new);
+
+        let delays = point.as_ref().map_or_else(|error| vec![error.clone()], |point| point.delays.clone());
+        failures = if delays.is_empty() { 0 } else { failures + 1 };
+        record(&context, delays, failures);
+        waiting.into_iter().for_each(|(_, waiter)| drop(waiter.send(point.clone())));
+
+        wait_for_turn(&context, if failures == 0 { began_at } else { timer::now() }, failures).await;
+    }
+}
+
+fn record(context: &Context, delays: Vec<Error>, failures: u32) {
+    let before = context.rounds.findings.lock().delays.replace(delays.clone());
+    if delays.is_empty() && before.as_ref().is_none_or(|before| !before.is_empty()) {
+        tracing::info!(bucket = context.settings().url, "wrote a complete restore point");
+    }
+    for error in &delays {
+        let is_new = !before.iter().flatten().any(|known| known == error);
+        if if error.is_problem() { is_new } else { failures == QUIET_FAILURES } {
+            tracing::warn!(code = "backup-failed", %error, "failed to write a complete restore point; retrying");
+        }
+    }
+}
+
+/// The interval may change meanwhile.
+async fn wait_for_turn(context: &Context, since: timer::Instant, failures: u32) {
+    let backoff = failures.checked_sub(1).map(|earlier| Backoff::new(RETRY_MIN, RETRY_MAX).delay_after(earlier));
+    let mut images = context.parts.cluster.published().clone();
+    loop {
+        let pause = context.settings().backup_interval.min(backoff.unwrap_or(Duration::MAX));
+        tokio::select! {
+            biased;
+            () = context.rounds.requested.notified() => return,
+            () = timer::sleep_until(since + pause) => return,
+            true = images.changed() => {}
+        }
+    }
+}
+
+/// Waits for a complete point that begins after this call.
+pub(crate) async fn now(context: &Context) -> Result<RestorePoint> {
+    loop {
+        let point = next_round(context, None).await?;
+        let message = |cause| format!("restore point {} is only partial: {cause}", point.described.number);
+        match point.delays.first() {
+            None => return Ok(point.described.clone()),
+            Some(cause) if cause.is_problem() => return Err(Error::Rejected(message(cause))),
+            Some(_) if point.has_backlog => {}
+            Some(cause) => {
+                // The client retries, and each attempt writes a root.
+                timer::sleep(2 * RETRY_MIN).await;
+                return Err(Error::Unavailable(message(cause)));
+            }
+        }
+    }
+}
+
+pub(crate) async fn release(context: &Context, point: u64) -> Result<()> {
+    let newest = Listing::read(context.bucket()?).await?.newest;
+    if !newest.is_some_and(|root| root.catalog.kept.contains_key(&point)) {
+        return Err(Error::Rejected(format!("point {point} is not among the kept ones: see `ottla backup status`")));
+    }
+    next_round(context, Some(point)).await.map(drop)
+}
+
+pub(crate) async fn attach(context: &Context, takes_over: bool) -> Result<()> {
+    if context.image().backup.is_restoring_cluster() {
+        return Err(Error::Rejected("the cluster is being restored".to_owned()));
+    }
+    match ownership::newest_own_root(context).await {
+        Err(Error::Conflict(_)) if takes_over => take_over(context, &context.image(), None).await?,
+        newest => newest?,
+    };
+    context.alter(AlterBackup::SetDetached(false)).await?;
+    context.rounds.findings.lock().delays = None;
+    context.rounds.requested.notify_one();
+    Ok(())
+}
+
+async fn next_round(context: &Context, released: Option<u64>) -> Result<Arc<Point>> {
+    context.bucket()?;
+    context.image().check_backup_level().map_err(Error::Rejected)?;
+    let (waiter, mut point) = oneshot::channel();
+    context.rounds.waiting.lock().retain(|(_, waiter)| !waiter.is_closed());
+    context.rounds.waiting.lock().push((released, waiter));
+    context.rounds.requested.notify_one();
+
+    let mut images = context.parts.cluster.published().clone();
+    let replaced = || Error::Unavailable("another broker has become the coordinator of the backup".to_owned());
+    while context.is_coordinator() {
+        if images.get().backup.is_detached {
+            return Err(Error::Rejected(
+                "this cluster is detached from the bucket: see `ottla backup attach --help`".into(),
+            ));
+        }
+        tokio::select! {
+            biased;
+            point = &mut point => return point.unwrap_or_else(|_| Err(replaced())),
+            true = images.changed() => {}
+        }
+    }
+    Err(replaced())
+}

@@ -1,0 +1,212 @@
+//! One round: from the newest root and the leaders' uploads to the next root.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use ottla_admin::backup::RestorePoint;
+use ottla_admin::text::first_few;
+use ottla_base::{BrokerId, Offset};
+use ottla_metadata::{Image, RootId};
+
+use super::cut::{ClusterCut, cut_cluster};
+use super::ownership;
+use super::sweep::Sweeper;
+use crate::context::Context;
+use crate::error::{Error, Result};
+use crate::format::{Archive, Catalog, Contents, DeletedTopic, Kept, PartitionKey, Root, RootKind, Summary};
+use crate::steps::{self, Step};
+use crate::upload::{BACKLOG, Order, Report};
+
+/// The most causes of a partial point that are reported.
+const DELAYS_MAX: usize = 5;
+
+/// A point that was written.
+pub(super) struct Point {
+    pub(super) described: RestorePoint,
+    /// The causes for which it is partial, the problems first.
+    pub(super) delays: Vec<Error>,
+    /// True if the round was too short for some records.
+    pub(super) has_backlog: bool,
+}
+
+/// Writes the next root, in which the points `released` are no longer kept.
+pub(super) async fn run(context: &Arc<Context>, released: &[u64], sweeper: &mut Sweeper) -> Result<Point> {
+    let base = ownership::newest_own_root(context).await?;
+    context.rounds.findings.lock().catalog = Some(base.catalog.clone());
+    context.bucket()?.probe().await?;
+
+    let mut cut = cut_cluster(context).await?;
+    let report = upload_all(context, &base, &mut cut).await;
+    if report.archives.is_empty()
+        && let Some(failure) = cut.failures.values().next()
+        && !cut.image.topics.is_empty()
+    {
+        return Err(failure.clone());
+    }
+
+    let mut catalog = next_catalog(&base, &cut, &report)?;
+    catalog.kept.retain(|number, _| !released.contains(number) || Some(*number) == lost_point(&base, &report));
+    let has_backlog = report.outdated.values().any(|cause| cause == BACKLOG);
+    let (contents, delays) = next_contents(context, &base, &cut, report);
+    let summary = summarize(RootId { number: base.number() + 1, id: context.new_id() }, &cut, &contents);
+    if summary.kind == RootKind::Complete {
+        catalog.newest_complete = Some(summary);
+    }
+    let sweeps = sweeper.is_due(&catalog) || !released.is_empty();
+    if sweeps {
+        super::sweep::expire(context, &mut catalog).await;
+    }
+
+    let root = Root { summary, catalog, contents };
+    ownership::publish(context, Some(base.summary.root), &root).await?;
+    on_published(context, &base, &root);
+    let described = root.catalog.describe(&summary);
+    if sweeps {
+        sweeper.start(context, root);
+    }
+    Ok(Point { described, delays, has_backlog })
+}
+
+/// The merged reports. A broker that fails joins the failures of `cut`.
+async fn upload_all(context: &Arc<Context>, base: &Root, cut: &mut ClusterCut) -> Report {
+    let topics = cut.image.topics.iter().filter(|topic| context.is_left_out(&cut.image, topic));
+    let left_out = BTreeSet::from_iter(topics.map(|topic| topic.topic_id));
+    let damage = context.rounds.findings.lock().damage.clone();
+    let uploads = cut.led.iter().map(|(broker_id, partitions)| {
+        let (partitions, left_out, damage) = (partitions.clone(), left_out.clone(), damage.clone());
+        let order =
+            Order { cut_id: cut.cut_id, base: base.summary.root, now: cut.timestamp, partitions, left_out, damage };
+        upload(context, *broker_id, order)
+    });
+    let reports = join_all(uploads).await;
+
+    let mut merged = Report::default();
+    for (broker_id, report) in cut.led.keys().zip(reports) {
+        match report {
+            Ok(report) => merged.merge(report),
+            Err(error) => drop(cut.failures.insert(*broker_id, error)),
+        }
+    }
+    merged
+}
+
+async fn upload(context: &Arc<Context>, broker_id: BrokerId, order: Order) -> Result<Report> {
+    let report: Report = steps::take(context, broker_id, Step::Upload(order)).await?;
+    // A copy of the bucket has the same root.
+    if let Some(sample) = report.sample.filter(|_| broker_id != context.broker_id()) {
+        context.bucket()?.get(&sample.key(), Some(0..1)).await.map_err(|error| match error {
+            Error::Damaged { .. } => {
+                Error::Rejected(format!("broker {broker_id} writes to another bucket: check its bucket.url"))
+            }
+            other => other,
+        })?;
+    }
+    Ok(report)
+}
+
+/// Also returns the causes for which partitions are outdated. Those keep the archives of `base`.
+fn next_contents(context: &Context, base: &Root, cut: &ClusterCut, mut report: Report) -> (Contents, Vec<Error>) {
+    let number = base.number() + 1;
+    let mut contents = Contents::new(number, &cut.image);
+    let (mut delays, mut by_cause) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+    for topic in cut.image.topics.iter() {
+        let is_left_out = context.is_left_out(&cut.image, topic);
+        for (index, partition) in topic.indexed_partitions() {
+            let key = PartitionKey(topic.topic_id, index);
+            let empty = || cut.new.contains(&key).then(|| Archive::empty(Offset::ZERO, number, cut.timestamp));
+            let archive = report.archives.remove(&key).or_else(empty);
+            let is_current = archive.is_some() && !report.outdated.contains_key(&key);
+            contents.archives.extend(archive.or_else(|| base.contents.archives.get(&key).cloned()).map(|it| (key, it)));
+            if is_current || is_left_out {
+                continue;
+            }
+
+            let name = format!("{}-{index}", topic.name);
+            contents.outdated.push(name.clone());
+            match partition.leader.map(|leader| cut.failures.get(&leader)) {
+                Some(Some(failure)) if delays.contains(failure) => {}
+                Some(Some(failure)) => delays.push(failure.clone()),
+                Some(None) => {
+                    let cause = report
+                        .outdated
+                        .get(&key)
+                        .map_or("the leader is new, or lacks in-sync replicas", String::as_str);
+                    by_cause.entry(cause).or_default().push(name);
+                }
+                None => by_cause.entry("there is no leader").or_default().push(name),
+            }
+        }
+    }
+
+    let packs = base.contents.packs.iter().chain(&report.packs);
+    let is_needed = |root| contents.archives.values().any(|archive| archive.needs_packs_of(root));
+    contents.packs = packs.filter(|pack| is_needed(pack.root)).copied().collect();
+
+    delays.extend(by_cause.iter().map(|(cause, names)| Error::Log(format!("{}: {cause}", first_few(names)))));
+    delays.sort_by_key(|delay| !delay.is_problem());
+    delays.truncate(DELAYS_MAX);
+    (contents, delays)
+}
+
+fn next_catalog(base: &Root, cut: &ClusterCut, report: &Report) -> Result<Catalog> {
+    let (mut catalog, image) = (base.catalog.clone(), &cut.image);
+    catalog.issued = catalog.issued.max(image.issued_ids());
+
+    // Neither a line that has vanished from a file nor a broker that is down shortens the retention.
+    let former = (cut.retentions.len() < image.brokers.len()).then_some(catalog.retention_ms);
+    catalog.retention_ms = cut.retentions.values().copied().fold(former, Ord::max).unwrap_or(catalog.retention_ms);
+
+    if let Some(point) = lost_point(base, report) {
+        let names = report.with_losses.iter().filter_map(|key| name_of(image, *key));
+        catalog.kept.insert(point, Kept::LostRecords(names.collect()));
+    }
+    let is_deleted = |topic_id| image.topics.by_id(topic_id).is_none();
+    if base.contents.archives.keys().any(|key| is_deleted(key.0))
+        && let Some(point) = base.contents.point.min(catalog.newest_complete.map(|it| it.root.number))
+    {
+        for topic in base.image()?.topics.iter().filter(|topic| is_deleted(topic.topic_id)) {
+            catalog.deleted_topics.push(DeletedTopic { name: topic.name.clone(), point });
+        }
+    }
+    Ok(catalog)
+}
+
+/// The last point that has the records which leaders have lost, if any have.
+fn lost_point(base: &Root, report: &Report) -> Option<u64> {
+    base.contents.point.filter(|_| !report.with_losses.is_empty())
+}
+
+pub(super) fn name_of(image: &Image, PartitionKey(topic_id, index): PartitionKey) -> Option<String> {
+    Some(format!("{}-{index}", image.topics.by_id(topic_id)?.name))
+}
+
+fn summarize(root: RootId, cut: &ClusterCut, contents: &Contents) -> Summary {
+    Summary {
+        root,
+        kind: if contents.outdated.is_empty() { RootKind::Complete } else { RootKind::Partial },
+        timestamp: cut.timestamp,
+        cluster_id: cut.image.cluster_id.unwrap_or_default(),
+        topics: cut.image.topics.len(),
+        partitions: cut.image.topics.iter().map(|topic| topic.partitions.len()).sum(),
+        bytes: contents.archives.values().map(Archive::bytes).sum(),
+    }
+}
+
+fn on_published(context: &Context, base: &Root, root: &Root) {
+    for (point, kept) in root.catalog.kept.iter().filter(|(point, _)| !base.catalog.kept.contains_key(point)) {
+        if let Kept::LostRecords(partitions) = kept {
+            let partitions = first_few(partitions);
+            tracing::error!(
+                code = "backup-has-lost-records",
+                point,
+                partitions,
+                "kept a restore point whose records the cluster has lost"
+            );
+        }
+    }
+
+    let mut findings = context.rounds.findings.lock();
+    findings.catalog = Some(root.catalog.clone());
+    findings.damage.retain(|damage| damage.affects(&root.contents));
+}

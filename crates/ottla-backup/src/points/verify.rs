@@ -1,0 +1,170 @@
+//! Reads every byte that points refer to, each object once.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use futures_util::{StreamExt as _, stream};
+use ottla_admin::backup::{DamagedObject, Verification};
+
+use super::Listing;
+use super::round::name_of;
+use crate::bucket::Bucket;
+use crate::context::Context;
+use crate::error::{Error, Result};
+use crate::format::{Extent, Object, Root, RootKind, root_key};
+use crate::restore::Span;
+use crate::upload::Damage;
+
+/// An object that a root needs.
+#[derive(Clone, Copy)]
+pub(super) struct Reference {
+    pub(super) object: Object,
+    /// The meaning of its loss.
+    pub(super) damage: Damage,
+    /// True for a damaged page, whose chunks are unknown.
+    pub(super) is_unreadable: bool,
+}
+
+/// Finds the objects of roots. It remembers the pages of the last one, most of which the next one has too.
+#[derive(Default)]
+pub(super) struct References {
+    pages: BTreeMap<Object, Option<Vec<Extent>>>,
+}
+
+impl References {
+    pub(super) async fn of(&mut self, bucket: &Bucket, root: &Root) -> Result<Vec<Reference>> {
+        let mut known = std::mem::take(&mut self.pages);
+        let reference = |object, damage| Reference { object, damage, is_unreadable: false };
+        let mut all =
+            Vec::from_iter(root.contents.packs.iter().map(|it| reference(*it, Damage::Packs { root: it.root })));
+
+        for (partition, archive) in &root.contents.archives {
+            let damage = Damage::Chunks { partition: *partition, first_root: archive.first_root };
+            all.extend(archive.chunks.iter().map(|chunk| reference(chunk.object, damage)));
+            for &Extent { object, .. } in &archive.pages {
+                let chunks = match known.remove(&object) {
+                    Some(chunks) => chunks,
+                    None => unless_damaged(bucket.page(object).await)?.ok(),
+                };
+                all.push(Reference { object, damage, is_unreadable: chunks.is_none() });
+                let live = chunks.iter().flatten().filter(|chunk| chunk.offsets.end > archive.offsets.start);
+                all.extend(live.map(|chunk| reference(chunk.object, damage)));
+                self.pages.insert(object, chunks);
+            }
+        }
+        Ok(all)
+    }
+}
+
+/// Verifies one point, or all. The next round uploads the records of damaged objects again.
+pub(crate) async fn verify(context: &Arc<Context>, point: Option<u64>) -> Result<Verification> {
+    let bucket = context.bucket()?;
+    let listing = Listing::read(bucket).await?;
+    let numbers = Vec::from_iter(listing.numbers.iter().copied().filter(|it| point.is_none_or(|point| point == *it)));
+    let mut result = Verification::default();
+    if point.is_none() {
+        result.damaged.extend(missing_roots(&listing).into_iter().map(|numbers| damaged_root("is missing", numbers)));
+    }
+
+    let (mut references, mut objects) = (References::default(), BTreeMap::new());
+    for number in numbers {
+        match unless_damaged(bucket.root(number).await)? {
+            Err(fault) => result.damaged.push(damaged_root(fault, number..=number)),
+            Ok(root) if root.summary.kind == RootKind::Handover => {}
+            Ok(root) => {
+                result.points += 1;
+                for Reference { object, damage, .. } in references.of(bucket, &root).await? {
+                    objects.entry(object).or_insert((damage, number, number)).2 = number;
+                }
+            }
+        }
+    }
+    if result.points == 0 && result.damaged.is_empty() {
+        let which = point.map(|number| format!(" {number}")).unwrap_or_default();
+        return Err(Error::Rejected(format!("{} has no restore point{which}", bucket.url)));
+    }
+    (result.objects, result.bytes) = (objects.len(), objects.keys().map(Object::size).sum());
+
+    let mut images = BTreeMap::new();
+    for (object, fault) in find_damaged(context, objects.keys().copied().collect()).await? {
+        let (damage, first_point, last_point) = objects[&object];
+        if let Entry::Vacant(entry) = images.entry(last_point) {
+            entry.insert(bucket.root(last_point).await.and_then(|root| root.image()).unwrap_or_default());
+        }
+        let name =
+            if let Damage::Chunks { partition, .. } = damage { name_of(&images[&last_point], partition) } else { None };
+        let content = format!("records of {}", name.as_deref().unwrap_or("several partitions"));
+        result.damaged.push(DamagedObject {
+            key: object.key(),
+            fault: fault.to_owned(),
+            content,
+            first_point,
+            last_point,
+        });
+    }
+
+    // Points may have expired meanwhile.
+    if let Some(Root { catalog, .. }) = Listing::read(bucket).await?.newest {
+        let is_kept = |it: &DamagedObject| catalog.kept.range(it.first_point..=it.last_point).next().is_some();
+        result.damaged.retain(|it| catalog.retains(it.last_point) || is_kept(it));
+    }
+    let newest = point.or(listing.newest.and_then(|root| root.contents.point));
+    let is_current =
+        |object: &Object| result.damaged.iter().any(|it| Some(it.last_point) >= newest && it.key == object.key());
+    context.rounds.repair(objects.iter().filter(|(object, _)| is_current(object)).map(|(_, (damage, ..))| *damage));
+    Ok(result)
+}
+
+async fn find_damaged(context: &Context, objects: Vec<Object>) -> Result<Vec<(Object, &'static str)>> {
+    let bucket = context.bucket()?;
+    let check = |object| async move { (object, check_object(bucket, object).await) };
+    let mut checks = stream::iter(objects).map(check).buffered(Span::parallel_reads(context));
+
+    let mut damaged = Vec::new();
+    while let Some((object, checked)) = checks.next().await {
+        damaged.extend(unless_damaged(checked)?.err().map(|fault| (object, fault)));
+    }
+    Ok(damaged)
+}
+
+async fn check_object(bucket: &Bucket, object: Object) -> Result<()> {
+    // A chunk that spans only a gap has no batches either.
+    if object.batch_bytes == 0 && unless_damaged(bucket.page(object).await)?.is_ok() {
+        return Ok(());
+    }
+    for span in Span::all_of(object, bucket.index(object).await?, |_| true) {
+        span.read(bucket).await?;
+    }
+    Ok(())
+}
+
+/// Separates the fault of an object from the errors that say nothing about it.
+fn unless_damaged<T>(result: Result<T>) -> Result<Result<T, &'static str>> {
+    match result {
+        Err(Error::Damaged { fault, .. }) => Ok(Err(fault)),
+        other => other.map(Ok),
+    }
+}
+
+fn missing_roots(listing: &Listing<'_>) -> Vec<RangeInclusive<u64>> {
+    let Some(Root { catalog, .. }) = &listing.newest else { return Vec::new() };
+    let kept = catalog.kept.range(..catalog.oldest).filter(|(number, _)| !listing.numbers.contains(number));
+    let mut missing = Vec::from_iter(kept.map(|(number, _)| *number..=*number));
+
+    let mut expected = catalog.oldest;
+    for &number in listing.numbers.iter().filter(|number| **number >= catalog.oldest) {
+        // A handover may skip numbers.
+        if number > expected && !catalog.handovers.contains(&number) {
+            missing.push(expected..=number - 1);
+        }
+        expected = number + 1;
+    }
+    missing
+}
+
+fn damaged_root(fault: &str, numbers: RangeInclusive<u64>) -> DamagedObject {
+    let ((first_point, last_point), content) = (numbers.into_inner(), "the metadata of a point".to_owned());
+    DamagedObject { key: root_key(first_point), fault: fault.to_owned(), content, first_point, last_point }
+}

@@ -1,0 +1,102 @@
+//! [`Backups`]: a broker's part in the backup. Without a bucket it only responds to calls, and has no task.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use ottla_base::Uuid;
+use ottla_broker::BackupService;
+use ottla_net::{ConnectionInfo, Task, timer};
+
+use crate::context::{Context, Parts};
+use crate::status::{self, BackupMetrics};
+use crate::{calls, jobs, points, restore, steps};
+
+/// The time that aborted tasks get to be dropped.
+const STOP_MAX: Duration = Duration::from_secs(2);
+
+/// A broker's part in the backup.
+pub struct Backups(Arc<Context>);
+
+/// A task that the metadata asks of this broker.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Duty {
+    MakePoints,
+    Download(Uuid),
+    FinishRestore(Uuid),
+    /// Discards what other restores than this one have left.
+    CleanUp(Option<Uuid>),
+}
+
+impl Backups {
+    /// Starts the backup, if there is a store.
+    pub fn start(parts: Parts) -> Arc<Backups> {
+        let context = Arc::new(Context::new(parts));
+        if context.parts.store.is_some() {
+            context.parts.scope.spawn(follow_metadata(context.clone()));
+        }
+        Arc::new(Backups(context))
+    }
+
+    /// Ends all tasks. A round that is interrupted leaves only objects that no root refers to.
+    pub async fn stop(&self) {
+        self.0.parts.scope.abort();
+        let _ = timer::timeout(STOP_MAX, self.0.parts.scope.ended()).await;
+    }
+
+    /// The metrics; `None` if the cluster has no backup.
+    pub fn metrics(&self) -> Option<BackupMetrics> {
+        status::metrics(&self.0)
+    }
+}
+
+impl BackupService for Backups {
+    fn serve(self: Arc<Self>, connection: ConnectionInfo, body: Bytes) -> BoxFuture<'static, Bytes> {
+        Box::pin(calls::serve(self.0.clone(), connection, body))
+    }
+
+    fn serve_broker(self: Arc<Self>, body: Bytes) -> BoxFuture<'static, Bytes> {
+        match serde_json::from_slice(&body) {
+            Ok(request) => steps::serve(self.0.clone(), request),
+            Err(_) => Box::pin(async { jobs::failed(calls::not_understood()) }),
+        }
+    }
+
+    fn problems(&self) -> Vec<String> {
+        status::problems(&self.0)
+    }
+}
+
+async fn follow_metadata(context: Arc<Context>) {
+    let (mut images, mut running) = (context.parts.cluster.published().clone(), BTreeMap::new());
+    loop {
+        let (backup, is_coordinator) = (images.get().backup.clone(), context.is_coordinator());
+        let mut duties = BTreeMap::<Duty, BoxFuture<'static, ()>>::new();
+        duties.insert(
+            Duty::CleanUp(backup.restore.as_ref().map(|it| it.id)),
+            Box::pin(restore::clean_up(context.clone())),
+        );
+        if is_coordinator && !backup.is_detached {
+            duties.insert(Duty::MakePoints, Box::pin(points::run(context.clone())));
+        }
+        if let Some(restore) = &backup.restore {
+            duties.insert(Duty::Download(restore.id), Box::pin(restore::download(context.clone(), restore.clone())));
+            if is_coordinator {
+                duties.insert(
+                    Duty::FinishRestore(restore.id),
+                    Box::pin(restore::finish(context.clone(), restore.clone())),
+                );
+            }
+        }
+
+        running.retain(|duty, _| duties.contains_key(duty));
+        for (duty, work) in duties {
+            running.entry(duty).or_insert_with(|| Task::spawn(&context.parts.scope, work));
+        }
+        if !images.changed().await {
+            return;
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! A leader's part in a round: it cuts its partitions, and brings their archives up to the cut.
+//!
+//! - `hold.rs`: cuts them. `source.rs`: reads one. `copy.rs`: decides what its archive gets. `writer.rs`: builds and uploads objects.
+
+mod copy;
+mod hold;
+mod source;
+mod writer;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use ottla_base::{Timestamp, TopicId, Uuid};
+use ottla_metadata::RootId;
+use ottla_net::{Task, timer};
+use serde::{Deserialize, Serialize};
+
+use self::copy::Copier;
+pub(crate) use self::hold::{Held, hold, release};
+use self::writer::Writer;
+use crate::context::Context;
+use crate::error::{Error, Result};
+use crate::format::{Archive, Contents, Object, PartitionKey};
+
+/// The cause for which a partition continues in the next round.
+pub(crate) const BACKLOG: &str = "older records are still being uploaded";
+
+/// A round begins no chunk after this many intervals, within these bounds. Its root then saves the progress.
+const ROUND_INTERVALS: u32 = 5;
+const ROUND_MIN: Duration = Duration::from_secs(5);
+const ROUND_MAX: Duration = Duration::from_secs(600);
+
+/// The time for which compaction waits for the next round. After that, a compacted log may have to be uploaded again.
+const COMPACTION_WAIT_MAX: Duration = Duration::from_secs(300);
+
+/// The state of a leader between the steps of rounds.
+#[derive(Default)]
+pub(crate) struct LeaderState {
+    cut: Option<hold::BrokerCut>,
+    /// Owns the pins of the last upload.
+    compaction_wait: Option<Task<()>>,
+    /// The longest hold so far.
+    pub(crate) hold_max: Duration,
+}
+
+/// The coordinator's request to upload.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Order {
+    pub(crate) cut_id: Uuid,
+    /// The root whose archives are continued.
+    pub(crate) base: RootId,
+    pub(crate) now: Timestamp,
+    pub(crate) partitions: BTreeSet<PartitionKey>,
+    pub(crate) left_out: BTreeSet<TopicId>,
+    pub(crate) damage: BTreeSet<Damage>,
+}
+
+/// Records whose object is corrupt or missing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Damage {
+    /// Some in the chunks of the archive that began in `first_root`.
+    Chunks { partition: PartitionKey, first_root: u64 },
+    /// Some in the packs of `root`.
+    Packs { root: u64 },
+}
+
+/// The result of an [`Order`]. A root takes all of it or nothing, because the packs have blocks of all its archives.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Report {
+    pub(crate) archives: BTreeMap<PartitionKey, Archive>,
+    pub(crate) packs: Vec<Object>,
+    /// The partitions that have not reached the cut, with the cause.
+    pub(crate) outdated: BTreeMap<PartitionKey, String>,
+    /// The partitions whose former archive has records that the new one lacks, although nobody has deleted them.
+    pub(crate) with_losses: Vec<PartitionKey>,
+    /// Any of the new objects.
+    pub(crate) sample: Option<Object>,
+}
+
+impl Damage {
+    pub(crate) fn affects(&self, contents: &Contents) -> bool {
+        match *self {
+            Damage::Chunks { partition, first_root } => {
+                contents.archives.get(&partition).is_some_and(|archive| archive.first_root == first_root)
+            }
+            Damage::Packs { root } => contents.packs.iter().any(|pack| pack.root == root),
+        }
+    }
+}
+
+impl Report {
+    pub(crate) fn merge(&mut self, other: Report) {
+        self.archives.extend(other.archives);
+        self.packs.extend(other.packs);
+        self.outdated.extend(other.outdated);
+        self.with_losses.extend(other.with_losses);
+    }
+}
+
+pub(crate) async fn run(context: Arc<Context>, order: Order) -> Result<Report> {
+    let mut sources = hold::take_sources(&context, order.cut_id)?;
+    sources.retain(|source| order.partitions.contains(&source.key));
+    let bases = context.bucket()?.same_root(order.base).await?.contents.archives;
+    // One partition's backlog must not delay the others.
+    sources.sort_by_cached_key(|it| {
+        it.cut.offsets.end - bases.get(&it.key).map_or(it.cut.offsets.start, |base| base.offsets.end)
+    });
+
+    let round_max = (context.settings().backup_interval * ROUND_INTERVALS).clamp(ROUND_MIN, ROUND_MAX);
+    let (deadline, chores_until) = (timer::now() + round_max, timer::now() + round_max / (2 * ROUND_INTERVALS));
+    let (mut writer, mut report, mut pins) =
+        (Writer::new(&context, order.base.number + 1), Report::default(), Vec::new());
+    for source in sources {
+        let key = source.key;
+        let mut copier = Copier {
+            context: &context,
+            order: &order,
+            source: &source,
+            writer: &mut writer,
+            deadline,
+            chores_until,
+            has_lost: false,
+        };
+        match copier.copy(bases.get(&key)).await {
+            Ok(archive) => {
+                report.with_losses.extend(copier.has_lost.then_some(key));
+                report
+                    .outdated
+                    .extend((archive.offsets.end < source.cut.offsets.end).then(|| (key, BACKLOG.to_owned())));
+                pins.extend(copier.pin_until_next_round(&archive));
+                report.archives.insert(key, archive);
+            }
+            Err(Error::Log(cause)) => drop(report.outdated.insert(key, cause)),
+            Err(error) => return Err(error),
+        }
+    }
+    (report.packs, report.sample) = writer.finish().await?;
+
+    let wait = Task::spawn(&context.parts.scope, async move {
+        timer::sleep(COMPACTION_WAIT_MAX).await;
+        drop(pins);
+    });
+    context.leader.lock().compaction_wait = Some(wait);
+    Ok(report)
+}

@@ -1,0 +1,176 @@
+//! [`AlterBackup`]: the steps of the backup and of a restore that change the metadata. `import.rs` has the last step of a restore.
+
+mod import;
+#[cfg(test)]
+mod tests;
+
+use ottla_base::{Offset, Timestamp, Uuid};
+use serde::{Deserialize, Serialize};
+
+pub use self::import::Import;
+use super::cordons::is_cordoned;
+use super::{Context, Decide, Decision};
+use crate::{BACKUP_FEATURE, Backup, Image, Record, Restore, RestoreBroker, RestoreScope, RootId};
+
+/// The most announced roots and finished restores that are remembered.
+const REMEMBERED_MAX: usize = 64;
+
+/// Changes the state of the backup. Each step may be repeated.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AlterBackup {
+    /// Changes nothing: the response is a read of the quorum.
+    Read,
+    /// A broker is about to write `root`. Rejected unless `after` is still the confirmed one.
+    Announce {
+        /// The confirmed root.
+        after: Option<RootId>,
+        /// The new one.
+        root: RootId,
+    },
+    /// An announced root is in the bucket.
+    Confirm {
+        /// The root.
+        root: RootId,
+        /// The time of the newest complete point that it knows.
+        newest_point_at: Option<Timestamp>,
+    },
+    /// Stops or resumes the writes to the bucket.
+    SetDetached(bool),
+    /// Has the brokers download a point.
+    BeginRestore(Restore),
+    /// Ends the restore with this id without a result.
+    CancelRestore(Uuid),
+    /// Creates all that the brokers have downloaded, at once.
+    FinishRestore(Import),
+}
+
+impl Decide for AlterBackup {
+    /// The offset of the metadata on which it was decided, or a message for the operator.
+    type Response = Result<Offset, String>;
+
+    fn decide(&self, context: &Context<'_>) -> Decision<Self::Response> {
+        let image = context.image;
+        let (mut backup, mut records) = (Backup::clone(&image.backup), Vec::new());
+        if let Err(message) = image.check_backup_level().and_then(|()| self.apply(context, &mut backup, &mut records)) {
+            return Decision::unchanged(Err(message));
+        }
+        if backup != *image.backup {
+            records.push(Record::Backup(backup.into()));
+        }
+        Decision { records, response: Ok(image.metadata_offset) }
+    }
+}
+
+impl AlterBackup {
+    fn apply(&self, context: &Context<'_>, backup: &mut Backup, records: &mut Vec<Record>) -> Result<(), String> {
+        match self {
+            AlterBackup::Read => {}
+            AlterBackup::Announce { after, root } if *after == backup.confirmed => {
+                remember(&mut backup.announced, *root)
+            }
+            AlterBackup::Confirm { root, .. } if Some(*root) == backup.confirmed => {}
+            AlterBackup::Confirm { root, newest_point_at } if backup.announced.contains(root) => {
+                (backup.confirmed, backup.newest_point_at) = (Some(*root), *newest_point_at);
+                backup.announced.retain(|other| other.number > root.number);
+            }
+            AlterBackup::Announce { .. } | AlterBackup::Confirm { .. } => {
+                return Err("another broker has written a restore point meanwhile".to_owned());
+            }
+            AlterBackup::SetDetached(false) if backup.is_restoring_cluster() => {
+                return Err("the cluster is being restored".to_owned());
+            }
+            AlterBackup::SetDetached(is_detached) => backup.is_detached = *is_detached,
+            AlterBackup::BeginRestore(restore) => begin_restore(context.image, backup, restore)?,
+            AlterBackup::CancelRestore(id) if backup.restored.contains(id) => {
+                return Err("the restore has finished".to_owned());
+            }
+            AlterBackup::CancelRestore(id) => drop(backup.restore.take_if(|restore| restore.id == *id)),
+            AlterBackup::FinishRestore(import) if backup.restored.contains(&import.restore_id) => {}
+            AlterBackup::FinishRestore(import) => {
+                let restore = backup.restore.take_if(|restore| restore.id == import.restore_id);
+                let restore = restore.ok_or("the restore was cancelled")?;
+                context.image.check_restore_target(&restore.scope)?;
+                *records = import.records(context, &restore)?;
+                remember(&mut backup.restored, restore.id);
+                if let RestoreScope::Cluster { is_drill, .. } = restore.scope {
+                    backup.is_detached = is_drill;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn begin_restore(image: &Image, backup: &mut Backup, restore: &Restore) -> Result<(), String> {
+    if backup.restored.contains(&restore.id) || backup.restore.as_ref().is_some_and(|it| it.id == restore.id) {
+        return Ok(());
+    }
+    if backup.restore.is_some() {
+        return Err("another restore is running".to_owned());
+    }
+    image.check_restore_target(&restore.scope)?;
+
+    backup.restore = Some(Restore { brokers: image.brokers_for_restore()?, ..restore.clone() });
+    // Even if the restore is cancelled, the empty cluster must not become the newest point.
+    backup.is_detached |= backup.is_restoring_cluster();
+    Ok(())
+}
+
+fn remember<T: PartialEq>(last: &mut Vec<T>, item: T) {
+    if !last.contains(&item) {
+        last.push(item);
+    }
+    last.drain(..last.len().saturating_sub(REMEMBERED_MAX));
+}
+
+impl Image {
+    /// Checks that all nodes know the backup. Errors: a message for the operator.
+    pub fn check_backup_level(&self) -> Result<(), String> {
+        if self.feature_level(BACKUP_FEATURE) < 1 || self.record_level() < 4 {
+            return Err("the backup needs a newer feature level: run `ottla cluster upgrade`".to_owned());
+        }
+        Ok(())
+    }
+
+    /// The brokers that a restore would use. Errors: a message for the operator.
+    pub fn brokers_for_restore(&self) -> Result<Vec<RestoreBroker>, String> {
+        let mut brokers = Vec::new();
+        for broker in self.brokers.iter().filter(|it| !is_cordoned(self, it.broker_id)) {
+            let broker_id = broker.broker_id;
+            // Without it, the restored topics might get fewer replicas.
+            if !broker.may_lead() || broker.directories.is_empty() {
+                return Err(format!("broker {broker_id} is not running: start it, or unregister it"));
+            }
+            brokers.push(RestoreBroker {
+                broker_id,
+                rack: broker.rack.clone(),
+                directories: broker.directories.clone(),
+            });
+        }
+        if brokers.is_empty() || self.brokers.len() < self.expected_brokers() {
+            return Err("not all brokers have joined the cluster, or all are cordoned".to_owned());
+        }
+        Ok(brokers)
+    }
+
+    /// Checks that a restore would replace nothing. Errors: a message for the operator.
+    pub fn check_restore_target(&self, scope: &RestoreScope) -> Result<(), String> {
+        let obstacle = match scope {
+            RestoreScope::Topic { name, .. } => {
+                let taken = self.topics.by_name(name.as_str()).map(|topic| &topic.name).or(self.topics.collision(name));
+                taken.map(|name| format!("topic {name} exists: restore under another name, with `--as NAME`"))
+            }
+            RestoreScope::Cluster { audit_topic, .. } => {
+                let other = self.topics.iter().find(|topic| Some(&topic.name) != audit_topic.as_ref());
+                other.map(|topic| {
+                    format!(
+                        "the cluster has topics, such as {}: stop all clients and start the nodes on empty log directories, or \
+                         restore single topics with `ottla topic restore`",
+                        topic.name
+                    )
+                })
+            }
+        };
+        obstacle.map_or(Ok(()), Err)
+    }
+}

@@ -1,0 +1,118 @@
+use ottla_base::{LeaderEpoch, ProducerId, TopicId};
+
+use super::*;
+use crate::testing::{Cluster, name, new_topic};
+use crate::{Bootstrap, Defaults, Error, IssuedIds, encode_records};
+
+const ID: Uuid = Uuid([9; 16]);
+const WHOLE: RestoreScope = RestoreScope::Cluster { is_drill: false, audit_topic: None };
+
+fn cluster_of(count: i32) -> Cluster {
+    let mut cluster = Cluster::founded_by(Bootstrap::of_several(&Defaults::default()));
+    (0..count).for_each(|broker_id| cluster.start(broker_id, 1, true));
+    cluster
+}
+
+fn original() -> Cluster {
+    let mut cluster = cluster_of(3);
+    cluster.create_on("t", &[0, 1, 2], &[("retention.ms", "5"), ("leader.replication.throttled.replicas", "*")]);
+    cluster
+}
+
+fn root(number: u64, id: u8) -> RootId {
+    RootId { number, id: Uuid([id; 16]) }
+}
+
+fn begin(scope: RestoreScope) -> AlterBackup {
+    AlterBackup::BeginRestore(Restore {
+        id: ID,
+        root: root(7, 7),
+        began_at: Timestamp(1),
+        scope,
+        brokers: Vec::new(),
+        skipped: vec![ID],
+    })
+}
+
+fn finish(saved: &Image, cluster: &Cluster) -> AlterBackup {
+    let mut snapshot = Vec::new();
+    encode_records(&saved.snapshot_for_backup(), &mut snapshot);
+    AlterBackup::FinishRestore(Import {
+        restore_id: ID,
+        snapshot,
+        issued: IssuedIds {
+            leader_epoch: LeaderEpoch(500_000),
+            producer_id: ProducerId(1 << 50),
+            schema_id: 9_000_000,
+        },
+        broker_epochs: cluster.image.brokers.iter().map(|it| (it.broker_id, it.broker_epoch)).collect(),
+        now: Timestamp(2),
+    })
+}
+
+#[test]
+fn either_of_two_announced_roots_can_be_confirmed_but_no_other() {
+    let mut cluster = cluster_of(1);
+    let confirm = |root| AlterBackup::Confirm { root, newest_point_at: None };
+    for id in [1, 2] {
+        cluster.submit(&AlterBackup::Announce { after: None, root: root(1, id) }).unwrap();
+    }
+    assert_eq!(cluster.through_snapshot().backup, cluster.image.backup);
+
+    assert!(cluster.submit(&confirm(root(1, 3))).is_err());
+    assert!(cluster.submit(&confirm(root(1, 1))).is_ok());
+    assert!(cluster.submit(&confirm(root(1, 2))).is_err());
+    assert!(cluster.submit(&AlterBackup::Announce { after: None, root: root(1, 4) }).is_err());
+}
+
+#[test]
+fn a_smaller_cluster_gets_the_topics_with_deletion_paused_and_ids_skipped() {
+    let (saved, mut cluster) = (original().image, cluster_of(2));
+    cluster.submit(&begin(WHOLE)).unwrap();
+    assert_eq!(cluster.through_snapshot().backup, cluster.image.backup);
+    assert_eq!(cluster.create(new_topic("other", 1, 1)), Err(Error::Restoring));
+    cluster.submit(&finish(&saved, &cluster)).unwrap();
+
+    let image = &cluster.image;
+    let topic = image.topics.by_id(saved.topics.by_name("t").unwrap().topic_id).unwrap();
+    assert_eq!(Vec::from_iter(topic.configs.keys()), ["retention.ms"]);
+    assert_eq!(cluster.partition("t").isr.len(), 2);
+    assert!(image.is_deletion_paused() && !image.backup.is_detached);
+    let IssuedIds { leader_epoch, producer_id, schema_id } = image.issued_ids();
+    assert!(leader_epoch.0 > 500_000 && producer_id.0 > 1 << 50 && schema_id > 9_000_000);
+}
+
+#[test]
+fn a_restore_replaces_nothing() {
+    let mut cluster = original();
+    let source = cluster.image.topics.by_name("t").unwrap().topic_id;
+    assert!(cluster.submit(&begin(WHOLE)).is_err());
+    assert!(cluster.submit(&begin(RestoreScope::Topic { source, name: name("t") })).is_err());
+
+    cluster.submit(&begin(RestoreScope::Topic { source, name: name("copy") })).unwrap();
+    assert_eq!(cluster.through_snapshot().backup, cluster.image.backup);
+    assert_eq!(cluster.create(new_topic("copy", 1, 1)), Err(Error::Restoring));
+    cluster.submit(&finish(&cluster.image, &cluster)).unwrap();
+    assert!(cluster.image.topics.by_id(TopicId(ID)).unwrap().deletion_paused_at().is_some());
+    assert!(!cluster.image.is_deletion_paused());
+}
+
+#[test]
+fn the_logs_of_a_broker_do_not_count_after_its_restart() {
+    let (saved, mut cluster) = (original().image, cluster_of(2));
+    cluster.submit(&begin(WHOLE)).unwrap();
+    let outdated = finish(&saved, &cluster);
+    cluster.fence(1);
+    cluster.start(1, 2, false);
+
+    assert!(cluster.submit(&outdated).is_err());
+    cluster.submit(&AlterBackup::CancelRestore(ID)).unwrap();
+    assert!(cluster.image.topics.is_empty() && cluster.image.backup.is_detached);
+}
+
+#[test]
+fn a_point_lacks_the_secret_of_the_nodes() {
+    let image = original().image;
+    let saved = Image::from_snapshot(&image.snapshot_for_backup(), Offset::ZERO);
+    assert!(image.generation.is_some() && saved.generation.is_none());
+}

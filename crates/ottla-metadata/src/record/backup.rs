@@ -1,0 +1,76 @@
+//! The encoding of [`Record::Backup`](crate::Record::Backup). **This shapes bytes on disk and between nodes.**
+
+use ottla_base::{Timestamp, TopicId};
+
+use super::codec::{DecodeError, Reader, Writer};
+use crate::{Backup, Restore, RestoreBroker, RestoreScope, RootId};
+
+pub(super) fn encode(backup: &Backup, w: &mut Writer<'_>) {
+    w.option(backup.confirmed.as_ref(), encode_root);
+    w.list(&backup.announced, encode_root);
+    w.option(backup.newest_point_at.as_ref(), |w, time| w.signed(time.0));
+    w.bool(backup.is_detached);
+    w.option(backup.restore.as_ref(), encode_restore);
+    w.list(&backup.restored, |w, id| w.uuid(*id));
+}
+
+pub(super) fn decode(r: &mut Reader<'_>) -> Result<Backup, DecodeError> {
+    Ok(Backup {
+        confirmed: r.option(decode_root)?,
+        announced: r.list(decode_root)?,
+        newest_point_at: r.option(Reader::signed)?.map(Timestamp),
+        is_detached: r.bool()?,
+        restore: r.option(decode_restore)?,
+        restored: r.list(Reader::uuid)?,
+    })
+}
+
+fn encode_root(w: &mut Writer<'_>, root: &RootId) {
+    w.unsigned(root.number);
+    w.uuid(root.id);
+}
+
+fn decode_root(r: &mut Reader<'_>) -> Result<RootId, DecodeError> {
+    Ok(RootId { number: r.unsigned()?, id: r.uuid()? })
+}
+
+fn encode_restore(w: &mut Writer<'_>, restore: &Restore) {
+    w.uuid(restore.id);
+    encode_root(w, &restore.root);
+    w.signed(restore.began_at.0);
+    match &restore.scope {
+        RestoreScope::Cluster { is_drill, audit_topic } => {
+            w.unsigned(0);
+            w.bool(*is_drill);
+            w.option(audit_topic.as_ref(), |w, name| w.string(name.as_str()));
+        }
+        RestoreScope::Topic { source, name } => {
+            w.unsigned(1);
+            w.uuid(source.0);
+            w.string(name.as_str());
+        }
+    }
+    w.list(&restore.skipped, |w, id| w.uuid(*id));
+    w.list(&restore.brokers, |w, broker| {
+        w.broker(&broker.broker_id);
+        w.option(broker.rack.as_ref(), |w, rack| w.string(rack));
+        w.directories(&broker.directories);
+    });
+}
+
+fn decode_restore(r: &mut Reader<'_>) -> Result<Restore, DecodeError> {
+    Ok(Restore {
+        id: r.uuid()?,
+        root: decode_root(r)?,
+        began_at: Timestamp(r.signed()?),
+        scope: match r.byte()? {
+            0 => RestoreScope::Cluster { is_drill: r.bool()?, audit_topic: r.option(Reader::topic_name)? },
+            1 => RestoreScope::Topic { source: TopicId(r.uuid()?), name: r.topic_name()? },
+            tag => return Err(DecodeError::UnknownTag { tag }),
+        },
+        skipped: r.list(Reader::uuid)?,
+        brokers: r.list(|r| {
+            Ok(RestoreBroker { broker_id: r.broker()?, rack: r.option(Reader::string)?, directories: r.directories()? })
+        })?,
+    })
+}

@@ -1,0 +1,44 @@
+//! The backup in a bucket, with real processes and stores.
+
+mod disaster;
+mod faults;
+mod manual;
+
+use std::path::Path;
+
+use serde_json::Value;
+use testkit::{Kcat, ObjectStore, OttlaCli};
+
+fn minio() -> ObjectStore {
+    ObjectStore::minio(&std::env::temp_dir()).expect("MinIO starts")
+}
+
+fn url_of(directory: &Path) -> String {
+    format!("file://{}", directory.display())
+}
+
+#[track_caller]
+fn ottla(bootstrap: &str, command: &str, input: &str) -> String {
+    OttlaCli::new(bootstrap).run(&Vec::from_iter(command.split(' ')), input.as_bytes()).expect(command)
+}
+
+#[track_caller]
+fn json(bootstrap: &str, command: &str) -> Value {
+    ottla(bootstrap, &format!("{command} --json"), "").parse().expect("JSON")
+}
+
+/// All output of a command that must fail.
+#[track_caller]
+fn failure(bootstrap: &str, command: &str) -> String {
+    crate::manual::run(Path::new("."), &[], &format!("ottla {command} -b {bootstrap}")).expect_err(command)
+}
+
+/// The committed records of `topic` as kcat prints them in `format`, sorted.
+fn records(bootstrap: &str, topic: &str, format: &str) -> Vec<String> {
+    let arguments =
+        ["-C", "-e", "-q", "-t", topic, "-X", "isolation.level=read_committed", "-f", &format!("{format}\n")];
+    let mut lines =
+        Vec::from_iter(Kcat::new(bootstrap).run_text(&arguments, b"").expect("kcat reads").lines().map(str::to_owned));
+    lines.sort();
+    lines
+}

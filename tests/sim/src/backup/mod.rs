@@ -1,0 +1,309 @@
+//! Worlds with a bucket: a cluster under transactions and all faults backs itself up to a faulty store.
+//!
+//! ```text
+//! faults ► freeze a copy of the bucket ► end faults ► a last point ► a second cluster restores an older one, under faults, and
+//! takes the bucket over ► it sweeps ► every point of the frozen copy, and the last of each cluster, is restored and judged
+//! ```
+//!
+//! - `store.rs`: the store. `site.rs`: a cluster and its operator. `reading.rs`: reads what it has.
+//! - `chain.rs`: a client that compacts and trims, and its judge. Transactions go to the history checker.
+
+mod chain;
+mod reading;
+mod site;
+mod store;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use futures_util::future::join_all;
+use history::Report;
+use ottla_admin::backup::{RestorePoint, RestoreRequest};
+use ottla_base::{Entropy as _, SeededEntropy};
+use ottla_metadata::{AlterConfigs, ConfigChange, ConfigResource, DELETION_PAUSED, ResourceChange};
+use ottla_net::timer;
+use tokio::sync::watch;
+
+use self::chain::{CACHED, Chain, INBOX, TABLE};
+use self::site::{Site, within};
+use self::store::SimStore;
+use crate::client::transaction::TOPIC;
+use crate::client::{ClientContext, Phase, topics};
+use crate::climate::Climate;
+use crate::invariants::Monitor;
+use crate::nemesis::{Fault, Nemesis};
+use crate::node::NodeOptions;
+use crate::options::{Options, one_of};
+use crate::run::{Outcome, outcome};
+use crate::transaction_run::TransactionRun;
+use crate::world::World;
+
+/// The time for which the second cluster has faults, from the beginning of its restore.
+const RESTORE_FAULTS: Duration = Duration::from_secs(2);
+
+/// The features that only some seeds use.
+const COMPLETE: &str = "restores of complete points";
+const PARTIAL: &str = "restores of partial points";
+const SWEPT: &str = "swept objects";
+
+struct Run {
+    source: Site,
+    transactions: TransactionRun,
+    chain: Chain,
+    /// The last subnet that a cluster has got.
+    subnet: u8,
+    exercised: BTreeMap<&'static str, usize>,
+}
+
+pub(crate) async fn run(seed: u64, nodes: u8, prints: bool) -> Outcome {
+    let entropy = SeededEntropy::new(seed);
+    let mut options = Options::draw_with_transactions(&entropy, nodes);
+    let climate = Climate::draw(seed, &entropy);
+    climate.apply(&mut options);
+    options.fault_pause_max *= one_of(&entropy, &[1, 3]);
+    options.node.settings.extend([
+        "log.cleaner.backoff.ms=700".to_owned(),
+        format!("backup.interval.ms={}", one_of(&entropy, &[1500, 3000])),
+        format!("backup.retention.ms={}", one_of(&entropy, &[4000, 8000, 600_000])),
+        format!("backup.object.bytes={}", one_of(&entropy, &[1024, 8192, 1 << 20])),
+    ]);
+    let latency_ms_max = one_of(&entropy, &[2, 30, 200]).max(climate.round_trip.as_millis() as u64);
+
+    let world = World::new(options, entropy, prints);
+    world.journal.trace(format_args!("seed {seed}: {:?}", world.options));
+    let mut plan = world.options.transactions.clone().expect("the options have transactions");
+    plan.applications.iter_mut().for_each(|application| application.commits_metadata = true);
+    let transactions = TransactionRun::new(&world, plan, Monitor::new(world.journal.clone()));
+    let store = Arc::new(SimStore::new(&world.journal, world.entropy.fork(), latency_ms_max));
+    let exercised = [(COMPLETE, 0), (PARTIAL, 0), (SWEPT, 0)].into();
+    let mut run = Run { source: Site::new(world, store), transactions, chain: Chain::default(), subnet: 0, exercised };
+
+    let mut report = Box::pin(run.execute()).await;
+    match &mut report {
+        Ok(report) => report.measures.exercised.extend(run.exercised),
+        Err(error) => run.source.world.journal.violation(format_args!("{error:#}")),
+    }
+    outcome(seed, &run.source.world, report.ok(), 0)
+}
+
+impl Run {
+    async fn execute(&mut self) -> anyhow::Result<Report> {
+        within("create topics", self.begin()).await??;
+        self.source.back_up().await?;
+        let nodes = one_of(&self.source.world.entropy, &[1, 1, 3]);
+        let mut successor = self.empty_cluster(nodes, self.source.store.shared()).await?;
+        let at_disaster = Box::pin(self.storm()).await?;
+
+        let report = Box::pin(self.transactions.judge(&mut self.source.world)).await?;
+        ensure!(report.shortfalls.is_empty(), "the run proves nothing: {:?}", report.shortfalls);
+        let (cached, settled_at) = (self.source.read(CACHED, 0).await?, self.source.world.elapsed());
+        let (last, at_end) = (self.source.back_up().await?, self.source.store.frozen());
+
+        let (inherited, after) = Box::pin(self.hand_over(&mut successor)).await.context("the second cluster")?;
+        self.exercised.insert(SWEPT, successor.store.swept());
+        self.drill(successor.store.frozen(), inherited, Some(after)).await?.world.end().await;
+
+        let mut restored = self.drill(at_end, last, Some(settled_at)).await?;
+        ensure!(restored.read(CACHED, 0).await? == cached, "point {last} differs from the log with cached acks");
+        restored.world.end().await;
+
+        Box::pin(self.drill_all(at_disaster)).await?;
+        Ok(report)
+    }
+
+    async fn begin(&mut self) -> anyhow::Result<()> {
+        self.source.store.may_write.store(true, Relaxed);
+        self.source.start().await?;
+
+        let world = &mut self.source.world;
+        // A lost machine may be the only one with the cached records, and the others would wait for it.
+        let caches = if world.options.faults.contains(&Fault::LoseMachine) { "false" } else { "true" };
+        let compaction =
+            [("cleanup.policy", "compact"), ("max.compaction.lag.ms", "500"), ("delete.retention.ms", "1")];
+        let all: [(_, _, &[_]); 4] = [
+            (TOPIC, world.options.topics[0].partitions, &[]),
+            (INBOX, 1, &[("segment.ms", "500")]),
+            (TABLE, 1, &compaction),
+            (CACHED, 1, &[("write.caching", caches)]),
+        ];
+        let mut cluster = world.cluster_client();
+        for (name, partitions, configs) in all {
+            let configs = Vec::from_iter(configs.iter().map(|(name, value)| (*name, (*value).to_owned())));
+            topics::create(&mut cluster, &world.journal, name, partitions, &configs).await;
+        }
+        self.transactions.begin(world).await;
+        Ok(())
+    }
+
+    /// Runs the clients under faults, until each was served afterwards. Returns the bucket as the faults have left it.
+    async fn storm(&mut self) -> anyhow::Result<Arc<SimStore>> {
+        let world = &mut self.source.world;
+        let (phase, watched) = watch::channel(Phase::Faults);
+        let mut clients = self.transactions.start_clients(world, &phase);
+        let context = ClientContext::new(world, "chain".to_owned(), &Monitor::new(world.journal.clone()), watched);
+        clients.push((context.name.clone(), context.address(), world.clients.spawn(self.chain.clone().run(context))));
+
+        // Points must complete under load, whatever the round trips.
+        for _ in 0..2 {
+            timer::sleep(Duration::from_secs(1)).await;
+            self.source.back_up().await?;
+        }
+
+        let Site { world, store, .. } = &mut self.source;
+        let mut nemesis = Nemesis::new(world, clients.iter().map(|(_, address, _)| *address).collect());
+        store.is_faulty.store(true, Relaxed);
+        let until = world.elapsed() + world.options.fault_duration;
+        Box::pin(nemesis.inject_faults(world, until)).await;
+        let frozen = store.frozen();
+        store.is_faulty.store(false, Relaxed);
+        Box::pin(nemesis.heal(world)).await;
+
+        phase.send_replace(Phase::Healed);
+        within("serve all clients", join_all(clients.into_iter().map(|(.., task)| task))).await?;
+        world.clients.abort();
+        world.clients.ended().await;
+        Ok(frozen)
+    }
+
+    /// Has `successor` restore a point while the source runs, and then make and sweep its own. Returns the last of these, and a time
+    /// before the restored one.
+    async fn hand_over(&mut self, successor: &mut Site) -> anyhow::Result<(u64, Duration)> {
+        // The point must not expire during its restore.
+        configure(&self.source, &[("backup.retention.ms", "600000")]).await?;
+        self.source.back_up().await?;
+        let points = Vec::from_iter(list(successor).await?.iter().filter(|it| it.complete).map(|it| it.number));
+        let point = one_of(&self.source.world.entropy, &points);
+        successor.store.may_write.store(true, Relaxed);
+        let id = successor
+            .admin
+            .begin_restore(&RestoreRequest { point: Some(point), ..RestoreRequest::default() })
+            .await?
+            .id;
+
+        let (mut nemesis, until) =
+            (Nemesis::new(&successor.world, vec![successor.operator]), successor.world.elapsed() + RESTORE_FAULTS);
+        successor.store.is_faulty.store(true, Relaxed);
+        Box::pin(nemesis.inject_faults(&mut successor.world, until)).await;
+        successor.store.is_faulty.store(false, Relaxed);
+        Box::pin(nemesis.heal(&mut successor.world)).await;
+        successor.wait_for_restore(&id).await?;
+
+        let rejection = self.source.back_up().await.err().context("both clusters write points")?;
+        ensure!(format!("{rejection:#}").contains("another cluster"), "{rejection:#}");
+        self.source.world.end().await;
+        let after = successor.store.time_before(point);
+        self.judge(successor, after).await.with_context(|| format!("point {point}"))?;
+
+        // The oldest point passes first the restored one, and then the handover.
+        let behind_point = successor.world.entropy.below((successor.world.elapsed() - after).as_millis() as u64);
+        for retention_ms in [behind_point, 0] {
+            configure(successor, &[(DELETION_PAUSED, "false"), ("backup.retention.ms", &retention_ms.to_string())])
+                .await?;
+            successor.back_up().await?;
+            timer::sleep(Duration::from_secs(2)).await;
+            successor.verify().await?;
+        }
+        let last = successor.back_up().await?;
+        successor.world.end().await;
+        Ok((last, after))
+    }
+
+    async fn drill_all(&mut self, store: Arc<SimStore>) -> anyhow::Result<()> {
+        let mut observer = self.empty_cluster(1, store.clone()).await?;
+        observer.verify().await?;
+        let points = list(&observer).await?;
+        observer.world.end().await;
+
+        for RestorePoint { number, complete, topics, .. } in points {
+            // The first ones may be older than the topics.
+            let after = (complete && topics >= 6).then(|| store.time_before(number));
+            self.drill(store.clone(), number, after).await?.world.end().await;
+            *self.exercised.entry(if complete { COMPLETE } else { PARTIAL }).or_default() += 1;
+        }
+        Ok(())
+    }
+
+    /// Restores `point` onto a new node, and judges it if it must have all that was acknowledged until `after`.
+    async fn drill(&mut self, store: Arc<SimStore>, point: u64, after: Option<Duration>) -> anyhow::Result<Site> {
+        let drill = async {
+            let mut site = self.empty_cluster(1, store).await?;
+            let request = RestoreRequest {
+                point: Some(point),
+                allows_partial: true,
+                is_drill: true,
+                ..RestoreRequest::default()
+            };
+            site.restore(&request).await?;
+            let Some(after) = after else { return Ok(site) };
+            self.judge(&mut site, after).await?;
+
+            if site.world.entropy.one_in(3) {
+                site.restore(&RestoreRequest { topic: Some(TOPIC.into()), new_name: Some("copy".into()), ..request })
+                    .await?;
+                for partition in 0..site.world.options.topics[0].partitions {
+                    let (whole, single) = (site.read(TOPIC, partition).await?, site.read("copy", partition).await?);
+                    ensure!(
+                        whole.committed == single.committed,
+                        "partition {partition} differs if its topic is restored alone"
+                    );
+                }
+            }
+            Ok(site)
+        };
+        Box::pin(drill).await.with_context(|| format!("the restore of point {point}"))
+    }
+
+    async fn judge(&self, site: &mut Site, after: Duration) -> anyhow::Result<()> {
+        Box::pin(self.transactions.rewound(&site.world, after).judge(&mut site.world)).await?;
+        self.chain.check(after, &site.read(INBOX, 0).await?, &site.read(TABLE, 0).await?)
+    }
+
+    async fn empty_cluster(&mut self, nodes: u8, store: Arc<SimStore>) -> anyhow::Result<Site> {
+        let source = &self.source.world;
+        let mut settings = Vec::from(["auto.create.topics.enable=false", "log.journal.bytes=32768"].map(str::to_owned));
+        let is_shared =
+            |it: &&String| ["transaction.abort.", "log.dirs", "backup.object."].iter().any(|name| it.starts_with(name));
+        settings.extend(source.options.node.settings.iter().filter(is_shared).cloned());
+        let options = Options {
+            nodes,
+            node: NodeOptions { settings, worker_delay_max: Duration::from_millis(5), ..NodeOptions::default() },
+            faults: vec![
+                Fault::PowerCut,
+                Fault::Kill,
+                Fault::FailSync,
+                Fault::FailWrite,
+                Fault::FillDisk,
+                Fault::HoldLane,
+            ],
+            fault_pause_max: Duration::from_millis(800),
+            ..source.options.clone()
+        };
+
+        self.subnet += 1;
+        let mut site = Site::new(source.neighbour_in(self.subnet, options), store);
+        site.start().await?;
+        Ok(site)
+    }
+}
+
+async fn list(site: &Site) -> anyhow::Result<Vec<RestorePoint>> {
+    Ok(within("list points", site.admin.list_restore_points(None, usize::MAX)).await??.points)
+}
+
+/// Changes settings of the cluster.
+async fn configure(site: &Site, settings: &[(&str, &str)]) -> anyhow::Result<()> {
+    let changes = settings
+        .iter()
+        .map(|(name, value)| ConfigChange { name: (*name).to_owned(), value: Some((*value).to_owned()) })
+        .collect();
+    let request = AlterConfigs {
+        resources: vec![ResourceChange { resource: ConfigResource::ClusterDefault, changes, based_on: None }],
+        validate_only: false,
+    };
+    let node = site.world.nodes.iter().find_map(|node| node.running()).context("no node runs")?;
+    within("alter settings", node.submissions().submit(request)).await??;
+    Ok(())
+}

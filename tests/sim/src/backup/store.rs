@@ -1,0 +1,159 @@
+//! [`SimStore`]: an object store that is slow, hangs, fails, reports false failures, and carries out requests after their callers have
+//! timed out or crashed.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use ottla_backup::store::{Store, StoreError};
+use ottla_base::{Entropy as _, SeededEntropy};
+use ottla_net::{TaskScope, timer};
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+
+use crate::journal::Journal;
+use crate::options::one_of;
+
+/// One cluster's access to a bucket.
+pub(super) struct SimStore {
+    bucket: Arc<Mutex<Bucket>>,
+    journal: Journal,
+    entropy: SeededEntropy,
+    /// The requests under way, which outlive nodes.
+    scope: TaskScope,
+    latency_ms_max: u64,
+    /// True while requests meet faults.
+    pub(super) is_faulty: AtomicBool,
+    /// False while a write is a violation.
+    pub(super) may_write: AtomicBool,
+}
+
+#[derive(Clone, Default)]
+struct Bucket {
+    objects: BTreeMap<String, Bytes>,
+    /// The time at which each key was first taken.
+    created_at: BTreeMap<String, Duration>,
+}
+
+impl SimStore {
+    /// An empty bucket.
+    pub(super) fn new(journal: &Journal, entropy: SeededEntropy, latency_ms_max: u64) -> SimStore {
+        let scope = TaskScope::new("store", Handle::current(), Arc::new(entropy.fork()));
+        let (bucket, is_faulty, may_write) = Default::default();
+        SimStore { bucket, journal: journal.clone(), entropy, scope, latency_ms_max, is_faulty, may_write }
+    }
+
+    /// Another cluster's access to the same bucket.
+    pub(super) fn shared(&self) -> Arc<SimStore> {
+        Arc::new(SimStore {
+            bucket: self.bucket.clone(),
+            ..SimStore::new(&self.journal, self.entropy.fork(), self.latency_ms_max)
+        })
+    }
+
+    /// The bucket as a disaster would leave it now.
+    pub(super) fn frozen(&self) -> Arc<SimStore> {
+        let bucket = Arc::new(Mutex::new(self.bucket.lock().clone()));
+        Arc::new(SimStore { bucket, ..SimStore::new(&self.journal, self.entropy.fork(), 1) })
+    }
+
+    /// A time before the instant of `point`, whatever the clocks of the nodes say: its predecessor was written then.
+    pub(super) fn time_before(&self, point: u64) -> Duration {
+        self.bucket.lock().created_at[&format!("points/{:012}", point - 1)]
+    }
+
+    /// The number of objects with records that were deleted.
+    pub(super) fn swept(&self) -> usize {
+        let Bucket { objects, created_at } = &*self.bucket.lock();
+        created_at.keys().filter(|key| key.starts_with("data/") && !objects.contains_key(*key)).count()
+    }
+
+    fn check_write(&self, request: fmt::Arguments<'_>) {
+        self.journal.trace(format_args!("store: {request}"));
+        if !self.may_write.load(Ordering::Relaxed) {
+            self.journal.violation(format_args!("a cluster that does not own the bucket has sent {request}"));
+        }
+    }
+
+    async fn serve<T: Send + 'static>(
+        &self,
+        effect: impl FnOnce(&mut Bucket) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let strikes = |one_in| self.is_faulty.load(Ordering::Relaxed) && self.entropy.one_in(one_in);
+        let delay = || {
+            let ms_max =
+                if strikes(150) { one_of(&self.entropy, &[2000, 2000, 30_000]) } else { self.latency_ms_max / 2 };
+            Duration::from_millis(self.entropy.below(ms_max + 1))
+        };
+        let (there, back, is_rejected, is_lost) = (delay(), delay(), strikes(20), strikes(20));
+        if is_rejected {
+            return Err(StoreError::Failed("503 Slow Down".to_owned()));
+        }
+
+        let bucket = self.bucket.clone();
+        let request = self.scope.spawn(async move {
+            timer::sleep(there).await;
+            effect(&mut bucket.lock())
+        });
+        if is_lost {
+            return Err(StoreError::Failed("connection reset".to_owned()));
+        }
+        let response = request.await.expect("the scope is never aborted");
+        timer::sleep(back).await;
+        response
+    }
+}
+
+#[async_trait]
+impl Store for SimStore {
+    async fn create(&self, key: &str, parts: Vec<Bytes>) -> Result<(), StoreError> {
+        self.check_write(format_args!("PUT {key}"));
+        let (key, journal) = (key.to_owned(), self.journal.clone());
+        self.serve(move |bucket| {
+            if bucket.objects.contains_key(&key) {
+                return Err(StoreError::Exists);
+            }
+            bucket.created_at.entry(key.clone()).or_insert(journal.elapsed());
+            bucket.objects.insert(key, parts.concat().into());
+            Ok(())
+        })
+        .await
+    }
+
+    async fn get(&self, key: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
+        let key = key.to_owned();
+        let bytes = self.serve(move |bucket| bucket.objects.get(&key).cloned().ok_or(StoreError::NotFound)).await?;
+        let Range { start, end } = range.unwrap_or(0..u64::MAX);
+        Ok(bytes.slice(bytes.len().min(start as usize)..bytes.len().min(end as usize)))
+    }
+
+    async fn list(&self, directory: &str, after: Option<&str>) -> Result<Vec<(String, u64)>, StoreError> {
+        let (prefix, after) = (format!("{directory}/"), after.unwrap_or_default().to_owned());
+        self.serve(move |bucket| {
+            let listed = bucket.objects.iter().rev().filter(|(key, _)| key.starts_with(&prefix) && **key > after);
+            Ok(listed.map(|(key, bytes)| (key.clone(), bytes.len() as u64)).collect())
+        })
+        .await
+    }
+
+    async fn delete(&self, keys: &[String]) -> Result<(), StoreError> {
+        self.check_write(format_args!("DELETE {keys:?}"));
+        let keys = keys.to_vec();
+        self.serve(move |bucket| {
+            bucket.objects.retain(|key, _| !keys.contains(key));
+            Ok(())
+        })
+        .await
+    }
+}
+
+impl fmt::Debug for SimStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("SimStore")
+    }
+}

@@ -189,3 +189,37 @@ impl Bucket {
 fn time_for(bytes: u64) -> Duration {
     REQUEST_MAX + Duration::from_secs(bytes / BYTES_PER_SECOND_MIN)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Takes every write, as a store does that ignores If-None-Match.
+    #[derive(Debug)]
+    struct Overwriting;
+
+    #[async_trait::async_trait]
+    impl Store for Overwriting {
+        async fn create(&self, _: &str, _: Vec<Bytes>) -> Result<(), StoreError> {
+            Ok(())
+        }
+
+        async fn get(&self, _: &str, _: Option<Range<u64>>) -> Result<Bytes, StoreError> {
+            Err(StoreError::NotFound)
+        }
+
+        async fn list(&self, _: &str, _: Option<&str>) -> Result<Vec<(String, u64)>, StoreError> {
+            Ok(Vec::new())
+        }
+
+        async fn delete(&self, _: &[String]) -> Result<(), StoreError> {
+            Ok(())
+        }
+    }
+
+    #[tokio::test]
+    async fn a_store_without_conditional_writes_is_rejected() {
+        let probed = Bucket::new("s3://logs".to_owned(), Arc::new(Overwriting)).probe().await;
+        assert!(matches!(probed, Err(Error::Rejected(message)) if message.contains("ignores conditional writes")));
+    }
+}

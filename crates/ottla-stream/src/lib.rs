@@ -12,7 +12,7 @@
 //! |---|---|
 //! | with `CreateTime` | `0-(offset+1)` |
 //! | with `LogAppendTime` | `time-offset` |
-//! | added by XADD with an [`ID_HEADER`] that names its topic and offset | the ID in that header |
+//! | added by XADD with an [`ID_HEADER`] that names its offset | the ID in that header |
 //!
 //! Replies and error texts are those of Redis 7.2.
 //!

@@ -17,7 +17,7 @@ use crate::Error;
 ///         | what readers see         | not replicated yet, or behind an open transaction
 /// ```
 pub trait Log {
-    /// The id that an [`crate::ID_HEADER`] must name: that of the partition's topic, or of the one that a mirror has copied.
+    /// The id that an [`crate::ID_HEADER`] names: that of the partition's topic, or of the one that a mirror has copied.
     fn topic_id(&self) -> TopicId;
 
     /// The offsets of the markers that have ended a mirror's copy. No counter of the stream includes them.

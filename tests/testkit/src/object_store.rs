@@ -99,6 +99,11 @@ impl ObjectStore {
         ]
     }
 
+    /// The id of its process.
+    pub fn pid(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Has the store hang, or continue.
     pub fn set_paused(&self, is_paused: bool) -> Result<()> {
         Ok(kill_process(Pid::from_child(&self.child), if is_paused { Signal::STOP } else { Signal::CONT })?)

@@ -139,7 +139,7 @@ pub(crate) async fn now(context: &Context) -> Result<RestorePoint> {
             Some(_) if point.has_backlog => {}
             Some(cause) => {
                 // The client retries, and each attempt writes a root.
-                timer::sleep(2 * RETRY_MIN).await;
+                timer::sleep(6 * RETRY_MIN).await;
                 return Err(Error::Unavailable(message(cause)));
             }
         }

@@ -5,10 +5,11 @@
 //! ```
 //!
 //! - `plan.rs`: chooses the point. `download.rs`: fills the logs of one broker. `scan.rs`: reads archives.
-//! - `decisions.rs`: the results of the transactions that are open in a single topic.
+//! - `emptiness.rs`: rejects a restore of nothing. `decisions.rs`: the results of the transactions that are open in a single topic.
 
 mod decisions;
 mod download;
+mod emptiness;
 mod plan;
 mod scan;
 

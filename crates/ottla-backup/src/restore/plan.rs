@@ -1,11 +1,12 @@
 //! Chooses the point of a restore, and tells the operator what else the bucket has.
 
+use super::emptiness::check_choice;
 use futures_util::StreamExt as _;
 use ottla_admin::backup::{RestorePlan, RestoreRequest};
 use ottla_admin::text::{first_few, time};
 use ottla_base::TopicName;
 use ottla_broker::topics::internal::{CLUSTER_METADATA, is_internal};
-use ottla_metadata::{AlterBackup, Image, Restore, RestoreScope, RestoredTopic};
+use ottla_metadata::{AlterBackup, Image, Restore, RestoreBroker, RestoreScope, RestoredTopic};
 
 use crate::bucket::Bucket;
 use crate::context::Context;
@@ -27,7 +28,9 @@ pub(crate) async fn plan(context: &Context, request: &RestoreRequest) -> Result<
         (None, Some(running)) if request.at.is_none() => bucket.same_root(running.root).await?,
         (None, _) => {
             let newest = newest_point(bucket, &listing, request, &mut warnings).await?;
-            with_topic(bucket, catalog, newest, request, &mut warnings).await?
+            let root = with_topic(bucket, catalog, newest, request, &mut warnings).await?;
+            check_choice(context, &listing, &root, request, &mut warnings).await?;
+            root
         }
     };
     let saved = root.image()?;
@@ -47,8 +50,7 @@ pub(crate) async fn plan(context: &Context, request: &RestoreRequest) -> Result<
             )));
         }
         None => {
-            image.check_restore_target(&scope).map_err(Error::Rejected)?;
-            let brokers = image.brokers_for_restore().map_err(Error::Unavailable)?;
+            let brokers = brokers_for(&image, &scope, &saved)?;
             let began_at = context.parts.clock.wall();
             Restore { id: context.new_id(), root: root.summary.root, began_at, scope, brokers, skipped: Vec::new() }
         }
@@ -144,6 +146,28 @@ async fn with_topic(
     Ok(root)
 }
 
+/// The brokers that get the replicas, if the cluster of `image` can take them.
+fn brokers_for(image: &Image, scope: &RestoreScope, saved: &Image) -> Result<Vec<RestoreBroker>> {
+    image.check_restore_target(scope).map_err(|obstacle| match scope {
+        RestoreScope::Cluster { .. } if !image.backup.restored.is_empty() => Error::Rejected(
+            "the last restore has finished, and the cluster has topics: see `ottla topic list`".to_owned(),
+        ),
+        _ => Error::Rejected(obstacle),
+    })?;
+
+    let brokers = image.brokers_for_restore(scope).map_err(Error::Unavailable)?;
+    if let RestoreScope::Topic { source, .. } = scope
+        && saved.topics.by_id(*source).is_some_and(|topic| topic.replication_factor() > brokers.len())
+        && let Some(down) = image.brokers.iter().find(|broker| !broker.may_lead())
+    {
+        let broker_id = down.broker_id;
+        return Err(Error::Rejected(format!(
+            "too few brokers run for the topic's replicas: start broker {broker_id}, or unregister it"
+        )));
+    }
+    Ok(brokers)
+}
+
 fn scope_of(context: &Context, request: &RestoreRequest, root: &Root, saved: &Image) -> Result<RestoreScope> {
     let Some(topic) = &request.topic else {
         let audit_topic = context.parts.config.at_startup().authorization.audit_log_topic.as_deref();
@@ -183,6 +207,10 @@ fn caveats(context: &Context, root: &Root, saved: &Image, topics: &[RestoredTopi
     add("the progress of a queue is not restored with its topic, so finished jobs can run again", &|it| {
         it.topic_id != it.source.topic_id && it.source.keeps_unfinished_jobs()
     });
+    add(
+        "a Redis stream is restored without its groups, and with the entries that XDEL or its last trimming had only hidden",
+        &|it| it.topic_id != it.source.topic_id && context.settings_of(&it.source).redis_stream,
+    );
     caveats
 }
 

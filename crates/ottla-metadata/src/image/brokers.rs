@@ -111,7 +111,7 @@ impl Broker {
     }
 
     /// True if the broker may take over leaderships.
-    pub(crate) fn may_lead(&self) -> bool {
+    pub fn may_lead(&self) -> bool {
         !self.fenced && !self.shutting_down
     }
 }

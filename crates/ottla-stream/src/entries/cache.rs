@@ -125,7 +125,7 @@ impl Cache {
             Some(open) => Window { batches: Vec::new(), end: open.offsets.end },
             None => log.read(offsets.start, read_bytes)?,
         };
-        let (topic_id, mut decoder) = (log.topic_id().to_string(), Decoder::new());
+        let mut decoder = Decoder::new();
         let (mut slots, mut encoded) = (Vec::new(), Writer::new(Protocol::Resp2));
         let (mut next, end) = (offsets.start, window.end.clamp(offsets.start + 1, offsets.end));
         let (was_open, mut is_cut) = (open.is_some(), false);
@@ -144,7 +144,7 @@ impl Cache {
                         break;
                     }
                 };
-                let id = format::id_of(&record, &header, &topic_id);
+                let id = format::id_of(&record, &header);
                 decoder.write_entry(id, &record, &mut encoded);
                 slots.push(Slot { position: Position { offset: record.offset, id }, end: encoded.len() });
                 next = record.offset + 1;

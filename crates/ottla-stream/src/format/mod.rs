@@ -23,9 +23,9 @@ pub(crate) use self::decode::Decoder;
 pub(crate) use self::encode::Encoder;
 use crate::EntryId;
 
-/// The header of a record whose ID does not follow from its time and offset. Its value is `ID TOPIC_ID OFFSET`, and it counts only at that
-/// offset of that topic, so a copy of the record gets an ID of its own. Its batch must [have entry IDs](Header::has_entry_ids), which
-/// Produce rejects, so no Kafka producer can break the order of IDs.
+/// The header of a record whose ID does not follow from its time and offset. Its value is `ID TOPIC_ID OFFSET`. It counts only at that
+/// offset, and in a batch that [has entry IDs](Header::has_entry_ids), which Produce rejects. So a producer's copy gets an ID of its own,
+/// and a restored or adopted log keeps them all. Only earlier releases compare the topic id.
 pub const ID_HEADER: &str = "ottla-id";
 
 const FORMAT_HEADER: &str = "ottla-format";
@@ -42,13 +42,13 @@ pub(crate) fn id_header(id: EntryId, topic_id: TopicId, offset: Offset) -> Strin
     format!("{id} {topic_id} {offset}")
 }
 
-/// The ID of a `record` of `batch`, in the topic whose id has the text `topic_id`.
-pub(crate) fn id_of(record: &Record, batch: &Header, topic_id: &str) -> EntryId {
+/// The ID of a `record` of `batch`.
+pub(crate) fn id_of(record: &Record, batch: &Header) -> EntryId {
     let append_time =
         (batch.attributes.timestamp_type() == TimestampType::LogAppendTime).then_some(batch.max_timestamp);
     let named_id = |value: &[u8]| {
         let (id, place) = str::from_utf8(value).ok()?.split_once(' ')?;
-        let offset: i64 = place.strip_prefix(topic_id)?.strip_prefix(' ')?.parse().ok()?;
+        let offset: i64 = place.split_once(' ')?.1.parse().ok()?;
         EntryId::parse(id.as_bytes(), 0).ok().filter(|&id| offset == record.offset.0 && id != EntryId::MIN)
     };
     let mut headers = record.headers.iter().filter(|header| batch.has_entry_ids() && header.key == ID_HEADER);

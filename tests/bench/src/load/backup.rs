@@ -32,6 +32,8 @@ pub(crate) fn take(turn: Turn<'_>, binary: &Path, parent: &DataDirectory, meter:
 
     let source = start()?;
     if let Load::Backup = turn.case.load {
+        // A real store does not take the cores of the brokers.
+        run(Command::new("chrt").args(["--all-tasks", "--idle", "--pid", "0", &store.pid().to_string()]))?;
         return back_up(turn, &source, meter);
     }
     let bytes = fill(&source, turn.seconds)?;

@@ -174,7 +174,7 @@ impl Run {
         // The point must not expire during its restore.
         configure(&self.source, &[("backup.retention.ms", "600000")]).await?;
         self.source.back_up().await?;
-        let points = Vec::from_iter(list(successor).await?.iter().filter(|it| it.complete).map(|it| it.number));
+        let points = Vec::from_iter(list(successor).await?.iter().filter(|it| can_be_judged(it)).map(|it| it.number));
         let point = one_of(&self.source.world.entropy, &points);
         successor.store.may_write.store(true, Relaxed);
         let id = successor
@@ -217,9 +217,8 @@ impl Run {
         let points = list(&observer).await?;
         observer.world.end().await;
 
-        for RestorePoint { number, complete, topics, .. } in points {
-            // The first ones may be older than the topics.
-            let after = (complete && topics >= 6).then(|| store.time_before(number));
+        for point @ &RestorePoint { number, complete, .. } in &points {
+            let after = can_be_judged(point).then(|| store.time_before(number));
             self.drill(store.clone(), number, after).await?.world.end().await;
             *self.exercised.entry(if complete { COMPLETE } else { PARTIAL }).or_default() += 1;
         }
@@ -287,6 +286,11 @@ impl Run {
         site.start().await?;
         Ok(site)
     }
+}
+
+/// The first points are older than the four topics and the two of the coordinators.
+fn can_be_judged(point: &RestorePoint) -> bool {
+    point.complete && point.topics >= 6
 }
 
 async fn list(site: &Site) -> anyhow::Result<Vec<RestorePoint>> {

@@ -110,7 +110,12 @@ fn begin_restore(image: &Image, backup: &mut Backup, restore: &Restore) -> Resul
     }
     image.check_restore_target(&restore.scope)?;
 
-    backup.restore = Some(Restore { brokers: image.brokers_for_restore()?, ..restore.clone() });
+    let brokers = image.brokers_for_restore(&restore.scope)?;
+    if brokers.len() < restore.brokers.len() {
+        return Err("a broker has just stopped: run the command again".to_owned());
+    }
+
+    backup.restore = Some(Restore { brokers, ..restore.clone() });
     // Even if the restore is cancelled, the empty cluster must not become the newest point.
     backup.is_detached |= backup.is_restoring_cluster();
     Ok(())
@@ -132,13 +137,15 @@ impl Image {
         Ok(())
     }
 
-    /// The brokers that a restore would use. Errors: a message for the operator.
-    pub fn brokers_for_restore(&self) -> Result<Vec<RestoreBroker>, String> {
+    /// The brokers that a restore would use. That of a cluster needs all. Errors: a message for the operator.
+    pub fn brokers_for_restore(&self, scope: &RestoreScope) -> Result<Vec<RestoreBroker>, String> {
         let mut brokers = Vec::new();
         for broker in self.brokers.iter().filter(|it| !is_cordoned(self, it.broker_id)) {
             let broker_id = broker.broker_id;
-            // Without it, the restored topics might get fewer replicas.
             if !broker.may_lead() || broker.directories.is_empty() {
+                if let RestoreScope::Topic { .. } = scope {
+                    continue;
+                }
                 return Err(format!("broker {broker_id} is not running: start it, or unregister it"));
             }
             brokers.push(RestoreBroker {

@@ -107,7 +107,9 @@ pub(super) fn run(backup: Backup) -> anyhow::Result<()> {
         Action::Verify(verify) => points::verify(&verify),
         Action::Release(Release { point, yes, target }) => {
             if !yes {
-                confirm(&format!("point {point} may have the last copy of some records, and is going to be deleted"))?;
+                confirm(&format!(
+                    "a kept point may have the last copy of some records, and this lets point {point} expire"
+                ))?;
             }
             target.change(&format!("released point {point}"), async |admin| admin.release_restore_point(point).await)
         }

@@ -125,7 +125,7 @@ impl Options {
                 ))?;
             }
 
-            let chosen = RestoreRequest { point: Some(plan.point.number), allows_partial: true, ..request };
+            let chosen = RestoreRequest { point: Some(plan.point.number), allows_partial: !plan.point.complete, ..request };
             let mut begun = admin.begin_restore(&chosen).await?;
             begun.warnings.retain(|warning| !plan.warnings.contains(warning));
             begun.warnings.iter().for_each(|warning| note(format_args!("warning: {warning}")));
@@ -133,6 +133,7 @@ impl Options {
 
             follow(admin, &begun.id).await?;
             output.show(&begun, &format_args!("restored {subject}\n"))?;
+if skips_corrupt { note("`ottla cluster describe` shows the offsets of any records that were skipped"); }
             note("deletion is paused in the restored topics: check their retention, then run `ottla cluster resume-deletion`");
             Ok(())
         })

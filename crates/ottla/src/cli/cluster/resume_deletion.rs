@@ -125,7 +125,7 @@ impl fmt::Display for Report {
         if !self.paused_topics.is_empty() {
             writeln!(
                 f,
-                "these topics may lack the last changes of a mirror's source: {}",
+                "these topics were restored or mirrored, and may lack their last changes: {}",
                 self.paused_topics.join(", ")
             )?;
         }

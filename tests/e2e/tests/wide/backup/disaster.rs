@@ -48,11 +48,14 @@ fn transfers_add_up_at_every_point_and_all_state_returns() -> Result<()> {
     assert_eq!(LEDGERS.map(|topic| records(survivor, topic, FORMAT)), ledgers);
     assert_eq!(ottla(survivor, "consume news --group reader --exit", ""), "unread\n");
     assert_eq!(ottla(survivor, "queue work mail --exit -- cat", ""), "waiting");
+
+    ottla(survivor, "topic restore single --as copy", "");
+    assert_eq!(records(survivor, "copy", "%s"), ["one replica"]);
     Ok(())
 }
 
 fn three_nodes(store: &ObjectStore) -> ClusterPlan<'static> {
-    let plan = ClusterPlan::combined(3).with_redis().with_registry();
+    let plan = ClusterPlan::combined(3).with_redis().with_registry().setting("registry.access", "open");
     let plan = plan.setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
     let plan = plan.setting("super.users", "User:ANONYMOUS").setting("backup.object.bytes", 8192);
     store
@@ -66,13 +69,16 @@ fn fill(node: &Broker) -> Result<()> {
     for (command, input) in [
         ("topic create debits --partitions 3 --config retention.ms=123456789", ""),
         ("topic create credits --partitions 3", ""),
+        ("topic create single --replication-factor 1", ""),
+        ("produce single", "one replica"),
         ("produce news", "read"),
         ("consume news --group reader --from beginning --exit", ""),
         ("produce news", "unread"),
+        ("queue create mail", ""),
         ("queue add mail finished", ""),
         ("queue work mail --exit -- cat", ""),
         ("queue add mail waiting", ""),
-        ("queue schedule mail digest --every 1000d", ""),
+        ("queue schedule mail digest --every 366d", ""),
         ("schema register accounts-value - --format avro", SCHEMA),
         ("user add billing --password-stdin", "secret"),
         ("acl add --user billing --consumer --topic debits --group billing", ""),

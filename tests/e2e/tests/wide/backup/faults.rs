@@ -1,15 +1,9 @@
 //! Wrong settings, a store that hangs, and corrupt objects.
 #![expect(clippy::disallowed_methods, reason = "the tests damage the files of a bucket")]
 
-use std::path::Path;
+use testkit::{Launcher, ObjectStore};
 
-use testkit::{Broker, Launcher, ObjectStore};
-
-use super::{failure, json, minio, ottla, records, url_of};
-
-fn node_with(directory: &Path) -> Broker {
-    Launcher::default().setting("bucket.url", url_of(directory)).start().expect("the node starts")
-}
+use super::{failure, json, minio, node_with, ottla, records};
 
 #[test]
 fn a_wrong_setting_is_named_without_its_secret() {

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use testkit::{ObjectStore, in_own_network};
+use testkit::ObjectStore;
+use testkit::network::in_own_network;
 
 use super::{minio, records, url_of};
 use crate::manual::{commands, run};
@@ -12,19 +13,14 @@ const PAGE: &str = include_str!("../../../../../docs/operating/backup.md");
 
 #[test]
 fn in_a_directory() {
-    in_own_network(
-        || (),
-        || {
-            let parent = tempfile::tempdir().expect("a temporary directory");
-            follow_page(&format!("BUCKET={}", url_of(&parent.path().join("backup"))));
-        },
-    );
+    let parent = tempfile::tempdir().expect("a temporary directory");
+    on_own_loopback(|| (), || follow_page(&format!("BUCKET={}", url_of(&parent.path().join("backup")))));
 }
 
 #[test]
 fn on_minio() {
     let names = ["AWS_ENDPOINT_URL", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
-    in_own_network(|| drop(minio()), || follow_page_with(&minio(), names));
+    on_own_loopback(|| drop(minio()), || follow_page_with(&minio(), names));
 }
 
 #[test]
@@ -32,7 +28,15 @@ fn on_minio() {
 fn on_azurite() {
     let azurite = || ObjectStore::azurite().expect("Azurite starts");
     let names = ["AZURE_STORAGE_ENDPOINT", "AZURE_STORAGE_ACCOUNT_NAME", "AZURE_STORAGE_ACCOUNT_KEY"];
-    in_own_network(|| drop(azurite()), || follow_page_with(&azurite(), names));
+    on_own_loopback(|| drop(azurite()), || follow_page_with(&azurite(), names));
+}
+
+/// The page uses the default ports.
+fn on_own_loopback(install: impl FnOnce(), test: impl FnOnce()) {
+    in_own_network(install, || {
+        run(Path::new("."), &[], "ip link set lo up").expect("the network is the test's own");
+        test();
+    });
 }
 
 fn follow_page_with(store: &ObjectStore, [endpoint, id, secret]: [&str; 3]) {
@@ -65,7 +69,7 @@ fn follow_page(variables: &str) {
     assert_eq!(records("localhost:9092", "orders-copy", "%o %s"), ["0 hello"]);
 
     // The new cluster continues the backup, and expires the points of the former one.
-    shell("ottla config set backup.retention.ms=0");
+    shell("ottla config alter --cluster --set backup.retention.ms=0");
     let is_swept = || shell("ottla backup now && ottla backup verify").contains("checked 2 points");
     testkit::wait::until("points expire", || is_swept().then_some(()));
     shell("ottla backup status && ottla cluster describe");

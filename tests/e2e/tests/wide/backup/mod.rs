@@ -3,14 +3,23 @@
 mod disaster;
 mod faults;
 mod manual;
+mod mistakes;
 
 use std::path::Path;
 
 use serde_json::Value;
-use testkit::{Kcat, ObjectStore, OttlaCli};
+use testkit::{Broker, Kcat, Launcher, ObjectStore, OttlaCli};
 
 fn minio() -> ObjectStore {
     ObjectStore::minio(&std::env::temp_dir()).expect("MinIO starts")
+}
+
+fn node_with(directory: &Path) -> Broker {
+    Launcher::default()
+        .setting("bucket.url", url_of(directory))
+        .redis()
+        .and_then(Launcher::start)
+        .expect("the node starts")
 }
 
 fn url_of(directory: &Path) -> String {

@@ -28,6 +28,7 @@ const QUEUES: Judge = Judge::World { name: "node_queues" };
 const STREAMS: Judge = Judge::World { name: "node_streams" };
 const REGISTRY: Judge = Judge::World { name: "cluster_registry" };
 const MIRROR: Judge = Judge::World { name: "clusters_mirror" };
+const BACKUP: Judge = Judge::World { name: "clusters_backup" };
 const ACCIDENTS: Judge = Judge::World { name: "node_accidents" };
 const JOURNAL: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::crashes" };
 const JOURNAL_FAULTS: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::faults" };
@@ -65,6 +66,10 @@ const PLANTED: &[(&str, Judge)] = &[
     ("mirror-trusts-new-leader", MIRROR),
     ("mirror-group-ahead", MIRROR),
     ("mirror-group-misled", MIRROR),
+    ("backup-reads-past-cut", BACKUP),
+    ("backup-misses-tombstones", BACKUP),
+    ("sweep-forgets-kept-points", BACKUP),
+    ("sweep-takes-newer-objects", BACKUP),
     ("older-metadata-trusted", ACCIDENTS),
     ("first-file-is-log-start", ACCIDENTS),
     ("state-loaded-unverified", ACCIDENTS),

@@ -182,16 +182,32 @@ mod tests {
             br#"{"List":{"source":"t","target":"__schemas"}}"#,
             br#"{"Err":"__schemas is the name of an internal topic"}"#,
         ),
+        (10_021, b"", b"operator"),
+        (10_022, b"", b"broker"),
     ];
 
     const DENIED: Result<&[u8], i16> = Err(31);
 
-    /// Stands in for the service of mirrors, which lies above this crate.
+    /// Stands in for the services of mirrors and of the backup, which lie above this crate.
     struct Echo;
 
     impl MirrorService for Echo {
         fn serve(self: Arc<Self>, _: ConnectionInfo, body: Bytes) -> BoxFuture<'static, Bytes> {
             async move { body }.boxed()
+        }
+    }
+
+    impl ottla_broker::BackupService for Echo {
+        fn serve(self: Arc<Self>, _: ConnectionInfo, _: Bytes) -> BoxFuture<'static, Bytes> {
+            async { "operator".into() }.boxed()
+        }
+
+        fn serve_broker(self: Arc<Self>, _: Bytes) -> BoxFuture<'static, Bytes> {
+            async { "broker".into() }.boxed()
+        }
+
+        fn problems(&self) -> Vec<String> {
+            Vec::new()
         }
     }
 
@@ -212,14 +228,16 @@ mod tests {
         run(async {
             let (broker, proof) = clustered(&[]).await;
             let (with_acls, proof_without_acl) = clustered(&[AUTHORIZER]).await;
-            let mirrors = Arc::new(Echo);
-            broker.broker().mirrors.attach(mirrors.clone());
+            let services = Arc::new(Echo);
+            broker.broker().mirrors.attach(services.clone());
+            broker.broker().backup.attach(services.clone());
             for (tag, body, released) in RELEASED {
                 let is_for_clients = matches!(
                     tag,
                     tags::QUEUE_COMMANDS
                         | tags::REGISTRY_CALL
                         | tags::MIRROR_CALL
+                        | tags::BACKUP_CALL
                         | tags::STRAY_CALL
                         | tags::STATE_EXPORT
                 );

@@ -18,6 +18,9 @@ use crate::metric::{Metric, Round};
 use crate::options::Turn;
 use crate::topic::Topic;
 
+/// The first point is a minute after the start, and its upload must end within the window.
+const WARM_UP_SECONDS: f64 = 10.0;
+
 const RESTORED_TOPICS: u32 = 4;
 
 /// The requests of a plain download at a time, as many as a restore has.
@@ -57,7 +60,7 @@ fn back_up(turn: Turn<'_>, cluster: &Cluster, meter: &Meter) -> Result<Round> {
     };
     let puts = || metric(r#"ottla_bucket_requests_total{operation="put"}"#);
     let mut workload = Workload::new(&Topic::for_case(cluster, turn.case)?, STANDARD)?;
-    workload.warm_up(turn.seconds)?;
+    workload.turn(&Meter::default(), WARM_UP_SECONDS)?;
 
     let earlier_puts = puts()?;
     let mut round = workload.turn(meter, turn.seconds)?;

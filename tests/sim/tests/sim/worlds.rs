@@ -43,7 +43,7 @@ worlds! {
     cluster_streams: Streams on 3, found_bugs [], first 5;
     cluster_registry: Registry on 3, found_bugs [7, 11], first 2;
     clusters_mirror: Mirror on 3, found_bugs [133, 208, 237, 243], first 5;
-    clusters_backup: Backup on 3, found_bugs [], first 3;
+    clusters_backup: Backup on 3, found_bugs [], first 5;
     power_cut: PowerCut on 3, found_bugs [62], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], first 10;
     storage_records: StorageRecords on 3, found_bugs [23, 27, 33, 263], first 8;
@@ -55,7 +55,7 @@ worlds! {
 
 #[test]
 fn one_seed_of_each_workload() {
-    for kind in [Kind::Records, Kind::Groups, Kind::Queues, Kind::Streams, Kind::Registry, Kind::Mirror] {
+    for kind in [Kind::Records, Kind::Groups, Kind::Queues, Kind::Streams, Kind::Registry, Kind::Mirror, Kind::Backup] {
         assert_no_violations(Workload { kind, nodes: 1 }, vec![1]);
     }
 }

@@ -248,7 +248,7 @@ mod tests {
         let segment_bytes = "2000000 Topic {Topic:segment.bytes=2000000, Static:log.segment.bytes=3000000, \
                              Default:log.segment.bytes=1073741824}";
         check("segment.bytes", segment_bytes);
-        assert_eq!(rows.len(), 46);
+        assert_eq!(rows.len(), 47);
     }
 
     #[test]

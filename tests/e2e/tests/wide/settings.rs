@@ -125,6 +125,7 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
     compare(&describe(&broker, BROKER, "1"), "broker", &ours);
     requests::make_topic(&mut broker.client().expect("the broker listens"), "t", 1, &[]);
     let ours = [
+        "backup.enable",
         "confluent.key.schema.validation",
         "confluent.key.subject.name.strategy",
         "confluent.value.schema.validation",

@@ -60,7 +60,8 @@ export async function pages(tab, fixture) {
   await tab.shows([shown("client"), `raw${MARKUP}\\u{0}\\r\\u{7f}`]);
   socket.destroy();
 
-  for (const [link, text] of Object.entries({ Security: "No users yet", ACLs: "ACLs are off", Quotas: "No quotas yet" })) {
+  const empty = { Backup: "No backup yet", Security: "No users yet", ACLs: "ACLs are off", Quotas: "No quotas yet" };
+  for (const [link, text] of Object.entries(empty)) {
     await tab.follow(link);
     await tab.shows(text);
   }

@@ -63,7 +63,8 @@ pub(crate) async fn run(seed: u64, nodes: u8, prints: bool) -> Outcome {
     let mut options = Options::draw_with_transactions(&entropy, nodes);
     let climate = Climate::draw(seed, &entropy);
     climate.apply(&mut options);
-    options.fault_pause_max *= one_of(&entropy, &[1, 3]);
+    // Longer pauses leave time for complete points.
+    options.fault_pause_max = (options.fault_pause_max * one_of(&entropy, &[1, 3])).min(Duration::from_secs(12));
     options.node.settings.extend([
         "log.cleaner.backoff.ms=700".to_owned(),
         format!("backup.interval.ms={}", one_of(&entropy, &[1500, 3000])),

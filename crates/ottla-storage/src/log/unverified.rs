@@ -37,7 +37,7 @@ impl Log {
     }
 
     /// Deals with the segments above the recovery point that lack a fingerprint, although the one before has its own. Either
-    /// somebody has added them, or a power failure has interrupted their first flush, so that no record in them was durable.
+    /// somebody has added them, or a power failure has interrupted the flush of their first records, so that none was durable.
     pub(super) fn check_added_segments(&mut self, history: LogHistory, now: Timestamp) -> Result<()> {
         let segments = self.segments();
         let flushed = segments.partition_point(|segment| segment.base_offset() < self.durable_offset()).max(1);
@@ -64,6 +64,9 @@ impl Log {
             return added.into_iter().try_for_each(|segment| self.report_unverified(segment, history.redundancy));
         }
 
+        // The markers before the first records need no fingerprint, so they may be durable, and nobody would write them again.
+        let Some(records) = segments[first].first_records_in(self.disk(), start..Offset::MAX) else { return Ok(()) };
+        let start = records.base_offset;
         tracing::warn!(
             code = "log-truncated",
             segment = %segments[first].path(LOG).display(),

@@ -1,6 +1,7 @@
 //! Segments that no fingerprint proves to be the log's own.
 
 use ottla_base::{LeaderEpoch, Offset};
+use ottla_records::TransactionResult;
 
 use super::compacting::{EAGER, Table, advance, options};
 use super::fixture::*;
@@ -227,6 +228,25 @@ fn a_power_cut_takes_no_flushed_segment_for_an_added_one() {
 
         assert_eq!(log.log_end_offset(), Offset(2), "seed {seed}");
     }
+}
+
+#[test]
+fn a_flushed_marker_outlasts_the_unflushed_first_records_of_its_segment() {
+    let fixture = Fixture::new();
+    let mut log = open(&fixture, 0, history(Redundancy::None));
+    log.append(&transactional(1, 0, &["committed"]), LeaderEpoch(0), NOW).unwrap();
+    log.roll(NOW).unwrap();
+    log.append(&marker(1, TransactionResult::Commit), LeaderEpoch(0), NOW).unwrap();
+    fixture.flush(&mut log);
+    log.append(&batch(&["unflushed"]), LeaderEpoch(0), NOW).unwrap();
+
+    // A power failure may keep these records, and lose both names.
+    let fixture = fixture.after_kill();
+    fixture.disk.remove_file(&fixture.path("flushed-2.tmp")).unwrap();
+    Fingerprints::void(&*fixture.disk, &fixture.path(""), |it| it.base_offset.0 == 1).unwrap();
+
+    let log = open(&fixture, 1, LogHistory { was_clean: false, ..history(Redundancy::None) });
+    assert_eq!((log.log_end_offset(), log.oldest_transaction_timestamp()), (Offset(2), None));
 }
 
 #[test]

@@ -123,7 +123,7 @@ fn a_failover_without_the_source_deletes_nothing_until_the_policy_is_confirmed()
     run(&standby, "config alter --topic aged --set deletion.paused.at=0", "")?;
     wait_for_description(&OttlaCli::new(standby.bootstrap()), 1, "`ottla cluster resume-deletion`");
 
-    assert!(run(&standby, "cluster resume-deletion --yes", "")?.contains("source: aged, compacted\n"));
+    assert!(run(&standby, "cluster resume-deletion --yes", "")?.contains("changes: aged, compacted\n"));
     for (topic, _) in policies {
         wait_for_deletion(topic);
     }

@@ -1,7 +1,7 @@
 //! The empty files `fingerprint-<base offset>-<leader epoch>-<CRC>`: the first batch with records of each segment of a log.
 //!
 //! One is created with the segment's first records, and removed, durably, before its log gives the segment other ones. Older
-//! versions do neither, but they remove [`CURRENT`].
+//! versions do neither, but they remove [`CURRENT`]. A segment that begins with a transaction marker also has a [`FirstMarker`].
 
 use std::path::Path;
 
@@ -13,6 +13,7 @@ use crate::disk::{Disk, Open, Result, remove_if_there};
 pub(crate) const CURRENT: &str = "fingerprints-current.tmp";
 
 const PREFIX: &str = "fingerprint-";
+const MARKER_PREFIX: &str = "first-marker-";
 
 /// Stands in a name for a batch without a leader epoch.
 const REWRITTEN: i32 = -1;
@@ -52,11 +53,38 @@ impl Fingerprint {
     }
 }
 
+/// The empty file `first-marker-<base offset>-<CRC>`: the log itself has begun that segment with that transaction marker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct FirstMarker {
+    pub(crate) base_offset: Offset,
+    pub(crate) crc: u32,
+}
+
+impl FirstMarker {
+    pub(crate) fn parse(name: &str) -> Option<FirstMarker> {
+        let (base_offset, crc) = name.strip_prefix(MARKER_PREFIX)?.split_once('-')?;
+        Some(FirstMarker { base_offset: Offset(base_offset.parse().ok()?), crc: u32::from_str_radix(crc, 16).ok()? })
+    }
+
+    pub(crate) fn create(self, disk: &dyn Disk, directory: &Path) -> Result<()> {
+        disk.open(&directory.join(self.name()), Open::CreateIfMissing).map(drop)
+    }
+
+    pub(crate) fn remove(self, disk: &dyn Disk, directory: &Path) -> Result<()> {
+        remove_if_there(disk, &directory.join(self.name()))
+    }
+
+    fn name(self) -> String {
+        format!("{MARKER_PREFIX}{}-{:08x}", self.base_offset, self.crc)
+    }
+}
+
 /// The fingerprints in the directory of one log.
 #[derive(Debug, Default)]
 pub(crate) struct Fingerprints {
     /// In the order of their segments.
     pub(crate) all: Vec<Fingerprint>,
+    pub(crate) first_markers: Vec<FirstMarker>,
     /// False if an older version may have changed their segments.
     pub(crate) are_current: bool,
 }
@@ -66,7 +94,8 @@ impl Fingerprints {
         let entries = disk.list(directory)?;
         let mut all = Vec::from_iter(entries.iter().filter_map(|entry| Fingerprint::parse(&entry.name)));
         all.sort_by_key(|it| it.base_offset);
-        Ok(Fingerprints { all, are_current: entries.iter().any(|entry| entry.name == CURRENT) })
+        let first_markers = entries.iter().filter_map(|entry| FirstMarker::parse(&entry.name)).collect();
+        Ok(Fingerprints { all, first_markers, are_current: entries.iter().any(|entry| entry.name == CURRENT) })
     }
 
     /// Removes those that meet `is_void`, durably.

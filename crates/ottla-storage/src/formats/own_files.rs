@@ -3,7 +3,7 @@
 
 use super::closed_marker::ClosedMarker;
 use super::file_names::{CUT, DELETED, EPOCHS, LOG, OF_SEGMENT, REBUILDING, SNAPSHOT, STAGED, TRUNCATION, offset_of};
-use super::fingerprint::{self, Fingerprint};
+use super::fingerprint::{self, Fingerprint, FirstMarker};
 use super::loss_marker::Loss;
 use super::{log_start_marker, partition_metadata, unconfirmed_start, unfinished_marker};
 use crate::directory::links::OWNER_FILE;
@@ -51,6 +51,7 @@ pub(crate) fn is_of_partition(name: &str) -> bool {
         || is_of_offset_range(name)
         || Marker::parse(name).is_some()
         || Fingerprint::parse(name).is_some()
+        || FirstMarker::parse(name).is_some()
         || CompactionMarker::parse(name).is_some()
         || ClosedMarker::parse(name).is_some()
         || known_damage::parse(name).is_some()

@@ -206,7 +206,7 @@ impl Log {
         if let Some(aborted) = marker.and_then(|marker| self.producers.would_abort(header, &marker)) {
             active.index_aborted(disk, aborted)?;
         }
-        self.fingerprint_first_records(header)
+        self.fingerprint_first_batch(header)
     }
 
     /// Adds the written batch of `header` and `slices` to the log's state, and shows it to readers.

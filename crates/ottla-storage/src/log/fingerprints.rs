@@ -7,7 +7,7 @@ use ottla_records::Header;
 
 use super::{Log, Redundancy};
 use crate::error::Result;
-use crate::formats::fingerprint::Fingerprints;
+use crate::formats::fingerprint::{Fingerprints, FirstMarker};
 use crate::segment::fingerprint::has_records;
 use crate::segment::segments_from;
 
@@ -18,25 +18,32 @@ impl Log {
             || !self.active.has_records_in(self.disk(), self.active.base_offset()..Offset::MAX);
     }
 
-    /// Takes the fingerprint if the batch of `header`, which is written and not yet published, has the first records.
-    pub(super) fn fingerprint_first_records(&mut self, header: &Header) -> Result<()> {
-        if !self.awaits_first_records || !has_records(header) {
+    /// Notes the batch of `header`, which is written and not yet published, if it has the first records or is the first marker.
+    pub(super) fn fingerprint_first_batch(&mut self, header: &Header) -> Result<()> {
+        let is_first_marker = || header.attributes.is_control() && self.active.published().size == 0;
+        if !self.awaits_first_records || !(has_records(header) || is_first_marker()) {
             return Ok(());
         }
 
         let is_of_partition = self.topic_id().is_some() || self.flush_markers.are_kept();
-        if is_of_partition
-            && !self.active.is_unverified()
-            && !self.active.take_fingerprint(self.disk()).unwrap_or(false)
-        {
+        if is_of_partition && !self.active.is_unverified() && !self.take_fingerprint_of(header) {
             Fingerprints::mark_as_outdated(self.disk(), &self.directory)?;
         }
-        // `Log::check_added_segments` relies on the file being as durable as the records, except in the first segment.
+        // `Log::check_added_segments` relies on the file being as durable as the batch, except in the first segment.
         if self.segment_count() > 1 {
             self.dirty_files.mark_folder();
         }
-        self.awaits_first_records = false;
+        self.awaits_first_records = !has_records(header);
         Ok(())
+    }
+
+    /// Returns false if that has failed.
+    fn take_fingerprint_of(&self, header: &Header) -> bool {
+        if has_records(header) {
+            return self.active.take_fingerprint(self.disk()).unwrap_or(false);
+        }
+        let marker = FirstMarker { base_offset: self.active.base_offset(), crc: header.crc };
+        marker.create(self.disk(), &self.directory).is_ok()
     }
 
     /// Lets other batches take the offsets from `end` on, except in the segments whose base offset `is_kept`.

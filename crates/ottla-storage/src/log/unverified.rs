@@ -37,7 +37,7 @@ impl Log {
     }
 
     /// Deals with the segments above the recovery point that lack a fingerprint, although the one before has its own. Either
-    /// somebody has added them, or a power failure has interrupted the flush of their first records, so that none was durable.
+    /// somebody has added them, or a power failure has interrupted the flush of their first batches, so that none was durable.
     pub(super) fn check_added_segments(&mut self, history: LogHistory, now: Timestamp) -> Result<()> {
         let segments = self.segments();
         let flushed = segments.partition_point(|segment| segment.base_offset() < self.durable_offset()).max(1);
@@ -49,10 +49,18 @@ impl Log {
         let lacks_fingerprint = |it: &Segment| {
             known.of(it.base_offset()).is_empty() && it.has_records_in(self.disk(), it.base_offset()..Offset::MAX)
         };
-        let first = (flushed - 1..segments.len()).find(|at| lacks_fingerprint(&segments[*at]));
+        // Compaction may leave nothing but markers in an older segment.
+        let has_only_unknown_markers = |it: &Segment| {
+            !history.was_clean
+                && known.of(it.base_offset()).is_empty()
+                && it.begins_with_unknown_marker(self.disk(), &known)
+        };
+        let first = (flushed - 1..segments.len())
+            .find(|at| lacks_fingerprint(&segments[*at]))
+            .or(Some(segments.len() - 1).filter(|last| has_only_unknown_markers(&segments[*last])));
         let Some(first) = first.filter(|first| *first >= flushed && known.are_current) else { return Ok(()) };
 
-        let start = segments[first].base_offset();
+        let mut start = segments[first].base_offset();
         let known_ends = [history.durable_offset, history.high_watermark, self.flush_markers.highest()];
         let mut known_ends = self.losses.iter().map(|loss| loss.offsets.end).chain(known_ends);
         if known_ends.any(|end| end > start) || self.log_start_offset() > start {
@@ -64,9 +72,13 @@ impl Log {
             return added.into_iter().try_for_each(|segment| self.report_unverified(segment, history.redundancy));
         }
 
-        // The markers before the first records need no fingerprint, so they may be durable, and nobody would write them again.
-        let Some(records) = segments[first].first_records_in(self.disk(), start..Offset::MAX) else { return Ok(()) };
-        let start = records.base_offset;
+        // The log's own markers before the first records may be durable, and nobody would write them again.
+        if !segments[first].begins_with_unknown_marker(self.disk(), &known) {
+            let Some(records) = segments[first].first_records_in(self.disk(), start..Offset::MAX) else {
+                return Ok(());
+            };
+            start = records.base_offset;
+        }
         tracing::warn!(
             code = "log-truncated",
             segment = %segments[first].path(LOG).display(),

@@ -21,7 +21,7 @@ use crate::directory::spare_topic_id;
 use crate::disk::{self, Cause, Disk, File, Open, read_file};
 use crate::formats::checkpoint_file::CHECKPOINT_LEN_MAX;
 use crate::formats::file_names::{self, EPOCHS, LOG};
-use crate::formats::fingerprint::{Fingerprint, Fingerprints};
+use crate::formats::fingerprint::{Fingerprint, Fingerprints, FirstMarker};
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::log::epochs::LeaderEpochs;
 use crate::recovery::salvage::is_whole;
@@ -45,6 +45,14 @@ impl Segment {
     /// True if the first batch is that of `fingerprint`.
     pub(crate) fn matches(&self, disk: &dyn Disk, fingerprint: &Fingerprint) -> bool {
         FirstBatch::read(disk, self.directory(), self.base_offset()).is_some_and(|it| it.header.crc == fingerprint.crc)
+    }
+
+    /// True if the file begins with a transaction marker that its log is not known to have written. False after an error.
+    pub(crate) fn begins_with_unknown_marker(&self, disk: &dyn Disk, known: &Fingerprints) -> bool {
+        let first = disk.open(&self.path(LOG), Open::Read).ok().and_then(|file| header_at(&*file, 0));
+        first.filter(|header| header.attributes.is_control()).is_some_and(|header| {
+            !known.first_markers.contains(&FirstMarker { base_offset: self.base_offset(), crc: header.crc })
+        })
     }
 
     /// True if the file has a producer's records among `offsets`. False after an error too.
@@ -117,7 +125,7 @@ pub fn has_foreign_segment(disk: &dyn Disk, directory: &Path, was_clean: bool) -
         return true;
     }
 
-    let Fingerprints { all, are_current } = Fingerprints::read(disk, directory).unwrap_or_default();
+    let Fingerprints { all, are_current, .. } = Fingerprints::read(disk, directory).unwrap_or_default();
     all.into_iter().any(|known| {
         let Some(batch) = FirstBatch::read(disk, directory, known.base_offset) else { return false };
         let Some((known_epoch, epoch)) = known.leader_epoch.zip(batch.fingerprint.leader_epoch) else { return false };
@@ -173,6 +181,9 @@ fn update_fingerprints(
             || missing.iter().any(|loss| loss.offsets.contains(&offset))
     };
     for old in known.all.iter().filter(|old| !is_needed(old.base_offset)) {
+        old.remove(disk, directory)?;
+    }
+    for old in known.first_markers.iter().filter(|old| !is_needed(old.base_offset)) {
         old.remove(disk, directory)?;
     }
 

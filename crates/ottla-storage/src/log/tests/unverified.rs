@@ -250,6 +250,32 @@ fn a_flushed_marker_outlasts_the_unflushed_first_records_of_its_segment() {
 }
 
 #[test]
+fn a_marker_that_is_added_after_a_crash_ends_no_transaction() {
+    for has_records_behind in [true, false] {
+        let (own, other) = (Fixture::new(), Fixture::new());
+        for fixture in [&own, &other] {
+            let mut log = open(fixture, 0, history(Redundancy::None));
+            log.append(&transactional(1, 0, &["undecided"]), LeaderEpoch(0), NOW).unwrap();
+            if std::ptr::eq(fixture, &other) {
+                log.roll(NOW).unwrap();
+                log.append(&marker(1, TransactionResult::Abort), LeaderEpoch(0), NOW).unwrap();
+                if has_records_behind {
+                    log.append(&batch(&["foreign"]), LeaderEpoch(0), NOW).unwrap();
+                }
+            }
+            fixture.flush(&mut log);
+        }
+        let (own, sequel) = (own.after_kill(), other.read_file(SECOND));
+        put(SECOND, &sequel)(&own);
+
+        let mut log = open(&own, 1, LogHistory { was_clean: false, ..history(Redundancy::None) });
+
+        assert_eq!((log.log_end_offset(), log.last_stable_offset(Offset(1))), (Offset(1), Offset(0)));
+        assert_eq!(own.read_file("00000000000000000001.cut"), sequel);
+    }
+}
+
+#[test]
 fn a_salvage_does_not_make_a_foreign_segment_pass() {
     for (is_foreign, lost_end) in [(true, 2), (false, 1)] {
         let table = table_of(&["a=own b=own", "c=own"]);

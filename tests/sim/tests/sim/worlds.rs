@@ -36,6 +36,7 @@ worlds! {
     cluster_groups: Groups on 3, found_bugs [277, 297], first 3;
     cluster_moves: Moves on 4, found_bugs [15, 46], first 2;
     cluster_balancing: Balancing on 4, found_bugs [90], first 4;
+    node_transactions: Transactions on 1, found_bugs [], first 20;
     cluster_transactions: Transactions on 3, found_bugs [1, 2, 35, 50, 102, 340], first 20;
     node_queues: Queues on 1, found_bugs [23], first 5;
     cluster_queues: Queues on 3, found_bugs [], first 10;

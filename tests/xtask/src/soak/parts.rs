@@ -79,6 +79,7 @@ pub(super) const SOAK: &[Part] = &[
     world("world-moves", "cluster_moves").cases(300, 4),
     world("world-balancing", "cluster_balancing").cases(300, 4),
     world("world-transactions", "cluster_transactions").cases(300, 4),
+    world("world-transactions-node", "node_transactions").cases(300, 10),
     world("world-storage-records", "storage_records").cases(300, 4),
     world("world-storage-moves", "storage_moves").cases(300, 4),
     world("world-storage-transactions", "storage_transactions").cases(300, 4),

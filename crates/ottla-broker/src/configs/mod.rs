@@ -11,7 +11,6 @@ mod deletion;
 mod loggers;
 mod queue_settings;
 pub mod request;
-mod tiering;
 mod tls;
 
 use std::sync::Arc;

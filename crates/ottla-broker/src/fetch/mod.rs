@@ -9,7 +9,6 @@
 //! have sessions of their own (`follower_session.rs`).
 
 mod cold_read;
-mod download;
 mod ended_waits;
 mod follower_session;
 mod record_loader;
@@ -29,9 +28,8 @@ use ottla_security::acl::{Resource, Rights};
 use ottla_storage::Access;
 
 use crate::error::Failure;
-use crate::{Authorization, BrokerConfig, BrokerParts, Partitions, wire};
+use crate::{Authorization, BrokerParts, Partitions, wire};
 
-pub use download::wait_for_download;
 pub use follower_session::{FollowerQuery, FollowerSession};
 pub(crate) use record_loader::RecordLoader;
 pub use session::RequestedTopic;
@@ -47,7 +45,6 @@ pub struct FetchState {
     partitions: Partitions,
     authorization: Arc<Authorization>,
     workers: Arc<dyn Workers>,
-    config: BrokerConfig,
 }
 
 impl FetchState {
@@ -59,7 +56,6 @@ impl FetchState {
             partitions: parts.partitions.clone(),
             authorization: parts.authorization.clone(),
             workers: parts.workers.clone(),
-            config: parts.config.clone(),
         }
     }
 }
@@ -162,8 +158,6 @@ enum PartitionResult {
     Unread(Unread),
     /// The data is not in memory, and has not been read yet.
     Cold,
-    /// The data is only in the bucket, and has not arrived yet.
-    Downloading,
 }
 
 /// The progress of one partition of the request.
@@ -257,7 +251,7 @@ impl PendingFetch {
         partition.check_leader_epoch(terms.leader_epoch).ok()?;
         Some(NearerReplica {
             broker_id: partition.preferred_read_replica(terms.from, is_near)?,
-            log_start_offset: partition.log_start_offset(),
+            log_start_offset: partition.log().log_start_offset(),
             last_stable_offset: partition.last_stable_offset(),
             high_watermark: partition.high_watermark(),
         })
@@ -272,12 +266,10 @@ impl PendingFetch {
         self.bytes >= self.terms.bytes_min || self.partitions.iter().any(|partition| is_due(&partition.result))
     }
 
-    /// Returns true if the data of some partition has to come from the disk or the bucket.
+    /// Returns true if a worker has to read the data of some partition.
     #[inline]
     pub fn has_cold_partitions(&self) -> bool {
-        self.partitions
-            .iter()
-            .any(|partition| matches!(partition.result, PartitionResult::Cold | PartitionResult::Downloading))
+        self.partitions.iter().any(|partition| matches!(partition.result, PartitionResult::Cold))
     }
 
     /// Reads the partitions again whose indexes fulfil `is_due`.
@@ -291,7 +283,7 @@ impl PendingFetch {
     pub fn last_read(&self, index: usize) -> Option<&ReadResult> {
         match &self.partitions[index].result {
             PartitionResult::Read(read) => Some(read),
-            PartitionResult::Unread(_) | PartitionResult::Cold | PartitionResult::Downloading => None,
+            PartitionResult::Unread(_) | PartitionResult::Cold => None,
         }
     }
 
@@ -352,9 +344,7 @@ impl PendingFetch {
                 Ok(read)
             }
             PartitionResult::Unread(cause) => Err(cause),
-            PartitionResult::Cold | PartitionResult::Downloading => {
-                unreachable!("cold partitions are read before the response")
-            }
+            PartitionResult::Cold => unreachable!("cold partitions are read before the response"),
         })
     }
 }
@@ -364,7 +354,6 @@ impl PartitionResult {
         match read {
             Ok(read) => PartitionResult::Read(read),
             Err(error) if error.is_not_in_memory() => PartitionResult::Cold,
-            Err(ottla_replica::Error::Downloading) => PartitionResult::Downloading,
             Err(error) => PartitionResult::Unread(Unread::Failed(error.into())),
         }
     }
@@ -372,7 +361,7 @@ impl PartitionResult {
     fn bytes(&self) -> usize {
         match self {
             PartitionResult::Read(read) => read.records.len(),
-            PartitionResult::Unread(_) | PartitionResult::Cold | PartitionResult::Downloading => 0,
+            PartitionResult::Unread(_) | PartitionResult::Cold => 0,
         }
     }
 
@@ -382,10 +371,7 @@ impl PartitionResult {
             PartitionResult::Read(read) if read.reaches_end && read.records.is_empty() && read.diverging.is_none() => {
                 Some(wait.until(read.high_watermark + 1))
             }
-            PartitionResult::Read(_)
-            | PartitionResult::Unread(_)
-            | PartitionResult::Cold
-            | PartitionResult::Downloading => None,
+            PartitionResult::Read(_) | PartitionResult::Unread(_) | PartitionResult::Cold => None,
         }
     }
 
@@ -399,7 +385,7 @@ impl PartitionResult {
         match self {
             PartitionResult::Read(read) => read.diverging.is_some(),
             PartitionResult::Unread(_) => true,
-            PartitionResult::Cold | PartitionResult::Downloading => false,
+            PartitionResult::Cold => false,
         }
     }
 }

@@ -49,7 +49,6 @@ mod returned_files;
 mod segment_age;
 #[cfg(test)]
 mod tests;
-mod tiered;
 pub(crate) mod token;
 mod truncate;
 mod unverified;

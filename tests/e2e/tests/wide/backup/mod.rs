@@ -4,7 +4,6 @@ mod disaster;
 mod faults;
 mod manual;
 mod mistakes;
-mod tiering;
 
 use std::path::Path;
 

@@ -32,6 +32,12 @@ pub(super) async fn newest_own_root(context: &Context) -> Result<Root> {
     };
 
     let root = match bucket.root(number).await {
+        Err(damaged @ Error::Damaged { .. }) if backup.confirmed.is_none() && backup.announced.is_empty() => {
+            return Err(Error::Conflict(format!(
+                "{url} has the backup of another cluster, and {damaged}: restore an earlier point with `ottla cluster restore`, \
+                 or set another bucket.url"
+            )));
+        }
         Err(damaged @ Error::Damaged { .. }) => return Err(conflict(format!("in {url}, {damaged}"))),
         root => root?,
     };

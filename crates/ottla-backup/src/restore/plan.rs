@@ -1,6 +1,7 @@
 //! Chooses the point of a restore, and tells the operator what else the bucket has.
 
-use super::emptiness::check_choice;
+use std::ops::Range;
+
 use futures_util::StreamExt as _;
 use ottla_admin::backup::{RestorePlan, RestoreRequest};
 use ottla_admin::text::{first_few, time};
@@ -8,6 +9,7 @@ use ottla_base::TopicName;
 use ottla_broker::topics::internal::{CLUSTER_METADATA, is_internal};
 use ottla_metadata::{AlterBackup, Image, Restore, RestoreBroker, RestoreScope, RestoredTopic};
 
+use super::emptiness::check_choice;
 use crate::bucket::Bucket;
 use crate::context::Context;
 use crate::error::{Error, Result};
@@ -122,7 +124,7 @@ async fn newest_point(
     Err(Error::Rejected(format!("there is no complete restore point{until}: see `ottla backup list`")))
 }
 
-/// `newest`, or the last point before the requested topic was deleted.
+/// `newest`, or the last point that has the requested topic, if that was deleted.
 async fn with_topic(
     bucket: &Bucket,
     catalog: &Catalog,
@@ -132,11 +134,14 @@ async fn with_topic(
 ) -> Result<Root> {
     let Some(name) = &request.topic else { return Ok(newest) };
     let deleted = catalog.deleted_topics.iter().filter(|it| it.name.as_str() == name && catalog.retains(it.point));
-    let mut points = Vec::from_iter(deleted.map(|topic| topic.point).filter(|point| *point < newest.number()));
+    let points = Vec::from_iter(deleted.map(|topic| topic.point).filter(|point| *point < newest.number()));
 
     let is_deleted = newest.image()?.topics.by_name(name).is_none();
-    let root = match points.pop_if(|_| is_deleted) {
-        Some(point) => bucket.root(point).await?,
+    let root = match points.last().filter(|_| is_deleted) {
+        Some(&point) => match kept_with_topic(bucket, catalog, point + 1..newest.number(), name, warnings).await? {
+            Some(kept) => kept,
+            None => bucket.root(point).await?,
+        },
         None => newest,
     };
     // A client may have had the topic created again.
@@ -144,6 +149,28 @@ async fn with_topic(
         warnings.push(format!("an earlier topic of this name was deleted: --point {point} restores that one"));
     }
     Ok(root)
+}
+
+/// The last kept point among `numbers` that has the topic. One that a takeover or a restore has dropped is not listed as deleted.
+async fn kept_with_topic(
+    bucket: &Bucket,
+    catalog: &Catalog,
+    numbers: Range<u64>,
+    name: &str,
+    warnings: &mut Vec<String>,
+) -> Result<Option<Root>> {
+    for &number in catalog.kept.range(numbers).map(|(number, _)| number).rev() {
+        match bucket.root(number).await {
+            Ok(root) if root.summary.kind == RootKind::Handover || root.image()?.topics.by_name(name).is_none() => {}
+            Ok(root) if root.summary.kind == RootKind::Complete => return Ok(Some(root)),
+            Ok(_) => warnings.push(format!("point {number} has a later topic of this name, but is partial")),
+            Err(damaged @ Error::Damaged { .. }) => {
+                warnings.push(format!("a newer point cannot be restored: {damaged}"))
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(None)
 }
 
 /// The brokers that get the replicas, if the cluster of `image` can take them.

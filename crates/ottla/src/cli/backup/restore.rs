@@ -170,7 +170,8 @@ async fn follow(admin: &Admin, id: &str) -> anyhow::Result<()> {
             _ if sound_at.elapsed() < PATIENCE => {}
             Some(restore) => bail!(
                 "the restore is stuck: {}. It continues once that is repaired. Otherwise run `ottla backup cancel-restore`; \
-                 for a damaged object, then choose another point or add --skip-corrupt",
+                 for a damaged object, then choose another point or add --skip-corrupt. `ottla backup verify` has a cluster that \
+                 still has the records upload them again",
                 restore.delays.join("; ")
             ),
             None => bail!("the restore was cancelled"),

@@ -41,3 +41,50 @@ fn a_restore_of_nothing_is_rejected_and_names_the_last_records() -> Result<()> {
     assert!(failure(&restored.bootstrap(), restore).contains("has finished"));
     Ok(())
 }
+
+#[test]
+fn a_kept_point_wins_over_an_earlier_deletion_of_the_same_name() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let node = node_with(bucket.path());
+    let broker = &node.bootstrap();
+    ottla(broker, "produce other", "unrelated");
+    let without_orders = json(broker, "backup now");
+    ottla(broker, "produce orders", "first");
+    let before_deletion = json(broker, "backup now");
+    ottla(broker, "topic delete orders --yes", "");
+    ottla(broker, "backup now", "");
+    ottla(broker, "topic restore orders", "");
+    ottla(broker, "produce orders", "second");
+    ottla(broker, "backup now", "");
+    drop(node);
+
+    let restored = node_with(bucket.path());
+    let broker = &restored.bootstrap();
+    ottla(broker, &format!("cluster restore --yes --point {}", without_orders["number"]), "");
+    ottla(broker, "backup now", "");
+    let warnings = json(broker, "topic restore orders")["warnings"].to_string();
+    assert_eq!(records(broker, "orders", "%o %s"), ["0 first", "1 second"]);
+    assert!(warnings.contains(&format!("--point {} restores that one", before_deletion["number"])), "{warnings}");
+    Ok(())
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "the test damages a file of the bucket")]
+fn an_empty_cluster_is_told_to_restore_although_the_newest_point_is_corrupt() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let node = node_with(bucket.path());
+    ottla(&node.bootstrap(), "produce orders", "first");
+    (0..2).for_each(|_| drop(ottla(&node.bootstrap(), "backup now", "")));
+    drop(node);
+    let roots = std::fs::read_dir(bucket.path().join("points"))?.map(|entry| Ok(entry?.path()));
+    let roots = roots.collect::<Result<Vec<_>>>()?;
+    std::fs::write(roots.iter().max().expect("there are points"), "damaged")?;
+
+    let restored = node_with(bucket.path());
+    let broker = &restored.bootstrap();
+    let advice = failure(broker, "backup now");
+    assert!(advice.contains("cluster restore") && !advice.contains("--take-over"), "{advice}");
+    ottla(broker, "cluster restore --yes", "");
+    assert_eq!(records(broker, "orders", "%o %s"), ["0 first"]);
+    Ok(())
+}

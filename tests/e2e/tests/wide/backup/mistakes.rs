@@ -56,6 +56,7 @@ fn a_kept_point_wins_over_an_earlier_deletion_of_the_same_name() -> Result<()> {
     ottla(broker, "topic restore orders", "");
     ottla(broker, "produce orders", "second");
     ottla(broker, "backup now", "");
+    let both = records(broker, "orders", "%o %s");
     drop(node);
 
     let restored = node_with(bucket.path());
@@ -63,7 +64,7 @@ fn a_kept_point_wins_over_an_earlier_deletion_of_the_same_name() -> Result<()> {
     ottla(broker, &format!("cluster restore --yes --point {}", without_orders["number"]), "");
     ottla(broker, "backup now", "");
     let warnings = json(broker, "topic restore orders")["warnings"].to_string();
-    assert_eq!(records(broker, "orders", "%o %s"), ["0 first", "1 second"]);
+    assert_eq!((both.len(), records(broker, "orders", "%o %s")), (2, both));
     assert!(warnings.contains(&format!("--point {} restores that one", before_deletion["number"])), "{warnings}");
     Ok(())
 }

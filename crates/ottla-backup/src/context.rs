@@ -16,7 +16,7 @@ use crate::bucket::Bucket;
 use crate::error::{Error, Result};
 use crate::jobs::Jobs;
 use crate::store::Store;
-use crate::{points, restore, upload};
+use crate::{points, restore, tier, upload};
 
 /// The time for a decision of the controller.
 const DECISION_MAX: Duration = Duration::from_secs(15);
@@ -62,14 +62,15 @@ pub(crate) struct Context {
     pub(crate) rounds: points::Rounds,
     pub(crate) leader: Mutex<upload::LeaderState>,
     pub(crate) restore: Mutex<restore::RestoreState>,
+    pub(crate) tiers: tier::Tiers,
 }
 
 impl Context {
     pub(crate) fn new(parts: Parts) -> Context {
         let url = &parts.config.at_startup().bucket.url;
         let bucket = parts.store.clone().map(|store| Bucket::new(url.clone(), store));
-        let (operator_jobs, broker_jobs, rounds, leader, restore) = Default::default();
-        Context { parts, bucket, started_at: timer::now(), operator_jobs, broker_jobs, rounds, leader, restore }
+        let (operator_jobs, broker_jobs, rounds, leader, restore, tiers) = Default::default();
+        Context { parts, bucket, started_at: timer::now(), operator_jobs, broker_jobs, rounds, leader, restore, tiers }
     }
 
     pub(crate) fn bucket(&self) -> Result<&Bucket> {
@@ -94,6 +95,10 @@ impl Context {
         self.parts.config.live().get().bucket.clone()
     }
 
+    pub(crate) fn tiering(&self) -> ottla_settings::Tiering {
+        self.parts.config.live().get().tiering.clone()
+    }
+
     pub(crate) fn settings_of(&self, topic: &Topic) -> TopicSettings {
         TopicSettings::of_existing(&self.parts.config.layers(), &topic.configs).0
     }
@@ -109,6 +114,7 @@ impl Context {
 
     pub(crate) fn is_left_out(&self, image: &Image, topic: &Topic) -> bool {
         topic.configs.contains_key("backup.enable")
+            && !topic.is_tiered()
             && !self.settings_of(topic).backup_enable
             && !is_internal_in(image, topic.name.as_str())
     }

@@ -9,21 +9,27 @@ use futures_util::future::BoxFuture;
 use ottla_base::Uuid;
 use ottla_broker::BackupService;
 use ottla_net::{ConnectionInfo, Task, timer};
+use ottla_replica::RemoteLogs;
 
 use crate::context::{Context, Parts};
 use crate::status::{self, BackupMetrics};
-use crate::{calls, jobs, points, restore, steps};
+use crate::{calls, jobs, points, restore, steps, tier};
 
 /// The time that aborted tasks get to be dropped.
 const STOP_MAX: Duration = Duration::from_secs(2);
 
 /// A broker's part in the backup.
-pub struct Backups(Arc<Context>);
+pub struct Backups {
+    context: Arc<Context>,
+    /// The partitions refer to it weakly.
+    _remote_logs: Arc<dyn RemoteLogs>,
+}
 
 /// A task that the metadata asks of this broker.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Duty {
     MakePoints,
+    KeepTiers,
     Download(Uuid),
     FinishRestore(Uuid),
     /// Discards what other restores than this one have left.
@@ -34,38 +40,40 @@ impl Backups {
     /// Starts the backup, if there is a store.
     pub fn start(parts: Parts) -> Arc<Backups> {
         let context = Arc::new(Context::new(parts));
+        let remote_logs: Arc<dyn RemoteLogs> = Arc::new(tier::Reader::new(context.clone()));
         if context.parts.store.is_some() {
+            context.parts.partitions.replicas().attach_remote_logs(&remote_logs);
             context.parts.scope.spawn(follow_metadata(context.clone()));
         }
-        Arc::new(Backups(context))
+        Arc::new(Backups { context, _remote_logs: remote_logs })
     }
 
     /// Ends all tasks. A round that is interrupted leaves only objects that no root refers to.
     pub async fn stop(&self) {
-        self.0.parts.scope.abort();
-        let _ = timer::timeout(STOP_MAX, self.0.parts.scope.ended()).await;
+        self.context.parts.scope.abort();
+        let _ = timer::timeout(STOP_MAX, self.context.parts.scope.ended()).await;
     }
 
     /// The metrics; `None` if the cluster has no backup.
     pub fn metrics(&self) -> Option<BackupMetrics> {
-        status::metrics(&self.0)
+        status::metrics(&self.context)
     }
 }
 
 impl BackupService for Backups {
     fn serve(self: Arc<Self>, connection: ConnectionInfo, body: Bytes) -> BoxFuture<'static, Bytes> {
-        Box::pin(calls::serve(self.0.clone(), connection, body))
+        Box::pin(calls::serve(self.context.clone(), connection, body))
     }
 
     fn serve_broker(self: Arc<Self>, body: Bytes) -> BoxFuture<'static, Bytes> {
         match serde_json::from_slice(&body) {
-            Ok(request) => steps::serve(self.0.clone(), request),
+            Ok(request) => steps::serve(self.context.clone(), request),
             Err(_) => Box::pin(async { jobs::failed(calls::not_understood()) }),
         }
     }
 
     fn problems(&self) -> Vec<String> {
-        status::problems(&self.0)
+        status::problems(&self.context)
     }
 }
 
@@ -80,6 +88,9 @@ async fn follow_metadata(context: Arc<Context>) {
         );
         if is_coordinator && !backup.is_detached {
             duties.insert(Duty::MakePoints, Box::pin(points::run(context.clone())));
+        }
+        if context.tiering().is_enabled || images.get().topics.iter().any(|topic| topic.is_tiered()) {
+            duties.insert(Duty::KeepTiers, Box::pin(tier::run(context.clone())));
         }
         if let Some(restore) = &backup.restore {
             duties.insert(Duty::Download(restore.id), Box::pin(restore::download(context.clone(), restore.clone())));

@@ -8,9 +8,9 @@ use ottla_admin::text::{first_few, time};
 
 use crate::bucket::OPERATIONS;
 use crate::context::Context;
-use crate::format::Kept;
+use crate::format::{Archive, Kept};
 use crate::points::Findings;
-use crate::restore;
+use crate::{restore, tier};
 
 /// The newest point is overdue after this many intervals, but not before the least time.
 const OVERDUE_INTERVALS: u32 = 5;
@@ -33,6 +33,12 @@ pub struct BackupMetrics {
     pub failures: u64,
     /// The bytes that were uploaded.
     pub uploaded_bytes: u64,
+    /// For each tiered topic, the bytes that are only in the bucket, of the partitions that this broker leads.
+    pub evicted_bytes: Vec<(String, u64)>,
+    /// The bytes in the cache of tiered storage.
+    pub cache_bytes: u64,
+    /// The bytes of records that were downloaded into it.
+    pub downloaded_bytes: u64,
 }
 
 pub(crate) fn describe(context: &Context) -> BackupStatus {
@@ -60,11 +66,16 @@ pub(crate) fn describe(context: &Context) -> BackupStatus {
         kept: kept.map(|(number, kept)| KeptPoint { number: *number, reason: reason(kept) }).collect(),
         problems: problems(context),
         restore: backup.restore.as_ref().map(|restore| restore::progress(context, restore)),
+        tiered_bytes: context.tiers.archives().map(|it| it.archives.values().map(Archive::evicted_bytes).sum()),
         finished_restores: backup.restored.iter().map(ToString::to_string).collect(),
     }
 }
 
 pub(crate) fn problems(context: &Context) -> Vec<String> {
+    [backup_problems(context), tier::problems(context)].concat()
+}
+
+fn backup_problems(context: &Context) -> Vec<String> {
     let backup = context.image().backup.clone();
     if backup.is_restoring_cluster() {
         return vec!["the cluster is being restored: follow that with `ottla backup status`".to_owned()];
@@ -111,6 +122,8 @@ pub(crate) fn metrics(context: &Context) -> Option<BackupMetrics> {
         OPERATIONS.into_iter().zip(bucket.requests.iter().map(|it| it.load(Ordering::Relaxed))).collect();
     metrics.failures = bucket.failures.load(Ordering::Relaxed);
     metrics.uploaded_bytes = bucket.uploaded_bytes.load(Ordering::Relaxed);
+    metrics.evicted_bytes = tier::evicted_bytes(context);
+    (metrics.cache_bytes, metrics.downloaded_bytes) = context.tiers.cache_usage();
     Some(metrics)
 }
 

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::jobs::{done, encode, failed};
-use crate::upload::{self, Order};
+use crate::upload::{self, Damage, Order};
 use crate::{calls, restore};
 
 /// The time for each reply.
@@ -34,6 +34,8 @@ pub(crate) enum Step {
     Download { restore_id: Uuid },
     /// Returns true if the broker has applied the metadata up to this offset.
     HasApplied(Offset),
+    /// Has the coordinator begin a round, which also repairs the damage.
+    Hurry(Option<Damage>),
     /// A call that the sender has authorized.
     Operator(Call),
 }
@@ -84,6 +86,11 @@ pub(crate) fn serve(context: Arc<Context>, request: Request<Step>) -> BoxFuture<
             Step::Release { cut_id } => upload::release(&context, cut_id).map(done),
             Step::Download { restore_id } => restore::download_of(&context, restore_id).map(done),
             Step::HasApplied(offset) => Ok(done(context.image().metadata_offset >= offset)),
+            Step::Hurry(damage) => {
+                context.rounds.repair(damage);
+                context.rounds.hurry();
+                Ok(done(()))
+            }
             Step::Upload(order) => {
                 Ok(jobs.start(scope, Box::pin(async { upload::run(owned, order).await.map(done) })).await)
             }

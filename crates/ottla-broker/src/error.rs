@@ -99,6 +99,9 @@ impl From<ottla_replica::Error> for Failure {
             Error::StreamAhead => Failure::new(ErrorCode::InvalidTimestamp, error),
             Error::OffsetNotAvailable { .. } => ErrorCode::OffsetNotAvailable.into(),
             Error::DirectoryOffline(_) => ErrorCode::KafkaStorageError.into(),
+            Error::Downloading => Failure::new(ErrorCode::OffsetNotAvailable, error),
+            Error::BucketUnavailable(_) => Failure::new(ErrorCode::KafkaStorageError, error),
+            Error::LogStartNotRecorded => Failure::new(ErrorCode::RequestTimedOut, error),
             Error::Invalid(invalid) => invalid.into(),
             Error::Log(error) => error.into(),
         }

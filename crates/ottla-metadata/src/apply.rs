@@ -8,8 +8,8 @@ use ottla_base::{LeaderEpoch, Offset, PartitionEpoch};
 use crate::record::level_of;
 use crate::{
     Broker, BrokerRegistrationChangeRecord, ClientQuotaRecord, ConfigRecord, ConfigResource, Configs, Image,
-    LeaderRecoveryState, MirroredPartitionRecord, MirroredTopicRecord, Partition, PartitionChangeRecord,
-    PartitionRecord, Record, Topic, TopicMirror,
+    LeaderRecoveryState, LogStartRecord, MirroredPartitionRecord, MirroredTopicRecord, Partition,
+    PartitionChangeRecord, PartitionRecord, Record, Topic, TopicMirror,
 };
 
 impl Image {
@@ -42,6 +42,7 @@ impl Image {
                 partitions: Vec::new(),
                 configs: Arc::default(),
                 wanted_replicas: None,
+                log_starts: Arc::default(),
                 mirror: None,
             }),
             Record::RemoveTopic(r) => {
@@ -83,7 +84,17 @@ impl Image {
             Record::MirroredPartition(r) => self.set_mirrored_partition(r),
             Record::Term(r) => self.begin_term(*r),
             Record::Backup(backup) => self.backup = backup.clone(),
+            Record::LogStart(r) => self.set_log_start(r),
         }
+    }
+
+    fn set_log_start(&mut self, record: &LogStartRecord) {
+        let topic = self.topics.get_mut(record.topic_id).expect("only a topic that exists is tiered");
+        let starts = Arc::make_mut(&mut topic.log_starts);
+        match record.start {
+            Some(start) => starts.insert(record.partition, start),
+            None => starts.remove(&record.partition),
+        };
     }
 
     fn set_mirrored_topic(&mut self, record: &MirroredTopicRecord) {

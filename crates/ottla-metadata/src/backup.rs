@@ -144,6 +144,11 @@ impl Restore {
         topics
     }
 
+    /// True if the records that a tiered partition had evicted stay in the bucket. Any other restore does not inherit their objects.
+    pub fn keeps_tiers(&self) -> bool {
+        matches!(self.scope, RestoreScope::Cluster { .. }) && self.skipped.is_empty()
+    }
+
     fn identity_of(&self, topic: &Topic) -> Option<(TopicName, TopicId)> {
         match &self.scope {
             RestoreScope::Topic { source, name } => {
@@ -190,7 +195,8 @@ impl IssuedIds {
 }
 
 impl Image {
-    /// The snapshot for a restore point. It lacks the nodes, their own settings and the secret that they share.
+    /// The snapshot for a restore point. It lacks the nodes, their own settings and the secret that they share, and the
+    /// log starts, which a point takes at its own instant.
     pub fn snapshot_for_backup(&self) -> Vec<Record> {
         let mut records = self.snapshot();
         records.retain(|record| {
@@ -201,6 +207,7 @@ impl Image {
                     | Record::RegisterController(_)
                     | Record::RegisterBroker(_)
                     | Record::Backup(_)
+                    | Record::LogStart(_)
                     | Record::Config(ConfigRecord { resource: ConfigResource::Broker(_), .. })
             )
         });

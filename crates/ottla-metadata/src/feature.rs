@@ -47,7 +47,7 @@ pub const REGISTRY_FEATURE: &str = "ottla.registry.version";
 /// The feature of mirrors, whose records older nodes cannot read, and whose markers they would not obey.
 pub const MIRROR_FEATURE: &str = "ottla.mirror.version";
 
-/// The feature of the backup in a bucket, whose record older nodes cannot read.
+/// The feature of the backup in a bucket, whose record older nodes cannot read. Level 2 adds tiered storage.
 pub const BACKUP_FEATURE: &str = "ottla.backup.version";
 
 /// The name of the schema registry's topic.
@@ -79,7 +79,7 @@ pub fn supported_features() -> LevelRanges {
 /// The highest level of each feature but that of the metadata.
 pub(crate) fn newest_levels() -> impl Iterator<Item = (&'static str, i16)> {
     KAFKA_FEATURES.iter().copied().chain([
-        (BACKUP_FEATURE, 1),
+        (BACKUP_FEATURE, 2),
         (MIRROR_FEATURE, 1),
         (QUEUE_FEATURE, 2),
         (REGISTRY_FEATURE, 1),

@@ -7,7 +7,7 @@
 //! - `quota.rs`: the kinds of client quotas, and the entities that have them.
 //! - `credential.rs`: the credentials of SCRAM users, and delegation tokens.
 //! - `mirror.rs`: mirrors, and the states of the topics and partitions that they copy.
-//! - `backup.rs`: the cluster's knowledge of its bucket, and the restore that is under way.
+//! - `backup.rs`: the cluster's knowledge of its bucket, and the restore that is under way. `tiering.rs`: the log starts of tiered partitions.
 //! - `decide/`: the decisions of the active controller: from an image and a request to records and a response.
 //! - `request.rs`: any request, with its encoding between nodes.
 //! - `invariants.rs`: the invariants of every image.
@@ -31,6 +31,7 @@ mod request;
 mod snapshot;
 #[cfg(test)]
 mod testing;
+mod tiering;
 
 pub use acl::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, PatternType};
 pub use backup::{Backup, IssuedIds, Restore, RestoreBroker, RestoreScope, RestoredTopic, RootId};
@@ -41,14 +42,14 @@ pub use decide::{
     AlterUserScramCredentials, AssignDirectories, Balance, BalanceAction, BalancingMove, Bootstrap, ConfigChange,
     Context, CopyEvent, CopyReport, CreateAcls, CreateDelegationToken, CreateMirror, CreatePartitions, CreateTopics,
     CreatedTopic, Decide, Decision, Defaults, DeleteAcls, DeleteTopics, DeletedTopic, ElectLeaders, ElectionReason,
-    FenceBroker, Import, IsrMember, MirrorChange, MirrorError, NewMirroredTopic, NewPartitions, NewTopic,
-    OfflineDirectories, PartitionAlteration, ProducerIdBlock, QuotaAlteration, RECORDS_PER_REQUEST_MAX,
-    RaiseStartCounter, Reassignment, Rebuild, RebuiltTopic, RecoverQuorum, RegisterBroker, RegisterController,
-    RegisterDeletionDefaults, RegisteredBroker, RemoveExpiredTokens, ReplaceController, ReplicaCondition, ReplicaFault,
-    ReplicaReport, ReportCopies, ReportReplicas, ResignReplicas, Resignation, ResourceChange, RestoreCluster,
-    SeenMetadata, SetTokenExpiry, SettleVote, ShutDownBroker, TopicReference, TopicsChange, UnfenceBroker,
-    UnregisterBroker, UnregisterController, UpdateFeatures, accepts_unclean_losses, configs_of_found_topic,
-    effective_min_isr, internal_replication_factor, skip_epoch, skip_schema_id,
+    FenceBroker, Import, IsrMember, LogStartChange, LogStartMove, MirrorChange, MirrorError, NewMirroredTopic,
+    NewPartitions, NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock, QuotaAlteration,
+    RECORDS_PER_REQUEST_MAX, RaiseStartCounter, Reassignment, Rebuild, RebuiltTopic, RecoverQuorum, RegisterBroker,
+    RegisterController, RegisterDeletionDefaults, RegisteredBroker, RemoveExpiredTokens, ReplaceController,
+    ReplicaCondition, ReplicaFault, ReplicaReport, ReportCopies, ReportReplicas, ResignReplicas, Resignation,
+    ResourceChange, RestoreCluster, SeenMetadata, SetTokenExpiry, SettleVote, ShutDownBroker, TopicReference,
+    TopicsChange, UnfenceBroker, UnregisterBroker, UnregisterController, UpdateFeatures, accepts_unclean_losses,
+    configs_of_found_topic, effective_min_isr, internal_replication_factor, skip_epoch, skip_schema_id,
 };
 pub use error::{Error, InvalidAssignment};
 pub use feature::{
@@ -76,3 +77,4 @@ pub use record::{
     UserScramCredentialRecord, WantedReplicasRecord, decode_records, encode_records,
 };
 pub use request::{MalformedMessage, Request, RequestType, Response};
+pub use tiering::{LogStart, LogStartRecord, TIERING_ENABLE};

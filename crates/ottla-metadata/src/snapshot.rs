@@ -4,8 +4,8 @@ use ottla_base::Offset;
 
 use crate::{
     Broker, ClientQuotaRecord, ClusterIdRecord, ConfigRecord, ConfigResource, FeatureLevelRecord, GenerationRecord,
-    Image, MirroredPartitionRecord, MirroredTopicRecord, Partition, PartitionRecord, ProducerIdsRecord, Record,
-    RegisterControllerRecord, Topic, TopicRecord, WantedReplicasRecord,
+    Image, LogStartRecord, MirroredPartitionRecord, MirroredTopicRecord, Partition, PartitionRecord, ProducerIdsRecord,
+    Record, RegisterControllerRecord, Topic, TopicRecord, WantedReplicasRecord,
 };
 
 impl Image {
@@ -61,6 +61,9 @@ pub(crate) fn topic_records(topic: &Topic, records: &mut Vec<Record>) {
     records.extend(topic.configs.iter().map(|setting| config_record(&resource, setting)));
     for (partition, state) in topic.indexed_partitions() {
         records.push(Record::Partition(PartitionRecord { topic_id, partition, state: Partition::clone(state) }));
+    }
+    for (&partition, &start) in topic.log_starts.iter() {
+        records.push(Record::LogStart(LogStartRecord { topic_id, partition, start: Some(start) }));
     }
     if let Some(mirror) = &topic.mirror {
         records.push(Record::MirroredTopic(MirroredTopicRecord { topic_id, state: mirror.topic }));

@@ -46,6 +46,8 @@ registry! {
     FOLLOWER_PROOF = 10_000 in fetch_request::ReplicaState;
     /// The generation and the durable offset of a follower's log: [`FollowerLog`](crate::FollowerLog).
     FOLLOWER_LOG = 10_000 in fetch_request::FetchPartition;
+    /// With OFFSET_OUT_OF_RANGE for a follower, a snapshot of the producers whose last batches are only in the bucket.
+    EVICTED_PRODUCERS = 10_000 in fetch_response::PartitionData;
     /// The digest of a follower's last batch, as a big-endian `u64`: [`FollowerLog`](crate::FollowerLog).
     FOLLOWER_LAST_BATCH = 10_001 in fetch_request::FetchPartition;
     /// The topic id, the leader epoch and the sender of a partition in a transaction request between brokers.

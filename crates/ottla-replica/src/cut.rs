@@ -23,8 +23,10 @@ pub struct Hold {
 pub struct Cut {
     /// The leader epoch. The cut means nothing in a later one.
     pub leader_epoch: LeaderEpoch,
-    /// The log start offset and the high watermark.
+    /// The local start and the high watermark.
     pub offsets: Range<Offset>,
+    /// The log start offset, if the partition is tiered.
+    pub tiered_from: Option<Offset>,
     /// The last stable offset.
     pub last_stable_offset: Offset,
     /// Keeps the records readable.
@@ -118,7 +120,9 @@ impl Partition {
         pins.push(Arc::downgrade(&pin));
 
         let leader_epoch = leader.assignment().leader_epoch;
-        Ok(Cut { leader_epoch, offsets: start..high_watermark, last_stable_offset: self.last_stable_offset(), pin })
+        let (tiered_from, last_stable_offset) =
+            (self.recorded_start().map(|it| it.offset.min(start)), self.last_stable_offset());
+        Ok(Cut { leader_epoch, offsets: start..high_watermark, tiered_from, last_stable_offset, pin })
     }
 
     /// Lets the high watermark catch up after a [`Hold::release`]. Errors: `WouldBlock`.

@@ -104,6 +104,16 @@ pub enum Error {
         /// The offset up to which consumers may have read.
         epoch_start: Offset,
     },
+    /// The records are only in the bucket, and have not arrived yet. See
+    /// [`Partition::wait_for_download`](crate::Partition::wait_for_download).
+    #[error("the records are being downloaded from the bucket")]
+    Downloading,
+    /// The records are only in the bucket, which does not have them or does not respond.
+    #[error("the records are only in the bucket: {0}")]
+    BucketUnavailable(String),
+    /// The partition is tiered, and the metadata does not have the new log start. Nothing was deleted.
+    #[error("the controller has not recorded the new log start offset")]
+    LogStartNotRecorded,
     /// The log directory is offline after a disk error. Its data cannot be trusted until an operator has checked it.
     #[error("the log directory is offline: {0}")]
     DirectoryOffline(DirectoryFailure),

@@ -8,6 +8,7 @@
 //! - `losses.rs`: lost records, until an operator acknowledges them.
 //! - `maintenance.rs`: retention, compaction, checkpoints and other background work.
 //! - `cut.rs`: a leader's part in a restore point.
+//! - `tier/`: the records that are only in the bucket, and the eviction of segments.
 //! - `queue/`: the due index, and retention that waits for queues.
 //! - `stream/`: append times that never go back, and the reads and appends of Redis streams.
 //! - `mirror/`: the appends of a mirror, which keep their offsets, and the markers that end them.
@@ -47,6 +48,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 mod throttle;
+mod tier;
 mod traffic;
 mod transactions;
 mod unsynced;
@@ -70,5 +72,6 @@ pub use read::{Isolation, ReadRequest, ReadResult};
 pub use replicas::Replicas;
 pub use stream::ExplicitIds;
 pub use throttle::{Allowance, PartitionSet, Throttle, Throttled, Throttles};
+pub use tier::{Eviction, Expiry, RemoteLogs, TimeSearch};
 pub use traffic::Traffic;
 pub use transactions::{Marker, MarkerRound, MarkerTerms, TransactionGuard};

@@ -12,21 +12,43 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use ottla_base::{Offset, OffsetWatch, Wait};
+use ottla_metadata::LogStart;
 use ottla_storage::LogStartReason;
+use parking_lot::MutexGuard;
 
+use crate::partition::State;
 use crate::{Error, Partition};
 
 impl Partition {
     /// Moves the log start to `offset`, or to the high watermark without one. Readers no longer get the records before it. Returns a wait
     /// for the low watermark to follow, which is interrupted if the leadership ends. May block.
     ///
-    /// Errors: `NotLeader`, `Deleted`, `DirectoryOffline`, `OnlyCompacted`, `Mirrored`, `OffsetOutOfRange` above the high watermark, and
-    /// `OffsetNotAvailable` while a new leader does not know that yet. Source: Kafka `Partition.deleteRecordsOnLeader`.
+    /// Errors: those of [`Partition::check_deletion`], and `LogStartNotRecorded`. Source: Kafka `Partition.deleteRecordsOnLeader`.
     pub fn delete_records(self: &Arc<Self>, offset: Option<Offset>) -> Result<Wait, Error> {
         let _folder = self.lock_folder()?;
         let mut state = self.lock();
-        self.leader_epoch()?;
-        let config = self.config();
+        let offset = self.new_log_start(&mut state, offset)?.offset;
+        if self.is_tiered() && self.recorded_start().is_none_or(|recorded| recorded.offset < offset) {
+            return Err(Error::LogStartNotRecorded);
+        }
+
+        let low_watermark = state.leader().ok_or(Error::NotLeader)?.low_watermark().clone();
+        // The wait must not miss the end of the leadership, once the lock is released.
+        let wait = low_watermark.wait(offset.max(self.log().confirmed_log_start()));
+        self.advance_local_start(state, offset, LogStartReason::DeleteRecords)?;
+        Ok(wait)
+    }
+
+    /// The log start that [`Partition::delete_records`] would make. The caller has that of a tiered partition recorded first.
+    ///
+    /// Errors: `NotLeader`, `Deleted`, `DirectoryOffline`, `OnlyCompacted`, `Mirrored`, `OffsetOutOfRange` above the high watermark, and
+    /// `OffsetNotAvailable` while a new leader does not know that yet.
+    pub fn check_deletion(&self, offset: Option<Offset>) -> Result<LogStart, Error> {
+        self.new_log_start(&mut self.lock(), offset)
+    }
+
+    fn new_log_start(&self, state: &mut State, offset: Option<Offset>) -> Result<LogStart, Error> {
+        let (leader_epoch, config) = (self.leader_epoch()?, self.config());
         if config.rules.is_compacted && !config.log.delete_old_segments {
             return Err(Error::OnlyCompacted);
         }
@@ -36,20 +58,30 @@ impl Partition {
         if high_watermark < offset.unwrap_or(Offset::MAX).min(leader.epoch_start()) {
             return Err(Error::OffsetNotAvailable { high_watermark, epoch_start: leader.epoch_start() });
         }
-        let (low_watermark, fetches) = (leader.low_watermark().clone(), leader.log_end().cloned());
-        let has_moved = state.log.advance_log_start_offset(
-            offset.unwrap_or(high_watermark),
-            high_watermark,
-            LogStartReason::DeleteRecords,
-        )?;
-        let wait = low_watermark.wait(self.log().confirmed_log_start());
+
+        let (offset, available) = (offset.unwrap_or(high_watermark), self.log_start_offset()..high_watermark);
+        if offset > high_watermark {
+            return Err(ottla_storage::Error::OffsetOutOfRange { offset, available }.into());
+        }
+        Ok(LogStart { offset, leader_epoch })
+    }
+
+    /// Moves the start of the log itself, which must not pass the high watermark. Releases the lock.
+    pub(crate) fn advance_local_start(
+        self: &Arc<Self>,
+        mut state: MutexGuard<'_, State>,
+        offset: Offset,
+        reason: LogStartReason,
+    ) -> Result<(), Error> {
+        let (high_watermark, fetches) = (state.high_watermark, state.leader().and_then(|it| it.log_end().cloned()));
+        let has_moved = state.log.advance_log_start_offset(offset, high_watermark, reason)?;
         self.publish_and_flush(state);
         if has_moved {
             self.faults.on_corruption_removed();
             // Followers that wait for records get their answer now, and with it the new log start.
             fetches.iter().for_each(OffsetWatch::interrupt);
         }
-        Ok(wait)
+        Ok(())
     }
 
     /// The log start that a crash does not take back.

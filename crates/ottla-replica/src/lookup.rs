@@ -2,7 +2,7 @@
 
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
 
-use crate::{Error, Isolation, Partition};
+use crate::{Error, Isolation, Partition, TimeSearch};
 
 /// The kind of offset to look up (ListOffsets).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,16 +15,23 @@ pub enum OffsetLookup {
     MaxTimestamp,
     /// The offset of the first record with this timestamp or a later one.
     AtOrAfter(Timestamp),
-    /// An offset of tiered storage, which no log has.
-    Tiered,
+    /// The first offset on the leader's disk (KIP-405).
+    EarliestLocal,
+    /// The last offset that the bucket can serve (KIP-1005).
+    LatestTiered,
+    /// The offset after that (KIP-1023).
+    EarliestPendingUpload,
 }
 
 impl OffsetLookup {
-    /// True if the lookup reads records, which may have to come from disk.
+    /// True if the lookup may need the disk or the bucket.
     pub fn may_block(self) -> bool {
         match self {
-            OffsetLookup::Earliest | OffsetLookup::Latest | OffsetLookup::Tiered => false,
-            OffsetLookup::MaxTimestamp | OffsetLookup::AtOrAfter(_) => true,
+            OffsetLookup::Earliest | OffsetLookup::EarliestLocal | OffsetLookup::Latest => false,
+            OffsetLookup::MaxTimestamp
+            | OffsetLookup::AtOrAfter(_)
+            | OffsetLookup::LatestTiered
+            | OffsetLookup::EarliestPendingUpload => true,
         }
     }
 }
@@ -43,7 +50,7 @@ pub struct FoundOffset {
 impl Partition {
     /// Looks up an offset among the records that the reader may see. `None` if no record has a timestamp late enough, or none has any.
     ///
-    /// Errors: `NotLeader`, `Deleted`, `DirectoryOffline`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`, disk errors, and
+    /// Errors: `NotLeader`, `Deleted`, `DirectoryOffline`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`, those of a read, and
     /// `OffsetNotAvailable`: a new leader may not know yet how far consumers have read from its predecessor, and its answer could send them
     /// back. Source: Kafka `Partition.fetchOffsetForTimestamp`.
     pub fn find_offset(
@@ -55,14 +62,24 @@ impl Partition {
         let current = self.check_leader_epoch(leader_epoch)?;
         let end = self.visible_end(isolation);
         let found = match lookup {
-            OffsetLookup::Earliest => return Ok(Some(self.log_start())),
-            OffsetLookup::Tiered => return Ok(None),
+            OffsetLookup::Earliest => return Ok(Some(self.bound_at(self.log_start_offset()))),
+            OffsetLookup::EarliestLocal => return Ok(Some(self.bound_at(self.log().log_start_offset()))),
+            OffsetLookup::LatestTiered => {
+                let last =
+                    |(end, leader_epoch)| FoundOffset { offset: end + -1, timestamp: Timestamp::NONE, leader_epoch };
+                return Ok(self.copied_end()?.map(last));
+            }
+            OffsetLookup::EarliestPendingUpload if self.recorded_start().is_none() => return Ok(None),
+            OffsetLookup::EarliestPendingUpload => {
+                let first = self.copied_end()?.map_or(self.log_start_offset(), |(end, _)| end);
+                return Ok(Some(self.bound_at(first)));
+            }
             OffsetLookup::Latest => {
                 self.check_offsets_are_available(current)?;
                 return Ok(Some(FoundOffset { offset: end, timestamp: Timestamp::NONE, leader_epoch: Some(current) }));
             }
-            OffsetLookup::MaxTimestamp => self.log().offset_of_max_timestamp(end)?,
-            OffsetLookup::AtOrAfter(timestamp) => self.log().offset_for_timestamp(timestamp, end)?,
+            OffsetLookup::MaxTimestamp => self.search_all_tiers(TimeSearch::Largest(Timestamp(0)), end)?,
+            OffsetLookup::AtOrAfter(timestamp) => self.search_all_tiers(TimeSearch::First(timestamp), end)?,
         };
         if found.is_none() {
             self.check_offsets_are_available(current)?;
@@ -87,11 +104,12 @@ impl Partition {
         Ok(self.with_log(|log| log.end_offset_for_epoch(requested)))
     }
 
-    fn log_start(&self) -> FoundOffset {
-        self.with_log(|log| {
-            let offset = log.log_start_offset();
-            FoundOffset { offset, timestamp: Timestamp::NONE, leader_epoch: log.epoch_at(offset) }
-        })
+    fn bound_at(&self, offset: Offset) -> FoundOffset {
+        FoundOffset { offset, timestamp: Timestamp::NONE, leader_epoch: self.with_log(|log| log.epoch_at(offset)) }
+    }
+
+    fn copied_end(&self) -> Result<Option<(Offset, Option<LeaderEpoch>)>, Error> {
+        if self.recorded_start().is_some() { self.remote()?.copied_end(self) } else { Ok(None) }
     }
 
     /// Checks that the high watermark has reached the start of the current leader epoch. Before that, consumers may have read records above

@@ -30,7 +30,8 @@ impl Partition {
 
     /// Removes segments from the log that have outlived their retention, and the state of producers that have been silent for too long.
     /// A follower removes only what its leader has removed: the leader may go by another clock, and nobody could tell the loss of a record
-    /// from its end. Records that queues still need are left: see `queue/retention.rs`.
+    /// from its end. Records that queues still need are left: see `queue/retention.rs`. A tiered partition
+    /// has a retention of its own: see `tier/`.
     ///
     /// The segments' files are renamed before this returns; the caller deletes them later. Errors: `Deleted`, `Log`.
     pub fn retain(&self, now: Timestamp) -> Result<Deletion, Error> {
@@ -74,7 +75,10 @@ impl Partition {
         let _folder = self.lock_folder()?;
         let high_watermark = self.high_watermark();
         let mut state = self.lock();
-        let kept_from = self.queue.kept_from(self).min(kept_by_age).min(state.kept_for_mirror());
+        let kept_from = match self.is_tiered() {
+            true => Offset::ZERO,
+            false => self.queue.kept_from(self).min(kept_by_age).min(state.kept_for_mirror()),
+        };
         let end = high_watermark.min(kept_from.max(state.log.log_start_offset())).min(state.kept_for_backup());
         let deleted = roll_if_all_deleted(&mut state.log, now).and_then(|()| match state.replica_role {
             ReplicaRole::Lead(_) => as_leader(&mut state.log, end),

@@ -68,8 +68,8 @@ pub struct ReadResult {
 impl Partition {
     /// Reads the records that the reader may see, from `request.from` on.
     ///
-    /// Errors: `NotLeader`, `Deleted`, `DirectoryOffline`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`, the log's `OffsetOutOfRange`, and
-    /// disk errors. An offset beyond the records that the reader may see, but within the log, is no error: the result has no records.
+    /// Errors: `NotLeader`, `Deleted`, `DirectoryOffline`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`, the log's `OffsetOutOfRange`, disk
+    /// errors, `Downloading` and `BucketUnavailable`. An offset beyond the records that the reader may see, but within the log, is no error: the result has no records.
     pub fn read(&self, request: &ReadRequest) -> Result<ReadResult, Error> {
         self.check_leader_epoch(request.leader_epoch)?;
         self.read_visible(request)
@@ -97,6 +97,23 @@ impl Partition {
         read
     }
 
+    /// The result of a read that has got no records in time, although there are some.
+    pub fn read_nothing(&self) -> ReadResult {
+        let high_watermark = self.high_watermark();
+        ReadResult {
+            records: Bytes::new(),
+            record_count: 0,
+            reaches_end: false,
+            is_lone_reset: false,
+            high_watermark,
+            // The last stable offset may have passed the high watermark read above.
+            last_stable_offset: self.last_stable_offset().min(high_watermark),
+            log_start_offset: self.log_start_offset(),
+            aborted: Vec::new(),
+            diverging: None,
+        }
+    }
+
     /// The producers that this replica knows, as leader or as follower. Errors: `NotLeader`, `Deleted`, `DirectoryOffline`.
     pub fn active_producers(&self) -> Result<Vec<ActiveProducer>, Error> {
         self.replica_epoch()?;
@@ -116,26 +133,16 @@ impl Partition {
 
     fn read_within_limits(&self, request: &ReadRequest) -> Result<ReadResult, Error> {
         let diverging = match request.last_fetched_epoch {
-            Some(epoch) => self.with_log(|log| find_divergence(log, request.from, Some(epoch)))?,
-            None => None,
+            // The log has forgotten the epochs of evicted records.
+            Some(epoch) if !self.evicted_offsets().contains(&request.from) => {
+                self.with_log(|log| find_divergence(log, request.from, Some(epoch)))?
+            }
+            Some(_) | None => None,
         };
-        let high_watermark = self.high_watermark();
-        // The last stable offset may have passed the high watermark read above.
-        let last_stable_offset = self.last_stable_offset().min(high_watermark);
+        let mut result = ReadResult { diverging: diverging.map(|at| (at.epoch, at.end_offset)), ..self.read_nothing() };
         let up_to = match request.isolation {
-            Isolation::ReadUncommitted => high_watermark,
-            Isolation::ReadCommitted => last_stable_offset,
-        };
-        let mut result = ReadResult {
-            records: Bytes::new(),
-            record_count: 0,
-            reaches_end: false,
-            is_lone_reset: false,
-            high_watermark,
-            last_stable_offset,
-            log_start_offset: self.log().log_start_offset(),
-            aborted: Vec::new(),
-            diverging: diverging.map(|at| (at.epoch, at.end_offset)),
+            Isolation::ReadUncommitted => result.high_watermark,
+            Isolation::ReadCommitted => result.last_stable_offset,
         };
         if result.diverging.is_some() {
             return Ok(result);
@@ -143,11 +150,7 @@ impl Partition {
         let ReadRequest { bytes_max, at_least_one_batch, access, .. } = *request;
         let read_log = |from, access, bytes_max| {
             let of_log = LogReadRequest { from, up_to, bytes_max, at_least_one_batch, access };
-            let read = match request.isolation {
-                Isolation::ReadUncommitted => self.log().read(of_log).map(|read| (read, Vec::new())),
-                Isolation::ReadCommitted => self.log().read_with_aborted(of_log),
-            };
-            read.map_err(|error| self.on_read_error(from, error))
+            self.read_any_tier(self.log(), of_log, request.isolation)
         };
         // A copy of more than is in memory would block.
         let copied_max = match access {

@@ -8,7 +8,8 @@ use std::time::Duration;
 use ottla_base::{Instant, PartitionIndex, TopicName, TopicPartition};
 use parking_lot::{Mutex, RwLock};
 
-use crate::{Partition, Throttles, Traffic};
+use crate::tier::RemoteHook;
+use crate::{Partition, RemoteLogs, Throttles, Traffic};
 
 /// The partitions that this node has. A lookup copies no name, and holds the lock only while it searches.
 #[derive(Debug, Default)]
@@ -22,6 +23,7 @@ pub struct Replicas {
     throttles: Arc<Throttles>,
     /// The partitions whose ISR is to be checked.
     isr_checks: Mutex<BTreeMap<TopicPartition, Weak<Partition>>>,
+    remote: Arc<RemoteHook>,
 }
 
 impl Replicas {
@@ -37,12 +39,18 @@ impl Replicas {
 
     /// Adds a partition. Panics if there is one of the same name.
     pub fn insert(&self, partition: Arc<Partition>) {
+        partition.tier.attach(&self.remote);
         let TopicPartition { topic, partition: index } = partition.topic_partition().clone();
         let (slot, mut topics) = (slot_of(index).expect("partitions are numbered from 0"), self.topics.write());
         let partitions = topics.entry(topic).or_default();
         partitions.resize(partitions.len().max(slot + 1), None);
         let replaced = partitions[slot].replace(partition);
         assert!(replaced.is_none(), "a partition is closed before another of its name is opened");
+    }
+
+    /// Lets all partitions read evicted records from `remote`, for as long as it lives. Only the first one counts.
+    pub fn attach_remote_logs(&self, remote: &Arc<dyn RemoteLogs>) {
+        self.remote.get_or_init(|| Arc::downgrade(remote));
     }
 
     /// Removes a partition. Callers that hold an `Arc` of it can go on using it.

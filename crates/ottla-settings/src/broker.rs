@@ -24,6 +24,7 @@ use crate::table::quorum::Quorum;
 use crate::table::quotas::Quotas;
 use crate::table::redis::Redis;
 use crate::table::registry::Registry;
+use crate::table::remote::Tiering;
 use crate::table::replication::Replication;
 use crate::table::share_groups::ShareGroups;
 use crate::table::storage::Storage;
@@ -70,6 +71,8 @@ pub struct BrokerSettings {
     pub registry: Registry,
     /// The bucket and the backup.
     pub bucket: Bucket,
+    /// Tiered storage.
+    pub tiering: Tiering,
     /// The clusters that mirrors can copy from, by name.
     pub mirror_sources: BTreeMap<String, MirrorSource>,
     /// The metrics of clients.
@@ -104,6 +107,7 @@ impl BrokerSettings {
             resp_logins: BTreeMap::new(),
             registry: Registry::read(view)?,
             bucket: Bucket::read(view)?,
+            tiering: Tiering::read(view)?,
             mirror_sources: MirrorSource::read_all(&layers.statics),
             metrics: Metrics::read(view)?,
             listener_connection_rates: read_listener_connection_rates(layers),

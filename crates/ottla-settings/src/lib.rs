@@ -116,6 +116,7 @@ pub use table::quorum::Quorum;
 pub use table::quotas::Quotas;
 pub use table::redis::Redis;
 pub use table::registry::Registry;
+pub use table::remote::Tiering;
 pub use table::replication::Replication;
 pub use table::share_groups::ShareGroups;
 pub use table::storage::Storage;

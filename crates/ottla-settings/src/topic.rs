@@ -23,6 +23,17 @@ impl TopicSettings {
         settings.into_iter().filter(|(_, deletes)| *deletes).map(|(name, _)| name).collect()
     }
 
+    /// The setting for which all records of the topic must be on the brokers' disks, if it has one.
+    pub fn obstacle_to_tiering(&self) -> Option<&'static str> {
+        let settings = [
+            ("cleanup.policy=compact", self.cleanup_policy.compact),
+            ("queue.headers=true", self.queue_headers),
+            ("redis.stream=true", self.redis_stream),
+            ("backup.enable=false", !self.backup_enable),
+        ];
+        settings.into_iter().find(|(_, applies)| *applies).map(|(setting, _)| setting)
+    }
+
     /// The settings of a topic with these configs. CreateTopics also calls it to check new configs.
     ///
     /// Errors: what is wrong with the configs, which Kafka answers with `INVALID_CONFIG`. The first is the one that Kafka reports: unknown

@@ -32,6 +32,17 @@ pub struct LogConfig {
     pub rewrites_trimmed: bool,
     /// True if a follower saves the records that a new leader has deleted already.
     pub saves_deleted_head: bool,
+    /// The limits beyond which segments are evicted, if the log may evict any.
+    pub local_retention: Option<Retention>,
+}
+
+/// Limits of a log, as `retention.ms` and `retention.bytes` are.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Retention {
+    /// The age of a segment's newest record.
+    pub ms: Option<u64>,
+    /// The size of the later segments.
+    pub bytes: Option<u64>,
 }
 
 /// The settings of a compacted log.
@@ -48,6 +59,12 @@ pub struct CompactionConfig {
 }
 
 impl LogConfig {
+    /// The limits beyond which records are deleted.
+    pub fn retention(&self) -> Retention {
+        let limits = Retention { ms: self.retention_ms, bytes: self.retention_bytes };
+        if self.delete_old_segments { limits } else { Retention::default() }
+    }
+
     /// The most entries that a segment's offset index may have.
     pub(crate) fn offset_index_entries_max(&self) -> u32 {
         self.segment_index_bytes / crate::index::OFFSET_ENTRY_LEN as u32
@@ -77,6 +94,7 @@ impl Default for LogConfig {
             compaction: None,
             rewrites_trimmed: false,
             saves_deleted_head: false,
+            local_retention: None,
         }
     }
 }

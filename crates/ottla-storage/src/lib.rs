@@ -38,7 +38,7 @@ mod set_aside;
 pub use clean::{
     AgeExceptions, Compaction, CompactionOptions, CompactionReport, CompactionStep, Deletion, Reason, SwapError,
 };
-pub use config::{CompactionConfig, LogConfig};
+pub use config::{CompactionConfig, LogConfig, Retention};
 pub use directory::anonymous::AnonymousDirectory;
 pub use directory::ballast::{BALLAST_FILE, Ballast};
 pub use directory::disk_space::{DiskSpace, FullDisk};

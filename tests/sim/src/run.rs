@@ -125,6 +125,8 @@ pub enum Kind {
     Accidents,
     /// Transactions, compaction and trimming with a backup in a faulty store, from which other clusters restore.
     Backup,
+    /// The same, while two topics keep their older records only in the store.
+    Tiering,
 }
 
 /// The kind and size of a world.
@@ -151,7 +153,7 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
             Kind::Streams => Options::draw_with_stream(&entropy, workload.nodes),
             Kind::Registry => Options::draw_with_registry(&entropy, workload.nodes),
             Kind::Accidents => return Box::pin(accidents::run(seed, workload.nodes, prints)).await,
-            Kind::Backup => return Box::pin(backup::run(seed, workload.nodes, prints)).await,
+            Kind::Backup | Kind::Tiering => return Box::pin(backup::run(seed, workload, prints)).await,
             Kind::Mirror => return Box::pin(mirror::run(seed, workload.nodes, prints)).await,
             Kind::PowerCut | Kind::PowerCutWithLoss => power_cut::draw_options(&entropy, workload),
         };
@@ -221,7 +223,9 @@ impl Run {
             | Kind::Queues
             | Kind::Streams
             | Kind::Registry => Box::pin(nemesis.inject_faults(world, until)).await,
-            Kind::Mirror | Kind::Accidents | Kind::Backup => unreachable!("these worlds have a run of their own"),
+            Kind::Mirror | Kind::Accidents | Kind::Backup | Kind::Tiering => {
+                unreachable!("these worlds have a run of their own")
+            }
             Kind::PowerCut | Kind::PowerCutWithLoss => {
                 Box::pin(power_cut::inject(world, &mut nemesis, self.kind)).await
             }

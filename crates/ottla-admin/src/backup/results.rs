@@ -30,6 +30,9 @@ pub struct BackupStatus {
     pub problems: Vec<String>,
     /// The restore that is running.
     pub restore: Option<RestoreProgress>,
+    /// The size of the records that are only in the bucket, if the cluster has tiered storage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tiered_bytes: Option<u64>,
     /// The ids of the last finished restores.
     pub finished_restores: Vec<String>,
 }

@@ -7,6 +7,7 @@ mod disks;
 mod eligible;
 mod health;
 mod problems;
+mod tiering;
 
 use std::ops::RangeInclusive;
 
@@ -21,6 +22,7 @@ pub use self::deletion::{DeletionPreview, TopicDeletion};
 pub use self::disks::{DiskUsage, TopicSize};
 pub use self::health::{BrokerHealth, Health};
 pub use self::problems::Problem;
+pub use self::tiering::TieredTopic;
 use crate::{Admin, Error, Rejection, Result};
 
 /// All versions: the fields that later ones add are off by default.

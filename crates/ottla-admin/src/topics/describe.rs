@@ -35,6 +35,9 @@ pub struct PartitionDescription {
     pub metadata: Partition,
     /// The log start offset; `None` if the leader is unavailable.
     pub start_offset: Option<i64>,
+    /// The first offset on the leader's disk, if earlier records are only in the bucket.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub local_start_offset: Option<i64>,
     /// The high watermark; `None` if the leader is unavailable.
     pub end_offset: Option<i64>,
 }
@@ -59,12 +62,17 @@ impl Admin {
     pub async fn describe_partitions(&self, topic: &Topic) -> Vec<PartitionDescription> {
         let numbers = topic.partition_numbers();
         let look_up = |spec| self.look_up_available(&topic.name, &numbers, spec);
-        let (starts, ends) =
-            futures_util::future::join(look_up(OffsetSpec::Earliest), look_up(OffsetSpec::Latest)).await;
-        let partition = |metadata: &Partition| PartitionDescription {
-            start_offset: starts.get(&metadata.partition).copied(),
-            end_offset: ends.get(&metadata.partition).copied(),
-            metadata: metadata.clone(),
+        let (local_starts, starts, ends) = futures_util::future::join3(
+            look_up(OffsetSpec::EarliestLocal),
+            look_up(OffsetSpec::Earliest),
+            look_up(OffsetSpec::Latest),
+        )
+        .await;
+        let partition = |metadata: &Partition| {
+            let [local_start, start_offset, end_offset] =
+                [&local_starts, &starts, &ends].map(|it| it.get(&metadata.partition).copied());
+            let local_start_offset = local_start.filter(|local| start_offset.is_some_and(|start| start < *local));
+            PartitionDescription { metadata: metadata.clone(), start_offset, local_start_offset, end_offset }
         };
         topic.partitions.iter().map(partition).collect()
     }

@@ -10,7 +10,7 @@ use std::ops::{Range, RangeInclusive};
 use ottla_base::{LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId};
 use serde::{Deserialize, Serialize};
 
-use super::Object;
+use super::{Abort, Object};
 
 /// A partition. In JSON it is `<topic id>:<index>`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -36,9 +36,26 @@ pub(crate) struct Archive {
     pub(crate) is_compacted: bool,
     /// The offsets that the log had lost before they were copied.
     pub(crate) losses: Vec<Range<Offset>>,
+    /// The end of the records that can be served from here: they are in chunks, and so are the aborts of their transactions.
+    #[serde(default)]
+    pub(crate) stable_end: Offset,
+    /// `None` unless the partition is tiered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) tier: Option<Tier>,
 }
 
-/// A chunk, or a page of chunks.
+/// The part of an archive that only a tiered partition has.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Tier {
+    /// The leader's local start. The archive may have the only copy of the records below it.
+    pub(crate) local_start: Offset,
+    /// The offsets that neither the log nor the archive has, although nobody has deleted them.
+    pub(crate) missing: Vec<Range<Offset>>,
+    /// The aborts of evicted records that only chunks had which were replaced since.
+    pub(crate) aborts: Vec<Abort>,
+}
+
+/// A chunk, or a page of chunks. Records of its object beyond `offsets` do not count.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Extent {
     pub(crate) object: Object,
@@ -81,6 +98,8 @@ impl Archive {
             last_batch: None,
             is_compacted: false,
             losses: Vec::new(),
+            stable_end: offset,
+            tier: None,
         }
     }
 
@@ -105,11 +124,60 @@ impl Archive {
         self.pages.retain(|page| page.offsets.end > start);
         self.chunks.retain(|chunk| chunk.offsets.end > start);
         self.losses.retain(|lost| lost.end > start);
+        if let Some(tier) = &mut self.tier {
+            tier.missing.retain(|missing| missing.end > start);
+            tier.aborts.retain(|abort| abort.marker_offset >= start);
+        }
+    }
+
+    /// Drops the records from `end` on, which must not be above the stable end.
+    pub(crate) fn truncate(&mut self, end: Offset) {
+        (self.offsets.end, self.stable_end, self.tail, self.last_batch) = (end, end, None, None);
+        self.pages = below(&self.pages, end);
+        self.chunks = below(&self.chunks, end);
+        self.losses.retain(|lost| lost.start < end);
+    }
+
+    /// The first offset that replicas have.
+    pub(crate) fn local_start(&self) -> Offset {
+        self.tier
+            .as_ref()
+            .map_or(self.offsets.start, |tier| tier.local_start.clamp(self.offsets.start, self.offsets.end))
+    }
+
+    /// An estimate of the size of the batches that no replica has.
+    pub(crate) fn evicted_bytes(&self) -> u64 {
+        self.bytes() - self.bytes_from(self.local_start())
+    }
+
+    /// The first part of `offsets` that cannot be served, if there is one.
+    pub(crate) fn first_missing(&self, offsets: Range<Offset>) -> Option<Range<Offset>> {
+        let known = self.tier.iter().flat_map(|tier| tier.missing.iter().cloned());
+        let all = [Offset::ZERO..self.offsets.start].into_iter().chain(known).chain([self.stable_end..Offset::MAX]);
+        all.map(|it| it.start.max(offsets.start)..it.end.min(offsets.end)).find(|it| !it.is_empty())
     }
 
     /// True if it has records in the packs of `root`, or on both sides of them.
     pub(crate) fn needs_packs_of(&self, root: u64) -> bool {
         self.tail.as_ref().is_some_and(|tail| tail.roots.contains(&root))
+    }
+}
+
+impl Extent {
+    /// The chunks of this page that count, of all that its object lists.
+    pub(crate) fn chunks_of(&self, listed: &[Extent]) -> Vec<Extent> {
+        below(listed, self.offsets.end)
+    }
+}
+
+fn below(extents: &[Extent], end: Offset) -> Vec<Extent> {
+    let cut = |it: &Extent| Extent { offsets: it.offsets.start..it.offsets.end.min(end), ..it.clone() };
+    extents.iter().filter(|it| it.offsets.start < end).map(cut).collect()
+}
+
+impl PartitionKey {
+    pub(crate) fn of(partition: &ottla_replica::Partition) -> PartitionKey {
+        PartitionKey(partition.topic_id(), partition.topic_partition().partition)
     }
 }
 

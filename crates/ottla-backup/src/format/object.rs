@@ -49,7 +49,7 @@ pub(crate) struct Block {
 }
 
 /// An aborted transaction.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Abort {
     pub(crate) producer_id: ProducerId,
     pub(crate) first_offset: Offset,

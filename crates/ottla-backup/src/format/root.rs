@@ -7,7 +7,7 @@ use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use ottla_admin::backup::RestorePoint;
 use ottla_base::{Offset, Timestamp, TopicName, Uuid};
-use ottla_metadata::{Image, IssuedIds, RootId, decode_records, encode_records};
+use ottla_metadata::{Image, IssuedIds, LogStart, LogStartRecord, Record, RootId, decode_records, encode_records};
 use serde::{Deserialize, Serialize};
 
 use super::{Archive, Object, PartitionKey, document};
@@ -189,10 +189,19 @@ impl Catalog {
 }
 
 impl Contents {
-    /// The contents of the point `number`, as yet without records.
-    pub(crate) fn new(number: u64, image: &Image) -> Contents {
-        let mut records = Vec::new();
-        encode_records(&image.snapshot_for_backup(), &mut records);
-        Contents { point: Some(number), metadata: BASE64_STANDARD.encode(records), ..Contents::default() }
+    /// Sets the metadata, once all archives are there.
+    pub(crate) fn set_metadata(&mut self, image: &Image) {
+        let (mut records, mut encoded) = (image.snapshot_for_backup(), Vec::new());
+        for (&PartitionKey(topic_id, partition), archive) in self.archives.iter().filter(|(_, it)| it.tier.is_some()) {
+            let start = Some(LogStart { offset: archive.offsets.start, leader_epoch: archive.leader_epoch });
+            records.push(Record::LogStart(LogStartRecord { topic_id, partition, start }));
+        }
+        encode_records(&records, &mut encoded);
+        self.metadata = BASE64_STANDARD.encode(encoded);
+    }
+
+    /// Drops the packs that no archive needs.
+    pub(crate) fn drop_unused_packs(&mut self) {
+        self.packs.retain(|pack| self.archives.values().any(|archive| archive.needs_packs_of(pack.root)));
     }
 }

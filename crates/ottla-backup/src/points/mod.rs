@@ -68,11 +68,17 @@ impl Rounds {
         self.findings.lock().clone()
     }
 
-    fn repair(&self, damage: impl IntoIterator<Item = Damage>) {
-        for damage in damage {
+    /// Has the records with this damage uploaded again, at once.
+    pub(crate) fn repair(&self, damage: impl IntoIterator<Item = Damage>) {
+        for damage in damage.into_iter().filter(|damage| !matches!(damage, Damage::Evicted { .. })) {
             self.findings.lock().damage.insert(damage);
-            self.requested.notify_one();
+            self.hurry();
         }
+    }
+
+    /// Begins the next round without waiting for the interval.
+    pub(crate) fn hurry(&self) {
+        self.requested.notify_one();
     }
 }
 
@@ -164,7 +170,7 @@ pub(crate) async fn attach(context: &Context, takes_over: bool) -> Result<()> {
     };
     context.alter(AlterBackup::SetDetached(false)).await?;
     context.rounds.findings.lock().delays = None;
-    context.rounds.requested.notify_one();
+    context.rounds.hurry();
     Ok(())
 }
 
@@ -174,7 +180,7 @@ async fn next_round(context: &Context, released: Option<u64>) -> Result<Arc<Poin
     let (waiter, mut point) = oneshot::channel();
     context.rounds.waiting.lock().retain(|(_, waiter)| !waiter.is_closed());
     context.rounds.waiting.lock().push((released, waiter));
-    context.rounds.requested.notify_one();
+    context.rounds.hurry();
 
     let mut images = context.parts.cluster.published().clone();
     let replaced = || Error::Unavailable("another broker has become the coordinator of the backup".to_owned());

@@ -6,6 +6,7 @@ use super::Listing;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Catalog, Contents, Kept, Root, RootKind, Summary, root_key};
+use crate::tier;
 
 /// The newest root. An empty bucket gets its first one, unless this cluster has had a backup. Errors: `Conflict`.
 pub(super) async fn newest_own_root(context: &Context) -> Result<Root> {
@@ -46,42 +47,43 @@ pub(super) async fn newest_own_root(context: &Context) -> Result<Root> {
         confirm(context, &root).await?;
     } else if Some(id) != backup.confirmed {
         return Err(match backup.confirmed {
+            _ if Some(cluster_id) == image.cluster_id => {
+                conflict(format!("{url} has points that this cluster does not know, as after a restore of its disks"))
+            }
             None => Error::Conflict(format!(
                 "{url} has the backup of another cluster ({cluster_id}): restore it with `ottla cluster restore`, or set another \
                  bucket.url"
             )),
-            Some(_) if Some(cluster_id) != image.cluster_id => {
-                conflict(format!("another cluster ({cluster_id}) writes to {url}"))
-            }
-            Some(_) => {
-                conflict(format!("{url} has points that this cluster does not know, as after a restore of its disks"))
-            }
+            Some(_) => conflict(format!("another cluster ({cluster_id}) writes to {url}")),
         });
     }
     Ok(root)
 }
 
-/// Makes this cluster the owner of the bucket. It continues from the point `restored`, or else uploads everything. The last points
-/// of the former owner are kept, if it lacks their records.
+/// Makes this cluster the owner of the bucket. It continues from the point `restored`, or else uploads all that its brokers have. The
+/// last points of the former owner are kept, if it lacks their records.
 pub(crate) async fn take_over(context: &Context, image: &Image, restored: Option<&Root>) -> Result<Root> {
     let listing = Listing::read(context.bucket()?).await?;
     let confirmed = image.backup.confirmed;
     // A deletion that is still under way must not meet a new root with an old number.
     let number = listing.last_number.max(confirmed.map_or(0, |root| root.number)) + 1;
 
-    let Some(Root { mut catalog, contents: newest, .. }) = listing.newest else {
-        return write_handover(
-            context,
-            confirmed,
-            number,
-            Catalog::new(number, image.issued_ids()),
-            Contents::default(),
-        )
-        .await;
-    };
     // The objects of a point that has expired meanwhile may be gone.
-    let restored = restored.filter(|root| catalog.retains(root.number()));
-    let contents = restored.map(|root| root.contents.clone()).unwrap_or_default();
+    let is_retained = |root: &Root| listing.newest.as_ref().is_some_and(|newest| newest.catalog.retains(root.number()));
+    let contents = match restored {
+        Some(root) if is_retained(root) => root.contents.clone(),
+        Some(root) if root.contents.archives.values().any(|archive| archive.tier.is_some()) => {
+            return Err(Error::Rejected(format!(
+                "point {} has expired: cancel the restore, and begin another",
+                root.number()
+            )));
+        }
+        Some(_) | None => tier::inherit(context, image, listing.newest.as_ref()).await?,
+    };
+
+    let Some(Root { mut catalog, contents: newest, .. }) = listing.newest else {
+        return write_handover(context, confirmed, number, Catalog::new(number, image.issued_ids()), contents).await;
+    };
     let last_points = [newest.point, catalog.newest_complete.map(|summary| summary.root.number)];
     for abandoned in last_points.into_iter().filter(|point| *point > contents.point).flatten() {
         if catalog.retains(abandoned) {

@@ -108,7 +108,7 @@ async fn upload(context: &Arc<Context>, broker_id: BrokerId, order: Order) -> Re
 /// Also returns the causes for which partitions are outdated. Those keep the archives of `base`.
 fn next_contents(context: &Context, base: &Root, cut: &ClusterCut, mut report: Report) -> (Contents, Vec<Error>) {
     let number = base.number() + 1;
-    let mut contents = Contents::new(number, &cut.image);
+    let mut contents = Contents { point: Some(number), ..Contents::default() };
     let (mut delays, mut by_cause) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
     for topic in cut.image.topics.iter() {
         let is_left_out = context.is_left_out(&cut.image, topic);
@@ -139,9 +139,9 @@ fn next_contents(context: &Context, base: &Root, cut: &ClusterCut, mut report: R
         }
     }
 
-    let packs = base.contents.packs.iter().chain(&report.packs);
-    let is_needed = |root| contents.archives.values().any(|archive| archive.needs_packs_of(root));
-    contents.packs = packs.filter(|pack| is_needed(pack.root)).copied().collect();
+    contents.packs = [&base.contents.packs[..], &report.packs].concat();
+    contents.drop_unused_packs();
+    contents.set_metadata(&cut.image);
 
     delays.extend(by_cause.iter().map(|(cause, names)| Error::Log(format!("{}: {cause}", first_few(names)))));
     delays.sort_by_key(|delay| !delay.is_problem());

@@ -45,8 +45,8 @@ impl Sweeper {
             let problem = match sweep(&owned, &root).await {
                 Ok(missing) if missing.is_empty() => None,
                 Ok(missing) => Some(format!(
-                    "the bucket has lost objects ({}), whose records are uploaded again: check its lifecycle rules, and run \
-                     `ottla backup verify`",
+                    "the bucket has lost objects ({}), whose records are uploaded again if brokers have them: check its lifecycle \
+                     rules, and run `ottla backup verify`",
                     first_few(&missing)
                 )),
                 // The rounds report an outage.

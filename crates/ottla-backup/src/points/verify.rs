@@ -14,7 +14,7 @@ use crate::bucket::Bucket;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Extent, Object, Root, RootKind, root_key};
-use crate::restore::Span;
+use crate::scan::Span;
 use crate::upload::Damage;
 
 /// An object that a root needs.
@@ -41,16 +41,20 @@ impl References {
             Vec::from_iter(root.contents.packs.iter().map(|it| reference(*it, Damage::Packs { root: it.root })));
 
         for (partition, archive) in &root.contents.archives {
-            let damage = Damage::Chunks { partition: *partition, first_root: archive.first_root };
-            all.extend(archive.chunks.iter().map(|chunk| reference(chunk.object, damage)));
-            for &Extent { object, .. } in &archive.pages {
+            let damage_of = |extent: &Extent| match &archive.tier {
+                Some(tier) if extent.offsets.end <= tier.local_start => Damage::Evicted { partition: *partition },
+                Some(_) | None => Damage::Chunks { partition: *partition, first_root: archive.first_root },
+            };
+            all.extend(archive.chunks.iter().map(|chunk| reference(chunk.object, damage_of(chunk))));
+            for page @ &Extent { object, .. } in &archive.pages {
                 let chunks = match known.remove(&object) {
                     Some(chunks) => chunks,
                     None => unless_damaged(bucket.page(object).await)?.ok(),
                 };
-                all.push(Reference { object, damage, is_unreadable: chunks.is_none() });
-                let live = chunks.iter().flatten().filter(|chunk| chunk.offsets.end > archive.offsets.start);
-                all.extend(live.map(|chunk| reference(chunk.object, damage)));
+                all.push(Reference { object, damage: damage_of(page), is_unreadable: chunks.is_none() });
+                let counted = page.chunks_of(chunks.as_deref().unwrap_or_default());
+                let live = counted.iter().filter(|chunk| chunk.offsets.end > archive.offsets.start);
+                all.extend(live.map(|chunk| reference(chunk.object, damage_of(chunk))));
                 self.pages.insert(object, chunks);
             }
         }
@@ -93,8 +97,12 @@ pub(crate) async fn verify(context: &Arc<Context>, point: Option<u64>) -> Result
         if let Entry::Vacant(entry) = images.entry(last_point) {
             entry.insert(bucket.root(last_point).await.and_then(|root| root.image()).unwrap_or_default());
         }
-        let name =
-            if let Damage::Chunks { partition, .. } = damage { name_of(&images[&last_point], partition) } else { None };
+        let name = match damage {
+            Damage::Chunks { partition, .. } | Damage::Evicted { partition } => {
+                name_of(&images[&last_point], partition)
+            }
+            Damage::Packs { .. } => None,
+        };
         let content = format!("records of {}", name.as_deref().unwrap_or("several partitions"));
         result.damaged.push(DamagedObject {
             key: object.key(),

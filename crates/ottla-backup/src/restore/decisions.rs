@@ -9,10 +9,10 @@ use ottla_broker::topics::internal::TRANSACTION_STATE;
 use ottla_coordinator::{TransactionRecord, TransactionState};
 use ottla_records::{TransactionResult, batches};
 
-use super::scan::scan;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{PartitionKey, Root};
+use crate::scan::scan;
 
 /// The producers whose commit was decided at `root`, but not yet in all its partitions.
 pub(super) async fn committing_producers(
@@ -24,9 +24,9 @@ pub(super) async fn committing_producers(
     let Some(topic) = saved.topics.by_name(TRANSACTION_STATE) else { return Ok(BTreeSet::new()) };
     let start_of = |key| root.contents.archives.get(&key).map_or(Offset::ZERO, |archive| archive.offsets.start);
     let keys = topic.indexed_partitions().map(|(index, _)| PartitionKey(topic.topic_id, index));
-    let wanted = keys.map(|key| (key, start_of(key))).collect();
+    let wanted = keys.map(|key| (key, start_of(key)..Offset::MAX)).collect();
 
-    let (mut spans, mut committing) = (scan(context, root, wanted, skipped).await?, BTreeMap::new());
+    let (mut spans, mut committing) = (scan(context, &root.contents, wanted, skipped).await?, BTreeMap::new());
     while let Some(blocks) = spans.try_next().await? {
         for batch in blocks.into_iter().flat_map(|(_, bytes)| batches(bytes)) {
             for record in batch.map_err(unreadable)?.records(i32::MAX as usize) {

@@ -13,10 +13,11 @@ use ottla_storage::{LogConfig, LogDirectory, LogEnvironment, RestoreKey, Restore
 use serde::{Deserialize, Serialize};
 
 use super::decisions::committing_producers;
-use super::scan::{Blocks, scan};
+use super::downloaded;
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::{Archive, PartitionKey, Root};
+use crate::format::{PartitionKey, Root};
+use crate::scan::{Blocks, scan};
 
 const RETRY_MIN: Duration = Duration::from_millis(500);
 const RETRY_MAX: Duration = Duration::from_secs(5);
@@ -52,6 +53,8 @@ struct Filling {
     directory: Arc<LogDirectory>,
     /// The end of its last block, which may lie beyond its last batch.
     reached: Offset,
+    /// True if the point is known to lack some of its records.
+    may_skip: bool,
 }
 
 struct Downloader {
@@ -89,15 +92,16 @@ impl Downloader {
         let root = context.bucket()?.same_root(self.restore.root).await?;
         let targets = self.targets(&root)?;
         let directories = BTreeMap::from_iter(targets.iter().map(|it| (it.directory.id(), it.directory.clone())));
-        let total_bytes: u64 =
-            targets.iter().filter_map(|it| root.contents.archives.get(&it.source)).map(Archive::bytes).sum();
+        let archives = targets.iter().filter_map(|it| root.contents.archives.get(&it.source));
+        let total_bytes: u64 = archives.map(|it| it.bytes_from(downloaded(&self.restore, it).start)).sum();
         self.open(&root, targets, &directories).await?;
 
-        let wanted = BTreeMap::from_iter(self.logs.iter().map(|(key, filling)| (*key, filling.reached)));
-        let left = wanted.iter().filter_map(|(key, from)| Some(root.contents.archives.get(key)?.bytes_from(*from)));
+        let wanted = BTreeMap::from_iter(self.logs.iter().map(|(key, filling)| (*key, filling.reached..Offset::MAX)));
+        let left =
+            wanted.iter().filter_map(|(key, left)| Some(root.contents.archives.get(key)?.bytes_from(left.start)));
         let done_bytes = total_bytes.saturating_sub(left.sum());
         self.update(|it| (it.done_bytes, it.total_bytes) = (done_bytes, total_bytes));
-        let mut spans = scan(&context, &root, wanted, &self.restore.skipped).await?;
+        let mut spans = scan(&context, &root.contents, wanted, &self.restore.skipped).await?;
         while let Some(blocks) = spans.try_next().await? {
             self.append(blocks).await?;
         }
@@ -151,12 +155,15 @@ impl Downloader {
         let Some(disk) = targets.first().map(|target| target.directory.disk().clone()) else { return Ok(()) };
         let environment = LogEnvironment::new(disk, self.context.parts.scope.entropy().clone(), OPEN_SEGMENTS_MAX);
         for Target { source, key, directory, config } in targets {
-            let offsets = root.contents.archives.get(&source).map(|it| it.offsets.clone()).unwrap_or_default();
+            let archive = root.contents.archives.get(&source);
+            let offsets = archive.map(|it| downloaded(&self.restore, it)).unwrap_or_default();
+            let has_missing = archive.and_then(|it| it.tier.as_ref()).is_some_and(|tier| !tier.missing.is_empty());
+            let may_skip = has_missing || !self.restore.skipped.is_empty();
             let (place, environment, now) = (directory.clone(), environment.clone(), self.restore.began_at);
             let opened =
                 self.context.on_worker(move || RestoringLog::open(place, environment, key, config, offsets, now));
             let log = opened.await.map_err(Error::log)?;
-            self.logs.insert(source, Filling { reached: log.next_offset(), log, directory });
+            self.logs.insert(source, Filling { reached: log.next_offset(), log, directory, may_skip });
         }
         Ok(())
     }
@@ -164,7 +171,6 @@ impl Downloader {
     async fn append(&mut self, blocks: Blocks) -> Result<()> {
         let size: u64 = blocks.iter().map(|(block, _)| block.bytes).sum();
         let (mut logs, now) = (std::mem::take(&mut self.logs), self.context.parts.clock.wall());
-        let may_skip = !self.restore.skipped.is_empty();
         let append = move || {
             let appended = blocks.into_iter().try_for_each(|(block, bytes)| {
                 let filling = logs.get_mut(&block.partition).expect("only the blocks of open logs are read");
@@ -173,7 +179,7 @@ impl Downloader {
                     .space_guard()
                     .admit(bytes.len(), now)
                     .map_err(|it| Error::Rejected(it.to_string()))?;
-                let written = filling.write_from(block.offsets.start, may_skip, |log| log.append(bytes));
+                let written = filling.write_from(block.offsets.start, |log| log.append(bytes));
                 filling.reached = block.offsets.end;
                 written.inspect_err(|_| drop(logs.remove(&block.partition)))
             });
@@ -199,11 +205,11 @@ impl Downloader {
 
         let close = |(key, mut filling): (PartitionKey, Filling)| {
             let end = root.contents.archives.get(&key).map_or(Offset::ZERO, |archive| archive.offsets.end);
-            let (committing, may_skip) = (committing.clone(), !skipped.is_empty());
+            let committing = committing.clone();
             let result_of =
                 move |id| if committing.contains(&id) { TransactionResult::Commit } else { TransactionResult::Abort };
             context.on_worker(move || {
-                filling.write_from(end, may_skip, |log| {
+                filling.write_from(end, |log| {
                     if is_single {
                         log.end_transactions(result_of)?;
                     }
@@ -222,12 +228,11 @@ impl Filling {
     fn write_from(
         &mut self,
         offset: Offset,
-        may_skip: bool,
         write: impl FnOnce(&mut RestoringLog) -> ottla_storage::Result<()>,
     ) -> Result<()> {
         let skipped = match self.reached {
             reached if reached >= offset => Ok(()),
-            _ if may_skip => self.log.skip_to(offset),
+            _ if self.may_skip => self.log.skip_to(offset),
             reached => {
                 return Err(Error::Rejected(format!("the point lacks offsets {reached} to {offset} of a partition")));
             }

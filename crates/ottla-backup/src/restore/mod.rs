@@ -4,30 +4,29 @@
 //!   plan ► begin ► every replica downloads its log ► take the bucket over ► one metadata entry creates everything ► brokers install
 //! ```
 //!
-//! - `plan.rs`: chooses the point. `download.rs`: fills the logs of one broker. `scan.rs`: reads archives.
+//! - `plan.rs`: chooses the point. `download.rs`: fills the logs of one broker.
 //! - `emptiness.rs`: rejects a restore of nothing. `decisions.rs`: the results of the transactions that are open in a single topic.
 
 mod decisions;
 mod download;
 mod emptiness;
 mod plan;
-mod scan;
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_admin::backup::{RestorePlan, RestoreProgress, RestoreRequest};
-use ottla_base::{BrokerEpoch, BrokerId, Uuid};
+use ottla_base::{BrokerEpoch, BrokerId, Offset, Uuid};
 use ottla_metadata::{AlterBackup, Import, Restore, RestoreScope};
 use ottla_net::timer;
 
 pub(crate) use self::download::{Download, clean_up, download};
 pub(crate) use self::plan::plan;
-pub(crate) use self::scan::Span;
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::Object;
+use crate::format::{Archive, Object};
 use crate::points::{self, Listing};
 use crate::steps::{self, Step};
 
@@ -62,6 +61,11 @@ pub(crate) async fn begin(context: &Arc<Context>, request: &RestoreRequest) -> R
     }
     context.alter(AlterBackup::BeginRestore(restore)).await?;
     Ok(plan)
+}
+
+/// The offsets of `archive` that `restore` downloads.
+fn downloaded(restore: &Restore, archive: &Archive) -> Range<Offset> {
+    (if restore.keeps_tiers() { archive.local_start() } else { archive.offsets.start })..archive.offsets.end
 }
 
 pub(crate) async fn cancel(context: &Context) -> Result<()> {

@@ -69,7 +69,7 @@ pub(crate) async fn plan(context: &Context, request: &RestoreRequest) -> Result<
         resumed: running.is_some(),
         point: catalog.describe(&root.summary),
         topics: topics.iter().map(|topic| topic.name.to_string()).collect(),
-        bytes: archives.map(|archive| archive.bytes()).sum(),
+        bytes: archives.map(|archive| archive.bytes_from(super::downloaded(&restore, archive).start)).sum(),
         warnings,
     };
     Ok((plan, restore))

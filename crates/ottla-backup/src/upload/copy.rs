@@ -5,6 +5,8 @@
 //! An archive of a compacted log is continued only with batches that no compaction has touched, or it might keep a value and lack its
 //! tombstone. Otherwise the log is copied from its start, in one round and with compaction paused. The leader compacts only what is
 //! uploaded, which makes that rare.
+//!
+//! A new copy of a tiered partition begins at its local start, and takes the older records over from the former archive.
 
 use std::sync::Arc;
 
@@ -12,12 +14,13 @@ use ottla_base::{Offset, fnv1a};
 use ottla_net::timer;
 use ottla_replica::Pin;
 
+use super::evicted::evicted_part;
 use super::source::{Batches, Relation, Source};
 use super::writer::{Draft, Writer};
 use super::{BACKLOG, Damage, Order};
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::{Archive, Tail};
+use crate::format::{Archive, Tail, Tier};
 
 const MINUTE_MS: u64 = 60_000;
 
@@ -39,6 +42,8 @@ pub(super) struct Copier<'a> {
     pub(super) chores_until: timer::Instant,
     /// True once the former archive is known to have records that the log has lost.
     pub(super) has_lost: bool,
+    /// The end of the records that must be in chunks after this round, however long that takes.
+    pub(super) chunks_until: Offset,
 }
 
 impl Copier<'_> {
@@ -50,9 +55,9 @@ impl Copier<'_> {
             return Ok(Archive::empty(cut.offsets.end, self.writer.root, self.order.now));
         }
 
-        if let Some(base) = base.filter(|base| !base.offsets.is_empty() && base.offsets.end > cut.offsets.start) {
+        if let Some(base) = base.filter(|base| self.may_continue(base)) {
             let mut archive = base.clone();
-            archive.trim(cut.offsets.start);
+            archive.trim(cut.tiered_from.unwrap_or(cut.offsets.start));
             archive.is_compacted |= self.source.is_compacted();
             let relation = self.source.relation_to(self.context, &archive).await?;
             if relation == Relation::Continues && !self.needs_new_copy(&archive) && self.extend(&mut archive).await? {
@@ -66,9 +71,25 @@ impl Copier<'_> {
 
         cut.pin.limit_compaction(Offset::ZERO);
         let mut archive = Archive::empty(cut.offsets.start, self.writer.root, self.order.now);
+        if let Some(start) = cut.tiered_from {
+            archive = evicted_part(self.context.bucket()?, base, start, archive).await?;
+            self.has_lost |=
+                base.is_some_and(|base| base.stable_end.max(start) < base.offsets.end.min(cut.offsets.start));
+            // Replicas may be evicting what the former archive has.
+            self.chunks_until = base.filter(|base| base.tier.is_some()).map_or(Offset::ZERO, |base| base.stable_end);
+        }
         archive.is_compacted = self.source.is_compacted();
         self.extend(&mut archive).await?;
         Ok(archive)
+    }
+
+    /// True if the log has all that it takes to continue `base`, unless the two differ.
+    fn may_continue(&self, base: &Archive) -> bool {
+        let local_start = self.source.cut.offsets.start;
+        match self.source.cut.tiered_from {
+            Some(start) if start < local_start => base.stable_end >= local_start,
+            Some(_) | None => !base.offsets.is_empty() && base.offsets.end > local_start,
+        }
     }
 
     /// The pin that keeps compaction away from the records that the next round has to read.
@@ -85,7 +106,10 @@ impl Copier<'_> {
         let has_doubled = archived > 2 * local + self.writer.block_bytes() as u64;
         let is_old = self.order.now.0.abs_diff(archive.copied_at.0) > COPY_AGE_MAX_MS && archived > local;
         let damage = Damage::Chunks { partition: self.source.key, first_root: archive.first_root };
+        // A former leader may have deleted records that this one has, and is going to evict.
+        let lacks_head = self.source.cut.tiered_from.is_some_and(|start| start < archive.offsets.start);
         self.order.damage.contains(&damage)
+            || lacks_head
             || (archive.is_compacted && (has_doubled || is_old) && timer::now() < self.chores_until)
     }
 
@@ -99,7 +123,8 @@ impl Copier<'_> {
             new.push(batches);
         }
 
-        if archive.offsets.end == end && !self.is_tail_due(archive, bytes) {
+        let is_needed = self.chunks_until.max(self.context.tiers.wanted_end(self.source.key)) > archive.stable_end;
+        if archive.offsets.end == end && !is_needed && !self.is_tail_due(archive, bytes) {
             self.pack(archive, new).await?;
         } else if !self.write_chunks(archive, from, new).await? {
             return Ok(false);
@@ -109,6 +134,9 @@ impl Copier<'_> {
         losses.retain(|lost| lost.end > from && (archive.first_root == self.writer.root || lost.start >= from));
         archive.losses.extend(losses.into_iter().filter(|lost| lost.start < archive.offsets.end));
         archive.leader_epoch = self.source.cut.leader_epoch;
+        let local_start = self.source.cut.offsets.start;
+        archive.tier =
+            self.source.cut.tiered_from.map(|_| Tier { local_start, ..archive.tier.take().unwrap_or_default() });
         Ok(true)
     }
 
@@ -178,7 +206,9 @@ impl Copier<'_> {
         }
 
         let must_finish = archive.is_compacted && archive.first_root == self.writer.root;
-        while archive.offsets.end < self.source.cut.offsets.end && (must_finish || timer::now() < self.deadline) {
+        while archive.offsets.end < self.source.cut.offsets.end
+            && (must_finish || archive.offsets.end < self.chunks_until || timer::now() < self.deadline)
+        {
             let Some(batches) = self.read_next(archive, chunk.bytes).await? else { return Ok(false) };
             self.add(archive, &mut chunk, batches).await?;
         }
@@ -197,10 +227,10 @@ impl Copier<'_> {
 
     async fn seal(&mut self, archive: &mut Archive, mut chunk: Draft) -> Result<()> {
         let Some(offsets) = chunk.offsets() else { return Ok(()) };
-        if chunk.has_transactions {
-            chunk.index.aborts = self.source.aborts(self.context, offsets.clone()).await?;
-        }
+        // A transaction may span a chunk without a batch in it.
+        chunk.index.aborts = self.source.aborts(self.context, offsets.clone()).await?;
         chunk.index.last_stable_offset = Some(self.source.cut.last_stable_offset);
+        archive.stable_end = archive.stable_end.max(offsets.end.min(self.source.cut.last_stable_offset));
         archive.chunks.push(self.writer.write_chunk(chunk, offsets).await?);
         Ok(())
     }

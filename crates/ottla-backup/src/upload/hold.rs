@@ -75,7 +75,7 @@ pub(crate) fn release(context: &Arc<Context>, cut_id: Uuid) -> Result<Held> {
     }
 
     let replicas = context.parts.partitions.replicas().all();
-    let mut held = Held::from_iter(replicas.iter().map(|partition| (Source::key_of(partition), None)));
+    let mut held = Held::from_iter(replicas.iter().map(|partition| (PartitionKey::of(partition), None)));
     let leader = context.leader.lock();
     let cut = leader.cut.as_ref().filter(|cut| cut.cut_id == cut_id).ok_or_else(timed_out)?;
     held.extend(cut.sources.iter().map(|source| (source.key, Some(source.cut.leader_epoch))));

@@ -1,8 +1,10 @@
 //! A leader's part in a round: it cuts its partitions, and brings their archives up to the cut.
 //!
 //! - `hold.rs`: cuts them. `source.rs`: reads one. `copy.rs`: decides what its archive gets. `writer.rs`: builds and uploads objects.
+//! - `evicted.rs`: the part of an archive that outlasts a new copy.
 
 mod copy;
+mod evicted;
 mod hold;
 mod source;
 mod writer;
@@ -11,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Timestamp, TopicId, Uuid};
+use ottla_base::{Offset, Timestamp, TopicId, Uuid};
 use ottla_metadata::RootId;
 use ottla_net::{Task, timer};
 use serde::{Deserialize, Serialize};
@@ -63,6 +65,8 @@ pub(crate) enum Damage {
     Chunks { partition: PartitionKey, first_root: u64 },
     /// Some in the packs of `root`.
     Packs { root: u64 },
+    /// Some that the leader has evicted, and so cannot upload again.
+    Evicted { partition: PartitionKey },
 }
 
 /// The result of an [`Order`]. A root takes all of it or nothing, because the packs have blocks of all its archives.
@@ -85,6 +89,7 @@ impl Damage {
                 contents.archives.get(&partition).is_some_and(|archive| archive.first_root == first_root)
             }
             Damage::Packs { root } => contents.packs.iter().any(|pack| pack.root == root),
+            Damage::Evicted { .. } => false,
         }
     }
 }
@@ -121,6 +126,7 @@ pub(crate) async fn run(context: Arc<Context>, order: Order) -> Result<Report> {
             deadline,
             chores_until,
             has_lost: false,
+            chunks_until: Offset::ZERO,
         };
         match copier.copy(bases.get(&key)).await {
             Ok(archive) => {

@@ -35,7 +35,6 @@ pub(super) struct Batches {
     pub(super) last: Option<LastBatch>,
     /// The number of offsets without a record, as after a compaction or a loss.
     pub(super) holes: i64,
-    pub(super) has_transactions: bool,
 }
 
 /// The relation of a log to its archive.
@@ -57,13 +56,9 @@ impl Source {
     ) -> Result<Source, ottla_replica::Error> {
         Ok(Source {
             cut: partition.take_cut(hold, may_block)?,
-            key: Source::key_of(partition),
+            key: PartitionKey::of(partition),
             partition: partition.clone(),
         })
-    }
-
-    pub(super) fn key_of(partition: &Partition) -> PartitionKey {
-        PartitionKey(partition.topic_id(), partition.topic_partition().partition)
     }
 
     pub(super) fn is_compacted(&self) -> bool {
@@ -88,12 +83,12 @@ impl Source {
             .collect())
     }
 
-    /// Compares the log with an archive that ends above its start. Within a leader epoch, a log only grows.
+    /// Compares the log with an archive that ends at its start or later. Within a leader epoch, a log only grows.
     pub(super) async fn relation_to(&self, context: &Context, archive: &Archive) -> Result<Relation> {
         if self.cut.offsets.end < archive.offsets.end {
             return Ok(Relation::Diverges);
         }
-        if self.cut.leader_epoch == archive.leader_epoch {
+        if self.cut.leader_epoch == archive.leader_epoch || self.cut.offsets.start == archive.offsets.end {
             return Ok(Relation::Continues);
         }
         let archive = archive.clone();
@@ -134,8 +129,7 @@ impl Source {
     fn read_block(&self, Range { start, end }: Range<Offset>, bytes_max: usize) -> Result<Batches> {
         let block =
             Block { partition: self.key, offsets: start..start, bytes: 0, crc: 0, max_timestamp: Timestamp::NONE };
-        let mut read =
-            Batches { block, parts: Vec::new(), epochs: Vec::new(), last: None, holes: 0, has_transactions: false };
+        let mut read = Batches { block, parts: Vec::new(), epochs: Vec::new(), last: None, holes: 0 };
         while read.block.offsets.end < end && read.block.bytes as usize <= bytes_max / 2 {
             let Read { bytes, .. } =
                 self.read_segment(read.block.offsets.end..end, bytes_max - read.block.bytes as usize)?;
@@ -191,7 +185,6 @@ impl Batches {
             if self.last.replace(identity(&header)).is_none_or(|last| last.leader_epoch != header.leader_epoch) {
                 self.epochs.push((header.leader_epoch, header.base_offset));
             }
-            self.has_transactions |= header.attributes.is_transactional();
             block.offsets.end = header.next_offset();
             block.max_timestamp = block.max_timestamp.max(header.max_timestamp);
         }

@@ -39,14 +39,12 @@ pub(super) struct Draft {
     pub(super) index: Index,
     parts: Vec<Bytes>,
     pub(super) bytes: u64,
-    pub(super) has_transactions: bool,
 }
 
 impl Draft {
     pub(super) fn add_to_chunk(&mut self, mut batches: Batches) {
         self.index.epochs.append(&mut batches.epochs);
         self.index.epochs.dedup_by_key(|(epoch, _)| *epoch);
-        self.has_transactions |= batches.has_transactions;
         self.add(batches);
     }
 
@@ -106,8 +104,9 @@ impl Writer {
         if let Some(last) = archive.pages.last() {
             match self.context.bucket()?.page(last.object).await {
                 Ok(earlier) if earlier.len() < PAGE_CHUNKS_MAX => {
+                    chunks = last.chunks_of(&earlier);
+                    chunks.retain(|chunk| chunk.offsets.end > archive.offsets.start);
                     archive.pages.pop();
-                    chunks.extend(earlier.into_iter().filter(|chunk| chunk.offsets.end > archive.offsets.start));
                 }
                 // The sweep finds a damaged one.
                 Ok(_) | Err(Error::Damaged { .. }) => {}

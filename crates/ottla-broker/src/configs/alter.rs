@@ -19,7 +19,7 @@ use ottla_settings::{Alteration, Operation, Owner};
 
 use super::loggers::alter_loggers;
 use super::request::{Mode, Operations, ResourceRequest, Target};
-use super::{ConfigManager, authorize, dead_letters, deletion, invalid, queue_settings, tls};
+use super::{ConfigManager, authorize, dead_letters, deletion, invalid, queue_settings, tiering, tls};
 use crate::audit::settle;
 use crate::error::Failure;
 use crate::topics::internal::QUEUE_STATE;
@@ -30,7 +30,7 @@ const TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The settings of all brokers that [`Mode::Replace`] leaves alone unless they are named. Kafka has them in each node's
 /// file, does not delete them, or does not know them, so no client means to.
-const KEPT: [&str; 12] = [
+const KEPT: [&str; 14] = [
     "auto.balance.moves",
     "auto.balance.status",
     "default.replication.factor",
@@ -40,8 +40,10 @@ const KEPT: [&str; 12] = [
     "min.insync.replicas",
     "num.partitions",
     "recovered.at",
+    "recovered.point",
     "recovered.start.counters",
     "schema.registry.id.min",
+    "tiering.enable",
     "unclean.leader.election.enable",
 ];
 
@@ -178,11 +180,13 @@ impl Plan {
         check_queue_state_stays_compacted(&resource, &based_on, &alteration)?;
         if owner == Owner::Cluster {
             check_maintained_stay(&based_on, &alteration)?;
+            tiering::check_cluster(&image, &manager.config.live().get(), &alteration)?;
             deletion::record_resumption(&image, &mut alteration, manager.clock.wall());
         }
         if let ConfigResource::Topic(name) = &resource
             && let Some(topic) = image.topics.by_name(name.as_str())
         {
+            tiering::check_topic(&manager.config.layers(), topic, &alteration)?;
             deletion::resume_with_policy(&manager.config.layers(), topic, &operations, &mut alteration);
         }
         if owner == Owner::Topic {

@@ -11,6 +11,7 @@ mod deletion;
 mod loggers;
 mod queue_settings;
 pub mod request;
+mod tiering;
 mod tls;
 
 use std::sync::Arc;

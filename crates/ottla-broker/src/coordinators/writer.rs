@@ -94,6 +94,9 @@ fn rejection(error: Error) -> AppendError {
         | Error::Mirrored
         | Error::LogEndMoved
         | Error::WouldBlock
+        | Error::Downloading
+        | Error::BucketUnavailable(_)
+        | Error::LogStartNotRecorded
         | Error::OffsetOutOfRange { .. }
         | Error::OffsetNotAvailable { .. } => {
             tracing::error!(code = "coordinator-write-failed", %error, "failed to append to coordinator partition");

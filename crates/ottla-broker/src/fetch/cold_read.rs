@@ -16,8 +16,15 @@ use super::{PartitionProgress, PartitionResult, PendingFetch};
 const READ_PER_APPENDED: u64 = 8;
 
 impl PendingFetch {
-    /// Reads the partitions whose data is not in memory, on workers.
+    /// Reads the partitions whose data is not in memory.
     pub async fn read_cold_partitions(&mut self) {
+        self.read_from_disk().await;
+        if self.partitions.iter().any(PartitionProgress::is_downloading) {
+            Box::pin(self.wait_for_bucket()).await;
+        }
+    }
+
+    pub(super) async fn read_from_disk(&mut self) {
         let mut bytes_before = 0;
         let mut pause = Duration::ZERO;
         let mut growths = Vec::new();

@@ -9,6 +9,7 @@
 //! have sessions of their own (`follower_session.rs`).
 
 mod cold_read;
+mod download;
 mod ended_waits;
 mod follower_session;
 mod record_loader;
@@ -28,8 +29,9 @@ use ottla_security::acl::{Resource, Rights};
 use ottla_storage::Access;
 
 use crate::error::Failure;
-use crate::{Authorization, BrokerParts, Partitions, wire};
+use crate::{Authorization, BrokerConfig, BrokerParts, Partitions, wire};
 
+pub use download::wait_for_download;
 pub use follower_session::{FollowerQuery, FollowerSession};
 pub(crate) use record_loader::RecordLoader;
 pub use session::RequestedTopic;
@@ -45,6 +47,7 @@ pub struct FetchState {
     partitions: Partitions,
     authorization: Arc<Authorization>,
     workers: Arc<dyn Workers>,
+    config: BrokerConfig,
 }
 
 impl FetchState {
@@ -56,6 +59,7 @@ impl FetchState {
             partitions: parts.partitions.clone(),
             authorization: parts.authorization.clone(),
             workers: parts.workers.clone(),
+            config: parts.config.clone(),
         }
     }
 }
@@ -158,6 +162,8 @@ enum PartitionResult {
     Unread(Unread),
     /// The data is not in memory, and has not been read yet.
     Cold,
+    /// The data is only in the bucket, and has not arrived yet.
+    Downloading,
 }
 
 /// The progress of one partition of the request.
@@ -251,7 +257,7 @@ impl PendingFetch {
         partition.check_leader_epoch(terms.leader_epoch).ok()?;
         Some(NearerReplica {
             broker_id: partition.preferred_read_replica(terms.from, is_near)?,
-            log_start_offset: partition.log().log_start_offset(),
+            log_start_offset: partition.log_start_offset(),
             last_stable_offset: partition.last_stable_offset(),
             high_watermark: partition.high_watermark(),
         })
@@ -266,10 +272,12 @@ impl PendingFetch {
         self.bytes >= self.terms.bytes_min || self.partitions.iter().any(|partition| is_due(&partition.result))
     }
 
-    /// Returns true if a worker has to read the data of some partition.
+    /// Returns true if the data of some partition has to come from the disk or the bucket.
     #[inline]
     pub fn has_cold_partitions(&self) -> bool {
-        self.partitions.iter().any(|partition| matches!(partition.result, PartitionResult::Cold))
+        self.partitions
+            .iter()
+            .any(|partition| matches!(partition.result, PartitionResult::Cold | PartitionResult::Downloading))
     }
 
     /// Reads the partitions again whose indexes fulfil `is_due`.
@@ -283,7 +291,7 @@ impl PendingFetch {
     pub fn last_read(&self, index: usize) -> Option<&ReadResult> {
         match &self.partitions[index].result {
             PartitionResult::Read(read) => Some(read),
-            PartitionResult::Unread(_) | PartitionResult::Cold => None,
+            PartitionResult::Unread(_) | PartitionResult::Cold | PartitionResult::Downloading => None,
         }
     }
 
@@ -344,7 +352,9 @@ impl PendingFetch {
                 Ok(read)
             }
             PartitionResult::Unread(cause) => Err(cause),
-            PartitionResult::Cold => unreachable!("cold partitions are read before the response"),
+            PartitionResult::Cold | PartitionResult::Downloading => {
+                unreachable!("cold partitions are read before the response")
+            }
         })
     }
 }
@@ -354,6 +364,7 @@ impl PartitionResult {
         match read {
             Ok(read) => PartitionResult::Read(read),
             Err(error) if error.is_not_in_memory() => PartitionResult::Cold,
+            Err(ottla_replica::Error::Downloading) => PartitionResult::Downloading,
             Err(error) => PartitionResult::Unread(Unread::Failed(error.into())),
         }
     }
@@ -361,7 +372,7 @@ impl PartitionResult {
     fn bytes(&self) -> usize {
         match self {
             PartitionResult::Read(read) => read.records.len(),
-            PartitionResult::Unread(_) | PartitionResult::Cold => 0,
+            PartitionResult::Unread(_) | PartitionResult::Cold | PartitionResult::Downloading => 0,
         }
     }
 
@@ -371,7 +382,10 @@ impl PartitionResult {
             PartitionResult::Read(read) if read.reaches_end && read.records.is_empty() && read.diverging.is_none() => {
                 Some(wait.until(read.high_watermark + 1))
             }
-            PartitionResult::Read(_) | PartitionResult::Unread(_) | PartitionResult::Cold => None,
+            PartitionResult::Read(_)
+            | PartitionResult::Unread(_)
+            | PartitionResult::Cold
+            | PartitionResult::Downloading => None,
         }
     }
 
@@ -385,7 +399,7 @@ impl PartitionResult {
         match self {
             PartitionResult::Read(read) => read.diverging.is_some(),
             PartitionResult::Unread(_) => true,
-            PartitionResult::Cold => false,
+            PartitionResult::Cold | PartitionResult::Downloading => false,
         }
     }
 }

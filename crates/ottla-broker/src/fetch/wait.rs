@@ -40,7 +40,7 @@ impl PendingFetch {
         let query = partition.query.as_ref()?;
         let seen = match &partition.result {
             PartitionResult::Read(read) => read.high_watermark,
-            PartitionResult::Unread(_) | PartitionResult::Cold => query.terms.from,
+            PartitionResult::Unread(_) | PartitionResult::Cold | PartitionResult::Downloading => query.terms.from,
         };
         let wait = partition.wait.take()?.until(seen + 1);
         Some(async move {

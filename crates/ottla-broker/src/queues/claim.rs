@@ -40,6 +40,10 @@ const CUT_DECODED_BYTES_MAX: usize = 16 << 20;
 /// The records that an ordered queue takes in at a time, so that one read finds many keys.
 const ORDERED_INTAKE: u64 = 512;
 
+/// The error of a read whose records the next claim may get, or find deleted: the log start has moved, another claim has used up the
+/// read-ahead, or they are being downloaded from the bucket.
+const TRY_AGAIN: ErrorCode = ErrorCode::OffsetOutOfRange;
+
 /// The limits of one claim.
 pub(super) struct ClaimTerms {
     /// The queue's policy, and the place at which it is created if it does not exist; `None` if it must exist.
@@ -130,7 +134,10 @@ impl Claim {
     /// Reserves, reads and grants records. Blocks.
     pub(super) fn fill(mut self, terms: &ClaimTerms) -> Result<Claim, Failure> {
         if self.read_ahead.is_none() && self.with_queue(|_, _| ()).is_none() {
-            self.create_queue(terms)?;
+            match self.create_queue(terms) {
+                Err(failure) if failure.code == TRY_AGAIN => return Ok(self),
+                created => created?,
+            }
         }
         follow_log_start(&self.leader, &self.group_id);
         let ticket = self.ticket;
@@ -147,8 +154,7 @@ impl Claim {
             self.reserved.first().and_then(|first| self.with_queue(|queue, _| queue.suspicion(first.start))?);
         let mut scan = Scan::default();
         match self.read(terms, &mut scan) {
-            // The log start has moved, or another claim has used up the read-ahead. The next claim finds that out.
-            Err(failure) if failure.code == ErrorCode::OffsetOutOfRange => (),
+            Err(failure) if failure.code == TRY_AGAIN => (),
             Err(failure) if self.record_count == 0 => return Err(failure),
             // The next claim meets the error again.
             Ok(()) | Err(_) => (),
@@ -196,7 +202,10 @@ impl Claim {
         claim.reserved = held.iter().map(|it| it.offsets.clone()).collect();
 
         let mut scan = Scan::default();
-        claim.read(&terms, &mut scan)?;
+        // The take retries after this error.
+        let retriable =
+            |failure: Failure| if failure.code == TRY_AGAIN { ErrorCode::OffsetNotAvailable.into() } else { failure };
+        claim.read(&terms, &mut scan).map_err(retriable)?;
         held.iter_mut().for_each(|it| it.offsets.end = it.offsets.end.min(scan.end));
         held.retain(|it| !it.offsets.is_empty());
         Ok((std::mem::take(&mut claim.batches).freeze(), held))
@@ -227,9 +236,9 @@ impl Claim {
     }
 
     fn create_queue(&self, terms: &ClaimTerms) -> Result<(), Failure> {
-        let find = |lookup| {
-            self.leader.partition.find_offset(lookup, isolation_of(&terms.policy), Some(self.leader.leader_epoch))
-        };
+        let (partition, isolation) = (&self.leader.partition, isolation_of(&terms.policy));
+        let find =
+            |lookup| partition.find_offset(lookup, isolation, Some(self.leader.leader_epoch)).map_err(failure_of);
         // A queue that replaces a lost one must not skip its jobs, which retention would then delete.
         let may_replace_lost = (terms.is_deletion_paused || self.leader.may_lack_queues.load(Ordering::Relaxed))
             && self.leader.partition.config().queue.retains_until_finished;
@@ -345,12 +354,10 @@ impl Claim {
         terms: &ClaimTerms,
     ) -> Result<(Vec<Batch>, Vec<AbortedTxn>), Failure> {
         if let Some(read_ahead) = &self.read_ahead {
-            return Ok((
-                read_ahead.batches_of(offsets).ok_or(ErrorCode::OffsetOutOfRange)?,
-                read_ahead.aborted.clone(),
-            ));
+            return Ok((read_ahead.batches_of(offsets).ok_or(TRY_AGAIN)?, read_ahead.aborted.clone()));
         }
-        let (bytes, aborted) = self.leader.partition.read_batches(offsets, bytes_max, isolation_of(&terms.policy))?;
+        let read = self.leader.partition.read_batches(offsets, bytes_max, isolation_of(&terms.policy));
+        let (bytes, aborted) = read.map_err(failure_of)?;
         if bytes.is_empty() {
             return Err(ErrorCode::OffsetNotAvailable.into());
         }
@@ -422,6 +429,10 @@ impl Drop for Claim {
             self.leader.write().request();
         }
     }
+}
+
+fn failure_of(error: ottla_replica::Error) -> Failure {
+    if let ottla_replica::Error::Downloading = error { TRY_AGAIN.into() } else { error.into() }
 }
 
 /// Joins adjacent ranges that are otherwise equal.

@@ -251,7 +251,7 @@ fn apply(
     let change =
         |work: &dyn Fn(&mut Queue)| leader.with_queue(group_id, |queue, _| work(queue)).map(|()| QueueReply::Done);
     let reset = |start: Offset, is_forced: bool| {
-        let start = start.max(leader.partition.log().log_start_offset());
+        let start = start.max(leader.partition.log_start_offset());
         leader.rewind(group_id, start, |queues: &mut PartitionQueues, now| {
             if is_forced || queues.get_mut(group_id).is_none() {
                 queues.reset(group_id, start, policy, now);
@@ -325,7 +325,7 @@ fn reopen(leader: &LeaderQueues, group_id: &str, offsets: Vec<Offset>) -> Result
             return Err(ErrorCode::PolicyViolation.into());
         }
         // Retention has not been waiting for these records until now.
-        let found = found.split_off(&partition.log().log_start_offset());
+        let found = found.split_off(&partition.log_start_offset());
         found.iter().for_each(|(offset, mark)| queue.reopen(*offset, *mark));
         let missing = offsets.into_iter().filter(|offset| !found.contains_key(offset)).collect();
         Ok(Some(QueueReply::Reopened { missing }))
@@ -335,11 +335,13 @@ fn reopen(leader: &LeaderQueues, group_id: &str, offsets: Vec<Offset>) -> Result
 /// Returns false if the record at `offset`, which is below the high watermark, was deleted, compacted or lost.
 pub(super) fn has_record(partition: &Partition, offset: Offset) -> Result<bool, Failure> {
     let is_in_log = partition.log().locate(offset..offset + 1)?.is_some();
-    if !is_in_log || partition.config().log.compaction.is_none() {
+    let is_certain = !is_in_log || partition.config().log.compaction.is_none();
+    if is_certain && !partition.evicted_offsets().contains(&offset) {
         return Ok(is_in_log);
     }
     let (bytes, _) = partition.read_batches(offset..offset + 1, 0, Isolation::ReadUncommitted)?;
-    let mut records = batches(bytes).flatten().flat_map(|batch| batch.records(usize::MAX)).flatten();
+    let batches = batches(bytes).flatten().filter(|batch| !batch.header().attributes.is_control());
+    let mut records = batches.flat_map(|batch| batch.records(usize::MAX)).flatten();
     Ok(records.any(|record| record.offset == offset))
 }
 

@@ -122,7 +122,7 @@ fn state_of_no_job(
     if !written.contains(&offset) {
         return Ok(Some(JobState::Missing));
     }
-    if offset < partition.log().log_start_offset() {
+    if offset < partition.log_start_offset() {
         return Ok(None);
     }
     // The outcome of an open transaction is not known yet.

@@ -41,7 +41,7 @@ pub(super) fn read_keys(leader: &LeaderQueues, group_id: &str) -> Result<bool, F
 
 /// The keys of the first records of `wanted`, or of all.
 fn keys_of(partition: &Partition, wanted: Range<Offset>, isolation: Isolation) -> Result<Keys, Failure> {
-    let log_start_offset = partition.log().log_start_offset();
+    let log_start_offset = partition.log_start_offset();
     if wanted.start < log_start_offset {
         // A member may still hold a record that the log has lost.
         return Ok(Keys { offsets: wanted.start..log_start_offset, hashes: Vec::new() });

@@ -80,7 +80,7 @@ impl SkippedCount {
 
 /// Drops the records of a group's queue that the log no longer has.
 pub(super) fn follow_log_start(leader: &LeaderQueues, group_id: &str) {
-    let log_start_offset = leader.partition.log().log_start_offset();
+    let log_start_offset = leader.partition.log_start_offset();
     if leader.partition.is_mirrored() {
         return skip_deleted(leader, group_id, log_start_offset);
     }
@@ -131,7 +131,7 @@ pub(super) fn report_loss(leader: &LeaderQueues, group_id: &str, records: u64, l
 pub(super) fn measure(leader: &LeaderQueues, group_id: &str) -> Result<Option<Measurement>, Failure> {
     let partition = &*leader.partition;
     let rewinds = leader.rewinds();
-    let log_start_offset = partition.log().log_start_offset();
+    let log_start_offset = partition.log_start_offset();
     follow_log_start(leader, group_id);
 
     let now = leader.now().wall;
@@ -144,7 +144,7 @@ pub(super) fn measure(leader: &LeaderQueues, group_id: &str) -> Result<Option<Me
         // The count fits the snapshot only if no reset and no deletion has come between them.
         if let Some(count) = count
             && leader.rewinds() == rewinds
-            && partition.log().log_start_offset() == log_start_offset
+            && partition.log_start_offset() == log_start_offset
         {
             let baseline = count.cast_signed() - queue.skipped_balance;
             skipped = Some(SkippedCount { baseline, delayed_from, rewinds, log_start_offset });
@@ -261,7 +261,7 @@ fn count_delayed(
 
     let (true, Some(pending), Some(unread), Some(not_due)) = (has_all_skipped, pending, unread, not_due) else {
         // The index is incomplete or being rebuilt, so any record from `delayed_from` on may be unfinished.
-        status.start_offset = status.start_offset.min(delayed_from.max(partition.log().log_start_offset()));
+        status.start_offset = status.start_offset.min(delayed_from.max(partition.log_start_offset()));
         return Ok(None);
     };
 

@@ -84,7 +84,7 @@ pub(super) async fn publish_statuses(host: &Arc<Queues>, leader: &Arc<LeaderQueu
         leader.write().request();
 
         let inputs = Inputs {
-            log_start_offset: leader.partition.log().log_start_offset(),
+            log_start_offset: leader.partition.log_start_offset(),
             high_watermark: leader.partition.high_watermark(),
             metadata_offset: host.cluster.image().metadata_offset,
             writes_begun: leader.writes_begun(),

@@ -118,14 +118,14 @@ fn bounds(partition: &Partition, probe: &Probe, tails: &VoidTails) -> Position {
     let config = partition.config();
     let deletes = config.log.delete_old_segments;
     Position {
-        start: partition.log().log_start_offset().0,
+        start: partition.log_start_offset().0,
         end: partition.high_watermark().0,
         retention_ms: config.log.retention_ms.filter(|_| deletes),
         retention_bytes: config.log.retention_bytes.filter(|_| deletes),
         void_offsets: tails.skip(id_of(partition), committed) - committed,
         markers: partition
             .promotion_markers()
-            .count_in(committed.max(partition.log().log_start_offset())..partition.high_watermark()),
+            .count_in(committed.max(partition.log_start_offset())..partition.high_watermark()),
         is_shallow: true,
         is_stale: partition.leader_epoch().is_err(),
         ..Position::default()
@@ -140,6 +140,11 @@ fn read(partition: &Partition, probe: &Probe, tails: &VoidTails) -> Position {
     let committed = Offset(probe.committed);
     let log = partition.log();
     let from = committed + bounds.void_offsets;
+    // The time of an evicted record would take a download.
+    let evicted = partition.evicted_offsets();
+    if from.max(evicted.start) < evicted.end {
+        return bounds;
+    }
     let Ok(unread) = log.locate_committed(from..Offset(bounds.end)) else { return bounds };
     if unread.is_none() {
         tails.add(id_of(partition), from.max(log.log_start_offset())..Offset(bounds.end));

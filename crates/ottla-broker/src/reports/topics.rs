@@ -27,7 +27,7 @@ pub(super) fn report(reports: &Reports, rights: &Rights, selection: &Selection) 
         for led in replicas.iter().filter(|replica| replica.leader_epoch().is_ok()) {
             let bytes = led.log().size_in_bytes();
             report.bytes += bytes;
-            report.records += (led.high_watermark().0 - led.log().log_start_offset().0).max(0);
+            report.records += (led.high_watermark().0 - led.log_start_offset().0).max(0);
             report
                 .partitions
                 .extend((*selection != Selection::All).then_some((led.topic_partition().partition.0, bytes)));

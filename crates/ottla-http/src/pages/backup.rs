@@ -65,6 +65,7 @@ fn tiles(status: &BackupStatus) -> Markup {
             (tile("State", badge(tone, status.state.to_string())))
             (tile("Age of the newest point", or_dash(status.age_ms.map(|ms| span(ms as f64 / 1000.0)))))
             (tile("Size", or_dash(status.newest_point.as_ref().map(|point| size(point.bytes)))))
+            @if let Some(bytes) = status.tiered_bytes { (tile("Only in the bucket", size(bytes))) }
             (tile("Interval", exact_span(Duration::from_millis(status.interval_ms))))
             (tile("Retention", or_dash(status.retention_ms.map(|ms| exact_span(Duration::from_millis(ms))))))
         }

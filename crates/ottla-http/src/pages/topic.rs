@@ -56,7 +56,12 @@ const COLUMNS: [Column<Partition>; 6] = [
         label: "Start offset",
         class: "number wide",
         order: |one, other| highest_first(one.description.start_offset, other.description.start_offset),
-        cell: |partition, _| or_dash(partition.description.start_offset),
+        cell: |partition, _| {
+            html! {
+                (or_dash(partition.description.start_offset))
+                @if let Some(local) = partition.description.local_start_offset { " " span.faint { "(on disk from " (local) ")" } }
+            }
+        },
     },
     Column {
         key: "end",

@@ -42,7 +42,7 @@ use ottla_base::Entropy;
 pub use acls::{CreateAcls, DeleteAcls};
 pub use adoption::{AdoptPartitions, AdoptedLog};
 pub use alter_configs::{AlterConfigs, ConfigChange, ResourceChange};
-pub use backup::{AlterBackup, Import};
+pub use backup::{AlterBackup, Import, LogStartChange, LogStartMove};
 pub use balance::{Balance, BalanceAction, BalancingMove};
 pub use brokers::{
     RaiseStartCounter, RegisterBroker, RegisterController, RegisteredBroker, UnregisterBroker, UnregisterController,

@@ -124,7 +124,10 @@ impl Rebuild {
             records.push(Record::Config(ConfigRecord { resource: resource.clone(), name, value: Some(value) }));
         }
         records.iter().for_each(|record| image.apply_record(record));
-        image.topics.get_mut(topic_id).expect("it was just added").mirror = old.and_then(|old| old.mirror.clone());
+        let added = image.topics.get_mut(topic_id).expect("it was just added");
+        if let Some(old) = old {
+            (added.mirror, added.log_starts) = (old.mirror.clone(), old.log_starts.clone());
+        }
     }
 }
 

@@ -1,12 +1,13 @@
 //! Topics and their partitions, as an image holds them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionIndex, Timestamp, TopicId, TopicName};
 
 use super::Configs;
 use super::shards::Shards;
-use crate::{Candidate, LeaderRecoveryState, TopicMirror};
+use crate::{Candidate, LeaderRecoveryState, LogStart, TopicMirror};
 
 /// All topics. A clone shares everything with its original.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -30,6 +31,8 @@ pub struct Topic {
     pub wanted_replicas: Option<i16>,
     /// The state of its copy, if a mirror has created it.
     pub mirror: Option<Arc<TopicMirror>>,
+    /// The log start of each tiered partition.
+    pub log_starts: Arc<BTreeMap<PartitionIndex, LogStart>>,
 }
 
 /// One partition. [`Record::Partition`](crate::Record::Partition) stores all its fields.

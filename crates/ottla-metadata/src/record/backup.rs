@@ -1,9 +1,9 @@
-//! The encoding of [`Record::Backup`](crate::Record::Backup). **This shapes bytes on disk and between nodes.**
+//! The encoding of [`Record::Backup`](crate::Record::Backup) and [`LogStartRecord`]. **This shapes bytes on disk and between nodes.**
 
-use ottla_base::{Timestamp, TopicId};
+use ottla_base::{LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId};
 
 use super::codec::{DecodeError, Reader, Writer};
-use crate::{Backup, Restore, RestoreBroker, RestoreScope, RootId};
+use crate::{Backup, LogStart, LogStartRecord, Restore, RestoreBroker, RestoreScope, RootId};
 
 pub(super) fn encode(backup: &Backup, w: &mut Writer<'_>) {
     w.option(backup.confirmed.as_ref(), encode_root);
@@ -22,6 +22,23 @@ pub(super) fn decode(r: &mut Reader<'_>) -> Result<Backup, DecodeError> {
         is_detached: r.bool()?,
         restore: r.option(decode_restore)?,
         restored: r.list(Reader::uuid)?,
+    })
+}
+
+pub(super) fn encode_log_start(record: &LogStartRecord, w: &mut Writer<'_>) {
+    w.uuid(record.topic_id.0);
+    w.signed(record.partition.0.into());
+    w.option(record.start.as_ref(), |w, start| {
+        w.signed(start.offset.0);
+        w.signed(start.leader_epoch.0.into());
+    });
+}
+
+pub(super) fn decode_log_start(r: &mut Reader<'_>) -> Result<LogStartRecord, DecodeError> {
+    Ok(LogStartRecord {
+        topic_id: TopicId(r.uuid()?),
+        partition: PartitionIndex(r.signed()?),
+        start: r.option(|r| Ok(LogStart { offset: Offset(r.signed()?), leader_epoch: LeaderEpoch(r.signed()?) }))?,
     })
 }
 

@@ -81,6 +81,7 @@ fn record_type(record: &Record) -> u64 {
         Record::MirroredPartition(_) => 26,
         Record::Term(_) => 27,
         Record::Backup(_) => 28,
+        Record::LogStart(_) => 29,
     }
 }
 
@@ -139,7 +140,7 @@ pub(crate) fn level_of(record: &Record) -> i16 {
         | Record::Config(ConfigRecord {
             resource: ConfigResource::Group(_) | ConfigResource::ClientMetrics(_), ..
         }) => 3,
-        Record::Term(_) | Record::Backup(_) => 4,
+        Record::Term(_) | Record::Backup(_) | Record::LogStart(_) => 4,
         _ if version(record) > 0 || record_type(record) > 10 => 2,
         _ => 1,
     }
@@ -211,6 +212,7 @@ fn encode_record(record: &Record, w: &mut Writer<'_>) {
         Record::MirroredTopic(r) => mirrors::encode_topic(r, w),
         Record::MirroredPartition(r) => mirrors::encode_partition(r, w),
         Record::Backup(state) => backup::encode(state, w),
+        Record::LogStart(r) => backup::encode_log_start(r, w),
         Record::Term(r) => {
             w.uuid(r.term_id);
             w.signed(r.after.0);
@@ -274,6 +276,7 @@ fn decode_record(bytes: &[u8]) -> Result<Record, DecodeError> {
         26 => Record::MirroredPartition(mirrors::decode_partition(r, version)?),
         27 => Record::Term(TermRecord { term_id: r.uuid()?, after: Offset(r.signed()?) }),
         28 => Record::Backup(backup::decode(r)?.into()),
+        29 => Record::LogStart(backup::decode_log_start(r)?),
         _ => return Err(DecodeError::UnknownType { record_type }),
     };
     match reader.0.len() {

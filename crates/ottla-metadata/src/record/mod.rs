@@ -95,6 +95,8 @@ pub enum Record {
     Term(TermRecord),
     /// The backup has another state. It needs level 4 and the [feature](crate::BACKUP_FEATURE).
     Backup(Arc<crate::Backup>),
+    /// A partition is tiered and has this log start, or is no longer tiered. It needs level 2 of the same feature.
+    LogStart(crate::LogStartRecord),
 }
 
 /// See [`Record::Term`].

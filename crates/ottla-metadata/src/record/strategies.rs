@@ -12,9 +12,9 @@ use proptest::sample::select;
 use super::*;
 use crate::{
     Acl, AclOperation, AclPermission, AclResourceType, Backup, Configs, CopyEnd, CopyFailure, CopyStart,
-    DeletionDefaults, Ending, EntityName, LevelRange, MirrorSpec, MirrorState, MirroredPartition, MirroredTopic,
-    PatternType, Restore, RestoreBroker, RestoreScope, RootId, ScramCredential, ScramMechanism, Selection, SourceEpoch,
-    TopicState,
+    DeletionDefaults, Ending, EntityName, LevelRange, LogStart, LogStartRecord, MirrorSpec, MirrorState,
+    MirroredPartition, MirroredTopic, PatternType, Restore, RestoreBroker, RestoreScope, RootId, ScramCredential,
+    ScramMechanism, Selection, SourceEpoch, TopicState,
 };
 
 /// Any record, sensible or not.
@@ -53,7 +53,15 @@ pub(crate) fn record() -> impl Strategy<Value = Record> {
         credential(),
         mirror_record(),
         backup().prop_map(|backup| Record::Backup(backup.into())),
+        log_start(),
     ]
+}
+
+fn log_start() -> impl Strategy<Value = Record> {
+    (topic_id(), any::<i32>(), option::of(any::<(i64, i32)>())).prop_map(|(topic_id, partition, start)| {
+        let start = start.map(|(offset, epoch)| LogStart { offset: Offset(offset), leader_epoch: LeaderEpoch(epoch) });
+        Record::LogStart(LogStartRecord { topic_id, partition: PartitionIndex(partition), start })
+    })
 }
 
 fn backup() -> impl Strategy<Value = Backup> {

@@ -106,7 +106,7 @@ impl Translator {
         } else if name.ends_with(".replication.throttled.replicas") {
             Some("throttles name the brokers of the source")
         } else if starts_with(&["remote.", "local.retention.", "confluent.tier."]) {
-            Some("there is no tiered storage here, so all records are kept on the brokers' disks")
+            Some("a mirrored topic is not tiered, so all records are kept on the brokers' disks")
         } else if !self.defaults.contains_key(name) {
             Some("Ottla has no such setting")
         } else if !self.copies_schemas && starts_with(&["confluent.", "schema."]) {

@@ -194,7 +194,9 @@ impl Housekeeping {
 
     /// Writes the log starts, and deletes the segments below those that have moved.
     fn save_log_starts(&self) -> Result<(), ReplaceError> {
-        let moved = self.write_log_start_offsets()?;
+        let mut moved = self.write_log_start_offsets()?;
+        // The backup may have pinned evicted segments when their start moved.
+        moved.extend(self.partitions().into_iter().filter(|it| it.log().has_segment_below_start() && it.is_tiered()));
         self.delete_segments(moved, Partition::trim_to_log_start, self.clock.now());
         Ok(())
     }
@@ -329,6 +331,16 @@ impl Housekeeping {
             match retained {
                 Err(ottla_replica::Error::Deleted) => {}
                 Ok(deletion) if deletion.is_empty() => {}
+                Ok(deletion) if partition.log_start_offset() < deletion.kept_from() => {
+                    tracing::info!(
+                        partition = %partition.topic_partition(),
+                        segments = deletion.segment_count(),
+                        bytes = deletion.bytes(),
+                        local_start_offset = partition.log().log_start_offset().0,
+                        "evicted log segments that the bucket has"
+                    );
+                    self.logs.remove(Removal::Segments(deletion), now);
+                }
                 Ok(deletion) => {
                     tracing::info!(
                         partition = %partition.topic_partition(),

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use ottla_base::PartitionIndex;
+use ottla_broker::topics::internal::is_internal;
 use ottla_metadata::{BalancingMove, Topic};
 use ottla_records::{Compression, Origin, Rules, TimestampType};
 use ottla_replica::{PartitionConfig, PartitionSet, PayloadCheck, QueueConfig, SchemaValidation, Throttled};
 use ottla_settings::{BrokerSettings, CompressionType, TopicSettings};
-use ottla_storage::{CompactionConfig, LogConfig};
+use ottla_storage::{CompactionConfig, LogConfig, Retention};
 
 use super::replica_store::ReplicaStore;
 
@@ -38,6 +39,13 @@ impl ReplicaStore {
         // Compaction removes jobs. Only a change of the topic's own policy is rejected for that, and not one of the default.
         if holds_jobs(&config) && !topic.configs.contains_key("cleanup.policy") {
             (config.log.compaction, config.rules.is_compacted) = (None, false);
+        }
+        // A new default must not compact a log whose older records are elsewhere.
+        if topic.is_tiered() {
+            (config.log.compaction, config.rules.is_compacted) = (None, false);
+        }
+        if topic.is_mirrored() || is_internal(topic.name.as_str()) {
+            config.log.local_retention = None;
         }
         if resolved.deletion_paused_at >= 0 {
             pause_deletion(&mut config.log);
@@ -78,7 +86,7 @@ pub(super) fn holds_jobs(config: &PartitionConfig) -> bool {
 
 /// The log remains a compacted one, whose gaps are no loss.
 fn pause_deletion(log: &mut LogConfig) {
-    (log.retention_ms, log.retention_bytes) = (None, None);
+    (log.retention_ms, log.retention_bytes, log.local_retention) = (None, None, None);
     if let Some(compaction) = &mut log.compaction {
         let forever = i64::MAX.unsigned_abs();
         (compaction.lag_ms_min, compaction.lag_ms_max) = (forever, forever);
@@ -184,6 +192,7 @@ fn log_config(topic: &TopicSettings, broker: &BrokerSettings) -> LogConfig {
         saves_deleted_head: broker.storage.deletion_paused,
         retention_ms: topic.retention.map(|span| millis(span).unsigned_abs()),
         retention_bytes: topic.retention_bytes,
+        local_retention: local_retention(topic, broker),
         file_delete_delay: topic.file_delete_delay,
         producer_id_expiration_ms: millis(broker.storage.producer_id_expiration).unsigned_abs(),
         compaction: topic.cleanup_policy.compact.then(|| CompactionConfig {
@@ -193,6 +202,13 @@ fn log_config(topic: &TopicSettings, broker: &BrokerSettings) -> LogConfig {
             delete_retention_ms: millis(topic.delete_retention).unsigned_abs(),
         }),
     }
+}
+
+/// `None` unless the topic may evict. Kafka's -2 needs no limit of its own, because the total retention applies to both tiers.
+fn local_retention(topic: &TopicSettings, broker: &BrokerSettings) -> Option<Retention> {
+    let is_enabled = broker.tiering.is_allowed && broker.tiering.is_enabled && topic.remote_storage_enable;
+    let may_evict = is_enabled && !topic.remote_log_copy_disable && topic.obstacle_to_tiering().is_none();
+    may_evict.then_some(Retention { ms: topic.local_retention_ms, bytes: topic.local_retention_bytes })
 }
 
 /// `span` in whole milliseconds, at most `i64::MAX`, the largest value of Kafka's 64-bit settings.

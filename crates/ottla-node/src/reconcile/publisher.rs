@@ -285,7 +285,9 @@ impl MetadataPublisher {
     /// Gives the open replicas of a changed topic their settings and roles. Returns the partitions that have no replica here yet.
     fn change_topic<'a>(&self, image: &Image, older: &Topic, topic: &'a Topic) -> Vec<(Assigned<'a>, PartitionConfig)> {
         let config = self.store.config_of(topic);
-        let is_reconfigured = older.configs != topic.configs || older.mirror_state() != topic.mirror_state();
+        let is_reconfigured = older.configs != topic.configs
+            || older.mirror_state() != topic.mirror_state()
+            || older.is_tiered() != topic.is_tiered();
         let mut missing = Vec::new();
         for assigned in self.assigned(topic) {
             let before = older.partition(assigned.name.partition);
@@ -294,7 +296,12 @@ impl MetadataPublisher {
                 let copy = topic.mirror.as_ref()?.partition(assigned.name.partition);
                 Some((copy.markers(), copy.has_empty_resets))
             };
-            if is_unchanged && !is_reconfigured && markers(older) == markers(topic) {
+            let log_start = |topic: &Topic| topic.log_starts.get(&assigned.name.partition).copied();
+            if is_unchanged
+                && !is_reconfigured
+                && markers(older) == markers(topic)
+                && log_start(older) == log_start(topic)
+            {
                 continue;
             }
             if self.adopted(&assigned).is_some()

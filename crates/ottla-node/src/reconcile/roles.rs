@@ -43,6 +43,7 @@ impl Roles {
         let has_recovered = is_elected && self.recover(replica, topic, partition);
 
         set_markers(replica, topic);
+        replica.set_recorded_start(topic.log_starts.get(&replica.topic_partition().partition).copied());
         replica.apply_role(&assignment, self.clock.now());
         // Below level 4, only the recovery state tells a returning follower of the election.
         if has_recovered && partition.unclean_epoch == Some(partition.leader_epoch) {

@@ -345,7 +345,10 @@ fn apply(
     match answer {
         PartitionResponse::Fetched(fetched) => partition.append_fetched(position, fetched, now),
         PartitionResponse::Diverging(divergence) => partition.truncate_for(position, divergence, now),
-        PartitionResponse::OutOfRange { log_start_offset } => partition.restart_at(position, log_start_offset, now),
+        PartitionResponse::OutOfRange { log_start_offset, producers } => {
+            partition.restart_at(position, log_start_offset, now)?;
+            producers.map_or(Ok(()), |producers| partition.inherit_producers(position, log_start_offset, &producers))
+        }
         PartitionResponse::Refused(_) => Ok(()),
     }
 }

@@ -22,8 +22,8 @@ pub(super) enum PartitionResponse {
     Fetched(Fetched),
     /// The follower has records that the leader does not have.
     Diverging(Divergence),
-    /// The leader has no records at the follower's position. Its log starts here.
-    OutOfRange { log_start_offset: Offset },
+    /// The leader has no records at the follower's position. Its log starts here, perhaps behind evicted batches of these producers.
+    OutOfRange { log_start_offset: Offset, producers: Option<bytes::Bytes> },
     /// There is no answer for now.
     Refused(ErrorCode),
 }
@@ -121,7 +121,8 @@ fn answer(data: PartitionData) -> PartitionResponse {
             log_start_offset,
         }),
         ErrorCode::OffsetOutOfRange if log_start_offset >= Offset::ZERO => {
-            PartitionResponse::OutOfRange { log_start_offset }
+            let producers = data.unknown_tagged_fields.get(&ottla_protocol::tags::EVICTED_PRODUCERS).cloned();
+            PartitionResponse::OutOfRange { log_start_offset, producers }
         }
         refused => PartitionResponse::Refused(refused),
     }
@@ -202,7 +203,10 @@ mod tests {
                 data.clone().with_diverging_epoch(at),
                 PartitionResponse::Diverging(Divergence { epoch: LeaderEpoch(2), end_offset: Offset(5) }),
             ),
-            (refused(ErrorCode::OffsetOutOfRange), PartitionResponse::OutOfRange { log_start_offset: Offset(3) }),
+            (
+                refused(ErrorCode::OffsetOutOfRange),
+                PartitionResponse::OutOfRange { log_start_offset: Offset(3), producers: None },
+            ),
             (
                 refused(ErrorCode::OffsetOutOfRange).with_log_start_offset(-1),
                 PartitionResponse::Refused(ErrorCode::OffsetOutOfRange),

@@ -36,6 +36,19 @@ impl Partition {
         self.cut(position, Truncation::Restart(leader_log_start), reason, now)
     }
 
+    /// Takes the [producers](Partition::evicted_producers) of its leader, after a restart at that one's `log_start`. Blocks. Errors:
+    /// `Deleted`, `Log`.
+    pub fn inherit_producers(&self, position: &FetchPosition, log_start: Offset, snapshot: &[u8]) -> Result<(), Error> {
+        let _folder = self.lock_folder()?;
+        let mut state = self.lock();
+        if state.fetch_position().is_none_or(|current| current.leader_epoch != position.leader_epoch) {
+            return Ok(());
+        }
+        let inherited = state.log.inherit_producers(log_start, snapshot);
+        drop(state);
+        inherited.map_err(|error| self.on_log_error(error))
+    }
+
     /// Truncates the log if it still ends at `position`.
     pub(super) fn cut(
         &self,

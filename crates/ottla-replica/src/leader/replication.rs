@@ -129,6 +129,13 @@ impl Partition {
         Ok(fetched(records))
     }
 
+    /// The local start of a tiered partition, and a snapshot of the producers whose last batches are below it. A follower that begins
+    /// there needs them to recognize their retries.
+    pub fn evicted_producers(&self) -> Option<(Offset, Vec<u8>)> {
+        self.recorded_start()?;
+        Some(self.with_log(|log| (log.log_start_offset(), log.producers_below_start())))
+    }
+
     /// Like [`Partition::read_as_replica`], with a [wait for records](Partition::wait_for_log_end) if it finds none.
     pub fn read_or_wait_as_replica(
         &self,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use ottla_base::{LeaderEpoch, Offset, OffsetWatch, ProducerEpoch, ProducerId, Timestamp};
+use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use ottla_records::{Attributes, Batch, EndTxnMarker, Header, NO_SEQUENCE, batches};
 use ottla_storage::{Error as LogError, Log, LogStartReason, TruncationReason};
 
@@ -90,18 +90,12 @@ impl Partition {
         let mut state = self.lock();
         let high_watermark = state.high_watermark;
         state.source_log_start = source_log_start;
-        let (log, leader) = self.for_mirror(&mut state, leader_epoch)?;
-        let fetches = leader.log_end().cloned();
-        if log.advance_log_start_offset(
-            log_start.min(high_watermark),
-            high_watermark,
-            LogStartReason::DeletedAtSource,
-        )? {
-            self.publish_and_flush(state);
-            self.faults.on_corruption_removed();
-            fetches.iter().for_each(OffsetWatch::interrupt);
+        self.for_mirror(&mut state, leader_epoch)?;
+        if self.is_tiered() {
+            self.tier.on_deleted_at_source(log_start);
+            return Ok(());
         }
-        Ok(())
+        self.advance_local_start(state, log_start.min(high_watermark), LogStartReason::DeletedAtSource)
     }
 
     /// Checks that the ISR is large enough for the high watermark to move. Takes the lock only if it is free. Errors:

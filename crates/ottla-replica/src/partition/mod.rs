@@ -34,6 +34,7 @@ use crate::log_dir_binding::{Durability, LogDirBinding};
 use crate::mirror::promoted::Promotion;
 use crate::queue::QueueState;
 use crate::set_aside::UnverifiedRecords;
+use crate::tier::Tier;
 use crate::traffic::{Traffic, TrafficCounters};
 use crate::transactions::{Admission, TransactionGuard};
 use crate::unsynced::Unsynced;
@@ -128,6 +129,7 @@ pub struct Partition {
     /// See [`Partition::is_mirrored`].
     pub(crate) is_mirrored: AtomicBool,
     pub(crate) promotion: Promotion,
+    pub(crate) tier: Tier,
     state: Mutex<State>,
     /// Held while the partition's files are moved or deleted without the lock of `state`. If both are needed, this one is taken first.
     folder: Mutex<()>,
@@ -170,6 +172,7 @@ impl Partition {
             is_added: AtomicBool::new(false),
             is_mirrored: AtomicBool::new(false),
             promotion: Promotion::default(),
+            tier: Tier::default(),
             state: Mutex::new(State {
                 log,
                 replica_role: ReplicaRole::None,
@@ -393,7 +396,7 @@ impl Partition {
         if let Some(time) = validated.log_append_time.filter(|_| is_stamped) {
             leader.append_times.on_appended(time);
         }
-        let log_start_offset = log.log_start_offset();
+        let log_start_offset = self.log_start_offset();
         if acks == RequiredAcks::Leader {
             leader.on_leader_acknowledgement();
             self.unsynced.on_leader_acknowledgement(appended.end_offset());

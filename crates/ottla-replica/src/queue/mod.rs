@@ -49,11 +49,7 @@ impl Partition {
         let log = self.log().verifying();
         let read = |up_to, bytes_max| {
             let request = ReadRequest { from, up_to, bytes_max, at_least_one_batch: true, access: Access::Copy };
-            let read = match isolation {
-                Isolation::ReadUncommitted => log.read(request).map(|read| (read, Vec::new())),
-                Isolation::ReadCommitted => log.read_with_aborted(request),
-            };
-            read.map(|(read, aborted)| (read.bytes, aborted)).map_err(|error| self.on_read_error(from, error))
+            self.read_any_tier(&log, request, isolation).map(|(read, aborted)| (read.bytes, aborted))
         };
         let within = read(offsets.end.min(end), bytes_max)?;
         if within.0.is_empty() { read(end, 0) } else { Ok(within) }

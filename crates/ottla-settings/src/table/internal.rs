@@ -1,6 +1,6 @@
 //! Settings that Kafka has for its own tests; DescribeConfigs does not list them.
 
-use super::reasons::{INTERNAL, NO_JVM, NO_QUEUE_SNAPSHOTS, NOT_REMOTE};
+use super::reasons::{INTERNAL, NO_JVM, NO_PLUG_IN, NO_QUEUE_SNAPSHOTS};
 use super::settings;
 use crate::spec::Setting;
 
@@ -70,18 +70,18 @@ settings! {
 
         /// Time that an unused copy of a remote index file is kept; -1 means no limit.
         _ = Setting::long("remote.log.index.file.cache.ttl.ms").default("900000").at_least(-1).hidden()
-            .without_effect(NOT_REMOTE);
+            .without_effect(NO_PLUG_IN);
 
         /// Backoff after the first failure of a task.
         _ = Setting::long("remote.log.manager.task.retry.backoff.ms").default("500").at_least(1).hidden()
-            .without_effect(NOT_REMOTE);
+            .without_effect(NO_PLUG_IN);
 
         /// Maximum backoff after failures of a task.
         _ = Setting::long("remote.log.manager.task.retry.backoff.max.ms").default("30000").at_least(1).hidden()
-            .without_effect(NOT_REMOTE);
+            .without_effect(NO_PLUG_IN);
 
         /// Maximum random fraction of a pause that is added to it or taken off.
         _ = Setting::double("remote.log.manager.task.retry.jitter").default("0.2").between_decimals(0.0, 0.5).hidden()
-            .without_effect(NOT_REMOTE);
+            .without_effect(NO_PLUG_IN);
     }
 }

@@ -1,7 +1,7 @@
 //! Broker settings that give topics their defaults. No field reads them: the topic settings in `topic.rs` name them as
 //! synonyms.
 
-use super::reasons::{FLUSHED_BY_ITSELF, GROWS, NOT_REMOTE, OWN_LEVEL};
+use super::reasons::{FLUSHED_BY_ITSELF, GROWS, OWN_LEVEL};
 use super::settings;
 use crate::spec::Setting;
 use crate::typed::{CompressionType, TimestampType};
@@ -52,13 +52,11 @@ settings! {
         /// Maximum size of an index file. A segment is rolled when its index is full.
         _ = Setting::int("log.index.size.max.bytes").default("10485760").at_least(4).cluster_wide();
 
-        /// Bytes of a log that are kept on the broker's own disk if older segments are kept remotely.
-        _ = Setting::long("log.local.retention.bytes").default("-2").at_least(-2).cluster_wide()
-            .without_effect(NOT_REMOTE);
+        /// Size to which a tiered partition is reduced on the brokers' disks; -1 means no limit, and -2 the total retention.
+        _ = Setting::long("log.local.retention.bytes").default("-2").at_least(-2).cluster_wide();
 
-        /// Time that a log is kept on the broker's own disk if older segments are kept remotely.
-        _ = Setting::long("log.local.retention.ms").default("-2").at_least(-2).cluster_wide()
-            .without_effect(NOT_REMOTE);
+        /// Age at which a tiered topic's segments leave the brokers' disks; -1 means no limit, and -2 the total retention.
+        _ = Setting::long("log.local.retention.ms").default("-2").at_least(-2).cluster_wide();
 
         /// Maximum time that a record stays uncompacted.
         _ = Setting::long("log.cleaner.max.compaction.lag.ms").default("9223372036854775807").at_least(1)

@@ -32,7 +32,7 @@ pub(crate) mod quotas;
 pub(crate) mod reasons;
 pub(crate) mod redis;
 pub(crate) mod registry;
-mod remote;
+pub(crate) mod remote;
 pub(crate) mod replication;
 pub(crate) mod retired;
 mod sasl;
@@ -129,7 +129,7 @@ pub(crate) const BROKER: &[Subject] = &[
     Subject { title: "Users and delegation tokens", fields: credentials::FIELDS, names: credentials::NAMES },
     Subject { title: "Quotas", fields: quotas::FIELDS, names: quotas::NAMES },
     Subject { title: "Backup", fields: bucket::FIELDS, names: bucket::NAMES },
-    Subject { title: "Tiered storage", fields: &[], names: remote::NAMES },
+    Subject { title: "Tiered storage", fields: remote::FIELDS, names: remote::NAMES },
     Subject { title: "Console and HTTP API", fields: console::FIELDS, names: console::NAMES },
     Subject { title: "Redis Streams", fields: redis::FIELDS, names: redis::NAMES },
     Subject { title: "Schema registry", fields: registry::FIELDS, names: registry::NAMES },

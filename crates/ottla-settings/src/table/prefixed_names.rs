@@ -2,7 +2,7 @@
 //! mirror's source, and settings of plug-ins.
 
 use super::Table;
-use super::reasons::{NO_JVM, NO_SUCH_SETTING, NOT_REMOTE};
+use super::reasons::{NO_JVM, NO_PLUG_IN, NO_SUCH_SETTING};
 use crate::mirror_source;
 use crate::spec::Setting;
 
@@ -20,8 +20,8 @@ const FOREIGN_PREFIXES: &[(&str, &str)] = &[
     ("confluent.", NO_SUCH_SETTING),
     ("cruise.control.metrics.", NO_JVM),
     ("metrics.jmx.", NO_JVM),
-    ("rlmm.config.", NOT_REMOTE),
-    ("rsm.config.", NOT_REMOTE),
+    ("rlmm.config.", NO_PLUG_IN),
+    ("rsm.config.", NO_PLUG_IN),
     ("strimzi.", NO_SUCH_SETTING),
 ];
 

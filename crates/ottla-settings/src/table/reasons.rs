@@ -1,11 +1,13 @@
 //! Reasons for having no effect that several settings share.
 
+pub(super) const COPIED_AT_ONCE: &str = "the backup copies all records with its next restore point";
 pub(super) const FLUSHED_BY_ITSELF: &str =
     "acks=all waits for the disk unless write.caching is set, and other writes are flushed within a minute";
 pub(super) const GROWS: &str = "disk space is always preallocated a few MiB ahead, without changing the file's size";
 pub(super) const INTERNAL: &str = "it is internal to Kafka's implementation";
 pub(super) const NOTHING_TO_SWEEP: &str = "there is no purgatory to purge";
-pub(super) const NOT_REMOTE: &str = "tiered storage is not supported";
+pub(super) const NO_PLUG_IN: &str =
+    "tiered storage reads the objects of the backup in `bucket.url`, and has no plug-in";
 pub(super) const NO_GATHERING: &str = "coordinators append records immediately and uncompressed";
 pub(super) const NO_JVM: &str = "there is no JVM to load Java classes";
 pub(super) const NO_QUEUE_SNAPSHOTS: &str = "`__queue_state` is a compacted topic, and needs no snapshots";

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::reasons::{NOT_REMOTE, PROBED, SIZED_BY_MACHINE};
+use super::reasons::{PROBED, SIZED_BY_MACHINE};
 use super::settings;
 use crate::spec::Setting;
 
@@ -101,6 +101,6 @@ settings! {
 
         /// Lets an empty follower begin after the remote segments.
         _ = Setting::boolean("follower.fetch.last.tiered.offset.enable").default("false").cluster_wide()
-            .without_effect(NOT_REMOTE);
+            .without_effect("a follower never copies the records that are only in the bucket");
     }
 }

@@ -41,6 +41,9 @@ settings! {
         /// was committed earlier does not let its group skip the records since.
         recovered_at: i64 = Setting::long("recovered.at").default("-1").at_least(-1).dynamic_only().ours();
 
+        /// The restore point from which a drill reads the records that are only in the bucket. The cluster sets it.
+        recovered_point: Option<u64> = Setting::long("recovered.point").default("-1").at_least(-1).dynamic_only().ours();
+
         /// Interval between retention checks.
         log_retention_check_interval: Duration = Setting::long("log.retention.check.interval.ms").default("300000")
             .at_least(1);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::reasons::{FLUSHED_BY_ITSELF, GROWS, INTERNAL, NOT_REMOTE, OWN_LEVEL};
+use super::reasons::{COPIED_AT_ONCE, FLUSHED_BY_ITSELF, GROWS, INTERNAL, OWN_LEVEL};
 use super::settings;
 use crate::spec::{Setting, hours, minutes, same};
 use crate::typed::{CleanupPolicy, CompressionType, TimestampType};
@@ -121,6 +121,23 @@ settings! {
         /// that states the topic's whole policy.
         deletion_paused_at: i64 = Setting::long("deletion.paused.at").default("-1").at_least(-1).of_topic(&[]).hidden().ours();
 
+        /// Keeps the topic's older records only in the bucket, once the cluster has `tiering.enable=true`.
+        remote_storage_enable: bool = Setting::boolean("remote.storage.enable").default("false").of_topic(&[]);
+
+        /// Size to which a tiered partition is reduced on the brokers' disks; -1 means no limit, and -2 `retention.bytes`.
+        local_retention_bytes: Option<u64> = Setting::long("local.retention.bytes").at_least(-2)
+            .of_topic(&[same("log.local.retention.bytes")]);
+
+        /// Age at which a tiered topic's segments leave the brokers' disks; -1 means no limit, and -2 `retention.ms`.
+        local_retention_ms: Option<u64> = Setting::long("local.retention.ms").at_least(-2)
+            .of_topic(&[same("log.local.retention.ms")]);
+
+        /// Keeps all further segments of a tiered topic on the brokers' disks. Its backup continues.
+        remote_log_copy_disable: bool = Setting::boolean("remote.log.copy.disable").default("false").of_topic(&[]);
+
+        /// Lets `remote.storage.enable=false` delete the records that are only in the bucket.
+        remote_log_delete_on_disable: bool = Setting::boolean("remote.log.delete.on.disable").default("false").of_topic(&[]);
+
         /// Includes the topic's records in the backup, if `bucket.url` is set. If false, a restore creates the topic without records.
         /// Internal topics are always included.
         backup_enable: bool = Setting::boolean("backup.enable").default("true").of_topic(&[]).ours();
@@ -190,33 +207,16 @@ settings! {
         _ = Setting::boolean("unclean.leader.election.enable")
             .of_topic(&[same("unclean.leader.election.enable")]);
 
-        /// Bytes of the log that are kept on the broker's own disk if older segments are kept remotely.
-        _ = Setting::long("local.retention.bytes").at_least(-2).of_topic(&[same("log.local.retention.bytes")])
-            .without_effect(NOT_REMOTE);
-
-        /// Time that the log is kept on the broker's own disk if older segments are kept remotely.
-        _ = Setting::long("local.retention.ms").at_least(-2).of_topic(&[same("log.local.retention.ms")])
-            .without_effect(NOT_REMOTE);
-
-        /// Keeps older segments remotely.
-        _ = Setting::boolean("remote.storage.enable").default("false").of_topic(&[]).without_effect(NOT_REMOTE);
-
-        /// Stops copying segments to the remote storage.
-        _ = Setting::boolean("remote.log.copy.disable").default("false").of_topic(&[]).without_effect(NOT_REMOTE);
-
-        /// Deletes the remote segments when `remote.storage.enable` is switched off.
-        _ = Setting::boolean("remote.log.delete.on.disable").default("false").of_topic(&[]).without_effect(NOT_REMOTE);
-
         /// Size of a segment, without the lower bound of `segment.bytes`.
         _ = Setting::int("internal.segment.bytes").of_topic(&[]).hidden().without_effect(INTERNAL);
 
         /// Age of a segment before it is copied to the remote storage.
         _ = Setting::long("remote.copy.lag.ms").at_least(-1).of_topic(&[same("log.remote.copy.lag.ms")]).hidden()
-            .without_effect(NOT_REMOTE);
+            .without_effect(COPIED_AT_ONCE);
 
         /// Bytes behind a segment before it is copied to the remote storage.
         _ = Setting::long("remote.copy.lag.bytes").at_least(-1).of_topic(&[same("log.remote.copy.lag.bytes")]).hidden()
-            .without_effect(NOT_REMOTE);
+            .without_effect(COPIED_AT_ONCE);
 
         /// Maximum size of a record after decompression.
         _ = Setting::int("max.decompressed.message.bytes").default("2147483639").at_least(1).of_topic(&[]).hidden()

@@ -222,6 +222,25 @@ impl Log {
         self.take_with_surplus((below, Reason::BelowLogStart), high_watermark)
     }
 
+    /// The offset below which all segments are older than `retention_ms`, and end by `end`. It deletes nothing, but closes the active
+    /// segment if that is among them. Errors: `Disk`.
+    pub fn expired_end(&mut self, retention_ms: u64, end: Offset, now: Timestamp) -> Result<Offset> {
+        let count = self.segments_too_old(end, now, retention_ms)?;
+        if count == self.segment_count() {
+            self.roll(now)?;
+        }
+        Ok(self.base_offset_behind(count))
+    }
+
+    /// The offset below which all segments end by `end`, and are not needed for the log to have `retention_bytes`.
+    pub fn surplus_end(&self, retention_bytes: u64, end: Offset) -> Offset {
+        self.base_offset_behind(self.segments_too_many(end, retention_bytes))
+    }
+
+    fn base_offset_behind(&self, count: usize) -> Offset {
+        self.segments()[count.min(self.segment_count() - 1)].base_offset()
+    }
+
     /// Takes the `deletable` segments out of the log, or more if `retention.bytes` asks for that.
     fn take_with_surplus(&mut self, mut deletable: (usize, Reason), high_watermark: Offset) -> Result<Deletion> {
         if let Some(retention_bytes) = self.config().retention_bytes.filter(|_| self.config().delete_old_segments) {

@@ -50,6 +50,12 @@ impl DiskSpace {
         self.min_free_bytes.unwrap_or(self.space.map_or(0, |space| KEPT_BY_DEFAULT_MAX.min(space.total / 100)))
     }
 
+    /// True if records can take less than a tenth of the disk.
+    pub fn is_filling(&self) -> bool {
+        self.full.is_some()
+            || self.space.is_some_and(|space| space.free < self.kept_free().saturating_add(space.total / 10))
+    }
+
     /// True if the last measurement has found less than [`DiskSpace::kept_free`].
     pub(crate) fn is_low(&self) -> bool {
         self.is_low

@@ -49,6 +49,7 @@ mod returned_files;
 mod segment_age;
 #[cfg(test)]
 mod tests;
+mod tiered;
 pub(crate) mod token;
 mod truncate;
 mod unverified;

@@ -33,6 +33,8 @@ pub enum LogStartReason {
     Original,
     /// The source of a mirror has deleted the records.
     DeletedAtSource,
+    /// The bucket has the same batches, and the metadata has the partition's true log start.
+    Evicted,
     /// A snapshot has the entries of the metadata log.
     Snapshot,
 }

@@ -106,6 +106,17 @@ impl Producer {
 }
 
 impl Producers {
+    /// The state that the remembered batches below `end` make, without their transactions.
+    pub(crate) fn below(&self, end: Offset) -> Producers {
+        let mut producers = self.producers.clone();
+        producers.retain(|_, producer| {
+            producer.batches.retain(|batch| batch.last_offset < end);
+            producer.transaction = None;
+            !producer.batches.is_empty()
+        });
+        Producers { producers, ..Producers::default() }
+    }
+
     /// Checks a data batch before its append. Returns `None` if it may be appended, and the original batch if it is a duplicate. Batches
     /// without a producer id always pass, and so does any sequence of a producer that is unknown or has expired. The offsets that a
     /// coordinator writes for a producer have no sequence.

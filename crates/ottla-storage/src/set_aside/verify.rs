@@ -22,6 +22,8 @@ const STEP_BYTES: usize = 1 << 20;
 pub struct Replacement<'a> {
     /// The log.
     pub log: &'a LogReader,
+    /// The offset below which its records were deleted. The log of a tiered partition begins later.
+    pub log_start_offset: Offset,
     /// The end of its records that are durable and have no gap.
     pub durable_offset: Offset,
     /// True if the log has every acknowledged record that it will get.
@@ -153,7 +155,7 @@ impl<'a> Lookup<'a> {
 
     /// The base offset at which the log has the batch with `header`, or had it until retention or compaction.
     fn find(&mut self, header: &Header, expected: Offset) -> Result<Option<Offset>> {
-        let Replacement { log, durable_offset, is_compacted, .. } = self.replacement;
+        let Replacement { log, log_start_offset, durable_offset, is_compacted, .. } = self.replacement;
         let claimed = header.base_offset.max(expected);
         for offset in [claimed, expected] {
             if self.crc_at(offset)? == Some(header.crc) {
@@ -162,7 +164,7 @@ impl<'a> Lookup<'a> {
         }
         // A later leader epoch at that offset means that the leader wrote other records there.
         let is_same_history = log.shared.checks.epochs.load().epoch_at(claimed) <= Some(header.leader_epoch);
-        let is_deleted = log.log_start_offset() - claimed > i64::from(header.last_offset_delta);
+        let is_deleted = log_start_offset - claimed > i64::from(header.last_offset_delta);
         Ok((is_deleted || (is_compacted && is_same_history && claimed < durable_offset)).then_some(claimed))
     }
 

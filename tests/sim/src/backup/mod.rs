@@ -7,6 +7,8 @@
 //!
 //! - `store.rs`: the store. `site.rs`: a cluster and its operator. `reading.rs`: reads what it has.
 //! - `chain.rs`: a client that compacts and trims, and its judge. Transactions go to the history checker.
+//!
+//! With tiering, the topic of the transactions and the trimmed one evict their segments within seconds. The judges are the same.
 
 mod chain;
 mod reading;
@@ -23,7 +25,7 @@ use futures_util::future::join_all;
 use history::Report;
 use ottla_admin::backup::{RestorePoint, RestoreRequest};
 use ottla_base::{Entropy as _, SeededEntropy};
-use ottla_metadata::{AlterConfigs, ConfigChange, ConfigResource, DELETION_PAUSED, ResourceChange};
+use ottla_metadata::{AlterConfigs, ConfigChange, ConfigResource, DELETION_PAUSED, ResourceChange, TIERING_ENABLE};
 use ottla_net::timer;
 use tokio::sync::watch;
 
@@ -37,7 +39,7 @@ use crate::invariants::Monitor;
 use crate::nemesis::{Fault, Nemesis};
 use crate::node::NodeOptions;
 use crate::options::{Options, one_of};
-use crate::run::{Outcome, outcome};
+use crate::run::{Kind, Outcome, Workload, outcome};
 use crate::transaction_run::TransactionRun;
 use crate::world::World;
 
@@ -48,17 +50,19 @@ const RESTORE_FAULTS: Duration = Duration::from_secs(2);
 const COMPLETE: &str = "restores of complete points";
 const PARTIAL: &str = "restores of partial points";
 const SWEPT: &str = "swept objects";
+const EVICTED: &str = "evicted records that were judged";
 
 struct Run {
     source: Site,
     transactions: TransactionRun,
     chain: Chain,
+    is_tiered: bool,
     /// The last subnet that a cluster has got.
     subnet: u8,
     exercised: BTreeMap<&'static str, usize>,
 }
 
-pub(crate) async fn run(seed: u64, nodes: u8, prints: bool) -> Outcome {
+pub(crate) async fn run(seed: u64, Workload { kind, nodes }: Workload, prints: bool) -> Outcome {
     let entropy = SeededEntropy::new(seed);
     let mut options = Options::draw_with_transactions(&entropy, nodes);
     let climate = Climate::draw(seed, &entropy);
@@ -71,6 +75,14 @@ pub(crate) async fn run(seed: u64, nodes: u8, prints: bool) -> Outcome {
         format!("backup.retention.ms={}", one_of(&entropy, &[4000, 8000, 600_000])),
         format!("backup.object.bytes={}", one_of(&entropy, &[1024, 8192, 1 << 20])),
     ]);
+    let is_tiered = kind == Kind::Tiering;
+    if is_tiered {
+        options.node.settings.extend([
+            "remote.log.storage.system.enable=true".to_owned(),
+            "remote.log.manager.task.interval.ms=500".to_owned(),
+            format!("tiering.cache.bytes={}", one_of(&entropy, &[1, 65_536, 64 << 20])),
+        ]);
+    }
     let latency_ms_max = one_of(&entropy, &[2, 30, 200]).max(climate.round_trip.as_millis() as u64);
 
     let world = World::new(options, entropy, prints);
@@ -79,8 +91,10 @@ pub(crate) async fn run(seed: u64, nodes: u8, prints: bool) -> Outcome {
     plan.applications.iter_mut().for_each(|application| application.commits_metadata = true);
     let transactions = TransactionRun::new(&world, plan, Monitor::new(world.journal.clone()));
     let store = Arc::new(SimStore::new(&world.journal, world.entropy.fork(), latency_ms_max));
-    let exercised = [(COMPLETE, 0), (PARTIAL, 0), (SWEPT, 0)].into();
-    let mut run = Run { source: Site::new(world, store), transactions, chain: Chain::default(), subnet: 0, exercised };
+    let exercised =
+        [COMPLETE, PARTIAL, SWEPT].into_iter().chain(is_tiered.then_some(EVICTED)).map(|it| (it, 0)).collect();
+    let (source, chain) = (Site::new(world, store), Chain::default());
+    let mut run = Run { source, transactions, chain, is_tiered, subnet: 0, exercised };
 
     let mut report = Box::pin(run.execute()).await;
     match &mut report {
@@ -98,6 +112,11 @@ impl Run {
         let mut successor = self.empty_cluster(nodes, self.source.store.shared()).await?;
         let at_disaster = Box::pin(self.storm()).await?;
 
+        if self.is_tiered {
+            let topic = within("describe the topic", self.source.admin.describe_topic(TOPIC)).await??;
+            self.exercised
+                .insert(EVICTED, topic.partitions.iter().filter_map(|it| it.local_start_offset).sum::<i64>() as usize);
+        }
         let report = Box::pin(self.transactions.judge(&mut self.source.world)).await?;
         ensure!(report.shortfalls.is_empty(), "the run proves nothing: {:?}", report.shortfalls);
         let (cached, settled_at) = (self.source.read(CACHED, 0).await?, self.source.world.elapsed());
@@ -118,15 +137,24 @@ impl Run {
     async fn begin(&mut self) -> anyhow::Result<()> {
         self.source.store.may_write.store(true, Relaxed);
         self.source.start().await?;
+        if self.is_tiered {
+            configure(&self.source, &[(TIERING_ENABLE, "true")]).await?;
+        }
 
         let world = &mut self.source.world;
         // A lost machine may be the only one with the cached records, and the others would wait for it.
         let caches = if world.options.faults.contains(&Fault::LoseMachine) { "false" } else { "true" };
         let compaction =
             [("cleanup.policy", "compact"), ("max.compaction.lag.ms", "500"), ("delete.retention.ms", "1")];
+        let mut tiering = Vec::new();
+        if self.is_tiered {
+            let local_retention =
+                one_of(&world.entropy, &[("local.retention.bytes", "0"), ("local.retention.ms", "300")]);
+            tiering.extend([("remote.storage.enable", "true"), local_retention, ("segment.ms", "500")]);
+        }
         let all: [(_, _, &[_]); 4] = [
-            (TOPIC, world.options.topics[0].partitions, &[]),
-            (INBOX, 1, &[("segment.ms", "500")]),
+            (TOPIC, world.options.topics[0].partitions, &tiering),
+            (INBOX, 1, if self.is_tiered { &tiering } else { &[("segment.ms", "500")] }),
             (TABLE, 1, &compaction),
             (CACHED, 1, &[("write.caching", caches)]),
         ];
@@ -264,8 +292,11 @@ impl Run {
     async fn empty_cluster(&mut self, nodes: u8, store: Arc<SimStore>) -> anyhow::Result<Site> {
         let source = &self.source.world;
         let mut settings = Vec::from(["auto.create.topics.enable=false", "log.journal.bytes=32768"].map(str::to_owned));
-        let is_shared =
-            |it: &&String| ["transaction.abort.", "log.dirs", "backup.object."].iter().any(|name| it.starts_with(name));
+        let is_shared = |it: &&String| {
+            ["transaction.abort.", "log.dirs", "backup.object.", "remote.", "tiering."]
+                .iter()
+                .any(|name| it.starts_with(name))
+        };
         settings.extend(source.options.node.settings.iter().filter(is_shared).cloned());
         let options = Options {
             nodes,

@@ -10,6 +10,7 @@ use crate::decide::recovery::cluster_setting;
 use crate::decide::settings::write_caching;
 use crate::feature::REGISTRY_TOPIC_FEATURE;
 use crate::snapshot::topic_records;
+use crate::tiering::RECOVERED_POINT;
 use crate::{
     ConfigRecord, ConfigResource, Context, DELETION_PAUSED_AT, Decide as _, Image, IssuedIds, Partition,
     ProducerIdsRecord, Record, Restore, RestoreCluster, RestoreScope, RestoredTopic, SCHEMA_ID_MIN, Topic,
@@ -39,7 +40,8 @@ impl Import {
     pub(super) fn records(&self, context: &Context<'_>, restore: &Restore) -> Result<Vec<Record>, String> {
         let image = context.image;
         self.check_brokers(image, restore)?;
-        let snapshot = decode_records(&self.snapshot).map_err(|error| error.to_string())?;
+        let mut snapshot = decode_records(&self.snapshot).map_err(|error| error.to_string())?;
+        snapshot.retain(|record| restore.keeps_tiers() || !matches!(record, Record::LogStart(_)));
         let topics = restore.topics(&Image::from_snapshot(&snapshot, Offset::ZERO));
         if let Some(existing) = topics.iter().find_map(|topic| image.topics.by_id(topic.topic_id)) {
             return Err(format!("topic {} is in the cluster already", existing.name));
@@ -57,6 +59,11 @@ impl Import {
             return Ok(records);
         }
 
+        if topics.iter().any(|topic| topic.source.is_tiered()) {
+            image.check_tiering_level()?;
+            let is_drill = matches!(restore.scope, RestoreScope::Cluster { is_drill: true, .. });
+            records.extend(is_drill.then(|| cluster_setting(RECOVERED_POINT, restore.root.number)));
+        }
         records.extend(snapshot.into_iter().filter(|record| is_imported(image, restore, record)));
         records.push(cluster_setting(SCHEMA_ID_MIN, issued.schema_id));
         records.push(Record::ProducerIds(ProducerIdsRecord { next_producer_id: issued.producer_id }));
@@ -125,7 +132,8 @@ fn is_imported(image: &Image, restore: &Restore, record: &Record) -> bool {
         | Record::MirroredTopic(_)
         | Record::MirroredPartition(_)
         | Record::Term(_)
-        | Record::Backup(_) => false,
+        | Record::Backup(_)
+        | Record::LogStart(_) => false,
     }
 }
 
@@ -140,5 +148,6 @@ fn placed(context: &Context<'_>, restored: RestoredTopic, leader_epoch: LeaderEp
         Arc::new(Partition { leader_epoch, durable_acks, ..Partition::new(brokers.clone(), directories, brokers) })
     };
     let partitions = placement.into_iter().map(partition).collect();
-    Topic { name, topic_id, partitions, configs: configs.into(), wanted_replicas: None, mirror: source.mirror.clone() }
+    let (mirror, log_starts) = (source.mirror.clone(), source.log_starts.clone());
+    Topic { name, topic_id, partitions, configs: configs.into(), wanted_replicas: None, mirror, log_starts }
 }

@@ -1,6 +1,8 @@
-//! [`AlterBackup`]: the steps of the backup and of a restore that change the metadata. `import.rs` has the last step of a restore.
+//! [`AlterBackup`]: the steps of the backup and of a restore that change the metadata. `import.rs` has the last step of a restore, and
+//! `log_starts.rs` those of tiered storage.
 
 mod import;
+mod log_starts;
 #[cfg(test)]
 mod tests;
 
@@ -8,6 +10,7 @@ use ottla_base::{Offset, Timestamp, Uuid};
 use serde::{Deserialize, Serialize};
 
 pub use self::import::Import;
+pub use self::log_starts::{LogStartChange, LogStartMove};
 use super::cordons::is_cordoned;
 use super::{Context, Decide, Decision};
 use crate::{BACKUP_FEATURE, Backup, Image, Record, Restore, RestoreBroker, RestoreScope, RootId};
@@ -42,6 +45,8 @@ pub enum AlterBackup {
     CancelRestore(Uuid),
     /// Creates all that the brokers have downloaded, at once.
     FinishRestore(Import),
+    /// Changes the log starts of tiered partitions. An outdated change is ignored.
+    MoveLogStarts(Vec<LogStartMove>),
 }
 
 impl Decide for AlterBackup {
@@ -75,6 +80,10 @@ impl AlterBackup {
             }
             AlterBackup::Announce { .. } | AlterBackup::Confirm { .. } => {
                 return Err("another broker has written a restore point meanwhile".to_owned());
+            }
+            AlterBackup::MoveLogStarts(moves) => {
+                context.image.check_tiering_level()?;
+                records.extend(moves.iter().filter_map(|it| it.record(context.image)));
             }
             AlterBackup::SetDetached(false) if backup.is_restoring_cluster() => {
                 return Err("the cluster is being restored".to_owned());

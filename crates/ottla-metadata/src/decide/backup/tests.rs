@@ -1,8 +1,8 @@
-use ottla_base::{LeaderEpoch, ProducerId, TopicId};
+use ottla_base::{LeaderEpoch, PartitionIndex, ProducerId, TopicId};
 
 use super::*;
 use crate::testing::{Cluster, name, new_topic};
-use crate::{Bootstrap, Defaults, Error, IssuedIds, encode_records};
+use crate::{Bootstrap, Defaults, Error, IssuedIds, LogStart, encode_records};
 
 const ID: Uuid = Uuid([9; 16]);
 const WHOLE: RestoreScope = RestoreScope::Cluster { is_drill: false, audit_topic: None };
@@ -115,4 +115,43 @@ fn a_point_lacks_the_secret_of_the_nodes() {
     let image = original().image;
     let saved = Image::from_snapshot(&image.snapshot_for_backup(), Offset::ZERO);
     assert!(image.generation.is_some() && saved.generation.is_none());
+}
+
+/// Submits `change` for the partition of `t`, and returns its log start offset afterwards.
+fn move_start(cluster: &mut Cluster, change: LogStartChange) -> Option<i64> {
+    let (topic_id, partition) = (cluster.image.topics.by_name("t").unwrap().topic_id, PartitionIndex(0));
+    cluster.submit(&AlterBackup::MoveLogStarts(vec![LogStartMove { topic_id, partition, change }])).unwrap();
+    let restarted = cluster.through_snapshot();
+    restarted.topics.by_name("t").unwrap().log_starts.get(&partition).map(|start| start.offset.0)
+}
+
+fn start(offset: i64, leader_epoch: i32) -> LogStart {
+    LogStart { offset: Offset(offset), leader_epoch: LeaderEpoch(leader_epoch) }
+}
+
+#[test]
+fn a_late_change_of_a_log_start_deletes_nothing() {
+    use LogStartChange::{Advance, Remove};
+    let mut cluster = cluster_of(2);
+    cluster.create_on("t", &[0, 1], &[("remote.storage.enable", "true")]);
+    let remove = |leader_epoch, known| Remove { leader_epoch: LeaderEpoch(leader_epoch), known };
+
+    assert_eq!(move_start(&mut cluster, Advance(start(5, 0))), Some(5));
+    assert_eq!(move_start(&mut cluster, Advance(start(3, 0))), Some(5));
+    assert_eq!(move_start(&mut cluster, remove(0, start(5, 0))), Some(5), "the topic still wants it");
+
+    cluster.fence(0);
+    assert_eq!(move_start(&mut cluster, Advance(start(9, 0))), Some(5), "the leader is deposed");
+    assert_eq!(move_start(&mut cluster, remove(0, start(5, 0))), Some(5));
+    assert_eq!(move_start(&mut cluster, remove(1, start(3, 0))), Some(5));
+    assert_eq!(move_start(&mut cluster, remove(1, start(5, 0))), None);
+}
+
+#[test]
+fn only_the_bucket_makes_a_topic_without_remote_storage_tiered() {
+    let mut cluster = original();
+
+    assert_eq!(move_start(&mut cluster, LogStartChange::Advance(start(5, 0))), None);
+    assert_eq!(move_start(&mut cluster, LogStartChange::Inherit(Offset(5))), Some(5));
+    assert_eq!(move_start(&mut cluster, LogStartChange::Inherit(Offset(3))), Some(5));
 }

@@ -21,4 +21,19 @@ pub(super) fn write(text: &mut Exposition, backup: &BackupMetrics) {
     }
     text.counter("ottla_bucket_failures_total", "Requests to the bucket that have failed.", backup.failures);
     text.counter("ottla_bucket_uploaded_bytes_total", "Bytes written to the bucket.", backup.uploaded_bytes);
+    if backup.evicted_bytes.is_empty() {
+        return;
+    }
+
+    let help = "Bytes that are only in the bucket, of the partitions that this node leads. By topic.";
+    let mut family = text.family("ottla_topic_remote_size_bytes", Kind::Gauge, help);
+    for (topic, bytes) in &backup.evicted_bytes {
+        family.sample(&[("topic", topic)], bytes);
+    }
+    text.gauge("ottla_tiering_cache_bytes", "Memory of the records and indexes from the bucket.", backup.cache_bytes);
+    text.counter(
+        "ottla_tiering_downloaded_bytes_total",
+        "Bytes read from the bucket for clients.",
+        backup.downloaded_bytes,
+    );
 }

@@ -113,7 +113,7 @@ fn an_answer_is_work_unless_it_has_only_a_high_watermark() {
         ),
         (fetched(b"records", 7), "work"),
         (diverging, "work"),
-        (PartitionResponse::OutOfRange { log_start_offset: Offset(9) }, "work"),
+        (PartitionResponse::OutOfRange { log_start_offset: Offset(9), producers: None }, "work"),
         (PartitionResponse::Refused(ErrorCode::NotLeaderOrFollower), "refused"),
     ];
     for (answer, expected) in table {

@@ -2,6 +2,8 @@
 //!
 //! Versions 0 to 2; 2 is flexible. The response waits until the new log start is on the disks of all replicas that could lead next. After
 //! REQUEST_TIMED_OUT the deletion goes on, but a change of leaders may still undo it. Source: Kafka `ReplicaManager.deleteRecords`.
+//!
+//! The log start of a tiered partition is recorded in the metadata first.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +14,7 @@ use ottla_broker::audit::Attempts;
 use ottla_broker::error::Failure;
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_broker::{Broker, wire};
-use ottla_metadata::AclOperation;
+use ottla_metadata::{AclOperation, AlterBackup, LogStartChange, LogStartMove};
 use ottla_net::{offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
@@ -47,6 +49,14 @@ impl Handler for DeleteRecords {
 /// A value for each partition, by topic and number.
 type ByPartition<T> = BTreeMap<TopicName, BTreeMap<i32, T>>;
 
+/// A deletion that the leader has carried out.
+struct Deletion {
+    /// The wait for the local starts of all replicas.
+    low_watermark: Wait,
+    /// The log start of a tiered partition.
+    recorded: Option<Offset>,
+}
+
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteRecordsRequest) -> Outcome<DeleteRecordsResponse> {
     let deadline = timer::now() + wire::millis(request.timeout_ms).max(TIMEOUT_MIN);
     // Of a partition that is named twice the last offset counts, as in Kafka.
@@ -68,6 +78,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteRecordsRequest) -
     Outcome::LaterAlone(Box::pin(async move {
         let (_memory, workers) = (memory, broker.workers().clone());
         synced(sync_waits(&broker, &offsets)).await;
+        record_log_starts(&broker, &mut offsets, deadline).await;
         let mut deletions = offload(&*workers, Lane::Append, move || delete_all(&broker, offsets)).await;
         for (topic, offsets) in refused {
             let errors = offsets.into_keys().map(|index| (index, Err(ErrorCode::TopicAuthorizationFailed)));
@@ -95,7 +106,31 @@ fn sync_waits(broker: &Broker, offsets: &ByPartition<i64>) -> Vec<SyncWait> {
     partitions.filter_map(|partition| SyncWait::new(&partition, partition.end_acknowledged_by_leader())).collect()
 }
 
-fn delete_all(broker: &Broker, offsets: ByPartition<i64>) -> ByPartition<Result<Wait, ErrorCode>> {
+/// Has the controller record the new log starts of tiered partitions, and puts those in the place of [`HIGH_WATERMARK`]. Any failure
+/// shows in the deletion that follows.
+async fn record_log_starts(broker: &Broker, offsets: &mut ByPartition<i64>, deadline: timer::Instant) {
+    let mut moves = Vec::new();
+    for (topic, offsets) in offsets {
+        for (index, offset) in offsets.iter_mut().filter(|(_, offset)| **offset >= HIGH_WATERMARK) {
+            let replica = broker.partitions.replicas().get(topic, PartitionIndex(*index));
+            let Some(replica) = replica.filter(|replica| replica.is_tiered()) else { continue };
+            let (topic_id, partition) = (replica.topic_id(), PartitionIndex(*index));
+
+            let wanted = (*offset != HIGH_WATERMARK).then_some(Offset(*offset));
+            if let Ok(start) = offload(&**broker.workers(), Lane::Append, move || replica.check_deletion(wanted)).await
+            {
+                *offset = start.offset.0;
+                moves.push(LogStartMove { topic_id, partition, change: LogStartChange::Advance(start) });
+            }
+        }
+    }
+    if !moves.is_empty() {
+        let timeout = deadline.saturating_duration_since(timer::now()).max(TIMEOUT_MIN);
+        let _ = broker.controller.decide(AlterBackup::MoveLogStarts(moves), timeout).await;
+    }
+}
+
+fn delete_all(broker: &Broker, offsets: ByPartition<i64>) -> ByPartition<Result<Deletion, ErrorCode>> {
     let of_topic = |(topic, offsets): (TopicName, BTreeMap<i32, i64>)| {
         let delete = |(index, offset)| (index, delete(broker, &topic, index, offset).map_err(|failure| failure.code));
         let deletions = offsets.into_iter().map(delete).collect_map();
@@ -104,17 +139,21 @@ fn delete_all(broker: &Broker, offsets: ByPartition<i64>) -> ByPartition<Result<
     offsets.into_iter().map(of_topic).collect_map()
 }
 
-fn delete(broker: &Broker, topic: &str, index: i32, offset: i64) -> Result<Wait, Failure> {
+fn delete(broker: &Broker, topic: &str, index: i32, offset: i64) -> Result<Deletion, Failure> {
     let partition = broker.partitions.get(topic, PartitionIndex(index))?;
-    match offset {
-        _ if is_internal_in(&broker.image(), topic) => Err(ErrorCode::InvalidTopic.into()),
-        HIGH_WATERMARK => Ok(partition.delete_records(None)?),
-        0.. => Ok(partition.delete_records(Some(Offset(offset)))?),
-        _ => Err(ErrorCode::OffsetOutOfRange.into()),
-    }
+    let low_watermark = match offset {
+        _ if is_internal_in(&broker.image(), topic) => return Err(ErrorCode::InvalidTopic.into()),
+        HIGH_WATERMARK => partition.delete_records(None)?,
+        0.. => partition.delete_records(Some(Offset(offset)))?,
+        _ => return Err(ErrorCode::OffsetOutOfRange.into()),
+    };
+    Ok(Deletion { low_watermark, recorded: partition.recorded_start().map(|start| start.offset) })
 }
 
-async fn response(deletions: ByPartition<Result<Wait, ErrorCode>>, deadline: timer::Instant) -> DeleteRecordsResponse {
+async fn response(
+    deletions: ByPartition<Result<Deletion, ErrorCode>>,
+    deadline: timer::Instant,
+) -> DeleteRecordsResponse {
     let mut topics = Vec::new();
     for (name, deletions) in deletions {
         let mut partitions = Vec::new();
@@ -130,9 +169,10 @@ async fn response(deletions: ByPartition<Result<Wait, ErrorCode>>, deadline: tim
     DeleteRecordsResponse::default().with_topics(topics)
 }
 
-async fn low_watermark(deletion: Result<Wait, ErrorCode>, deadline: timer::Instant) -> Result<Offset, ErrorCode> {
-    match timer::timeout(deadline.duration_since(timer::now()), deletion?).await {
-        Ok(Wake::Reached(offset)) => Ok(offset),
+async fn low_watermark(deletion: Result<Deletion, ErrorCode>, deadline: timer::Instant) -> Result<Offset, ErrorCode> {
+    let Deletion { low_watermark, recorded } = deletion?;
+    match timer::timeout(deadline.duration_since(timer::now()), low_watermark).await {
+        Ok(Wake::Reached(offset)) => Ok(offset.min(recorded.unwrap_or(offset))),
         Ok(Wake::Interrupted) => Err(ErrorCode::NotLeaderOrFollower),
         Err(_) => Err(ErrorCode::RequestTimedOut),
     }

@@ -2,8 +2,8 @@
 //!
 //! Versions 1 to 11. 2 adds the isolation level, 4 the leader epoch in request and response (KIP-320), 5 OFFSET_NOT_AVAILABLE, which a new
 //! leader returns while it does not know the high watermark (older versions get LEADER_NOT_AVAILABLE); 6 is flexible, 7 adds the largest
-//! timestamp (KIP-734), 8 the earliest local offset (KIP-405), which without tiered storage is the earliest offset. 9 adds the last
-//! offset in tiered storage (KIP-1005), 10 a timeout for it, and 11 the first offset that waits for it (KIP-1023): neither offset exists.
+//! timestamp (KIP-734), 8 the earliest local offset (KIP-405), 9 the last offset in tiered storage (KIP-1005), 10 a timeout for the
+//! bucket, and 11 the first offset that waits for its upload (KIP-1023).
 //!
 //! All clients get the offsets that consumers see: those below the high watermark, or below the last stable offset. If records behind the
 //! high watermark could change a response and wait only for the disk, the response waits too ([`SyncWait`]). Lookups by timestamp read
@@ -16,9 +16,10 @@ use std::sync::Arc;
 
 use ottla_base::{Lane, LeaderEpoch, Offset, PartitionIndex, Timestamp, Workers};
 use ottla_broker::error::Failure;
+use ottla_broker::fetch::wait_for_download;
 use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
-use ottla_net::offload;
+use ottla_net::{offload, timer};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::losses::KnownLosses;
 use ottla_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -74,6 +75,14 @@ struct Query {
     topics: Vec<TopicQuery>,
 }
 
+/// The progress of a [`Query`].
+#[derive(Default)]
+struct Found {
+    /// In the request's order; `None` while a lookup waits for the bucket.
+    results: Vec<Option<Result<Option<FoundOffset>, Failure>>>,
+    waits: Vec<SyncWait>,
+}
+
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListOffsetsRequest) -> Outcome<ListOffsetsResponse> {
     let version = call.version;
     let isolation = if request.isolation_level == 0 { Isolation::ReadUncommitted } else { Isolation::ReadCommitted };
@@ -109,15 +118,17 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ListOffsetsRequest) -> 
         });
     }
     if query.may_block() {
-        let workers = broker.workers().clone();
+        let timeout = Some(wire::millis(request.timeout_ms)).filter(|timeout| !timeout.is_zero());
+        let (workers, timeout) =
+            (broker.workers().clone(), timeout.unwrap_or(broker.settings().tiering.list_offsets_timeout));
         return Outcome::later(async move {
-            let _memory = memory;
-            let (response, waits) = query.clone().look_up_on(&*workers).await;
+            let (_memory, deadline) = (memory, timer::now() + timeout);
+            let (response, waits) = query.look_up_on(&*workers, deadline).await;
             if waits.is_empty() {
                 return response;
             }
             synced(waits).await;
-            query.look_up_on(&*workers).await.0
+            query.look_up_on(&*workers, deadline).await.0
         });
     }
     let (response, waits) = query.look_up();
@@ -165,9 +176,9 @@ fn lookup(version: i16, timestamp: i64) -> Result<OffsetLookup, ErrorCode> {
         LATEST => Ok(OffsetLookup::Latest),
         EARLIEST => Ok(OffsetLookup::Earliest),
         MAX_TIMESTAMP if version >= 7 => Ok(OffsetLookup::MaxTimestamp),
-        EARLIEST_LOCAL if version >= 8 => Ok(OffsetLookup::Earliest),
-        LATEST_TIERED if version >= 9 => Ok(OffsetLookup::Tiered),
-        EARLIEST_PENDING_UPLOAD if version >= 11 => Ok(OffsetLookup::Tiered),
+        EARLIEST_LOCAL if version >= 8 => Ok(OffsetLookup::EarliestLocal),
+        LATEST_TIERED if version >= 9 => Ok(OffsetLookup::LatestTiered),
+        EARLIEST_PENDING_UPLOAD if version >= 11 => Ok(OffsetLookup::EarliestPendingUpload),
         0.. => Ok(OffsetLookup::AtOrAfter(Timestamp(timestamp))),
         _ => Err(ErrorCode::UnsupportedVersion),
     }
@@ -175,41 +186,70 @@ fn lookup(version: i16, timestamp: i64) -> Result<OffsetLookup, ErrorCode> {
 
 impl Query {
     fn may_block(&self) -> bool {
-        let mut queries = self.topics.iter().flat_map(|topic| &topic.partitions);
-        queries.any(|(_, query)| query.as_ref().is_ok_and(|query| query.lookup.may_block()))
+        self.partitions().flatten().any(|query| query.lookup.may_block())
     }
 
-    async fn look_up_on(self: Arc<Self>, workers: &dyn Workers) -> (ListOffsetsResponse, Vec<SyncWait>) {
-        offload(workers, Lane::ColdRead, move || self.look_up()).await
+    /// Repeats the lookups that wait for the bucket, until `deadline`.
+    async fn look_up_on(
+        self: &Arc<Self>,
+        workers: &dyn Workers,
+        deadline: timer::Instant,
+    ) -> (ListOffsetsResponse, Vec<SyncWait>) {
+        let tiered = self.partitions().flatten().map(|query| &query.partition).find(|partition| partition.is_tiered());
+        let mut found = Found::default();
+        loop {
+            let (download, this) = (tiered.and_then(|partition| partition.wait_for_download()), self.clone());
+            found = offload(workers, Lane::ColdRead, move || this.find_missing(found)).await;
+            match download.filter(|_| found.results.iter().any(Option::is_none) && timer::now() < deadline) {
+                Some(download) => wait_for_download(download, deadline).await,
+                None => return self.response(found),
+            }
+        }
     }
 
-    /// Looks up all offsets. Also returns the waits after which another lookup would find more.
+    /// Looks up all offsets once. Also returns the waits after which another lookup would find more.
     fn look_up(&self) -> (ListOffsetsResponse, Vec<SyncWait>) {
-        let mut waits = Vec::new();
+        self.response(self.find_missing(Found::default()))
+    }
+
+    fn partitions(&self) -> impl Iterator<Item = &Result<PartitionQuery, Failure>> {
+        self.topics.iter().flat_map(|topic| &topic.partitions).map(|(_, query)| query)
+    }
+
+    /// Makes the lookups that have no result yet.
+    fn find_missing(&self, Found { mut results, mut waits }: Found) -> Found {
         let mut find = |query: &PartitionQuery| {
             let wait = SyncWait::new(&query.partition, query.end);
             let found = query.partition.find_offset(query.lookup, query.isolation, query.leader_epoch);
             if depends_on_end(query.lookup, &found) {
                 waits.extend(wait);
             }
-            Ok(found?)
+            (!matches!(found, Err(ottla_replica::Error::Downloading))).then(|| found.map_err(Failure::from))
         };
+        results.resize(self.partitions().count(), None);
+        for (query, result) in self.partitions().zip(&mut results).filter(|(_, result)| result.is_none()) {
+            *result = query.as_ref().map_or_else(|failure| Some(Err(failure.clone())), &mut find);
+        }
+        Found { results, waits }
+    }
+
+    fn response(&self, Found { results, waits }: Found) -> (ListOffsetsResponse, Vec<SyncWait>) {
+        let mut results = results.into_iter().map(|result| result.unwrap_or(Err(ErrorCode::RequestTimedOut.into())));
         let topic = |topic: &TopicQuery| {
-            let partitions = topic.partitions.iter().map(|(index, query)| {
-                let found = query.as_ref().map_err(Failure::clone).and_then(&mut find);
-                partition_response(self.version, *index, found)
-            });
+            let found = topic.partitions.iter().zip(&mut results);
+            let partitions = found.map(|((index, _), found)| partition_response(self.version, *index, found));
             ListOffsetsTopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions.collect())
         };
-        let response = ListOffsetsResponse::default().with_topics(self.topics.iter().map(topic).collect());
-        (response, waits)
+        (ListOffsetsResponse::default().with_topics(self.topics.iter().map(topic).collect()), waits)
     }
 }
 
 /// True if records behind the high watermark could change the result of a lookup.
 fn depends_on_end(lookup: OffsetLookup, found: &Result<Option<FoundOffset>, ottla_replica::Error>) -> bool {
     match (lookup, found) {
-        (OffsetLookup::Earliest | OffsetLookup::Tiered, _) | (OffsetLookup::AtOrAfter(_), Ok(Some(_))) => false,
+        (OffsetLookup::Earliest | OffsetLookup::EarliestLocal, _)
+        | (OffsetLookup::LatestTiered | OffsetLookup::EarliestPendingUpload, _)
+        | (OffsetLookup::AtOrAfter(_), Ok(Some(_))) => false,
         (OffsetLookup::Latest | OffsetLookup::MaxTimestamp, Ok(_)) | (OffsetLookup::AtOrAfter(_), Ok(None)) => true,
         (_, Err(error)) => matches!(error, ottla_replica::Error::OffsetNotAvailable { .. }),
     }
@@ -246,8 +286,8 @@ mod tests {
         assert_eq!(lookup(1, -2), Ok(OffsetLookup::Earliest));
         assert_eq!((lookup(6, -3), lookup(7, -3)), (unsupported, Ok(OffsetLookup::MaxTimestamp)));
         assert_eq!((lookup(7, -4), lookup(8, -4)), (unsupported, Ok(OffsetLookup::Earliest)));
-        assert_eq!((lookup(8, -5), lookup(9, -5)), (unsupported, Ok(OffsetLookup::Tiered)));
-        assert_eq!((lookup(10, -6), lookup(11, -6)), (unsupported, Ok(OffsetLookup::Tiered)));
+        assert_eq!((lookup(8, -5), lookup(9, -5)), (unsupported, Ok(OffsetLookup::LatestTiered)));
+        assert_eq!((lookup(10, -6), lookup(11, -6)), (unsupported, Ok(OffsetLookup::EarliestPendingUpload)));
         assert_eq!((lookup(11, -7), lookup(11, i64::MIN)), (unsupported, unsupported));
         assert_eq!(lookup(1, 0), Ok(OffsetLookup::AtOrAfter(Timestamp(0))));
     }

@@ -186,7 +186,13 @@ impl ReplicaFetch {
                     self.session.lock().insert(query, wait);
                 }
                 read => {
-                    let data = partition_data(index, read.map(|(read, _)| read));
+                    let mut data = partition_data(index, read.map(|(read, _)| read));
+                    if data.error_code == ErrorCode::OffsetOutOfRange.code()
+                        && let Some((start, producers)) = partition.evicted_producers()
+                    {
+                        data.log_start_offset = start.0;
+                        data.unknown_tagged_fields.insert(ottla_protocol::tags::EVICTED_PRODUCERS, producers.into());
+                    }
                     let read_bytes = data.records.as_ref().map_or(0, |records| records.len());
                     if ration.is_some() {
                         self.broker.partitions.replicas().throttles().leader.charge(read_bytes);

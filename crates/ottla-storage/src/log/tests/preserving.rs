@@ -25,8 +25,13 @@ fn truncate(log: &mut Log, to: i64, high_watermark: i64) -> Option<SetAside> {
 
 fn verify(aside: &mut SetAside, log: &Log, is_complete: bool) -> Verification {
     let reader = log.reader();
-    let replacement =
-        Replacement { log: &reader, durable_offset: log.durable_offset(), is_complete, is_compacted: false };
+    let replacement = Replacement {
+        log: &reader,
+        log_start_offset: log.log_start_offset(),
+        durable_offset: log.durable_offset(),
+        is_complete,
+        is_compacted: false,
+    };
     std::iter::repeat_with(|| aside.verify(replacement).unwrap()).find(|it| *it != Verification::Unfinished).unwrap()
 }
 

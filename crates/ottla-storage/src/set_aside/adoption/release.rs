@@ -14,7 +14,13 @@ impl StraySource {
     /// Compares some more batches with `log`, and deletes the stray after the last one. `is_complete` is false while
     /// the log is catching up. Errors: those of [`LogReader::read`].
     pub fn release(&mut self, log: &LogReader, is_complete: bool) -> Result<Verification> {
-        let replacement = Replacement { log, durable_offset: log.durable_offset(), is_complete, is_compacted: false };
+        let replacement = Replacement {
+            log,
+            log_start_offset: log.log_start_offset(),
+            durable_offset: log.durable_offset(),
+            is_complete,
+            is_compacted: false,
+        };
         let mut lookup = Lookup::new(replacement);
         let began_at = self.content().bytes;
         while let Some((header, _)) = self.peek()? {

@@ -83,7 +83,7 @@ struct Release {
 /// The arguments of `ottla backup attach`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "After a takeover, the cluster uploads all its records. A cluster that has written to the bucket until then stops
+    after_help = "After a takeover, the cluster uploads all records on its disks. A cluster that has written to the bucket until then stops
 doing so. Its newest point is kept, and its older ones expire as usual.
 
 Examples:

@@ -29,6 +29,7 @@ fn facts(status: &BackupStatus) -> Vec<(&'static str, String)> {
     facts
         .extend(status.newest_point.iter().map(|point| ("newest", format!("{}, {}", named(point), size(point.bytes)))));
     facts.extend(status.age_ms.map(|ms| ("age", millis(ms))));
+    facts.extend(status.tiered_bytes.map(|bytes| ("tiered", format!("{} are only in the bucket", size(bytes)))));
     facts.extend(status.kept.iter().map(|kept| ("kept", format!("point {}: {}", kept.number, kept.reason))));
     facts.extend(status.delays.iter().map(|delay| ("waiting", delay.clone())));
 

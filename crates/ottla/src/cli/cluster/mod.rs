@@ -1,6 +1,7 @@
-//! `ottla cluster`: describes the cluster and its health, rebalances it, resumes deletion, and upgrades its metadata.
+//! `ottla cluster`: describes the cluster and its health, rebalances it, resumes deletion, enables tiering, and upgrades its metadata.
 
 mod describe;
+mod enable_tiering;
 mod rebalance;
 mod resume_deletion;
 mod upgrade;
@@ -18,6 +19,8 @@ pub(super) struct Cluster {
 enum Action {
     /// Show brokers, controllers and problems; exit code 1 if the cluster is not healthy
     Describe(describe::Describe),
+    /// Let topics with remote.storage.enable=true keep older records only in the bucket
+    EnableTiering(enable_tiering::EnableTiering),
     /// Balance replicas and leaders over the brokers, for example after adding one
     Rebalance(rebalance::Rebalance),
     /// Restore the backup in a bucket onto this empty cluster
@@ -31,6 +34,7 @@ enum Action {
 pub(super) fn run(cluster: Cluster) -> anyhow::Result<()> {
     match cluster.action {
         Action::Describe(describe) => describe::run(&describe),
+        Action::EnableTiering(enable) => enable_tiering::run(&enable),
         Action::Rebalance(rebalance) => rebalance::run(&rebalance),
         Action::Restore(arguments) => restore::cluster(&arguments),
         Action::ResumeDeletion(resume) => resume_deletion::run(&resume),

@@ -14,14 +14,15 @@ pub(in crate::cli) struct Table {
 
 impl Table {
     /// A table without rows.
-    pub(in crate::cli) fn new<const N: usize>(heading: [&str; N]) -> Table {
-        Table { heading: heading.map(str::to_uppercase).into(), rows: Vec::new() }
+    pub(in crate::cli) fn new<'a>(heading: impl IntoIterator<Item = &'a str>) -> Table {
+        Table { heading: heading.into_iter().map(str::to_uppercase).collect(), rows: Vec::new() }
     }
 
     /// Adds a row, which has a cell for each column.
-    pub(in crate::cli) fn row<const N: usize>(&mut self, cells: [String; N]) {
+    pub(in crate::cli) fn row(&mut self, cells: impl Into<Vec<String>>) {
+        let cells = cells.into();
         assert_eq!(cells.len(), self.heading.len(), "a row has a cell for each column");
-        self.rows.push(cells.into());
+        self.rows.push(cells);
     }
 
     fn width(&self, column: usize) -> usize {

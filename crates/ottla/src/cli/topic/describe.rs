@@ -1,5 +1,6 @@
 //! `ottla topic describe`.
 
+use ottla_admin::cluster::TieredTopic;
 use ottla_admin::reports::Reader;
 use ottla_admin::text::list;
 use ottla_admin::topics::{PartitionDescription, TopicDescription};
@@ -12,7 +13,8 @@ use crate::cli::terminal::table::{Table, or_dash};
 
 /// The arguments of `ottla topic describe`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "START is a partition's log start offset, END its high watermark.
+#[command(after_help = "START is a partition's log start offset, END its high watermark. The records of a tiered
+topic before LOCAL START are only in the bucket.
 The readers are groups, queues and Redis groups. PENDING counts the unfinished records that LAG leaves out: the delayed jobs of a
 queue, or the entries that a Redis group has not acknowledged.
 
@@ -65,9 +67,26 @@ fn render(Report { topic, readers, mirror }: &Report) -> String {
     for (name, value) in &topic.settings {
         text += &format!("  {name}={}\n", value.as_deref().unwrap_or("(hidden)"));
     }
-    let mut table = Table::new(["partition", "leader", "epoch", "replicas", "isr", "start", "end"]);
-    for PartitionDescription { metadata, start_offset, end_offset } in &topic.partitions {
-        table.row([
+    text += &tiering_note(topic).map(|note| format!("  {note}\n")).unwrap_or_default();
+    let table = partitions_table(&topic.partitions);
+    if readers.is_empty() { format!("{text}{table}") } else { format!("{text}{table}\n{}", readers_table(readers)) }
+}
+
+/// The cause for which a topic with `remote.storage.enable=true` evicts nothing, if one of its configs is that.
+fn tiering_note(topic: &TopicDescription) -> Option<String> {
+    let configs = topic.settings.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect();
+    let obstacle = TieredTopic::of(&topic.topic, &configs)?.stays_local?;
+    Some(format!("all records stay on the brokers' disks, because of {obstacle}"))
+}
+
+fn partitions_table(partitions: &[PartitionDescription]) -> Table {
+    let is_tiered = partitions.iter().any(|partition| partition.local_start_offset.is_some());
+    let mut columns = vec!["partition", "leader", "epoch", "replicas", "isr", "start", "end"];
+    columns.extend(is_tiered.then_some("local start"));
+
+    let mut table = Table::new(columns);
+    for PartitionDescription { metadata, start_offset, local_start_offset, end_offset } in partitions {
+        let mut row = vec![
             metadata.partition.to_string(),
             or_dash(metadata.leader),
             metadata.leader_epoch.to_string(),
@@ -75,9 +94,11 @@ fn render(Report { topic, readers, mirror }: &Report) -> String {
             list(&metadata.in_sync_replicas),
             or_dash(*start_offset),
             or_dash(*end_offset),
-        ]);
+        ];
+        row.extend(is_tiered.then(|| or_dash(local_start_offset.or(*start_offset))));
+        table.row(row);
     }
-    if readers.is_empty() { format!("{text}{table}") } else { format!("{text}{table}\n{}", readers_table(readers)) }
+    table
 }
 
 fn readers_table(readers: &[Reader]) -> Table {

@@ -1,4 +1,4 @@
-//! The commands of `docs/operating/backup.md`, executed word for word.
+//! The commands of `docs/operating/backup.md` and `tiered-storage.md`, executed word for word.
 
 use std::path::Path;
 
@@ -29,6 +29,22 @@ fn on_azurite() {
     let azurite = || ObjectStore::azurite().expect("Azurite starts");
     let names = ["AZURE_STORAGE_ENDPOINT", "AZURE_STORAGE_ACCOUNT_NAME", "AZURE_STORAGE_ACCOUNT_KEY"];
     on_own_loopback(|| drop(azurite()), || follow_page_with(&azurite(), names));
+}
+
+#[test]
+fn tiered_storage_is_turned_on() {
+    let page = include_str!("../../../../../docs/operating/tiered-storage.md");
+    let ([start, enable], home) = (commands(page, "Turn it on"), tempfile::tempdir().expect("a temporary directory"));
+    on_own_loopback(
+        || (),
+        || {
+            let node =
+                Terminal::run(home.path(), &format!("export BUCKET={}\n{start}", url_of(&home.path().join("backup"))));
+            node.wait_for("listening on");
+            let output = run(home.path(), &[], enable).expect("the commands succeed");
+            assert!(output.contains("enabled tiered storage"), "{output}");
+        },
+    );
 }
 
 /// The page uses the default ports.

@@ -4,6 +4,7 @@ mod disaster;
 mod faults;
 mod manual;
 mod mistakes;
+mod tiering;
 
 use std::path::Path;
 

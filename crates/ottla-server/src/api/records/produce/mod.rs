@@ -427,7 +427,7 @@ impl ResponseOffsets {
                 log_start_offset: appended.log_start_offset.0,
             },
             Err(failure) if WITH_LOG_START.contains(&failure.code) => {
-                ResponseOffsets { log_start_offset: partition.log().log_start_offset().0, ..ResponseOffsets::UNKNOWN }
+                ResponseOffsets { log_start_offset: partition.log_start_offset().0, ..ResponseOffsets::UNKNOWN }
             }
             Err(_) => ResponseOffsets::UNKNOWN,
         }

@@ -1,0 +1,139 @@
+//! Evicts the segments that are due, once their batches were read back from a confirmed root's chunks.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::TryStreamExt as _;
+use ottla_base::{Offset, Timestamp};
+use ottla_replica::{Eviction, Partition};
+use ottla_storage::LogDirectory;
+
+use super::chunks::archives;
+use super::{Passes, hurry, replicas};
+use crate::context::Context;
+use crate::error::{Error, Result};
+use crate::format::{Archive, Contents, PartitionKey};
+use crate::scan::scan;
+use crate::upload::Damage;
+
+/// The bytes after which a partition's further segments wait for the next pass, so that the others get their turn.
+const TURN_BYTES: u64 = 256 << 20;
+
+pub(super) async fn run(context: &Arc<Context>) {
+    let (mut passes, mut has_more) = (Passes::default(), false);
+    loop {
+        passes.tick(context).await;
+        let filling = filling_directories(context).await;
+        if passes.begin(context, has_more || !filling.is_empty()) {
+            has_more = pass(context, &filling).await;
+        }
+    }
+}
+
+async fn filling_directories(context: &Context) -> Vec<Arc<LogDirectory>> {
+    let (mut directories, now) = (context.parts.log_dirs.all().to_vec(), context.parts.clock.wall());
+    let is_filling = move |it: &Arc<LogDirectory>| {
+        it.health().measure_disk_space(&**it.file_system(), now).is_ok_and(|room| room.is_filling())
+    };
+    let measure = move || {
+        directories.retain(is_filling);
+        directories
+    };
+    context.on_worker(measure).await
+}
+
+/// Returns true if another pass should follow at once.
+async fn pass(context: &Arc<Context>, filling: &[Arc<LogDirectory>]) -> bool {
+    let mut plans = Vec::new();
+    if let Some(now) = eviction_time(context) {
+        for replica in replicas(context).into_iter().filter(|replica| replica.may_evict()) {
+            let (is_filling, owned) = (filling.iter().any(|directory| replica.is_in(directory)), replica.clone());
+            if let Ok(Some(plan)) = context.on_worker(move || owned.plan_eviction(is_filling, now)).await {
+                plans.push((replica, plan, is_filling));
+            }
+        }
+    }
+    let wanted = BTreeMap::from_iter(plans.iter().map(|(replica, plan, _)| (PartitionKey::of(replica), end_of(plan))));
+    context.tiers.stalled.lock().retain(|key, _| wanted.contains_key(key));
+    *context.tiers.wanted.lock() = wanted;
+
+    let (mut has_more, mut needs_round) = (false, false);
+    for (replica, plan, is_filling) in plans {
+        let Ok(contents) = archives(context) else { return true };
+        let archive = contents.archives.get(&PartitionKey::of(&replica)).filter(|it| describes(it, &plan));
+        // A round puts only those records into chunks that the leader wants there.
+        let reachable = |it: &Archive| if replica.leader_epoch().is_ok() { it.stable_end } else { it.offsets.end };
+        needs_round |= is_filling && archive.is_none_or(|it| reachable(it) < end_of(&plan));
+        if let Some(archive) = archive {
+            has_more |= evict(context, &contents, archive, replica, plan).await;
+        }
+    }
+    if needs_round {
+        hurry(context, None).await;
+    }
+    has_more
+}
+
+/// The time by which segments are due; `None` while deletion is paused, or the cluster does not write to the bucket.
+fn eviction_time(context: &Context) -> Option<Timestamp> {
+    let backup = &context.image().backup;
+    (context.parts.expiry_time)().filter(|_| !backup.is_detached && backup.confirmed.is_some())
+}
+
+/// True if the chunks of `archive` have the batches of the replica that has made `plan`, as far as they reach.
+fn describes(archive: &Archive, plan: &Eviction) -> bool {
+    archive.tier.is_some() && archive.leader_epoch == plan.leader_epoch && archive.offsets.start <= plan.start
+}
+
+fn end_of(plan: &Eviction) -> Offset {
+    plan.segments.last().map_or(plan.start, |(end, _)| *end)
+}
+
+/// Returns true if it has evicted any segments.
+async fn evict(
+    context: &Arc<Context>,
+    contents: &Contents,
+    archive: &Archive,
+    replica: Arc<Partition>,
+    plan: Eviction,
+) -> bool {
+    let (key, mut end, mut bytes) = (PartitionKey::of(&replica), plan.start, 0);
+    for (segment_end, size) in plan.segments.iter().take_while(|(end, _)| *end <= archive.stable_end) {
+        if bytes < TURN_BYTES {
+            (end, bytes) = (*segment_end, bytes + size);
+        }
+    }
+    if end == plan.start {
+        return false;
+    }
+
+    if let Err(error) = read_back(context, contents, key, plan.start, end).await {
+        context.tiers.stalled.lock().insert(key, error.to_string());
+        if let Error::Damaged { .. } = error {
+            hurry(context, Some(Damage::Chunks { partition: key, first_root: archive.first_root })).await;
+        }
+        return false;
+    }
+    context.tiers.stalled.lock().remove(&key);
+    eviction_time(context).is_some() && context.on_worker(move || replica.evict(&plan, end)).await.unwrap_or(false)
+}
+
+/// Checks that the chunks have the offsets from `start` to `end`, intact.
+async fn read_back(
+    context: &Arc<Context>,
+    contents: &Contents,
+    key: PartitionKey,
+    start: Offset,
+    end: Offset,
+) -> Result<()> {
+    let (mut spans, mut reached) = (scan(context, contents, [(key, start..end)].into(), &[]).await?, start);
+    while let Some(blocks) = spans.try_next().await? {
+        for (block, _) in blocks {
+            reached = if block.offsets.start <= reached { block.offsets.end } else { reached };
+        }
+    }
+    if reached < end {
+        return Err(Error::Rejected(format!("it lacks offset {reached}")));
+    }
+    Ok(())
+}

@@ -1,0 +1,104 @@
+//! Tiered partitions, whose older records are only in the bucket.
+//!
+//! ```text
+//!     log start                 local start                                 log end
+//!   ──────┼────── bucket only ───────┼────────── log, and the backup ──────────┤
+//!    in the metadata          the log's own start
+//! ```
+//!
+//! Only the metadata deletes records of such a partition: its leader first has a new log start recorded, and then follows it. Otherwise
+//! the local start moves only by an eviction. So the offsets between the two are in the bucket, or their absence is an error.
+//!
+//! - `remote.rs`: reads them. `expiry.rs`: the leader's part in moving the log start. `eviction.rs`: moves the local start.
+
+mod eviction;
+mod expiry;
+mod remote;
+#[cfg(test)]
+mod tests;
+
+use std::ops::Range;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use ottla_base::{LeaderEpoch, Offset};
+use ottla_metadata::LogStart;
+use parking_lot::Mutex;
+
+pub use self::eviction::Eviction;
+pub use self::expiry::Expiry;
+pub(crate) use self::remote::RemoteHook;
+pub use self::remote::{RemoteLogs, TimeSearch};
+use crate::Partition;
+
+/// A partition's knowledge of its other tier.
+pub(crate) struct Tier {
+    /// The recorded log start offset for readers; `i64::MAX` if there is none.
+    start: AtomicI64,
+    state: Mutex<TierState>,
+    remote: OnceLock<Arc<RemoteHook>>,
+}
+
+#[derive(Default)]
+struct TierState {
+    recorded: Option<LogStart>,
+    /// The epoch in which this leader has proposed the first log start, which may be recorded at any moment.
+    proposed_in: Option<LeaderEpoch>,
+    /// The offset below which the source of a mirror has had the records deleted.
+    deleted_at_source: Offset,
+}
+
+impl Default for Tier {
+    fn default() -> Tier {
+        Tier { start: AtomicI64::new(i64::MAX), state: Mutex::default(), remote: OnceLock::new() }
+    }
+}
+
+impl Tier {
+    pub(crate) fn attach(&self, remote: &Arc<RemoteHook>) {
+        self.remote.get_or_init(|| remote.clone());
+    }
+
+    pub(crate) fn on_deleted_at_source(&self, offset: Offset) {
+        self.state.lock().deleted_at_source = offset;
+    }
+}
+
+impl Partition {
+    /// The first offset that clients can read. [`Partition::log`] starts later if the partition is tiered.
+    #[inline]
+    pub fn log_start_offset(&self) -> Offset {
+        self.log().log_start_offset().min(Offset(self.tier.start.load(Ordering::Acquire)))
+    }
+
+    /// The offsets that are only in the bucket.
+    pub fn evicted_offsets(&self) -> Range<Offset> {
+        self.log_start_offset()..self.log().log_start_offset()
+    }
+
+    /// The log start in the metadata, which only a tiered partition has.
+    pub fn recorded_start(&self) -> Option<LogStart> {
+        self.tier.state.lock().recorded
+    }
+
+    /// Takes [`Partition::recorded_start`] from the metadata.
+    pub fn set_recorded_start(&self, start: Option<LogStart>) {
+        let mut state = self.tier.state.lock();
+        if std::mem::replace(&mut state.recorded, start).is_some() {
+            state.proposed_in = None;
+        }
+        self.tier.start.store(start.map_or(i64::MAX, |start| start.offset.0), Ordering::Release);
+    }
+
+    /// True if only the metadata can delete its records.
+    pub fn is_tiered(&self) -> bool {
+        let state = self.tier.state.lock();
+        let is_proposed = |epoch| self.leader_epoch().is_ok_and(|led| led == epoch) && self.may_evict();
+        state.recorded.is_some() || state.proposed_in.is_some_and(is_proposed)
+    }
+
+    /// True if its settings allow evictions.
+    pub fn may_evict(&self) -> bool {
+        self.config().log.local_retention.is_some()
+    }
+}

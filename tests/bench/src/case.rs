@@ -65,6 +65,7 @@ pub(crate) enum Table {
     MirrorPartitions,
     Backup,
     Restore,
+    Tiering,
 }
 
 /// The nodes of a case.
@@ -122,6 +123,8 @@ pub(crate) enum Load {
     Backup,
     /// An empty node restores the backup of another.
     Restore,
+    /// A consumer reads records that are only in a distant bucket: alone, and then beside the standard workload.
+    TieredReplay,
 }
 
 /// Keyed records from producers that behave like Kafka's Java producer.
@@ -257,7 +260,7 @@ impl Case {
         let others: &[Subject] = match self.load {
             // Earlier builds lack these features.
             Load::Registry(_) | Load::Schedules | Load::Queue(Queue::Keys { .. } | Queue::Crowd) => return vec![Ottla],
-            Load::Mirror(Mirror::CaughtUp) | Load::Backup | Load::Restore => return vec![Ottla],
+            Load::Mirror(Mirror::CaughtUp) | Load::Backup | Load::Restore | Load::TieredReplay => return vec![Ottla],
             Load::Keyed(_) if self.table == Table::Backup => return vec![Ottla],
             Load::Mirror(_) => return vec![Ottla, MirrorMaker],
             Load::Queue(Queue::NodeWorker(_) | Queue::Celery(_)) => return vec![Ottla, Redis],
@@ -283,7 +286,7 @@ impl Case {
     }
 
     pub(crate) fn uses_http(&self) -> bool {
-        self.table == Table::Backup
+        matches!(self.table, Table::Backup | Table::Tiering)
             || matches!(self.load, Load::Http(_) | Load::Queue(Queue::NodeWorker(_) | Queue::Celery(_) | Queue::Crowd))
     }
 

@@ -231,6 +231,8 @@ fn backup() -> Vec<Case> {
         cases.push(Case { title: "the same with a bucket".into(), load: Load::Backup, ..standard("backup-on") });
     }
     cases.push(Case { seconds: 16.0, ..case("restore", "2 GB in 4 partitions", Table::Restore, Load::Restore) });
+    let replay = case("tiered-replay", "1.3 GB, 50 ms away", Table::Tiering, Load::TieredReplay);
+    cases.push(Case { partitions: 100, seconds: 10.0, ..replay });
     cases
 }
 

@@ -55,8 +55,15 @@ pub(crate) enum Metric {
     StallMs,
     /// The objects that the first node has written.
     PutsPerMinute,
-    /// The rate of a restore, divided by that of a plain download.
+    /// The rate of a restore or a replay, divided by that of a plain download.
     DownloadRatio,
+    DownloadMbPerS,
+    /// The time from a consumer's first request until it has a record.
+    FirstRecordMs,
+    /// The producer's p99 beside a replay from disk, instead of one from the bucket.
+    DiskReplayP99Ms,
+    /// The peak of `ottla_tiering_cache_bytes`, divided by `tiering.cache.bytes`.
+    CacheRatio,
     /// The metric of a limit that refers to another case, divided by that of the same round there.
     PairedRatio,
     /// CPU time of the load generator.
@@ -106,6 +113,10 @@ impl Metric {
             Metric::StallMs => "longest stall, ms",
             Metric::PutsPerMinute => "PUTs a minute",
             Metric::DownloadRatio => "× a plain download",
+            Metric::DownloadMbPerS => "a plain download, MB/s",
+            Metric::FirstRecordMs => "first record, ms",
+            Metric::DiskReplayP99Ms => "p99 beside a replay from disk, ms",
+            Metric::CacheRatio => "cache, × its limit",
             Metric::PairedRatio => "ratio to the other case",
             Metric::ClientCores => "client, cores",
             Metric::OtherCores => "others, cores",

@@ -134,6 +134,9 @@ impl<'a> Runner<'a> {
         if let Load::Backup | Load::Restore = turn.case.load {
             return load::backup::take(turn, &self.binary(), &self.directory, &self.meter);
         }
+        if let Load::TieredReplay = turn.case.load {
+            return load::tiering::take(turn, &self.binary(), &self.directory, &self.meter);
+        }
         let cluster = match turn.subject {
             Subject::Kafka => return self.take_on_kafka(turn),
             Subject::Ottla => Cluster::ottla(&self.binary(), turn.case, &[], &self.directory)?,

@@ -4,14 +4,14 @@ use std::fs::File;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use testkit::{ObjectStore, Page};
 
 use super::bulk::Log;
 use super::keyed::Workload;
 use super::{Driver, batches_in_volume};
 use crate::case::{Acks, LARGE, Load, STANDARD};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Server};
 use crate::data::DataDirectory;
 use crate::meter::Meter;
 use crate::metric::{Metric, Round};
@@ -23,20 +23,16 @@ const WARM_UP_SECONDS: f64 = 10.0;
 
 const RESTORED_TOPICS: u32 = 4;
 
-/// The requests of a plain download at a time, as many as a restore has.
-const PARALLEL_DOWNLOADS: &str = "8";
+/// The options with which curl has as many requests at a time as a restore or a replay.
+pub(super) const PARALLEL: [&str; 4] = ["--parallel", "--parallel-immediate", "--parallel-max", "8"];
 
 pub(crate) fn take(turn: Turn<'_>, binary: &Path, parent: &DataDirectory, meter: &Meter) -> Result<Round> {
     let store = ObjectStore::minio(Path::new("/dev/shm"))?;
     let start = || Cluster::ottla(binary, turn.case, &store.settings(), parent);
-    let ottla = |cluster: &Cluster, command: &[&str]| {
-        run(Command::new(binary).args(command).arg("-b").arg(cluster.nodes[0].address.to_string()))
-    };
 
     let source = start()?;
     if let Load::Backup = turn.case.load {
-        // A real store does not take the cores of the brokers.
-        run(Command::new("chrt").args(["--all-tasks", "--idle", "--pid", "0", &store.pid().to_string()]))?;
+        lower_priority(&store)?;
         return back_up(turn, &source, meter);
     }
     let bytes = fill(&source, turn.seconds)?;
@@ -54,10 +50,7 @@ pub(crate) fn take(turn: Turn<'_>, binary: &Path, parent: &DataDirectory, meter:
 }
 
 fn back_up(turn: Turn<'_>, cluster: &Cluster, meter: &Meter) -> Result<Round> {
-    let metric = |name: &str| -> Result<f64> {
-        let page = Page::get(cluster.http_address.context("no admin listener")?, "/metrics")?;
-        Ok(page.body.lines().find_map(|line| line.strip_prefix(name)).context("no such metric")?.trim().parse()?)
-    };
+    let metric = |name| metric(cluster, name);
     let puts = || metric(r#"ottla_bucket_requests_total{operation="put"}"#);
     let mut workload = Workload::new(&Topic::for_case(cluster, turn.case)?, STANDARD)?;
     workload.turn(&Meter::default(), WARM_UP_SECONDS)?;
@@ -82,24 +75,48 @@ fn fill(cluster: &Cluster, seconds: f64) -> Result<u64> {
 
 /// Has curl download all objects, and syncs them. They last as long as the result.
 fn download(store: &ObjectStore, parent: &DataDirectory) -> Result<DataDirectory> {
-    let (directory, bucket) = (parent.child()?, format!("{}/backups", store.endpoint));
-    let curl = || {
-        let mut curl = Command::new("curl");
-        curl.args(["--no-progress-meter", "--fail", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user"]);
-        curl.arg([ObjectStore::KEY_ID, ObjectStore::SECRET].join(":")).current_dir(directory.path());
-        curl
-    };
-
-    let listing = run(curl().arg(&bucket))?;
-    let urls = listing.split("<Key>").skip(1).filter_map(|rest| Some(format!("{bucket}/{}", rest.split_once('<')?.0)));
-    run(curl()
-        .args(["--parallel", "--parallel-immediate", "--parallel-max", PARALLEL_DOWNLOADS, "--remote-name-all"])
-        .args(urls))?;
+    let (directory, urls) = (parent.child()?, objects(store)?.into_iter().map(|(url, _)| url));
+    let mut curl = Command::new("curl");
+    run(curl.args(curl_options()).args(PARALLEL).arg("--remote-name-all").args(urls).current_dir(directory.path()))?;
     rustix::fs::syncfs(File::open(directory.path())?)?;
     Ok(directory)
 }
 
-fn run(command: &mut Command) -> Result<String> {
+/// The URL and the size of each object.
+pub(super) fn objects(store: &ObjectStore) -> Result<Vec<(String, u64)>> {
+    let bucket = format!("{}/backups", store.endpoint);
+    let listing = run(Command::new("curl").args(curl_options()).arg(&bucket))?;
+    let object = |entry: &str| {
+        let field = |tag| Some(entry.split_once(tag)?.1.split_once('<')?.0);
+        Some((format!("{bucket}/{}", field("<Key>")?), field("<Size>")?.parse().ok()?))
+    };
+    listing.split("<Contents>").skip(1).map(|entry| object(entry).context("parse the listing")).collect()
+}
+
+/// The options of each request to the store.
+pub(super) fn curl_options() -> impl Iterator<Item = String> {
+    let options = ["--no-progress-meter", "--fail", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user"];
+    options.map(str::to_owned).into_iter().chain([[ObjectStore::KEY_ID, ObjectStore::SECRET].join(":")])
+}
+
+/// Gives the store idle priority, since a real one does not take the cores of the brokers.
+pub(super) fn lower_priority(store: &ObjectStore) -> Result<()> {
+    run(Command::new("chrt").args(["--all-tasks", "--idle", "--pid", "0", &store.pid().to_string()])).map(drop)
+}
+
+/// Reads a metric of the first node.
+pub(super) fn metric(cluster: &Cluster, name: &str) -> Result<f64> {
+    let page = Page::get(cluster.http_address.context("no admin listener")?, "/metrics")?;
+    Ok(page.body.lines().find_map(|line| line.strip_prefix(name)).context("no such metric")?.trim().parse()?)
+}
+
+/// Runs a command of the nodes' binary against the first node.
+pub(super) fn ottla(cluster: &Cluster, command: &[&str]) -> Result<String> {
+    let Server::Ottla { binary } = &cluster.server else { bail!("the nodes are not Ottla's") };
+    run(Command::new(binary).args(command).arg("-b").arg(cluster.nodes[0].address.to_string()))
+}
+
+pub(super) fn run(command: &mut Command) -> Result<String> {
     let output = command.stdin(Stdio::null()).output()?;
     ensure!(output.status.success(), "{:?}: {}", command.get_program(), String::from_utf8_lossy(&output.stderr));
     Ok(String::from_utf8(output.stdout)?)

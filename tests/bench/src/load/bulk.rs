@@ -14,6 +14,7 @@ use testkit::requests::{self, FETCH_VERSION, PRODUCE_VERSION};
 
 use super::{ACK_LATENCY, Driver, batches_in_volume, producer};
 use crate::case::{BatchShape, Fetch, Replay, Source};
+use crate::cluster::PATIENCE;
 use crate::meter::Meter;
 use crate::metric::{Metric, Round, latency_histogram, nanoseconds};
 use crate::topic::{TIMEOUT_MS, Topic};
@@ -84,6 +85,17 @@ impl<'c> Log<'c> {
 
     /// Fetches up to `count` batches, from that with the number `first` on. Returns how many there were.
     pub(super) fn fetch(&mut self, first: u64, count: usize) -> Result<u64> {
+        let began_at = Instant::now();
+        loop {
+            // A response is empty if the download of evicted records takes long.
+            match self.fetch_once(first, count)? {
+                0 => ensure!(began_at.elapsed() < PATIENCE, "batch {first} does not arrive"),
+                read => return Ok(read),
+            }
+        }
+    }
+
+    fn fetch_once(&mut self, first: u64, count: usize) -> Result<u64> {
         let mut offset = Offset((first * self.records_per_batch) as i64);
         let request = requests::fetch(&self.topic.name, 0, offset, (count * self.batch.len()) as i32, 1_000);
         let response = self.client.call_into(FETCH_VERSION, &request, &mut self.buffer)?;
@@ -96,7 +108,6 @@ impl<'c> Log<'c> {
             offset = batch.header().next_offset();
             read += 1;
         }
-        ensure!(read > 0, "no batch at {offset}");
         Ok(read)
     }
 }

@@ -129,7 +129,12 @@ impl<'c> CatchUp<'c> {
         let mut backlog = Log::connect(&backlog, FOUR_MB.batch, false)?;
         backlog.fill(batches_in_volume(seconds, backlog.batch_bytes()))?;
         let cold = (source == Source::Disk).then(|| backlog.topic.evict()).transpose()?;
-        Ok(CatchUp { workload: Workload::new(topic, STANDARD)?, backlog, cold })
+        Ok(CatchUp { cold, ..CatchUp::with_backlog(topic, backlog)? })
+    }
+
+    /// Reads `backlog` from wherever it is.
+    pub(super) fn with_backlog(topic: &Topic<'c>, backlog: Log<'c>) -> Result<CatchUp<'c>> {
+        Ok(CatchUp { workload: Workload::new(topic, STANDARD)?, backlog, cold: None })
     }
 }
 

@@ -19,6 +19,7 @@ mod producer;
 mod queues;
 mod registry;
 mod streams;
+pub(crate) mod tiering;
 mod transactions;
 
 use std::fmt;
@@ -83,7 +84,7 @@ pub(crate) fn prepare<'c>(
         Load::Stream(load) => Box::new(streams::Streams::connect(topic.cluster, load)?),
         Load::Http(connections) => Box::new(http::Posting::new(topic, connections)?),
         Load::Mirror(_) => bail!("a mirror's turn needs a source cluster"),
-        Load::Backup | Load::Restore => bail!("a backup's turn needs a store"),
+        Load::Backup | Load::Restore | Load::TieredReplay => bail!("this turn needs a store"),
         Load::Unmirrored => Box::new(mirror::unmirrored(topic)?),
         Load::Registry(Registry::LookUp) => Box::new(registry::LookingUp::new(topic.cluster, seconds)?),
         Load::Registry(Registry::Failover) => Box::new(registry::Failover::new(topic.cluster, seconds)?),

@@ -1,6 +1,6 @@
 //! The limits that Ottla is held to, and their verdicts.
 
-use self::Bound::{AboveCase, Absolute, OfCase, Times};
+use self::Bound::{AboveCase, Absolute, OfCase, OfMetric, Times};
 use super::results::{Results, Row};
 use super::tables;
 use crate::cases;
@@ -62,6 +62,10 @@ const LIMITS: &[(&str, Metric, &[Bound])] = &[
     ("backup-on-3x100", ResidentMb, &[AboveCase(128.0, "backup-off-3x100")]),
     ("backup-on-1x1000", PutsPerMinute, &[Absolute(20.0)]),
     ("restore", DownloadRatio, &[Absolute(0.7)]),
+    ("tiered-replay", MbPerS, &[Absolute(150.0), OfMetric(0.7, DownloadMbPerS)]),
+    ("tiered-replay", FirstRecordMs, &[Absolute(500.0)]),
+    ("tiered-replay", P99Ms, &[OfMetric(1.5, DiskReplayP99Ms)]),
+    ("tiered-replay", CacheRatio, &[Absolute(1.0)]),
 ];
 
 /// The share by which any figure of the page may be worse than the baseline's.
@@ -77,6 +81,8 @@ enum Bound {
     OfCase(f64, &'static str),
     /// So much more than Ottla's figure in another case.
     AboveCase(f64, &'static str),
+    /// A multiple of another of Ottla's figures in the same case.
+    OfMetric(f64, Metric),
 }
 
 /// The other case of which the first such limit of `case` is a multiple, and the limit's metric.
@@ -120,6 +126,9 @@ fn verdict(results: &Results, case: &str, metric: Metric, bounds: &[Bound]) -> O
         },
         AboveCase(more, other) => compared(other, results.row(other, Ottla)?)
             .map(|(figure, text)| (more + figure, format!("{more} + {text}"))),
+        OfMetric(factor, other) => {
+            ottla.median(other).map(|it| (factor * it, format!("{factor} × {} ({})", number(it), other.title())))
+        }
     };
     let (limits, texts): (Vec<f64>, Vec<String>) = bounds.iter().filter_map(resolve).unzip();
     if limits.is_empty() {

@@ -14,6 +14,7 @@ use super::tables::{self, layout};
 use super::{RESULTS, XFS_RESULTS};
 use crate::case::{Site, Table};
 use crate::cases::{self, OFFERED, PARTITIONS};
+use crate::subject::Subject;
 
 const PAGE: &str = "docs/benchmarks.md";
 const README: &str = "README.md";
@@ -32,7 +33,9 @@ fn files(workspace: &Path) -> Result<BTreeMap<String, String>> {
         ("losses", tables::losses(results)),
         ("XFS", tables::highlights(&Results::read(&workspace.join(XFS_RESULTS))?)),
     ]);
-    for case in cases::all().iter().filter(|case| !matches!(case.table, Table::Keyed | Table::Offered)) {
+    // A table needs its markers only once it has a row.
+    let measured = cases::all().into_iter().filter(|case| results.row(&case.name, Subject::Ottla).is_some());
+    for case in measured.filter(|case| !matches!(case.table, Table::Keyed | Table::Offered)) {
         page.entry(layout(case.table).name).or_insert_with(|| tables::table(results, case.table));
     }
     let mut files = BTreeMap::from(plots().map(|plot| (format!("docs/plots/{}.svg", plot.name), plot.svg(results))));

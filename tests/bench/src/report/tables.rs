@@ -56,6 +56,9 @@ pub(super) fn layout(table: Table) -> Layout {
         Table::MirrorPartitions => ("mirrored partitions", &[ResidentMb, Cores]),
         Table::Backup => ("backup", &[P99Ms, Cores, ResidentMb, StallMs, PutsPerMinute]),
         Table::Restore => ("restore", &[MbPerS, DownloadRatio, CpuSPerGb]),
+        Table::Tiering => {
+            ("tiering", &[MbPerS, DownloadRatio, FirstRecordMs, P99Ms, DiskReplayP99Ms, CacheRatio, ResidentMb])
+        }
     };
     Layout { name, metrics }
 }

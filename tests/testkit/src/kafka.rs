@@ -31,6 +31,19 @@ const ONE_REPLICA: &str = "
 /// The default does not fit into a small JVM.
 const SMALL_CLEANER: &str = "log.cleaner.dedupe.buffer.size=4194304";
 
+/// Tiered storage in a folder below the working directory, with short intervals.
+const TIERED_STORAGE: &str = "
+    remote.log.storage.system.enable=true
+    remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage
+    rsm.config.dir=remote
+    remote.log.metadata.manager.listener.name=PLAINTEXT
+    rlmm.config.remote.log.metadata.topic.replication.factor=1
+    rlmm.config.remote.log.metadata.topic.min.isr=1
+    rlmm.config.remote.log.metadata.topic.num.partitions=1
+    remote.log.manager.task.interval.ms=200
+    log.initial.task.delay.ms=0
+    log.retention.check.interval.ms=200";
+
 /// A node, broker and controller, with Kafka's defaults and a folder of its own. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Kafka {
@@ -50,6 +63,12 @@ impl Kafka {
     /// Starts a cluster for questions instead of measurements: its JVMs are small, and each node also has the lines of `properties`.
     pub fn start_small_cluster(tools: &KafkaTools, nodes: u8, properties: &str) -> Result<Vec<Kafka>> {
         Kafka::launch(tools, nodes, &QUICK, &format!("{SMALL_CLEANER}\n{properties}"))
+    }
+
+    /// Starts one small node of Kafka 4.4 that tiers with `LocalTieredStorage`. It also has the lines of `properties`.
+    pub fn start_with_tiered_storage(properties: &str) -> Result<Kafka> {
+        let tools = KafkaTools::with_tiered_storage()?;
+        Ok(Kafka::start_small_cluster(&tools, 1, &format!("{TIERED_STORAGE}\n{properties}"))?.remove(0))
     }
 
     /// Starts one small broker of Kafka 3.9, which also has the lines of `properties`, with a ZooKeeper of its own.

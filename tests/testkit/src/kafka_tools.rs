@@ -15,6 +15,8 @@ use crate::home::{Home, text_files};
 const VERSION: &str = "4.3.1";
 /// The last line of releases that runs with ZooKeeper.
 const ZOOKEEPER_KAFKA_VERSION: &str = "3.9.1";
+/// The release whose tiered storage is compared with Ottla's.
+const TIERING_KAFKA_VERSION: &str = "4.4.0";
 /// Artifacts of `org.apache.kafka`; Maven adds their dependencies.
 const ARTIFACTS: [&str; 2] = ["kafka-tools", "kafka_2.13"];
 const APPLICATIONS: [&str; 3] = ["connect-file", "connect-mirror", "kafka-streams"];
@@ -54,6 +56,15 @@ impl KafkaTools {
     /// The broker of Kafka 3.9, and ZooKeeper.
     pub(crate) fn with_zookeeper() -> Result<Self> {
         Self::download(ZOOKEEPER_KAFKA_VERSION, &dependency("org.apache.kafka", "kafka_2.13", ZOOKEEPER_KAFKA_VERSION))
+    }
+
+    /// The broker of Kafka 4.4, and its test fixtures, which have `LocalTieredStorage`.
+    pub(crate) fn with_tiered_storage() -> Result<Self> {
+        let of_release = |artifact| dependency("org.apache.kafka", artifact, TIERING_KAFKA_VERSION);
+        let fixtures =
+            of_release("kafka-storage").replace("</version>", "</version><classifier>test-fixtures</classifier>");
+        let dependencies = of_release("kafka_2.13") + &fixtures;
+        Self::download(&format!("{TIERING_KAFKA_VERSION}-tiering"), &dependencies)
     }
 
     /// Apache Avro's library in place of Kafka's classes, for [`KafkaTools::program`].

@@ -5,6 +5,7 @@ mod faults;
 mod manual;
 mod mistakes;
 mod tiering;
+mod tiering_kafka;
 
 use std::path::Path;
 

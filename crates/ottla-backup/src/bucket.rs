@@ -11,7 +11,9 @@ use ottla_metadata::RootId;
 use ottla_net::{Backoff, timer};
 
 use crate::error::{Error, Result};
-use crate::format::{DATA, Extent, Index, Object, Page, ROOTS, Root, Summary, document, root_key, root_number};
+use crate::format::{
+    DATA, Extent, Index, Object, ObjectName, Page, ROOTS, Root, Summary, document, root_key, root_number,
+};
 use crate::store::{Store, StoreError};
 
 const ATTEMPTS: u32 = 3;
@@ -104,17 +106,13 @@ impl Bucket {
     /// The numbers of the roots from `first` on, ascending.
     pub(crate) async fn root_numbers(&self, first: u64) -> Result<Vec<u64>> {
         let after = first.checked_sub(1).map(root_key);
-        let listed = self.list(ROOTS, after.as_deref(), if first > 0 { REQUEST_MAX } else { LONG_REQUEST_MAX }).await?;
-        let mut numbers = Vec::from_iter(listed.iter().filter_map(|(key, _)| root_number(key)));
-        numbers.sort_unstable();
-        Ok(numbers)
+        let time = if first > 0 { REQUEST_MAX } else { LONG_REQUEST_MAX };
+        self.list(ROOTS, after.as_deref(), time, |key, _| root_number(key)).await
     }
 
-    /// The keys and sizes of all chunks, packs and pages.
-    pub(crate) async fn objects(&self) -> Result<Vec<(String, u64)>> {
-        let mut listed = self.list(DATA, None, LISTING_MAX).await?;
-        listed.retain(|(key, _)| Object::parse_key(key).is_some());
-        Ok(listed)
+    /// The names and sizes of all chunks, packs and pages, ascending.
+    pub(crate) async fn objects(&self) -> Result<Vec<(ObjectName, u64)>> {
+        self.list(DATA, None, LISTING_MAX, |key, size| Some((ObjectName::parse(key)?, size))).await
     }
 
     pub(crate) async fn summary(&self, number: u64) -> Result<Summary> {
@@ -151,9 +149,23 @@ impl Bucket {
         if page.id == object.id { Ok(page.chunks) } else { Err(Error::corrupt(&key)) }
     }
 
-    async fn list(&self, directory: &str, after: Option<&str>, time: Duration) -> Result<Vec<(String, u64)>> {
-        let listed = self.call(Operation::List, time, &|| self.store.list(directory, after)).await;
-        listed.map_err(|error| self.failure("list", &error))
+    /// The objects that `parse` recognizes, ascending.
+    async fn list<T: Ord + Send>(
+        &self,
+        directory: &str,
+        after: Option<&str>,
+        time: Duration,
+        parse: fn(&str, u64) -> Option<T>,
+    ) -> Result<Vec<T>> {
+        let attempt = || -> BoxFuture<'_, _> {
+            Box::pin(async move {
+                let mut listed = Vec::new();
+                self.store.list(directory, after, &mut |key, size| listed.extend(parse(key, size))).await?;
+                listed.sort_unstable();
+                Ok(listed)
+            })
+        };
+        self.call(Operation::List, time, &attempt).await.map_err(|error| self.failure("list", &error))
     }
 
     async fn call<'a, T>(
@@ -193,6 +205,7 @@ fn time_for(bytes: u64) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::store::Visit;
 
     /// Takes every write, as a store does that ignores If-None-Match.
     #[derive(Debug)]
@@ -208,8 +221,8 @@ mod tests {
             Err(StoreError::NotFound)
         }
 
-        async fn list(&self, _: &str, _: Option<&str>) -> Result<Vec<(String, u64)>, StoreError> {
-            Ok(Vec::new())
+        async fn list(&self, _: &str, _: Option<&str>, _: &mut Visit<'_>) -> Result<(), StoreError> {
+            Ok(())
         }
 
         async fn delete(&self, _: &[String]) -> Result<(), StoreError> {

@@ -30,6 +30,7 @@ pub struct Backups {
 enum Duty {
     MakePoints,
     KeepTiers,
+    ConfirmLogStarts,
     Download(Uuid),
     FinishRestore(Uuid),
     /// Discards what other restores than this one have left.
@@ -91,6 +92,9 @@ async fn follow_metadata(context: Arc<Context>) {
         }
         if context.tiering().is_enabled || images.get().topics.iter().any(|topic| topic.is_tiered()) {
             duties.insert(Duty::KeepTiers, Box::pin(tier::run(context.clone())));
+        }
+        if context.tiering().is_allowed && context.parts.store.is_some() {
+            duties.insert(Duty::ConfirmLogStarts, Box::pin(tier::confirm_starts(context.clone())));
         }
         if let Some(restore) = &backup.restore {
             duties.insert(Duty::Download(restore.id), Box::pin(restore::download(context.clone(), restore.clone())));

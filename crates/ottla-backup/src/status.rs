@@ -72,7 +72,14 @@ pub(crate) fn describe(context: &Context) -> BackupStatus {
 }
 
 pub(crate) fn problems(context: &Context) -> Vec<String> {
-    [backup_problems(context), tier::problems(context)].concat()
+    backup_problems(context).into_iter().chain(stuck_restore(context)).chain(tier::problems(context)).collect()
+}
+
+/// The restore of a cluster is a problem as long as it runs, and that of a topic only if it needs the operator.
+fn stuck_restore(context: &Context) -> Option<String> {
+    let progress = restore::progress(context, context.image().backup.restore.as_ref()?);
+    let topic = progress.topic.filter(|_| progress.stuck)?;
+    Some(format!("the restore of {topic} is stuck: {}", progress.delays.first()?))
 }
 
 fn backup_problems(context: &Context) -> Vec<String> {

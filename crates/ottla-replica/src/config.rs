@@ -23,6 +23,17 @@ pub struct PartitionConfig {
     pub is_stream: bool,
     /// The parts of records that must have a schema. The partition's callers check that.
     pub schema_validation: SchemaValidation,
+    /// The settings for tiered storage, beside the log's local retention.
+    pub tiering: TieringConfig,
+}
+
+/// The settings that concern a partition which is not tiered now.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TieringConfig {
+    /// `remote.storage.enable`, in a cluster that has enabled tiering.
+    pub is_requested: bool,
+    /// True if the metadata may have gone back to a time before the partition was tiered.
+    pub may_be_forgotten: bool,
 }
 
 /// The checks of a topic's records against the schema registry. By default there are none.

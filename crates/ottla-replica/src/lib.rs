@@ -54,7 +54,7 @@ mod transactions;
 mod unsynced;
 
 pub use assignment::{AckLevel, AssignedReplica, Assignment};
-pub use config::{PartitionConfig, PayloadCheck, QueueConfig, SchemaValidation};
+pub use config::{PartitionConfig, PayloadCheck, QueueConfig, SchemaValidation, TieringConfig};
 pub use cut::{Cut, Hold, Pin};
 pub use error::Error;
 pub use follower::deferred_report::DeferredReport;

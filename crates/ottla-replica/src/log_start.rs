@@ -42,7 +42,7 @@ impl Partition {
     /// The log start that [`Partition::delete_records`] would make. The caller has that of a tiered partition recorded first.
     ///
     /// Errors: `NotLeader`, `Deleted`, `DirectoryOffline`, `OnlyCompacted`, `Mirrored`, `OffsetOutOfRange` above the high watermark, and
-    /// `OffsetNotAvailable` while a new leader does not know that yet.
+    /// `OffsetNotAvailable` while a new leader does not know that yet, `BucketUnavailable` while the log start is in doubt.
     pub fn check_deletion(&self, offset: Option<Offset>) -> Result<LogStart, Error> {
         self.new_log_start(&mut self.lock(), offset)
     }
@@ -51,6 +51,9 @@ impl Partition {
         let (leader_epoch, config) = (self.leader_epoch()?, self.config());
         if config.rules.is_compacted && !config.log.delete_old_segments {
             return Err(Error::OnlyCompacted);
+        }
+        if self.is_start_in_doubt() && !self.evicted_offsets().is_empty() {
+            return Err(Error::BucketUnavailable("it may have records that the metadata has forgotten".to_owned()));
         }
         let high_watermark = state.high_watermark;
         let leader = state.leader().ok_or(Error::NotLeader)?;

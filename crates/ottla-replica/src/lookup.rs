@@ -19,7 +19,7 @@ pub enum OffsetLookup {
     EarliestLocal,
     /// The last offset that the bucket can serve (KIP-1005).
     LatestTiered,
-    /// The offset after that (KIP-1023).
+    /// The offset after that, if the reader may see a record there (KIP-1023).
     EarliestPendingUpload,
 }
 
@@ -69,10 +69,14 @@ impl Partition {
                     |(end, leader_epoch)| FoundOffset { offset: end + -1, timestamp: Timestamp::NONE, leader_epoch };
                 return Ok(self.copied_end()?.map(last));
             }
-            OffsetLookup::EarliestPendingUpload if self.recorded_start().is_none() => return Ok(None),
+            OffsetLookup::EarliestPendingUpload
+                if self.recorded_start().is_none() && !self.config().tiering.is_requested =>
+            {
+                return Ok(None);
+            }
             OffsetLookup::EarliestPendingUpload => {
                 let first = self.copied_end()?.map_or(self.log_start_offset(), |(end, _)| end);
-                return Ok(Some(self.bound_at(first)));
+                return Ok((first < end).then(|| self.bound_at(first)));
             }
             OffsetLookup::Latest => {
                 self.check_offsets_are_available(current)?;

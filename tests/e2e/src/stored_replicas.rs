@@ -10,7 +10,7 @@ use ottla_records::batches;
 
 /// Reads the replica in `folder`, which is that of a partition on `node`. Errors: there is none, or it is damaged.
 pub(crate) fn stored_replica(node: u8, folder: &Path) -> Result<Replica> {
-    let mut replica = Replica { node: node.into(), batches: Vec::new(), epochs: epochs(folder)? };
+    let mut replica = Replica { node: node.into(), epochs: epochs(folder)?, ..Replica::default() };
     let listed = fs::read_dir(folder).with_context(|| format!("list {}", folder.display()))?;
     let mut files = listed.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
     // The names contain the base offsets, with leading zeros.

@@ -10,6 +10,8 @@ use bytes::Bytes;
 pub struct Replica {
     /// The number of its node.
     pub node: usize,
+    /// The offset at which it ends if it has no batches, because all are evicted.
+    pub first_offset: i64,
     /// All batches, in the order of the segments.
     pub batches: Vec<StoredBatch>,
     /// The entries of `leader-epoch-checkpoint`: each epoch and its start offset.
@@ -33,7 +35,7 @@ pub struct StoredBatch {
 pub fn check(replicas: &[Replica], high_watermark: i64) -> Vec<String> {
     let alone = replicas.iter().filter_map(|replica| check_alone(replica).err());
     let pairs = replicas.windows(2).filter_map(|pair| compare(&pair[0], &pair[1], high_watermark).err());
-    let end = |replica: &Replica| replica.batches.last().map_or(0, |batch| batch.last_offset + 1);
+    let end = |replica: &Replica| replica.batches.last().map_or(replica.first_offset, |batch| batch.last_offset + 1);
     let ends: Vec<_> = replicas.iter().map(end).collect();
     let is_whole = high_watermark == 0 || ends.iter().any(|end| *end >= high_watermark);
     let missing =
@@ -42,7 +44,7 @@ pub fn check(replicas: &[Replica], high_watermark: i64) -> Vec<String> {
 }
 
 fn check_alone(replica: &Replica) -> Result<(), String> {
-    let Replica { node, batches, epochs } = replica;
+    let Replica { node, batches, epochs, .. } = replica;
     if !epochs.is_sorted_by(|one, next| one.0 < next.0 && one.1 < next.1) {
         return Err(format!("node {node} has the leader epochs {epochs:?}"));
     }
@@ -100,7 +102,7 @@ mod tests {
             leader_epoch: if base_offset < 4 { 3 } else { 5 },
             bytes: Bytes::from(vec![base_offset as u8; 70]),
         };
-        Replica { node, batches: [0, 2, 4, 6].map(batch).to_vec(), epochs: vec![(3, 0), (5, 4)] }
+        Replica { node, first_offset: 0, batches: [0, 2, 4, 6].map(batch).to_vec(), epochs: vec![(3, 0), (5, 4)] }
     }
 
     /// Applies `plant` to one of three equal replicas with the high watermark 6, and returns the violations.

@@ -34,11 +34,11 @@ use crate::node::SimNode;
 use crate::options::{Options, Promise};
 use crate::queue_run::QueueRun;
 use crate::registry_run::RegistryRun;
-use crate::storage::StorageRun;
+use crate::storage::{self, StorageRun};
 use crate::stream_run::StreamRun;
 use crate::transaction_run::TransactionRun;
 use crate::world::{World, simulate};
-use crate::{accidents, backup, balancing_run, mirror, power_cut, stored, verdict};
+use crate::{accidents, backup, balancing_run, mirror, power_cut, stored, tiering, verdict};
 
 /// Time after the last fault within which every client must have been served.
 const SERVED_WITHIN: Duration = Duration::from_secs(60);
@@ -127,6 +127,27 @@ pub enum Kind {
     Backup,
     /// The same, while two topics keep their older records only in the store.
     Tiering,
+    /// `storage-records` with tiered topics and a faulty store.
+    TieredRecords,
+    /// The same for `storage-moves`.
+    TieredMoves,
+    /// The same for `storage-transactions`.
+    TieredTransactions,
+    /// The same for `accidents`.
+    TieredAccidents,
+}
+
+impl Kind {
+    /// The kind to which this one only adds tiered storage.
+    fn untiered(self) -> Kind {
+        match self {
+            Kind::TieredRecords => Kind::StorageRecords,
+            Kind::TieredMoves => Kind::StorageMoves,
+            Kind::TieredTransactions => Kind::StorageTransactions,
+            Kind::TieredAccidents => Kind::Accidents,
+            other => other,
+        }
+    }
 }
 
 /// The kind and size of a world.
@@ -141,18 +162,24 @@ pub struct Workload {
 /// Runs `seed` on this thread. With `prints`, the trace is printed during the run.
 pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
     PANICS.take();
+    let is_tiered = workload.kind != workload.kind.untiered();
+    let workload = Workload { kind: workload.kind.untiered(), ..workload };
     simulate(seed, || async move {
         let entropy = SeededEntropy::new(seed);
         let mut options = match workload.kind {
-            Kind::Records | Kind::StorageRecords => Options::draw(&entropy, workload.nodes),
-            Kind::Moves | Kind::StorageMoves => Operator::draw_options(&entropy, workload.nodes),
+            Kind::Records | Kind::StorageRecords | Kind::TieredRecords => Options::draw(&entropy, workload.nodes),
+            Kind::Moves | Kind::StorageMoves | Kind::TieredMoves => Operator::draw_options(&entropy, workload.nodes),
             Kind::Balancing => balancing_run::draw_options(&entropy, workload.nodes),
             Kind::Groups => Options::draw_with_groups(&entropy, workload.nodes),
-            Kind::Transactions | Kind::StorageTransactions => Options::draw_with_transactions(&entropy, workload.nodes),
+            Kind::Transactions | Kind::StorageTransactions | Kind::TieredTransactions => {
+                Options::draw_with_transactions(&entropy, workload.nodes)
+            }
             Kind::Queues => Options::draw_with_queues(&entropy, workload.nodes),
             Kind::Streams => Options::draw_with_stream(&entropy, workload.nodes),
             Kind::Registry => Options::draw_with_registry(&entropy, workload.nodes),
-            Kind::Accidents => return Box::pin(accidents::run(seed, workload.nodes, prints)).await,
+            Kind::Accidents | Kind::TieredAccidents => {
+                return Box::pin(accidents::run(seed, workload.nodes, is_tiered, prints)).await;
+            }
             Kind::Backup | Kind::Tiering => return Box::pin(backup::run(seed, workload, prints)).await,
             Kind::Mirror => return Box::pin(mirror::run(seed, workload.nodes, prints)).await,
             Kind::PowerCut | Kind::PowerCutWithLoss => power_cut::draw_options(&entropy, workload),
@@ -162,7 +189,13 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
         } else {
             Climate::draw(seed, &entropy).apply(&mut options);
         }
+        if is_tiered {
+            options.add_tiering(&entropy);
+        }
         let mut world = World::new(options, entropy, prints);
+        if is_tiered {
+            world.add_store();
+        }
         world.journal.trace(format_args!("seed {seed}: {:?}", world.options));
         let monitor = Monitor::new(world.journal.clone());
         let groups = world.options.groups.clone().map(|plan| GroupRun::new(&world, plan, monitor.clone()));
@@ -171,7 +204,7 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
         let queues = world.options.queues.clone().map(|plan| QueueRun::new(&world, plan, monitor.clone()));
         let stream = world.options.stream.map(|plan| StreamRun::new(plan, monitor.clone()));
         let registry = world.options.registry.map(|plan| RegistryRun::new(plan, monitor.clone()));
-        let storage = world.options.storage.map(|plan| StorageRun::new(&world, plan, monitor.clone(), prints));
+        let storage_run = world.options.storage.map(|plan| StorageRun::new(&world, plan, monitor.clone(), prints));
         let mut run = Run {
             kind: workload.kind,
             monitor,
@@ -180,10 +213,13 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
             queues,
             stream,
             registry,
-            storage,
+            storage: storage_run,
             drains: Vec::new(),
         };
-        let report = run.execute(&mut world).await;
+        let mut report = run.execute(&mut world).await;
+        if let Some(report) = report.as_mut().filter(|_| is_tiered) {
+            report.measures.exercised.insert(tiering::EVICTED, storage::evicted_records(&world));
+        }
         let committed = run.groups.map_or(0, |groups| groups.ledger.counts().0);
         outcome(seed, &world, report, committed)
     })
@@ -223,13 +259,18 @@ impl Run {
             | Kind::Queues
             | Kind::Streams
             | Kind::Registry => Box::pin(nemesis.inject_faults(world, until)).await,
-            Kind::Mirror | Kind::Accidents | Kind::Backup | Kind::Tiering => {
+            Kind::Mirror | Kind::Accidents | Kind::TieredAccidents | Kind::Backup | Kind::Tiering => {
                 unreachable!("these worlds have a run of their own")
             }
             Kind::PowerCut | Kind::PowerCutWithLoss => {
                 Box::pin(power_cut::inject(world, &mut nemesis, self.kind)).await
             }
-            Kind::StorageRecords | Kind::StorageMoves | Kind::StorageTransactions => {
+            Kind::StorageRecords
+            | Kind::StorageMoves
+            | Kind::StorageTransactions
+            | Kind::TieredRecords
+            | Kind::TieredMoves
+            | Kind::TieredTransactions => {
                 let storage = self.storage.as_mut().expect("the options have storage faults");
                 if !Box::pin(storage.inject(world)).await {
                     world.clients.abort();
@@ -291,6 +332,7 @@ impl Run {
                 world.journal.violation(format_args!("a new node does not start: {error:#}"));
             }
         }
+        world.enable_tiering().await;
         let mut cluster = world.cluster_client();
         for topic in world.options.topics.clone() {
             topics::create(&mut cluster, &world.journal, &topic.name, topic.partitions, &topic.configs).await;

@@ -23,13 +23,15 @@ pub fn read_replica(disk: &SimDisk, node: usize, name: &str) -> Result<Option<Re
         let &[epoch, start_offset] = fields else { return None };
         Some((epoch.parse().ok()?, start_offset.parse().ok()?))
     });
+    // The names are sorted, and so are the base offsets in them.
+    let files = disk.list(&folder).map_err(|error| error.to_string())?;
     let mut replica = Replica {
         node,
+        first_offset: files.iter().find_map(|file| file.name.strip_suffix(".log")?.parse().ok()).unwrap_or(0),
         batches: Vec::new(),
         epochs: epochs.map_err(|error| format!("{}: {error}", folder.display()))?,
     };
-    // The names are sorted, and so are the base offsets in them.
-    for file in disk.list(&folder).map_err(|error| error.to_string())? {
+    for file in files {
         if file.name.ends_with(".log") {
             let path = folder.join(&file.name);
             for batch in batches(read(disk, &path)?) {

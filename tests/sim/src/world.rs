@@ -17,6 +17,7 @@ use crate::clock::SimClock;
 use crate::journal::Journal;
 use crate::node::{CONTROLLER_PORT, PORT, RESP_PORT, SimNode};
 use crate::options::Options;
+use crate::store::SimStore;
 
 /// Nodes on simulated machines, with their network and clients.
 pub struct World {
@@ -34,6 +35,8 @@ pub struct World {
     pub clients: TaskScope,
     /// The source of all further random choices.
     pub entropy: SeededEntropy,
+    /// The bucket of the nodes, if they have one.
+    pub(crate) store: Option<Arc<SimStore>>,
     /// The second byte of all its addresses.
     subnet: u8,
     client_count: u8,
@@ -99,7 +102,7 @@ impl World {
         let nodes = (1..=options.nodes).map(machine).collect();
         let clients = TaskScope::new("clients", Handle::current(), Arc::new(entropy.fork()));
         let clock = Arc::new(SimClock::new());
-        World { options, nodes, network, clock, journal, clients, entropy, subnet, client_count: 0 }
+        World { options, nodes, network, clock, journal, clients, entropy, store: None, subnet, client_count: 0 }
     }
 
     /// The first node, for worlds that have only one.

@@ -21,6 +21,7 @@ new ContainerClient(url, new StorageSharedKeyCredential(account, key)).create();
 /// A running store. Dropping it kills the process.
 #[derive(Debug)]
 pub struct ObjectStore {
+    command: Command,
     child: Child,
     /// The value for `bucket.url`.
     pub url: &'static str,
@@ -86,7 +87,7 @@ impl ObjectStore {
 
     fn spawn(mut command: Command, url: &'static str, endpoint: String, data: TempDir) -> Result<ObjectStore> {
         let child = command.current_dir(data.path()).stdin(Stdio::null()).stdout(Stdio::null()).spawn();
-        Ok(ObjectStore { child: child.context("run the object store")?, url, endpoint, _data: data })
+        Ok(ObjectStore { child: child.context("run the object store")?, command, url, endpoint, _data: data })
     }
 
     /// The settings of a broker that uses the bucket, each as `name=value`.
@@ -102,6 +103,18 @@ impl ObjectStore {
     /// The id of its process.
     pub fn pid(&self) -> u32 {
         self.child.id()
+    }
+
+    /// Kills the store.
+    pub fn kill(&mut self) -> Result<()> {
+        self.child.kill()?;
+        Ok(self.child.wait().map(drop)?)
+    }
+
+    /// Starts a killed store with its data and its address, and does not wait for it.
+    pub fn start_again(&mut self) -> Result<()> {
+        self.child = self.command.spawn().context("run the object store")?;
+        Ok(())
     }
 
     /// Has the store hang, or continue.

@@ -12,5 +12,5 @@ mod object;
 mod root;
 
 pub(crate) use archive::{Archive, Extent, LastBatch, PartitionKey, Tail, Tier};
-pub(crate) use object::{Abort, Block, DATA, Index, Object, Page};
+pub(crate) use object::{Abort, Block, DATA, Index, Object, ObjectName, Page};
 pub(crate) use root::{Catalog, Contents, DeletedTopic, Kept, ROOTS, Root, RootKind, Summary, root_key, root_number};

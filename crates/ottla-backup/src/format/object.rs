@@ -21,6 +21,13 @@ pub(crate) struct Object {
     pub(crate) batch_bytes: u64,
 }
 
+/// The parts of an object's key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ObjectName {
+    pub(crate) root: u64,
+    pub(crate) id: Uuid,
+}
+
 /// The document of a chunk or a pack.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Index {
@@ -64,19 +71,29 @@ pub(crate) struct Page {
 }
 
 impl Object {
+    pub(crate) fn name(&self) -> ObjectName {
+        ObjectName { root: self.root, id: self.id }
+    }
+
     pub(crate) fn key(&self) -> String {
-        format!("{DATA}/{:012}-{:032x}", self.root, u128::from_be_bytes(self.id.0))
+        self.name().key()
     }
 
     pub(crate) fn size(&self) -> u64 {
         self.document_bytes + self.batch_bytes
     }
+}
 
-    /// The root and the id in `key`; `None` for an object of somebody else.
-    pub(crate) fn parse_key(key: &str) -> Option<(u64, Uuid)> {
+impl ObjectName {
+    pub(crate) fn key(self) -> String {
+        format!("{DATA}/{:012}-{:032x}", self.root, u128::from_be_bytes(self.id.0))
+    }
+
+    /// `None` for an object of somebody else.
+    pub(crate) fn parse(key: &str) -> Option<ObjectName> {
         let (root, id) = key.strip_prefix(DATA)?.strip_prefix('/')?.split_once('-')?;
-        let (root, id) = (root.parse().ok()?, Uuid(u128::from_str_radix(id, 16).ok()?.to_be_bytes()));
-        (Object { root, id, document_bytes: 0, batch_bytes: 0 }.key() == key).then_some((root, id))
+        let name = ObjectName { root: root.parse().ok()?, id: Uuid(u128::from_str_radix(id, 16).ok()?.to_be_bytes()) };
+        (name.key() == key).then_some(name)
     }
 }
 
@@ -86,10 +103,11 @@ mod tests {
 
     #[test]
     fn only_our_own_keys_are_recognized() {
-        let key = Object { root: 7, id: Uuid([1; 16]), document_bytes: 1, batch_bytes: 1 }.key();
-        assert_eq!(Object::parse_key(&key), Some((7, Uuid([1; 16]))));
+        let name = ObjectName { root: 7, id: Uuid([1; 16]) };
+        let key = name.key();
+        assert_eq!(ObjectName::parse(&key), Some(name));
         for other in ["data/2024-01", &format!("{key}.bak"), &format!("data/{key}")] {
-            assert_eq!(Object::parse_key(other), None);
+            assert_eq!(ObjectName::parse(other), None);
         }
     }
 }

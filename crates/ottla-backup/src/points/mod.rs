@@ -2,10 +2,12 @@
 //!
 //! - `round.rs`: makes one point. `cut.rs`: finds its instant. `ownership.rs`: the right to write the next root.
 //! - `listing.rs`: finds points. `sweep.rs`: expires them, and deletes their objects. `verify.rs`: reads them.
+//! - `references.rs`: finds their objects.
 
 mod cut;
 mod listing;
 mod ownership;
+mod references;
 mod round;
 mod sweep;
 mod verify;
@@ -22,12 +24,14 @@ use tokio::sync::{Notify, oneshot};
 
 pub(crate) use self::listing::Listing;
 pub(crate) use self::ownership::take_over;
+pub(crate) use self::references::damage_of;
 use self::round::Point;
 use self::sweep::Sweeper;
 pub(crate) use self::verify::verify;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::Catalog;
+use crate::steps::{self, Step};
 use crate::upload::Damage;
 
 /// The pause after the first round without a complete point. It doubles up to the interval, or the longest pause.
@@ -91,18 +95,20 @@ impl Drop for Tenure<'_> {
 /// Makes points until it is dropped.
 pub(crate) async fn run(context: Arc<Context>) {
     let (_tenure, mut sweeper, mut failures) = (Tenure(&context.rounds), Sweeper::default(), 0);
+    let mut is_routine = false;
     loop {
         let began_at = timer::now();
         let waiting = std::mem::take(&mut *context.rounds.waiting.lock());
         let released = Vec::from_iter(waiting.iter().filter(|(_, it)| !it.is_closed()).filter_map(|(point, _)| *point));
-        let point = Box::pin(round::run(&context, &released, &mut sweeper)).await.map(Arc::new);
+        let point = Box::pin(round::run(&context, &released, is_routine, &mut sweeper)).await.map(Arc::new);
 
         let delays = point.as_ref().map_or_else(|error| vec![error.clone()], |point| point.delays.clone());
         failures = if delays.is_empty() { 0 } else { failures + 1 };
         record(&context, delays, failures);
         waiting.into_iter().for_each(|(_, waiter)| drop(waiter.send(point.clone())));
 
-        wait_for_turn(&context, if failures == 0 { began_at } else { timer::now() }, failures).await;
+        let since = if failures == 0 { began_at } else { timer::now() };
+        is_routine = wait_for_turn(&context, since, failures).await && failures == 0;
     }
 }
 
@@ -119,16 +125,16 @@ fn record(context: &Context, delays: Vec<Error>, failures: u32) {
     }
 }
 
-/// The interval may change meanwhile.
-async fn wait_for_turn(context: &Context, since: timer::Instant, failures: u32) {
+/// Returns false if somebody has asked for the round. The interval may change meanwhile.
+async fn wait_for_turn(context: &Context, since: timer::Instant, failures: u32) -> bool {
     let backoff = failures.checked_sub(1).map(|earlier| Backoff::new(RETRY_MIN, RETRY_MAX).delay_after(earlier));
     let mut images = context.parts.cluster.published().clone();
     loop {
         let pause = context.settings().backup_interval.min(backoff.unwrap_or(Duration::MAX));
         tokio::select! {
             biased;
-            () = context.rounds.requested.notified() => return,
-            () = timer::sleep_until(since + pause) => return,
+            () = context.rounds.requested.notified() => return false,
+            () = timer::sleep_until(since + pause) => return true,
             true = images.changed() => {}
         }
     }
@@ -152,6 +158,13 @@ pub(crate) async fn now(context: &Context) -> Result<RestorePoint> {
     }
 }
 
+/// Asks the coordinator for a round, which also repairs `damage`. If that fails, the regular round does the same later.
+pub(crate) async fn hurry(context: &Arc<Context>, damage: Option<Damage>) {
+    if let Some(coordinator) = context.coordinator() {
+        let _ = steps::take::<()>(context, coordinator, Step::Hurry(damage)).await;
+    }
+}
+
 pub(crate) async fn release(context: &Context, point: u64) -> Result<()> {
     let newest = Listing::read(context.bucket()?).await?.newest;
     if !newest.is_some_and(|root| root.catalog.kept.contains_key(&point)) {
@@ -161,9 +174,7 @@ pub(crate) async fn release(context: &Context, point: u64) -> Result<()> {
 }
 
 pub(crate) async fn attach(context: &Context, takes_over: bool) -> Result<()> {
-    if context.image().backup.is_restoring_cluster() {
-        return Err(Error::Rejected("the cluster is being restored".to_owned()));
-    }
+    reject_during_restore(context)?;
     match ownership::newest_own_root(context).await {
         Err(Error::Conflict(_)) if takes_over => take_over(context, &context.image(), None).await?,
         newest => newest?,
@@ -174,8 +185,18 @@ pub(crate) async fn attach(context: &Context, takes_over: bool) -> Result<()> {
     Ok(())
 }
 
+fn reject_during_restore(context: &Context) -> Result<()> {
+    if context.image().backup.is_restoring_cluster() {
+        return Err(Error::Rejected(
+            "the cluster is being restored: follow that with `ottla backup status`".to_owned(),
+        ));
+    }
+    Ok(())
+}
+
 async fn next_round(context: &Context, released: Option<u64>) -> Result<Arc<Point>> {
     context.bucket()?;
+    reject_during_restore(context)?;
     context.image().check_backup_level().map_err(Error::Rejected)?;
     let (waiter, mut point) = oneshot::channel();
     context.rounds.waiting.lock().retain(|(_, waiter)| !waiter.is_closed());

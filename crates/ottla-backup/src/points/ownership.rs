@@ -50,6 +50,7 @@ pub(super) async fn newest_own_root(context: &Context) -> Result<Root> {
             _ if Some(cluster_id) == image.cluster_id => {
                 conflict(format!("{url} has points that this cluster does not know, as after a restore of its disks"))
             }
+            None if backup.is_detached => conflict(format!("{url} has the backup of another cluster ({cluster_id})")),
             None => Error::Conflict(format!(
                 "{url} has the backup of another cluster ({cluster_id}): restore it with `ottla cluster restore`, or set another \
                  bucket.url"

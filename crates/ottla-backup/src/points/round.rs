@@ -30,14 +30,19 @@ pub(super) struct Point {
     pub(super) has_backlog: bool,
 }
 
-/// Writes the next root, in which the points `released` are no longer kept.
-pub(super) async fn run(context: &Arc<Context>, released: &[u64], sweeper: &mut Sweeper) -> Result<Point> {
+/// Writes the next root, in which the points `released` are no longer kept. Nobody waits for one that `is_routine`.
+pub(super) async fn run(
+    context: &Arc<Context>,
+    released: &[u64],
+    is_routine: bool,
+    sweeper: &mut Sweeper,
+) -> Result<Point> {
     let base = ownership::newest_own_root(context).await?;
     context.rounds.findings.lock().catalog = Some(base.catalog.clone());
     context.bucket()?.probe().await?;
 
     let mut cut = cut_cluster(context).await?;
-    let report = upload_all(context, &base, &mut cut).await;
+    let report = upload_all(context, &base, &mut cut, is_routine).await;
     if report.archives.is_empty()
         && let Some(failure) = cut.failures.values().next()
         && !cut.image.topics.is_empty()
@@ -69,14 +74,21 @@ pub(super) async fn run(context: &Arc<Context>, released: &[u64], sweeper: &mut 
 }
 
 /// The merged reports. A broker that fails joins the failures of `cut`.
-async fn upload_all(context: &Arc<Context>, base: &Root, cut: &mut ClusterCut) -> Report {
+async fn upload_all(context: &Arc<Context>, base: &Root, cut: &mut ClusterCut, is_routine: bool) -> Report {
     let topics = cut.image.topics.iter().filter(|topic| context.is_left_out(&cut.image, topic));
     let left_out = BTreeSet::from_iter(topics.map(|topic| topic.topic_id));
     let damage = context.rounds.findings.lock().damage.clone();
     let uploads = cut.led.iter().map(|(broker_id, partitions)| {
         let (partitions, left_out, damage) = (partitions.clone(), left_out.clone(), damage.clone());
-        let order =
-            Order { cut_id: cut.cut_id, base: base.summary.root, now: cut.timestamp, partitions, left_out, damage };
+        let order = Order {
+            cut_id: cut.cut_id,
+            base: base.summary.root,
+            now: cut.timestamp,
+            partitions,
+            left_out,
+            damage,
+            is_routine,
+        };
         upload(context, *broker_id, order)
     });
     let reports = join_all(uploads).await;

@@ -4,7 +4,7 @@
 //! one drops it, unless a handover takes it up again. So an object that is not newer than the oldest point is needed only if that
 //! point, a kept one or a handover refers to it. Newer objects are left alone: their root may not be written yet.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use ottla_base::Timestamp;
 use ottla_net::{Task, timer};
 
 use super::listing::summaries;
-use super::verify::References;
+use super::references::{Reference, References};
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::{Catalog, Object, Root, RootKind, Summary, root_key};
+use crate::format::{Catalog, Object, ObjectName, Root, RootKind, Summary, root_key};
 
 /// The sweeps within the retention time, and the longest time between two.
 const SWEEPS_PER_RETENTION: u64 = 24;
@@ -25,6 +25,9 @@ const INTERVAL_MAX: Duration = Duration::from_secs(3600);
 
 /// The most objects in one request.
 const DELETIONS_MAX: usize = 256;
+
+/// The most missing objects that are counted.
+const NAMED_MAX: usize = 10_000;
 
 /// Runs one sweep at a time, beside the rounds.
 #[derive(Default)]
@@ -95,27 +98,59 @@ fn expire_before(catalog: &mut Catalog, summary: &Summary, now: Timestamp) -> bo
     true
 }
 
-/// Returns the keys of the objects that `root` needs and lacks. After any failed read, it deletes nothing.
+/// The objects of a bucket, in 33 bytes each: tiered topics may have millions.
+struct Inventory {
+    /// The names and sizes, ascending.
+    objects: Vec<(ObjectName, u64)>,
+    /// For each object, true if no root is known to need it.
+    is_unused: Vec<bool>,
+}
+
+impl Inventory {
+    /// Takes all objects for unused that are not newer than the point `oldest`.
+    fn new(objects: Vec<(ObjectName, u64)>, oldest: u64) -> Inventory {
+        Inventory { is_unused: objects.iter().map(|(name, _)| name.root <= oldest).collect(), objects }
+    }
+
+    /// Notes that a root needs `object`. Returns false if it is missing, or has another size.
+    fn keep(&mut self, object: Object) -> bool {
+        let Ok(at) = self.objects.binary_search_by_key(&object.name(), |(name, _)| *name) else { return false };
+        self.is_unused[at] = false;
+        self.objects[at].1 == object.size()
+    }
+
+    fn unused(&self) -> impl Iterator<Item = ObjectName> {
+        self.objects.iter().zip(&self.is_unused).filter(|(_, is_unused)| **is_unused).map(|((name, _), _)| *name)
+    }
+}
+
+/// Returns the keys of some objects that `root` needs and lacks. After any failed read, it deletes nothing.
 async fn sweep(context: &Context, root: &Root) -> Result<Vec<String>> {
     let (bucket, catalog) = (context.bucket()?, &root.catalog);
-    let sizes = BTreeMap::from_iter(bucket.objects().await?);
-    let mut references = References::default();
-    let mut missing = references.of(bucket, root).await?;
-    missing.retain(|it| it.is_unreadable || sizes.get(&it.object.key()) != Some(&it.object.size()));
-    context.rounds.repair(missing.iter().map(|reference| reference.damage));
+    let mut inventory = Inventory::new(bucket.objects().await?, catalog.oldest);
+    let (mut missing, mut damage) = (Vec::new(), BTreeSet::new());
+    let check = |reference: Reference| {
+        if !inventory.keep(reference.object) || reference.is_unreadable {
+            missing.extend((missing.len() < NAMED_MAX).then(|| reference.object.key()));
+            damage.insert(reference.damage);
+        }
+    };
+    References::default().visit(bucket, root, check).await?;
+    context.rounds.repair(damage);
 
-    let mut doomed = BTreeSet::from_iter(sizes.into_keys());
-    doomed.retain(|key| Object::parse_key(key).is_some_and(|(root, _)| root <= catalog.oldest));
     let witnesses = catalog.kept.keys().chain(&catalog.handovers).copied().chain([catalog.oldest]);
     for number in BTreeSet::from_iter(witnesses) {
-        if doomed.is_empty() {
+        if inventory.unused().next().is_none() {
             break;
         }
-        for reference in references.of(bucket, &bucket.root(number).await?).await? {
-            if reference.is_unreadable {
-                return Err(Error::corrupt(&reference.object.key()));
-            }
-            doomed.remove(&reference.object.key());
+        let mut unreadable = None;
+        let keep = |reference: Reference| {
+            inventory.keep(reference.object);
+            unreadable = unreadable.or(reference.is_unreadable.then_some(reference.object));
+        };
+        References::default().visit(bucket, &bucket.root(number).await?, keep).await?;
+        if let Some(page) = unreadable {
+            return Err(Error::corrupt(&page.key()));
         }
     }
 
@@ -126,12 +161,14 @@ async fn sweep(context: &Context, root: &Root) -> Result<Vec<String>> {
     let is_own = newest == root.summary.root || Some(newest) == backup.confirmed || backup.announced.contains(&newest);
 
     let expired = numbers.into_iter().filter(|number| !catalog.retains(*number)).map(root_key);
-    for keys in Vec::from_iter(expired.chain(doomed)).chunks(DELETIONS_MAX) {
-        if is_own && expiry_time(context).is_some() {
-            bucket.delete(keys).await?;
+    let mut doomed = expired.chain(inventory.unused().map(ObjectName::key));
+    loop {
+        let keys = Vec::from_iter(doomed.by_ref().take(DELETIONS_MAX));
+        if keys.is_empty() || !is_own || expiry_time(context).is_none() {
+            return Ok(missing);
         }
+        bucket.delete(&keys).await?;
     }
-    Ok(missing.iter().map(|reference| reference.object.key()).collect())
 }
 
 #[cfg(test)]

@@ -9,58 +9,14 @@ use futures_util::{StreamExt as _, stream};
 use ottla_admin::backup::{DamagedObject, Verification};
 
 use super::Listing;
+use super::references::{Reference, References};
 use super::round::name_of;
 use crate::bucket::Bucket;
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::{Extent, Object, Root, RootKind, root_key};
+use crate::format::{Object, Root, RootKind, root_key};
 use crate::scan::Span;
 use crate::upload::Damage;
-
-/// An object that a root needs.
-#[derive(Clone, Copy)]
-pub(super) struct Reference {
-    pub(super) object: Object,
-    /// The meaning of its loss.
-    pub(super) damage: Damage,
-    /// True for a damaged page, whose chunks are unknown.
-    pub(super) is_unreadable: bool,
-}
-
-/// Finds the objects of roots. It remembers the pages of the last one, most of which the next one has too.
-#[derive(Default)]
-pub(super) struct References {
-    pages: BTreeMap<Object, Option<Vec<Extent>>>,
-}
-
-impl References {
-    pub(super) async fn of(&mut self, bucket: &Bucket, root: &Root) -> Result<Vec<Reference>> {
-        let mut known = std::mem::take(&mut self.pages);
-        let reference = |object, damage| Reference { object, damage, is_unreadable: false };
-        let mut all =
-            Vec::from_iter(root.contents.packs.iter().map(|it| reference(*it, Damage::Packs { root: it.root })));
-
-        for (partition, archive) in &root.contents.archives {
-            let damage_of = |extent: &Extent| match &archive.tier {
-                Some(tier) if extent.offsets.end <= tier.local_start => Damage::Evicted { partition: *partition },
-                Some(_) | None => Damage::Chunks { partition: *partition, first_root: archive.first_root },
-            };
-            all.extend(archive.chunks.iter().map(|chunk| reference(chunk.object, damage_of(chunk))));
-            for page @ &Extent { object, .. } in &archive.pages {
-                let chunks = match known.remove(&object) {
-                    Some(chunks) => chunks,
-                    None => unless_damaged(bucket.page(object).await)?.ok(),
-                };
-                all.push(Reference { object, damage: damage_of(page), is_unreadable: chunks.is_none() });
-                let counted = page.chunks_of(chunks.as_deref().unwrap_or_default());
-                let live = counted.iter().filter(|chunk| chunk.offsets.end > archive.offsets.start);
-                all.extend(live.map(|chunk| reference(chunk.object, damage_of(chunk))));
-                self.pages.insert(object, chunks);
-            }
-        }
-        Ok(all)
-    }
-}
 
 /// Verifies one point, or all. The next round uploads the records of damaged objects again.
 pub(crate) async fn verify(context: &Arc<Context>, point: Option<u64>) -> Result<Verification> {
@@ -72,16 +28,15 @@ pub(crate) async fn verify(context: &Arc<Context>, point: Option<u64>) -> Result
         result.damaged.extend(missing_roots(&listing).into_iter().map(|numbers| damaged_root("is missing", numbers)));
     }
 
-    let (mut references, mut objects) = (References::default(), BTreeMap::new());
+    let (mut references, mut objects) = (References::of_many_roots(), BTreeMap::new());
     for number in numbers {
         match unless_damaged(bucket.root(number).await)? {
             Err(fault) => result.damaged.push(damaged_root(fault, number..=number)),
             Ok(root) if root.summary.kind == RootKind::Handover => {}
             Ok(root) => {
                 result.points += 1;
-                for Reference { object, damage, .. } in references.of(bucket, &root).await? {
-                    objects.entry(object).or_insert((damage, number, number)).2 = number;
-                }
+                let note = |it: Reference| objects.entry(it.object).or_insert((it.damage, number, number)).2 = number;
+                references.visit(bucket, &root, note).await?;
             }
         }
     }
@@ -149,7 +104,7 @@ async fn check_object(bucket: &Bucket, object: Object) -> Result<()> {
 }
 
 /// Separates the fault of an object from the errors that say nothing about it.
-fn unless_damaged<T>(result: Result<T>) -> Result<Result<T, &'static str>> {
+pub(super) fn unless_damaged<T>(result: Result<T>) -> Result<Result<T, &'static str>> {
     match result {
         Err(Error::Damaged { fault, .. }) => Ok(Err(fault)),
         other => other.map(Ok),

@@ -17,6 +17,7 @@ use super::downloaded;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{PartitionKey, Root};
+use crate::points;
 use crate::scan::{Blocks, scan};
 
 const RETRY_MIN: Duration = Duration::from_millis(500);
@@ -70,7 +71,14 @@ pub(crate) async fn download(context: Arc<Context>, restore: Restore) {
     tracing::info!(point = restore.root.number, "restoring from the backup");
     let (mut downloader, mut backoff) =
         (Downloader { context, restore, logs: BTreeMap::new() }, Backoff::new(RETRY_MIN, RETRY_MAX));
+    let mut reported = None;
     while let Err(error) = Box::pin(downloader.attempt()).await {
+        if let Error::Damaged { key, .. } = &error
+            && reported.as_ref() != Some(key)
+            && Box::pin(downloader.report_damage(key)).await.is_ok()
+        {
+            reported = Some(key.clone());
+        }
         downloader.update(|download| {
             if download.delay.replace(error.to_string()).is_none() {
                 tracing::warn!(code = "restore-failed", %error, "failed to download a restore point; retrying");
@@ -108,6 +116,16 @@ impl Downloader {
 
         self.close(&root).await?;
         context.on_worker(move || directories.values().try_for_each(|it| it.sync_restored())).await.map_err(Error::log)
+    }
+
+    /// Has the backup upload the records of the object with `key` again, for the points to come.
+    async fn report_damage(&self, key: &str) -> Result<()> {
+        if let RestoreScope::Topic { .. } = self.restore.scope {
+            let bucket = self.context.bucket()?;
+            let damage = points::damage_of(bucket, &bucket.same_root(self.restore.root).await?, key).await?;
+            points::hurry(&self.context, damage).await;
+        }
+        Ok(())
     }
 
     fn update(&self, change: impl FnOnce(&mut Download)) {

@@ -26,7 +26,7 @@ pub(crate) use self::download::{Download, clean_up, download};
 pub(crate) use self::plan::plan;
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::{Archive, Object};
+use crate::format::{Archive, ObjectName};
 use crate::points::{self, Listing};
 use crate::steps::{self, Step};
 
@@ -54,7 +54,7 @@ pub(crate) async fn begin(context: &Arc<Context>, request: &RestoreRequest) -> R
     // The list is fixed now, so that all replicas lack the same records.
     if request.skips_corrupt {
         for object in points::verify(context, Some(restore.root.number)).await?.damaged {
-            restore.skipped.extend(Object::parse_key(&object.key).map(|(_, id)| id));
+            restore.skipped.extend(ObjectName::parse(&object.key).map(|name| name.id));
             plan.warnings
                 .push(format!("skipping object {}, which {} and had {}", object.key, object.fault, object.content));
         }

@@ -13,6 +13,9 @@ use bytes::Bytes;
 
 pub use self::objects::Objects;
 
+/// Takes the key and the size of a listed object. A bucket may have too many to keep their keys in memory.
+pub type Visit<'a> = dyn FnMut(&str, u64) + Send + 'a;
+
 /// Objects by key. A call is one attempt without a deadline. After an error, or if it is dropped, it may still take effect.
 #[async_trait]
 pub trait Store: Send + Sync + fmt::Debug {
@@ -22,8 +25,8 @@ pub trait Store: Send + Sync + fmt::Debug {
     /// Reads an object, or as much of `range` as it has. Errors: [`StoreError::NotFound`].
     async fn get(&self, key: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError>;
 
-    /// The keys and sizes of the objects in `directory`, in any order. With `after`, only those with greater keys.
-    async fn list(&self, directory: &str, after: Option<&str>) -> Result<Vec<(String, u64)>, StoreError>;
+    /// Calls `visit` for each object in `directory`, in any order. With `after`, only for those with greater keys.
+    async fn list(&self, directory: &str, after: Option<&str>, visit: &mut Visit<'_>) -> Result<(), StoreError>;
 
     /// Deletes those of the objects that exist.
     async fn delete(&self, keys: &[String]) -> Result<(), StoreError>;

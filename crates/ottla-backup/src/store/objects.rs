@@ -17,7 +17,7 @@ use ottla_settings::{Bucket, BucketUrl};
 
 use super::clouds::{self, Client};
 use super::http::Connector;
-use super::{Store, StoreError};
+use super::{Store, StoreError, Visit};
 
 /// The most characters of a store's own error message that are shown.
 const MESSAGE_CHARS_MAX: usize = 200;
@@ -111,7 +111,7 @@ impl Store for Objects {
         }
     }
 
-    async fn list(&self, directory: &str, after: Option<&str>) -> Result<Vec<(String, u64)>, StoreError> {
+    async fn list(&self, directory: &str, after: Option<&str>, visit: &mut Visit<'_>) -> Result<(), StoreError> {
         self.prepare_directory(false).await?;
         let (client, prefix) = (self.client()?, self.path(directory)?);
         let mut objects = match after {
@@ -119,12 +119,11 @@ impl Store for Objects {
             None => client.store.list(Some(&prefix)),
         };
 
-        let mut listed = Vec::new();
         while let Some(object) = objects.try_next().await.map_err(|error| client.explain(&error))? {
             let key = object.location.as_ref().strip_prefix(prefix.as_ref()).map(|name| format!("{directory}{name}"));
-            listed.extend(key.filter(|key| Some(key.as_str()) > after).map(|key| (key, object.size)));
+            key.iter().filter(|key| Some(key.as_str()) > after).for_each(|key| visit(key, object.size));
         }
-        Ok(listed)
+        Ok(())
     }
 
     async fn delete(&self, keys: &[String]) -> Result<(), StoreError> {
@@ -188,12 +187,18 @@ mod tests {
         Objects::new(&loaded.broker.bucket, Arc::new(TcpTransport)).unwrap()
     }
 
+    async fn listed(store: &Objects, after: Option<&str>) -> Vec<(String, u64)> {
+        let mut listed = Vec::new();
+        store.list("a", after, &mut |key, size| listed.push((key.to_owned(), size))).await.unwrap();
+        listed
+    }
+
     #[tokio::test]
     async fn a_directory_is_created_by_its_first_object_which_is_never_overwritten() {
         let parent = tempfile::tempdir().unwrap();
         let directory = parent.path().join("100% Bäckup #1");
         let store = objects_in(&directory);
-        assert_eq!(store.list("a", None).await, Ok(Vec::new()));
+        assert_eq!(listed(&store, None).await, []);
         assert!(!directory.exists());
 
         store.create("a/1", vec!["he".into(), "llo".into()]).await.unwrap();
@@ -202,7 +207,7 @@ mod tests {
         assert_eq!(store.create("a/1", Vec::new()).await, Err(StoreError::Exists));
         assert_eq!(store.get("a/1", Some(3..99)).await, Ok("lo".into()));
         assert_eq!(store.get("a/2", Some(0..99)).await, Ok(Bytes::new()));
-        assert_eq!(store.list("a", Some("a/1")).await, Ok(vec![("a/2".to_owned(), 0)]));
+        assert_eq!(listed(&store, Some("a/1")).await, [("a/2".to_owned(), 0)]);
 
         store.delete(&["a/0".to_owned(), "a/1".to_owned()]).await.unwrap();
         assert_eq!(store.get("a/1", None).await, Err(StoreError::NotFound));

@@ -9,10 +9,11 @@ use ottla_replica::{Eviction, Partition};
 use ottla_storage::LogDirectory;
 
 use super::chunks::archives;
-use super::{Passes, hurry, replicas};
+use super::{Passes, replicas};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Archive, Contents, PartitionKey};
+use crate::points::hurry;
 use crate::scan::scan;
 use crate::upload::Damage;
 

@@ -10,9 +10,10 @@ use ottla_replica::{Expiry, Partition};
 
 use super::cache::{Miss, Need};
 use super::chunks::{Chunks, archives};
-use super::{Passes, hurry, replicas};
+use super::{Passes, replicas};
 use crate::context::Context;
 use crate::format::{Archive, Extent, PartitionKey};
+use crate::points::hurry;
 
 /// The most changes in one request.
 const MOVES_MAX: usize = 1000;

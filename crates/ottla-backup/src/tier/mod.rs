@@ -5,12 +5,14 @@
 //! ```
 //!
 //! - `cache.rs`: the downloads. `chunks.rs`: finds a partition's in them. `reader.rs`: serves reads. `search.rs`: and lookups by time.
-//! - `evict.rs`: frees the disks. `expire.rs`: moves the log starts. `inherit.rs`: carries the records across a takeover.
+//! - `evict.rs`: frees the disks. `expire.rs`: moves the log starts.
+//! - `forgotten.rs`: notices metadata that has gone back. `inherit.rs`: carries the records across a takeover.
 
 mod cache;
 mod chunks;
 mod evict;
 mod expire;
+mod forgotten;
 mod inherit;
 mod reader;
 mod search;
@@ -26,12 +28,11 @@ use ottla_replica::Partition;
 use parking_lot::Mutex;
 
 use self::cache::Cache;
+pub(crate) use self::forgotten::confirm_starts;
 pub(crate) use self::inherit::inherit;
 pub(crate) use self::reader::Reader;
 use crate::context::Context;
 use crate::format::{Contents, PartitionKey};
-use crate::steps::{self, Step};
-use crate::upload::Damage;
 
 /// The time between two looks at the metadata and the disks.
 const TICK: Duration = Duration::from_millis(500);
@@ -77,6 +78,7 @@ pub(crate) fn problems(context: &Context) -> Vec<String> {
     let mut problems = Vec::from_iter(
         context.tiers.cache.failure().map(|cause| format!("consumers of tiered topics wait for the bucket: {cause}")),
     );
+    problems.extend(forgotten::problem(context));
     if context.tiering().is_enabled && !context.tiering().is_allowed {
         problems.push(
             "tiering is enabled, but this broker evicts nothing: set remote.log.storage.system.enable=true".to_owned(),
@@ -152,11 +154,4 @@ impl Passes {
 
 fn check_interval(context: &Context) -> Duration {
     context.tiering().task_interval.min(context.parts.config.at_startup().storage.log_retention_check_interval)
-}
-
-/// Asks for a round. Without one, the regular round does the same later.
-async fn hurry(context: &Arc<Context>, damage: Option<Damage>) {
-    if let Some(coordinator) = context.coordinator() {
-        let _ = steps::take::<()>(context, coordinator, Step::Hurry(damage)).await;
-    }
 }

@@ -35,6 +35,9 @@ impl Reader {
         offsets: Range<Offset>,
         work: impl FnOnce(&Chunks<'_>) -> Result<T, Miss>,
     ) -> Result<T, ottla_replica::Error> {
+        if partition.is_start_in_doubt() {
+            return Err(ottla_replica::Error::BucketUnavailable("the metadata may have gone back".to_owned()));
+        }
         let result = archives(&self.0).and_then(|contents| {
             let archive = contents.archives.get(&PartitionKey::of(partition)).ok_or_else(|| lacks(offsets.start))?;
             match archive.first_missing(offsets) {

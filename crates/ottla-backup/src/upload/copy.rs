@@ -142,9 +142,8 @@ impl Copier<'_> {
 
     /// Reads the block at the end of `archive`, and moves that end. `None` if compaction has got there first.
     async fn read_next(&mut self, archive: &mut Archive, held_bytes: u64) -> Result<Option<Batches>> {
-        self.writer.make_space(held_bytes).await?;
         let offsets = archive.offsets.end..self.source.cut.offsets.end;
-        let batches = self.source.read(self.context, offsets, self.writer.block_bytes()).await?;
+        let batches = self.writer.read(self.source, offsets, held_bytes).await?;
 
         (archive.offsets.end, archive.last_batch) = (batches.block.offsets.end, batches.last);
         archive.is_compacted |= self.source.is_compacted();
@@ -191,8 +190,7 @@ impl Copier<'_> {
         if let Some(tail) = archive.tail.take() {
             let (mut from, mut holes) = (tail.from.max(archive.offsets.start), 0);
             while from < tail_end {
-                self.writer.make_space(chunk.bytes).await?;
-                let batches = self.source.read(self.context, from..tail_end, self.writer.block_bytes()).await?;
+                let batches = self.writer.read(self.source, from..tail_end, chunk.bytes).await?;
                 (from, holes) = (batches.block.offsets.end, holes + batches.holes);
                 if holes > 0 && archive.is_compacted {
                     return Ok(false);

@@ -1,11 +1,12 @@
 //! A leader's part in a round: it cuts its partitions, and brings their archives up to the cut.
 //!
 //! - `hold.rs`: cuts them. `source.rs`: reads one. `copy.rs`: decides what its archive gets. `writer.rs`: builds and uploads objects.
-//! - `evicted.rs`: the part of an archive that outlasts a new copy.
+//! - `evicted.rs`: the part of an archive that outlasts a new copy. `pace.rs`: spreads a round over time.
 
 mod copy;
 mod evicted;
 mod hold;
+mod pace;
 mod source;
 mod writer;
 
@@ -20,6 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use self::copy::Copier;
 pub(crate) use self::hold::{Held, hold, release};
+use self::pace::Pace;
 use self::writer::Writer;
 use crate::context::Context;
 use crate::error::{Error, Result};
@@ -56,6 +58,9 @@ pub(crate) struct Order {
     pub(crate) partitions: BTreeSet<PartitionKey>,
     pub(crate) left_out: BTreeSet<TopicId>,
     pub(crate) damage: BTreeSet<Damage>,
+    /// True if nobody waits for the point, so that the upload can take its time.
+    #[serde(default)]
+    pub(crate) is_routine: bool,
 }
 
 /// Records whose object is corrupt or missing.
@@ -114,8 +119,9 @@ pub(crate) async fn run(context: Arc<Context>, order: Order) -> Result<Report> {
 
     let round_max = (context.settings().backup_interval * ROUND_INTERVALS).clamp(ROUND_MIN, ROUND_MAX);
     let (deadline, chores_until) = (timer::now() + round_max, timer::now() + round_max / (2 * ROUND_INTERVALS));
+    let pace = Pace::new(if order.is_routine { round_max / ROUND_INTERVALS } else { Duration::ZERO }, timer::now());
     let (mut writer, mut report, mut pins) =
-        (Writer::new(&context, order.base.number + 1), Report::default(), Vec::new());
+        (Writer::new(&context, order.base.number + 1, pace), Report::default(), Vec::new());
     for source in sources {
         let key = source.key;
         let mut copier = Copier {

@@ -7,8 +7,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ottla_base::{Offset, Timestamp, Uuid};
+use ottla_net::timer;
 
-use super::source::Batches;
+use super::pace::Pace;
+use super::source::{Batches, Source};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Archive, Extent, Index, Object, Page, document};
@@ -26,6 +28,7 @@ pub(super) struct Writer {
     pub(super) root: u64,
     pub(super) object_bytes: u64,
     buffer_bytes: u64,
+    pace: Pace,
     pack: Draft,
     packs: Vec<Object>,
     /// The uploads under way, with their sizes.
@@ -61,19 +64,30 @@ impl Draft {
 }
 
 impl Writer {
-    pub(super) fn new(context: &Arc<Context>, root: u64) -> Writer {
+    pub(super) fn new(context: &Arc<Context>, root: u64, pace: Pace) -> Writer {
         let settings = context.settings();
         let (object_bytes, buffer_bytes) = (settings.backup_object_bytes as u64, settings.backup_buffer_bytes as u64);
         let (pack, packs, uploads) = Default::default();
-        Writer { context: context.clone(), root, object_bytes, buffer_bytes, pack, packs, uploads, last: None }
+        Writer { context: context.clone(), root, object_bytes, buffer_bytes, pace, pack, packs, uploads, last: None }
     }
 
     pub(super) fn block_bytes(&self) -> usize {
         (self.object_bytes / 4).min(BLOCK_BYTES_MAX) as usize
     }
 
+    /// Reads a block from the start of `offsets`, when the pace allows it and the buffer can take it beside `held_bytes`.
+    pub(super) async fn read(&mut self, source: &Source, offsets: Range<Offset>, held_bytes: u64) -> Result<Batches> {
+        self.make_space(held_bytes).await?;
+        if timer::now() < self.pace.next_read_at() {
+            timer::sleep_until(self.pace.next_read_at()).await;
+        }
+        let batches = source.read(&self.context, offsets, self.block_bytes()).await?;
+        self.pace.on_read(batches.block.bytes);
+        Ok(batches)
+    }
+
     /// Waits for uploads until the buffer can take another block, beside the `held_bytes` of the caller.
-    pub(super) async fn make_space(&mut self, held_bytes: u64) -> Result<()> {
+    async fn make_space(&mut self, held_bytes: u64) -> Result<()> {
         loop {
             let bytes = held_bytes + self.pack.bytes + self.uploads.iter().map(|(size, _)| size).sum::<u64>();
             let is_full = bytes >= self.buffer_bytes || self.uploads.len() >= UPLOADS_MAX;

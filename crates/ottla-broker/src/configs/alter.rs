@@ -186,7 +186,7 @@ impl Plan {
         if let ConfigResource::Topic(name) = &resource
             && let Some(topic) = image.topics.by_name(name.as_str())
         {
-            tiering::check_topic(&manager.config.layers(), topic, &alteration)?;
+            tiering::check_topic(&manager.config, topic, &alteration)?;
             deletion::resume_with_policy(&manager.config.layers(), topic, &operations, &mut alteration);
         }
         if owner == Owner::Topic {

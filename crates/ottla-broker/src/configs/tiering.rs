@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use ottla_metadata::{Image, TIERING_ENABLE, Topic};
 use ottla_protocol::ErrorCode;
-use ottla_settings::{Alteration, BrokerSettings, Layers, TopicSettings};
+use ottla_settings::{Alteration, BrokerSettings, TopicSettings};
 
+use crate::BrokerConfig;
 use crate::error::Failure;
 
 /// Source: Kafka `LogConfig.validateTurningOffRemoteStorageWithDelete`.
@@ -28,19 +29,23 @@ pub(super) fn check_cluster(image: &Image, settings: &BrokerSettings, alteration
 }
 
 /// Rejects an `alteration` after which a tiered topic would need all its records on the brokers' disks.
-pub(super) fn check_topic(layers: &Layers, topic: &Topic, alteration: &Alteration) -> Result<(), Failure> {
-    if !topic.is_tiered() {
+pub(super) fn check_topic(config: &BrokerConfig, topic: &Topic, alteration: &Alteration) -> Result<(), Failure> {
+    if !topic.is_tiered() && !config.live().get().tiering.is_enabled {
         return Ok(());
     }
     let mut configs = BTreeMap::clone(&topic.configs);
     configs.retain(|name, _| !alteration.changes.contains_key(name));
     configs.extend(alteration.changes.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))));
-    let [before, after] = [&*topic.configs, &configs].map(|configs| TopicSettings::of_existing(layers, configs).0);
+    let [before, after] =
+        [&*topic.configs, &configs].map(|configs| TopicSettings::of_existing(&config.layers(), configs).0);
 
     if before.remote_storage_enable && !after.remote_storage_enable && !after.remote_log_delete_on_disable {
         return Err(rejected(DISABLED_WITHOUT_DELETION));
     }
-    match after.obstacle_to_tiering().filter(|obstacle| before.obstacle_to_tiering() != Some(obstacle)) {
+    match after
+        .obstacle_to_tiering()
+        .filter(|obstacle| topic.is_tiered() && before.obstacle_to_tiering() != Some(obstacle))
+    {
         Some(obstacle) => Err(rejected(format!(
             "{obstacle} needs all records on the brokers' disks, but {} is tiered: copy it to another topic, or first delete its \
              older records with remote.storage.enable=false and remote.log.delete.on.disable=true",

@@ -6,7 +6,9 @@ use ottla_base::PartitionIndex;
 use ottla_broker::topics::internal::is_internal;
 use ottla_metadata::{BalancingMove, Topic};
 use ottla_records::{Compression, Origin, Rules, TimestampType};
-use ottla_replica::{PartitionConfig, PartitionSet, PayloadCheck, QueueConfig, SchemaValidation, Throttled};
+use ottla_replica::{
+    PartitionConfig, PartitionSet, PayloadCheck, QueueConfig, SchemaValidation, Throttled, TieringConfig,
+};
 use ottla_settings::{BrokerSettings, CompressionType, TopicSettings};
 use ottla_storage::{CompactionConfig, LogConfig, Retention};
 
@@ -45,7 +47,7 @@ impl ReplicaStore {
             (config.log.compaction, config.rules.is_compacted) = (None, false);
         }
         if topic.is_mirrored() || is_internal(topic.name.as_str()) {
-            config.log.local_retention = None;
+            (config.log.local_retention, config.tiering) = (None, TieringConfig::default());
         }
         if resolved.deletion_paused_at >= 0 {
             pause_deletion(&mut config.log);
@@ -111,6 +113,7 @@ pub(crate) fn partition_config(topic: &TopicSettings, broker: &BrokerSettings) -
         rules: rules(topic, broker),
         log: log_config(topic, broker),
         write_caching: topic.write_caching,
+        tiering: tiering_config(topic, broker),
         throttled: Throttled {
             as_leader: partitions_on(broker.node.node_id, &topic.leader_replication_throttled_replicas),
             as_follower: partitions_on(broker.node.node_id, &topic.follower_replication_throttled_replicas),
@@ -201,6 +204,16 @@ fn log_config(topic: &TopicSettings, broker: &BrokerSettings) -> LogConfig {
             lag_ms_max: millis(topic.max_compaction_lag).unsigned_abs(),
             delete_retention_ms: millis(topic.delete_retention).unsigned_abs(),
         }),
+    }
+}
+
+/// Deletion is paused whenever the metadata has gone back.
+fn tiering_config(topic: &TopicSettings, broker: &BrokerSettings) -> TieringConfig {
+    let is_possible =
+        broker.tiering.is_allowed && !broker.bucket.url.is_empty() && topic.obstacle_to_tiering().is_none();
+    TieringConfig {
+        is_requested: is_possible && broker.tiering.is_enabled && topic.remote_storage_enable,
+        may_be_forgotten: is_possible && broker.storage.deletion_paused,
     }
 }
 

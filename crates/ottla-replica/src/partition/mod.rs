@@ -156,6 +156,7 @@ impl Partition {
             binding: ArcSwap::new(LogDirBinding::new(this.clone(), durability)),
             moving: Moving::default(),
             reader: log.reader(),
+            tier: Tier::new(config.tiering),
             config: ArcSwap::from_pointee(config),
             role: ArcSwap::from_pointee(Role::NotLeader),
             high_watermark: ArcSwap::from_pointee(OffsetWatch::new(high_watermark)),
@@ -172,7 +173,6 @@ impl Partition {
             is_added: AtomicBool::new(false),
             is_mirrored: AtomicBool::new(false),
             promotion: Promotion::default(),
-            tier: Tier::default(),
             state: Mutex::new(State {
                 log,
                 replica_role: ReplicaRole::None,
@@ -227,6 +227,7 @@ impl Partition {
     }
 
     pub(crate) fn replace_config(&self, config: PartitionConfig) {
+        self.tier.configure(config.tiering);
         self.config.store(Arc::new(config));
     }
 

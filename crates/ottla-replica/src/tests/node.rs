@@ -65,6 +65,7 @@ pub(super) fn config(write_caching: bool) -> PartitionConfig {
         queue: Default::default(),
         is_stream: false,
         schema_validation: Default::default(),
+        tiering: Default::default(),
     }
 }
 

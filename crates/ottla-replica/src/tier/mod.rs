@@ -9,6 +9,8 @@
 //! Only the metadata deletes records of such a partition: its leader first has a new log start recorded, and then follows it. Otherwise
 //! the local start moves only by an eviction. So the offsets between the two are in the bucket, or their absence is an error.
 //!
+//! Metadata that has gone back may not know that a partition is tiered. Until the bucket says otherwise, no record counts as deleted.
+//!
 //! - `remote.rs`: reads them. `expiry.rs`: the leader's part in moving the log start. `eviction.rs`: moves the local start.
 
 mod eviction;
@@ -29,11 +31,11 @@ pub use self::eviction::Eviction;
 pub use self::expiry::Expiry;
 pub(crate) use self::remote::RemoteHook;
 pub use self::remote::{RemoteLogs, TimeSearch};
-use crate::Partition;
+use crate::{Partition, TieringConfig};
 
 /// A partition's knowledge of its other tier.
 pub(crate) struct Tier {
-    /// The recorded log start offset for readers; `i64::MAX` if there is none.
+    /// The log start offset for readers; `i64::MAX` if that is the local start.
     start: AtomicI64,
     state: Mutex<TierState>,
     remote: OnceLock<Arc<RemoteHook>>,
@@ -42,25 +44,52 @@ pub(crate) struct Tier {
 #[derive(Default)]
 struct TierState {
     recorded: Option<LogStart>,
+    doubt: Doubt,
     /// The epoch in which this leader has proposed the first log start, which may be recorded at any moment.
     proposed_in: Option<LeaderEpoch>,
     /// The offset below which the source of a mirror has had the records deleted.
     deleted_at_source: Offset,
 }
 
-impl Default for Tier {
-    fn default() -> Tier {
-        Tier { start: AtomicI64::new(i64::MAX), state: Mutex::default(), remote: OnceLock::new() }
-    }
+/// The doubt that a partition without a recorded log start has no evicted records.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Doubt {
+    /// The metadata has not gone back.
+    #[default]
+    None,
+    /// The bucket has not denied it.
+    Open,
+    Cleared,
 }
 
 impl Tier {
+    pub(crate) fn new(config: TieringConfig) -> Tier {
+        let tier = Tier { start: AtomicI64::new(i64::MAX), state: Mutex::default(), remote: OnceLock::new() };
+        tier.configure(config);
+        tier
+    }
+
+    pub(crate) fn configure(&self, config: TieringConfig) {
+        self.update(|state| match state.doubt {
+            _ if !config.may_be_forgotten => state.doubt = Doubt::None,
+            Doubt::None => state.doubt = Doubt::Open,
+            Doubt::Open | Doubt::Cleared => {}
+        });
+    }
+
     pub(crate) fn attach(&self, remote: &Arc<RemoteHook>) {
         self.remote.get_or_init(|| remote.clone());
     }
 
     pub(crate) fn on_deleted_at_source(&self, offset: Offset) {
         self.state.lock().deleted_at_source = offset;
+    }
+
+    fn update(&self, change: impl FnOnce(&mut TierState)) {
+        let mut state = self.state.lock();
+        change(&mut state);
+        let unrecorded = if state.doubt == Doubt::Open { 0 } else { i64::MAX };
+        self.start.store(state.recorded.map_or(unrecorded, |start| start.offset.0), Ordering::Release);
     }
 }
 
@@ -83,11 +112,24 @@ impl Partition {
 
     /// Takes [`Partition::recorded_start`] from the metadata.
     pub fn set_recorded_start(&self, start: Option<LogStart>) {
-        let mut state = self.tier.state.lock();
-        if std::mem::replace(&mut state.recorded, start).is_some() {
-            state.proposed_in = None;
-        }
-        self.tier.start.store(start.map_or(i64::MAX, |start| start.offset.0), Ordering::Release);
+        self.tier.update(|state| {
+            if std::mem::replace(&mut state.recorded, start).is_some() {
+                state.proposed_in = None;
+                // The metadata may have gone back once more.
+                state.doubt = if state.doubt == Doubt::None { Doubt::None } else { Doubt::Open };
+            }
+        });
+    }
+
+    /// True if the metadata may have forgotten that the offsets below the local start are in the bucket. Reads of them fail meanwhile.
+    pub fn is_start_in_doubt(&self) -> bool {
+        let state = self.tier.state.lock();
+        state.doubt == Doubt::Open && state.recorded.is_none()
+    }
+
+    /// Notes that the bucket has no evicted records of which the metadata does not know.
+    pub fn confirm_start(&self) {
+        self.tier.update(|state| state.doubt = if state.doubt == Doubt::None { Doubt::None } else { Doubt::Cleared });
     }
 
     /// True if only the metadata can delete its records.

@@ -99,3 +99,20 @@ fn a_replica_that_begins_at_the_local_start_knows_the_producers_of_evicted_batch
     let known = other.partition.active_producers().unwrap();
     assert_eq!(Vec::from_iter(known.iter().map(|producer| producer.producer_id.0)), [0, 1]);
 }
+
+#[test]
+fn metadata_that_has_gone_back_does_not_make_evicted_records_deleted_ones() {
+    let Fixture { partition, .. } = &four_segments();
+    record(partition, 0, 1);
+    assert!(evict(partition, 2));
+    let tiering = TieringConfig { may_be_forgotten: true, ..TieringConfig::default() };
+
+    partition.reconfigure(PartitionConfig { tiering, ..durable_acks() });
+    partition.set_recorded_start(None);
+
+    let read = || partition.read_batches(Offset::ZERO..Offset::MAX, 1, Isolation::ReadUncommitted);
+    assert!(matches!(read(), Err(Error::BucketUnavailable(_))));
+    assert!(matches!(partition.check_deletion(Some(Offset(1))), Err(Error::BucketUnavailable(_))));
+    partition.confirm_start();
+    assert!(matches!(read(), Err(Error::Log(ottla_storage::Error::OffsetOutOfRange { .. }))));
+}

@@ -95,6 +95,7 @@ impl LedPartition {
             queue: Default::default(),
             is_stream: false,
             schema_validation: Default::default(),
+            tiering: Default::default(),
         };
         let name = TopicPartition::new(TopicName::new(topic).expect("a valid name"), index);
         let partition = Partition::new(name, topic_id, log, config, Offset::ZERO, Durability::new(flusher, health));

@@ -57,6 +57,10 @@ pub(crate) fn topic_conflicts(layers: &Layers, configs: &BTreeMap<String, String
     if values.read("remote.storage.enable") == Some(true) {
         conflicts.extend(remote_storage(values, is_remote_storage_enabled(layers)));
         conflicts.extend(RETENTIONS.iter().filter_map(|(total, local)| local_retention(values, total, local)));
+        // Any lag was accepted while no cluster could enable tiering.
+        if Values::of_broker(layers).read("tiering.enable") == Some(true) {
+            conflicts.extend(RETENTIONS.iter().filter_map(|(total, local)| copy_lag(values, total, local)));
+        }
     }
     conflicts
 }
@@ -120,4 +124,13 @@ fn local_retention(values: Values<'_>, total_name: &str, local_name: &str) -> Op
              there will be no more logs copied to the remote storage."
         )
     })
+}
+
+fn copy_lag(values: Values<'_>, total_name: &str, local_name: &str) -> Option<String> {
+    let name = total_name.replace("retention", "remote.copy.lag");
+    let local = values.number(local_name).filter(|local| *local != SAME).or_else(|| values.number(total_name))?;
+    let lag = values.number(&name).filter(|lag| local >= 0 && *lag > local)?;
+    Some(format!(
+        "Invalid value {lag} for configuration {name}: Value must not exceed {local_name} (effective value: {local})"
+    ))
 }

@@ -107,6 +107,10 @@ impl Client {
         Some(self.admin.register_schema(candidate).await.ok()?.schema.id.0)
     }
 
+    pub(super) async fn log_start_offset(&mut self, topic: &str) -> Option<i64> {
+        self.retry(topic, async |cluster| log_start_offset(cluster, topic).await).await
+    }
+
     /// Reads a topic from its log start to its high watermark.
     pub(super) async fn read(&mut self, topic: &str) -> Option<Records> {
         self.retry(topic, async |cluster| read_once(cluster, topic).await).await
@@ -130,11 +134,14 @@ pub(super) fn schema_name(number: u64) -> String {
     format!("Event{number:06}")
 }
 
-async fn read_once(cluster: &mut ClusterClient, topic: &str) -> Option<Records> {
+async fn log_start_offset(cluster: &mut ClusterClient, topic: &str) -> Option<i64> {
     let request = messages::list_offsets(topic, 0, EARLIEST);
     let response = cluster.call_leader((topic, 0), messages::LIST_OFFSETS, &request, RESPONSE_TIMEOUT).await.ok()?;
-    let mut offset = response.topics.first()?.partitions.iter().find(|it| it.error_code == 0)?.offset;
+    Some(response.topics.first()?.partitions.iter().find(|it| it.error_code == 0)?.offset)
+}
 
+async fn read_once(cluster: &mut ClusterClient, topic: &str) -> Option<Records> {
+    let mut offset = log_start_offset(cluster, topic).await?;
     let terms = FetchTerms { wait_ms: 0, bytes_min: 0, bytes_max: 1 << 16, is_read_committed: false };
     let mut records = Records::new();
     loop {

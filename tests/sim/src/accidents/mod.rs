@@ -33,11 +33,13 @@ use ottla_admin::TopicPartition;
 use ottla_admin::elections::ElectionType;
 use ottla_base::{Entropy, SeededEntropy};
 use ottla_metadata::Image;
+use ottla_net::timer;
 
 use crate::journal::Journal;
 use crate::nemesis::fault_count;
 use crate::run::{Outcome, outcome};
 use crate::storage::{Ending, pick};
+use crate::tiering::EVICTED;
 use crate::world::World;
 use cluster::Cluster;
 use ledger::{Due, Ledger};
@@ -52,6 +54,9 @@ const SHORT_PATIENCE: Duration = Duration::from_millis(300);
 
 /// The time in which retention, compaction and expiry run.
 const DELETION_TIME: Duration = Duration::from_millis(700);
+
+/// Twice the time in which a tiered topic evicts its records, so that incidents meet every stage of that.
+const EVICTION_TIME_MS: u64 = 4000;
 
 /// The state of a run. An error of any step is a violation, and ends the run.
 struct Story {
@@ -69,10 +74,17 @@ struct Story {
 }
 
 /// Runs `seed` with so many brokers.
-pub(crate) async fn run(seed: u64, brokers: u8, prints: bool) -> Outcome {
+pub(crate) async fn run(seed: u64, brokers: u8, is_tiered: bool, prints: bool) -> Outcome {
     let entropy = SeededEntropy::new(seed);
     let plan = Plan::draw(seed, &entropy, brokers.into());
-    let world = World::new(plan.draw_options(&entropy), entropy.fork(), prints);
+    let mut options = plan.draw_options(&entropy);
+    if is_tiered {
+        options.add_tiering(&entropy);
+    }
+    let mut world = World::new(options, entropy.fork(), prints);
+    if is_tiered {
+        world.add_store();
+    }
     world.journal.trace(format_args!("seed {seed}: {plan:?}, {:?}", world.options.node));
 
     let mut story = Story {
@@ -94,6 +106,7 @@ pub(crate) async fn run(seed: u64, brokers: u8, prints: bool) -> Outcome {
     let records = ledger.topics.values().flat_map(|topic| topic.records.values());
     report.measures.acknowledged = records.filter(|sent| sent.offset.is_some()).count();
     report.measures.faults = fault_count(&journal);
+    report.measures.exercised.extend(is_tiered.then(|| (EVICTED, verdict::evicted(&cluster).len())));
     let committed = ledger.commits.values().filter(|commit| commit.due == Due::Served).count();
     outcome(seed, &cluster.world, Some(report), committed)
 }
@@ -102,10 +115,13 @@ impl Story {
     async fn tell(&mut self) -> Result<(), String> {
         self.cluster.start_all().await?;
         Box::pin(operator::restore_health(self)).await?;
+        let enabled = timer::timeout(PATIENCE, self.cluster.world.enable_tiering());
+        self.cluster.during(enabled).await?.map_err(|_| "tiering is not enabled")?;
         self.work(PATIENCE, async |clients| clients.create_topics().await.and(clients.write_records().await)).await??;
 
         for incident in self.cluster.plan.incidents.clone() {
             let topics = self.ledger.live_topics();
+            self.cluster.world.set_store_faulty(true);
             self.change().await?;
             self.write().await?;
             for name in topics.iter().filter(|name| self.ledger.topics[*name].is_deleted) {
@@ -139,6 +155,7 @@ impl Story {
             self.let_deletion_run().await?;
         }
 
+        self.cluster.world.set_store_faulty(false);
         Box::pin(operator::restore_health(self)).await?;
         if self.correct_settings.is_some() {
             return Err("no health problem says that the brokers' defaults differ".to_owned());
@@ -174,6 +191,8 @@ impl Story {
             let brokers = self.cluster.plan.brokers;
             self.cluster.during(acls::check(&mut client, brokers, &self.ledger.denied, stage)).await??;
         }
+        let evicted = verdict::evicted(&self.cluster);
+        self.cluster.during(verdict::check_log_starts(&mut client, &self.ledger, &evicted)).await??;
         self.cluster.during(verdict::check_state(&mut client, &mut self.ledger, stage)).await?
     }
 
@@ -200,6 +219,7 @@ impl Story {
             ledger: &mut self.ledger,
             journal: self.journal.clone(),
             entropy: self.entropy.fork(),
+            is_tiered: self.cluster.world.store.is_some(),
             brokers: running.map(|index| index as i32 + 1).collect(),
         };
         self.cluster.during(Box::pin(turn(&mut workload))).await
@@ -215,7 +235,11 @@ impl Story {
     }
 
     async fn write(&mut self) -> Result<(), String> {
-        self.work(PATIENCE, async |clients| clients.write().await).await?
+        self.work(PATIENCE, async |clients| clients.write().await).await??;
+        if self.cluster.world.store.is_some() {
+            self.cluster.rest(Duration::from_millis(self.entropy.below(EVICTION_TIME_MS))).await?;
+        }
+        Ok(())
     }
 
     /// Writes to a cluster that need not serve.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ottla_admin::TopicPartition;
+use ottla_admin::backup::BackupState;
 use ottla_admin::cluster::{DiskUsage, Health, Problem};
 use ottla_admin::elections::ElectionType;
 use ottla_admin::strays::Adoption;
@@ -15,6 +16,9 @@ use super::{PATIENCE, Story, acls, damage, record, verdict};
 use crate::storage::Ending;
 
 const PAUSED: &str = "deletion is paused";
+
+const TAKE_OVER: &str = "`ottla backup attach --take-over`";
+const RELEASE: &str = "`ottla backup release ";
 
 const INTERVAL: Duration = Duration::from_millis(400);
 const HEALTHY_WITHIN: Duration = Duration::from_secs(30);
@@ -34,7 +38,7 @@ pub(super) async fn restore_health(story: &mut Story) -> Result<(), String> {
                 // The skew is measured against the real clock.
                 health.problems.retain(|problem| !matches!(problem, Problem::ClockSkew(_)));
                 let is_quorum_whole = complete_quorum(story, &health).await?;
-                if health.problems.is_empty() && is_quorum_whole {
+                if health.problems.is_empty() && is_quorum_whole && has_checked_bucket(story).await? {
                     return Ok(());
                 }
                 if story.cluster.may_fail && remedy(story, &health.problems, last_remedy.elapsed()).await? {
@@ -52,6 +56,15 @@ pub(super) async fn restore_health(story: &mut Story) -> Result<(), String> {
         }
         story.cluster.rest(INTERVAL).await?;
     }
+}
+
+/// Returns false while a backup has not tried its first point, and so cannot report a conflict yet.
+async fn has_checked_bucket(story: &mut Story) -> Result<bool, String> {
+    if story.cluster.world.store.is_none() {
+        return Ok(true);
+    }
+    let client = story.cluster.client(PATIENCE);
+    Ok(story.cluster.during(client.admin.backup_status()).await?.is_ok_and(|it| it.state == BackupState::Running))
 }
 
 /// Restarts the broker that has other defaults, with a file that states those of the others.
@@ -106,6 +119,8 @@ async fn remedy(story: &mut Story, problems: &[Problem], waited: Duration) -> Re
                 }
                 resume_deletion(story).await?;
             }
+            Problem::Misconfiguration { warning, .. } if warning.contains(TAKE_OVER) => take_bucket_over(story).await?,
+            Problem::Misconfiguration { warning, .. } if warning.contains(RELEASE) => release(story, warning).await?,
             Problem::Misconfiguration { warning, .. } if warning.contains("default") => correct_settings(story).await?,
             _ => continue,
         }
@@ -165,6 +180,32 @@ async fn resume_deletion(story: &mut Story) -> Result<(), String> {
     let client = story.cluster.client(PATIENCE);
     let resumed = story.cluster.during(client.admin.resume_deletion()).await?;
     resumed.map_err(|error| format!("deletion is not resumed: {error}"))
+}
+
+async fn take_bucket_over(story: &mut Story) -> Result<(), String> {
+    if !story.may_pause {
+        return Err("the bucket is not the cluster's own, although the quorum has not gone back".to_owned());
+    }
+    let client = story.cluster.client(PATIENCE);
+    let attached = story.cluster.during(client.admin.attach_backup(true)).await?;
+    story.journal.trace(format_args!("the operator takes the bucket over: {attached:?}"));
+    Ok(())
+}
+
+/// Releases the point that `warning` names. Like an export, it has saved the records that an accident took out of their partitions.
+async fn release(story: &mut Story, warning: &str) -> Result<(), String> {
+    let point = warning.split_once(RELEASE).and_then(|(_, rest)| rest.trim_end_matches('`').parse().ok());
+    let (point, in_bucket) = (point.ok_or("a problem names no point")?, verdict::evicted(&story.cluster));
+    for topic in story.ledger.live_topics().into_iter().filter(|topic| warning.contains(&format!(" {topic}-0"))) {
+        let kept = story.ledger.topic(&topic).records.iter_mut().filter(|(_, sent)| sent.due == Due::Kept);
+        kept.filter(|(number, _)| in_bucket.contains_key(number)).for_each(|(_, sent)| sent.due = Due::Reported);
+        story.ledger.reported.insert(topic);
+    }
+
+    let client = story.cluster.client(PATIENCE);
+    let released = story.cluster.during(client.admin.release_restore_point(point)).await?;
+    story.journal.trace(format_args!("the operator releases point {point}: {released:?}"));
+    Ok(())
 }
 
 /// The export saves the records that an accident took out of their partition. It excuses no others.

@@ -25,9 +25,15 @@ pub(super) fn stored(cluster: &Cluster) -> Records {
     cluster.plan.nodes().flat_map(|index| record::on_disk(&cluster.disk(index))).collect()
 }
 
-/// Checks that no record has left its last disk without permission, and that no leader epoch was used again.
+/// The records that only the bucket has.
+pub(super) fn evicted(cluster: &Cluster) -> Records {
+    let on_disks = stored(cluster);
+    cluster.world.objects().iter().flat_map(record::decode).filter(|(it, _)| !on_disks.contains_key(it)).collect()
+}
+
+/// Checks that no record has left its last disk and the bucket without permission, and that no leader epoch was used again.
 pub(super) fn check_disks(cluster: &Cluster, ledger: &mut Ledger) -> Result<(), String> {
-    let stored = stored(cluster);
+    let stored = Records::from_iter(stored(cluster).into_iter().chain(evicted(cluster)));
     let is_journaled =
         |number| cluster.plan.nodes().any(|it| record::in_journal(&cluster.disk(it)).contains_key(&number));
     let shelved: Records = cluster.shelved.iter().flat_map(|disk| record::on_disk(disk)).collect();
@@ -92,6 +98,19 @@ pub(super) async fn check_records(client: &mut Client, ledger: &mut Ledger) -> R
         }
     }
     Ok(count)
+}
+
+/// Checks that no tiered topic passes records off as deleted that only the bucket has. Its consumers would skip them.
+pub(super) async fn check_log_starts(client: &mut Client, ledger: &Ledger, evicted: &Records) -> Result<(), String> {
+    for (name, topic) in &ledger.topics {
+        let owed =
+            topic.records.iter().filter(|(number, sent)| sent.due == Due::Served && evicted.contains_key(number));
+        let Some(first) = owed.filter_map(|(_, sent)| sent.offset).min() else { continue };
+        if let Some(start) = client.log_start_offset(name).await.filter(|start| *start > first) {
+            return Err(format!("{name} starts at {start}, although nobody has deleted the evicted offset {first}"));
+        }
+    }
+    Ok(())
 }
 
 /// Checks the group's committed offset, and the schema of each id.

@@ -16,6 +16,7 @@ use super::ledger::{Commit, Due, Ledger, Schema, Sent, Topic};
 use super::record::timestamp_of;
 use crate::journal::Journal;
 use crate::storage::pick;
+use crate::tiering;
 
 /// The topic that has the brokers' defaults. Only DeleteRecords shortens it.
 pub(super) const KEPT: &str = "kept";
@@ -42,6 +43,8 @@ pub(super) struct Workload<'a> {
     pub(super) ledger: &'a mut Ledger,
     pub(super) journal: Journal,
     pub(super) entropy: SeededEntropy,
+    /// True if new topics are tiered, unless they are compacted.
+    pub(super) is_tiered: bool,
     /// The ids of the running brokers.
     pub(super) brokers: Vec<i32>,
 }
@@ -144,6 +147,10 @@ impl Workload<'_> {
             configs.push(("delete.retention.ms", "1000000000000"));
         } else if name != KEPT {
             configs.extend([("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1")]);
+        }
+
+        if self.is_tiered && name != COMPACTED {
+            configs.extend(tiering::draw_configs(&self.entropy));
         }
 
         let mut replicas = self.brokers.clone();

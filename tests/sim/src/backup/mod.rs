@@ -5,7 +5,7 @@
 //! takes the bucket over ► it sweeps ► every point of the frozen copy, and the last of each cluster, is restored and judged
 //! ```
 //!
-//! - `store.rs`: the store. `site.rs`: a cluster and its operator. `reading.rs`: reads what it has.
+//! - `site.rs`: a cluster and its operator. `reading.rs`: reads what it has.
 //! - `chain.rs`: a client that compacts and trims, and its judge. Transactions go to the history checker.
 //!
 //! With tiering, the topic of the transactions and the trimmed one evict their segments within seconds. The judges are the same.
@@ -13,7 +13,6 @@
 mod chain;
 mod reading;
 mod site;
-mod store;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,13 +24,12 @@ use futures_util::future::join_all;
 use history::Report;
 use ottla_admin::backup::{RestorePoint, RestoreRequest};
 use ottla_base::{Entropy as _, SeededEntropy};
-use ottla_metadata::{AlterConfigs, ConfigChange, ConfigResource, DELETION_PAUSED, ResourceChange, TIERING_ENABLE};
+use ottla_metadata::DELETION_PAUSED;
 use ottla_net::timer;
 use tokio::sync::watch;
 
 use self::chain::{CACHED, Chain, INBOX, TABLE};
 use self::site::{Site, within};
-use self::store::SimStore;
 use crate::client::transaction::TOPIC;
 use crate::client::{ClientContext, Phase, topics};
 use crate::climate::Climate;
@@ -40,6 +38,8 @@ use crate::nemesis::{Fault, Nemesis};
 use crate::node::NodeOptions;
 use crate::options::{Options, one_of};
 use crate::run::{Kind, Outcome, Workload, outcome};
+use crate::store::SimStore;
+use crate::tiering::{self, EVICTED};
 use crate::transaction_run::TransactionRun;
 use crate::world::World;
 
@@ -50,7 +50,6 @@ const RESTORE_FAULTS: Duration = Duration::from_secs(2);
 const COMPLETE: &str = "restores of complete points";
 const PARTIAL: &str = "restores of partial points";
 const SWEPT: &str = "swept objects";
-const EVICTED: &str = "evicted records that were judged";
 
 struct Run {
     source: Site,
@@ -77,11 +76,7 @@ pub(crate) async fn run(seed: u64, Workload { kind, nodes }: Workload, prints: b
     ]);
     let is_tiered = kind == Kind::Tiering;
     if is_tiered {
-        options.node.settings.extend([
-            "remote.log.storage.system.enable=true".to_owned(),
-            "remote.log.manager.task.interval.ms=500".to_owned(),
-            format!("tiering.cache.bytes={}", one_of(&entropy, &[1, 65_536, 64 << 20])),
-        ]);
+        options.node.settings.extend(tiering::draw_settings(&entropy));
     }
     let latency_ms_max = one_of(&entropy, &[2, 30, 200]).max(climate.round_trip.as_millis() as u64);
 
@@ -138,7 +133,7 @@ impl Run {
         self.source.store.may_write.store(true, Relaxed);
         self.source.start().await?;
         if self.is_tiered {
-            configure(&self.source, &[(TIERING_ENABLE, "true")]).await?;
+            self.source.world.enable_tiering().await;
         }
 
         let world = &mut self.source.world;
@@ -148,9 +143,7 @@ impl Run {
             [("cleanup.policy", "compact"), ("max.compaction.lag.ms", "500"), ("delete.retention.ms", "1")];
         let mut tiering = Vec::new();
         if self.is_tiered {
-            let local_retention =
-                one_of(&world.entropy, &[("local.retention.bytes", "0"), ("local.retention.ms", "300")]);
-            tiering.extend([("remote.storage.enable", "true"), local_retention, ("segment.ms", "500")]);
+            tiering.extend(tiering::draw_configs(&world.entropy).into_iter().chain([("segment.ms", "500")]));
         }
         let all: [(_, _, &[_]); 4] = [
             (TOPIC, world.options.topics[0].partitions, &tiering),
@@ -331,15 +324,7 @@ async fn list(site: &Site) -> anyhow::Result<Vec<RestorePoint>> {
 
 /// Changes settings of the cluster.
 async fn configure(site: &Site, settings: &[(&str, &str)]) -> anyhow::Result<()> {
-    let changes = settings
-        .iter()
-        .map(|(name, value)| ConfigChange { name: (*name).to_owned(), value: Some((*value).to_owned()) })
-        .collect();
-    let request = AlterConfigs {
-        resources: vec![ResourceChange { resource: ConfigResource::ClusterDefault, changes, based_on: None }],
-        validate_only: false,
-    };
     let node = site.world.nodes.iter().find_map(|node| node.running()).context("no node runs")?;
-    within("alter settings", node.submissions().submit(request)).await??;
+    within("alter settings", node.submissions().submit(tiering::cluster_settings(settings))).await??;
     Ok(())
 }

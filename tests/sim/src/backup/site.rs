@@ -12,9 +12,9 @@ use ottla_net::{TaskScope, timer};
 use tokio::runtime::Handle;
 
 use super::reading::{self, Contents};
-use super::store::SimStore;
 use crate::client::Connection;
 use crate::node::SimNode;
+use crate::store::SimStore;
 use crate::world::World;
 
 /// Time limit for each step while there are no faults. A request to the store may still hang.
@@ -32,7 +32,7 @@ pub(super) struct Site {
 
 impl Site {
     pub(super) fn new(mut world: World, store: Arc<SimStore>) -> Site {
-        world.nodes.iter_mut().for_each(|node| node.set_store(store.clone()));
+        world.set_store(store.clone());
         let cluster = world.cluster_client();
         let options = ottla_admin::Options::new(cluster.nodes().iter().map(Connection::peer).collect());
         let scope = TaskScope::new("operator", Handle::current(), Arc::new(world.entropy.fork()));

@@ -9,6 +9,7 @@ use ottla_storage::disk::sim::SimDisk;
 
 use super::files;
 use crate::client::batch_view;
+use crate::world::World;
 
 /// A record's offset and value. Values are unique in a run, so they imply the partition.
 pub(super) type Record = (i64, Value);
@@ -82,6 +83,11 @@ impl Census {
             self.in_kept_journals.extend(records(&files::read(disk, path)));
         }
     }
+}
+
+/// The records in the objects of the world's bucket.
+pub(super) fn in_bucket(world: &World) -> BTreeSet<Record> {
+    world.objects().iter().flat_map(records).collect()
 }
 
 fn checkpoint_entry(line: &str) -> Option<(String, i64)> {

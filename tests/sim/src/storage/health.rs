@@ -5,7 +5,7 @@ use std::time::Duration;
 use ottla_controller::{QuorumRequest, QuorumResponse};
 use ottla_net::timer;
 
-use super::census::Census;
+use super::census::{Census, Record, in_bucket};
 use super::survival::{acknowledged, deleted_below, directory_name};
 use crate::invariants::Monitor;
 use crate::world::World;
@@ -36,13 +36,15 @@ pub(super) async fn check_members(world: &World) -> Result<(), String> {
 pub(super) fn check_disk(world: &World, monitor: &Monitor, index: usize) -> Result<(), String> {
     let node = &world.nodes[index];
     let id = index as i32 + 1;
-    let census = [Census::of(node.disk())];
+    let (census, in_bucket) = ([Census::of(node.disk())], in_bucket(world));
     let image = node.running().expect("all nodes run").image();
     for (partition, records) in acknowledged(world) {
         let topic = image.topics.by_name(&world.options.topics[partition.topic].name).ok_or("a topic is gone")?;
         let is_in_sync = topic.partitions[partition.partition as usize].isr.iter().any(|member| member.0 == id);
         let start = deleted_below(world, monitor, partition, &census);
-        let missing = records.iter().find(|record| record.0 >= start && !census[0].in_segments.contains(record));
+        let local_start = census[0].first_offsets.get(&directory_name(world, partition)).copied().unwrap_or(0);
+        let has = |it: &&Record| census[0].in_segments.contains(*it) || it.0 < local_start && in_bucket.contains(*it);
+        let missing = records.iter().filter(|record| record.0 >= start).find(|record| !has(record));
         if let Some((offset, _)) = missing.filter(|_| is_in_sync) {
             return Err(format!(
                 "node {id} is in sync without offset {offset} of {}",

@@ -29,6 +29,7 @@ pub use plan::{Reach, StoragePlan};
 
 pub(crate) use node_log::NodeLog;
 pub(crate) use supervisor::Ending;
+pub(crate) use survival::evicted_records;
 
 use crate::client::survey::survey;
 use crate::client::{ClientContext, Phase};
@@ -76,11 +77,20 @@ impl StorageRun {
 
     /// Injects all faults. Returns true if the cluster is whole again, and still owes its clients everything.
     pub(crate) async fn inject(&mut self, world: &mut World) -> bool {
+        world.set_store_faulty(true);
+        let is_whole = self.damage_twice(world).await;
+        world.set_store_faulty(false);
+        is_whole
+    }
+
+    async fn damage_twice(&mut self, world: &mut World) -> bool {
         let brokers = world.options.brokers() as u64;
         let first = self.entropy.below(brokers) as usize;
         // Only a node that was damaged before has an old copy that can come back.
         let second = if self.entropy.one_in(3) { self.entropy.below(brokers) as usize } else { first };
-        self.supervisor.run_for(world, Duration::from_millis(1500)).await;
+        // The first eviction takes several rounds of the backup.
+        let warm_up_ms = if world.store.is_some() { 4000 } else { 1500 };
+        self.supervisor.run_for(world, Duration::from_millis(warm_up_ms)).await;
         self.damage_one(world, first).await;
         if !self.heal(world, first).await {
             return false;

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::census::{Census, Record};
+use super::census::{Census, Record, in_bucket};
 use super::damage::Harm;
 use super::supervisor::Supervisor;
 use crate::client::survey::Survey;
@@ -57,7 +57,7 @@ impl Judge<'_> {
     pub(super) fn check(&self, surveys: &BTreeMap<PartitionId, Survey>) -> usize {
         let Judge { world, monitor, .. } = *self;
         let disks: Vec<_> = world.nodes.iter().map(|node| Census::of(node.disk())).collect();
-        let mut served = 0;
+        let (in_bucket, mut served) = (in_bucket(world), 0);
         for (partition, mut records) in acknowledged(world) {
             let name = directory_name(world, partition);
             let survey = &surveys[&partition];
@@ -68,7 +68,7 @@ impl Judge<'_> {
             let mut tally = BTreeMap::<Fate, usize>::new();
             let mut wrong = Vec::new();
             for (record, due) in self.dues(partition, &records) {
-                let fate = self.fate(&record, &name, survey, &disks);
+                let fate = self.fate(&record, &name, survey, &disks, in_bucket.contains(&record));
                 *tally.entry(fate).or_default() += 1;
                 wrong.extend((fate < due).then_some((fate, due, record)));
             }
@@ -96,6 +96,11 @@ impl Judge<'_> {
             let due = dues.entry(*record).or_insert(fate);
             *due = fate.max(*due);
         };
+        // No damage to disks reaches the records that had left them all.
+        if self.world.store.is_some() {
+            let evicted = earlier.clone().filter(|it| !aftermath.undamaged.iter().any(|disk| disk.has(it)));
+            evicted.for_each(|record| demand(record, Fate::Unavailable));
+        }
         // The directory of the last in-sync replica may only be unmounted, and hold more than any other.
         let absent = ["is not in log.dirs", &directory_name(self.world, partition)];
         let awaits_directory = self.supervisor.log.has(aftermath.first_line, &absent);
@@ -124,7 +129,7 @@ impl Judge<'_> {
         dues
     }
 
-    fn fate(&self, record: &Record, name: &str, survey: &Survey, disks: &[Census]) -> Fate {
+    fn fate(&self, record: &Record, name: &str, survey: &Survey, disks: &[Census], is_in_bucket: bool) -> Fate {
         let first_line = self.aftermath.map_or(0, |aftermath| aftermath.first_line);
         let is_logged = |word: &str| self.supervisor.log.has(first_line, &["ERROR", word]);
         // Followers cannot get past a leader's corrupt batch, and the high watermark waits for them.
@@ -133,7 +138,7 @@ impl Judge<'_> {
         let is_in_journal = |disk: &Census| disk.in_journal.contains(record) || disk.in_kept_journals.contains(record);
         if survey.records.contains(record) {
             Fate::Served
-        } else if !disks.iter().any(|disk| disk.has(record)) {
+        } else if !is_in_bucket && !disks.iter().any(|disk| disk.has(record)) {
             Fate::Destroyed
         } else if survey.is_unavailable() || is_stuck() && is_logged(name) {
             Fate::Unavailable
@@ -170,6 +175,13 @@ impl Aftermath {
 /// The records that were acknowledged with acks=all so far.
 pub(super) fn acknowledged(world: &World) -> BTreeMap<PartitionId, BTreeSet<Record>> {
     world.journal.with_log(|log| log.acknowledged.clone())
+}
+
+/// The number of acknowledged records that only the bucket has.
+pub(crate) fn evicted_records(world: &World) -> usize {
+    let (disks, in_bucket) = (Vec::from_iter(world.nodes.iter().map(|node| Census::of(node.disk()))), in_bucket(world));
+    let is_evicted = |it: &Record| in_bucket.contains(it) && !disks.iter().any(|disk| disk.in_segments.contains(it));
+    acknowledged(world).into_values().flatten().filter(is_evicted).count()
 }
 
 pub(super) fn directory_name(world: &World, partition: PartitionId) -> String {

@@ -61,6 +61,7 @@ fn replica(logs: &DirectoryLogs, name: TopicPartition, log: Log) -> Arc<Partitio
         queue: Default::default(),
         is_stream: false,
         schema_validation: Default::default(),
+        tiering: Default::default(),
     };
     Partition::new(name.clone(), NEW, log, config, Offset(0), logs.durability(&name))
 }

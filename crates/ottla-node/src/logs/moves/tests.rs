@@ -64,6 +64,7 @@ impl Story {
             queue: Default::default(),
             is_stream: false,
             schema_validation: Default::default(),
+            tiering: Default::default(),
         };
         let home = logs.place(&name, TOPIC, directories.data()[0].id()).unwrap();
         let (log, durability) = (home.claim(&name, TOPIC, &config.log).unwrap().log, home.durability(&name));

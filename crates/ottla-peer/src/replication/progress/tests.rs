@@ -65,6 +65,7 @@ fn open_partition(workers: Arc<HandWorkers>, clock: Arc<SimClock>) -> Arc<Partit
         queue: Default::default(),
         is_stream: false,
         schema_validation: Default::default(),
+        tiering: Default::default(),
     };
     let name = TopicPartition::new(TopicName::new("t").expect("valid"), PartitionIndex(0));
     Partition::new(name, TOPIC_ID, log, config, Offset::ZERO, Durability::new(flusher, health))

@@ -237,6 +237,7 @@ fn config() -> PartitionConfig {
         queue: Default::default(),
         is_stream: false,
         schema_validation: Default::default(),
+        tiering: Default::default(),
     }
 }
 

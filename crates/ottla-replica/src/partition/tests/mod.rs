@@ -71,6 +71,7 @@ pub(crate) fn durable_acks() -> PartitionConfig {
         queue: Default::default(),
         is_stream: false,
         schema_validation: Default::default(),
+        tiering: Default::default(),
     }
 }
 

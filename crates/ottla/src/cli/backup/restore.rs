@@ -170,8 +170,7 @@ async fn follow(admin: &Admin, id: &str) -> anyhow::Result<()> {
             _ if sound_at.elapsed() < PATIENCE => {}
             Some(restore) => bail!(
                 "the restore is stuck: {}. It continues once that is repaired. Otherwise run `ottla backup cancel-restore`; \
-                 for a damaged object, then choose another point or add --skip-corrupt. `ottla backup verify` has a cluster that \
-                 still has the records upload them again",
+                 for a damaged object, then choose another point or add --skip-corrupt",
                 restore.delays.join("; ")
             ),
             None => bail!("the restore was cancelled"),

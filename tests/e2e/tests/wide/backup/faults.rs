@@ -61,10 +61,15 @@ fn a_corrupt_object_is_named_never_restored_and_uploaded_again() -> anyhow::Resu
     let mut bytes = std::fs::read(object.path())?;
     *bytes.last_mut().expect("it has bytes") ^= 1;
     std::fs::write(object.path(), bytes)?;
-    for command in ["backup verify", &format!("topic restore orders --as copy --point {point}")] {
+    let names_it = |command: &str| {
         let output = failure(broker, command);
         assert!(output.contains(&*object.file_name().to_string_lossy()), "{output}");
-    }
+    };
+    names_it(&format!("topic restore orders --as copy --point {point}"));
+    names_it("backup status");
+    // The stuck restore alone has had the records uploaded again.
+    ottla(broker, &format!("backup verify --point {}", json(broker, "backup now")["number"]), "");
+    names_it("backup verify");
 
     ottla(broker, "backup cancel-restore", "");
     ottla(broker, &format!("topic restore orders --as rest --point {point} --skip-corrupt"), "");

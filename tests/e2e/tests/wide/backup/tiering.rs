@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result};
 use ottla_base::Offset;
 use ottla_protocol::ErrorCode;
 use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer};
-use testkit::{Broker, ClusterPlan, Kcat, Launcher, Tmpfs, proof, requests, wait};
+use testkit::{Broker, ClusterPlan, Kcat, Launcher, ShareSession, Tmpfs, proof, requests, wait};
 
 use super::{failure, json, minio, ottla, records, url_of};
 
@@ -74,6 +74,12 @@ fn offsets(broker: &str, topic: &str) -> [i64; 3] {
     [start, partition["local_start_offset"].as_i64().unwrap_or(start), partition["end_offset"].as_i64().unwrap_or(-1)]
 }
 
+/// The error code of a Fetch from offset 0 of `events`.
+fn first_fetch(node: &Broker) -> Result<i16> {
+    let response = node.client()?.call(12, &requests::fetch("events", 0, Offset::ZERO, 1 << 20, 0))?;
+    Ok(response.responses[0].partitions[0].error_code)
+}
+
 fn chunks_in(bucket: &Path) -> usize {
     std::fs::read_dir(bucket.join("data")).expect("the bucket has objects").count()
 }
@@ -92,18 +98,17 @@ fn every_reader_sees_one_log_also_after_a_restart_and_a_restore() -> Result<()> 
         300
     );
     let mut client = node.client()?;
-    for (timestamp, offset) in [(EPOCH + 4500, 5), (-2, 0), (-3, 329), (-4, 330), (-5, 329), (-6, 330)] {
+    for (timestamp, offset) in [(EPOCH + 4500, 5), (-2, 0), (-3, 329), (-4, 330), (-5, 329), (-6, -1)] {
         let found =
             client.call(11, &requests::list_offsets("events", 0, timestamp))?.topics.remove(0).partitions.remove(0);
         assert_eq!((found.error_code, found.offset), (0, offset), "timestamp {timestamp}");
     }
-    ottla(broker, "config alter --group jobs --set share.auto.offset.reset=earliest", "");
-    let mut jobs = Vec::from_iter(
-        ottla(broker, "queue work events --group jobs --exit -- cat", "").into_bytes().chunks(40).map(<[u8]>::to_vec),
-    );
-    jobs.sort();
-    jobs.dedup();
-    assert_eq!(jobs.len(), 300);
+    ottla(broker, "config alter --group events --set share.auto.offset.reset=earliest", "");
+    let (mut worker, mut delivered) = (ShareSession::connect(node.address(), "events", 0)?, 0);
+    while delivered < 300 {
+        delivered += worker.take(100)?.len();
+    }
+    assert_eq!(delivered, 300);
 
     ottla(broker, "backup now", "");
     drop(node);
@@ -155,8 +160,7 @@ fn a_missing_object_is_a_retriable_error_and_a_problem_until_it_is_back() -> Res
     ottla(broker, "backup detach", "");
     std::fs::rename(&data, &away)?;
 
-    let response = node.client()?.call(12, &requests::fetch("events", 0, Offset::ZERO, 1 << 20, 0))?;
-    assert_eq!(response.responses[0].partitions[0].error_code, ErrorCode::KafkaStorageError.code());
+    assert_eq!(first_fetch(&node)?, ErrorCode::KafkaStorageError.code());
     assert!(failure(broker, "cluster describe").contains("is missing"));
 
     std::fs::rename(&away, &data)?;
@@ -177,6 +181,8 @@ fn metadata_that_is_lost_learns_of_the_evicted_records_from_the_bucket() -> Resu
     node.start()?;
 
     let broker = &node.bootstrap();
+    assert_eq!(first_fetch(&node)?, ErrorCode::KafkaStorageError.code(), "no consumer may skip the records");
+    assert!(failure(broker, "cluster describe").contains("the metadata has forgotten"));
     assert!(failure(broker, "backup now").contains("--take-over"));
     ottla(broker, "backup attach --take-over", "");
     ottla(broker, "backup now", "");
@@ -213,7 +219,7 @@ fn a_replaced_broker_copies_only_the_local_part() -> Result<()> {
 #[test]
 fn a_disk_takes_ten_times_its_size() -> Result<()> {
     let mebibytes = if proof::is_full_size() { 1024 } else { 32 };
-    let (store, disk, count) = (minio(), Tmpfs::mount(mebibytes)?, u64::from(mebibytes) * 10 * 128);
+    let (mut store, disk, count) = (minio(), Tmpfs::mount(mebibytes)?, u64::from(mebibytes) * 10 * 128);
     let launcher = Launcher::default().data_dir(&disk.path().join("data")).setting("log.journal.bytes", 1 << 20);
     let node = launcher.settings(store.settings()).settings(&SETTINGS[..1]).start()?;
     let broker = &node.bootstrap();
@@ -230,7 +236,8 @@ fn a_disk_takes_ten_times_its_size() -> Result<()> {
         wait::until("segments are evicted", || (offsets(broker, "big")[1] > 0).then_some(()));
         store.set_paused(true)?;
         wait::until("the disk is full", || node.stderr().contains("disk-full").then_some(()));
-        store.set_paused(false)?;
+        store.kill()?;
+        store.start_again()?;
         anyhow::Ok(writer.join().expect("it does not panic")?)
     })?;
     assert!(producer.wait()?.success());
@@ -241,6 +248,14 @@ fn a_disk_takes_ten_times_its_size() -> Result<()> {
     for line in BufReader::new(consumer.stdout.take().context("no stdout")?).lines() {
         assert!(line? == value(read), "record {read} differs");
         read += 1;
+        if read == count / 2 {
+            store.kill()?;
+            let has_noticed = || Some(node.stderr()).filter(|log| log.contains("tiered-read-failed"));
+            // The consumer may have read ahead, and then waits for this loop.
+            Kcat::new(broker).command(2, &["-C", "-q", "-t", "big", "-c", "1"]).stdout(Stdio::null()).status()?;
+            wait::until("a download fails", has_noticed);
+            store.start_again()?;
+        }
     }
     assert_eq!((consumer.wait()?.success(), read), (true, count));
     Ok(())

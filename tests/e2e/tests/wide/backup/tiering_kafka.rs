@@ -79,13 +79,22 @@ const ALTERATIONS: [&str; 12] = [
 ];
 
 /// The responses in which Ottla differs on purpose, by the beginning and the end of the question.
-const INTENDED: [(&str, &str, &str); 4] = [
+const INTENDED: [(&str, &str, &str); 11] = [
     // Kafka looks for the largest timestamp only on its disk, and finds no record.
     ("tiered: 1", "v11 -3", "error 0, offset 28, time 1700000032500, epoch 0"),
     ("tiered: 2", "v11 -3", "error 0, offset 28, time 1700000032500, epoch 0"),
     ("tiered: 3", "v11 -3", "error 0, offset 127, time now, epoch 0"),
     // Kafka finds no record if the largest timestamp is beyond the last stable offset. Ottla searches the records before it.
     ("tiered: 4 open transaction: committed", "v11 -3", "error 0, offset 127, time now, epoch 0"),
+    // Kafka names the last copied offset also after its deletion.
+    ("tiered: 7", "v11 -5", "error 0, offset -1, time -1, epoch -1"),
+    // The log start offset does not wait for the bucket, which has its epoch.
+    ("tiered: 1", "v11 -2", "error 0, offset 0, time -1, epoch -1"),
+    ("tiered: 2", "v11 -2", "error 0, offset 4, time -1, epoch -1"),
+    ("tiered: 3", "v11 -2", "error 0, offset 4, time -1, epoch -1"),
+    ("tiered: 4", "v11 -2", "error 0, offset 4, time -1, epoch -1"),
+    ("tiered: 5", "v11 -2", "error 0, offset 4, time -1, epoch -1"),
+    ("tiered: 6", "v11 -2", "error 0, offset 52, time -1, epoch -1"),
 ];
 
 /// The responses of a broker, by question.

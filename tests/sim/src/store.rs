@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use ottla_backup::store::{Store, StoreError};
+use ottla_backup::store::{Store, StoreError, Visit};
 use ottla_base::{Entropy as _, SeededEntropy};
 use ottla_net::{TaskScope, timer};
 use parking_lot::Mutex;
@@ -20,7 +20,7 @@ use crate::journal::Journal;
 use crate::options::one_of;
 
 /// One cluster's access to a bucket.
-pub(super) struct SimStore {
+pub(crate) struct SimStore {
     bucket: Arc<Mutex<Bucket>>,
     journal: Journal,
     entropy: SeededEntropy,
@@ -28,9 +28,9 @@ pub(super) struct SimStore {
     scope: TaskScope,
     latency_ms_max: u64,
     /// True while requests meet faults.
-    pub(super) is_faulty: AtomicBool,
+    pub(crate) is_faulty: AtomicBool,
     /// False while a write is a violation.
-    pub(super) may_write: AtomicBool,
+    pub(crate) may_write: AtomicBool,
 }
 
 #[derive(Clone, Default)]
@@ -42,14 +42,14 @@ struct Bucket {
 
 impl SimStore {
     /// An empty bucket.
-    pub(super) fn new(journal: &Journal, entropy: SeededEntropy, latency_ms_max: u64) -> SimStore {
+    pub(crate) fn new(journal: &Journal, entropy: SeededEntropy, latency_ms_max: u64) -> SimStore {
         let scope = TaskScope::new("store", Handle::current(), Arc::new(entropy.fork()));
         let (bucket, is_faulty, may_write) = Default::default();
         SimStore { bucket, journal: journal.clone(), entropy, scope, latency_ms_max, is_faulty, may_write }
     }
 
     /// Another cluster's access to the same bucket.
-    pub(super) fn shared(&self) -> Arc<SimStore> {
+    pub(crate) fn shared(&self) -> Arc<SimStore> {
         Arc::new(SimStore {
             bucket: self.bucket.clone(),
             ..SimStore::new(&self.journal, self.entropy.fork(), self.latency_ms_max)
@@ -57,20 +57,26 @@ impl SimStore {
     }
 
     /// The bucket as a disaster would leave it now.
-    pub(super) fn frozen(&self) -> Arc<SimStore> {
+    pub(crate) fn frozen(&self) -> Arc<SimStore> {
         let bucket = Arc::new(Mutex::new(self.bucket.lock().clone()));
         Arc::new(SimStore { bucket, ..SimStore::new(&self.journal, self.entropy.fork(), 1) })
     }
 
     /// A time before the instant of `point`, whatever the clocks of the nodes say: its predecessor was written then.
-    pub(super) fn time_before(&self, point: u64) -> Duration {
+    pub(crate) fn time_before(&self, point: u64) -> Duration {
         self.bucket.lock().created_at[&format!("points/{:012}", point - 1)]
     }
 
     /// The number of objects with records that were deleted.
-    pub(super) fn swept(&self) -> usize {
+    pub(crate) fn swept(&self) -> usize {
         let Bucket { objects, created_at } = &*self.bucket.lock();
         created_at.keys().filter(|key| key.starts_with("data/") && !objects.contains_key(*key)).count()
+    }
+
+    /// The chunks and packs, whether or not a point refers to them.
+    pub(crate) fn data(&self) -> Vec<Bytes> {
+        let objects = &self.bucket.lock().objects;
+        objects.iter().filter(|(key, _)| key.starts_with("data/")).map(|(_, bytes)| bytes.clone()).collect()
     }
 
     fn check_write(&self, request: fmt::Arguments<'_>) {
@@ -132,13 +138,14 @@ impl Store for SimStore {
         Ok(bytes.slice(bytes.len().min(start as usize)..bytes.len().min(end as usize)))
     }
 
-    async fn list(&self, directory: &str, after: Option<&str>) -> Result<Vec<(String, u64)>, StoreError> {
+    async fn list(&self, directory: &str, after: Option<&str>, visit: &mut Visit<'_>) -> Result<(), StoreError> {
         let (prefix, after) = (format!("{directory}/"), after.unwrap_or_default().to_owned());
-        self.serve(move |bucket| {
+        let list = move |bucket: &mut Bucket| {
             let listed = bucket.objects.iter().rev().filter(|(key, _)| key.starts_with(&prefix) && **key > after);
-            Ok(listed.map(|(key, bytes)| (key.clone(), bytes.len() as u64)).collect())
-        })
-        .await
+            Ok(Vec::from_iter(listed.map(|(key, bytes)| (key.clone(), bytes.len() as u64))))
+        };
+        self.serve(list).await?.iter().for_each(|(key, size)| visit(key, *size));
+        Ok(())
     }
 
     async fn delete(&self, keys: &[String]) -> Result<(), StoreError> {

@@ -7,7 +7,8 @@
 //! - `quota.rs`: the kinds of client quotas, and the entities that have them.
 //! - `credential.rs`: the credentials of SCRAM users, and delegation tokens.
 //! - `mirror.rs`: mirrors, and the states of the topics and partitions that they copy.
-//! - `backup.rs`: the cluster's knowledge of its bucket, and the restore that is under way. `tiering.rs`: the log starts of tiered partitions.
+//! - `backup.rs`: the cluster's knowledge of its bucket, and the restore that is under way.
+//! - `tiering.rs`: the log starts of tiered partitions.
 //! - `decide/`: the decisions of the active controller: from an image and a request to records and a response.
 //! - `request.rs`: any request, with its encoding between nodes.
 //! - `invariants.rs`: the invariants of every image.

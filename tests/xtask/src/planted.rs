@@ -29,6 +29,8 @@ const STREAMS: Judge = Judge::World { name: "node_streams" };
 const REGISTRY: Judge = Judge::World { name: "cluster_registry" };
 const MIRROR: Judge = Judge::World { name: "clusters_mirror" };
 const BACKUP: Judge = Judge::World { name: "clusters_backup" };
+const TIERING: Judge = Judge::World { name: "node_tiering" };
+const TIERED_ACCIDENTS: Judge = Judge::World { name: "node_tiered_accidents" };
 const ACCIDENTS: Judge = Judge::World { name: "node_accidents" };
 const JOURNAL: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::crashes" };
 const JOURNAL_FAULTS: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::faults" };
@@ -70,6 +72,10 @@ const PLANTED: &[(&str, Judge)] = &[
     ("backup-misses-tombstones", BACKUP),
     ("sweep-forgets-kept-points", BACKUP),
     ("sweep-takes-newer-objects", BACKUP),
+    ("tiering-evicts-unconfirmed", TIERED_ACCIDENTS),
+    ("tiering-copy-drops-history", TIERED_ACCIDENTS),
+    ("tiering-forgotten-start-trusted", TIERED_ACCIDENTS),
+    ("tiering-aborts-of-one-chunk", TIERING),
     ("older-metadata-trusted", ACCIDENTS),
     ("first-file-is-log-start", ACCIDENTS),
     ("state-loaded-unverified", ACCIDENTS),

@@ -2,9 +2,11 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::TryFutureExt as _;
 use ottla_base::{LeaderEpoch, Offset, TopicPartition};
+use ottla_net::timer;
 
 use super::cache::{Cache, Key, Miss, Need};
 use crate::context::Context;
@@ -48,6 +50,19 @@ pub(super) fn archives(context: &Arc<Context>) -> Result<Arc<Contents>, Miss> {
             Ok(Contents { archives, ..Contents::default() })
         })
     })
+}
+
+/// Like [`archives`], but waits for their download for `patience`. Roots may follow one another as quickly as a caller comes back.
+pub(super) async fn await_archives(context: &Arc<Context>, patience: Duration) -> Result<Arc<Contents>, Miss> {
+    let deadline = timer::now() + patience;
+    loop {
+        let progress = context.tiers.cache.progress();
+        match archives(context) {
+            Err(Miss::Downloading) if timer::now() < deadline => {}
+            result => return result,
+        }
+        let _ = timer::timeout(deadline.saturating_duration_since(timer::now()), progress).await;
+    }
 }
 
 pub(super) fn own_root_number(context: &Context) -> Option<u64> {

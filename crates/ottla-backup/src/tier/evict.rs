@@ -8,8 +8,8 @@ use ottla_base::{Offset, Timestamp};
 use ottla_replica::{Eviction, Partition};
 use ottla_storage::LogDirectory;
 
-use super::chunks::archives;
-use super::{Passes, replicas};
+use super::chunks::await_archives;
+use super::{Passes, TICK, replicas};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Archive, Contents, PartitionKey};
@@ -60,7 +60,7 @@ async fn pass(context: &Arc<Context>, filling: &[Arc<LogDirectory>]) -> bool {
 
     let (mut has_more, mut needs_round) = (false, false);
     for (replica, plan, is_filling) in plans {
-        let Ok(contents) = archives(context) else { return true };
+        let Ok(contents) = await_archives(context, TICK).await else { return true };
         let archive = contents.archives.get(&PartitionKey::of(&replica)).filter(|it| describes(it, &plan));
         // A round puts only those records into chunks that the leader wants there.
         let reachable = |it: &Archive| if replica.leader_epoch().is_ok() { it.stable_end } else { it.offsets.end };

@@ -1,6 +1,6 @@
 //! Moves the log starts of the tiered partitions that this broker leads. Retention counts both tiers, and each offset once.
 //!
-//! Nothing here waits for the store. Without a part of an archive, the records in it and behind it do not expire by age.
+//! Nothing here waits long for the store. Without a part of an archive, the records in it and behind it do not expire by age.
 
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use ottla_metadata::{AlterBackup, LogStart, LogStartChange, LogStartMove};
 use ottla_replica::{Expiry, Partition};
 
 use super::cache::{Miss, Need};
-use super::chunks::{Chunks, archives};
-use super::{Passes, replicas};
+use super::chunks::{Chunks, await_archives};
+use super::{Passes, TICK, replicas};
 use crate::context::Context;
 use crate::format::{Archive, Extent, PartitionKey};
 use crate::points::hurry;
@@ -35,7 +35,7 @@ async fn pass(context: &Arc<Context>) -> bool {
         return true;
     }
 
-    let contents = archives(context).ok();
+    let contents = await_archives(context, TICK).await.ok();
     let (mut moves, mut is_complete, mut has_begun) = (Vec::new(), contents.is_some(), false);
     for replica in replicas.into_iter().filter(|replica| replica.leader_epoch().is_ok()) {
         let key @ PartitionKey(topic_id, partition) = PartitionKey::of(&replica);

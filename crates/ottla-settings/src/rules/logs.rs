@@ -59,7 +59,7 @@ pub(crate) fn topic_conflicts(layers: &Layers, configs: &BTreeMap<String, String
         conflicts.extend(RETENTIONS.iter().filter_map(|(total, local)| local_retention(values, total, local)));
         // Any lag was accepted while no cluster could enable tiering.
         if Values::of_broker(layers).read("tiering.enable") == Some(true) {
-            conflicts.extend(RETENTIONS.iter().filter_map(|(total, local)| copy_lag(values, total, local)));
+            conflicts.extend(RETENTIONS.iter().find_map(|(total, local)| copy_lag(values, total, local)));
         }
     }
     conflicts

@@ -102,8 +102,8 @@ fn backup_problems(context: &Context) -> Vec<String> {
         catalog.iter().flat_map(|it| &it.kept).filter(|(_, kept)| matches!(kept, Kept::LostRecords(_)))
     {
         problems.push(format!(
-            "restore point {number} is kept, because {}: save them with `ottla topic restore TOPIC --point {number} --as NAME`, \
-             then run `ottla backup release {number}`",
+            "restore point {number} is kept, because {}: save them with `ottla topic restore TOPIC --point {number} --as NAME \
+             --allow-partial`, then run `ottla backup release {number}`",
             reason(kept)
         ));
     }

@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::jobs::{done, encode, failed};
 use crate::upload::{self, Damage, Order};
-use crate::{calls, restore};
+use crate::{calls, restore, tier};
 
 /// The time for each reply.
 const REPLY_MAX: Duration = Duration::from_secs(5);
@@ -36,6 +36,8 @@ pub(crate) enum Step {
     HasApplied(Offset),
     /// Has the coordinator begin a round, which also repairs the damage.
     Hurry(Option<Damage>),
+    /// Returns the local starts of the broker's replicas.
+    LocalStarts,
     /// A call that the sender has authorized.
     Operator(Call),
 }
@@ -86,6 +88,7 @@ pub(crate) fn serve(context: Arc<Context>, request: Request<Step>) -> BoxFuture<
             Step::Release { cut_id } => upload::release(&context, cut_id).map(done),
             Step::Download { restore_id } => restore::download_of(&context, restore_id).map(done),
             Step::HasApplied(offset) => Ok(done(context.image().metadata_offset >= offset)),
+            Step::LocalStarts => Ok(done(tier::own_local_starts(&context))),
             Step::Hurry(damage) => {
                 context.rounds.repair(damage);
                 context.rounds.hurry();

@@ -85,7 +85,7 @@ fn description(code: ErrorCode) -> Option<&'static str> {
         ErrorCode::NotEnoughReplicas => "the ISR is smaller than min.insync.replicas",
         ErrorCode::InvalidReplicationFactor => "there are fewer brokers than default.replication.factor requires",
         ErrorCode::RequestTimedOut => "the request timed out",
-        ErrorCode::KafkaStorageError => "the broker's disk failed or is full",
+        ErrorCode::KafkaStorageError => "the broker's disk failed or is full, or its bucket fails",
         ErrorCode::InvalidTopic => "invalid topic name",
         ErrorCode::CoordinatorNotAvailable => "the coordinator is not available",
         ErrorCode::CoordinatorLoadInProgress => "the coordinator is still loading",

@@ -86,6 +86,7 @@ impl Partition {
         });
         *self.losses.lock() = state.log.losses();
         self.publish_progress(state);
+        let deleted = deleted.map(|deletion| deletion.expiring_below(self.tier.start()));
         let renamed = deleted.and_then(|deletion| deletion.rename().map(|()| deletion));
         renamed.map_err(|error| self.on_log_error(error))
     }

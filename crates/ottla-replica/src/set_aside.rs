@@ -89,7 +89,7 @@ fn verify_one(replica: &Partition, aside: &mut SetAside) -> Result<Verification,
     };
     let replacement = Replacement {
         log: if is_only_replica { &verifying } else { replica.log() },
-        log_start_offset: replica.log_start_offset(),
+        evicted: Some(replica),
         durable_offset: durable_and_whole(&state.log),
         is_complete: has_caught_up && replica.is_in_sync() && state.log.condition() == Condition::Sound,
         // The gaps of an uncleanly elected leader look like compaction, and stay after this replica has been in sync with it.

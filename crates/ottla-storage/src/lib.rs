@@ -76,6 +76,7 @@ pub use restore::{RestoreKey, RestoredLog, RestoringLog};
 pub use salvage::{Salvage, SalvageReport};
 pub use segment::fingerprint::has_foreign_segment;
 pub use set_aside::{
-    Coverage, Inventory, Replacement, RetiredCursor, RetiredReplica, Retirement, SetAside, SetAsideReason, StagedLog,
-    Staging, StrayContent, StrayDeletion, StrayReason, StraySource, Verification, delete_stray, expired_under,
+    Coverage, EvictedRecords, Inventory, Replacement, RetiredCursor, RetiredReplica, Retirement, SetAside,
+    SetAsideReason, StagedLog, Staging, StrayContent, StrayDeletion, StrayReason, StraySource, Verification,
+    delete_stray, expired_under,
 };

@@ -150,6 +150,11 @@ impl Archive {
         self.bytes() - self.bytes_from(self.local_start())
     }
 
+    /// True if the records below `offset` can be served from here, as far as they are not deleted.
+    pub(crate) fn reaches(&self, offset: Offset) -> bool {
+        self.stable_end.max(self.offsets.start) >= offset
+    }
+
     /// The first part of `offsets` that cannot be served, if there is one.
     pub(crate) fn first_missing(&self, offsets: Range<Offset>) -> Option<Range<Offset>> {
         let known = self.tier.iter().flat_map(|tier| tier.missing.iter().cloned());

@@ -57,6 +57,9 @@ pub(crate) struct Catalog {
     pub(crate) kept: BTreeMap<u64, Kept>,
     /// The handovers that have not expired. Only they may refer to an older object that their predecessor lacks.
     pub(crate) handovers: Vec<u64>,
+    /// The newest handover, even if it has expired. The roots from there on have one history.
+    #[serde(default)]
+    pub(crate) last_handover: u64,
     pub(crate) deleted_topics: Vec<DeletedTopic>,
     pub(crate) newest_complete: Option<Summary>,
     pub(crate) retention_ms: u64,
@@ -154,6 +157,7 @@ impl Catalog {
             oldest: number,
             kept: BTreeMap::new(),
             handovers: Vec::new(),
+            last_handover: 0,
             deleted_topics: Vec::new(),
             newest_complete: None,
             retention_ms: RETENTION_MS,

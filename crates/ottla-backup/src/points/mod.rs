@@ -173,7 +173,7 @@ pub(crate) async fn release(context: &Context, point: u64) -> Result<()> {
     next_round(context, Some(point)).await.map(drop)
 }
 
-pub(crate) async fn attach(context: &Context, takes_over: bool) -> Result<()> {
+pub(crate) async fn attach(context: &Arc<Context>, takes_over: bool) -> Result<()> {
     reject_during_restore(context)?;
     match ownership::newest_own_root(context).await {
         Err(Error::Conflict(_)) if takes_over => take_over(context, &context.image(), None).await?,
@@ -183,6 +183,11 @@ pub(crate) async fn attach(context: &Context, takes_over: bool) -> Result<()> {
     context.rounds.findings.lock().delays = None;
     context.rounds.hurry();
     Ok(())
+}
+
+pub(crate) async fn detach(context: &Context) -> Result<()> {
+    reject_during_restore(context)?;
+    context.alter(AlterBackup::SetDetached(true)).await.map(drop)
 }
 
 fn reject_during_restore(context: &Context) -> Result<()> {

@@ -1,5 +1,7 @@
 //! The right to write the next root. It belongs to the cluster whose metadata knows the newest one.
 
+use std::sync::Arc;
+
 use ottla_metadata::{AlterBackup, Image, RootId};
 
 use super::Listing;
@@ -63,7 +65,7 @@ pub(super) async fn newest_own_root(context: &Context) -> Result<Root> {
 
 /// Makes this cluster the owner of the bucket. It continues from the point `restored`, or else uploads all that its brokers have. The
 /// last points of the former owner are kept, if it lacks their records.
-pub(crate) async fn take_over(context: &Context, image: &Image, restored: Option<&Root>) -> Result<Root> {
+pub(crate) async fn take_over(context: &Arc<Context>, image: &Image, restored: Option<&Root>) -> Result<Root> {
     let listing = Listing::read(context.bucket()?).await?;
     let confirmed = image.backup.confirmed;
     // A deletion that is still under way must not meet a new root with an old number.
@@ -79,7 +81,7 @@ pub(crate) async fn take_over(context: &Context, image: &Image, restored: Option
                 root.number()
             )));
         }
-        Some(_) | None => tier::inherit(context, image, listing.newest.as_ref()).await?,
+        Some(_) | None => tier::inherit(context, image, listing.newest.as_ref(), number).await?,
     };
 
     let Some(Root { mut catalog, contents: newest, .. }) = listing.newest else {
@@ -102,6 +104,7 @@ async fn write_handover(
     contents: Contents,
 ) -> Result<Root> {
     catalog.handovers.push(number);
+    catalog.last_handover = number;
     let summary = Summary {
         root: RootId { number, id: context.new_id() },
         kind: RootKind::Handover,

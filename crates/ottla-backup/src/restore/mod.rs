@@ -139,7 +139,7 @@ pub(crate) async fn finish(context: Arc<Context>, restore: Restore) {
     }
 }
 
-async fn import(context: &Context, restore: &Restore, broker_epochs: Vec<(BrokerId, BrokerEpoch)>) -> Result<()> {
+async fn import(context: &Arc<Context>, restore: &Restore, broker_epochs: Vec<(BrokerId, BrokerEpoch)>) -> Result<()> {
     let (bucket, image) = (context.bucket()?, context.alter(AlterBackup::Read).await?);
     if image.backup.restore.as_ref() != Some(restore) {
         return Ok(());

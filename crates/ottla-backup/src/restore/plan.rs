@@ -230,6 +230,10 @@ fn caveats(context: &Context, root: &Root, saved: &Image, topics: &[RestoredTopi
     add("with fewer replicas than before, for lack of brokers", &|it| {
         it.placement.iter().any(|replicas| replicas.len() < it.source.replication_factor())
     });
+    add("without evicted records that the bucket has lost", &|it| {
+        let mut archives = root.contents.archives.iter().filter(|(key, _)| key.0 == it.source.topic_id);
+        archives.any(|(_, archive)| archive.tier.as_ref().is_some_and(|tier| !tier.missing.is_empty()))
+    });
     add("the former audit log gets another name", &|it| it.name != it.source.name && it.topic_id == it.source.topic_id);
     add("the progress of a queue is not restored with its topic, so finished jobs can run again", &|it| {
         it.topic_id != it.source.topic_id && it.source.keeps_unfinished_jobs()

@@ -65,13 +65,13 @@ pub(super) async fn await_archives(context: &Arc<Context>, patience: Duration) -
     }
 }
 
-pub(super) fn own_root_number(context: &Context) -> Option<u64> {
+fn own_root_number(context: &Context) -> Option<u64> {
     let confirmed = context.image().backup.confirmed.map(|root| root.number);
     confirmed.or(context.parts.config.live().get().storage.recovered_point)
 }
 
 /// Errors: also `Conflict` if the bucket has another root under the confirmed number.
-pub(super) async fn own_root(context: &Context, number: u64) -> Result<Root> {
+async fn own_root(context: &Context, number: u64) -> Result<Root> {
     match context.image().backup.confirmed.filter(|root| root.number == number) {
         Some(confirmed) => context.bucket()?.same_root(confirmed).await,
         None => context.bucket()?.root(number).await,
@@ -154,9 +154,10 @@ impl Chunks<'_> {
             let (name, download) = (self.name.clone(), download(context));
             Box::pin(download.map_err(move |error| match error {
                 Error::Damaged { .. } => Error::Rejected(format!(
-                    "{error}, and has offsets {} to {} of {name}",
+                    "{error}, and has offsets {} to {} of {name}: put it back, or delete all records before offset {}",
                     offsets.start,
-                    offsets.end + -1
+                    offsets.end + -1,
+                    offsets.end
                 )),
                 other => other,
             }))

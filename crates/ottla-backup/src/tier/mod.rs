@@ -29,7 +29,7 @@ use parking_lot::Mutex;
 
 use self::cache::Cache;
 pub(crate) use self::forgotten::confirm_starts;
-pub(crate) use self::inherit::inherit;
+pub(crate) use self::inherit::{inherit, own_local_starts};
 pub(crate) use self::reader::Reader;
 use crate::context::Context;
 use crate::format::{Contents, PartitionKey};

@@ -8,7 +8,7 @@ use crate::format::{Abort, Archive, Tier};
 
 /// Puts the records from the log start offset `start` on before `new`, an empty archive at the local start. Those that `base` cannot
 /// serve are noted as missing.
-pub(super) async fn evicted_part(
+pub(crate) async fn evicted_part(
     bucket: &Bucket,
     base: Option<&Archive>,
     start: Offset,
@@ -29,7 +29,7 @@ pub(super) async fn evicted_part(
     tier.aborts.retain(|abort| abort.first_offset < had.end);
     let known = tier.missing.iter().map(|it| it.start..it.end.min(had.end));
     let missing = [start..had.start].into_iter().chain(known).chain([had.end..local_start]);
-    let tier = Tier { missing: missing.filter(|it| !it.is_empty()).collect(), ..tier };
+    let tier = Tier { missing: missing.filter(|it| !it.is_empty()).collect(), local_start, ..tier };
 
     kept.truncate(if had.is_empty() { Offset::ZERO } else { had.end });
     let Archive { pages, chunks, losses, .. } = kept;

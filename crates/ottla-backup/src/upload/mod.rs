@@ -20,6 +20,7 @@ use ottla_net::{Task, timer};
 use serde::{Deserialize, Serialize};
 
 use self::copy::Copier;
+pub(crate) use self::evicted::evicted_part;
 pub(crate) use self::hold::{Held, hold, release};
 use self::pace::Pace;
 use self::writer::Writer;

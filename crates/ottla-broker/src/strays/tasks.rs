@@ -133,7 +133,7 @@ impl Strays {
         let replica = self.partitions.replicas().get(target.name.as_str(), target.partition);
         let replica = replica.filter(|it| it.topic_id() == target.topic_id);
         let replica = replica.ok_or("there is no replica on this broker to compare it with")?;
-        Ok(match source.release(replica.log(), partition.isr.contains(&self.cluster.broker_id()))? {
+        Ok(match source.release(replica.log(), Some(&*replica), partition.isr.contains(&self.cluster.broker_id()))? {
             Verification::Unfinished => Reply::Unfinished,
             Verification::Deleted => Reply::Released,
             Verification::Kept => Reply::Kept,

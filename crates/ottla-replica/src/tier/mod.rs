@@ -69,6 +69,12 @@ impl Tier {
         tier
     }
 
+    /// The log start offset; [`Offset::MAX`] if that is the local start.
+    #[inline]
+    pub(crate) fn start(&self) -> Offset {
+        Offset(self.start.load(Ordering::Acquire))
+    }
+
     pub(crate) fn configure(&self, config: TieringConfig) {
         self.update(|state| match state.doubt {
             _ if !config.may_be_forgotten => state.doubt = Doubt::None,
@@ -97,7 +103,7 @@ impl Partition {
     /// The first offset that clients can read. [`Partition::log`] starts later if the partition is tiered.
     #[inline]
     pub fn log_start_offset(&self) -> Offset {
-        self.log().log_start_offset().min(Offset(self.tier.start.load(Ordering::Acquire)))
+        self.log().log_start_offset().min(self.tier.start())
     }
 
     /// The offsets that are only in the bucket.

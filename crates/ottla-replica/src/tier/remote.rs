@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::{Arc, OnceLock, Weak};
 
 use ottla_base::{LeaderEpoch, Offset, Timestamp, Wait};
-use ottla_storage::{AbortedTxn, LogReader, Read, ReadRequest, TimestampOffset};
+use ottla_storage::{AbortedTxn, EvictedRecords, LogReader, Read, ReadRequest, TimestampOffset};
 
 use crate::{Error, Isolation, Partition};
 
@@ -113,5 +113,15 @@ impl Partition {
                 return Ok(found);
             }
         }
+    }
+}
+
+impl EvictedRecords for Partition {
+    fn start(&self) -> Offset {
+        self.log_start_offset()
+    }
+
+    fn read(&self, request: ReadRequest) -> Option<Read> {
+        self.read_any_tier(self.log(), request, Isolation::ReadUncommitted).ok().map(|(read, _)| read)
     }
 }

@@ -33,6 +33,8 @@ pub struct Deletion {
     bytes: u64,
     /// The base offset of the first segment that is kept.
     kept_from: Offset,
+    /// The offset below which `.cut` files go too.
+    expired_below: Offset,
     /// The reason for the deletion of the newest of the segments.
     reason: Reason,
     /// The time to keep the renamed files for readers that still use them (`file.delete.delay.ms`).
@@ -105,6 +107,12 @@ impl Deletion {
         self.reason
     }
 
+    /// Keeps the `.cut` files from `log_start_offset` on. The segments there are only evicted, and the bucket has no such files.
+    #[must_use]
+    pub fn expiring_below(self, log_start_offset: Offset) -> Deletion {
+        Deletion { expired_below: log_start_offset, ..self }
+    }
+
     /// Adds the suffix `.deleted` to the files' names, durably: a crash no longer brings the segments back. Blocks; needs no lock.
     pub fn rename(&self) -> Result<()> {
         if self.is_empty() {
@@ -115,7 +123,7 @@ impl Deletion {
         snapshot_file::sync(&*self.disk, &self.directory, self.kept_from)?;
         log_start_marker::begin_deletion(&*self.disk, &self.directory, self.kept_from)?;
         self.disk.sync_dir(&self.directory)?;
-        cut_files::remove_below(&*self.disk, &self.directory, self.kept_from)?;
+        cut_files::remove_below(&*self.disk, &self.directory, self.expired_below.min(self.kept_from))?;
         for files in &self.segments {
             for file in files {
                 self.rename_if_there(file)?;
@@ -322,6 +330,7 @@ impl Log {
             self.keep_segments(kept.to_vec());
         }
         Deletion {
+            expired_below: Offset::MAX,
             disk: self.environment().disk.clone(),
             directory: self.directory().into(),
             segments: segment_files,

@@ -37,7 +37,7 @@ pub use adoption::{StagedLog, Staging, StrayContent, StraySource};
 pub use expired::expired_under;
 pub use replicas::{StrayDeletion, StrayReason, delete_stray};
 pub use retired::{Coverage, Inventory, RetiredCursor, RetiredReplica, Retirement};
-pub use verify::{Replacement, Verification};
+pub use verify::{EvictedRecords, Replacement, Verification};
 
 pub(crate) const REASON: &str = "reason";
 pub(crate) const UNVERIFIED: &str = "unverified";

@@ -3,6 +3,7 @@
 //! That goes on while the log is re-replicated, so the two together take about one segment more than the log did.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::ops::Range;
 
 use ottla_base::{CollectMap as _, Offset};
@@ -10,9 +11,9 @@ use ottla_records::{Header, batches};
 
 use super::{COPY_REASON, REASON, SetAside, StrayDeletion, UNVERIFIED, cut_files, delete_stray};
 use crate::disk::{atomic_write, remove_if_there};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::formats::file_names::{self, LOG};
-use crate::{Access, LogReader, ReadRequest};
+use crate::{Access, LogReader, Read, ReadRequest};
 
 /// The bytes that one step compares.
 const STEP_BYTES: usize = 1 << 20;
@@ -22,14 +23,23 @@ const STEP_BYTES: usize = 1 << 20;
 pub struct Replacement<'a> {
     /// The log.
     pub log: &'a LogReader,
-    /// The offset below which its records were deleted. The log of a tiered partition begins later.
-    pub log_start_offset: Offset,
+    /// The records before the log's start that were not deleted.
+    pub evicted: Option<&'a dyn EvictedRecords>,
     /// The end of its records that are durable and have no gap.
     pub durable_offset: Offset,
     /// True if the log has every acknowledged record that it will get.
     pub is_complete: bool,
     /// True if compaction explains the batches that it lacks or has in another form.
     pub is_compacted: bool,
+}
+
+/// The records of a tiered partition that are only in the bucket.
+pub trait EvictedRecords: fmt::Debug {
+    /// The offset of the first one, or else the log's start.
+    fn start(&self) -> Offset;
+
+    /// Like [`LogReader::read`]; `None` if they are not at hand now.
+    fn read(&self, request: ReadRequest) -> Option<Read>;
 }
 
 /// The outcome of a step of [`SetAside::verify`].
@@ -135,6 +145,18 @@ impl SetAside {
 }
 
 impl Replacement<'_> {
+    fn log_start_offset(&self) -> Offset {
+        self.evicted.map_or(self.log.log_start_offset(), EvictedRecords::start)
+    }
+
+    /// Errors: also `OffsetOutOfRange` for evicted records that are not at hand.
+    fn read(&self, request: ReadRequest) -> Result<Read> {
+        match self.log.read(request) {
+            Err(error @ Error::OffsetOutOfRange { .. }) => self.evicted.and_then(|it| it.read(request)).ok_or(error),
+            read => read,
+        }
+    }
+
     pub(super) fn may_get(&self, offset: Offset) -> bool {
         offset >= self.durable_offset && (!self.is_complete || offset < self.log.log_end_offset())
     }
@@ -155,7 +177,7 @@ impl<'a> Lookup<'a> {
 
     /// The base offset at which the log has the batch with `header`, or had it until retention or compaction.
     fn find(&mut self, header: &Header, expected: Offset) -> Result<Option<Offset>> {
-        let Replacement { log, log_start_offset, durable_offset, is_compacted, .. } = self.replacement;
+        let Replacement { log, durable_offset, is_compacted, .. } = self.replacement;
         let claimed = header.base_offset.max(expected);
         for offset in [claimed, expected] {
             if self.crc_at(offset)? == Some(header.crc) {
@@ -164,17 +186,21 @@ impl<'a> Lookup<'a> {
         }
         // A later leader epoch at that offset means that the leader wrote other records there.
         let is_same_history = log.shared.checks.epochs.load().epoch_at(claimed) <= Some(header.leader_epoch);
-        let is_deleted = log_start_offset - claimed > i64::from(header.last_offset_delta);
+        let is_deleted = self.replacement.log_start_offset() - claimed > i64::from(header.last_offset_delta);
         Ok((is_deleted || (is_compacted && is_same_history && claimed < durable_offset)).then_some(claimed))
     }
 
     pub(super) fn crc_at(&mut self, offset: Offset) -> Result<Option<u32>> {
-        let Replacement { log, durable_offset: up_to, .. } = self.replacement;
-        let from = offset.max(log.log_start_offset());
+        let (from, up_to) = (offset.max(self.replacement.log_start_offset()), self.replacement.durable_offset);
         if from < up_to && !self.offsets.contains(&from) {
             let access = Access::Copy;
-            let read =
-                log.read(ReadRequest { from, up_to, bytes_max: STEP_BYTES, at_least_one_batch: true, access })?;
+            let read = self.replacement.read(ReadRequest {
+                from,
+                up_to,
+                bytes_max: STEP_BYTES,
+                at_least_one_batch: true,
+                access,
+            })?;
             self.offsets = from..read.end_offset;
             let intact = batches(read.bytes).flatten().filter(|batch| batch.crc_is_valid());
             self.crcs = intact.map(|batch| (batch.header().base_offset, batch.header().crc)).collect_map();

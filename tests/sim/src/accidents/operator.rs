@@ -18,6 +18,7 @@ use crate::storage::Ending;
 const PAUSED: &str = "deletion is paused";
 
 const TAKE_OVER: &str = "`ottla backup attach --take-over`";
+const DELETE: &str = "`ottla topic delete-records ";
 const RELEASE: &str = "`ottla backup release ";
 
 const INTERVAL: Duration = Duration::from_millis(400);
@@ -121,6 +122,10 @@ async fn remedy(story: &mut Story, problems: &[Problem], waited: Duration) -> Re
             }
             Problem::Misconfiguration { warning, .. } if warning.contains(TAKE_OVER) => take_bucket_over(story).await?,
             Problem::Misconfiguration { warning, .. } if warning.contains(RELEASE) => release(story, warning).await?,
+            Problem::Misconfiguration { warning, .. } if warning.contains(DELETE) && waited > LAST_RESORT_AFTER => {
+                let words = Vec::from_iter(warning.rsplit(DELETE).take(1).flat_map(|it| it.split([' ', '`'])));
+                delete_missing(story, words[0], words[4]).await?;
+            }
             Problem::Misconfiguration { warning, .. } if warning.contains("default") => correct_settings(story).await?,
             _ => continue,
         }
@@ -189,6 +194,27 @@ async fn take_bucket_over(story: &mut Story) -> Result<(), String> {
     let client = story.cluster.client(PATIENCE);
     let attached = story.cluster.during(client.admin.attach_backup(true)).await?;
     story.journal.trace(format_args!("the operator takes the bucket over: {attached:?}"));
+
+    let rejection = attached.err().map(|error| error.to_string()).unwrap_or_default();
+    let lacking =
+        rejection.split_once("lacks evicted records of ").map(|(_, rest)| Vec::from_iter(rest.split([' ', ',', ':'])));
+    match lacking.as_deref() {
+        Some([partition, _, _, before, ..]) => delete_missing(story, topic_of(partition), before).await,
+        _ => Ok(()),
+    }
+}
+
+/// Repeats a deletion that older metadata lacks, and the bucket never learnt of. Nothing is excused.
+async fn delete_missing(story: &mut Story, topic: &str, before: &str) -> Result<(), String> {
+    let before =
+        before.parse().ok().filter(|_| story.may_pause).ok_or(format!("{topic} lacks records before {before}"))?;
+    let offsets = [(0, before)].into();
+
+    let client = story.cluster.client(PATIENCE);
+    let deleted = story.cluster.during(client.admin.delete_records(topic, &offsets)).await?;
+    story
+        .journal
+        .trace(format_args!("the operator deletes the records of {topic} before {before}: {:?}", deleted.err()));
     Ok(())
 }
 

@@ -96,10 +96,11 @@ impl Judge<'_> {
             let due = dues.entry(*record).or_insert(fate);
             *due = fate.max(*due);
         };
-        // No damage to disks reaches the records that had left them all.
+        // No damage reaches the records that had left all disks. A log that has gone back before them leaves them in a kept point.
         if self.world.store.is_some() {
-            let evicted = earlier.clone().filter(|it| !aftermath.undamaged.iter().any(|disk| disk.has(it)));
-            evicted.for_each(|record| demand(record, Fate::Unavailable));
+            let start = deleted_below(self.world, self.monitor, partition, &aftermath.undamaged);
+            let is_evicted = |it: &&Record| it.0 >= start && !aftermath.undamaged.iter().any(|disk| disk.has(it));
+            earlier.clone().filter(is_evicted).for_each(|record| demand(record, Fate::SetAside));
         }
         // The directory of the last in-sync replica may only be unmounted, and hold more than any other.
         let absent = ["is not in log.dirs", &directory_name(self.world, partition)];

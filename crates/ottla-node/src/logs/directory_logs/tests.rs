@@ -499,7 +499,7 @@ fn adopt(logs: &DirectoryLogs, stray: &Path) -> anyhow::Result<Log> {
     }
     let log = logs.claim(&partition(), OLD, &LogConfig::default())?.log;
     if directory.disk().entry(stray)?.is_some() {
-        assert_eq!(source()?.release(&log.reader(), true)?, Verification::Deleted);
+        assert_eq!(source()?.release(&log.reader(), None, true)?, Verification::Deleted);
     }
     Ok(log)
 }
@@ -527,6 +527,6 @@ fn a_stray_is_not_released_against_a_log_without_its_records() {
     for appended in [0, 99] {
         append(&mut log, appended);
         let mut source = StraySource::open(disk.clone(), &stray).unwrap();
-        assert_eq!(source.release(&log.reader(), true).unwrap(), Verification::Kept);
+        assert_eq!(source.release(&log.reader(), None, true).unwrap(), Verification::Kept);
     }
 }

@@ -27,7 +27,7 @@ fn verify(aside: &mut SetAside, log: &Log, is_complete: bool) -> Verification {
     let reader = log.reader();
     let replacement = Replacement {
         log: &reader,
-        log_start_offset: log.log_start_offset(),
+        evicted: None,
         durable_offset: log.durable_offset(),
         is_complete,
         is_compacted: false,

@@ -4,23 +4,23 @@
 use super::{STEP_BYTES, StraySource};
 use crate::directory::removal::put_back_files;
 use crate::directory::stray_listing::is_cut_file;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::set_aside::cut_files;
 use crate::set_aside::verify::Lookup;
-use crate::{LogReader, Replacement, StrayDeletion, Verification, delete_stray};
+use crate::{EvictedRecords, LogReader, Replacement, StrayDeletion, Verification, delete_stray};
 
 impl StraySource {
     /// Compares some more batches with `log`, and deletes the stray after the last one. `is_complete` is false while
     /// the log is catching up. Errors: those of [`LogReader::read`].
-    pub fn release(&mut self, log: &LogReader, is_complete: bool) -> Result<Verification> {
-        let replacement = Replacement {
-            log,
-            log_start_offset: log.log_start_offset(),
-            durable_offset: log.durable_offset(),
-            is_complete,
-            is_compacted: false,
-        };
+    pub fn release(
+        &mut self,
+        log: &LogReader,
+        evicted: Option<&dyn EvictedRecords>,
+        is_complete: bool,
+    ) -> Result<Verification> {
+        let replacement =
+            Replacement { log, evicted, durable_offset: log.durable_offset(), is_complete, is_compacted: false };
         let mut lookup = Lookup::new(replacement);
         let began_at = self.content().bytes;
         while let Some((header, _)) = self.peek()? {
@@ -31,10 +31,12 @@ impl StraySource {
                 let has_advanced = self.content().bytes > began_at;
                 return Ok(if has_advanced { Verification::Unfinished } else { Verification::Waiting });
             }
-            if lookup.crc_at(header.base_offset)? != Some(header.crc) {
-                return Ok(Verification::Kept);
+            match lookup.crc_at(header.base_offset) {
+                Ok(crc) if crc == Some(header.crc) => self.consume(),
+                Ok(_) => return Ok(Verification::Kept),
+                Err(Error::OffsetOutOfRange { .. }) => return Ok(Verification::Waiting),
+                Err(error) => return Err(error),
             }
-            self.consume();
         }
         // A `.cut` file belongs to its log, which may append to it, and lets it expire.
         if self.content().skipped_bytes > 0 || is_cut_file(&self.path) {

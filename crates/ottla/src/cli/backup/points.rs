@@ -100,8 +100,8 @@ pub(super) fn verify(Verify { point, target }: &Verify) -> anyhow::Result<()> {
 
         ensure!(
             damaged.is_empty(),
-            "{} corrupt or missing: if the cluster still has the records, `ottla backup now` writes an intact point. \
-             The points named above stay damaged until they expire",
+            "{} corrupt or missing: if the cluster still has the records, `ottla backup now` writes an intact point; put the objects of \
+             evicted records back. The points named above stay damaged until they expire",
             counted(damaged.len(), "object is", "objects are")
         );
         Ok(())

@@ -191,6 +191,38 @@ fn metadata_that_is_lost_learns_of_the_evicted_records_from_the_bucket() -> Resu
 }
 
 #[test]
+fn a_takeover_keeps_the_records_of_its_own_disks_and_needs_all_of_them() -> Result<()> {
+    let (bucket, copies) = (tempfile::tempdir()?, tempfile::tempdir()?);
+    let (mut node, mut expected) = node_with_events(bucket.path())?;
+    let (data, objects) = (node.data_dir().display().to_string(), bucket.path().display().to_string());
+    let while_stopped = |node: &mut Broker, commands: &str| {
+        node.stop()?;
+        crate::manual::run(copies.path(), &[("DATA", &data), ("BUCKET", &objects)], commands).expect(commands);
+        node.start()
+    };
+    let write_and_evict = |broker: &str, value: &str| {
+        ottla(broker, "produce events", value);
+        wait::until("it is evicted", || (offsets(broker, "events") == [0, 331, 331]).then_some(()));
+    };
+
+    while_stopped(&mut node, "cp -a $DATA old && cp -a $BUCKET stale")?;
+    write_and_evict(&node.bootstrap(), "real");
+    expected.extend(records(&node.bootstrap(), "events", "%o %T %s").into_iter().filter(|it| it.ends_with("real")));
+    expected.sort();
+    while_stopped(&mut node, "mv $DATA real && mv old $DATA")?;
+    ottla(&node.bootstrap(), "backup attach --take-over", "");
+    write_and_evict(&node.bootstrap(), "other");
+
+    while_stopped(&mut node, "rm -r $DATA && mv real $DATA && mv $BUCKET whole && mv stale $BUCKET")?;
+    assert!(failure(&node.bootstrap(), "backup attach --take-over").contains("events-0 before offset 331"));
+    while_stopped(&mut node, "rm -r $BUCKET && mv whole $BUCKET")?;
+    ottla(&node.bootstrap(), "backup attach --take-over", "");
+    ottla(&node.bootstrap(), "backup now", "");
+    assert_eq!((records(&node.bootstrap(), "events", "%o %T %s"), expected.len()), (expected.clone(), 201));
+    Ok(())
+}
+
+#[test]
 fn a_replaced_broker_copies_only_the_local_part() -> Result<()> {
     let bucket = tempfile::tempdir()?;
     let plan = ClusterPlan::combined(3).setting("bucket.url", url_of(bucket.path()));

@@ -69,6 +69,7 @@ pub(super) const SOAK: &[Part] = &[
     wide("redis-memory", Named, "redis::memory::"),
     wide("small-container", Named, "compose::small_container::"),
     wide("tiering", Named, "backup::tiering::a_disk_takes"),
+    wide("tiering-million", Named, "backup::tiering::a_million"),
     wide("outbox", Named, "outbox::proof::"),
     wide("slow-groups", Named, "slow_groups::"),
     wide("cluster-damage", Named, "cluster::damage::").cases(100, 50),

@@ -5,12 +5,13 @@ use std::io::{BufRead as _, BufReader, BufWriter, Write as _};
 use std::path::Path;
 use std::process::Stdio;
 use std::thread;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use ottla_base::Offset;
 use ottla_protocol::ErrorCode;
 use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer};
-use testkit::{Broker, ClusterPlan, Kcat, Launcher, ShareSession, Tmpfs, proof, requests, wait};
+use testkit::{Broker, ClusterPlan, Kcat, Launcher, ProcessUsage, ShareSession, Tmpfs, proof, requests, wait};
 
 use super::{failure, json, minio, ottla, records, url_of};
 
@@ -291,4 +292,49 @@ fn a_disk_takes_ten_times_its_size() -> Result<()> {
     }
     assert_eq!((consumer.wait()?.success(), read), (true, count));
     Ok(())
+}
+
+#[test]
+#[ignore = "takes minutes and 5 GB of memory: cargo xtask soak tiering-million --full"]
+fn a_million_chunks_cost_a_node_little() -> Result<()> {
+    let (few, many) = (restart_with_chunks(100)?, restart_with_chunks(1_000_000)?);
+    for (name, (start, peak_bytes)) in [("100", few), ("a million", many)] {
+        proof::report(&format!("ms to start with {name} chunks"), start.as_millis());
+        proof::report(&format!("MB at most with {name} chunks"), (peak_bytes / 1_000_000).into());
+    }
+    assert!(many.0 <= few.0 + proof::limit(Duration::from_millis(100)) && many.1 <= few.1 + 100_000_000);
+    Ok(())
+}
+
+/// The time of a start, and the most memory until a read of evicted records and a sweep have ended.
+fn restart_with_chunks(count: i64) -> Result<(Duration, u64)> {
+    let bucket = Tmpfs::mount(6000)?;
+    let mut node = launcher(bucket.path()).setting("backup.object.bytes", 1024).start()?;
+    let broker = &node.bootstrap();
+    ottla(broker, "cluster enable-tiering --yes", "");
+    ottla(broker, &format!("topic create events {TIERED}"), "");
+    let input = format!("{:0600}\n", 0).repeat(count as usize);
+    let mut producer = Kcat::new(broker)
+        .with(["batch.num.messages=1"])
+        .command(900, &["-P", "-t", "events"])
+        .stdin(Stdio::piped())
+        .spawn()?;
+    producer.stdin.take().context("no stdin")?.write_all(input.as_bytes())?;
+    assert!(producer.wait()?.success());
+    let is_evicted = || (offsets(broker, "events") == [0, count, count]).then_some(());
+    wait::for_up_to(Duration::from_secs(1800), is_evicted).context("the records are not evicted")?;
+    assert!(chunks_in(bucket.path()) >= count as usize);
+    node.stop()?;
+
+    let unused = bucket.path().join(format!("data/{:012}-{:032x}", 1, 1));
+    std::fs::write(&unused, "")?;
+    node.start()?;
+    let start = node.started().elapsed();
+    let middle = (count / 2).to_string();
+    assert_eq!(
+        Kcat::new(broker).run_text(&["-C", "-q", "-t", "events", "-o", &middle, "-c", "1", "-f", "%o"], b"")?,
+        middle
+    );
+    wait::for_up_to(Duration::from_secs(600), || (!unused.exists()).then_some(())).context("there is no sweep")?;
+    Ok((start, ProcessUsage::of(node.pid())?.peak_bytes))
 }

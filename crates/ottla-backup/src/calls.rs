@@ -90,7 +90,7 @@ pub(crate) async fn carry_out(context: Arc<Context>, call: Call) -> Result<Bytes
         Call::Verify { point } => points::verify(context, point).await.map(done),
         Call::Release { point } => points::release(context, point).await.map(done),
         Call::Attach { takes_over } => points::attach(context, takes_over).await.map(done),
-        Call::Detach => points::detach(&context).await.map(done),
+        Call::Detach => points::detach(context).await.map(done),
         Call::PlanRestore(request) => restore::plan(context, &request).await.map(|(plan, _)| done(plan)),
         Call::Restore(request) => restore::begin(context, &request).await.map(done),
         Call::AwaitRestore => restore::wait_for_brokers(context).await.map(done),

@@ -108,7 +108,6 @@ impl Deletion {
     }
 
     /// Keeps the `.cut` files from `log_start_offset` on. The segments there are only evicted, and the bucket has no such files.
-    #[must_use]
     pub fn expiring_below(self, log_start_offset: Offset) -> Deletion {
         Deletion { expired_below: log_start_offset, ..self }
     }

@@ -97,7 +97,11 @@ impl Partition {
     /// `epoch` of an unclean election. Blocks.
     pub fn skip_lost_end(&self, epoch: LeaderEpoch, now: Timestamp) {
         let Ok(_folder) = self.lock_folder() else { return };
-        if let Err(error) = self.with_log(|log| log.skip_lost_end(epoch, now)) {
+        let mut state = self.lock();
+        let skipped = state.log.skip_lost_end(epoch, now);
+        state.high_watermark = state.high_watermark.max(state.log.log_start_offset());
+        drop(state);
+        if let Err(error) = skipped {
             drop(self.on_log_error(error));
         }
     }

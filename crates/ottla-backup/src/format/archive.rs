@@ -176,7 +176,11 @@ impl Extent {
 }
 
 fn below(extents: &[Extent], end: Offset) -> Vec<Extent> {
-    let cut = |it: &Extent| Extent { offsets: it.offsets.start..it.offsets.end.min(end), ..it.clone() };
+    // Retention must not count the bytes behind `end`, and nothing tells them from the others.
+    let cut = |it: &Extent| match it.offsets.end > end {
+        true => Extent { offsets: it.offsets.start..end, bytes: 0, ..it.clone() },
+        false => it.clone(),
+    };
     extents.iter().filter(|it| it.offsets.start < end).map(cut).collect()
 }
 

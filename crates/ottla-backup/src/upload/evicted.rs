@@ -32,6 +32,11 @@ pub(crate) async fn evicted_part(
     let tier = Tier { missing: missing.filter(|it| !it.is_empty()).collect(), local_start, ..tier };
 
     kept.truncate(if had.is_empty() { Offset::ZERO } else { had.end });
+    if let Some(cut) = kept.pages.last_mut().filter(|page| page.bytes == 0)
+        && let Ok(listed) = bucket.page(cut.object).await
+    {
+        cut.bytes = cut.chunks_of(&listed).iter().map(|chunk| chunk.bytes).sum();
+    }
     let Archive { pages, chunks, losses, .. } = kept;
     Ok(Archive { offsets: start..local_start, pages, chunks, losses, tier: Some(tier), ..new })
 }

@@ -66,8 +66,15 @@ pub(super) fn prepare_claim(
         disk.create_dir(&folder)?;
         checkpoints.set_unopened(name, true);
     }
-    // After a crash, even a log that was empty at its last checkpoint may have had records.
-    Ok(LogHistory { durable_offset: known_end + i64::from(!is_end_exact), was_clean: is_end_exact, ..history })
+    // After a crash, even a log that was empty at its last checkpoint may have had records. So may other replicas of an empty one, whose
+    // offsets must not be issued again.
+    let is_emptied =
+        redundancy == Redundancy::Replicas && known_end > Offset::ZERO && log_start_offset == Some(known_end);
+    Ok(LogHistory {
+        durable_offset: known_end + i64::from(!is_end_exact || is_emptied),
+        was_clean: is_end_exact,
+        ..history
+    })
 }
 
 /// The log start offset that is known to have been decided, for a log in `logs` that has lost its marker. `None` if only the

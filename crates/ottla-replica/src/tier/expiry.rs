@@ -15,7 +15,7 @@ pub struct Expiry {
     pub leader_epoch: LeaderEpoch,
     /// The log start offset and the local start.
     pub evicted: (Offset, Offset),
-    /// The size of the log from the local start on.
+    /// The size of the segments from the local start on, without one that begins earlier.
     pub local_bytes: u64,
     /// The offset from which on queues, a mirror or the replication still need the records.
     pub kept_from: Offset,
@@ -74,7 +74,7 @@ impl Partition {
         Ok(Expiry {
             leader_epoch,
             evicted: (evicted.start, evicted.end),
-            local_bytes: self.log().bytes_from(evicted.end)?,
+            local_bytes: self.log().bytes_of_segments_from(evicted.end),
             kept_from,
             aged_end: aged_end.map_err(|error| self.on_log_error(error))?.unwrap_or(Offset::ZERO),
             deleted_end: deleted_end.unwrap_or(Offset::ZERO),

@@ -21,10 +21,17 @@ impl Log {
     pub fn skip_lost_end(&mut self, epoch: LeaderEpoch, now: Timestamp) -> Result<()> {
         let end = self.log_end_offset();
         let pending = self.losses.iter().filter(|loss| loss.state == LossState::Pending);
+        let first_lost = pending.clone().map(|loss| loss.offsets.start).min().unwrap_or(end);
         let known_end = pending.map(|loss| loss.offsets.end).max().unwrap_or(end);
         if known_end <= end || (self.unreadable_end().is_some() && !self.set_torn_end_aside(now)?) {
             return Ok(());
         }
+
+        // A log that has lost all its files keeps its start. The records before that may be in the bucket, which a gap would hide.
+        if self.log_start_offset() == end && first_lost > end {
+            self.truncate_fully_and_start_at(first_lost, TruncationReason::NoRecords, now)?;
+        }
+        let end = self.log_end_offset();
 
         // With batches at its offsets, the loss would pass for repaired after a crash.
         self.keep_losses_beyond(end)?;

@@ -20,6 +20,12 @@ impl LogReader {
             .collect()
     }
 
+    /// The size of the segments that begin at `offset` or later.
+    pub fn bytes_of_segments_from(&self, offset: Offset) -> u64 {
+        let segments = self.shared.segments.load();
+        segments.iter().filter(|it| it.base_offset() >= offset).map(|it| it.published().size).sum()
+    }
+
     /// True if a segment is wholly below the log start offset.
     pub fn has_segment_below_start(&self) -> bool {
         self.shared.segments.load().get(1).is_some_and(|second| second.base_offset() <= self.log_start_offset())

@@ -120,7 +120,11 @@ async fn remedy(story: &mut Story, problems: &[Problem], waited: Duration) -> Re
                 }
                 resume_deletion(story).await?;
             }
-            Problem::Misconfiguration { warning, .. } if warning.contains(TAKE_OVER) => take_bucket_over(story).await?,
+            Problem::Misconfiguration { warning, .. } if warning.contains(TAKE_OVER) => {
+                if !take_bucket_over(story).await? {
+                    continue;
+                }
+            }
             Problem::Misconfiguration { warning, .. } if warning.contains(RELEASE) => release(story, warning).await?,
             Problem::Misconfiguration { warning, .. } if warning.contains(DELETE) && waited > LAST_RESORT_AFTER => {
                 let words = Vec::from_iter(warning.rsplit(DELETE).take(1).flat_map(|it| it.split([' ', '`'])));
@@ -187,7 +191,8 @@ async fn resume_deletion(story: &mut Story) -> Result<(), String> {
     resumed.map_err(|error| format!("deletion is not resumed: {error}"))
 }
 
-async fn take_bucket_over(story: &mut Story) -> Result<(), String> {
+/// Returns false if another problem has to be solved first.
+async fn take_bucket_over(story: &mut Story) -> Result<bool, String> {
     if !story.may_pause {
         return Err("the bucket is not the cluster's own, although the quorum has not gone back".to_owned());
     }
@@ -199,8 +204,8 @@ async fn take_bucket_over(story: &mut Story) -> Result<(), String> {
     let lacking =
         rejection.split_once("lacks evicted records of ").map(|(_, rest)| Vec::from_iter(rest.split([' ', ',', ':'])));
     match lacking.as_deref() {
-        Some([partition, _, _, before, ..]) => delete_missing(story, topic_of(partition), before).await,
-        _ => Ok(()),
+        Some([partition, _, _, before, ..]) => delete_missing(story, topic_of(partition), before).await.map(|()| true),
+        _ => Ok(rejection.is_empty()),
     }
 }
 

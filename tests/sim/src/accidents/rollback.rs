@@ -11,6 +11,7 @@ use ottla_storage::disk::{self, Disk, Open, ensure_dir, remove_tree};
 
 use super::ledger::Due;
 use super::record::{LOG_DIRECTORY, MONTH_MS};
+use super::workload::SINGLE;
 use super::{PATIENCE, Story, damage, verdict};
 use crate::storage::{Ending, files, pick};
 
@@ -58,9 +59,15 @@ pub(super) async fn recover_from_lagging_survivor(story: &mut Story) -> Result<(
     story.try_write().await?;
 
     verdict::check_disks(&story.cluster, &mut story.ledger)?;
+    let single = story.cluster.replicas(SINGLE);
     story.cluster.end(others.clone(), Ending::Kill).await;
     let before = verdict::stored(&story.cluster);
     let lost = others.remove(story.entropy.below(others.len() as u64) as usize);
+    if story.cluster.world.store.is_some() && single == [lost] {
+        // Its log begins again, which leaves the evicted records in a kept point.
+        story.ledger.lower(SINGLE, Due::Kept, |_| true);
+        story.ledger.topic(SINGLE).next_offset_min = 0;
+    }
     story.cluster.empty_disk(lost);
     for topic in damage::excuse_removed(story, &before) {
         story.ledger.topic(&topic).next_offset_min = 0;

@@ -233,6 +233,19 @@ fn an_elected_replica_skips_its_lost_end_and_reports_it_even_after_a_crash() {
 }
 
 #[test]
+fn an_elected_replica_that_has_lost_all_files_keeps_its_log_start() {
+    let known =
+        LogHistory { log_start_offset: Some(Offset(8)), durable_offset: Offset(12), ..history(Redundancy::Replicas) };
+    let mut log = open(&Fixture::new(), 0, known);
+
+    log.skip_lost_end(LeaderEpoch(1), NOW).unwrap();
+    log.settle_losses(Some(LeaderEpoch(1))).unwrap();
+
+    assert_eq!((log.log_start_offset(), log.log_end_offset()), (Offset(8), Offset(100_000_012)));
+    assert_eq!(log.losses(), [Offset(8)..Offset(12)]);
+}
+
+#[test]
 fn a_placeholder_stays_one_across_restarts_until_it_is_in_sync() {
     let fixture = Fixture::new();
     let mut log = open(&fixture, 0, history(Redundancy::Replicas));

@@ -285,7 +285,7 @@ mod tests {
         assert_eq!(lookup(1, -1), Ok(OffsetLookup::Latest));
         assert_eq!(lookup(1, -2), Ok(OffsetLookup::Earliest));
         assert_eq!((lookup(6, -3), lookup(7, -3)), (unsupported, Ok(OffsetLookup::MaxTimestamp)));
-        assert_eq!((lookup(7, -4), lookup(8, -4)), (unsupported, Ok(OffsetLookup::Earliest)));
+        assert_eq!((lookup(7, -4), lookup(8, -4)), (unsupported, Ok(OffsetLookup::EarliestLocal)));
         assert_eq!((lookup(8, -5), lookup(9, -5)), (unsupported, Ok(OffsetLookup::LatestTiered)));
         assert_eq!((lookup(10, -6), lookup(11, -6)), (unsupported, Ok(OffsetLookup::EarliestPendingUpload)));
         assert_eq!((lookup(11, -7), lookup(11, i64::MIN)), (unsupported, unsupported));

@@ -113,6 +113,7 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "max.decompressed.message.bytes",
         "queue.max.open.records",
         "recovered.at",
+        "recovered.point",
         "recovered.start.counters",
         "redis.flush.enable",
         "redis.multi.cross.stream.enable",
@@ -132,6 +133,8 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "ssl.keystore.filename",
         "ssl.truststore.credentials",
         "ssl.truststore.filename",
+        "tiering.cache.bytes",
+        "tiering.enable",
     ];
     compare(&describe(&broker, BROKER, "1"), "broker", &ours);
     requests::make_topic(&mut broker.client().expect("the broker listens"), "t", 1, &[]);

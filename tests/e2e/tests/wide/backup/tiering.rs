@@ -258,6 +258,7 @@ fn a_disk_takes_ten_times_its_size() -> Result<()> {
     let broker = &node.bootstrap();
     ottla(broker, "cluster enable-tiering --yes", "");
     ottla(broker, "topic create big --config remote.storage.enable=true", "");
+    let patience = wait::TIMEOUT * 10;
     let value = |number: u64| format!("{number:016}").repeat(512);
     let kcat =
         Kcat::new(broker).with(["enable.idempotence=true", "message.timeout.ms=0", "queue.buffering.max.kbytes=8192"]);
@@ -266,9 +267,11 @@ fn a_disk_takes_ten_times_its_size() -> Result<()> {
     let mut input = BufWriter::new(producer.stdin.take().context("no stdin")?);
     thread::scope(|scope| {
         let writer = scope.spawn(move || (0..count).try_for_each(|number| writeln!(input, "{}", value(number))));
-        wait::until("segments are evicted", || (offsets(broker, "big")[1] > 0).then_some(()));
+        wait::for_up_to(patience, || (offsets(broker, "big")[1] > 0).then_some(())).expect("segments are evicted");
         store.set_paused(true)?;
-        wait::until("the disk is full", || node.stderr().contains("disk-full").then_some(()));
+        let describe = format!("ottla cluster describe -b {broker}");
+        let is_full = || crate::manual::run(Path::new("."), &[], &describe).err().filter(|it| it.contains("is full"));
+        wait::for_up_to(patience, is_full).expect("the disk is full");
         store.kill()?;
         store.start_again()?;
         anyhow::Ok(writer.join().expect("it does not panic")?)

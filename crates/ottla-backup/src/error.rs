@@ -18,6 +18,9 @@ pub(crate) enum Error {
     /// An object is corrupt or missing.
     #[error("object {key} {fault}")]
     Damaged { key: String, fault: &'static str },
+    /// Evicted records are not in the bucket, although it is the cluster's own.
+    #[error("{0}")]
+    Lost(String),
     /// The bucket is not as this cluster has left it.
     #[error("{0}")]
     Conflict(String),

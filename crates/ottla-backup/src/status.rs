@@ -91,7 +91,9 @@ fn backup_problems(context: &Context) -> Vec<String> {
         return Vec::new();
     }
     if context.parts.store.is_none() {
-        return vec!["the backup lacks bucket.url: set it, or end the backup with `ottla backup detach`".to_owned()];
+        let is_needed = context.image().topics.iter().any(|topic| topic.is_tiered());
+        let other_remedy = if is_needed { "" } else { ", or end the backup with `ottla backup detach`" };
+        return vec![format!("the backup lacks bucket.url: set it{other_remedy}")];
     }
 
     let Findings { catalog, delays, upkeep, .. } = context.rounds.findings();
@@ -152,6 +154,6 @@ fn reason(kept: &Kept) -> String {
         Kept::LostRecords(partitions) => {
             format!("it has records that the cluster has lost from {}", first_few(partitions))
         }
-        Kept::Abandoned => "a restore or a takeover has continued without its records".to_owned(),
+        Kept::Abandoned => "a restore or a takeover may have left some of its records behind".to_owned(),
     }
 }

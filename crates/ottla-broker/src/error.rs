@@ -100,7 +100,7 @@ impl From<ottla_replica::Error> for Failure {
             Error::OffsetNotAvailable { .. } => ErrorCode::OffsetNotAvailable.into(),
             Error::DirectoryOffline(_) => ErrorCode::KafkaStorageError.into(),
             Error::Downloading => Failure::new(ErrorCode::OffsetNotAvailable, error),
-            Error::BucketUnavailable(_) => Failure::new(ErrorCode::KafkaStorageError, error),
+            Error::LostFromBucket(_) | Error::BucketUnavailable(_) => Failure::new(ErrorCode::KafkaStorageError, error),
             Error::LogStartNotRecorded => Failure::new(ErrorCode::RequestTimedOut, error),
             Error::Invalid(invalid) => invalid.into(),
             Error::Log(error) => error.into(),

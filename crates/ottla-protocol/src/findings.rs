@@ -37,6 +37,8 @@ pub struct StrayDirectory {
     pub is_forgotten: bool,
     /// True for records from before an upgrade, which the default retention has expired.
     pub is_expired: bool,
+    /// True for a follower's records that are yet to be compared with the bucket.
+    pub awaits_bucket: bool,
 }
 
 /// A replica with corrupt records.

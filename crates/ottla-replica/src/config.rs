@@ -1,7 +1,7 @@
 //! [`PartitionConfig`]: the settings of a partition.
 
 use ottla_records::Rules;
-use ottla_storage::LogConfig;
+use ottla_storage::{LogConfig, Retention};
 
 use crate::Throttled;
 
@@ -27,13 +27,17 @@ pub struct PartitionConfig {
     pub tiering: TieringConfig,
 }
 
-/// The settings that concern a partition which is not tiered now.
+/// The settings of tiering that are not the log's.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TieringConfig {
     /// `remote.storage.enable`, in a cluster that has enabled tiering.
     pub is_requested: bool,
-    /// True if the metadata may have gone back to a time before the partition was tiered.
+    /// True if the settings would allow tiering.
+    pub is_possible: bool,
+    /// True if the metadata may have gone back, perhaps to a time before the partition was tiered.
     pub may_be_forgotten: bool,
+    /// `remote.copy.lag.*`: a closed segment is copied when it has reached either limit, or at once if there is none.
+    pub copy_lag: Retention,
 }
 
 /// The checks of a topic's records against the schema registry. By default there are none.

@@ -108,7 +108,10 @@ pub enum Error {
     /// [`Partition::wait_for_download`](crate::Partition::wait_for_download).
     #[error("the records are being downloaded from the bucket")]
     Downloading,
-    /// The records are only in the bucket, which does not have them or does not respond.
+    /// The records were evicted, and their object is missing or corrupt.
+    #[error("the records were only in the bucket: {0}")]
+    LostFromBucket(String),
+    /// The records are only in the bucket, which cannot be read now.
     #[error("the records are only in the bucket: {0}")]
     BucketUnavailable(String),
     /// The partition is tiered, and the metadata does not have the new log start. Nothing was deleted.

@@ -75,6 +75,7 @@ impl Partition {
         let _folder = self.lock_folder()?;
         let high_watermark = self.high_watermark();
         let mut state = self.lock();
+        self.note_evictions(&mut state.log);
         let kept_from = match self.is_tiered() {
             true => Offset::ZERO,
             false => self.queue.kept_from(self).min(kept_by_age).min(state.kept_for_mirror()),

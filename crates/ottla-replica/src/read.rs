@@ -69,7 +69,7 @@ impl Partition {
     /// Reads the records that the reader may see, from `request.from` on.
     ///
     /// Errors: `NotLeader`, `Deleted`, `DirectoryOffline`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`, the log's `OffsetOutOfRange`, disk
-    /// errors, `Downloading` and `BucketUnavailable`. An offset beyond the records that the reader may see, but within the log, is no
+    /// errors, and those of [`RemoteLogs`](crate::RemoteLogs). An offset beyond the records that the reader may see, but within the log, is no
     /// error: the result has no records.
     pub fn read(&self, request: &ReadRequest) -> Result<ReadResult, Error> {
         self.check_leader_epoch(request.leader_epoch)?;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use ottla_base::{LeaderEpoch, Offset};
-use ottla_storage::{Inventory, Retirement, SetAside};
+use ottla_storage::{Access, EvictedRecords, Inventory, ReadRequest, Retirement, SetAside};
 
 use crate::Partition;
 
@@ -23,10 +23,15 @@ impl Partition {
         }
     }
 
-    /// Verifies some batches from `from` on. Corruption that this finds is repaired like any other. Blocks.
-    pub fn inventory(&self, from: Offset) -> Inventory {
+    /// Verifies some batches from `from` on. Corruption that this finds is repaired like any other. `None` while
+    /// they are on their way from the bucket. Blocks.
+    pub fn inventory(&self, from: Offset) -> Option<Inventory> {
         let read = self.log().inventory(from, INVENTORY_BYTES).map_err(|error| self.on_read_error(from, error));
         let mut inventory = read.unwrap_or(Inventory::Unreadable);
+        if matches!(inventory, Inventory::DeletedBelow(_)) && !self.evicted_offsets().is_empty() {
+            return self.evicted_inventory(from);
+        }
+
         // The gap of a loss must not pass for compaction.
         if self.config().rules.is_compacted
             && let Inventory::Intact(headers) = &mut inventory
@@ -34,7 +39,23 @@ impl Partition {
         {
             headers.retain(|header| header.base_offset < lost_from);
         }
-        inventory
+        Some(inventory)
+    }
+
+    /// A retired replica that was out of sync may have other records than the bucket.
+    fn evicted_inventory(&self, from: Offset) -> Option<Inventory> {
+        let log_start = self.log_start_offset();
+        if from < log_start {
+            return Some(Inventory::DeletedBelow(log_start));
+        }
+        let request = ReadRequest {
+            from,
+            up_to: Offset::MAX,
+            bytes_max: INVENTORY_BYTES,
+            at_least_one_batch: true,
+            access: Access::Copy,
+        };
+        EvictedRecords::read(self, request).map(|read| Inventory::of_batches(read.bytes))
     }
 
     /// Offers the records of this broker's retired replica for the repair of other replicas.

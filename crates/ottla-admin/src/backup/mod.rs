@@ -18,6 +18,9 @@ pub use self::results::{
 };
 use crate::{Admin, Error, Result};
 
+/// The beginning of a broker's problem with evicted records that the metadata has forgotten.
+pub const FORGOTTEN_RECORDS: &str = "the bucket may have older records of";
+
 impl Admin {
     /// The state of the backup. It does not wait for the bucket.
     pub async fn backup_status(&self) -> Result<BackupStatus> {

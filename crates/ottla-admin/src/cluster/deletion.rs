@@ -7,6 +7,7 @@ use ottla_base::Timestamp;
 use ottla_protocol::strays::Scope;
 use serde::Serialize;
 
+use crate::backup::FORGOTTEN_RECORDS;
 use crate::configs::{Config, Operation, Resource};
 use crate::offsets::OffsetSpec;
 use crate::text::problems::forgotten_topics;
@@ -34,6 +35,8 @@ pub struct DeletionPreview {
     pub groups_without_settings: Vec<String>,
     /// The topics whose set-aside replicas wait for an adoption.
     pub unadopted_topics: Vec<String>,
+    /// The problems with evicted records that would count as deleted, each with its remedy.
+    pub forgotten_records: BTreeSet<String>,
 }
 
 /// A topic's policy, and the data beyond it. Retention deletes whole segments and may wait for queues, so the amounts
@@ -96,9 +99,11 @@ impl Admin {
     pub async fn preview_deletion(&self, now: Timestamp) -> Result<DeletionPreview> {
         let sizes = self.largest_replica_sizes().await?;
         let mut mirrors = self.mirrors_by_topic().await?;
-        let unadopted_topics =
-            forgotten_topics(&self.health().await?.log_dirs).into_iter().map(str::to_owned).collect();
-        let mut preview = DeletionPreview { unadopted_topics, ..DeletionPreview::default() };
+        let health = self.health().await?;
+        let unadopted_topics = forgotten_topics(&health.log_dirs).into_iter().map(str::to_owned).collect();
+        let warnings = health.brokers.into_iter().flat_map(|broker| broker.config_warnings);
+        let forgotten_records = warnings.filter(|warning| warning.starts_with(FORGOTTEN_RECORDS)).collect();
+        let mut preview = DeletionPreview { unadopted_topics, forgotten_records, ..DeletionPreview::default() };
         for topic in self.list_topics().await? {
             let configs = self.describe_configs(&Resource::Topic(topic.name.clone())).await?;
             let mut deletion = TopicDeletion::new(&topic, &configs, mirrors.remove(&topic.name));

@@ -93,8 +93,9 @@ fn set_aside_records(disk: &DiskUsage) -> String {
 /// A line for each finding that needs an operator although the cluster is healthy.
 pub fn notes(health: &Health) -> Vec<String> {
     let disks_with = |kind: StrayKind| health.log_dirs.iter().filter(move |disk| disk.findings.strays.iter().any(kind));
-    let is_unassigned: StrayKind = |stray| stray.reason.is_none() && !stray.is_expired;
+    let is_unassigned: StrayKind = |stray| stray.reason.is_none() && !stray.is_expired && !stray.awaits_bucket;
     let is_expired: StrayKind = |stray| stray.is_expired;
+    let awaits_bucket: StrayKind = |stray| stray.awaits_bucket;
 
     let unassigned = disks_with(is_unassigned).map(|disk| {
         format!(
@@ -114,7 +115,11 @@ pub fn notes(health: &Health) -> Vec<String> {
             strays(disk, is_expired)
         )
     });
-    unassigned.chain(expired).chain(health.balance.clone()).collect()
+    let evicted = disks_with(awaits_bucket).map(|disk| {
+        let (broker, strays) = (disk.broker, strays(disk, awaits_bucket));
+        format!("broker {broker} keeps evicted records until it has found them in the bucket, {strays}")
+    });
+    unassigned.chain(expired).chain(evicted).chain(health.balance.clone()).collect()
 }
 
 /// The start of a sentence: `2 partitions (t-0, t-1) are`.

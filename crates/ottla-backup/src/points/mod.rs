@@ -60,6 +60,8 @@ pub(crate) struct Findings {
     pub(crate) delays: Option<Vec<Error>>,
     /// The health problem of the last sweep.
     pub(crate) upkeep: Option<String>,
+    /// True if that may be remedied, so that the next round sweeps again.
+    wants_sweep: bool,
     /// The records that have to be uploaded again.
     damage: BTreeSet<Damage>,
 }
@@ -76,6 +78,15 @@ impl Rounds {
     pub(crate) fn repair(&self, damage: impl IntoIterator<Item = Damage>) {
         for damage in damage.into_iter().filter(|damage| !matches!(damage, Damage::Evicted { .. })) {
             self.findings.lock().damage.insert(damage);
+            self.hurry();
+        }
+    }
+
+    /// Has the problem of the last sweep checked again, if there is one.
+    fn recheck_upkeep(&self) {
+        let mut findings = self.findings.lock();
+        if findings.upkeep.is_some() {
+            findings.wants_sweep = true;
             self.hurry();
         }
     }

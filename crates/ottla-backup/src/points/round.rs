@@ -58,7 +58,8 @@ pub(super) async fn run(
     if summary.kind == RootKind::Complete {
         catalog.newest_complete = Some(summary);
     }
-    let sweeps = sweeper.is_due(&catalog) || !released.is_empty();
+    let wants_sweep = std::mem::take(&mut context.rounds.findings.lock().wants_sweep);
+    let sweeps = sweeper.is_due(&catalog) || !released.is_empty() || wants_sweep;
     if sweeps {
         super::sweep::expire(context, &mut catalog).await;
     }

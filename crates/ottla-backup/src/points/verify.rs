@@ -77,6 +77,7 @@ pub(crate) async fn verify(context: &Arc<Context>, point: Option<u64>) -> Result
     let is_current =
         |object: &Object| result.damaged.iter().any(|it| Some(it.last_point) >= newest && it.key == object.key());
     context.rounds.repair(objects.iter().filter(|(object, _)| is_current(object)).map(|(_, (damage, ..))| *damage));
+    context.rounds.recheck_upkeep();
     Ok(result)
 }
 

@@ -25,7 +25,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// A download that takes this long is a health problem. So is one that has failed, for this long afterwards.
 const OVERDUE: Duration = Duration::from_secs(10);
-const FAILURE_REPORTED: Duration = Duration::from_secs(60);
+const FAILURE_REPORTED: Duration = Duration::from_secs(15);
 
 /// The reason for which there is no result now.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -217,9 +217,7 @@ impl State {
         };
 
         // Any response ends an outage, but only its own object that of a missing one.
-        self.failure.take_if(|(failed, _, error)| {
-            *failed == key || matches!((&*failed, error), (Key::Root(_), _) | (_, Error::Store(_)))
-        });
+        self.failure.take_if(|(failed, _, error)| *failed == key || !matches!(error, Error::Lost(_)));
         match key {
             Key::Span(..) => self.downloaded_bytes += entry.bytes,
             Key::Root(_) => {

@@ -4,11 +4,11 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::TryFutureExt as _;
 use ottla_base::{LeaderEpoch, Offset, TopicPartition};
 use ottla_net::timer;
 
 use super::cache::{Cache, Key, Miss, Need};
+use super::short_reads::ShortReads;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Abort, Archive, Contents, Extent, Index, PartitionKey, Root};
@@ -34,6 +34,7 @@ pub(super) struct Layout {
     pub(super) epochs: Vec<(LeaderEpoch, Offset)>,
     aborts: Vec<Abort>,
     last_stable_offset: Option<Offset>,
+    pub(super) short_reads: ShortReads,
 }
 
 /// The archives that this broker's replicas need: those of the confirmed root, or in a drill those of its point.
@@ -103,6 +104,7 @@ impl Chunks<'_> {
                 epochs,
                 aborts,
                 last_stable_offset,
+                short_reads: ShortReads::default(),
             })
         })
     }
@@ -151,16 +153,23 @@ impl Chunks<'_> {
         download: impl FnOnce(Arc<Context>) -> F,
     ) -> Result<Arc<T>, Miss> {
         Cache::get(self.context, entry, need, |context| {
-            let (name, download) = (self.name.clone(), download(context));
-            Box::pin(download.map_err(move |error| match error {
-                Error::Damaged { .. } => Error::Rejected(format!(
-                    "{error}, and has offsets {} to {} of {name}: put it back, or delete all records before offset {}",
-                    offsets.start,
-                    offsets.end + -1,
-                    offsets.end
-                )),
-                other => other,
-            }))
+            let (name, download) = (self.name.clone(), download(context.clone()));
+            Box::pin(async move {
+                let error = match download.await {
+                    Err(error @ Error::Damaged { .. }) => error,
+                    result => return result,
+                };
+
+                // A bucket that is not mounted lacks every object, and nobody should delete records for that.
+                if let Some(number) = own_root_number(&context) {
+                    own_root(&context, number).await?;
+                }
+                let (first, end) = (offsets.start, offsets.end);
+                Err(Error::Lost(format!(
+                    "{error}, and has offsets {first} to {} of {name}: put it back, or delete all records before offset {end}",
+                    end + -1
+                )))
+            })
         })
     }
 }

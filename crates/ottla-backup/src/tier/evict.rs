@@ -1,6 +1,6 @@
 //! Evicts the segments that are due, once their batches were read back from a confirmed root's chunks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::TryStreamExt as _;
@@ -45,17 +45,17 @@ async fn filling_directories(context: &Context) -> Vec<Arc<LogDirectory>> {
 
 /// Returns true if another pass should follow at once.
 async fn pass(context: &Arc<Context>, filling: &[Arc<LogDirectory>]) -> bool {
-    let mut plans = Vec::new();
-    if let Some(now) = eviction_time(context) {
-        for replica in replicas(context).into_iter().filter(|replica| replica.may_evict()) {
-            let (is_filling, owned) = (filling.iter().any(|directory| replica.is_in(directory)), replica.clone());
-            if let Ok(Some(plan)) = context.on_worker(move || owned.plan_eviction(is_filling, now)).await {
-                plans.push((replica, plan, is_filling));
-            }
-        }
+    let (mut plans, mut wanted) = (Vec::new(), BTreeMap::new());
+    for replica in replicas(context).into_iter().filter(|replica| replica.may_evict()) {
+        let is_filling = filling.iter().any(|directory| replica.is_in(directory));
+        let (owned, now, due_at) = (replica.clone(), context.parts.clock.wall(), eviction_time(context));
+        let look = move || (due_at.and_then(|at| owned.plan_eviction(is_filling, at).ok()?), owned.copy_end(now).ok());
+        let (plan, copy_end) = context.on_worker(look).await;
+        wanted.extend(copy_end.max(plan.as_ref().map(end_of)).map(|end| (PartitionKey::of(&replica), end)));
+        plans.extend(plan.map(|plan| (replica, plan, is_filling)));
     }
-    let wanted = BTreeMap::from_iter(plans.iter().map(|(replica, plan, _)| (PartitionKey::of(replica), end_of(plan))));
-    context.tiers.stalled.lock().retain(|key, _| wanted.contains_key(key));
+    let planned = BTreeSet::from_iter(plans.iter().map(|(replica, ..)| PartitionKey::of(replica)));
+    context.tiers.stalled.lock().retain(|key, _| planned.contains(key));
     *context.tiers.wanted.lock() = wanted;
 
     let (mut has_more, mut needs_round) = (false, false);

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ottla_admin::backup::FORGOTTEN_RECORDS;
 use ottla_admin::text::first_few;
 use ottla_net::timer;
 use ottla_replica::Partition;
@@ -36,8 +37,8 @@ pub(super) fn problem(context: &Context) -> Option<String> {
     let names = Vec::from_iter(doubted.iter().map(|replica| replica.topic_partition()));
     (!names.is_empty()).then(|| {
         format!(
-            "the bucket may have older records of {} that the metadata has forgotten, so their consumers wait: follow `ottla backup \
-             status` before you resume deletion",
+            "{FORGOTTEN_RECORDS} {} that the metadata has forgotten, so their consumers wait: check bucket.url, and follow \
+             `ottla backup status` before you resume deletion",
             first_few(&names)
         )
     })

@@ -5,6 +5,7 @@
 //! ```
 //!
 //! - `cache.rs`: the downloads. `chunks.rs`: finds a partition's in them. `reader.rs`: serves reads. `search.rs`: and lookups by time.
+//!   `short_reads.rs`: gets them past gaps.
 //! - `evict.rs`: frees the disks. `expire.rs`: moves the log starts.
 //! - `forgotten.rs`: notices metadata that has gone back. `inherit.rs`: carries the records across a takeover.
 
@@ -16,6 +17,7 @@ mod forgotten;
 mod inherit;
 mod reader;
 mod search;
+mod short_reads;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -41,7 +43,7 @@ const TICK: Duration = Duration::from_millis(500);
 #[derive(Default)]
 pub(crate) struct Tiers {
     cache: Cache,
-    /// The end of the segments that each leader wants to evict. The next round puts their records into chunks.
+    /// The end of the segments that each leader wants to copy or to evict. The next round puts their records into chunks.
     wanted: Mutex<BTreeMap<PartitionKey, Offset>>,
     /// The causes for which partitions have failed to read their segments back.
     stalled: Mutex<BTreeMap<PartitionKey, String>>,

@@ -41,12 +41,17 @@ impl Reader {
         let result = archives(&self.0).and_then(|contents| {
             let archive = contents.archives.get(&PartitionKey::of(partition)).ok_or_else(|| lacks(offsets.start))?;
             match archive.first_missing(offsets) {
+                Some(missing) if missing.start < archive.stable_end => {
+                    Err(Error::Lost(format!("it lacks offset {}", missing.start)).into())
+                }
+                // A later root may have them.
                 Some(missing) => Err(lacks(missing.start)),
                 None => work(&Chunks { context: &self.0, name: partition.topic_partition(), archive }),
             }
         });
         result.map_err(|miss| match miss {
             Miss::Downloading => ottla_replica::Error::Downloading,
+            Miss::Failed(Error::Lost(cause)) => ottla_replica::Error::LostFromBucket(cause),
             Miss::Failed(error) => ottla_replica::Error::BucketUnavailable(error.to_string()),
         })
     }
@@ -75,7 +80,9 @@ impl RemoteLogs for Reader {
 
     fn copied_end(&self, partition: &Partition) -> Result<Option<(Offset, Option<LeaderEpoch>)>, ottla_replica::Error> {
         self.with_chunks(partition, Offset::ZERO..Offset::ZERO, |chunks| {
-            let end = chunks.archive.stable_end;
+            // Chunks also have records of the active segment, and of those within `remote.copy.lag.*`.
+            let wanted_end = self.0.tiers.wanted_end(PartitionKey::of(partition));
+            let end = chunks.archive.stable_end.min(wanted_end.max(partition.evicted_offsets().end));
             if end <= partition.log_start_offset() {
                 return Ok(None);
             }
@@ -103,11 +110,17 @@ fn read(
     let layout = chunks.layout(&chunk, Need::Now)?;
     let at = layout.spans.partition_point(|span| span.offsets().end <= from);
     let span = layout.spans.get(at).ok_or_else(|| lacks(from))?;
-    let blocks = chunks.blocks(span, Need::Now)?;
-
     let span_end = span.offsets().end.min(chunk.offsets.end);
     let request = &ReadRequest { up_to: request.up_to.min(chunks.archive.stable_end), ..*request };
-    let read = select(&blocks, request, span_end).map_err(|_| Error::corrupt(&chunk.object.key()))?;
+    let read = match layout.short_reads.get(request) {
+        Some(read) => read,
+        None => {
+            let blocks = chunks.blocks(span, Need::Now)?;
+            let read = select(&blocks, request, span_end).map_err(|_| Error::corrupt(&chunk.object.key()))?;
+            layout.short_reads.note(from..span_end, &read);
+            read
+        }
+    };
     let aborted = match isolation {
         Isolation::ReadCommitted if !read.bytes.is_empty() => chunks.aborts(chunk.clone(), &(from..read.end_offset))?,
         Isolation::ReadCommitted | Isolation::ReadUncommitted => Vec::new(),

@@ -95,6 +95,7 @@ fn rejection(error: Error) -> AppendError {
         | Error::LogEndMoved
         | Error::WouldBlock
         | Error::Downloading
+        | Error::LostFromBucket(_)
         | Error::BucketUnavailable(_)
         | Error::LogStartNotRecorded
         | Error::OffsetOutOfRange { .. }

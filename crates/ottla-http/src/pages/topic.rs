@@ -95,13 +95,16 @@ pub(super) fn frame(call: &Call, tab: &str, content: Markup) -> Response {
 
 pub(crate) async fn partitions(call: Call) -> Result<Response> {
     let topic = describe_topic(&call).await?;
+    let evicted = |it: &Partition| it.description.local_start_offset?.checked_sub(it.description.start_offset?);
+    let evicted = topic.partitions.iter().filter_map(evicted).reduce(i64::saturating_add);
     let partitions = Listed::new(&call, &COLUMNS, topic.partitions, |_| Vec::new())?;
     let summary = &topic.summary;
     let content = html! {
         (unresponsive(&topic.unresponsive_brokers))
         dl.tiles {
             (tile(if summary.compacted { "Offsets (compacted)" } else { "Records" }, count(summary.records)))
-            (tile("Size", size(summary.bytes)))
+            @if let Some(records) = evicted { (tile("Records only in the bucket", count(records))) }
+            (tile(if evicted.is_some() { "Size on disk" } else { "Size" }, size(summary.bytes)))
             (tile("Records in", rate(summary.rates.records_in_per_second)))
             (tile("Bytes in", byte_rate(summary.rates.bytes_in_per_second)))
             (tile("Bytes out", byte_rate(summary.rates.bytes_out_per_second)))

@@ -213,7 +213,15 @@ fn tiering_config(topic: &TopicSettings, broker: &BrokerSettings) -> TieringConf
         broker.tiering.is_allowed && !broker.bucket.url.is_empty() && topic.obstacle_to_tiering().is_none();
     TieringConfig {
         is_requested: is_possible && broker.tiering.is_enabled && topic.remote_storage_enable,
-        may_be_forgotten: is_possible && broker.storage.deletion_paused,
+        is_possible,
+        may_be_forgotten: broker.storage.deletion_paused,
+        copy_lag: Retention {
+            ms: topic
+                .remote_copy_lag_ms
+                .or(topic.local_retention_ms)
+                .or(topic.retention.map(|it| millis(it).unsigned_abs())),
+            bytes: topic.remote_copy_lag_bytes.or(topic.local_retention_bytes).or(topic.retention_bytes),
+        },
     }
 }
 

@@ -31,7 +31,7 @@ impl RemainingReplicas {
     ) -> Option<Inventory> {
         if source == self.broker_id {
             let replica = self.local(of)?;
-            return Some(offload(&*self.repairs.workers, Lane::Background, move || replica.inventory(from)).await);
+            return offload(&*self.repairs.workers, Lane::Background, move || replica.inventory(from)).await;
         }
         self.repairs.inventory(image, source, (of.topic_id, of.name.partition), from).await
     }

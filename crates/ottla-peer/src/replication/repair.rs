@@ -47,7 +47,8 @@ impl Repairs {
         false
     }
 
-    /// Has `source` verify some of its batches from `from` on. `None` if it does not respond, or is too old.
+    /// Has `source` verify some of its batches from `from` on. `None` if it does not respond, is too old, or waits for
+    /// the bucket.
     pub async fn inventory(
         &self,
         image: &Image,
@@ -141,8 +142,8 @@ impl Leading {
     pub(crate) async fn read_batches(&self, image: &Image, request: &BatchesRequest) -> Bytes {
         let (replica, from) = (self.replica(image, request.topic_id, request.partition), request.from);
         if request.wants_inventory {
-            let verify = move || replica.map_or(Inventory::Unreadable, |replica| replica.inventory(from)).encode();
-            return offload(&*self.workers, Lane::ColdRead, verify).await;
+            let verify = move || replica.map_or(Some(Inventory::Unreadable), |replica| replica.inventory(from));
+            return offload(&*self.workers, Lane::ColdRead, verify).await.map_or(Bytes::new(), |it| it.encode());
         }
         let Some(replica) = replica else { return Bytes::new() };
         if !request.losses.is_empty() {

@@ -106,20 +106,27 @@ impl Partition {
         let was_passed_over = state.has_missed_unclean_election();
         // While deletion is paused, only clients move the log start of a leader that this replica already follows.
         let is_aligned = matches!(&state.replica_role, ReplicaRole::Follow(following) if following.is_aligned);
-        if let Truncation::Restart(leader_log_start) = truncation
-            && ((state.log.config().saves_deleted_head && !is_aligned) || was_passed_over)
-        {
-            self.save_deleted_head(&mut state.log, leader_log_start, now)?;
-        }
+        let saves_head = (state.log.config().saves_deleted_head && !is_aligned) || was_passed_over;
         let from = match truncation {
             Truncation::To(offset) => state.log.independent_end(offset),
-            Truncation::Restart(offset) => offset,
+            Truncation::Restart(offset) if saves_head => {
+                self.save_deleted_head(&mut state.log, offset, now)?;
+                offset
+            }
+            Truncation::Restart(offset) if is_aligned => offset,
+            // A tiered leader has no epochs below its local start, so it has not compared the records there.
+            Truncation::Restart(offset) => offset.min(self.tier.start()),
         };
         let truncate = |log: &mut Log, preserved| match truncation {
             Truncation::To(_) => log.truncate_to(from, preserved, now).map(drop),
-            Truncation::Restart(_) => log.truncate_fully_and_start_at(from, preserved, now),
+            Truncation::Restart(offset) => log.truncate_fully_and_start_at(offset, preserved, now),
         };
+
         let has_diverged = reason == SetAsideReason::Diverged;
+        let own_start = from.max(state.log.log_start_offset());
+        let is_evicted =
+            has_diverged && matches!(truncation, Truncation::Restart(offset) if from < offset && own_start < offset);
+        let reason = if is_evicted { SetAsideReason::Evicted } else { reason };
         // A loss that the operator has accepted raises no alarm.
         let is_accepted = has_diverged && state.accepts_unclean_losses;
         let high_watermark = if is_accepted { Offset::ZERO } else { state.acknowledged_end() };
@@ -131,7 +138,9 @@ impl Partition {
             return Ok(());
         };
         let path = aside.path().display();
-        if has_diverged && from < high_watermark {
+        if is_evicted {
+            tracing::info!(%partition, offset = own_start.0, %path, "set records aside until they are found in the bucket");
+        } else if has_diverged && from < high_watermark {
             if was_passed_over {
                 // A comparison would excuse the records once the leader has deleted its own at their offsets.
                 aside.keep()?;

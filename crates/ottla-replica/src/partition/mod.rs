@@ -156,7 +156,7 @@ impl Partition {
             binding: ArcSwap::new(LogDirBinding::new(this.clone(), durability)),
             moving: Moving::default(),
             reader: log.reader(),
-            tier: Tier::new(config.tiering),
+            tier: Tier::new(config.tiering, log.has_evicted()),
             config: ArcSwap::from_pointee(config),
             role: ArcSwap::from_pointee(Role::NotLeader),
             high_watermark: ArcSwap::from_pointee(OffsetWatch::new(high_watermark)),

@@ -8,6 +8,7 @@ mod controller;
 mod judge;
 mod node;
 mod scripted;
+mod tiered;
 
 use std::panic::{catch_unwind, resume_unwind};
 

@@ -17,18 +17,18 @@ use crate::{
     ReplicaRead, RequiredAcks,
 };
 
-const NOW: Timestamp = Timestamp(1_000);
+pub(super) const NOW: Timestamp = Timestamp(1_000);
 
 /// Brokers 0 to 2. Records are written as `key=value`, and tombstones as `key`.
-struct Script {
-    nodes: Vec<Node>,
+pub(super) struct Script {
+    pub(super) nodes: Vec<Node>,
     config: PartitionConfig,
-    assignment: Assignment,
+    pub(super) assignment: Assignment,
 }
 
 impl Script {
     /// Broker 0 leads.
-    fn new(config: PartitionConfig, isr: &[usize]) -> Script {
+    pub(super) fn new(config: PartitionConfig, isr: &[usize]) -> Script {
         let replica = |id| AssignedReplica {
             broker_id: BrokerId(id),
             broker_epoch: BrokerEpoch(0),
@@ -79,7 +79,7 @@ impl Script {
         self.nodes[at].running.as_ref().unwrap()
     }
 
-    fn partition(&self, at: usize) -> &Arc<Partition> {
+    pub(super) fn partition(&self, at: usize) -> &Arc<Partition> {
         &self.running(at).partition
     }
 
@@ -93,7 +93,7 @@ impl Script {
         self.running(at).workers.run_all();
     }
 
-    fn elect(&mut self, leader: usize, isr: &[usize]) {
+    pub(super) fn elect(&mut self, leader: usize, isr: &[usize]) {
         self.assignment.leader = Some(self.nodes[leader].broker_id);
         self.assignment.leader_epoch.0 += 1;
         self.assignment.partition_epoch.0 += 1;
@@ -103,7 +103,7 @@ impl Script {
         (0..3).for_each(|at| self.apply(at));
     }
 
-    fn append(&self, records: &str) -> Result<(), Error> {
+    pub(super) fn append(&self, records: &str) -> Result<(), Error> {
         let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: NOW };
         for record in records.split(' ') {
             let (key, value) = record.split_once('=').map_or((record, None), |(key, value)| (key, Some(value)));
@@ -116,7 +116,7 @@ impl Script {
     }
 
     /// Has a follower fetch one batch, or do what else its leader says.
-    fn fetch(&self, at: usize) {
+    pub(super) fn fetch(&self, at: usize) {
         self.try_fetch(at).unwrap();
     }
 
@@ -135,7 +135,7 @@ impl Script {
         applied
     }
 
-    fn catch_up(&self, at: usize) {
+    pub(super) fn catch_up(&self, at: usize) {
         (0..10).for_each(|_| self.fetch(at));
     }
 
@@ -160,7 +160,7 @@ impl Script {
     }
 
     /// The keys of a replica's records.
-    fn keys(&self, at: usize) -> String {
+    pub(super) fn keys(&self, at: usize) -> String {
         let stored = read_batches(self.partition(at), self.partition(at).log().log_start_offset());
         let found = stored.into_iter().flat_map(|stored| batches(stored.bytes)).map(Result::unwrap);
         let records = found.flat_map(|batch| batch.records(1 << 20).map(Result::unwrap).collect::<Vec<_>>());

@@ -24,6 +24,13 @@ pub struct Eviction {
 }
 
 impl Partition {
+    /// The end of the closed segments that this leader wants in chunks, also if they stay on its disk. Blocks. Errors: those of
+    /// [`Partition::leader_epoch`], `Log`.
+    pub fn copy_end(&self, now: Timestamp) -> Result<Offset, Error> {
+        self.leader_epoch()?;
+        Ok(self.log().end_beyond_lag(self.config().tiering.copy_lag, self.last_stable_offset(), now)?)
+    }
+
     /// The segments that are due, if there are any. If the disk `is_filling`, those are a quarter of the log or more. Blocks.
     ///
     /// Errors: those of [`Partition::leader_epoch`] for a replica without a role, `Log`.

@@ -9,7 +9,8 @@
 //! Only the metadata deletes records of such a partition: its leader first has a new log start recorded, and then follows it. Otherwise
 //! the local start moves only by an eviction. So the offsets between the two are in the bucket, or their absence is an error.
 //!
-//! Metadata that has gone back may not know that a partition is tiered. Until the bucket says otherwise, no record counts as deleted.
+//! Metadata that has gone back may not know that a partition is tiered. No record then counts as deleted if the log has noted an eviction,
+//! or until the bucket has denied one.
 //!
 //! - `remote.rs`: reads them. `expiry.rs`: the leader's part in moving the log start. `eviction.rs`: moves the local start.
 
@@ -25,6 +26,7 @@ use std::sync::{Arc, OnceLock};
 
 use ottla_base::{LeaderEpoch, Offset};
 use ottla_metadata::LogStart;
+use ottla_storage::Log;
 use parking_lot::Mutex;
 
 pub use self::eviction::Eviction;
@@ -45,6 +47,9 @@ pub(crate) struct Tier {
 struct TierState {
     recorded: Option<LogStart>,
     doubt: Doubt,
+    may_be_forgotten: bool,
+    /// [`Log::has_evicted`].
+    has_evicted: bool,
     /// The epoch in which this leader has proposed the first log start, which may be recorded at any moment.
     proposed_in: Option<LeaderEpoch>,
     /// The offset below which the source of a mirror has had the records deleted.
@@ -62,9 +67,16 @@ enum Doubt {
     Cleared,
 }
 
+impl TierState {
+    fn is_start_in_doubt(&self) -> bool {
+        self.recorded.is_none() && (self.doubt == Doubt::Open || (self.has_evicted && self.may_be_forgotten))
+    }
+}
+
 impl Tier {
-    pub(crate) fn new(config: TieringConfig) -> Tier {
-        let tier = Tier { start: AtomicI64::new(i64::MAX), state: Mutex::default(), remote: OnceLock::new() };
+    pub(crate) fn new(config: TieringConfig, has_evicted: bool) -> Tier {
+        let state = Mutex::new(TierState { has_evicted, ..TierState::default() });
+        let tier = Tier { start: AtomicI64::new(i64::MAX), state, remote: OnceLock::new() };
         tier.configure(config);
         tier
     }
@@ -76,10 +88,13 @@ impl Tier {
     }
 
     pub(crate) fn configure(&self, config: TieringConfig) {
-        self.update(|state| match state.doubt {
-            _ if !config.may_be_forgotten => state.doubt = Doubt::None,
-            Doubt::None => state.doubt = Doubt::Open,
-            Doubt::Open | Doubt::Cleared => {}
+        self.update(|state| {
+            state.may_be_forgotten = config.may_be_forgotten;
+            match state.doubt {
+                _ if !(config.may_be_forgotten && config.is_possible) => state.doubt = Doubt::None,
+                Doubt::None => state.doubt = Doubt::Open,
+                Doubt::Open | Doubt::Cleared => {}
+            }
         });
     }
 
@@ -94,7 +109,7 @@ impl Tier {
     fn update(&self, change: impl FnOnce(&mut TierState)) {
         let mut state = self.state.lock();
         change(&mut state);
-        let unrecorded = if state.doubt == Doubt::Open { 0 } else { i64::MAX };
+        let unrecorded = if state.is_start_in_doubt() { 0 } else { i64::MAX };
         self.start.store(state.recorded.map_or(unrecorded, |start| start.offset.0), Ordering::Release);
     }
 }
@@ -129,8 +144,18 @@ impl Partition {
 
     /// True if the metadata may have forgotten that the offsets below the local start are in the bucket. Reads of them fail meanwhile.
     pub fn is_start_in_doubt(&self) -> bool {
-        let state = self.tier.state.lock();
-        state.doubt == Doubt::Open && state.recorded.is_none()
+        self.tier.state.lock().is_start_in_doubt()
+    }
+
+    /// Updates [`Log::has_evicted`]. A failure is left to the next call, because a full disk must still delete segments.
+    pub(crate) fn note_evictions(&self, log: &mut Log) {
+        let has_evicted = match self.recorded_start() {
+            Some(recorded) => recorded.offset < log.log_start_offset(),
+            None => log.has_evicted() && self.is_start_in_doubt(),
+        };
+        if has_evicted != log.has_evicted() && log.set_has_evicted(has_evicted).is_ok() {
+            self.tier.update(|state| state.has_evicted = has_evicted);
+        }
     }
 
     /// Notes that the bucket has no evicted records of which the metadata does not know.

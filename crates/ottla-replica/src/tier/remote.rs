@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::{Arc, OnceLock, Weak};
 
+use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, Timestamp, Wait};
 use ottla_storage::{AbortedTxn, EvictedRecords, LogReader, Read, ReadRequest, TimestampOffset};
 
@@ -11,7 +12,7 @@ use crate::{Error, Isolation, Partition};
 /// The broker's access to the bucket, once it has one. It is weak, because the service holds the partitions.
 pub(crate) type RemoteHook = OnceLock<Weak<dyn RemoteLogs>>;
 
-/// The records of tiered partitions in the bucket. Errors of all methods: `Downloading`, `BucketUnavailable`.
+/// The records of tiered partitions in the bucket. Errors of all methods: `Downloading`, `LostFromBucket`, `BucketUnavailable`.
 pub trait RemoteLogs: Send + Sync {
     /// Like [`LogReader::read_with_aborted`]. A result without batches that ends above `request.from` has passed a gap.
     fn read(
@@ -29,7 +30,7 @@ pub trait RemoteLogs: Send + Sync {
         search: TimeSearch,
     ) -> Result<Option<TimestampOffset>, Error>;
 
-    /// The end of the records that could be evicted, and the epoch of the last one; `None` if there are none.
+    /// The end of the segments that are evicted or were copied for that, and the epoch of the last one; `None` if there are none.
     fn copied_end(&self, partition: &Partition) -> Result<Option<(Offset, Option<LeaderEpoch>)>, Error>;
 
     /// A wait that ends with the next download, whichever that is.
@@ -122,6 +123,15 @@ impl EvictedRecords for Partition {
     }
 
     fn read(&self, request: ReadRequest) -> Option<Read> {
-        self.read_any_tier(self.log(), request, Isolation::ReadUncommitted).ok().map(|(read, _)| read)
+        match self.read_any_tier(self.log(), request, Isolation::ReadUncommitted) {
+            Ok((read, _)) => Some(read),
+            Err(Error::LostFromBucket(_)) => Some(Read {
+                bytes: Bytes::new(),
+                base_offset: request.from,
+                end_offset: request.from,
+                is_hollow: false,
+            }),
+            Err(_) => None,
+        }
     }
 }

@@ -105,7 +105,7 @@ fn metadata_that_has_gone_back_does_not_make_evicted_records_deleted_ones() {
     let Fixture { partition, .. } = &four_segments();
     record(partition, 0, 1);
     assert!(evict(partition, 2));
-    let tiering = TieringConfig { may_be_forgotten: true, ..TieringConfig::default() };
+    let tiering = TieringConfig { is_possible: true, may_be_forgotten: true, ..TieringConfig::default() };
 
     partition.reconfigure(PartitionConfig { tiering, ..durable_acks() });
     partition.set_recorded_start(None);
@@ -115,4 +115,38 @@ fn metadata_that_has_gone_back_does_not_make_evicted_records_deleted_ones() {
     assert!(matches!(partition.check_deletion(Some(Offset(1))), Err(Error::BucketUnavailable(_))));
     partition.confirm_start();
     assert!(matches!(read(), Err(Error::Log(ottla_storage::Error::OffsetOutOfRange { .. }))));
+}
+
+#[test]
+fn a_log_that_has_deleted_evicted_segments_doubts_its_start_whatever_the_bucket_says() {
+    let Fixture { partition, .. } = &four_segments();
+    let pause = |may_be_forgotten| {
+        let tiering = TieringConfig { may_be_forgotten, ..TieringConfig::default() };
+        partition.reconfigure(PartitionConfig { tiering, ..durable_acks() });
+        drop(partition.trim_to_log_start(NOW).unwrap());
+        partition.confirm_start();
+        partition.log_start_offset().0
+    };
+    record(partition, 0, 1);
+    assert!(evict(partition, 2));
+    pause(true);
+
+    partition.set_recorded_start(None);
+
+    assert_eq!([true, false, true].map(pause), [0, 2, 2], "only the end of the pause gives the records up");
+}
+
+#[test]
+fn a_closed_segment_is_copied_when_it_has_reached_either_lag() {
+    let Fixture { partition, .. } = &four_segments();
+    let segment = partition.log().closed_segments()[0].1;
+    let copy_end = |ms, bytes, age| {
+        let tiering = TieringConfig { copy_lag: Retention { ms, bytes }, ..TieringConfig::default() };
+        partition.reconfigure(PartitionConfig { tiering, ..durable_acks() });
+        partition.copy_end(Timestamp(NOW.0 + age)).unwrap().0
+    };
+
+    assert_eq!([copy_end(None, None, 0), copy_end(Some(0), Some(u64::MAX), 0), copy_end(Some(9), Some(0), 0)], [3; 3]);
+    assert_eq!([8, 9, -1].map(|age| copy_end(Some(9), None, age)), [0, 3, 3]);
+    assert_eq!([2 * segment, 2 * segment + 1].map(|bytes| copy_end(Some(9), Some(bytes), 0)), [2, 1]);
 }

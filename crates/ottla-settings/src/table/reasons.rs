@@ -1,6 +1,5 @@
 //! Reasons for having no effect that several settings share.
 
-pub(super) const COPIED_AT_ONCE: &str = "the backup copies all records with its next restore point";
 pub(super) const FLUSHED_BY_ITSELF: &str =
     "acks=all waits for the disk unless write.caching is set, and other writes are flushed within a minute";
 pub(super) const GROWS: &str = "disk space is always preallocated a few MiB ahead, without changing the file's size";

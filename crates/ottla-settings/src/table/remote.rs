@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::reasons::{COPIED_AT_ONCE, NO_PLUG_IN};
+use super::reasons::NO_PLUG_IN;
 use super::settings;
 use crate::spec::Setting;
 
@@ -108,13 +108,5 @@ settings! {
 
         /// Number of reads that may wait for a thread.
         _ = Setting::int("remote.log.reader.max.pending.tasks").default("100").at_least(1).without_effect(NO_PLUG_IN);
-
-        /// Age of a segment before it is copied.
-        _ = Setting::long("log.remote.copy.lag.ms").default("0").at_least(-1).hidden()
-            .without_effect(COPIED_AT_ONCE);
-
-        /// Bytes behind a segment before it is copied.
-        _ = Setting::long("log.remote.copy.lag.bytes").default("-1").at_least(-1).hidden()
-            .without_effect(COPIED_AT_ONCE);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::reasons::{COPIED_AT_ONCE, FLUSHED_BY_ITSELF, GROWS, INTERNAL, OWN_LEVEL};
+use super::reasons::{FLUSHED_BY_ITSELF, GROWS, INTERNAL, OWN_LEVEL};
 use super::settings;
 use crate::spec::{Setting, hours, minutes, same};
 use crate::typed::{CleanupPolicy, CompressionType, TimestampType};
@@ -132,6 +132,14 @@ settings! {
         local_retention_ms: Option<u64> = Setting::long("local.retention.ms").at_least(-2)
             .of_topic(&[same("log.local.retention.ms")]);
 
+        /// Age at which a tiered topic's closed segment is copied into chunks; -1 means the local retention.
+        remote_copy_lag_ms: Option<u64> = Setting::long("remote.copy.lag.ms").at_least(-1)
+            .of_topic(&[same("log.remote.copy.lag.ms")]).hidden();
+
+        /// Bytes behind a tiered topic's closed segment at which it is copied into chunks; -1 means the local retention.
+        remote_copy_lag_bytes: Option<u64> = Setting::long("remote.copy.lag.bytes").at_least(-1)
+            .of_topic(&[same("log.remote.copy.lag.bytes")]).hidden();
+
         /// Keeps all further segments of a tiered topic on the brokers' disks. Its backup continues.
         remote_log_copy_disable: bool = Setting::boolean("remote.log.copy.disable").default("false").of_topic(&[]);
 
@@ -209,14 +217,6 @@ settings! {
 
         /// Size of a segment, without the lower bound of `segment.bytes`.
         _ = Setting::int("internal.segment.bytes").of_topic(&[]).hidden().without_effect(INTERNAL);
-
-        /// Age of a segment before it is copied to the remote storage.
-        _ = Setting::long("remote.copy.lag.ms").at_least(-1).of_topic(&[same("log.remote.copy.lag.ms")]).hidden()
-            .without_effect(COPIED_AT_ONCE);
-
-        /// Bytes behind a segment before it is copied to the remote storage.
-        _ = Setting::long("remote.copy.lag.bytes").at_least(-1).of_topic(&[same("log.remote.copy.lag.bytes")]).hidden()
-            .without_effect(COPIED_AT_ONCE);
 
         /// Maximum size of a record after decompression.
         _ = Setting::int("max.decompressed.message.bytes").default("2147483639").at_least(1).of_topic(&[]).hidden()

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::Offset;
 
-use crate::PartitionFolder;
 use crate::disk::{self, Disk, Entry, Open, file_len, read_file};
 use crate::formats::file_names::{CUT, LOG, offset_of};
 use crate::segment::batch_walk;
-use crate::set_aside::REASON;
 use crate::set_aside::expired::is_expired_copy;
+use crate::set_aside::{REASON, UNVERIFIED};
+use crate::{PartitionFolder, SetAsideReason};
 
 const REASON_BYTES_MAX: u64 = 4096;
 
@@ -25,6 +25,8 @@ pub struct Stray {
     pub reason: Option<String>,
     /// True if it has segments from before an upgrade, which the default retention has expired.
     pub is_expired: bool,
+    /// True if it has a follower's records that are yet to be compared with the bucket. It then has no reason.
+    pub awaits_bucket: bool,
 }
 
 /// The stray directories in `log_dir`, by name.
@@ -40,7 +42,13 @@ pub fn cut_files(disk: &dyn Disk, log_dir: &Path) -> disk::Result<Vec<Stray>> {
     let mut found = Vec::new();
     for partition in disk.list(log_dir)?.into_iter().filter(is_live) {
         for path in files(disk, &log_dir.join(partition.name))?.into_iter().filter(|path| is_cut_file(path)) {
-            found.extend(file_len(disk, &path)?.map(|bytes| Stray { path, bytes, reason: None, is_expired: false }));
+            found.extend(file_len(disk, &path)?.map(|bytes| Stray {
+                path,
+                bytes,
+                reason: None,
+                is_expired: false,
+                awaits_bucket: false,
+            }));
         }
     }
     Ok(found)
@@ -93,7 +101,11 @@ fn describe(disk: &dyn Disk, path: PathBuf) -> Stray {
         Ok(text) => text.map(|text| String::from_utf8_lossy(&text).trim().replace(char::is_control, " ")),
         Err(error) => Some(error.to_string()),
     };
-    Stray { is_expired: is_expired_copy(disk, &path), path, bytes, reason }
+    // Any follower that was away for long has such records, and the bucket almost always has them too.
+    let awaits_bucket = reason == Some(SetAsideReason::Evicted.to_string())
+        && disk.entry(&path.join(UNVERIFIED)).is_ok_and(|entry| entry.is_some());
+    let reason = reason.filter(|_| !awaits_bucket);
+    Stray { is_expired: is_expired_copy(disk, &path), path, bytes, reason, awaits_bucket }
 }
 
 fn name(path: &Path) -> &str {

@@ -13,14 +13,16 @@ use crate::disk::TEMPORARY_SUFFIX;
 use crate::formats::compaction_marker::{CompactionMarker, TOMBSTONES_EXPIRED};
 use crate::journal::marker::Marker;
 use crate::log::flush_marker::FlushMarkers;
+use crate::log::tiered::EVICTED_MARKER;
 use crate::reader::known_damage;
 
 /// The suffixes of a file that is being written, replaced or deleted.
 const IN_TRANSIT: [&str; 5] = [TEMPORARY_SUFFIX, DELETED, STAGED, ".cleaned", ".swap"];
 
 /// The names without a number, in a partition's directory or a stray one.
-const FIXED_NAMES: [&str; 16] = [
+const FIXED_NAMES: [&str; 17] = [
     EPOCHS,
+    EVICTED_MARKER,
     LOCK_FILE,
     OWNER_FILE,
     TOMBSTONES_EXPIRED,

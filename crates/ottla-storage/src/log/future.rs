@@ -17,6 +17,7 @@ use crate::formats::fingerprint::Fingerprints;
 use crate::formats::loss_marker::Loss;
 use crate::formats::{log_start_marker, unfinished_marker};
 use crate::journal::marker::Marker;
+use crate::log::tiered::EVICTED_MARKER;
 use crate::producers::snapshot_file;
 use crate::set_aside::{SetAside, cut_files};
 use crate::{DirectoryFailure, FileToken, LogConfig, LogDirectory, LogReader, PartitionFolder, RecoveryReport};
@@ -110,6 +111,7 @@ impl FutureLog {
         if let Some(epoch) = self.log.copy_epoch {
             self.log.set_copy_epoch(epoch)?;
         }
+        self.log.set_has_evicted(self.log.disk().entry(&self.source.join(EVICTED_MARKER))?.is_some())?;
         self.log.close()?;
         // Closing keeps a snapshot that the copy has at its end, which lacks the producers that were taken over.
         let end = self.log.log_end_offset();

@@ -49,7 +49,7 @@ mod returned_files;
 mod segment_age;
 #[cfg(test)]
 mod tests;
-mod tiered;
+pub(crate) mod tiered;
 pub(crate) mod token;
 mod truncate;
 mod unverified;
@@ -149,6 +149,7 @@ pub struct Log {
     checkpoints: Checkpoints,
     compacted: CleanerCheckpoint,
     copy_epoch: Option<LeaderEpoch>,
+    has_evicted: bool,
     integrity: Integrity,
     /// The beginning of the log, as recovery found it.
     head: Head,
@@ -243,6 +244,7 @@ impl Log {
         });
         let compacted = CleanerCheckpoint::read(disk, &directory)?;
         let copy_epoch = copy_epoch::read(disk, &directory)?;
+        let has_evicted = disk.entry(&directory.join(tiered::EVICTED_MARKER))?.is_some();
         let journaling = Journaling::found(Marker::list(disk, &directory)?);
         let losses = Loss::list(disk, &directory)?;
         let on_file = stored.map(|stored| PartitionMetadata { condition: marked, ..stored }).or(created);
@@ -270,6 +272,7 @@ impl Log {
             ),
             compacted,
             copy_epoch,
+            has_evicted,
             integrity: Integrity::new(&recovered, recovery_point, condition, on_file),
             head,
             named_end: restored.named_end,

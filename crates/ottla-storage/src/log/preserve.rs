@@ -29,7 +29,7 @@ struct Removed {
 
 impl Log {
     /// Saves the records from `from` on, durably, and then runs `truncate`, which removes them. Returns their directory
-    /// if some are below `high_watermark` or the log is not whole; otherwise they go to `.cut` files.
+    /// if some are below `high_watermark` or evicted, or the log is not whole; otherwise they go to `.cut` files.
     ///
     /// Errors: those of [`Log::truncate_to`].
     pub fn preserving(
@@ -51,7 +51,7 @@ impl Log {
         if removed.is_empty() {
             return truncate(self, preserved).map(|()| None);
         }
-        if from >= high_watermark && self.is_whole() {
+        if from >= high_watermark && self.is_whole() && reason != SetAsideReason::Evicted {
             return match self.save(&removed, &self.directory, CUT) {
                 Err(error) if !error.is_no_space() => Err(error.into()),
                 // A follower on a full disk has to get rid of an unacknowledged end all the same.
@@ -197,7 +197,7 @@ impl Log {
             let may_come_back = match reason {
                 // In a compacted log, a record that the leader never had looks like one that it has removed.
                 SetAsideReason::Diverged => self.config.compaction.is_none(),
-                SetAsideReason::Refetched => true,
+                SetAsideReason::Refetched | SetAsideReason::Evicted => true,
                 SetAsideReason::BehindLoss
                 | SetAsideReason::Overlapping
                 | SetAsideReason::Outdated

@@ -3,12 +3,16 @@
 
 use std::ops::Range;
 
-use ottla_base::Offset;
+use ottla_base::{Offset, Timestamp};
 
 use super::Log;
-use crate::LogReader;
+use crate::disk::{Open, remove_if_there};
 use crate::error::Result;
 use crate::producers::Producers;
+use crate::{LogReader, Retention};
+
+/// An empty file in the directory of a log that has evicted records. It outlasts metadata that forgets the true log start.
+pub(crate) const EVICTED_MARKER: &str = "evicted";
 
 impl LogReader {
     /// The offsets of the segments that no longer grow, each with its size, the oldest first.
@@ -18,6 +22,32 @@ impl LogReader {
             .windows(2)
             .map(|pair| (pair[0].base_offset()..pair[1].base_offset(), pair[0].published().size))
             .collect()
+    }
+
+    /// The end of the closed segments up to `end` that have reached a limit of `lag`; of all if it has none. Blocks. Errors: `Disk`.
+    ///
+    /// Source: Kafka `RemoteLogManager.RLMCopyTask.candidateLogSegments`.
+    pub fn end_beyond_lag(&self, lag: Retention, end: Offset, now: Timestamp) -> Result<Offset> {
+        let segments = self.shared.segments.load_full();
+        let (mut reached, mut bytes_behind) =
+            (Offset::ZERO, segments.iter().map(|it| it.published().size).sum::<u64>());
+        for pair in segments.windows(2).take_while(|pair| pair[1].base_offset() <= end) {
+            bytes_behind = bytes_behind.saturating_sub(pair[0].published().size);
+            let is_due = match lag.ms {
+                _ if lag.bytes.is_some_and(|bytes| bytes_behind >= bytes) => true,
+                // A timestamp in the future must not hold the copy up.
+                Some(ms @ 1..) => pair[0].largest_timestamp(self.environment())?.is_none_or(|(newest, _)| {
+                    u64::try_from(now.0.saturating_sub(newest.0)).ok().is_none_or(|age| age >= ms)
+                }),
+                Some(0) => true,
+                None => lag.bytes.is_none(),
+            };
+            if !is_due {
+                break;
+            }
+            reached = pair[1].base_offset();
+        }
+        Ok(reached)
     }
 
     /// The size of the segments that begin at `offset` or later.
@@ -33,6 +63,28 @@ impl LogReader {
 }
 
 impl Log {
+    /// True if the log was last noted to have evicted records.
+    pub fn has_evicted(&self) -> bool {
+        self.has_evicted
+    }
+
+    /// Changes [`Log::has_evicted`], durably. Errors: `Disk`.
+    pub fn set_has_evicted(&mut self, has_evicted: bool) -> Result<()> {
+        if has_evicted == self.has_evicted {
+            return Ok(());
+        }
+
+        let marker = self.directory.join(EVICTED_MARKER);
+        if has_evicted {
+            self.disk().open(&marker, Open::CreateIfMissing)?;
+        } else {
+            remove_if_there(self.disk(), &marker)?;
+        }
+        self.disk().sync_dir(&self.directory)?;
+        self.has_evicted = has_evicted;
+        Ok(())
+    }
+
     /// A snapshot of the producers whose last batches a copy of this log would lack.
     pub fn producers_below_start(&self) -> Vec<u8> {
         self.producers.below(self.log_start_offset()).to_snapshot()

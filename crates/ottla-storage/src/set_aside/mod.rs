@@ -50,6 +50,8 @@ pub enum SetAsideReason {
     Diverged,
     /// The follower fetches the records again, because its log is corrupt or has missed tombstones.
     Refetched,
+    /// The leader has evicted their offsets, so only the bucket can tell if it has had the same records.
+    Evicted,
     /// Recovery has truncated them together with missing ones, and there is no other replica.
     BehindLoss,
     /// Their segments lie within the offsets of another one.
@@ -71,6 +73,7 @@ impl fmt::Display for SetAsideReason {
         f.write_str(match self {
             SetAsideReason::Diverged => "acknowledged records that the leader does not have",
             SetAsideReason::Refetched => "records of a corrupt or incomplete replica that are not re-replicated yet",
+            SetAsideReason::Evicted => "acknowledged records that a tiered partition does not have in the bucket",
             SetAsideReason::BehindLoss => "records that log recovery found behind missing or corrupt ones",
             SetAsideReason::Overlapping => "segments that overlap another one, such as copies from before a compaction",
             SetAsideReason::Outdated => "segments from before a compaction, which may hold deleted or aborted records",

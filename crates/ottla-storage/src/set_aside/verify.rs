@@ -38,7 +38,7 @@ pub trait EvictedRecords: fmt::Debug {
     /// The offset of the first one, or else the log's start.
     fn start(&self) -> Offset;
 
-    /// Like [`LogReader::read`]; `None` if they are not at hand now.
+    /// Like [`LogReader::read`]; `None` if they are not at hand now, and no batches if the bucket has lost them.
     fn read(&self, request: ReadRequest) -> Option<Read>;
 }
 

@@ -52,7 +52,8 @@ impl Inventory {
         headers.collect::<Option<_>>().map(Inventory::Intact)
     }
 
-    fn of_batches(bytes: Bytes) -> Inventory {
+    /// The intact batches at the start of `bytes`.
+    pub fn of_batches(bytes: Bytes) -> Inventory {
         let intact = batches(bytes.clone()).map_while(|batch| batch.ok().filter(|batch| batch.crc_is_valid()));
         let headers = Vec::from_iter(intact.map(|batch| *batch.header()));
         if headers.is_empty() && !bytes.is_empty() {

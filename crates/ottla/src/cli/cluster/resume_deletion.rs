@@ -35,7 +35,7 @@ pub(super) struct ResumeDeletion {
     #[arg(short, long)]
     yes: bool,
 
-    /// Resume even though share groups have no dead-letter topic
+    /// Resume even though share groups have no dead-letter topic, or the metadata has forgotten evicted records
     #[arg(long)]
     force: bool,
 
@@ -75,6 +75,9 @@ pub(super) fn run(ResumeDeletion { dry_run, yes, force, connect, output }: &Resu
         }
         if !force {
             check_queues(&report.preview)?;
+            if let Some(problem) = report.preview.forgotten_records.first() {
+                bail!("{problem}, or pass --force to have consumers skip them");
+            }
         }
 
         let mut unshown = report.to_string();
@@ -120,6 +123,7 @@ impl fmt::Display for Report {
             shrunk_topics,
             groups_without_queues,
             unadopted_topics,
+            forgotten_records,
             ..
         } = &self.preview;
         if !self.paused_topics.is_empty() {
@@ -143,7 +147,7 @@ impl fmt::Display for Report {
         if !empty_groups.is_empty() {
             writeln!(f, "the committed offsets of these empty groups may expire: {}", empty_groups.join(", "))?;
         }
-        for warning in topics.iter().flat_map(warnings_about_jobs) {
+        for warning in forgotten_records.iter().cloned().chain(topics.iter().flat_map(warnings_about_jobs)) {
             writeln!(f, "warning: {warning}")?;
         }
         for group in groups_without_queues {

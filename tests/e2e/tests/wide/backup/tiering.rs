@@ -179,11 +179,19 @@ fn metadata_that_is_lost_learns_of_the_evicted_records_from_the_bucket() -> Resu
     std::fs::remove_dir_all(node.data_dir().join("__cluster_metadata-0"))?;
     let rebuild = format!("ottla quorum rebuild --override log.dirs={data} --single-node --yes");
     crate::manual::run(Path::new("."), &[], &rebuild).expect("the metadata is rebuilt");
-    node.start()?;
 
+    // At first the bucket is not mounted either.
+    let (objects, elsewhere) = (bucket.path().display().to_string(), tempfile::tempdir()?);
+    for commands in ["mv $BUCKET whole", "rm -rf $BUCKET && mv whole $BUCKET"] {
+        crate::manual::run(elsewhere.path(), &[("BUCKET", &objects)], commands).expect(commands);
+        node.start()?;
+        assert_eq!(first_fetch(&node)?, ErrorCode::KafkaStorageError.code(), "no consumer may skip the records");
+        assert!(failure(&node.bootstrap(), "cluster resume-deletion --yes").contains("the metadata has forgotten"));
+        node.stop()?;
+    }
+
+    node.start()?;
     let broker = &node.bootstrap();
-    assert_eq!(first_fetch(&node)?, ErrorCode::KafkaStorageError.code(), "no consumer may skip the records");
-    assert!(failure(broker, "cluster describe").contains("the metadata has forgotten"));
     assert!(failure(broker, "backup now").contains("--take-over"));
     ottla(broker, "backup attach --take-over", "");
     ottla(broker, "backup now", "");
@@ -224,19 +232,23 @@ fn a_takeover_keeps_the_records_of_its_own_disks_and_needs_all_of_them() -> Resu
 }
 
 #[test]
-fn a_replaced_broker_copies_only_the_local_part() -> Result<()> {
+fn a_returning_broker_compares_its_records_with_the_bucket_and_a_replaced_one_copies_none() -> Result<()> {
     let bucket = tempfile::tempdir()?;
     let plan = ClusterPlan::combined(3).setting("bucket.url", url_of(bucket.path()));
     let settings = SETTINGS.iter().filter_map(|it| it.split_once('='));
     let mut cluster = settings.fold(plan, |plan, (name, value)| plan.setting(name, value)).start()?;
     let broker = &cluster.bootstrap();
-    ottla(broker, "cluster enable-tiering --yes", "");
     ottla(broker, &format!("topic create events --replication-factor 3 {TIERED}"), "");
     write_transactions(broker)?;
-    let before = records(broker, "events", "%o %s");
-    wait::until("all segments are evicted", || (offsets(broker, "events") == [0, 330, 330]).then_some(()));
+    let (before, replaced) = (records(broker, "events", "%o %s"), cluster.leader("events", 0));
 
-    let replaced = cluster.leader("events", 0);
+    cluster.node(replaced).stop()?;
+    ottla(broker, "cluster enable-tiering --yes", "");
+    wait::until("all segments are evicted", || (offsets(broker, "events") == [0, 330, 330]).then_some(()));
+    cluster.node(replaced).start()?;
+    cluster.node(replaced).wait_for_log("set records aside until they are found in the bucket");
+    cluster.node(replaced).wait_for_log("deleted set-aside records");
+
     cluster.node(replaced).stop()?;
     std::fs::remove_dir_all(cluster.node(replaced).data_dir().join("events-0"))?;
     cluster.node(replaced).start()?;

@@ -28,6 +28,10 @@ const MARKERS_FROM: i64 = EPOCH + 1_000_000;
 const TIERED: &str =
     "remote.storage.enable=true retention.ms=-1 local.retention.ms=1 segment.ms=5000 internal.segment.bytes=2048";
 
+/// A topic that keeps its segments on the disks, and copies none yet.
+const LAGGING: &str =
+    "remote.storage.enable=true retention.ms=-1 segment.ms=5000 remote.copy.lag.ms=-1 remote.copy.lag.bytes=1000000";
+
 /// A history has a word for each step: `-` is a plain batch, and `a` one of that producer, who commits with `a+` and aborts with `a!`.
 const PLAIN: &str = "- - - - - - - - - -";
 const TRANSACTIONS: &str =
@@ -157,6 +161,14 @@ fn responses(client: Client, earlier: Responses) -> Result<Responses> {
     session.write(PLAIN)?;
     session.delete_records(4)?;
     session.observe("0 trimmed")?;
+
+    session.use_topic("lagging", LAGGING);
+    session.write(PLAIN)?;
+    for (lag, pending) in [("remote.copy.lag.bytes=2500", 15), ("remote.copy.lag.ms=0", 27)] {
+        session.alter(lag)?;
+        wait::until("segments are copied", || Some(session.list_offset(11, 0, -6)).filter(|it| it.offset >= pending));
+        session.observe(lag)?;
+    }
 
     session.use_topic("tiered", TIERED);
     session.observe("0 empty")?;

@@ -58,6 +58,11 @@ impl Partition {
         EvictedRecords::read(self, request).map(|read| Inventory::of_batches(read.bytes))
     }
 
+    /// The set-aside records that are yet to be compared with the bucket. Blocks.
+    pub fn records_awaiting_bucket(&self) -> Vec<SetAside> {
+        self.set_aside.all().into_iter().filter(SetAside::awaits_bucket).collect()
+    }
+
     /// Offers the records of this broker's retired replica for the repair of other replicas.
     pub fn add_repair_source(&self, records: SetAside) {
         self.set_aside.retired.lock().insert(records.path().to_owned(), records);

@@ -29,13 +29,17 @@ impl UnverifiedRecords {
         }
     }
 
+    pub(crate) fn all(&self) -> Vec<SetAside> {
+        self.all.lock().clone()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.all.lock().is_empty()
     }
 
     pub(crate) fn verify(&self, replica: &Arc<Partition>) -> bool {
         let partition = replica.topic_partition();
-        let all = self.all.lock().clone();
+        let all = self.all();
         let mut is_unfinished = false;
         for mut aside in all {
             let verification = verify_one(replica, &mut aside).unwrap_or_else(|error| {
@@ -66,7 +70,7 @@ impl UnverifiedRecords {
 
     /// Set-aside batches from `from` on, if there are any. Blocks.
     pub(crate) fn read(&self, from: Offset, bytes_max: usize) -> Option<Bytes> {
-        let mut all = self.all.lock().clone();
+        let mut all = self.all();
         all.extend(self.retired.lock().values().cloned());
         all.iter().find_map(|aside| aside.read(from, bytes_max).ok().filter(|bytes| !bytes.is_empty()))
     }

@@ -69,6 +69,7 @@ impl ReplicaStore {
     pub(super) fn remove(&self, removed: &[RemovedReplica]) {
         let mut moved_folders: Vec<(&Arc<DirectoryLogs>, Removal, Duration)> = Vec::new();
         for replica @ RemovedReplica { name, topic_id, delay, .. } in removed {
+            self.dispose_of_evicted(replica);
             let Some(reason) = self.keep_if_needed(replica) else { continue };
             let is_reassigned = !matches!(reason, DeletionReason::TopicDeleted(_));
             let holders = self.logs.all().iter().filter(|logs| is_reassigned && logs.holds(name, *topic_id));
@@ -111,6 +112,28 @@ impl ReplicaStore {
                 && let Some(copy) = directory.expired_copy(name, *topic_id)
                 && let Err(error) = delete_stray(&**directory.disk(), &copy, StrayDeletion::TopicDeleted)
             {
+                tracing::error!(code = "delete-failed", %error, "failed to remove deleted files");
+            }
+        }
+    }
+
+    /// The replica can no longer compare its evicted records with the bucket.
+    fn dispose_of_evicted(&self, RemovedReplica { replica, disposal, .. }: &RemovedReplica) {
+        let Some(replica) = replica else { return };
+        for aside in replica.records_awaiting_bucket() {
+            let is_here = |logs: &&Arc<DirectoryLogs>| aside.path().parent() == Some(logs.directory().path());
+            let Some(logs) = self.logs.all().iter().find(is_here) else { continue };
+            let disposed = match disposal {
+                Disposal::Delete(DeletionReason::TopicDeleted(_)) => {
+                    delete_stray(&**logs.directory().disk(), aside.path(), StrayDeletion::TopicDeleted)
+                        .map(drop)
+                        .map_err(Into::into)
+                }
+                Disposal::Delete(_) | Disposal::SetAside(_) | Disposal::Retire { .. } => {
+                    logs.retire_set_aside(&aside, replica.retirement(None))
+                }
+            };
+            if let Err(error) = disposed {
                 tracing::error!(code = "delete-failed", %error, "failed to remove deleted files");
             }
         }

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::Offset;
 
+use crate::PartitionFolder;
 use crate::disk::{self, Disk, Entry, Open, file_len, read_file};
 use crate::formats::file_names::{CUT, LOG, offset_of};
 use crate::segment::batch_walk;
 use crate::set_aside::expired::is_expired_copy;
-use crate::set_aside::{REASON, UNVERIFIED};
-use crate::{PartitionFolder, SetAsideReason};
+use crate::set_aside::{REASON, awaits_bucket};
 
 const REASON_BYTES_MAX: u64 = 4096;
 
@@ -101,9 +101,7 @@ fn describe(disk: &dyn Disk, path: PathBuf) -> Stray {
         Ok(text) => text.map(|text| String::from_utf8_lossy(&text).trim().replace(char::is_control, " ")),
         Err(error) => Some(error.to_string()),
     };
-    // Any follower that was away for long has such records, and the bucket almost always has them too.
-    let awaits_bucket = reason == Some(SetAsideReason::Evicted.to_string())
-        && disk.entry(&path.join(UNVERIFIED)).is_ok_and(|entry| entry.is_some());
+    let awaits_bucket = awaits_bucket(disk, &path);
     let reason = reason.filter(|_| !awaits_bucket);
     Stray { is_expired: is_expired_copy(disk, &path), path, bytes, reason, awaits_bucket }
 }

@@ -112,6 +112,11 @@ impl SetAside {
         &self.path
     }
 
+    /// True if the records are yet to be compared with the bucket. Blocks.
+    pub fn awaits_bucket(&self) -> bool {
+        awaits_bucket(&*self.disk, &self.path)
+    }
+
     /// About `bytes_max` bytes of intact batches from `from` on. Blocks. Errors: `Disk`.
     pub fn read(&self, from: Offset, bytes_max: usize) -> Result<Bytes> {
         let mut bytes = Vec::new();
@@ -136,6 +141,13 @@ impl SetAside {
     fn batches(&self, base_offset: Offset, position: u64) -> Result<IntactBatches> {
         IntactBatches::open(&*self.disk, &file_names::path(&self.path, base_offset, LOG), base_offset, position)
     }
+}
+
+/// Any follower that was away for long has such records, and the bucket almost always has them too. So they are no health problem yet.
+pub(crate) fn awaits_bucket(disk: &dyn Disk, path: &Path) -> bool {
+    let reason = disk::read_file(disk, &path.join(REASON), 256).unwrap_or_default().unwrap_or_default();
+    reason.trim_ascii() == SetAsideReason::Evicted.to_string().as_bytes()
+        && disk.entry(&path.join(UNVERIFIED)).is_ok_and(|entry| entry.is_some())
 }
 
 /// The batches of a file that have a valid CRC, whatever lies between them.

@@ -65,7 +65,7 @@ pub enum StrayDeletion {
     VerifiedCopy,
     /// It was staged for an adoption, and its source has been staged again.
     Restaged,
-    /// It is a retired replica or has expired segments, and a client has deleted its topic.
+    /// It is a retired replica or has expired or evicted segments, and a client has deleted its topic.
     TopicDeleted,
     /// Retention has expired its records, and the disk is almost full.
     Expired,

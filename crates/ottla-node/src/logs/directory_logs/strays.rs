@@ -9,7 +9,8 @@ use ottla_base::{LeaderEpoch, Offset, TopicId, TopicPartition};
 use ottla_replica::Partition;
 use ottla_storage::directory::stray_listing;
 use ottla_storage::{
-    Checkpoint, DirectoryFailure, Log, RetiredReplica, Retirement, StagedLog, StrayReason, disk, read_topic_id,
+    Checkpoint, DirectoryFailure, Log, RetiredReplica, Retirement, SetAside, StagedLog, StrayReason, disk,
+    read_topic_id,
 };
 
 use super::DirectoryLogs;
@@ -104,6 +105,13 @@ impl DirectoryLogs {
             let path = moved?;
             tracing::info!(partition = %name, path = %path.display(), "holding reassigned replica until another one is verified");
         }
+        Ok(())
+    }
+
+    /// Has the records of a retired replica that await the bucket verified like that replica.
+    pub(crate) fn retire_set_aside(&self, aside: &SetAside, retirement: Retirement) -> ottla_storage::Result<()> {
+        let retired = RetiredReplica::take_over(self.directory.clone(), aside, retirement)?;
+        self.removals.retired.lock().push((retired, false));
         Ok(())
     }
 

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName, TopicPartition};
 
-use super::{REASON, SetAside, StrayDeletion, StrayReason, cut_files, delete_stray};
+use super::{REASON, SetAside, StrayDeletion, StrayReason, UNVERIFIED, cut_files, delete_stray};
 use crate::LogDirectory;
 use crate::directory::removal::put_back_files;
 use crate::directory::stray_listing;
@@ -81,6 +81,14 @@ impl RetiredReplica {
             tracing::debug!(%error, "failed to mark a retired replica");
         }
         retired
+    }
+
+    /// Takes the comparison of `aside` over from its replica, which has been retired.
+    pub fn take_over(directory: Arc<LogDirectory>, aside: &SetAside, retirement: Retirement) -> Result<RetiredReplica> {
+        let acknowledged = aside.files()?.first().copied().unwrap_or_default()..aside.high_watermark;
+        let retired = RetiredReplica::create(directory, aside.path.clone(), Retirement { acknowledged, ..retirement });
+        [REASON, UNVERIFIED].iter().try_for_each(|name| remove_if_there(retired.disk(), &retired.path.join(name)))?;
+        Ok(retired)
     }
 
     /// The retired replicas in `directory`.

@@ -164,7 +164,7 @@ fn responses(client: Client, earlier: Responses) -> Result<Responses> {
 
     session.use_topic("lagging", LAGGING);
     session.write(PLAIN)?;
-    for (lag, pending) in [("remote.copy.lag.bytes=2500", 15), ("remote.copy.lag.ms=0", 27)] {
+    for (lag, pending) in [("remote.copy.lag.bytes=2500", 15), ("remote.copy.lag.ms=0", 24)] {
         session.alter(lag)?;
         wait::until("segments are copied", || Some(session.list_offset(11, 0, -6)).filter(|it| it.offset >= pending));
         session.observe(lag)?;

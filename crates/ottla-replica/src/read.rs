@@ -69,8 +69,8 @@ impl Partition {
     /// Reads the records that the reader may see, from `request.from` on.
     ///
     /// Errors: `NotLeader`, `Deleted`, `DirectoryOffline`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`, the log's `OffsetOutOfRange`, disk
-    /// errors, and those of [`RemoteLogs`](crate::RemoteLogs). An offset beyond the records that the reader may see, but within the log, is no
-    /// error: the result has no records.
+    /// errors, and those of [`RemoteLogs`](crate::RemoteLogs). An offset beyond the records that the reader may see, but within the
+    /// log, is no error: the result has no records.
     pub fn read(&self, request: &ReadRequest) -> Result<ReadResult, Error> {
         self.check_leader_epoch(request.leader_epoch)?;
         self.read_visible(request)

@@ -276,7 +276,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_failure_is_told_for_a_moment_and_reported_until_its_object_is_read() {
-        let (mut state, now, error) = (State::default(), timer::now(), Error::missing("k"));
+        let (mut state, now, error) = (State::default(), timer::now(), Error::Lost("k".to_owned()));
         assert!(matches!(state.look_up(span(0), 40, Need::Now, LIMIT, now), Ok(Err(Reserved))));
         state.on_downloaded(span(0), Err(error.clone()), now);
         assert_eq!(state.look_up(span(0), 40, Need::Now, LIMIT, now).err(), Some(Miss::Failed(error)));

@@ -45,7 +45,20 @@ pub fn read_replica(disk: &SimDisk, node: usize, name: &str) -> Result<Option<Re
             }
         }
     }
+
+    // A log that is wholly evicted has no epochs, and its files may still await their deletion.
+    let end = replica.batches.last().map(|batch| batch.last_offset + 1).filter(|_| replica.epochs.is_empty());
+    if let Some(end) = end.filter(|end| checkpointed_log_start(disk, &folder, name) >= Some(*end)) {
+        (replica.first_offset, replica.batches) = (end, Vec::new());
+    }
     Ok(Some(replica))
+}
+
+fn checkpointed_log_start(disk: &SimDisk, folder: &Path, name: &str) -> Option<i64> {
+    let checkpoint = read(disk, &folder.with_file_name("log-start-offset-checkpoint")).ok()?;
+    let (topic, partition) = name.rsplit_once('-')?;
+    let prefix = format!("{topic} {partition} ");
+    str::from_utf8(&checkpoint).ok()?.lines().find_map(|line| line.strip_prefix(&prefix)?.parse().ok())
 }
 
 /// The bytes of a file; none if it is missing, as the epoch file of a partition without records is.

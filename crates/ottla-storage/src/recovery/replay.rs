@@ -105,7 +105,7 @@ impl<'a> Replay<'a> {
         Fault { offset: self.end_offset, position: self.end_position }
     }
 
-    /// Replays the batches of `segment` from the snapshot's offset on. Checks the CRC of every batch that does not lie completely below
+    /// Replays the batches of `segment` from the snapshot's offset on. Checks the CRC of markers, and of batches that are not wholly below
     /// `durable`. With `index`, also indexes the batches from the last index entry on; existing entries are not added twice.
     pub(super) fn replay_segment(
         &mut self,
@@ -165,7 +165,10 @@ impl<'a> Replay<'a> {
 
     fn is_whole(&self, walk: &mut BatchWalk, found: &LocatedBatch, durable: Offset) -> Result<bool> {
         if found.header.next_offset() <= durable {
-            return Ok(true);
+            // The outcome of a transaction is not in the header, and a corrupt one could commit aborted records.
+            let is_replayed_marker =
+                found.header.attributes.is_control() && found.header.base_offset >= self.snapshot_offset;
+            return Ok(!is_replayed_marker || walk.has_valid_crc(found)?);
         }
         // A batch ended at `durable`, so none can skip that offset. The CRC does not cover the base offset.
         if self.end_offset < durable.min(found.header.base_offset) {

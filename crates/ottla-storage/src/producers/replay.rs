@@ -56,14 +56,26 @@ impl Replay {
         let (disk, from) = (&*environment.disk, self.end_offset);
         let file = segment.file(disk, &environment.segment_cache)?;
         let mut walk = segment.walk_before(disk, &file, from, SCAN_CHUNK)?;
-        while self.end_offset < end
-            && let Some(found) = walk.next()?
-        {
+        let (mut walked_to, mut confirmed_end) = (segment.base_offset(), from);
+        loop {
+            // The CRC of a batch is not read, so only the next batch confirms its offsets.
+            let next = walk.next();
+            if matches!(&next, Ok(Some(Ok(found))) if found.header.base_offset < walked_to) {
+                self.end_offset = confirmed_end;
+                return Err(Error::CorruptBatch { offset: confirmed_end });
+            }
+            if self.end_offset >= end {
+                return Ok(());
+            }
+
+            let Some(found) = next? else { return Ok(()) };
             let found = found?;
             let header = &found.header;
+            (walked_to, confirmed_end) = (header.next_offset(), self.end_offset);
             if self.end_offset == from && header.next_offset() <= from {
                 continue;
             }
+
             let corrupt = Error::CorruptBatch { offset: self.end_offset };
             if header.base_offset < self.end_offset || header.next_offset() > end {
                 return Err(corrupt);
@@ -77,7 +89,6 @@ impl Replay {
             }
             self.on_batch(header, marker);
         }
-        Ok(())
     }
 
     pub(crate) fn on_batch(&mut self, header: &Header, marker: Option<EndTxnMarker>) {

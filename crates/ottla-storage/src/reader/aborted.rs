@@ -2,7 +2,7 @@
 //!
 //! A `.txnindex` from an earlier run is compared with the batch headers before it is believed (`segment/aborted.rs`). That happens when
 //! transactional records need it, from the nearest producer snapshot on, so that neither a start nor a topic without transactions waits
-//! for it.
+//! for it. Behind a corrupt batch nothing confirms the index, so the transactions that end there are unreadable until a repair.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use ottla_base::Offset;
 use super::{Access, LogReader, Read, ReadRequest};
 use crate::LogEnvironment;
 use crate::error::{Error, Result};
-use crate::index::txn::AbortedTxn;
+use crate::index::txn::{self, AbortedTxn};
 use crate::producers::replay::Replay;
 use crate::segment::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
 use crate::segment::{Segment, segments_from};
@@ -47,7 +47,7 @@ impl LogReader {
     /// Returns the aborted transactions that have records in `offsets`, ordered by the offset of their marker. For checks of a log;
     /// whoever passes records on uses [`LogReader::read_with_aborted`].
     ///
-    /// Errors: `InvalidFile` for a damaged index, `Disk`.
+    /// Errors: `InvalidFile` for a damaged index, `CorruptBatch` and `Malformed` for a batch that may hide a marker, `Disk`.
     pub fn aborted_transactions(&self, offsets: Range<Offset>) -> Result<Vec<AbortedTxn>> {
         self.noting_damage(offsets.start, |segments| self.find_aborted(segments, &offsets, true))
     }
@@ -55,7 +55,7 @@ impl LogReader {
     /// A marker follows its transaction's records, so segments are searched from `offsets.start` on until no older transaction is open.
     /// Source: Kafka `LocalLog.collectAbortedTransactions`.
     ///
-    /// Errors: `NotInMemory` if an index needs a check and `may_check` is false, `InvalidFile`, `Disk`.
+    /// Errors: `NotInMemory` if an index needs a check and `may_check` is false, and those of [`LogReader::aborted_transactions`].
     pub(super) fn find_aborted(
         &self,
         segments: &[Arc<Segment>],
@@ -74,7 +74,10 @@ impl LogReader {
                 if !may_check {
                     return Err(Error::NotInMemory);
                 }
-                check_index(environment, segments, segment, offsets.start.max(segment.base_offset())..end)?;
+                if let Some(aborted) = check_index(environment, segments, segment, offsets, end)? {
+                    txn::select(&aborted, offsets, &mut found);
+                    break;
+                }
             }
             if segment.collect_aborted(disk, offsets, &mut found)? {
                 break;
@@ -101,24 +104,35 @@ impl LogReader {
     }
 }
 
-/// Checks the entries of the markers at `markers` in `segment`, which is one of `segments`. Behind a damaged batch only the index knows
-/// which transactions were aborted, so it is believed from there on.
+/// Checks the entries of `segment`, which is one of `segments`, for the markers from `offsets.start` to `markers_end`.
+///
+/// Corruption leaves them unchecked. If all transactions in `offsets` have ended before it, the result is the entries up to there.
 fn check_index(
     environment: &LogEnvironment,
     segments: &[Arc<Segment>],
     segment: &Segment,
-    markers: Range<Offset>,
-) -> Result<()> {
+    offsets: &Range<Offset>,
+    markers_end: Offset,
+) -> Result<Option<Vec<AbortedTxn>>> {
     let disk = &*environment.disk;
-    let mut replay = Replay::from_snapshot(disk, segment.directory(), segments[0].base_offset(), markers.start)?;
-    let start = replay.end_offset.max(segment.base_offset());
-    let end = match replay.advance(environment, segments, markers.end) {
-        Ok(()) => markers.end,
+    let from = offsets.start.max(segment.base_offset());
+    let mut replay = Replay::from_snapshot(disk, segment.directory(), segments[0].base_offset(), from)?;
+    let markers = replay.end_offset.max(segment.base_offset())..markers_end;
+
+    // No batch may end at `markers_end` after a compaction.
+    let replayed = replay.advance(environment, segments, segment.published().end_offset);
+    replay.aborted.retain(|aborted| markers.contains(&aborted.last_offset));
+    match replayed {
+        Ok(()) => {}
         // The file may only be gone because a compaction or a deletion has overtaken the reader.
         Err(Error::Disk(error)) if error.is_not_found() => return Err(error.into()),
-        Err(error) if error.needs_new_copy() => replay.end_offset,
+        Err(error) if !error.needs_new_copy() => return Err(error),
+        Err(_) if replay.end_offset >= markers_end => {}
+        Err(_) if replay.producers.last_stable_offset(replay.end_offset) >= offsets.end => {
+            return Ok(Some(replay.aborted));
+        }
         Err(error) => return Err(error),
-    };
-    replay.aborted.retain(|aborted| aborted.last_offset >= start);
-    segment.correct_aborted(disk, start..end, &replay.aborted)
+    }
+    segment.correct_aborted(disk, markers, &replay.aborted)?;
+    Ok(None)
 }

@@ -1,7 +1,7 @@
 //! Opens the segments of a folder, and rebuilds the indexes that are missing or damaged.
 //!
 //! An index that is half rebuilt looks sound, and one that lacks aborted transactions makes their records pass for committed. So an empty
-//! file [`REBUILDING`] lies beside the segment meanwhile, and a start that finds it begins again.
+//! file [`REBUILDING`] lies beside the segment meanwhile, and a start that finds it begins again. It stays if the rebuild meets corruption.
 
 use std::sync::Arc;
 
@@ -84,17 +84,28 @@ impl Recovery<'_> {
         segment.truncate_indexes(self.disk(), segment.base_offset())?;
         let (from, epochs) = (segments[0].base_offset(), Some(LeaderEpochs::default()));
         let mut replay = self.start_replay(folder, segment.base_offset(), from, epochs)?;
+        let mut is_complete = true;
         for older in segments_from(older, replay.snapshot_offset()) {
-            replay.replay_segment(older, false, Offset::MAX)?;
+            is_complete &= replay.replay_segment(older, false, Offset::MAX)?.is_none();
+        }
+        if !is_complete {
+            // The transactions that were open at its start are unknown, so its file gets no entry.
+            segment.mark_aborted_incomplete(self.disk())?;
         }
         if replay.replay_segment(segment, true, Offset::MAX)?.is_some() {
             // Newer records may lie behind the damage, so retention must not trust the timestamps before it.
             segment.forget_largest_timestamp();
+            segment.mark_aborted_incomplete(self.disk())?;
+            is_complete = false;
         }
+
         segment.write_indexes(self.disk(), true)?;
         segment.sync_indexes(self.disk())?;
         self.disk().sync_dir(self.directory)?;
-        // If a crash brings the file back, the next start only does this work again.
-        Ok(self.disk().remove_file(&segment.path(REBUILDING))?)
+        if is_complete {
+            // If a crash brings the file back, the next start only does this work again.
+            self.disk().remove_file(&segment.path(REBUILDING))?;
+        }
+        Ok(())
     }
 }

@@ -164,12 +164,19 @@ impl<'a> Replay<'a> {
     }
 
     fn is_whole(&self, walk: &mut BatchWalk, found: &LocatedBatch, durable: Offset) -> Result<bool> {
+        // A corrupt offset can make a batch end at `durable`. The durable batches behind it would then be cut off like a torn write.
+        let is_skipped = |next: Header| self.end_offset < next.base_offset && next.base_offset < durable;
+        if found.header.next_offset() == durable && walk.peek()?.is_some_and(is_skipped) {
+            return Ok(false);
+        }
+
         if found.header.next_offset() <= durable {
             // The outcome of a transaction is not in the header, and a corrupt one could commit aborted records.
             let is_replayed_marker =
                 found.header.attributes.is_control() && found.header.base_offset >= self.snapshot_offset;
             return Ok(!is_replayed_marker || walk.has_valid_crc(found)?);
         }
+
         // A batch ended at `durable`, so none can skip that offset. The CRC does not cover the base offset.
         if self.end_offset < durable.min(found.header.base_offset) {
             return Ok(false);

@@ -8,7 +8,7 @@ use std::ops::Range;
 use ottla_base::Offset;
 
 use super::Segment;
-use super::indexes::Aborted;
+use super::indexes::{Aborted, TxnCheck};
 use crate::disk::{self, Disk, Open, file_len};
 use crate::error::{Error, Result};
 use crate::formats::file_names::{REBUILDING, TXN_INDEX};
@@ -22,14 +22,24 @@ impl Segment {
     pub(crate) fn index_aborted(&self, disk: &dyn Disk, aborted: AbortedTxn) -> disk::Result<()> {
         let mut indexes = self.indexes.lock();
         let listed = indexes.aborted;
-        if listed.last_offset.is_none_or(|last_offset| last_offset < aborted.last_offset) {
+        // A file that lacks entries gets no later ones: a salvage takes an unlisted transaction before the last entry for committed.
+        if !indexes.txn_check.needs_rebuild && listed.last_offset.is_none_or(|last| last < aborted.last_offset) {
             txn::append(disk, &self.path(TXN_INDEX), listed.count, aborted)?;
             indexes.aborted = Aborted { count: listed.count + 1, last_offset: Some(aborted.last_offset) };
             indexes.is_dirty = true;
-            if let Some(corrected) = &mut indexes.txn_check.corrected {
-                corrected.push(aborted);
-            }
         }
+        if let Some(corrected) = &mut indexes.txn_check.corrected
+            && corrected.last().is_none_or(|last| last.last_offset < aborted.last_offset)
+        {
+            corrected.push(aborted);
+        }
+        Ok(())
+    }
+
+    /// Notes that corruption has kept a rebuild from finding all entries. Errors: `Disk`.
+    pub(crate) fn mark_aborted_incomplete(&self, disk: &dyn Disk) -> disk::Result<()> {
+        let corrected = Some(txn::read(disk, &self.path(TXN_INDEX))?);
+        self.indexes.lock().txn_check = TxnCheck { checked_from: Offset::MAX, corrected, needs_rebuild: true };
         Ok(())
     }
 

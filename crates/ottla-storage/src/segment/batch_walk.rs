@@ -74,6 +74,13 @@ impl BatchWalk {
         }))
     }
 
+    /// Reads the header of the next batch without moving on; `None` if there is no valid one.
+    pub(crate) fn peek(&mut self) -> disk::Result<Option<Header>> {
+        let Some(Ok(found)) = self.next()? else { return Ok(None) };
+        self.back_to(&found);
+        Ok(Some(found.header))
+    }
+
     /// Moves the walk back to `batch`, so that the next call of [`BatchWalk::next`] returns it again.
     pub(crate) fn back_to(&mut self, batch: &LocatedBatch) {
         self.position = batch.position;

@@ -41,6 +41,16 @@ pub(super) struct TxnCheck {
     pub(super) needs_rebuild: bool,
 }
 
+impl TxnCheck {
+    /// Forgets the markers from `end_offset` on.
+    pub(super) fn truncate(&mut self, end_offset: Offset) {
+        self.checked_from = self.checked_from.min(end_offset);
+        if let Some(corrected) = &mut self.corrected {
+            corrected.retain(|entry| entry.last_offset < end_offset);
+        }
+    }
+}
+
 impl From<Offset> for TxnCheck {
     fn from(checked_from: Offset) -> TxnCheck {
         TxnCheck { checked_from, corrected: None, needs_rebuild: false }

@@ -414,7 +414,7 @@ impl Segment {
         }
         txn::truncate(disk, &path, kept.count)?;
         indexes.aborted = kept;
-        indexes.txn_check.checked_from = indexes.txn_check.checked_from.min(end_offset);
+        indexes.txn_check.truncate(end_offset);
         Ok(())
     }
 

@@ -1,10 +1,12 @@
 //! Indexes that are short, missing or wrong, and look valid. Nothing is deleted, hidden or shown on their word.
 
-use ottla_base::{LeaderEpoch, Offset, Timestamp};
+use ottla_base::{LeaderEpoch, Offset, ProducerId, Timestamp};
+use ottla_records::Header;
 use ottla_records::TransactionResult::{Abort, Commit};
 
 use super::fixture::*;
 use crate::disk::{Disk, Open};
+use crate::index::txn;
 use crate::{AbortedTxn, Access, Error, Log, LogConfig, LogOpenOptions, ReadRequest, RecoveryReport};
 
 const TIME_INDEX: &str = "00000000000000000000.timeindex";
@@ -153,6 +155,95 @@ fn a_missing_transaction_index_shows_no_aborted_record_and_is_rebuilt() {
             assert_eq!(fixture.read_file(&name), sound.read_file(&name));
         }
     }
+}
+
+/// The aborted transactions that come with the batch at `from`; `None` if the read meets corruption.
+fn aborted_at(log: &Log, from: i64) -> Option<Vec<ProducerId>> {
+    match log.reader().verifying().read_with_aborted(request(from, Access::Copy)) {
+        Ok((_, aborted)) => Some(aborted.iter().map(|aborted| aborted.producer_id).collect()),
+        Err(error) if error.is_damage() => None,
+        Err(error) => panic!("{error}"),
+    }
+}
+
+/// Flips a bit in the batch at `offset`, at `position` or, if that is negative, that far before its end.
+fn flip(fixture: &Fixture, log: &Log, offset: i64, position: i64, mask: u8) {
+    let base_offset = [9, 5, 0].into_iter().find(|base_offset| *base_offset <= offset).unwrap();
+    let len = |from| log.reader().read(request(from, Access::Copy)).unwrap().bytes.len() as i64;
+    let position = (base_offset..offset).map(len).sum::<i64>() + position.rem_euclid(len(offset));
+    fixture.disk.rot(&fixture.path(&format!("{base_offset:020}.log")), position as u64, mask).unwrap();
+}
+
+/// The place of a marker's outcome, from its end.
+const OUTCOME: i64 = -9;
+
+#[test]
+fn a_corrupt_batch_and_a_lost_index_together_show_no_aborted_record() {
+    let sound = with_transactions().1;
+    // The base offset, the magic byte, the last offset delta, and the outcome.
+    let flips = [(7, 1), (7, 2), (7, 3), (7, 4), (7, 6), (16, 4), (26, 1), (26, 2), (26, 3), (OUTCOME, 1)];
+    let losses: [&[&str]; 4] = [&[], &[".txnindex"], &["index"], &["index", "5.snapshot", "9.snapshot"]];
+    for (offset, (position, mask)) in (0..13).flat_map(|offset| flips.map(|flip| (offset, flip))) {
+        for lost in losses {
+            let fixture = with_transactions().0;
+            flip(&fixture, &sound, offset, position, mask);
+            for name in fixture.names().into_iter().filter(|name| lost.iter().any(|suffix| name.ends_with(suffix))) {
+                fixture.disk.remove_file(&fixture.path(&name)).unwrap();
+            }
+
+            let (mut log, report) = fixture.open_with(LogOpenOptions { was_clean: true, ..fixture.open_options(13) });
+            assert_eq!(report.cut, None, "offset {offset}, byte {position}, mask {mask}");
+            let stable = log.last_stable_offset(log.log_end_offset());
+            for from in [0, 2, 3, 5, 9, 10].into_iter().filter(|from| *from < stable.0 && *from != offset) {
+                let found = aborted_at(&log, from);
+                let case = format!("offset {offset}, byte {position}, mask {mask}, without {lost:?}, read at {from}");
+                let is_aborted = |aborted: Vec<ProducerId>| aborted.contains(&producer_at(&sound, from));
+                assert!(found.is_none() || found.map(is_aborted) == aborted_at(&sound, from).map(is_aborted), "{case}");
+            }
+        }
+    }
+}
+
+fn producer_at(log: &Log, from: i64) -> ProducerId {
+    Header::read(&log.reader().read(request(from, Access::Copy)).unwrap().bytes).unwrap().producer_id
+}
+
+#[test]
+fn transactions_that_end_before_a_corrupt_marker_stay_readable() {
+    let (fixture, sound) = with_transactions();
+    flip(&fixture, &sound, 8, OUTCOME, 1);
+    let log = fixture.reopen();
+    let [first, second] = [1, 2].map(ProducerId);
+    let expected = [Some(vec![]), Some(vec![first]), Some(vec![first, second]), None, Some(vec![first])];
+    assert_eq!([0, 2, 3, 5, 9].map(|from| aborted_at(&log, from)), expected);
+}
+
+#[test]
+fn an_index_whose_rebuild_meets_corruption_gets_no_later_entry_until_the_repair() {
+    let (fixture, sound) = (with_transactions().0, with_transactions().1);
+    let flip_marker = || flip(&fixture, &sound, 11, OUTCOME, 1);
+    flip_marker();
+    fixture.disk.remove_file(&fixture.path("00000000000000000009.index")).unwrap();
+    let mut log = fixture.reopen();
+    for batch in [transactional(4, 0, &["x"]), marker(4, Abort)] {
+        log.append(&batch, LeaderEpoch(0), NOW).unwrap();
+    }
+    assert_eq!([9, 13].map(|from| aborted_at(&log, from)), [None, Some(vec![ProducerId(4)])]);
+    assert!(fixture.read_file("00000000000000000009.txnindex").is_empty());
+
+    flip_marker();
+    assert_eq!(aborted_at(&log, 9), Some(vec![ProducerId(1)]));
+    log.close().unwrap();
+    fixture.reopen();
+    assert_eq!(fixture.read_file("00000000000000000009.txnindex").len(), 2 * txn::ENTRY_LEN);
+}
+
+#[test]
+fn recovery_does_not_believe_the_outcome_in_a_corrupt_marker() {
+    let (fixture, sound) = with_transactions();
+    flip(&fixture, &sound, 12, OUTCOME, 1);
+    fixture.disk.remove_file(&fixture.path("00000000000000000013.snapshot")).unwrap();
+    assert_eq!(fixture.recover(13).1.corrupt_at, Some(Offset(12)));
 }
 
 #[test]

@@ -145,9 +145,14 @@ impl SetAside {
 
 /// Any follower that was away for long has such records, and the bucket almost always has them too. So they are no health problem yet.
 pub(crate) fn awaits_bucket(disk: &dyn Disk, path: &Path) -> bool {
-    let reason = disk::read_file(disk, &path.join(REASON), 256).unwrap_or_default().unwrap_or_default();
-    reason.trim_ascii() == SetAsideReason::Evicted.to_string().as_bytes()
+    read_reason(disk, path) == SetAsideReason::Evicted.to_string()
         && disk.entry(&path.join(UNVERIFIED)).is_ok_and(|entry| entry.is_some())
+}
+
+/// The text in the file [`REASON`] of the directory at `path`; empty if it cannot be read.
+fn read_reason(disk: &dyn Disk, path: &Path) -> String {
+    let bytes = disk::read_file(disk, &path.join(REASON), 256).unwrap_or_default().unwrap_or_default();
+    String::from_utf8_lossy(bytes.trim_ascii()).into_owned()
 }
 
 /// The batches of a file that have a valid CRC, whatever lies between them.

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::{Entropy, Offset, TopicId, TopicPartition};
 
-use super::REASON;
+use super::{REASON, read_reason};
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::partition_metadata::{self, PartitionMetadata};
@@ -158,8 +158,8 @@ pub(super) fn is_forgotten(disk: &dyn Disk, path: &Path) -> bool {
 }
 
 pub(super) fn has_reason(disk: &dyn Disk, path: &Path, reasons: &[StrayReason]) -> bool {
-    let reason = read_file(disk, &path.join(REASON), 256).unwrap_or_default().unwrap_or_default();
-    reasons.iter().any(|it| reason.trim_ascii() == it.text().as_bytes())
+    let reason = read_reason(disk, path);
+    reasons.iter().any(|it| reason == it.text())
 }
 
 /// The log start offset of the set-aside replica at `path`; zero if it is not known.

@@ -37,8 +37,9 @@ pub(super) fn problem(context: &Context) -> Option<String> {
     let names = Vec::from_iter(doubted.iter().map(|replica| replica.topic_partition()));
     (!names.is_empty()).then(|| {
         format!(
-            "{FORGOTTEN_RECORDS} {} that the metadata has forgotten, so their consumers wait: check bucket.url, and follow \
-             `ottla backup status` before you resume deletion",
+            "{FORGOTTEN_RECORDS} {} that the metadata has forgotten, so their consumers wait: check bucket.url, and run \
+             `ottla backup attach --take-over`; if they still wait, save the records of the kept point with `ottla topic restore \
+             TOPIC --point N --as NAME` before you resume deletion",
             first_few(&names)
         )
     })

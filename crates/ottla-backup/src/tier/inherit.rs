@@ -29,6 +29,8 @@ struct Histories {
     own: Contents,
     /// The ends of the histories that may continue it, the oldest first.
     later: Vec<Contents>,
+    /// Without either, the newest root if a rebuild may have lost track of it. It only counts for partitions without a log start.
+    unknown: Option<Contents>,
 }
 
 /// The contents of the handover with `number`: the archives of the cluster's tiered partitions, in the bucket whose `newest` root that
@@ -39,9 +41,10 @@ pub(crate) async fn inherit(
     newest: Option<&Root>,
     number: u64,
 ) -> Result<Contents> {
-    let Histories { mut own, later } = Histories::find(context, image, newest).await?;
+    let Histories { mut own, later, unknown } = Histories::find(context, image, newest).await?;
     own.archives.retain(|key, archive| archive.tier.is_some() && image.partition(key.0, key.1).is_some());
-    let archives = later.iter().flat_map(|contents| &contents.archives);
+    let forgotten = if later.is_empty() { unknown.as_slice() } else { &later };
+    let archives = forgotten.iter().flat_map(|contents| &contents.archives);
     let tiered_later = BTreeSet::from_iter(archives.filter(|(_, it)| it.tier.is_some()).map(|(key, _)| *key));
     if tiered_later.is_empty() && !image.topics.iter().any(|topic| topic.is_tiered()) {
         return Ok(Contents::default());
@@ -63,7 +66,8 @@ pub(crate) async fn inherit(
             if recorded >= Some(local_start) || own.archives.get(&key).is_some_and(|it| it.reaches(local_start)) {
                 continue;
             }
-            match later_archive(context, &later, (key, &name), local_start, recorded.is_some()).await? {
+            let roots = if recorded.is_some() { &later } else { forgotten };
+            match later_archive(context, roots, (key, &name), local_start, recorded.is_some()).await? {
                 Some(archive) if recorded.is_none() && archive.offsets.start >= local_start => {}
                 Some(archive) => {
                     let empty = Archive::empty(local_start, number, context.parts.clock.wall());
@@ -76,8 +80,8 @@ pub(crate) async fn inherit(
     }
     if !lacking.is_empty() {
         return Err(Error::Rejected(format!(
-            "{} lacks evicted records of {}: copy all objects of the former bucket there, or give those records up with `ottla topic \
-             delete-records`",
+            "{} lacks evicted records of {}: copy all objects of the former bucket there, or save the older ones with `ottla topic \
+             restore TOPIC --as NAME` and give up the rest with `ottla topic delete-records`",
             context.bucket()?.url,
             first_few(&lacking)
         )));
@@ -124,9 +128,21 @@ impl Histories {
 
         // Another cluster that was restored from this one has the same partitions, but other records behind its point.
         later.retain(|root| Some(root.summary.cluster_id) == image.cluster_id);
-        let later = later.into_iter().map(|root| root.contents).collect();
-        Ok(Histories { own: own.map(|root| root.contents).unwrap_or_default(), later })
+        let is_unknown = own.is_none() && later.is_empty() && may_have_lost_track(context, image, newest);
+        Ok(Histories {
+            own: own.map(|root| root.contents).unwrap_or_default(),
+            later: later.into_iter().map(|root| root.contents).collect(),
+            unknown: is_unknown.then(|| newest.contents.clone()),
+        })
     }
+}
+
+/// True if a rebuild has changed the cluster id, or the cluster has since written to a wrong bucket, and no copy can have written `newest`.
+fn may_have_lost_track(context: &Context, image: &Image, newest: &Root) -> bool {
+    let has_one_history = newest.catalog.last_handover <= 1;
+    let is_own_and_earlier = Some(newest.summary.cluster_id) == image.cluster_id
+        && image.backup.newest_point_at > Some(newest.summary.timestamp);
+    context.parts.config.live().get().storage.deletion_paused && (has_one_history || is_own_and_earlier)
 }
 
 /// `None` if the root is missing or corrupt.

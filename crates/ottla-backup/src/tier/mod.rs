@@ -81,6 +81,7 @@ pub(crate) fn problems(context: &Context) -> Vec<String> {
         context.tiers.cache.failure().map(|cause| format!("consumers of tiered topics wait for the bucket: {cause}")),
     );
     problems.extend(forgotten::problem(context));
+    problems.extend(ignored_configs(context));
     if context.tiering().is_enabled && !context.tiering().is_allowed {
         problems.push(
             "tiering is enabled, but this broker evicts nothing: set remote.log.storage.system.enable=true".to_owned(),
@@ -109,6 +110,20 @@ pub(crate) fn problems(context: &Context) -> Vec<String> {
         ));
     }
     problems
+}
+
+/// Tiered topics reject these configs, but not while the metadata has forgotten that they are tiered. The coordinator reports them.
+fn ignored_configs(context: &Context) -> Vec<String> {
+    let image = context.image();
+    let tiered = image.topics.iter().filter(|topic| topic.is_tiered() && context.is_coordinator());
+    let problems = tiered.filter_map(|topic| {
+        let (name, config) = (&topic.name, context.settings_of(topic).obstacle_to_tiering()?);
+        Some(format!(
+            "{name} has {config}, which needs all records on the brokers' disks, but some are only in the bucket: change that config \
+             with `ottla topic alter {name}`"
+        ))
+    });
+    problems.collect()
 }
 
 /// For each tiered topic, the bytes that are only in the bucket, of the partitions that this broker leads.

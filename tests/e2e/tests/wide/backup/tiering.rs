@@ -81,6 +81,18 @@ fn first_fetch(node: &Broker) -> Result<i16> {
     Ok(response.responses[0].partitions[0].error_code)
 }
 
+/// Stops `node`, deletes the files `lost` from its log directory, and rebuilds its metadata.
+fn rebuild(node: &mut Broker, lost: &str) -> Result<()> {
+    node.stop()?;
+    let commands = format!("rm -r {lost} && ottla quorum rebuild --override log.dirs=$PWD --single-node --yes");
+    crate::manual::run(node.data_dir(), &[], &commands).expect("the metadata is rebuilt");
+    Ok(())
+}
+
+fn newest_point(broker: &str) -> u64 {
+    json(broker, "backup now")["number"].as_u64().expect("a point has a number")
+}
+
 fn chunks_in(bucket: &Path) -> usize {
     std::fs::read_dir(bucket.join("data")).expect("the bucket has objects").count()
 }
@@ -174,17 +186,17 @@ fn a_missing_object_is_a_retriable_error_and_a_problem_until_it_is_back() -> Res
 fn metadata_that_is_lost_learns_of_the_evicted_records_from_the_bucket() -> Result<()> {
     let bucket = tempfile::tempdir()?;
     let (mut node, before) = node_with_events(bucket.path())?;
-    node.stop()?;
-    let data = node.data_dir().display().to_string();
-    std::fs::remove_dir_all(node.data_dir().join("__cluster_metadata-0"))?;
-    let rebuild = format!("ottla quorum rebuild --override log.dirs={data} --single-node --yes");
-    crate::manual::run(Path::new("."), &[], &rebuild).expect("the metadata is rebuilt");
+    let last_point = newest_point(&node.bootstrap());
+    rebuild(&mut node, "__cluster_metadata-0")?;
 
-    // At first the bucket is not mounted either.
+    // At first the bucket is not mounted either, for so long that the point numbers pass the real ones.
     let (objects, elsewhere) = (bucket.path().display().to_string(), tempfile::tempdir()?);
-    for commands in ["mv $BUCKET whole", "rm -rf $BUCKET && mv whole $BUCKET"] {
+    for commands in ["mv $BUCKET whole && mkdir $BUCKET", "rm -rf $BUCKET && mv whole $BUCKET"] {
         crate::manual::run(elsewhere.path(), &[("BUCKET", &objects)], commands).expect(commands);
         node.start()?;
+        if commands.contains("mkdir") {
+            wait::until("it has more points", || (newest_point(&node.bootstrap()) > last_point + 10).then_some(()));
+        }
         assert_eq!(first_fetch(&node)?, ErrorCode::KafkaStorageError.code(), "no consumer may skip the records");
         assert!(failure(&node.bootstrap(), "cluster resume-deletion --yes").contains("the metadata has forgotten"));
         node.stop()?;
@@ -196,6 +208,22 @@ fn metadata_that_is_lost_learns_of_the_evicted_records_from_the_bucket() -> Resu
     ottla(broker, "backup attach --take-over", "");
     ottla(broker, "backup now", "");
     assert_eq!(records(broker, "events", "%o %T %s"), before);
+    Ok(())
+}
+
+#[test]
+fn a_node_with_a_new_cluster_id_finds_its_evicted_records_and_reports_configs_that_they_rule_out() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let (mut node, before) = node_with_events(bucket.path())?;
+    rebuild(&mut node, "__cluster_metadata-0 meta.properties")?;
+    node.start()?;
+
+    let broker = &node.bootstrap();
+    ottla(broker, "topic alter events --set cleanup.policy=compact", "");
+    ottla(broker, "backup attach --take-over", "");
+    ottla(broker, "backup now", "");
+    assert_eq!(records(broker, "events", "%o %T %s"), before);
+    assert!(failure(broker, "backup status").contains("events has cleanup.policy=compact"));
     Ok(())
 }
 

@@ -74,7 +74,7 @@ impl LogReader {
                 if !may_check {
                     return Err(Error::NotInMemory);
                 }
-                if let Some(aborted) = check_index(environment, segments, segment, offsets, end)? {
+                if let Some(aborted) = check_index(environment, segments, segment, offsets.clone(), end)? {
                     txn::select(&aborted, offsets, &mut found);
                     break;
                 }
@@ -111,7 +111,7 @@ fn check_index(
     environment: &LogEnvironment,
     segments: &[Arc<Segment>],
     segment: &Segment,
-    offsets: &Range<Offset>,
+    offsets: Range<Offset>,
     markers_end: Offset,
 ) -> Result<Option<Vec<AbortedTxn>>> {
     let disk = &*environment.disk;
@@ -128,6 +128,10 @@ fn check_index(
         Err(Error::Disk(error)) if error.is_not_found() => return Err(error.into()),
         Err(error) if !error.needs_new_copy() => return Err(error),
         Err(_) if replay.end_offset >= markers_end => {}
+        // The snapshot may lie within the offsets of an empty batch that a salvage has written.
+        Err(_) if replay.end_offset == markers.start && markers.start > segment.base_offset() => {
+            return check_index(environment, segments, segment, segment.base_offset()..offsets.end, markers_end);
+        }
         Err(_) if replay.producers.last_stable_offset(replay.end_offset) >= offsets.end => {
             return Ok(Some(replay.aborted));
         }

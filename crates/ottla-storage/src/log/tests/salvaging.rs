@@ -141,3 +141,23 @@ fn a_transaction_stays_aborted_without_its_marker() {
     assert_eq!(salvage(&fixture.disk).lost.pop(), Some(Offset(1)..Offset(2)));
     assert_eq!(aborted(&open(&fixture, true, Redundancy::None)), before);
 }
+
+#[test]
+fn transactions_are_readable_behind_a_snapshot_whose_neighbours_were_lost() {
+    let fixture = Fixture::new();
+    let mut log = fixture.create();
+    append_numbers(&mut log, 2);
+    log.close().unwrap();
+    append_numbers(&mut log, 1);
+    log.append(&transactional(7, 0, &["x"]), LeaderEpoch(0), NOW).unwrap();
+    log.append(&marker(7, TransactionResult::Abort), LeaderEpoch(0), NOW).unwrap();
+    append_numbers(&mut log, 3);
+    log.close().unwrap();
+
+    [2, 3].into_iter().for_each(|batches| flip(&fixture, FIRST, batches * BATCH_LEN - 2, 1));
+    assert_eq!(salvage(&fixture.disk).lost.pop(), Some(Offset(1)..Offset(3)));
+    // The first start rebuilds the index, and the second has to check it.
+    open(&fixture, true, Redundancy::None).close().unwrap();
+    let reader = open(&fixture, true, Redundancy::None).reader();
+    assert_eq!(reader.aborted_transactions(Offset(3)..Offset(RECORDS)).unwrap().len(), 1);
+}

@@ -81,7 +81,7 @@ pub(crate) async fn inherit(
     if !lacking.is_empty() {
         return Err(Error::Rejected(format!(
             "{} lacks evicted records of {}: copy all objects of the former bucket there, or save the older ones with `ottla topic \
-             restore TOPIC --as NAME` and give up the rest with `ottla topic delete-records`",
+             restore TOPIC --as NAME` and delete the rest with `ottla topic delete-records`",
             context.bucket()?.url,
             first_few(&lacking)
         )));

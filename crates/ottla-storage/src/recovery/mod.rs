@@ -45,7 +45,7 @@ use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::{log_start_marker, partition_metadata};
 use crate::log::epochs::LeaderEpochs;
 use crate::log::{DirtyFiles, Head, LogOpenOptions};
-use crate::producers::{self, Producers, snapshot_file};
+use crate::producers::{Producers, snapshot_file};
 use crate::segment::{Published, Segment, segments_from};
 use crate::{Condition, LogConfig, Reason};
 
@@ -368,20 +368,9 @@ impl Recovery<'_> {
         let is_snapshot_ahead = fault.is_some() && replay.snapshot_offset() > end_offset;
         let mut restored = self.finish(segments, replay, log_start_offset, end_offset, durable_offset, dirty_files);
         if is_snapshot_ahead {
-            restored.producers = self.producers_at(&restored.segments, end_offset)?;
+            restored.producers = replay::producers_at(self.environment, &restored.segments, end_offset)?;
         }
         Ok((restored, recovered))
-    }
-
-    /// The producers' state where a corrupt log ends. In a later snapshot, transactions have ended whose markers cannot be read.
-    fn producers_at(&self, segments: &[Arc<Segment>], end_offset: Offset) -> Result<Producers> {
-        let first = segments[0].base_offset();
-        let mut replay = producers::replay::Replay::from_snapshot(self.disk(), self.directory, first, end_offset)?;
-        match replay.advance(self.environment, segments, end_offset) {
-            Err(error) if !error.needs_new_copy() => Err(error),
-            // Readers meet earlier corruption too, when they check the transaction index.
-            _ => Ok(replay.producers),
-        }
     }
 
     /// Finds and publishes the end offset of the last segment after a clean stop; `None` if its file is damaged.

@@ -13,7 +13,7 @@ use crate::disk::File;
 use crate::environment::LogEnvironment;
 use crate::error::Result;
 use crate::log::epochs::LeaderEpochs;
-use crate::producers::Producers;
+use crate::producers::{self, Producers};
 use crate::segment::Segment;
 use crate::segment::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
 
@@ -221,6 +221,17 @@ impl<'a> Replay<'a> {
             bytes_since_snapshot: self.bytes_since_snapshot,
         };
         (replayed, self.epochs, self.epochs_on_file)
+    }
+}
+
+/// The producers' state where a corrupt log ends. In a later snapshot, transactions have ended whose markers cannot be read.
+pub(super) fn producers_at(environment: &LogEnvironment, segments: &[Arc<Segment>], end: Offset) -> Result<Producers> {
+    let (directory, first) = (segments[0].directory(), segments[0].base_offset());
+    let mut replay = producers::replay::Replay::from_snapshot(&*environment.disk, directory, first, end)?;
+    match replay.advance(environment, segments, end) {
+        Err(error) if !error.needs_new_copy() => Err(error),
+        // Readers meet earlier corruption too, when they check the transaction index.
+        _ => Ok(replay.producers),
     }
 }
 

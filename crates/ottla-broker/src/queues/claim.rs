@@ -212,13 +212,19 @@ impl Claim {
     }
 
     /// Starts the locks, unless `session` has ended. The grant must be durable.
-    pub(super) fn deliver(mut self, session: &ShareSession) -> Delivery {
+    ///
+    /// Errors: NOT_LEADER_OR_FOLLOWER if the queue has ended since. The next leader has the grant, and only a repeat gets it.
+    pub(super) fn deliver(mut self, session: &ShareSession) -> Result<Delivery, Failure> {
         // A session ends before it releases its records under the queue's lock, so it misses none.
         let delivered = self.with_queue(|queue, now| {
             let deliver = |offsets: &Range<Offset>| queue.deliver(self.ticket, offsets.clone(), now);
             (!session.has_ended()).then(|| joined(self.reserved.iter().flat_map(deliver)))
         });
-        let Some(acquired) = delivered.flatten() else { return Delivery::default() };
+        if delivered.is_none() && self.record_count > 0 {
+            return Err(ErrorCode::NotLeaderOrFollower.into());
+        }
+        let Some(acquired) = delivered.flatten() else { return Ok(Delivery::default()) };
+
         if let Some(Suspicion::Abandoned(offset)) = self.suspicion {
             session.isolate(self.leader.id(), offset);
         }
@@ -228,7 +234,7 @@ impl Claim {
             self.leader.write().request();
         }
         self.leader.partition.count_delivery(self.batches.len(), self.record_count);
-        (std::mem::take(&mut self.batches).freeze(), acquired)
+        Ok((std::mem::take(&mut self.batches).freeze(), acquired))
     }
 
     fn with_queue<R>(&self, work: impl FnOnce(&mut Queue, Now) -> R) -> Option<R> {
@@ -422,11 +428,7 @@ impl Claim {
 impl Drop for Claim {
     fn drop(&mut self) {
         if !self.reserved.is_empty() {
-            let reserved = std::mem::take(&mut self.reserved);
-            self.with_queue(|queue, now| {
-                reserved.into_iter().for_each(|offsets| queue.revoke(self.ticket, offsets, now))
-            });
-            self.leader.write().request();
+            self.leader.revoke(&self.group_id, self.ticket, std::mem::take(&mut self.reserved));
         }
     }
 }

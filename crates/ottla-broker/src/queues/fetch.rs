@@ -157,7 +157,7 @@ impl Fetched {
                     return Ok(Delivery::default());
                 }
             }
-            Ok(claim.deliver(session))
+            claim.deliver(session)
         };
         let deliveries = self.claims.into_iter().map(move |(claim, _)| (claim.partition_id(), deliver(claim)));
         let deliveries = deliveries.filter(|(_, result)| !matches!(result, Ok((_, acquired)) if acquired.is_empty()));

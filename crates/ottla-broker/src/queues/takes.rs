@@ -25,7 +25,7 @@ use super::leader::{LeaderQueues, Waiter, Write};
 use super::{Acknowledged, FetchTerms, Fetched, Queues, ShareSession, fetch, find, policy_of, settings_of, wait_max};
 use crate::error::Failure;
 
-/// The time for which a take waits for queues that are loading, before it goes on with the others.
+/// The time for which a take waits for queues that are loading or writing a revocation, before it goes on with the others.
 const LOAD_WAIT: Duration = Duration::from_secs(1);
 
 /// The error of a repeat whose take may hold jobs that cannot be seen yet. Clients retry after it.
@@ -56,7 +56,7 @@ pub async fn serve_take(host: &Arc<Queues>, rights: &Rights, mut take: Take) -> 
 
     let mut deliveries = Deliveries::new();
     let leaders = take.find_leaders(host, rights, &mut deliveries).await;
-    let held = if take.call.is_repeatable { take.find_held(&leaders, &mut deliveries) } else { Vec::new() };
+    let held = if take.call.is_repeatable { take.find_held(&leaders, &mut deliveries).await } else { Vec::new() };
     let ids = BTreeSet::from_iter(leaders.iter().map(|leader| leader.id()));
     let rotation = leaders.iter().map(|leader| leader.writes_begun() as usize).sum();
     let session =
@@ -198,7 +198,7 @@ impl Take {
     }
 
     /// The jobs that the take holds.
-    fn find_held(
+    async fn find_held(
         &self,
         leaders: &[Arc<LeaderQueues>],
         failures: &mut Deliveries,
@@ -213,6 +213,13 @@ impl Take {
                 }
                 _ => (),
             }
+        }
+
+        // An earlier request of the take may have been cut off between its grant and its response.
+        let deadline = timer::now() + LOAD_WAIT;
+        for leader in leaders {
+            let written = leader.write_of_revocations().confirmed(deadline).await;
+            failures.extend(written.err().map(|code| (leader.id(), Err(code.into()))));
         }
         found
     }

@@ -10,6 +10,7 @@ mod registry;
 mod schema_validation;
 mod share_groups;
 mod streams;
+mod takes;
 mod telemetry;
 mod transaction_coordinator;
 mod transaction_partition;

@@ -9,6 +9,7 @@ mod progress;
 mod waiter;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -17,7 +18,7 @@ use ottla_coordinator::PartitionId;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::queue::QueueStatus;
-use ottla_queue::{Change, PartitionQueues, Policy, Queue};
+use ottla_queue::{Change, PartitionQueues, Policy, Queue, Ticket};
 use ottla_replica::{Isolation, Partition};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
@@ -68,6 +69,8 @@ struct State {
     alarm: Alarm,
     last_ticket: u64,
     writes_begun: u64,
+    /// The number of the write that has the last revocation.
+    revoked_in: u64,
     rewinds: Rewinds,
     /// The offset from which retention keeps the log; `None` until it is known, while retention keeps everything.
     retained_from: Option<Offset>,
@@ -162,6 +165,18 @@ impl LeaderQueues {
         Some(result)
     }
 
+    /// Makes the `claimed` records of the fetch with `ticket` ready again, and has that written.
+    pub(super) fn revoke(&self, group_id: &str, ticket: Ticket, claimed: Vec<Range<Offset>>) {
+        let State { queues, wait_lists, alarm, writes_begun, revoked_in, .. } = &mut *self.state.lock();
+        let Some(queue) = queues.as_mut().and_then(|queues| queues.get_mut(group_id)) else { return };
+        let now = self.now();
+        claimed.into_iter().for_each(|offsets| queue.revoke(ticket, offsets, now));
+        self.on_changed(queue, wait_lists.get(group_id), alarm, now);
+
+        *revoked_in = *writes_begun + 1;
+        self.write_notify.notify_one();
+    }
+
     /// Runs `work`, which may move a group's queue back as far as `offset`, or create it there. With [`Offset::MAX`] it
     /// does neither.
     pub(super) fn rewind<R>(
@@ -250,6 +265,11 @@ impl LeaderQueues {
         let state = self.state.lock();
         let has_changes = state.queues.as_ref().is_none_or(PartitionQueues::has_changes);
         Write { leader: self.clone(), number: state.writes_begun + u64::from(has_changes) }
+    }
+
+    /// The write of all revocations so far. Until it is durable, the next leader may find their records held.
+    pub(super) fn write_of_revocations(self: &Arc<Self>) -> Write {
+        Write { leader: self.clone(), number: self.state.lock().revoked_in }
     }
 
     /// The number of writes that have begun.

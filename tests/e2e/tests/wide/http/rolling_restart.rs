@@ -66,7 +66,7 @@ fn each_ordered_job_with_one_attempt_runs_exactly_once() -> Result<()> {
 /// Runs all jobs, but finishes no more than are `allowed`.
 fn work(balancer: &Balancer, allowed: &AtomicUsize, finished: &AtomicUsize) -> Result<()> {
     let (mut running, mut busy_keys, mut next_of_key) = (Vec::<Value>::new(), BTreeSet::new(), BTreeMap::new());
-    let mut takes = 0;
+    let (mut takes, mut progressed_at) = (0, wait::now());
     while finished.load(Ordering::Relaxed) < JOBS {
         takes += 1;
         let max = RUNNING - running.len();
@@ -83,13 +83,17 @@ fn work(balancer: &Balancer, allowed: &AtomicUsize, finished: &AtomicUsize) -> R
         wait::until("the next node restarts", || {
             (finished.load(Ordering::Relaxed) < allowed.load(Ordering::Relaxed)).then_some(())
         });
-        if !running.is_empty() {
+        if running.is_empty() {
+            // A job that is held for a take, which has not returned it, would keep the worker waiting for an hour.
+            assert!(wait::now() < progressed_at + wait::TIMEOUT, "no job comes after {finished:?} of {JOBS}");
+        } else {
             let job = running.remove(0);
             // An attempt in doubt may have succeeded. A job whose lock had ended would be dead in the end.
             let page = balancer.post(&format!("receipts/{}/accept", text(&job["receipt"])));
             assert!(matches!(page.status, 200 | 409), "{page:?}");
             busy_keys.remove(text(&job["key"]));
             finished.fetch_add(1, Ordering::Relaxed);
+            progressed_at = wait::now();
         }
     }
     Ok(())

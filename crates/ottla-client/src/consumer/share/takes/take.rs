@@ -46,6 +46,7 @@ pub(super) struct Trouble {
 struct Attempt<'a> {
     take: &'a Take,
     call: WorkerCall,
+    began_at: Instant,
     /// The verdicts that the first request carries.
     carried: Option<&'a Outcomes<'a>>,
 }
@@ -60,7 +61,7 @@ impl JobClient {
     pub(super) async fn take(&self, take: &Take, name: Option<&str>, carried: Option<&Outcomes<'_>>) -> Result<Jobs> {
         let worker = name.map(str::to_owned);
         let call = WorkerCall { take: take.number, is_repeatable: take.is_repeatable, worker, ..WorkerCall::default() };
-        let mut attempt = Attempt { take, call, carried };
+        let mut attempt = Attempt { take, call, began_at: timer::now(), carried };
         let (mut retry, mut has_failed) = (Retry::within(FAILOVER_TIMEOUT), false);
         loop {
             if self.trouble.lacks_queue.swap(false, Ordering::Relaxed) {
@@ -190,9 +191,11 @@ impl JobClient {
         let acquired = acquired::read(response, &routes.names, DECODED_BYTES_MAX);
         self.give_back_others(routes, call.take, acquired.others).await;
         acquired.failure.iter().for_each(|error| self.note(error));
+
+        // The take may hold jobs in the partition that has failed too. Its repeat gets them all.
+        let may_wait = !reply.holds_jobs || timer::now() < attempt.began_at + DOUBT_MAX;
         match acquired.failure {
-            // The take may hold jobs in the partition that has failed too. Its repeat gets them all.
-            Some(error) if acquired.records.is_empty() || (error.is_retriable() && !reply.holds_jobs) => Err(error),
+            Some(error) if acquired.records.is_empty() || (error.is_retriable() && may_wait) => Err(error),
             _ => Ok((acquired.records, lock_duration)),
         }
     }

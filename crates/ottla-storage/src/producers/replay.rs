@@ -80,11 +80,12 @@ impl Replay {
             if header.base_offset < self.end_offset || header.next_offset() > end {
                 return Err(corrupt);
             }
+            if found.may_be_marker() && !walk.has_valid_crc(&found)? {
+                return Err(corrupt);
+            }
+
             let mut marker = None;
             if header.attributes.is_control() {
-                if !walk.has_valid_crc(&found)? {
-                    return Err(corrupt);
-                }
                 marker = EndTxnMarker::of(&Batch::parse(Bytes::copy_from_slice(walk.read(&found)?))?).ok();
             }
             self.on_batch(header, marker);

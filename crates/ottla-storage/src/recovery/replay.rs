@@ -172,8 +172,7 @@ impl<'a> Replay<'a> {
 
         if found.header.next_offset() <= durable {
             // The outcome of a transaction is not in the header, and a corrupt one could commit aborted records.
-            let is_replayed_marker =
-                found.header.attributes.is_control() && found.header.base_offset >= self.snapshot_offset;
+            let is_replayed_marker = found.may_be_marker() && found.header.base_offset >= self.snapshot_offset;
             return Ok(!is_replayed_marker || walk.has_valid_crc(found)?);
         }
 

@@ -38,6 +38,12 @@ impl LocatedBatch {
         self.position + self.header.size_in_bytes() as u64
     }
 
+    /// True for a marker, also if corruption has cleared its control flag: the records of a transaction have a sequence, and it has none.
+    pub(crate) fn may_be_marker(&self) -> bool {
+        let Header { attributes, base_sequence, .. } = self.header;
+        attributes.is_control() || (attributes.is_transactional() && base_sequence < 0)
+    }
+
     /// The end of the batch.
     pub(crate) fn end(&self) -> BatchEnd {
         BatchEnd { position: self.end_position(), offset: self.header.next_offset() }

@@ -180,10 +180,11 @@ const OUTCOME: i64 = -9;
 #[test]
 fn a_corrupt_batch_and_a_lost_index_together_show_no_aborted_record() {
     let sound = with_transactions().1;
-    // The base offset, the magic byte, the last offset delta, and the outcome.
-    let flips = [(7, 1), (7, 2), (7, 3), (7, 4), (7, 6), (16, 4), (26, 1), (26, 2), (26, 3), (OUTCOME, 1)];
+    // The base offset, the magic byte and the last offset delta. Then the two flags, the producer, its epoch, and the outcome.
+    let of_place = [(7, 1), (7, 2), (7, 3), (7, 4), (7, 6), (16, 4), (26, 1), (26, 2), (26, 3)];
+    let flips = [&of_place[..], &[(22, 16), (22, 32), (50, 1), (50, 2), (52, 1), (OUTCOME, 1)]].concat();
     let losses: [&[&str]; 4] = [&[], &[".txnindex"], &["index"], &["index", "5.snapshot", "9.snapshot"]];
-    for (offset, (position, mask)) in (0..13).flat_map(|offset| flips.map(|flip| (offset, flip))) {
+    for (offset, (position, mask)) in (0..13).flat_map(|offset| flips.iter().map(move |flip| (offset, *flip))) {
         for lost in losses {
             let fixture = with_transactions().0;
             flip(&fixture, &sound, offset, position, mask);

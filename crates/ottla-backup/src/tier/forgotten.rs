@@ -38,8 +38,8 @@ pub(super) fn problem(context: &Context) -> Option<String> {
     (!names.is_empty()).then(|| {
         format!(
             "{FORGOTTEN_RECORDS} {} that the metadata has forgotten, so their consumers wait: check bucket.url, and run \
-             `ottla backup attach --take-over`; if they still wait, save the records of the kept point with `ottla topic restore \
-             TOPIC --point N --as NAME` before you resume deletion",
+             `ottla backup attach --take-over`; if they still wait, as when it has two histories of them, save the records of the \
+             right kept point with `ottla topic restore TOPIC --point N --as NAME` before you resume deletion",
             first_few(&names)
         )
     })

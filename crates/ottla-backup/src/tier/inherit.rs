@@ -11,16 +11,25 @@ use ottla_admin::text::first_few;
 use ottla_base::{LeaderEpoch, Offset};
 use ottla_metadata::{AlterBackup, Image, LogStartChange, LogStartMove};
 use ottla_records::batches;
+use ottla_replica::Partition;
+use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::{Archive, Contents, PartitionKey, Root};
+use crate::format::{Archive, Contents, Kept, PartitionKey, Root};
 use crate::scan::scan;
 use crate::steps::{self, Step};
 use crate::upload::evicted_part;
 
-/// The local start of a replica, and true if it leads.
-type LocalStart = (PartitionKey, Offset, bool);
+/// The beginning of a replica's log.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct LocalStart {
+    key: PartitionKey,
+    offset: Offset,
+    leads: bool,
+    /// True if it may have evicted records of which the metadata does not know.
+    is_in_doubt: bool,
+}
 
 /// The roots that may have a partition's evicted records.
 #[derive(Default)]
@@ -31,6 +40,18 @@ struct Histories {
     later: Vec<Contents>,
     /// Without either, the newest root if a rebuild may have lost track of it. It only counts for partitions without a log start.
     unknown: Option<Contents>,
+    /// The ends of the cluster's histories that earlier takeovers have left behind, the oldest first.
+    abandoned: Vec<Contents>,
+    /// True if the metadata was rebuilt, and so cannot tell that those are not its own.
+    is_rebuilt: bool,
+}
+
+/// The histories that have a partition's evicted records.
+enum Found<'a> {
+    None,
+    One(&'a Archive),
+    /// These points differ.
+    Several(Vec<u64>),
 }
 
 /// The contents of the handover with `number`: the archives of the cluster's tiered partitions, in the bucket whose `newest` root that
@@ -41,12 +62,11 @@ pub(crate) async fn inherit(
     newest: Option<&Root>,
     number: u64,
 ) -> Result<Contents> {
-    let Histories { mut own, later, unknown } = Histories::find(context, image, newest).await?;
+    let Histories { mut own, later, unknown, abandoned, is_rebuilt } = Histories::find(context, image, newest).await?;
     own.archives.retain(|key, archive| archive.tier.is_some() && image.partition(key.0, key.1).is_some());
     let forgotten = if later.is_empty() { unknown.as_slice() } else { &later };
-    let archives = forgotten.iter().flat_map(|contents| &contents.archives);
-    let tiered_later = BTreeSet::from_iter(archives.filter(|(_, it)| it.tier.is_some()).map(|(key, _)| *key));
-    if tiered_later.is_empty() && !image.topics.iter().any(|topic| topic.is_tiered()) {
+    let (tiered_later, tiered_before) = (tiered_in(forgotten), tiered_in(&abandoned));
+    if tiered_later.is_empty() && tiered_before.is_empty() && !image.topics.iter().any(|topic| topic.is_tiered()) {
         return Ok(Contents::default());
     }
 
@@ -55,26 +75,42 @@ pub(crate) async fn inherit(
         for (index, _) in topic.indexed_partitions() {
             let (key, recorded) =
                 (PartitionKey(topic.topic_id, index), topic.log_starts.get(&index).map(|it| it.offset));
-            if recorded.is_none() && !tiered_later.contains(&key) {
-                continue;
-            }
+            let is_in_doubt = local_starts.get(&key).is_some_and(|start| start.is_in_doubt);
+            let roots = match (recorded, tiered_later.contains(&key)) {
+                (Some(_), _) => Vec::from_iter(&later),
+                (None, true) if is_rebuilt => Vec::from_iter(abandoned.iter().chain(forgotten)),
+                (None, true) => Vec::from_iter(forgotten),
+                // A cluster that was restored from this one may have taken the bucket over.
+                (None, false) if is_in_doubt && tiered_before.contains(&key) => Vec::from_iter(&abandoned),
+                (None, false) => continue,
+            };
 
             let name = format!("{}-{index}", topic.name);
-            let local_start = *local_starts
+            let local_start = local_starts
                 .get(&key)
-                .ok_or_else(|| Error::Unavailable(format!("the tiered partition {name} has no leader")))?;
+                .ok_or_else(|| Error::Unavailable(format!("the tiered partition {name} has no leader")))?
+                .offset;
             if recorded >= Some(local_start) || own.archives.get(&key).is_some_and(|it| it.reaches(local_start)) {
                 continue;
             }
-            let roots = if recorded.is_some() { &later } else { forgotten };
-            match later_archive(context, roots, (key, &name), local_start, recorded.is_some()).await? {
-                Some(archive) if recorded.is_none() && archive.offsets.start >= local_start => {}
-                Some(archive) => {
+            match later_archive(context, &roots, key, local_start, recorded.is_some()).await? {
+                Found::One(archive) if recorded.is_none() && archive.offsets.start >= local_start => {}
+                Found::One(archive) => {
                     let empty = Archive::empty(local_start, number, context.parts.clock.wall());
                     let start = archive.offsets.start.min(local_start);
                     own.archives.insert(key, evicted_part(context.bucket()?, Some(archive), start, empty).await?);
                 }
-                None => lacking.push(format!("{name} before offset {local_start}")),
+                // Its start stays in doubt, so its consumers wait, and the points are kept.
+                Found::Several(_) if recorded.is_none() => {}
+                Found::Several(points) => {
+                    return Err(Error::Rejected(format!(
+                        "the points {} have different records of {name} before offset {local_start}, and the metadata knows none of \
+                         them: restore the right one with `ottla cluster restore --point N`, or delete those records with `ottla topic \
+                         delete-records`",
+                        first_few(&points)
+                    )));
+                }
+                Found::None => lacking.push(format!("{name} before offset {local_start}")),
             }
         }
     }
@@ -115,10 +151,12 @@ impl Histories {
 
         // Metadata that was rebuilt knows no root.
         let confirmed = backup.confirmed.map(|root| root.number);
-        let mut later = Vec::new();
-        if let Some(confirmed) = confirmed.filter(|number| *number < catalog.last_handover) {
-            for number in catalog.kept.keys().filter(|number| **number > confirmed) {
-                later.extend(read(context, *number).await?);
+        let (mut later, mut abandoned) = (Vec::new(), Vec::new());
+        for (&number, reason) in &catalog.kept {
+            if confirmed.is_some_and(|confirmed| confirmed < number.min(catalog.last_handover)) {
+                later.extend(read(context, number).await?);
+            } else if matches!(reason, Kept::Abandoned) {
+                abandoned.extend(read(context, number).await?);
             }
         }
         // Behind a handover, the newest root can only be checked against an earlier one.
@@ -127,12 +165,18 @@ impl Histories {
         later.extend((is_linked && Some(newest.number()) > confirmed).then(|| newest.clone()));
 
         // Another cluster that was restored from this one has the same partitions, but other records behind its point.
-        later.retain(|root| Some(root.summary.cluster_id) == image.cluster_id);
+        let of_cluster = |roots: Vec<Root>| {
+            let own = roots.into_iter().filter(|root| Some(root.summary.cluster_id) == image.cluster_id);
+            Vec::from_iter(own.map(|root| root.contents))
+        };
+        let later = of_cluster(later);
         let is_unknown = own.is_none() && later.is_empty() && may_have_lost_track(context, image, newest);
         Ok(Histories {
+            is_rebuilt: own.is_none() && (confirmed.is_none() || is_unknown),
             own: own.map(|root| root.contents).unwrap_or_default(),
-            later: later.into_iter().map(|root| root.contents).collect(),
+            later,
             unknown: is_unknown.then(|| newest.contents.clone()),
+            abandoned: of_cluster(abandoned),
         })
     }
 }
@@ -145,6 +189,11 @@ fn may_have_lost_track(context: &Context, image: &Image, newest: &Root) -> bool 
     context.parts.config.live().get().storage.deletion_paused && (has_one_history || is_own_and_earlier)
 }
 
+fn tiered_in(roots: &[Contents]) -> BTreeSet<PartitionKey> {
+    let archives = roots.iter().flat_map(|contents| &contents.archives);
+    archives.filter(|(_, archive)| archive.tier.is_some()).map(|(key, _)| *key).collect()
+}
+
 /// `None` if the root is missing or corrupt.
 async fn read(context: &Context, number: u64) -> Result<Option<Root>> {
     match context.bucket()?.root(number).await {
@@ -155,20 +204,25 @@ async fn read(context: &Context, number: u64) -> Result<Option<Root>> {
 
 pub(crate) fn own_local_starts(context: &Context) -> Vec<LocalStart> {
     let replicas = context.parts.partitions.replicas().all();
-    replicas.iter().map(|it| (PartitionKey::of(it), it.log().log_start_offset(), it.leader_epoch().is_ok())).collect()
+    let local_start = |replica: &Arc<Partition>| LocalStart {
+        key: PartitionKey::of(replica),
+        offset: replica.log().log_start_offset(),
+        leads: replica.leader_epoch().is_ok(),
+        is_in_doubt: replica.is_start_in_doubt(),
+    };
+    replicas.iter().map(local_start).collect()
 }
 
-/// The highest local start of each partition that has a leader.
-async fn local_starts(context: &Arc<Context>, image: &Image) -> Result<BTreeMap<PartitionKey, Offset>> {
+/// The leader of each partition that has one, with the highest local start of its replicas.
+async fn local_starts(context: &Arc<Context>, image: &Image) -> Result<BTreeMap<PartitionKey, LocalStart>> {
     let mut replicas = Vec::new();
     for broker in image.brokers.unfenced() {
         replicas.extend(steps::take::<Vec<LocalStart>>(context, broker.broker_id, Step::LocalStarts).await?);
     }
 
-    let mut highest =
-        BTreeMap::from_iter(replicas.iter().filter(|(.., leads)| *leads).map(|(key, start, _)| (*key, *start)));
-    for (key, start, _) in replicas {
-        highest.entry(key).and_modify(|highest| *highest = start.max(*highest));
+    let mut highest = BTreeMap::from_iter(replicas.iter().filter(|it| it.leads).map(|it| (it.key, *it)));
+    for LocalStart { key, offset, .. } in replicas {
+        highest.entry(key).and_modify(|highest| highest.offset = offset.max(highest.offset));
     }
     Ok(highest)
 }
@@ -176,12 +230,13 @@ async fn local_starts(context: &Arc<Context>, image: &Image) -> Result<BTreeMap<
 /// The newest of the `later` archives that reach `local_start`. Unless it `must_reach` that, the newest will do, whose gap is reported.
 async fn later_archive<'a>(
     context: &Arc<Context>,
-    later: &'a [Contents],
-    (key, name): (PartitionKey, &str),
+    later: &[&'a Contents],
+    key: PartitionKey,
     local_start: Offset,
     must_reach: bool,
-) -> Result<Option<&'a Archive>> {
-    let tiered = Vec::from_iter(later.iter().filter(|it| it.archives.get(&key).is_some_and(|it| it.tier.is_some())));
+) -> Result<Found<'a>> {
+    let tiered =
+        Vec::from_iter(later.iter().copied().filter(|it| it.archives.get(&key).is_some_and(|it| it.tier.is_some())));
     let reaching = Vec::from_iter(tiered.iter().filter(|it| it.archives[&key].reaches(local_start)));
 
     let mut last_batches = Vec::new();
@@ -189,14 +244,10 @@ async fn later_archive<'a>(
         last_batches.extend(crc_before(context, contents, key, local_start).await?);
     }
     if last_batches.windows(2).any(|pair| pair[0] != pair[1]) {
-        let points = Vec::from_iter(reaching.iter().filter_map(|it| it.point));
-        return Err(Error::Rejected(format!(
-            "the points {} have different records of {name} before offset {local_start}, and the metadata knows none of them: restore \
-             the right one with `ottla cluster restore --point N`, or give those records up with `ottla topic delete-records`",
-            first_few(&points)
-        )));
+        return Ok(Found::Several(reaching.iter().filter_map(|it| it.point).collect()));
     }
-    Ok(reaching.last().copied().or(tiered.last().filter(|_| !must_reach)).map(|contents| &contents.archives[&key]))
+    let newest = reaching.last().copied().or(tiered.last().filter(|_| !must_reach));
+    Ok(newest.map_or(Found::None, |contents| Found::One(&contents.archives[&key])))
 }
 
 /// The checksum of the batch that has the offset before `end`, if the archive has one.
@@ -208,5 +259,7 @@ async fn crc_before(
 ) -> Result<Option<u32>> {
     let blocks: Vec<_> = scan(context, contents, [(key, end + -1..end)].into(), &[]).await?.try_concat().await?;
     let mut all = blocks.into_iter().flat_map(|(_, bytes)| batches(bytes).map_while(Result::ok));
-    Ok(all.find(|batch| batch.header().next_offset() == end).map(|batch| batch.header().crc))
+    // That of another history may reach beyond `end`.
+    let last = all.find(|batch| batch.header().base_offset < end && end <= batch.header().next_offset());
+    Ok(last.map(|batch| batch.header().crc))
 }

@@ -11,6 +11,7 @@ use crate::directory::removal::remove_log_folder;
 use crate::directory::stray_listing::is_cut_file;
 use crate::error::Result;
 use crate::formats::unfinished_marker;
+use crate::log::tiered::EVICTED_MARKER;
 use crate::producers::interrupted::Evidence;
 use crate::{Log, LogConfig, LogDirectory, LogEnvironment, LogOpenOptions, PartitionFolder, read_topic_id};
 
@@ -155,7 +156,9 @@ impl Staging {
         let reached = self.reached.max(missing_end.as_ref().map_or(Offset::ZERO, |missing| missing.end));
         let least_end = (self.may_be_outdated || reached > end).then_some(reached.max(end));
         let StraySource { disk, path, .. } = &self.source;
-        if is_cut_file(path) || read_topic_id(&**disk, path)? != Some(self.staged.topic_id) {
+        let is_same_log = !is_cut_file(path) && read_topic_id(&**disk, path)? == Some(self.staged.topic_id);
+        self.log.set_has_evicted(is_same_log && disk.entry(&path.join(EVICTED_MARKER))?.is_some())?;
+        if !is_same_log {
             missing_end.into_iter().try_for_each(|missing| self.log.inherit_loss(missing).map(drop))?;
             self.forget_producers(now)?;
         } else if let Some(known_end) = unfinished_marker::read(&**disk, path)?.max(least_end) {

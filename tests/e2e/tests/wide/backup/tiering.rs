@@ -11,6 +11,7 @@ use anyhow::{Context as _, Result};
 use ottla_base::Offset;
 use ottla_protocol::ErrorCode;
 use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer};
+use tempfile::TempDir;
 use testkit::{Broker, ClusterPlan, Kcat, Launcher, ProcessUsage, ShareSession, Tmpfs, proof, requests, wait};
 
 use super::{failure, json, minio, ottla, records, url_of};
@@ -35,7 +36,11 @@ fn launcher(bucket: &Path) -> Launcher {
 /// A node with the topic `events`, in which every third of 30 transactions is aborted. All its records are evicted.
 fn node_with_events(bucket: &Path) -> Result<(Broker, Vec<String>)> {
     let node = launcher(bucket).start()?;
-    let broker = &node.bootstrap();
+    let before = evict_events(&node.bootstrap())?;
+    Ok((node, before))
+}
+
+fn evict_events(broker: &str) -> Result<Vec<String>> {
     ottla(broker, &format!("topic create events {TIERED}"), "");
     write_transactions(broker)?;
     let before = records(broker, "events", "%o %T %s");
@@ -44,7 +49,43 @@ fn node_with_events(bucket: &Path) -> Result<(Broker, Vec<String>)> {
 
     assert!(ottla(broker, "cluster enable-tiering --yes", "").contains("events"));
     wait::until("all segments are evicted", || (offsets(broker, "events") == [0, 330, 330]).then_some(()));
-    Ok((node, before))
+    Ok(before)
+}
+
+/// A bucket that a copy of a node's disks has taken over. Both have evicted a record of their own at offset 330 of `events`.
+struct Fork {
+    bucket: TempDir,
+    /// Its directory `stale` has the bucket from before those records.
+    copies: TempDir,
+}
+
+impl Fork {
+    /// Also returns the node, back on its own disks, and its records.
+    fn create() -> Result<(Fork, Broker, Vec<String>)> {
+        let fork = Fork { bucket: tempfile::tempdir()?, copies: tempfile::tempdir()? };
+        let (mut node, _) = node_with_events(fork.bucket.path())?;
+        let write_and_evict = |broker: &str, value: &str| {
+            ottla(broker, "produce events", value);
+            wait::until("it is evicted", || (offsets(broker, "events") == [0, 331, 331]).then_some(()));
+        };
+
+        fork.while_stopped(&mut node, "cp -a $DATA old && cp -a $BUCKET stale")?;
+        write_and_evict(&node.bootstrap(), "real");
+        let real = records(&node.bootstrap(), "events", "%o %T %s");
+
+        fork.while_stopped(&mut node, "mv $DATA real && mv old $DATA")?;
+        ottla(&node.bootstrap(), "backup attach --take-over", "");
+        write_and_evict(&node.bootstrap(), "other");
+        fork.while_stopped(&mut node, "rm -r $DATA && mv real $DATA")?;
+        Ok((fork, node, real))
+    }
+
+    fn while_stopped(&self, node: &mut Broker, commands: &str) -> Result<()> {
+        node.stop()?;
+        let (data, objects) = (node.data_dir().display().to_string(), self.bucket.path().display().to_string());
+        crate::manual::run(self.copies.path(), &[("DATA", &data), ("BUCKET", &objects)], commands).expect(commands);
+        node.start()
+    }
 }
 
 fn write_transactions(broker: &str) -> Result<()> {
@@ -229,34 +270,61 @@ fn a_node_with_a_new_cluster_id_finds_its_evicted_records_and_reports_configs_th
 
 #[test]
 fn a_takeover_keeps_the_records_of_its_own_disks_and_needs_all_of_them() -> Result<()> {
-    let (bucket, copies) = (tempfile::tempdir()?, tempfile::tempdir()?);
-    let (mut node, mut expected) = node_with_events(bucket.path())?;
-    let (data, objects) = (node.data_dir().display().to_string(), bucket.path().display().to_string());
-    let while_stopped = |node: &mut Broker, commands: &str| {
-        node.stop()?;
-        crate::manual::run(copies.path(), &[("DATA", &data), ("BUCKET", &objects)], commands).expect(commands);
-        node.start()
-    };
-    let write_and_evict = |broker: &str, value: &str| {
-        ottla(broker, "produce events", value);
-        wait::until("it is evicted", || (offsets(broker, "events") == [0, 331, 331]).then_some(()));
-    };
-
-    while_stopped(&mut node, "cp -a $DATA old && cp -a $BUCKET stale")?;
-    write_and_evict(&node.bootstrap(), "real");
-    expected.extend(records(&node.bootstrap(), "events", "%o %T %s").into_iter().filter(|it| it.ends_with("real")));
-    expected.sort();
-    while_stopped(&mut node, "mv $DATA real && mv old $DATA")?;
-    ottla(&node.bootstrap(), "backup attach --take-over", "");
-    write_and_evict(&node.bootstrap(), "other");
-
-    while_stopped(&mut node, "rm -r $DATA && mv real $DATA && mv $BUCKET whole && mv stale $BUCKET")?;
+    let (fork, mut node, expected) = Fork::create()?;
+    fork.while_stopped(&mut node, "mv $BUCKET whole && mv stale $BUCKET")?;
     assert!(failure(&node.bootstrap(), "backup attach --take-over").contains("events-0 before offset 331"));
-    while_stopped(&mut node, "rm -r $BUCKET && mv whole $BUCKET")?;
+
+    fork.while_stopped(&mut node, "rm -r $BUCKET && mv whole $BUCKET")?;
     ottla(&node.bootstrap(), "backup attach --take-over", "");
     ottla(&node.bootstrap(), "backup now", "");
-    assert_eq!((records(&node.bootstrap(), "events", "%o %T %s"), expected.len()), (expected.clone(), 201));
+    assert_eq!((expected.len(), records(&node.bootstrap(), "events", "%o %T %s")), (201, expected));
     Ok(())
+}
+
+#[test]
+fn rebuilt_metadata_does_not_choose_between_two_histories() -> Result<()> {
+    let (_fork, mut node, expected) = Fork::create()?;
+    rebuild(&mut node, "__cluster_metadata-0")?;
+    node.start()?;
+
+    ottla(&node.bootstrap(), "backup attach --take-over", "");
+    assert_eq!(save_forgotten_events(&node)?, expected);
+    Ok(())
+}
+
+#[test]
+fn a_topic_that_is_adopted_after_a_takeover_does_not_skip_its_evicted_records() -> Result<()> {
+    let (bucket, copies) = (tempfile::tempdir()?, tempfile::tempdir()?);
+    let mut node = launcher(bucket.path()).start()?;
+    let data = node.data_dir().display().to_string();
+    let run = |commands| crate::manual::run(copies.path(), &[("DATA", &data)], commands).expect(commands);
+    ottla(&node.bootstrap(), "backup now", "");
+    node.stop()?;
+    run("cp -a $DATA/__cluster_metadata-0 .");
+    node.start()?;
+    let before = evict_events(&node.bootstrap())?;
+    node.stop()?;
+    run("rm -r $DATA/__cluster_metadata-0 && mv __cluster_metadata-0 $DATA");
+    run("ottla quorum recover --override log.dirs=$DATA --yes");
+    node.start()?;
+
+    ottla(&node.bootstrap(), "backup attach --take-over", "");
+    ottla(&node.bootstrap(), "log stray adopt events", "");
+    assert_eq!(save_forgotten_events(&node)?, before);
+    Ok(())
+}
+
+/// Checks that the consumers of `events` wait, and returns its records in the first kept point.
+fn save_forgotten_events(node: &Broker) -> Result<Vec<String>> {
+    let broker = &node.bootstrap();
+    ottla(broker, "backup now", "");
+    assert_eq!(first_fetch(node)?, ErrorCode::KafkaStorageError.code(), "no consumer may skip the records");
+    assert!(failure(broker, "cluster resume-deletion --yes").contains("the metadata has forgotten"));
+
+    let points = ottla(broker, "backup list", "");
+    let kept = points.lines().rfind(|line| line.contains("kept")).and_then(|line| line.split_whitespace().next());
+    ottla(broker, &format!("topic restore events --point {} --as saved", kept.context("no point is kept")?), "");
+    Ok(records(broker, "saved", "%o %T %s"))
 }
 
 #[test]

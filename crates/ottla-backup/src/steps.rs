@@ -88,7 +88,7 @@ pub(crate) fn serve(context: Arc<Context>, request: Request<Step>) -> BoxFuture<
             Step::Release { cut_id } => upload::release(&context, cut_id).map(done),
             Step::Download { restore_id } => restore::download_of(&context, restore_id).map(done),
             Step::HasApplied(offset) => Ok(done(context.image().metadata_offset >= offset)),
-            Step::LocalStarts => Ok(done(tier::own_local_starts(&context))),
+            Step::LocalStarts => Ok(done(tier::own_local_starts(&context).await)),
             Step::Hurry(damage) => {
                 context.rounds.repair(damage);
                 context.rounds.hurry();

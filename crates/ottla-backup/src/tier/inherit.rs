@@ -1,7 +1,8 @@
 //! Carries the evicted records across a takeover, after which brokers upload only what they have.
 //!
 //! A copy of the cluster's disks may have written other records at the same offsets. So the root that the metadata knows comes first. A
-//! later one counts only if the disks are newer than the metadata, and only if no other history in the bucket contradicts it.
+//! later one counts only if the disks are newer than the metadata, and only if no other history in the bucket contradicts it, or the
+//! log's last evicted batch confirms it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,6 +30,8 @@ pub(crate) struct LocalStart {
     leads: bool,
     /// True if it may have evicted records of which the metadata does not know.
     is_in_doubt: bool,
+    /// The CRC of the batch before `offset`, if it has evicted that itself.
+    last_crc: Option<u32>,
 }
 
 /// The roots that may have a partition's evicted records.
@@ -50,7 +53,7 @@ struct Histories {
 enum Found<'a> {
     None,
     One(&'a Archive),
-    /// These points differ.
+    /// These points differ from each other or from the log, and none is known to be its own.
     Several(Vec<u64>),
 }
 
@@ -86,14 +89,17 @@ pub(crate) async fn inherit(
             };
 
             let name = format!("{}-{index}", topic.name);
-            let local_start = local_starts
+            let log = local_starts
                 .get(&key)
-                .ok_or_else(|| Error::Unavailable(format!("the tiered partition {name} has no leader")))?
-                .offset;
+                .ok_or_else(|| Error::Unavailable(format!("the tiered partition {name} has no leader")))?;
+            let local_start = log.offset;
             if recorded >= Some(local_start) || own.archives.get(&key).is_some_and(|it| it.reaches(local_start)) {
                 continue;
             }
-            match later_archive(context, &roots, key, local_start, recorded.is_some()).await? {
+
+            // The comparison costs a download, which a bucket with one history can spare.
+            let own_crc = log.last_crc.filter(|_| newest.is_some_and(|root| root.catalog.last_handover > 1));
+            match later_archive(context, &roots, (key, local_start), own_crc, recorded.is_some()).await? {
                 Found::One(archive) if recorded.is_none() && archive.offsets.start >= local_start => {}
                 Found::One(archive) => {
                     let empty = Archive::empty(local_start, number, context.parts.clock.wall());
@@ -104,8 +110,8 @@ pub(crate) async fn inherit(
                 Found::Several(_) if recorded.is_none() => {}
                 Found::Several(points) => {
                     return Err(Error::Rejected(format!(
-                        "the points {} have different records of {name} before offset {local_start}, and the metadata knows none of \
-                         them: restore the right one with `ottla cluster restore --point N`, or delete those records with `ottla topic \
+                        "the records of {name} before offset {local_start} may be those of a copy of this cluster (points: {}): restore \
+                         the right point with `ottla cluster restore --point N`, or delete those records with `ottla topic \
                          delete-records`",
                         first_few(&points)
                     )));
@@ -135,6 +141,20 @@ pub(crate) async fn inherit(
         context.alter(AlterBackup::MoveLogStarts(moves)).await?;
     }
     Ok(Contents { archives: own.archives, packs: own.packs, ..Contents::default() })
+}
+
+impl LocalStart {
+    /// Blocks.
+    fn of(replica: &Arc<Partition>) -> LocalStart {
+        let evicted = replica.evicted_offsets();
+        LocalStart {
+            key: PartitionKey::of(replica),
+            offset: evicted.end,
+            leads: replica.leader_epoch().is_ok(),
+            is_in_doubt: replica.is_start_in_doubt(),
+            last_crc: if evicted.is_empty() { None } else { replica.log().last_evicted().ok().flatten() },
+        }
+    }
 }
 
 impl Histories {
@@ -202,15 +222,9 @@ async fn read(context: &Context, number: u64) -> Result<Option<Root>> {
     }
 }
 
-pub(crate) fn own_local_starts(context: &Context) -> Vec<LocalStart> {
+pub(crate) async fn own_local_starts(context: &Context) -> Vec<LocalStart> {
     let replicas = context.parts.partitions.replicas().all();
-    let local_start = |replica: &Arc<Partition>| LocalStart {
-        key: PartitionKey::of(replica),
-        offset: replica.log().log_start_offset(),
-        leads: replica.leader_epoch().is_ok(),
-        is_in_doubt: replica.is_start_in_doubt(),
-    };
-    replicas.iter().map(local_start).collect()
+    context.on_worker(move || replicas.iter().map(LocalStart::of).collect()).await
 }
 
 /// The leader of each partition that has one, with the highest local start of its replicas.
@@ -221,18 +235,21 @@ async fn local_starts(context: &Arc<Context>, image: &Image) -> Result<BTreeMap<
     }
 
     let mut highest = BTreeMap::from_iter(replicas.iter().filter(|it| it.leads).map(|it| (it.key, *it)));
-    for LocalStart { key, offset, .. } in replicas {
-        highest.entry(key).and_modify(|highest| highest.offset = offset.max(highest.offset));
+    for LocalStart { key, offset, last_crc, .. } in replicas {
+        if let Some(highest) = highest.get_mut(&key) {
+            (highest.offset, highest.last_crc) = (highest.offset, highest.last_crc).max((offset, last_crc));
+        }
     }
     Ok(highest)
 }
 
 /// The newest of the `later` archives that reach `local_start`. Unless it `must_reach` that, the newest will do, whose gap is reported.
+/// If their last batches before it differ, only one with `own_crc` counts.
 async fn later_archive<'a>(
     context: &Arc<Context>,
     later: &[&'a Contents],
-    key: PartitionKey,
-    local_start: Offset,
+    (key, local_start): (PartitionKey, Offset),
+    own_crc: Option<u32>,
     must_reach: bool,
 ) -> Result<Found<'a>> {
     let tiered =
@@ -240,12 +257,17 @@ async fn later_archive<'a>(
     let reaching = Vec::from_iter(tiered.iter().filter(|it| it.archives[&key].reaches(local_start)));
 
     let mut last_batches = Vec::new();
-    for contents in reaching.iter().filter(|_| reaching.len() > 1) {
-        last_batches.extend(crc_before(context, contents, key, local_start).await?);
+    for contents in reaching.iter().filter(|_| reaching.len() > 1 || own_crc.is_some()) {
+        let crc = crc_before(context, contents, key, local_start).await?;
+        last_batches.extend(crc.map(|crc| (crc, &contents.archives[&key])));
     }
-    if last_batches.windows(2).any(|pair| pair[0] != pair[1]) {
-        return Ok(Found::Several(reaching.iter().filter_map(|it| it.point).collect()));
+    if BTreeSet::from_iter(last_batches.iter().map(|(crc, _)| *crc).chain(own_crc)).len() > 1 {
+        return Ok(match last_batches.iter().rfind(|(crc, _)| Some(*crc) == own_crc) {
+            Some((_, own)) => Found::One(own),
+            None => Found::Several(reaching.iter().filter_map(|it| it.point).collect()),
+        });
     }
+
     let newest = reaching.last().copied().or(tiered.last().filter(|_| !must_reach));
     Ok(newest.map_or(Found::None, |contents| Found::One(&contents.archives[&key])))
 }

@@ -102,8 +102,8 @@ pub(crate) fn problems(context: &Context) -> Vec<String> {
         let Some(missing) = archive.and_then(|it| it.first_missing(replica.evicted_offsets())) else { continue };
         let (name, (first, end)) = (replica.topic_partition(), (missing.start, missing.end));
         problems.push(format!(
-            "offsets {first} to {} of {name} are neither on disk nor in the cluster's newest point, so its consumers wait there: \
-             if the metadata has gone back, run `ottla backup attach --take-over`; otherwise restore the bucket, or delete all records \
+            "offsets {first} to {} of {name} are neither on disk nor in the cluster's newest point, so its consumers wait there: if the \
+             bucket has points that the cluster does not know, take it over first; otherwise restore the bucket, or delete all records \
              up to them with `ottla topic delete-records {} --partition {} --before {end}`",
             end + -1,
             name.topic,

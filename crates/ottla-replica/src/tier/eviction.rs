@@ -57,6 +57,9 @@ impl Partition {
     /// is outdated. Blocks. Errors: as for [`Partition::plan_eviction`].
     pub fn evict(self: &Arc<Self>, plan: &Eviction, end: Offset) -> Result<bool, Error> {
         let _folder = self.lock_folder()?;
+        // A full disk must still evict. Without the note, a takeover only knows less.
+        let _ = self.log().note_last_evicted(end);
+
         let state = self.lock();
         let start = state.log.log_start_offset();
         let is_current = self.replica_epoch()? == plan.leader_epoch && start >= plan.start && self.may_evict();

@@ -1,7 +1,7 @@
 //! A tiered partition without a bucket: what it deletes, and what it never passes off as deleted.
 
 use ottla_base::{ProducerEpoch, ProducerId, Timestamp};
-use ottla_records::{BatchBuilder, Compression};
+use ottla_records::{BatchBuilder, Compression, Header};
 use ottla_storage::{LogConfig, Retention};
 
 use super::*;
@@ -44,6 +44,19 @@ fn nothing_is_evicted_before_the_log_start_is_recorded() {
 
     assert!(evict(partition, 2));
     assert_eq!(partition.evicted_offsets(), Offset(0)..Offset(2));
+}
+
+#[test]
+fn a_log_knows_the_last_batch_that_it_has_evicted() {
+    let Fixture { partition, .. } = &four_segments();
+    record(partition, 0, 1);
+    assert_eq!(partition.log().last_evicted().unwrap(), None);
+
+    for end in [1, 3] {
+        let (bytes, _) = partition.read_batches(Offset(end - 1)..Offset(end), 1, Isolation::ReadUncommitted).unwrap();
+        assert!(evict(partition, end));
+        assert_eq!(partition.log().last_evicted().unwrap(), Some(Header::read(&bytes).unwrap().crc));
+    }
 }
 
 #[test]

@@ -6,6 +6,7 @@ pub(crate) mod closed_marker;
 pub(crate) mod compaction_marker;
 pub(crate) mod file_names;
 pub(crate) mod fingerprint;
+pub(crate) mod last_evicted;
 pub(crate) mod log_start_marker;
 pub(crate) mod loss_marker;
 pub(crate) mod meta_properties;

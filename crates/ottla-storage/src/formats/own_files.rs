@@ -5,7 +5,7 @@ use super::closed_marker::ClosedMarker;
 use super::file_names::{CUT, DELETED, EPOCHS, LOG, OF_SEGMENT, REBUILDING, SNAPSHOT, STAGED, TRUNCATION, offset_of};
 use super::fingerprint::{self, Fingerprint, FirstMarker};
 use super::loss_marker::Loss;
-use super::{log_start_marker, partition_metadata, unconfirmed_start, unfinished_marker};
+use super::{last_evicted, log_start_marker, partition_metadata, unconfirmed_start, unfinished_marker};
 use crate::directory::links::OWNER_FILE;
 use crate::directory::lock::LOCK_FILE;
 use crate::directory::spare_topic_id;
@@ -60,6 +60,7 @@ pub(crate) fn is_of_partition(name: &str) -> bool {
         || FlushMarkers::parse(name).is_some()
         || Loss::parse(name).is_some()
         || name.starts_with("former-loss-")
+        || last_evicted::parse(name).is_some()
         || log_start_marker::offset_of(name).is_some()
         || unconfirmed_start::offset_of(name).is_some()
         || unfinished_marker::offset_of(name).is_some()
@@ -105,6 +106,7 @@ mod tests {
         check("N.log N.timeindex.deleted N.log.staged N.index.cleaned N.log.swap N.snapshot.tmp N.cut", true);
         check("N-N.swap N-N.00000000000000ff.due N-00000000000000ff.journal loss-N-N.gap log-start-N", true);
         check("partition-3 partition.metadata.tmp unconfirmed-start-N reason .lock closed-7-42 unfinished-42", true);
+        check("evicted evicted-N-000000ff", true);
         check(
             "N.log.bak N.log.tmp N.log.gz N 42.log server.log notes.tmp old.deleted bills.due partition-map topic-notes .tmp",
             false,

@@ -4,12 +4,14 @@
 use std::ops::Range;
 
 use ottla_base::{Offset, Timestamp};
+use ottla_records::Header;
 
 use super::Log;
 use crate::disk::{Open, remove_if_there};
 use crate::error::Result;
+use crate::formats::last_evicted;
 use crate::producers::Producers;
-use crate::{LogReader, Retention};
+use crate::{Access, LogReader, ReadRequest, Retention};
 
 /// An empty file in the directory of a log that has evicted records. It outlasts metadata that forgets the true log start.
 pub(crate) const EVICTED_MARKER: &str = "evicted";
@@ -54,6 +56,21 @@ impl LogReader {
     pub fn bytes_of_segments_from(&self, offset: Offset) -> u64 {
         let segments = self.shared.segments.load();
         segments.iter().filter(|it| it.base_offset() >= offset).map(|it| it.published().size).sum()
+    }
+
+    /// Notes the CRC of the batch before `end`, durably, ahead of an eviction up to there. Blocks. Errors: those of [`LogReader::read`].
+    pub fn note_last_evicted(&self, end: Offset) -> Result<()> {
+        let request =
+            ReadRequest { from: end + -1, up_to: end, bytes_max: 1, at_least_one_batch: true, access: Access::Copy };
+        let crc = Header::read(&self.read(request)?.bytes)?.crc;
+        let first = self.shared.segments.load()[0].clone();
+        Ok(last_evicted::write(&*self.environment().disk, first.directory(), first.base_offset(), end, crc)?)
+    }
+
+    /// The CRC of the batch before the log start offset, if this log has evicted that. Blocks. Errors: `Disk`.
+    pub fn last_evicted(&self) -> Result<Option<u32>> {
+        let first = self.shared.segments.load()[0].clone();
+        Ok(last_evicted::read(&*self.environment().disk, first.directory(), self.log_start_offset())?)
     }
 
     /// True if a segment is wholly below the log start offset.

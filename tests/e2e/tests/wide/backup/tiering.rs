@@ -282,9 +282,21 @@ fn a_takeover_keeps_the_records_of_its_own_disks_and_needs_all_of_them() -> Resu
 }
 
 #[test]
-fn rebuilt_metadata_does_not_choose_between_two_histories() -> Result<()> {
+fn of_two_histories_a_rebuilt_node_serves_its_own() -> Result<()> {
     let (_fork, mut node, expected) = Fork::create()?;
     rebuild(&mut node, "__cluster_metadata-0")?;
+    node.start()?;
+
+    ottla(&node.bootstrap(), "backup attach --take-over", "");
+    ottla(&node.bootstrap(), "backup now", "");
+    assert_eq!(records(&node.bootstrap(), "events", "%o %T %s"), expected);
+    Ok(())
+}
+
+#[test]
+fn of_two_histories_a_node_that_cannot_tell_its_own_serves_neither() -> Result<()> {
+    let (_fork, mut node, expected) = Fork::create()?;
+    rebuild(&mut node, "__cluster_metadata-0 events-0/evicted-*")?;
     node.start()?;
 
     ottla(&node.bootstrap(), "backup attach --take-over", "");

@@ -27,6 +27,8 @@ pub(crate) struct SimStore {
     /// The requests under way, which outlive nodes.
     scope: TaskScope,
     latency_ms_max: u64,
+    /// The end of the last request that hangs. It may outlast the faults.
+    pub(crate) hangs_until: Mutex<Option<timer::Instant>>,
     /// True while requests meet faults.
     pub(crate) is_faulty: AtomicBool,
     /// False while a write is a violation.
@@ -44,8 +46,8 @@ impl SimStore {
     /// An empty bucket.
     pub(crate) fn new(journal: &Journal, entropy: SeededEntropy, latency_ms_max: u64) -> SimStore {
         let scope = TaskScope::new("store", Handle::current(), Arc::new(entropy.fork()));
-        let (bucket, is_faulty, may_write) = Default::default();
-        SimStore { bucket, journal: journal.clone(), entropy, scope, latency_ms_max, is_faulty, may_write }
+        let (bucket, hangs_until, is_faulty, may_write) = Default::default();
+        SimStore { bucket, journal: journal.clone(), entropy, scope, latency_ms_max, hangs_until, is_faulty, may_write }
     }
 
     /// Another cluster's access to the same bucket.
@@ -99,6 +101,12 @@ impl SimStore {
         let (there, back, is_rejected, is_lost) = (delay(), delay(), strikes(20), strikes(20));
         if is_rejected {
             return Err(StoreError::Failed("503 Slow Down".to_owned()));
+        }
+
+        if there + back > Duration::from_millis(self.latency_ms_max) {
+            self.journal.trace(format_args!("store: a request hangs for {:?}", there + back));
+            let mut hangs_until = self.hangs_until.lock();
+            *hangs_until = hangs_until.max(Some(timer::now() + there + back));
         }
 
         let bucket = self.bucket.clone();

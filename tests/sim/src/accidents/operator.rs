@@ -31,6 +31,9 @@ const LAST_RESORT_AFTER: Duration = Duration::from_secs(4);
 pub(super) async fn restore_health(story: &mut Story) -> Result<(), String> {
     let begin = timer::now();
     let mut last_remedy = begin;
+    // No cluster can be healthy before its store is.
+    let hangs_until = story.cluster.world.store.as_ref().and_then(|store| *store.hangs_until.lock());
+    let deadline = hangs_until.map_or(begin, |end| end.max(begin)) + HEALTHY_WITHIN;
     loop {
         story.cluster.start_all().await?;
         let client = story.cluster.client(PATIENCE);
@@ -52,7 +55,7 @@ pub(super) async fn restore_health(story: &mut Story) -> Result<(), String> {
         };
 
         story.journal.trace(format_args!("the operator sees {state}"));
-        if begin.elapsed() > HEALTHY_WITHIN {
+        if timer::now() > deadline {
             return Err(format!("the cluster does not become healthy: {state}"));
         }
         story.cluster.rest(INTERVAL).await?;

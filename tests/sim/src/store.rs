@@ -66,7 +66,8 @@ impl SimStore {
 
     /// A time before the instant of `point`, whatever the clocks of the nodes say: its predecessor was written then.
     pub(crate) fn time_before(&self, point: u64) -> Duration {
-        self.bucket.lock().created_at[&format!("points/{:012}", point - 1)]
+        let earlier = "points/".to_owned()..format!("points/{point:012}");
+        self.bucket.lock().created_at.range(earlier).next_back().map_or(Duration::ZERO, |(_, at)| *at)
     }
 
     /// The number of objects with records that were deleted.

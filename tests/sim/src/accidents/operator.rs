@@ -12,7 +12,7 @@ use ottla_storage::disk::remove_tree;
 
 use super::ledger::Due;
 use super::workload::TRIMMED;
-use super::{PATIENCE, Story, acls, damage, record, verdict};
+use super::{PATIENCE, SHORT_PATIENCE, Story, acls, damage, record, verdict};
 use crate::storage::Ending;
 
 const PAUSED: &str = "deletion is paused";
@@ -30,26 +30,28 @@ const LAST_RESORT_AFTER: Duration = Duration::from_secs(4);
 /// Returns once the cluster is healthy. After an ordinary incident, the operator only watches.
 pub(super) async fn restore_health(story: &mut Story) -> Result<(), String> {
     let begin = timer::now();
-    let mut last_remedy = begin;
+    let mut last_remedy = story.journal.elapsed();
     // No cluster can be healthy before its store is.
     let hangs_until = story.cluster.world.store.as_ref().and_then(|store| *store.hangs_until.lock());
     let deadline = hangs_until.map_or(begin, |end| end.max(begin)) + HEALTHY_WITHIN;
     loop {
         story.cluster.start_all().await?;
+        let is_backed_up = has_point_since(story, last_remedy).await?;
         let client = story.cluster.client(PATIENCE);
         let state = match story.cluster.during(client.admin.health()).await? {
             Ok(mut health) => {
                 // The skew is measured against the real clock.
                 health.problems.retain(|problem| !matches!(problem, Problem::ClockSkew(_)));
                 let is_quorum_whole = complete_quorum(story, &health).await?;
-                if health.problems.is_empty() && is_quorum_whole && has_checked_bucket(story).await? {
+                if health.problems.is_empty() && is_quorum_whole && is_backed_up {
                     return Ok(());
                 }
-                if story.cluster.may_fail && remedy(story, &health.problems, last_remedy.elapsed()).await? {
-                    last_remedy = timer::now();
+                let waited = story.journal.elapsed() - last_remedy;
+                if story.cluster.may_fail && remedy(story, &health.problems, waited).await? {
+                    last_remedy = story.journal.elapsed();
                 }
                 let problems = health.problems.into_iter().map(ottla_admin::text::problems::describe);
-                format!("{:?}, whole quorum: {is_quorum_whole}", Vec::from_iter(problems))
+                format!("{:?}, whole quorum: {is_quorum_whole}, new point: {is_backed_up}", Vec::from_iter(problems))
             }
             Err(error) => error.to_string(),
         };
@@ -62,13 +64,13 @@ pub(super) async fn restore_health(story: &mut Story) -> Result<(), String> {
     }
 }
 
-/// Returns false while a backup has not tried its first point, and so cannot report a conflict yet.
-async fn has_checked_bucket(story: &mut Story) -> Result<bool, String> {
-    if story.cluster.world.store.is_none() {
-        return Ok(true);
-    }
-    let client = story.cluster.client(PATIENCE);
-    Ok(story.cluster.during(client.admin.backup_status()).await?.is_ok_and(|it| it.state == BackupState::Running))
+/// Returns false until a backup has a complete point from after `time`. Before that, it may still find a conflict or lost records.
+async fn has_point_since(story: &mut Story, time: Duration) -> Result<bool, String> {
+    let Some(store) = story.cluster.world.store.clone() else { return Ok(true) };
+    let client = story.cluster.client(SHORT_PATIENCE);
+    let status = story.cluster.during(client.admin.backup_status()).await?;
+    let newest = status.ok().filter(|it| it.state == BackupState::Running).and_then(|it| it.newest_point);
+    Ok(newest.is_some_and(|point| store.time_before(point.number) >= time))
 }
 
 /// Restarts the broker that has other defaults, with a file that states those of the others.

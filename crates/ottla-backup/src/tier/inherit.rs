@@ -30,6 +30,9 @@ pub(crate) struct LocalStart {
     leads: bool,
     /// True if it may have evicted records of which the metadata does not know.
     is_in_doubt: bool,
+    /// True if it has noted an eviction, so that only a log start in the metadata ends that doubt.
+    #[serde(default)]
+    has_evicted: bool,
     /// The CRC of the batch before `offset`, if it has evicted that itself.
     last_crc: Option<u32>,
 }
@@ -53,6 +56,8 @@ struct Histories {
 enum Found<'a> {
     None,
     One(&'a Archive),
+    /// The newest has deleted them, and the metadata need not or must not learn of that.
+    Deleted,
     /// These points differ from each other or from the log, and none is known to be its own.
     Several(Vec<u64>),
 }
@@ -99,8 +104,8 @@ pub(crate) async fn inherit(
 
             // The comparison costs a download, which a bucket with one history can spare.
             let own_crc = log.last_crc.filter(|_| newest.is_some_and(|root| root.catalog.last_handover > 1));
-            match later_archive(context, &roots, (key, local_start), own_crc, recorded.is_some()).await? {
-                Found::One(archive) if recorded.is_none() && archive.offsets.start >= local_start => {}
+            match later_archive(context, &roots, log, own_crc, recorded.is_some()).await? {
+                Found::Deleted => {}
                 Found::One(archive) => {
                     let empty = Archive::empty(local_start, number, context.parts.clock.wall());
                     let start = archive.offsets.start.min(local_start);
@@ -152,6 +157,7 @@ impl LocalStart {
             offset: evicted.end,
             leads: replica.leader_epoch().is_ok(),
             is_in_doubt: replica.is_start_in_doubt(),
+            has_evicted: replica.has_evicted(),
             last_crc: if evicted.is_empty() { None } else { replica.log().last_evicted().ok().flatten() },
         }
     }
@@ -235,22 +241,23 @@ async fn local_starts(context: &Arc<Context>, image: &Image) -> Result<BTreeMap<
     }
 
     let mut highest = BTreeMap::from_iter(replicas.iter().filter(|it| it.leads).map(|it| (it.key, *it)));
-    for LocalStart { key, offset, last_crc, .. } in replicas {
+    for LocalStart { key, offset, has_evicted, last_crc, .. } in replicas {
         if let Some(highest) = highest.get_mut(&key) {
             (highest.offset, highest.last_crc) = (highest.offset, highest.last_crc).max((offset, last_crc));
+            highest.has_evicted |= has_evicted;
         }
     }
     Ok(highest)
 }
 
-/// The newest of the `later` archives that reach `local_start`. Unless it `must_reach` that, the newest will do, whose gap is reported.
-/// If their last batches before it differ, only one with `own_crc` counts.
+/// The newest of the `later` archives that reach the local start. Unless a log start `is_recorded`, the newest will do, whose gap is
+/// reported. If their last batches before it differ, only one with `own_crc` counts.
 async fn later_archive<'a>(
     context: &Arc<Context>,
     later: &[&'a Contents],
-    (key, local_start): (PartitionKey, Offset),
+    &LocalStart { key, offset: local_start, has_evicted, .. }: &LocalStart,
     own_crc: Option<u32>,
-    must_reach: bool,
+    is_recorded: bool,
 ) -> Result<Found<'a>> {
     let tiered =
         Vec::from_iter(later.iter().copied().filter(|it| it.archives.get(&key).is_some_and(|it| it.tier.is_some())));
@@ -268,8 +275,14 @@ async fn later_archive<'a>(
         });
     }
 
-    let newest = reaching.last().copied().or(tiered.last().filter(|_| !must_reach));
-    Ok(newest.map_or(Found::None, |contents| Found::One(&contents.archives[&key])))
+    let Some(&newest) = reaching.last().copied().or(tiered.last().filter(|_| !is_recorded)) else {
+        return Ok(Found::None);
+    };
+    let has_deleted = |contents: &Contents| contents.archives[&key].offsets.start >= local_start;
+    // While another history has the records, a copy may have deleted them.
+    let ends_doubt = has_evicted && reaching.iter().all(|it| has_deleted(it));
+    let is_needed = is_recorded || ends_doubt || !has_deleted(newest);
+    Ok(if is_needed { Found::One(&newest.archives[&key]) } else { Found::Deleted })
 }
 
 /// The checksum of the batch that has the offset before `end`, if the archive has one.

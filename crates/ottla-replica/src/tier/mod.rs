@@ -147,6 +147,11 @@ impl Partition {
         self.tier.state.lock().is_start_in_doubt()
     }
 
+    /// [`Log::has_evicted`]. After the deletion of those records, it stays true until the next retention check.
+    pub fn has_evicted(&self) -> bool {
+        self.tier.state.lock().has_evicted
+    }
+
     /// Updates [`Log::has_evicted`]. A failure is left to the next call, because a full disk must still delete segments.
     pub(crate) fn note_evictions(&self, log: &mut Log) {
         let has_evicted = match self.recorded_start() {

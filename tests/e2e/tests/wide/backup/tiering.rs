@@ -62,6 +62,11 @@ struct Fork {
 impl Fork {
     /// Also returns the node, back on its own disks, and its records.
     fn create() -> Result<(Fork, Broker, Vec<String>)> {
+        Fork::with(|_| ())
+    }
+
+    /// The same, after `last_act` with the broker of the copy.
+    fn with(last_act: fn(&str)) -> Result<(Fork, Broker, Vec<String>)> {
         let fork = Fork { bucket: tempfile::tempdir()?, copies: tempfile::tempdir()? };
         let (mut node, _) = node_with_events(fork.bucket.path())?;
         let write_and_evict = |broker: &str, value: &str| {
@@ -76,6 +81,7 @@ impl Fork {
         fork.while_stopped(&mut node, "mv $DATA real && mv old $DATA")?;
         ottla(&node.bootstrap(), "backup attach --take-over", "");
         write_and_evict(&node.bootstrap(), "other");
+        last_act(&node.bootstrap());
         fork.while_stopped(&mut node, "rm -r $DATA && mv real $DATA")?;
         Ok((fork, node, real))
     }
@@ -114,6 +120,13 @@ fn offsets(broker: &str, topic: &str) -> [i64; 3] {
     let partition = &json(broker, &format!("topic describe {topic}"))[0]["partitions"][0];
     let start = partition["start_offset"].as_i64().unwrap_or(-1);
     [start, partition["local_start_offset"].as_i64().unwrap_or(start), partition["end_offset"].as_i64().unwrap_or(-1)]
+}
+
+/// Deletes all records of `events`, also from the newest restore point.
+fn delete_events(broker: &str) {
+    let [.., end] = offsets(broker, "events");
+    ottla(broker, &format!("topic delete-records events --before {end} --yes"), "");
+    ottla(broker, "backup now", "");
 }
 
 /// The error code of a Fetch from offset 0 of `events`.
@@ -297,6 +310,35 @@ fn of_two_histories_a_rebuilt_node_serves_its_own() -> Result<()> {
 fn of_two_histories_a_node_that_cannot_tell_its_own_serves_neither() -> Result<()> {
     let (_fork, mut node, expected) = Fork::create()?;
     rebuild(&mut node, "__cluster_metadata-0 events-0/evicted-*")?;
+    node.start()?;
+
+    ottla(&node.bootstrap(), "backup attach --take-over", "");
+    assert_eq!(save_forgotten_events(&node)?, expected);
+    Ok(())
+}
+
+#[test]
+fn no_consumer_of_a_rebuilt_node_waits_for_evicted_records_that_it_has_deleted() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let (mut node, _) = node_with_events(bucket.path())?;
+    delete_events(&node.bootstrap());
+    rebuild(&mut node, "__cluster_metadata-0")?;
+    // As if it had stopped before its next retention check.
+    std::fs::write(node.data_dir().join("events-0/evicted"), "")?;
+    node.start()?;
+
+    let broker = &node.bootstrap();
+    ottla(broker, "backup attach --take-over", "");
+    wait::until("the log start is known", || (offsets(broker, "events") == [330; 3]).then_some(()));
+    assert_eq!(first_fetch(&node)?, ErrorCode::OffsetOutOfRange.code());
+    ottla(broker, "cluster resume-deletion --yes", "");
+    Ok(())
+}
+
+#[test]
+fn a_rebuilt_node_does_not_skip_evicted_records_that_a_copy_has_deleted() -> Result<()> {
+    let (_fork, mut node, expected) = Fork::with(delete_events)?;
+    rebuild(&mut node, "__cluster_metadata-0")?;
     node.start()?;
 
     ottla(&node.bootstrap(), "backup attach --take-over", "");

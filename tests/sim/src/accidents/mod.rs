@@ -26,6 +26,7 @@ mod rollback;
 mod verdict;
 mod workload;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use history::Report;
@@ -69,6 +70,8 @@ struct Story {
     may_pause: bool,
     /// The broker that has other defaults, and the settings that it should have.
     correct_settings: Option<(usize, Vec<String>)>,
+    /// The topics whose losses the operator has ever acknowledged.
+    acknowledged: BTreeSet<String>,
     /// The lead of all wall clocks over the world's time.
     clock_skew_ms: i64,
 }
@@ -95,6 +98,7 @@ pub(crate) async fn run(seed: u64, brokers: u8, is_tiered: bool, prints: bool) -
         report: Report::default(),
         may_pause: false,
         correct_settings: None,
+        acknowledged: BTreeSet::new(),
         clock_skew_ms: 0,
     };
     if let Err(what) = Box::pin(story.tell()).await {

@@ -27,7 +27,7 @@ const HEALTHY_WITHIN: Duration = Duration::from_secs(30);
 /// The time that the operator lets the cluster heal by itself before a remedy that may lose records.
 const LAST_RESORT_AFTER: Duration = Duration::from_secs(4);
 
-/// Returns once the cluster is healthy. After an ordinary incident, the operator only watches.
+/// Returns once the cluster is healthy. An ordinary incident must need no remedy.
 pub(super) async fn restore_health(story: &mut Story) -> Result<(), String> {
     let begin = timer::now();
     let mut last_remedy = story.journal.elapsed();
@@ -49,6 +49,8 @@ pub(super) async fn restore_health(story: &mut Story) -> Result<(), String> {
                 let waited = story.journal.elapsed() - last_remedy;
                 if story.cluster.may_fail && remedy(story, &health.problems, waited).await? {
                     last_remedy = story.journal.elapsed();
+                } else if let Some(warning) = health.problems.iter().find_map(|it| late_report(story, it)) {
+                    release(story, warning).await?;
                 }
                 let problems = health.problems.into_iter().map(ottla_admin::text::problems::describe);
                 format!("{:?}, whole quorum: {is_quorum_whole}, new point: {is_backed_up}", Vec::from_iter(problems))
@@ -71,6 +73,13 @@ async fn has_point_since(story: &mut Story, time: Duration) -> Result<bool, Stri
     let status = story.cluster.during(client.admin.backup_status()).await?;
     let newest = status.ok().filter(|it| it.state == BackupState::Running).and_then(|it| it.newest_point);
     Ok(newest.is_some_and(|point| store.time_before(point.number) >= time))
+}
+
+/// The warning of a point that is kept for losses of earlier incidents. A backup only notices a hole when it rewrites those records.
+fn late_report<'a>(story: &Story, problem: &'a Problem) -> Option<&'a str> {
+    let Problem::Misconfiguration { warning, .. } = problem else { return None };
+    let (partitions, _) = warning.split_once("the cluster has lost from ")?.1.split_once(':')?;
+    partitions.split(", ").all(|it| story.acknowledged.contains(topic_of(it))).then_some(warning)
 }
 
 /// Restarts the broker that has other defaults, with a file that states those of the others.
@@ -130,7 +139,10 @@ async fn remedy(story: &mut Story, problems: &[Problem], waited: Duration) -> Re
                     continue;
                 }
             }
-            Problem::Misconfiguration { warning, .. } if warning.contains(RELEASE) => release(story, warning).await?,
+            Problem::Misconfiguration { warning, .. } if warning.contains(RELEASE) => {
+                save_kept_point(story, warning);
+                release(story, warning).await?;
+            }
             Problem::Misconfiguration { warning, .. } if warning.contains(DELETE) && waited > LAST_RESORT_AFTER => {
                 let words = Vec::from_iter(warning.rsplit(DELETE).take(1).flat_map(|it| it.split([' ', '`'])));
                 delete_missing(story, words[0], words[4]).await?;
@@ -228,15 +240,20 @@ async fn delete_missing(story: &mut Story, topic: &str, before: &str) -> Result<
     Ok(())
 }
 
-/// Releases the point that `warning` names. Like an export, it has saved the records that an accident took out of their partitions.
-async fn release(story: &mut Story, warning: &str) -> Result<(), String> {
-    let point = warning.split_once(RELEASE).and_then(|(_, rest)| rest.trim_end_matches('`').parse().ok());
-    let (point, in_bucket) = (point.ok_or("a problem names no point")?, verdict::evicted(&story.cluster));
+/// Like an export, the point that `warning` names saves the records that an accident took out of their partitions.
+fn save_kept_point(story: &mut Story, warning: &str) {
+    let in_bucket = verdict::evicted(&story.cluster);
     for topic in story.ledger.live_topics().into_iter().filter(|topic| warning.contains(&format!(" {topic}-0"))) {
         let kept = story.ledger.topic(&topic).records.iter_mut().filter(|(_, sent)| sent.due == Due::Kept);
         kept.filter(|(number, _)| in_bucket.contains_key(number)).for_each(|(_, sent)| sent.due = Due::Reported);
         story.ledger.reported.insert(topic);
     }
+}
+
+/// Releases the point that `warning` names.
+async fn release(story: &mut Story, warning: &str) -> Result<(), String> {
+    let point = warning.split_once(RELEASE).and_then(|(_, rest)| rest.trim_end_matches('`').parse().ok());
+    let point = point.ok_or("a problem names no point")?;
 
     let client = story.cluster.client(PATIENCE);
     let released = story.cluster.during(client.admin.release_restore_point(point)).await?;
@@ -271,6 +288,7 @@ async fn salvage(story: &mut Story, index: usize, topic: &str) -> Result<(), Str
 
 async fn acknowledge(story: &mut Story, topic: &str) -> Result<(), String> {
     story.ledger.reported.insert(topic.to_owned());
+    story.acknowledged.insert(topic.to_owned());
     let client = story.cluster.client(PATIENCE);
     let outcome = story.cluster.during(client.admin.acknowledge_losses(&[TopicPartition::new(topic, 0)])).await?;
     story.journal.trace(format_args!("the operator acknowledges the losses of {topic}: {:?}", outcome.err()));

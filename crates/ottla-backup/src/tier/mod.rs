@@ -34,7 +34,7 @@ pub(crate) use self::forgotten::confirm_starts;
 pub(crate) use self::inherit::{inherit, own_local_starts};
 pub(crate) use self::reader::Reader;
 use crate::context::Context;
-use crate::format::{Contents, PartitionKey};
+use crate::format::{Archive, Contents, PartitionKey};
 
 /// The time between two looks at the metadata and the disks.
 const TICK: Duration = Duration::from_millis(500);
@@ -99,18 +99,28 @@ pub(crate) fn problems(context: &Context) -> Vec<String> {
 
     for replica in replicas.iter().filter(|replica| replica.leader_epoch().is_ok()) {
         let archive = archives.as_ref().and_then(|it| it.archives.get(&PartitionKey::of(replica)));
-        let Some(missing) = archive.and_then(|it| it.first_missing(replica.evicted_offsets())) else { continue };
-        let (name, (first, end)) = (replica.topic_partition(), (missing.start, missing.end));
-        problems.push(format!(
-            "offsets {first} to {} of {name} are neither on disk nor in the cluster's newest point, so its consumers wait there: if the \
-             bucket has points that the cluster does not know, take it over first; otherwise restore the bucket, or delete all records \
-             up to them with `ottla topic delete-records {} --partition {} --before {end}`",
-            end + -1,
-            name.topic,
-            name.partition
-        ));
+        problems.extend(archive.and_then(|archive| missing_records(replica, archive)));
     }
     problems
+}
+
+fn missing_records(replica: &Partition, archive: &Archive) -> Option<String> {
+    let missing = archive.first_missing(replica.evicted_offsets())?;
+    let (name, first, end) = (replica.topic_partition(), missing.start, missing.end);
+
+    // Only the bucket's owner notes a gap. Until it has, the metadata may have gone back, and a later point may have the records.
+    let remedy = if archive.tier.iter().flat_map(|tier| &tier.missing).any(|noted| noted.contains(&first)) {
+        format!(
+            "restore the bucket, or delete all records up to them with `ottla topic delete-records {} --partition {} --before {end}`",
+            name.topic, name.partition
+        )
+    } else {
+        "the bucket may have them in points that the cluster does not know, so see `ottla backup status`".to_owned()
+    };
+    Some(format!(
+        "offsets {first} to {} of {name} are neither on disk nor in the cluster's newest point, so its consumers wait there: {remedy}",
+        end + -1
+    ))
 }
 
 /// Tiered topics reject these configs, but not while the metadata has forgotten that they are tiered. The coordinator reports them.

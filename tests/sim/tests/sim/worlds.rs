@@ -57,7 +57,7 @@ worlds! {
     tiered_transactions: TieredTransactions on 3, found_bugs [104, 229], first 2;
     node_accidents: Accidents on 1, found_bugs [34], first 40;
     cluster_accidents: Accidents on 3, found_bugs [2, 35, 64, 69, 142], first 30;
-    node_tiered_accidents: TieredAccidents on 1, found_bugs [1, 3, 7, 22, 62, 122], first 12;
+    node_tiered_accidents: TieredAccidents on 1, found_bugs [1, 3, 7, 22, 62, 122, 1_799_039_405_975], first 12;
     cluster_tiered_accidents: TieredAccidents on 3, found_bugs [97, 121, 122, 139, 1_799_039_405_941], first 4;
 }
 

@@ -143,6 +143,24 @@ fn rebuild(node: &mut Broker, lost: &str) -> Result<()> {
     Ok(())
 }
 
+/// Restarts `node`, and copies its metadata to `directory` meanwhile.
+fn save_metadata(node: &mut Broker, directory: &Path) -> Result<()> {
+    node.stop()?;
+    let data = node.data_dir().display().to_string();
+    crate::manual::run(directory, &[("DATA", &data)], "cp -a $DATA/__cluster_metadata-0 .").expect("it is copied");
+    node.start()
+}
+
+/// Restarts `node` with the metadata in `directory`.
+fn restore_metadata(node: &mut Broker, directory: &Path) -> Result<()> {
+    node.stop()?;
+    let data = node.data_dir().display().to_string();
+    let commands = "rm -r $DATA/__cluster_metadata-0 && mv __cluster_metadata-0 $DATA \
+        && ottla quorum recover --override log.dirs=$DATA --yes";
+    crate::manual::run(directory, &[("DATA", &data)], commands).expect("the quorum is recovered");
+    node.start()
+}
+
 fn newest_point(broker: &str) -> u64 {
     json(broker, "backup now")["number"].as_u64().expect("a point has a number")
 }
@@ -266,6 +284,26 @@ fn metadata_that_is_lost_learns_of_the_evicted_records_from_the_bucket() -> Resu
 }
 
 #[test]
+fn older_metadata_does_not_advise_deleting_records_that_a_later_point_has() -> Result<()> {
+    let (bucket, copies) = (tempfile::tempdir()?, tempfile::tempdir()?);
+    let (mut node, _) = node_with_events(bucket.path())?;
+    save_metadata(&mut node, copies.path())?;
+    ottla(&node.bootstrap(), "produce events", "later");
+    wait::until("it is evicted", || (offsets(&node.bootstrap(), "events") == [0, 331, 331]).then_some(()));
+    let before = records(&node.bootstrap(), "events", "%o %T %s");
+    restore_metadata(&mut node, copies.path())?;
+
+    let broker = &node.bootstrap();
+    let has_gap = |problems: &String| problems.contains("offsets 330 to 330 of events-0");
+    let problems = wait::until("the gap is a problem", || Some(failure(broker, "cluster describe")).filter(has_gap));
+    assert!(!problems.contains("delete-records"), "{problems}");
+
+    ottla(broker, "backup attach --take-over", "");
+    assert_eq!(records(broker, "events", "%o %T %s"), before);
+    Ok(())
+}
+
+#[test]
 fn a_node_with_a_new_cluster_id_finds_its_evicted_records_and_reports_configs_that_they_rule_out() -> Result<()> {
     let bucket = tempfile::tempdir()?;
     let (mut node, before) = node_with_events(bucket.path())?;
@@ -350,17 +388,10 @@ fn a_rebuilt_node_does_not_skip_evicted_records_that_a_copy_has_deleted() -> Res
 fn a_topic_that_is_adopted_after_a_takeover_does_not_skip_its_evicted_records() -> Result<()> {
     let (bucket, copies) = (tempfile::tempdir()?, tempfile::tempdir()?);
     let mut node = launcher(bucket.path()).start()?;
-    let data = node.data_dir().display().to_string();
-    let run = |commands| crate::manual::run(copies.path(), &[("DATA", &data)], commands).expect(commands);
     ottla(&node.bootstrap(), "backup now", "");
-    node.stop()?;
-    run("cp -a $DATA/__cluster_metadata-0 .");
-    node.start()?;
+    save_metadata(&mut node, copies.path())?;
     let before = evict_events(&node.bootstrap())?;
-    node.stop()?;
-    run("rm -r $DATA/__cluster_metadata-0 && mv __cluster_metadata-0 $DATA");
-    run("ottla quorum recover --override log.dirs=$DATA --yes");
-    node.start()?;
+    restore_metadata(&mut node, copies.path())?;
 
     ottla(&node.bootstrap(), "backup attach --take-over", "");
     ottla(&node.bootstrap(), "log stray adopt events", "");

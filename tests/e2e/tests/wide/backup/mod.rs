@@ -4,6 +4,7 @@ mod disaster;
 mod faults;
 mod manual;
 mod mistakes;
+mod takeovers;
 mod tiering;
 mod tiering_kafka;
 

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use ottla_admin::text::first_few;
+use ottla_base::TopicName;
 use ottla_metadata::{AlterBackup, Image, RootId};
 
 use super::Listing;
@@ -50,7 +52,16 @@ pub(super) async fn newest_own_root(context: &Context) -> Result<Root> {
     } else if Some(id) != backup.confirmed {
         return Err(match backup.confirmed {
             _ if Some(cluster_id) == image.cluster_id => {
-                conflict(format!("{url} has points that this cluster does not know, as after a restore of its disks"))
+                let fault =
+                    format!("{url} has points that this cluster does not know, as after a restore of its disks");
+                match &forgotten_tiered_topics(&root, &image)[..] {
+                    [] => conflict(fault),
+                    names => Error::Conflict(format!(
+                        "{fault}: check bucket.url; a takeover leaves the evicted records of forgotten topics behind, so first run \
+                         `ottla log stray adopt TOPIC` for those of {} that you need, and then `ottla backup attach --take-over`",
+                        first_few(names)
+                    )),
+                }
             }
             None if backup.is_detached => conflict(format!("{url} has the backup of another cluster ({cluster_id})")),
             None => Error::Conflict(format!(
@@ -61,6 +72,13 @@ pub(super) async fn newest_own_root(context: &Context) -> Result<Root> {
         });
     }
     Ok(root)
+}
+
+/// The tiered topics of `root` that `image` lacks.
+fn forgotten_tiered_topics(root: &Root, image: &Image) -> Vec<TopicName> {
+    let Ok(later) = root.image() else { return Vec::new() };
+    let forgotten = later.topics.iter().filter(|it| it.is_tiered() && image.topics.by_id(it.topic_id).is_none());
+    forgotten.map(|topic| topic.name.clone()).collect()
 }
 
 /// Makes this cluster the owner of the bucket. It continues from the point `restored`, or else uploads all that its brokers have. The

@@ -2,7 +2,7 @@
 //!
 //! A copy of the cluster's disks may have written other records at the same offsets. So the root that the metadata knows comes first. A
 //! later one counts only if the disks are newer than the metadata, and only if no other history in the bucket contradicts it, or the
-//! log's last evicted batch confirms it.
+//! log's last evicted batch confirms it. If the bucket has lost the known root, an earlier one counts only if that batch confirms it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,9 +42,11 @@ pub(crate) struct LocalStart {
 struct Histories {
     /// The contents of the last one that the metadata knows, if that has not expired.
     own: Contents,
+    /// If the bucket has lost that, the newest one before it.
+    earlier: Contents,
     /// The ends of the histories that may continue it, the oldest first.
     later: Vec<Contents>,
-    /// Without either, the newest root if a rebuild may have lost track of it. It only counts for partitions without a log start.
+    /// Without `own` and `later`, the newest root if a rebuild may have lost track of it. Only for partitions without a log start.
     unknown: Option<Contents>,
     /// The ends of the cluster's histories that earlier takeovers have left behind, the oldest first.
     abandoned: Vec<Contents>,
@@ -70,7 +72,8 @@ pub(crate) async fn inherit(
     newest: Option<&Root>,
     number: u64,
 ) -> Result<Contents> {
-    let Histories { mut own, later, unknown, abandoned, is_rebuilt } = Histories::find(context, image, newest).await?;
+    let Histories { mut own, earlier, later, unknown, abandoned, is_rebuilt } =
+        Histories::find(context, image, newest).await?;
     own.archives.retain(|key, archive| archive.tier.is_some() && image.partition(key.0, key.1).is_some());
     let forgotten = if later.is_empty() { unknown.as_slice() } else { &later };
     let (tiered_later, tiered_before) = (tiered_in(forgotten), tiered_in(&abandoned));
@@ -104,7 +107,11 @@ pub(crate) async fn inherit(
 
             // The comparison costs a download, which a bucket with one history can spare.
             let own_crc = log.last_crc.filter(|_| newest.is_some_and(|root| root.catalog.last_handover > 1));
-            match later_archive(context, &roots, log, own_crc, recorded.is_some()).await? {
+            let found = match later_archive(context, &roots, log, own_crc, recorded.is_some()).await? {
+                Found::None => earlier_archive(context, &earlier, log, recorded).await?,
+                found => found,
+            };
+            match found {
                 Found::Deleted => {}
                 Found::One(archive) => {
                     let empty = Archive::empty(local_start, number, context.parts.clock.wall());
@@ -127,8 +134,9 @@ pub(crate) async fn inherit(
     }
     if !lacking.is_empty() {
         return Err(Error::Rejected(format!(
-            "{} lacks evicted records of {}: copy all objects of the former bucket there, or save the older ones with `ottla topic \
-             restore TOPIC --as NAME` and delete the rest with `ottla topic delete-records`",
+            "{} lacks evicted records of {}: check bucket.url and any mount behind it, and put all objects of the former bucket \
+             there; only if they are lost for good, save the older records with `ottla topic restore TOPIC --as NAME` and delete the \
+             rest with `ottla topic delete-records`",
             context.bucket()?.url,
             first_few(&lacking)
         )));
@@ -197,9 +205,11 @@ impl Histories {
         };
         let later = of_cluster(later);
         let is_unknown = own.is_none() && later.is_empty() && may_have_lost_track(context, image, newest);
+        let has_lost_own = own.is_none() && Some(newest.number()) <= confirmed;
         Ok(Histories {
             is_rebuilt: own.is_none() && (confirmed.is_none() || is_unknown),
             own: own.map(|root| root.contents).unwrap_or_default(),
+            earlier: if has_lost_own { newest.contents.clone() } else { Contents::default() },
             later,
             unknown: is_unknown.then(|| newest.contents.clone()),
             abandoned: of_cluster(abandoned),
@@ -283,6 +293,21 @@ async fn later_archive<'a>(
     let ends_doubt = has_evicted && reaching.iter().all(|it| has_deleted(it));
     let is_needed = is_recorded || ends_doubt || !has_deleted(newest);
     Ok(if is_needed { Found::One(&newest.archives[&key]) } else { Found::Deleted })
+}
+
+/// The archive in `earlier`, if it has all evicted records from the `recorded` log start on. The bucket may have gone back to a history
+/// that the cluster has left, so the log's last evicted batch has to be there.
+async fn earlier_archive<'a>(
+    context: &Arc<Context>,
+    earlier: &'a Contents,
+    &LocalStart { key, offset: local_start, last_crc, .. }: &LocalStart,
+    recorded: Option<Offset>,
+) -> Result<Found<'a>> {
+    let is_whole = |it: &&Archive| Some(it.offsets.start) <= recorded && it.reaches(local_start);
+    let Some(archive) = earlier.archives.get(&key).filter(is_whole) else { return Ok(Found::None) };
+
+    let is_own = last_crc.is_some() && crc_before(context, earlier, key, local_start).await? == last_crc;
+    Ok(if is_own { Found::One(archive) } else { Found::None })
 }
 
 /// The checksum of the batch that has the offset before `end`, if the archive has one.

@@ -169,6 +169,42 @@ fn a_takeover_keeps_the_records_of_its_own_disks_and_needs_all_of_them() -> Resu
 }
 
 #[test]
+fn the_point_before_a_missing_or_corrupt_one_serves_the_evicted_records() -> Result<()> {
+    for damage in ["rm", "truncate --size=-1"] {
+        let bucket = tempfile::tempdir()?;
+        let (mut node, before) = node_with_events(bucket.path())?;
+        ottla(&node.bootstrap(), "backup now", "");
+        ottla(&node.bootstrap(), "backup now", "");
+        ottla(&node.bootstrap(), "backup detach", "");
+        node.stop()?;
+        let command = format!("{damage} $(ls -d points/* | tail -1)");
+        crate::manual::run(bucket.path(), &[], &command).expect("the newest point is damaged");
+        node.start()?;
+
+        let broker = &node.bootstrap();
+        ottla(broker, "backup attach --take-over", "");
+        ottla(broker, "backup now", "");
+        assert_eq!(records(broker, "events", "%o %T %s"), before, "after {damage}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_bucket_that_has_gone_back_to_the_history_of_a_copy_is_not_taken_over() -> Result<()> {
+    let (fork, mut node, expected) = Fork::create()?;
+    fork.while_stopped(&mut node, "cp -a $BUCKET of_copy")?;
+    ottla(&node.bootstrap(), "backup attach --take-over", "");
+    ottla(&node.bootstrap(), "backup now", "");
+
+    fork.while_stopped(&mut node, "mv $BUCKET whole && mv of_copy $BUCKET")?;
+    assert!(failure(&node.bootstrap(), "backup attach --take-over").contains("events-0 before offset 331"));
+
+    fork.while_stopped(&mut node, "rm -r $BUCKET && mv whole $BUCKET")?;
+    assert_eq!(records(&node.bootstrap(), "events", "%o %T %s"), expected);
+    Ok(())
+}
+
+#[test]
 fn of_two_histories_a_rebuilt_node_serves_its_own() -> Result<()> {
     let (_fork, mut node, expected) = Fork::create()?;
     rebuild(&mut node, "__cluster_metadata-0")?;
@@ -220,14 +256,36 @@ fn a_rebuilt_node_does_not_skip_evicted_records_that_a_copy_has_deleted() -> Res
     Ok(())
 }
 
-#[test]
-fn a_topic_that_is_adopted_after_a_takeover_does_not_skip_its_evicted_records() -> Result<()> {
-    let (bucket, copies) = (tempfile::tempdir()?, tempfile::tempdir()?);
-    let mut node = launcher(bucket.path()).start()?;
+/// A node whose metadata has gone back to before `events` existed, and the evicted records of that topic.
+fn node_that_forgot_events(bucket: &Path) -> Result<(Broker, Vec<String>)> {
+    let copies = tempfile::tempdir()?;
+    let mut node = launcher(bucket).start()?;
     ottla(&node.bootstrap(), "backup now", "");
     save_metadata(&mut node, copies.path())?;
     let before = evict_events(&node.bootstrap())?;
     restore_metadata(&mut node, copies.path())?;
+    Ok((node, before))
+}
+
+#[test]
+fn the_operator_is_told_to_adopt_a_forgotten_tiered_topic_before_the_takeover() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let (node, before) = node_that_forgot_events(bucket.path())?;
+
+    let broker = &node.bootstrap();
+    assert!(failure(broker, "backup now").contains("first run `ottla log stray adopt TOPIC` for those of events"));
+    ottla(broker, "log stray adopt events", "");
+    assert!(!failure(broker, "backup now").contains("adopt"));
+
+    ottla(broker, "backup attach --take-over", "");
+    assert_eq!(records(broker, "events", "%o %T %s"), before);
+    Ok(())
+}
+
+#[test]
+fn a_topic_that_is_adopted_after_a_takeover_does_not_skip_its_evicted_records() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let (node, before) = node_that_forgot_events(bucket.path())?;
 
     ottla(&node.bootstrap(), "backup attach --take-over", "");
     ottla(&node.bootstrap(), "log stray adopt events", "");

@@ -72,8 +72,15 @@ pub(crate) async fn run(seed: u64, Workload { kind, nodes }: Workload, prints: b
         "log.cleaner.backoff.ms=700".to_owned(),
         format!("backup.interval.ms={}", one_of(&entropy, &[1500, 3000])),
         format!("backup.retention.ms={}", one_of(&entropy, &[4000, 8000, 600_000])),
-        format!("backup.object.bytes={}", one_of(&entropy, &[1024, 8192, 1 << 20])),
     ]);
+
+    let object_bytes = one_of(&entropy, &[1024, 8192, 1 << 20]);
+    options.node.settings.push(format!("backup.object.bytes={object_bytes}"));
+    if object_bytes == 1024 {
+        // The upload then reads one batch per job, and with slow workers it would never catch up with the clients.
+        options.node.worker_delay_max = options.node.worker_delay_max.min(Duration::from_millis(2));
+    }
+
     let is_tiered = kind == Kind::Tiering;
     if is_tiered {
         options.node.settings.extend(tiering::draw_settings(&entropy));

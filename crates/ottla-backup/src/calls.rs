@@ -14,9 +14,9 @@ use serde_json::json;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::jobs::{done, failed};
-use crate::points::{self, Listing};
-use crate::steps::{self, Step};
-use crate::{restore, status};
+use crate::listing::Listing;
+use crate::messages::Step;
+use crate::{points, restore, status, steps};
 
 /// The most bytes of a call.
 const CALL_BYTES_MAX: usize = 4 << 10;

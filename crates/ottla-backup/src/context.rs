@@ -3,6 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use ottla_admin::backup::Request;
 use ottla_base::{BrokerId, Clock, Lane, Timestamp, Uuid, Workers};
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_broker::{Authorization, BrokerConfig, ClusterView, ControllerChannel, InterBroker, LogDirs, Partitions};
@@ -15,8 +18,9 @@ use parking_lot::Mutex;
 use crate::bucket::Bucket;
 use crate::error::{Error, Result};
 use crate::jobs::Jobs;
+use crate::messages::Step;
+use crate::state::{LeaderState, RestoreState, Rounds, Tiers};
 use crate::store::Store;
-use crate::{points, restore, tier, upload};
 
 /// The time for a decision of the controller.
 const DECISION_MAX: Duration = Duration::from_secs(15);
@@ -53,24 +57,38 @@ pub struct Parts {
     pub control: TaskScope,
 }
 
+/// Takes a step on this broker, and returns the reply.
+pub(crate) type Dispatch = fn(Arc<Context>, Request<Step>) -> BoxFuture<'static, Bytes>;
+
 pub(crate) struct Context {
     pub(crate) parts: Parts,
+    pub(crate) dispatch: Dispatch,
     bucket: Option<Bucket>,
     pub(crate) started_at: timer::Instant,
     pub(crate) operator_jobs: Jobs,
     pub(crate) broker_jobs: Jobs,
-    pub(crate) rounds: points::Rounds,
-    pub(crate) leader: Mutex<upload::LeaderState>,
-    pub(crate) restore: Mutex<restore::RestoreState>,
-    pub(crate) tiers: tier::Tiers,
+    pub(crate) rounds: Rounds,
+    pub(crate) leader: Mutex<LeaderState>,
+    pub(crate) restore: Mutex<RestoreState>,
+    pub(crate) tiers: Tiers,
 }
 
 impl Context {
-    pub(crate) fn new(parts: Parts) -> Context {
+    pub(crate) fn new(parts: Parts, dispatch: Dispatch) -> Context {
         let url = &parts.config.at_startup().bucket.url;
         let bucket = parts.store.clone().map(|store| Bucket::new(url.clone(), store));
-        let (operator_jobs, broker_jobs, rounds, leader, restore, tiers) = Default::default();
-        Context { parts, bucket, started_at: timer::now(), operator_jobs, broker_jobs, rounds, leader, restore, tiers }
+        Context {
+            parts,
+            dispatch,
+            bucket,
+            started_at: timer::now(),
+            operator_jobs: Jobs::default(),
+            broker_jobs: Jobs::default(),
+            rounds: Rounds::default(),
+            leader: Mutex::default(),
+            restore: Mutex::default(),
+            tiers: Tiers::default(),
+        }
     }
 
     pub(crate) fn bucket(&self) -> Result<&Bucket> {

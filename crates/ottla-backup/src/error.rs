@@ -60,3 +60,11 @@ impl From<Error> for CallError {
         }
     }
 }
+
+/// Separates the fault of an object from the errors that say nothing about it.
+pub(crate) fn unless_damaged<T>(result: Result<T>) -> Result<Result<T, &'static str>> {
+    match result {
+        Err(Error::Damaged { fault, .. }) => Ok(Err(fault)),
+        other => other.map(Ok),
+    }
+}

@@ -6,13 +6,15 @@
 //!   check the newest root ► cut all partitions at one instant ► leaders upload ► announce ► write the root ► confirm ► sweep
 //! ```
 //!
-//! - `service.rs`: [`Backups`], a broker's part in all of this. `context.rs`: what its tasks share.
-//! - `store/`: the seam to the object store. `bucket.rs`: deadlines, retries and checksums above it. `format/`: the objects.
-//! - `points/`: the coordinator's rounds, and the upkeep of the bucket.
-//! - `upload/`: a leader's part in a round. `restore/`: the way back. `scan.rs`: reads archives in order.
-//! - `tier/`: serves, evicts and expires the records of tiered partitions.
-//! - `calls.rs`: the calls of operators. `steps.rs`: those between brokers. `jobs.rs`: runs the long ones.
-//! - `status.rs`: health problems and metrics.
+//! Each layer knows only those below it:
+//!
+//! 1. `service.rs`: [`Backups`], a broker's part in all of this. `dispatch.rs`: the calls of brokers. `calls.rs`: those of operators.
+//!    `status.rs`: health problems and metrics.
+//! 2. `restore/`: the way back. `points/`: the coordinator's rounds, and the upkeep of the bucket. `tier/`: serves, evicts and expires
+//!    the records of tiered partitions. `upload/`: a leader's part in a round.
+//! 3. `steps.rs`: calls a broker. `scan.rs`: reads archives in order. `context.rs`: what all tasks share.
+//! 4. `state/`: the data of each service. `messages.rs`: what brokers send each other. `jobs.rs`: runs long calls.
+//! 5. `listing.rs`: finds points. `bucket.rs`: deadlines, retries and checksums. `store/`: the seam below that. `format/`: the objects.
 //!
 //! **Architecture invariant:** no object is ever overwritten, nothing is deleted except by a confirmed root, and only a read of
 //! evicted records ever waits for the store.
@@ -20,13 +22,17 @@
 mod bucket;
 mod calls;
 mod context;
+mod dispatch;
 mod error;
 mod format;
 mod jobs;
+mod listing;
+mod messages;
 mod points;
 mod restore;
 mod scan;
 mod service;
+mod state;
 mod status;
 mod steps;
 pub mod store;

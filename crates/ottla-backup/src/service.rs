@@ -13,7 +13,7 @@ use ottla_replica::RemoteLogs;
 
 use crate::context::{Context, Parts};
 use crate::status::{self, BackupMetrics};
-use crate::{calls, jobs, points, restore, steps, tier};
+use crate::{calls, dispatch, jobs, points, restore, tier};
 
 /// The time that aborted tasks get to be dropped.
 const STOP_MAX: Duration = Duration::from_secs(2);
@@ -40,7 +40,7 @@ enum Duty {
 impl Backups {
     /// Starts the backup, if there is a store.
     pub fn start(parts: Parts) -> Arc<Backups> {
-        let context = Arc::new(Context::new(parts));
+        let context = Arc::new(Context::new(parts, dispatch::serve));
         let remote_logs: Arc<dyn RemoteLogs> = Arc::new(tier::Reader::new(context.clone()));
         if context.parts.store.is_some() {
             context.parts.partitions.replicas().attach_remote_logs(&remote_logs);
@@ -68,7 +68,7 @@ impl BackupService for Backups {
 
     fn serve_broker(self: Arc<Self>, body: Bytes) -> BoxFuture<'static, Bytes> {
         match serde_json::from_slice(&body) {
-            Ok(request) => steps::serve(self.context.clone(), request),
+            Ok(request) => dispatch::serve(self.context.clone(), request),
             Err(_) => Box::pin(async { jobs::failed(calls::not_understood()) }),
         }
     }

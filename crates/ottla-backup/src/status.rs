@@ -9,7 +9,7 @@ use ottla_admin::text::{first_few, time};
 use crate::bucket::OPERATIONS;
 use crate::context::Context;
 use crate::format::{Archive, Kept};
-use crate::points::Findings;
+use crate::state::Findings;
 use crate::{restore, tier};
 
 /// The newest point is overdue after this many intervals, but not before the least time.

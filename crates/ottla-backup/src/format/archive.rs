@@ -8,6 +8,7 @@
 use std::ops::{Range, RangeInclusive};
 
 use ottla_base::{LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId};
+use ottla_metadata::Image;
 use serde::{Deserialize, Serialize};
 
 use super::{Abort, Object};
@@ -185,6 +186,11 @@ fn below(extents: &[Extent], end: Offset) -> Vec<Extent> {
 }
 
 impl PartitionKey {
+    /// Its name, such as `orders-0`; `None` if `image` lacks the topic.
+    pub(crate) fn name_in(self, image: &Image) -> Option<String> {
+        Some(format!("{}-{}", image.topics.by_id(self.0)?.name, self.1))
+    }
+
     pub(crate) fn of(partition: &ottla_replica::Partition) -> PartitionKey {
         PartitionKey(partition.topic_id(), partition.topic_partition().partition)
     }

@@ -18,8 +18,8 @@ use ottla_net::timer;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::PartitionKey;
-use crate::steps::{self, Step};
-use crate::upload::Held;
+use crate::messages::{Held, Step};
+use crate::steps;
 
 const ATTEMPTS: u32 = 3;
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);

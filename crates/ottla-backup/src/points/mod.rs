@@ -1,38 +1,32 @@
 //! The coordinator's work: a round after each interval, and whenever an operator asks for one.
 //!
 //! - `round.rs`: makes one point. `cut.rs`: finds its instant. `ownership.rs`: the right to write the next root.
-//! - `listing.rs`: finds points. `sweep.rs`: expires them, and deletes their objects. `verify.rs`: reads them.
+//! - `sweep.rs`: expires points, and deletes their objects. `verify.rs`: reads them.
 //! - `references.rs`: finds their objects.
 
 mod cut;
-mod listing;
 mod ownership;
 mod references;
 mod round;
 mod sweep;
 mod verify;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_admin::backup::RestorePoint;
 use ottla_metadata::AlterBackup;
 use ottla_net::{Backoff, timer};
-use parking_lot::Mutex;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 
-pub(crate) use self::listing::Listing;
-pub(crate) use self::ownership::take_over;
+pub(crate) use self::ownership::{recent_writer_warning, take_over};
 pub(crate) use self::references::damage_of;
-use self::round::Point;
 use self::sweep::Sweeper;
 pub(crate) use self::verify::verify;
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::Catalog;
-use crate::steps::{self, Step};
-use crate::upload::Damage;
+use crate::listing::Listing;
+use crate::state::{Findings, Point, Rounds};
 
 /// The pause after the first round without a complete point. It doubles up to the interval, or the longest pause.
 const RETRY_MIN: Duration = Duration::from_millis(500);
@@ -41,61 +35,8 @@ const RETRY_MAX: Duration = Duration::from_secs(60);
 /// The number of rounds in a row without a complete point after which that is logged. A failover takes fewer.
 const QUIET_FAILURES: u32 = 5;
 
-/// The state that the rounds share with calls.
-#[derive(Default)]
-pub(crate) struct Rounds {
-    findings: Mutex<Findings>,
-    /// The calls that wait for the next round, each with a point to release in it.
-    waiting: Mutex<Vec<(Option<u64>, Waiter)>>,
-    requested: Notify,
-}
-
-type Waiter = oneshot::Sender<Result<Arc<Point>>>;
-
-/// The results of this broker's rounds. It forgets them when it ceases to be the coordinator.
-#[derive(Clone, Default)]
-pub(crate) struct Findings {
-    pub(crate) catalog: Option<Catalog>,
-    /// The causes for which the last round has made no complete point; `None` before the first.
-    pub(crate) delays: Option<Vec<Error>>,
-    /// The health problem of the last sweep.
-    pub(crate) upkeep: Option<String>,
-    /// True if that may be remedied, so that the next round sweeps again.
-    wants_sweep: bool,
-    /// The records that have to be uploaded again.
-    damage: BTreeSet<Damage>,
-}
-
 /// Forgets the findings when it is dropped.
 struct Tenure<'a>(&'a Rounds);
-
-impl Rounds {
-    pub(crate) fn findings(&self) -> Findings {
-        self.findings.lock().clone()
-    }
-
-    /// Has the records with this damage uploaded again, at once.
-    pub(crate) fn repair(&self, damage: impl IntoIterator<Item = Damage>) {
-        for damage in damage.into_iter().filter(|damage| !matches!(damage, Damage::Evicted { .. })) {
-            self.findings.lock().damage.insert(damage);
-            self.hurry();
-        }
-    }
-
-    /// Has the problem of the last sweep checked again, if there is one.
-    fn recheck_upkeep(&self) {
-        let mut findings = self.findings.lock();
-        if findings.upkeep.is_some() {
-            findings.wants_sweep = true;
-            self.hurry();
-        }
-    }
-
-    /// Begins the next round without waiting for the interval.
-    pub(crate) fn hurry(&self) {
-        self.requested.notify_one();
-    }
-}
 
 impl Drop for Tenure<'_> {
     fn drop(&mut self) {
@@ -166,13 +107,6 @@ pub(crate) async fn now(context: &Context) -> Result<RestorePoint> {
                 return Err(Error::Unavailable(message(cause)));
             }
         }
-    }
-}
-
-/// Asks the coordinator for a round, which also repairs `damage`. If that fails, the regular round does the same later.
-pub(crate) async fn hurry(context: &Arc<Context>, damage: Option<Damage>) {
-    if let Some(coordinator) = context.coordinator() {
-        let _ = steps::take::<()>(context, coordinator, Step::Hurry(damage)).await;
     }
 }
 

@@ -6,10 +6,10 @@ use ottla_admin::text::first_few;
 use ottla_base::TopicName;
 use ottla_metadata::{AlterBackup, Image, RootId};
 
-use super::Listing;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Catalog, Contents, Kept, Root, RootKind, Summary, root_key};
+use crate::listing::Listing;
 use crate::tier;
 
 /// The newest root. An empty bucket gets its first one, unless this cluster has had a backup. Errors: `Conflict`.
@@ -166,4 +166,14 @@ async fn confirm(context: &Context, root: &Root) -> Result<()> {
 /// The next attempt finds out who has won.
 fn lost_race(error: Error) -> Error {
     Error::Unavailable(error.to_string())
+}
+
+/// A warning for a takeover of the bucket whose `newest` root that is, if its owner seems to be alive.
+pub(crate) fn recent_writer_warning(context: &Context, newest: &Root) -> Option<String> {
+    let Summary { root, cluster_id, timestamp, .. } = newest.summary;
+    let backup = &context.image().backup;
+    let is_own = backup.confirmed == Some(root) || backup.announced.contains(&root);
+    let age_ms = context.parts.clock.wall().0.saturating_sub(timestamp.0);
+    (!is_own && age_ms < 600_000)
+        .then(|| format!("cluster {cluster_id} may still be running: --drill leaves its bucket alone"))
 }

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::verify::unless_damaged;
 use crate::bucket::Bucket;
-use crate::error::Result;
+use crate::error::{Result, unless_damaged};
 use crate::format::{Extent, Object, Root};
-use crate::upload::Damage;
+use crate::messages::Damage;
 
 /// An object that a root needs.
 #[derive(Clone, Copy)]

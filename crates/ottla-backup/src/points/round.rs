@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use ottla_admin::backup::RestorePoint;
 use ottla_admin::text::first_few;
 use ottla_base::{BrokerId, Offset};
-use ottla_metadata::{Image, RootId};
+use ottla_metadata::RootId;
 
 use super::cut::{ClusterCut, cut_cluster};
 use super::ownership;
@@ -15,20 +14,12 @@ use super::sweep::Sweeper;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Archive, Catalog, Contents, DeletedTopic, Kept, PartitionKey, Root, RootKind, Summary};
-use crate::steps::{self, Step};
-use crate::upload::{BACKLOG, Order, Report};
+use crate::messages::{BACKLOG, Order, Report, Step};
+use crate::state::Point;
+use crate::steps;
 
 /// The most causes of a partial point that are reported.
 const DELAYS_MAX: usize = 5;
-
-/// A point that was written.
-pub(super) struct Point {
-    pub(super) described: RestorePoint,
-    /// The causes for which it is partial, the problems first.
-    pub(super) delays: Vec<Error>,
-    /// True if the round was too short for some records.
-    pub(super) has_backlog: bool,
-}
 
 /// Writes the next root, in which the points `released` are no longer kept. Nobody waits for one that `is_routine`.
 pub(super) async fn run(
@@ -171,7 +162,7 @@ fn next_catalog(base: &Root, cut: &ClusterCut, report: &Report) -> Result<Catalo
     catalog.retention_ms = cut.retentions.values().copied().fold(former, Ord::max).unwrap_or(catalog.retention_ms);
 
     if let Some(point) = lost_point(base, report) {
-        let names = report.with_losses.iter().filter_map(|key| name_of(image, *key));
+        let names = report.with_losses.iter().filter_map(|key| key.name_in(image));
         catalog.kept.insert(point, Kept::LostRecords(names.collect()));
     }
     let is_deleted = |topic_id| image.topics.by_id(topic_id).is_none();
@@ -188,10 +179,6 @@ fn next_catalog(base: &Root, cut: &ClusterCut, report: &Report) -> Result<Catalo
 /// The last point that has the records which leaders have lost, if any have.
 fn lost_point(base: &Root, report: &Report) -> Option<u64> {
     base.contents.point.filter(|_| !report.with_losses.is_empty())
-}
-
-pub(super) fn name_of(image: &Image, PartitionKey(topic_id, index): PartitionKey) -> Option<String> {
-    Some(format!("{}-{index}", image.topics.by_id(topic_id)?.name))
 }
 
 fn summarize(root: RootId, cut: &ClusterCut, contents: &Contents) -> Summary {

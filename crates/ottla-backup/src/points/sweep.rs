@@ -13,11 +13,11 @@ use ottla_admin::text::first_few;
 use ottla_base::Timestamp;
 use ottla_net::{Task, timer};
 
-use super::listing::summaries;
 use super::references::{Reference, References};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Catalog, Object, ObjectName, Root, RootKind, Summary, root_key};
+use crate::listing::summaries;
 
 /// The sweeps within the retention time, and the longest time between two.
 const SWEEPS_PER_RETENTION: u64 = 24;

@@ -8,15 +8,14 @@ use std::sync::Arc;
 use futures_util::{StreamExt as _, stream};
 use ottla_admin::backup::{DamagedObject, Verification};
 
-use super::Listing;
 use super::references::{Reference, References};
-use super::round::name_of;
 use crate::bucket::Bucket;
 use crate::context::Context;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, unless_damaged};
 use crate::format::{Object, Root, RootKind, root_key};
+use crate::listing::Listing;
+use crate::messages::Damage;
 use crate::scan::Span;
-use crate::upload::Damage;
 
 /// Verifies one point, or all. The next round uploads the records of damaged objects again.
 pub(crate) async fn verify(context: &Arc<Context>, point: Option<u64>) -> Result<Verification> {
@@ -53,9 +52,7 @@ pub(crate) async fn verify(context: &Arc<Context>, point: Option<u64>) -> Result
             entry.insert(bucket.root(last_point).await.and_then(|root| root.image()).unwrap_or_default());
         }
         let name = match damage {
-            Damage::Chunks { partition, .. } | Damage::Evicted { partition } => {
-                name_of(&images[&last_point], partition)
-            }
+            Damage::Chunks { partition, .. } | Damage::Evicted { partition } => partition.name_in(&images[&last_point]),
             Damage::Packs { .. } => None,
         };
         let content = format!("records of {}", name.as_deref().unwrap_or("several partitions"));
@@ -102,14 +99,6 @@ async fn check_object(bucket: &Bucket, object: Object) -> Result<()> {
         span.read(bucket).await?;
     }
     Ok(())
-}
-
-/// Separates the fault of an object from the errors that say nothing about it.
-pub(super) fn unless_damaged<T>(result: Result<T>) -> Result<Result<T, &'static str>> {
-    match result {
-        Err(Error::Damaged { fault, .. }) => Ok(Err(fault)),
-        other => other.map(Ok),
-    }
 }
 
 fn missing_roots(listing: &Listing<'_>) -> Vec<RangeInclusive<u64>> {

@@ -1,24 +1,24 @@
 //! Fills the logs that a restore places on this broker. Every replica downloads its own, so none is ever the only copy.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use ottla_base::{BrokerEpoch, DirectoryId, Offset, PartitionIndex, Uuid};
+use ottla_base::{DirectoryId, Offset, PartitionIndex};
 use ottla_metadata::{Restore, RestoreScope};
 use ottla_net::{Backoff, timer};
 use ottla_records::TransactionResult;
 use ottla_storage::{LogConfig, LogDirectory, LogEnvironment, RestoreKey, RestoredLog, RestoringLog, disk};
-use serde::{Deserialize, Serialize};
 
 use super::decisions::committing_producers;
-use super::downloaded;
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::{PartitionKey, Root};
-use crate::points;
+use crate::format::{Archive, PartitionKey, Root};
+use crate::messages::Download;
 use crate::scan::{Blocks, scan};
+use crate::{points, steps};
 
 const RETRY_MIN: Duration = Duration::from_millis(500);
 const RETRY_MAX: Duration = Duration::from_secs(5);
@@ -26,19 +26,6 @@ const RETRY_MAX: Duration = Duration::from_secs(5);
 /// The segments that the logs keep open, and the logs that are closed at a time.
 const OPEN_SEGMENTS_MAX: usize = 16;
 const PARALLEL_CLOSES: usize = 4;
-
-/// The progress of one broker.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Download {
-    pub(super) restore_id: Uuid,
-    pub(super) done_bytes: u64,
-    pub(super) total_bytes: u64,
-    /// The broker's epoch, once all its logs are durable.
-    pub(super) ready_in: Option<BrokerEpoch>,
-    /// The last failure, and true if a retry will not help.
-    pub(super) delay: Option<String>,
-    pub(super) is_stuck: bool,
-}
 
 /// A replica that this broker gets.
 struct Target {
@@ -63,6 +50,11 @@ struct Downloader {
     restore: Restore,
     /// They stay open across failures of the store, because reopening one reads all of it.
     logs: BTreeMap<PartitionKey, Filling>,
+}
+
+/// The offsets of `archive` that `restore` downloads.
+pub(super) fn downloaded(restore: &Restore, archive: &Archive) -> Range<Offset> {
+    (if restore.keeps_tiers() { archive.local_start() } else { archive.offsets.start })..archive.offsets.end
 }
 
 /// Downloads until all logs are ready.
@@ -123,7 +115,7 @@ impl Downloader {
         if let RestoreScope::Topic { .. } = self.restore.scope {
             let bucket = self.context.bucket()?;
             let damage = points::damage_of(bucket, &bucket.same_root(self.restore.root).await?, key).await?;
-            points::hurry(&self.context, damage).await;
+            steps::hurry(&self.context, damage).await;
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use ottla_base::Offset;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Archive, Root};
-use crate::points::Listing;
+use crate::listing::Listing;
 
 /// Checks a point that the operator has not chosen by its number.
 pub(super) async fn check_choice(

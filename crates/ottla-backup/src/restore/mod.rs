@@ -4,43 +4,36 @@
 //!   plan ► begin ► every replica downloads its log ► take the bucket over ► one metadata entry creates everything ► brokers install
 //! ```
 //!
-//! - `plan.rs`: chooses the point. `download.rs`: fills the logs of one broker.
+//! - `plan.rs`: chooses the point. `caveats.rs`: what it does not bring back. `download.rs`: fills the logs of one broker.
 //! - `emptiness.rs`: rejects a restore of nothing. `decisions.rs`: the results of the transactions that are open in a single topic.
 
+mod caveats;
 mod decisions;
 mod download;
 mod emptiness;
 mod plan;
 
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use ottla_admin::backup::{RestorePlan, RestoreProgress, RestoreRequest};
-use ottla_base::{BrokerEpoch, BrokerId, Offset, Uuid};
+use ottla_base::{BrokerEpoch, BrokerId, Uuid};
 use ottla_metadata::{AlterBackup, Import, Restore, RestoreScope};
 use ottla_net::timer;
 
-pub(crate) use self::download::{Download, clean_up, download};
+pub(crate) use self::download::{clean_up, download};
 pub(crate) use self::plan::plan;
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::{Archive, ObjectName};
-use crate::points::{self, Listing};
-use crate::steps::{self, Step};
+use crate::format::ObjectName;
+use crate::listing::Listing;
+use crate::messages::{Download, Step};
+use crate::{points, steps};
 
 /// The time between two looks at the brokers, and the same after a failure.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-
-/// This broker's knowledge of the last restore.
-#[derive(Default)]
-pub(crate) struct RestoreState {
-    download: Download,
-    /// That of all brokers, on the coordinator.
-    progress: RestoreProgress,
-}
 
 pub(crate) async fn begin(context: &Arc<Context>, request: &RestoreRequest) -> Result<RestorePlan> {
     let (mut plan, mut restore) = plan(context, request).await?;
@@ -61,11 +54,6 @@ pub(crate) async fn begin(context: &Arc<Context>, request: &RestoreRequest) -> R
     }
     context.alter(AlterBackup::BeginRestore(restore)).await?;
     Ok(plan)
-}
-
-/// The offsets of `archive` that `restore` downloads.
-fn downloaded(restore: &Restore, archive: &Archive) -> Range<Offset> {
-    (if restore.keeps_tiers() { archive.local_start() } else { archive.offsets.start })..archive.offsets.end
 }
 
 pub(crate) async fn cancel(context: &Context) -> Result<()> {

@@ -4,17 +4,19 @@ use std::ops::Range;
 
 use futures_util::StreamExt as _;
 use ottla_admin::backup::{RestorePlan, RestoreRequest};
-use ottla_admin::text::{first_few, time};
+use ottla_admin::text::time;
 use ottla_base::TopicName;
 use ottla_broker::topics::internal::{CLUSTER_METADATA, is_internal};
-use ottla_metadata::{AlterBackup, Image, Restore, RestoreBroker, RestoreScope, RestoredTopic};
+use ottla_metadata::{AlterBackup, Image, Restore, RestoreBroker, RestoreScope};
 
+use super::caveats::{caveats, partial};
+use super::download::downloaded;
 use super::emptiness::check_choice;
 use crate::bucket::Bucket;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Catalog, PartitionKey, Root, RootKind};
-use crate::points::Listing;
+use crate::listing::Listing;
 
 /// Checks `request`, and returns the restore that fulfils it, which may be running. Changes nothing.
 pub(crate) async fn plan(context: &Context, request: &RestoreRequest) -> Result<(RestorePlan, Restore)> {
@@ -69,7 +71,7 @@ pub(crate) async fn plan(context: &Context, request: &RestoreRequest) -> Result<
         resumed: running.is_some(),
         point: catalog.describe(&root.summary),
         topics: topics.iter().map(|topic| topic.name.to_string()).collect(),
-        bytes: archives.map(|archive| archive.bytes_from(super::downloaded(&restore, archive).start)).sum(),
+        bytes: archives.map(|archive| archive.bytes_from(downloaded(&restore, archive).start)).sum(),
         warnings,
     };
     Ok((plan, restore))
@@ -218,34 +220,4 @@ fn scope_of(context: &Context, request: &RestoreRequest, root: &Root, saved: &Im
     }
     let name = TopicName::new(name).map_err(|error| Error::Rejected(error.to_string()))?;
     Ok(RestoreScope::Topic { source: source.topic_id, name })
-}
-
-fn caveats(context: &Context, root: &Root, saved: &Image, topics: &[RestoredTopic]) -> Vec<String> {
-    let mut caveats = Vec::from_iter((root.summary.kind == RootKind::Partial).then(|| partial(root)));
-    let mut add = |caveat: &str, applies: &dyn Fn(&RestoredTopic) -> bool| {
-        let names = Vec::from_iter(topics.iter().filter(|topic| applies(topic)).map(|topic| &topic.name));
-        caveats.extend((!names.is_empty()).then(|| format!("{caveat}: {}", first_few(&names))));
-    };
-    add("without records, because of backup.enable=false", &|it| context.is_left_out(saved, &it.source));
-    add("with fewer replicas than before, for lack of brokers", &|it| {
-        it.placement.iter().any(|replicas| replicas.len() < it.source.replication_factor())
-    });
-    add("without evicted records that the bucket has lost", &|it| {
-        let mut archives = root.contents.archives.iter().filter(|(key, _)| key.0 == it.source.topic_id);
-        archives.any(|(_, archive)| archive.tier.as_ref().is_some_and(|tier| !tier.missing.is_empty()))
-    });
-    add("the former audit log gets another name", &|it| it.name != it.source.name && it.topic_id == it.source.topic_id);
-    add("the progress of a queue is not restored with its topic, so finished jobs can run again", &|it| {
-        it.topic_id != it.source.topic_id && it.source.keeps_unfinished_jobs()
-    });
-    add(
-        "a Redis stream is restored without its groups, and with the entries that XDEL or its last trimming had only hidden",
-        &|it| it.topic_id != it.source.topic_id && context.settings_of(&it.source).redis_stream,
-    );
-    caveats
-}
-
-fn partial(root: &Root) -> String {
-    let (number, outdated) = (root.number(), first_few(&root.contents.outdated));
-    format!("point {number} is partial: it lacks the newest records of {outdated}, so transactions may be incomplete")
 }

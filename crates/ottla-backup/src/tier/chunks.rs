@@ -1,18 +1,19 @@
-//! [`Chunks`]: the way from a partition to its blocks, through the [cache](super::cache). Each step may miss.
+//! [`Chunks`]: the way from a partition to its blocks, through the [cache](crate::state::cache). Each step may miss.
 
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use ottla_base::{LeaderEpoch, Offset, TopicPartition};
 use ottla_net::timer;
 
-use super::cache::{Cache, Key, Miss, Need};
 use super::short_reads::ShortReads;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Abort, Archive, Contents, Extent, Index, PartitionKey, Root};
 use crate::scan::{Blocks, Span};
+use crate::state::cache::{Key, Miss, Need};
 
 /// The most bytes of one download, unless a block is larger.
 pub(super) const SPAN_BYTES_MAX: u64 = 4 << 20;
@@ -41,7 +42,7 @@ pub(super) struct Layout {
 pub(super) fn archives(context: &Arc<Context>) -> Result<Arc<Contents>, Miss> {
     let number =
         own_root_number(context).ok_or_else(|| Error::Rejected("the cluster has no restore point".to_owned()))?;
-    Cache::get(context, (Key::Root(number), 0), Need::Now, |context| {
+    cached(context, (Key::Root(number), 0), Need::Now, |context| {
         Box::pin(async move {
             let mut archives = own_root(&context, number).await?.contents.archives;
             let image = context.image();
@@ -64,6 +65,17 @@ pub(super) async fn await_archives(context: &Arc<Context>, patience: Duration) -
         }
         let _ = timer::timeout(deadline.saturating_duration_since(timer::now()), progress).await;
     }
+}
+
+/// The value of `entry` in the cache. If it is not there, `download` begins.
+fn cached<T: Send + Sync + 'static>(
+    context: &Arc<Context>,
+    entry: (Key, u64),
+    need: Need,
+    download: impl FnOnce(Arc<Context>) -> BoxFuture<'static, Result<T>>,
+) -> Result<Arc<T>, Miss> {
+    let limit = context.tiering().cache_bytes as u64;
+    context.tiers.cache.get(&context.parts.scope, limit, entry, need, || download(context.clone()))
 }
 
 fn own_root_number(context: &Context) -> Option<u64> {
@@ -144,7 +156,7 @@ impl Chunks<'_> {
         })
     }
 
-    /// Like [`Cache::get`], for an entry that is about `offsets`. The error of a damaged object names them.
+    /// Like [`cached`], for an entry that is about `offsets`. The error of a damaged object names them.
     fn get<T: Send + Sync + 'static, F: Future<Output = Result<T>> + Send + 'static>(
         &self,
         entry: (Key, u64),
@@ -152,7 +164,7 @@ impl Chunks<'_> {
         need: Need,
         download: impl FnOnce(Arc<Context>) -> F,
     ) -> Result<Arc<T>, Miss> {
-        Cache::get(self.context, entry, need, |context| {
+        cached(self.context, entry, need, |context| {
             let (name, download) = (self.name.clone(), download(context.clone()));
             Box::pin(async move {
                 let error = match download.await {

@@ -9,13 +9,13 @@ use ottla_replica::{Eviction, Partition};
 use ottla_storage::LogDirectory;
 
 use super::chunks::await_archives;
-use super::{Passes, TICK, replicas};
+use super::passes::{Passes, TICK, replicas};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Archive, Contents, PartitionKey};
-use crate::points::hurry;
+use crate::messages::Damage;
 use crate::scan::scan;
-use crate::upload::Damage;
+use crate::steps::hurry;
 
 /// The bytes after which a partition's further segments wait for the next pass, so that the others get their turn.
 const TURN_BYTES: u64 = 256 << 20;

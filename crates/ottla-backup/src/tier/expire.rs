@@ -8,12 +8,12 @@ use ottla_base::{Offset, Timestamp};
 use ottla_metadata::{AlterBackup, LogStart, LogStartChange, LogStartMove};
 use ottla_replica::{Expiry, Partition};
 
-use super::cache::{Miss, Need};
 use super::chunks::{Chunks, await_archives};
-use super::{Passes, TICK, replicas};
+use super::passes::{Passes, TICK, replicas};
 use crate::context::Context;
 use crate::format::{Archive, Extent, PartitionKey};
-use crate::points::hurry;
+use crate::state::cache::{Miss, Need};
+use crate::steps::hurry;
 
 /// The most changes in one request.
 const MOVES_MAX: usize = 1000;

@@ -12,7 +12,7 @@ use ottla_replica::Partition;
 use crate::context::Context;
 use crate::error::Result;
 use crate::format::PartitionKey;
-use crate::points::Listing;
+use crate::listing::Listing;
 
 /// The time between two looks at the replicas, and the same after one at the bucket.
 const TICK: Duration = Duration::from_millis(200);

@@ -13,29 +13,14 @@ use ottla_base::{LeaderEpoch, Offset};
 use ottla_metadata::{AlterBackup, Image, LogStartChange, LogStartMove};
 use ottla_records::batches;
 use ottla_replica::Partition;
-use serde::{Deserialize, Serialize};
 
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Archive, Contents, Kept, PartitionKey, Root};
+use crate::messages::{LocalStart, Step};
 use crate::scan::scan;
-use crate::steps::{self, Step};
+use crate::steps;
 use crate::upload::evicted_part;
-
-/// The beginning of a replica's log.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct LocalStart {
-    key: PartitionKey,
-    offset: Offset,
-    leads: bool,
-    /// True if it may have evicted records of which the metadata does not know.
-    is_in_doubt: bool,
-    /// True if it has noted an eviction, so that only a log start in the metadata ends that doubt.
-    #[serde(default)]
-    has_evicted: bool,
-    /// The CRC of the batch before `offset`, if it has evicted that itself.
-    last_crc: Option<u32>,
-}
 
 /// The roots that may have a partition's evicted records.
 #[derive(Default)]
@@ -156,21 +141,6 @@ pub(crate) async fn inherit(
     Ok(Contents { archives: own.archives, packs: own.packs, ..Contents::default() })
 }
 
-impl LocalStart {
-    /// Blocks.
-    fn of(replica: &Arc<Partition>) -> LocalStart {
-        let evicted = replica.evicted_offsets();
-        LocalStart {
-            key: PartitionKey::of(replica),
-            offset: evicted.end,
-            leads: replica.leader_epoch().is_ok(),
-            is_in_doubt: replica.is_start_in_doubt(),
-            has_evicted: replica.has_evicted(),
-            last_crc: if evicted.is_empty() { None } else { replica.log().last_evicted().ok().flatten() },
-        }
-    }
-}
-
 impl Histories {
     async fn find(context: &Context, image: &Image, newest: Option<&Root>) -> Result<Histories> {
         let Some(newest @ Root { catalog, .. }) = newest else { return Ok(Histories::default()) };
@@ -240,7 +210,20 @@ async fn read(context: &Context, number: u64) -> Result<Option<Root>> {
 
 pub(crate) async fn own_local_starts(context: &Context) -> Vec<LocalStart> {
     let replicas = context.parts.partitions.replicas().all();
-    context.on_worker(move || replicas.iter().map(LocalStart::of).collect()).await
+    context.on_worker(move || replicas.iter().map(local_start_of).collect()).await
+}
+
+/// Blocks.
+fn local_start_of(replica: &Arc<Partition>) -> LocalStart {
+    let evicted = replica.evicted_offsets();
+    LocalStart {
+        key: PartitionKey::of(replica),
+        offset: evicted.end,
+        leads: replica.leader_epoch().is_ok(),
+        is_in_doubt: replica.is_start_in_doubt(),
+        has_evicted: replica.has_evicted(),
+        last_crc: if evicted.is_empty() { None } else { replica.log().last_evicted().ok().flatten() },
+    }
 }
 
 /// The leader of each partition that has one, with the highest local start of its replicas.

@@ -9,13 +9,13 @@ use ottla_records::Header;
 use ottla_replica::{Isolation, Partition, RemoteLogs, TimeSearch};
 use ottla_storage::{AbortedTxn, Read, ReadRequest, TimestampOffset};
 
-use super::cache::{Miss, Need};
 use super::chunks::{Chunks, SPAN_BYTES_MAX, archives, key_of};
 use super::search::search;
 use crate::context::Context;
 use crate::error::Error;
 use crate::format::{Abort, Extent, PartitionKey};
 use crate::scan::{Blocks, Span};
+use crate::state::cache::{Miss, Need};
 
 /// The bytes and the spans that are downloaded ahead of a consumer that has passed a whole span.
 const READ_AHEAD_BYTES: u64 = 7 * SPAN_BYTES_MAX;

@@ -8,11 +8,11 @@ use ottla_records::batches;
 use ottla_replica::TimeSearch;
 use ottla_storage::TimestampOffset;
 
-use super::cache::{Miss, Need};
 use super::chunks::{Chunks, key_of};
 use crate::error::Error;
 use crate::format::Extent;
 use crate::scan::overlap;
+use crate::state::cache::{Miss, Need};
 
 /// The limit for the decompressed records of one batch. Its append has decompressed it before.
 const DECODED_BYTES_MAX: usize = 1 << 30;

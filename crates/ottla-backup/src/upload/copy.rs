@@ -17,10 +17,10 @@ use ottla_replica::Pin;
 use super::evicted::evicted_part;
 use super::source::{Batches, Relation, Source};
 use super::writer::{Draft, Writer};
-use super::{BACKLOG, Damage, Order};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Archive, Tail, Tier};
+use crate::messages::{BACKLOG, Damage, Order};
 
 const MINUTE_MS: u64 = 60_000;
 

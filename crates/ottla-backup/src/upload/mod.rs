@@ -10,26 +10,20 @@ mod pace;
 mod source;
 mod writer;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Offset, Timestamp, TopicId, Uuid};
-use ottla_metadata::RootId;
+use ottla_base::Offset;
 use ottla_net::{Task, timer};
-use serde::{Deserialize, Serialize};
 
 use self::copy::Copier;
 pub(crate) use self::evicted::evicted_part;
-pub(crate) use self::hold::{Held, hold, release};
+pub(crate) use self::hold::{hold, release};
 use self::pace::Pace;
 use self::writer::Writer;
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::{Archive, Contents, Object, PartitionKey};
-
-/// The cause for which a partition continues in the next round.
-pub(crate) const BACKLOG: &str = "older records are still being uploaded";
+use crate::messages::{BACKLOG, Order, Report};
 
 /// A round begins no chunk after this many intervals, within these bounds. Its root then saves the progress.
 const ROUND_INTERVALS: u32 = 5;
@@ -38,76 +32,6 @@ const ROUND_MAX: Duration = Duration::from_secs(600);
 
 /// The time for which compaction waits for the next round. After that, a compacted log may have to be uploaded again.
 const COMPACTION_WAIT_MAX: Duration = Duration::from_secs(300);
-
-/// The state of a leader between the steps of rounds.
-#[derive(Default)]
-pub(crate) struct LeaderState {
-    cut: Option<hold::BrokerCut>,
-    /// Owns the pins of the last upload.
-    compaction_wait: Option<Task<()>>,
-    /// The longest hold so far.
-    pub(crate) hold_max: Duration,
-}
-
-/// The coordinator's request to upload.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Order {
-    pub(crate) cut_id: Uuid,
-    /// The root whose archives are continued.
-    pub(crate) base: RootId,
-    pub(crate) now: Timestamp,
-    pub(crate) partitions: BTreeSet<PartitionKey>,
-    pub(crate) left_out: BTreeSet<TopicId>,
-    pub(crate) damage: BTreeSet<Damage>,
-    /// True if nobody waits for the point, so that the upload can take its time.
-    #[serde(default)]
-    pub(crate) is_routine: bool,
-}
-
-/// Records whose object is corrupt or missing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Damage {
-    /// Some in the chunks of the archive that began in `first_root`.
-    Chunks { partition: PartitionKey, first_root: u64 },
-    /// Some in the packs of `root`.
-    Packs { root: u64 },
-    /// Some that the leader has evicted, and so cannot upload again.
-    Evicted { partition: PartitionKey },
-}
-
-/// The result of an [`Order`]. A root takes all of it or nothing, because the packs have blocks of all its archives.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Report {
-    pub(crate) archives: BTreeMap<PartitionKey, Archive>,
-    pub(crate) packs: Vec<Object>,
-    /// The partitions that have not reached the cut, with the cause.
-    pub(crate) outdated: BTreeMap<PartitionKey, String>,
-    /// The partitions whose former archive has records that the new one lacks, although nobody has deleted them.
-    pub(crate) with_losses: Vec<PartitionKey>,
-    /// Any of the new objects.
-    pub(crate) sample: Option<Object>,
-}
-
-impl Damage {
-    pub(crate) fn affects(&self, contents: &Contents) -> bool {
-        match *self {
-            Damage::Chunks { partition, first_root } => {
-                contents.archives.get(&partition).is_some_and(|archive| archive.first_root == first_root)
-            }
-            Damage::Packs { root } => contents.packs.iter().any(|pack| pack.root == root),
-            Damage::Evicted { .. } => false,
-        }
-    }
-}
-
-impl Report {
-    pub(crate) fn merge(&mut self, other: Report) {
-        self.archives.extend(other.archives);
-        self.packs.extend(other.packs);
-        self.outdated.extend(other.outdated);
-        self.with_losses.extend(other.with_losses);
-    }
-}
 
 pub(crate) async fn run(context: Arc<Context>, order: Order) -> Result<Report> {
     let mut sources = hold::take_sources(&context, order.cut_id)?;

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
 use ottla_net::timer;
 use ottla_records::Header;
-use ottla_replica::{Cut, Hold, Partition};
+use ottla_replica::{Cut, Partition};
 use ottla_storage::{Access, Read, ReadRequest};
 
 use crate::context::Context;
@@ -49,18 +49,6 @@ pub(super) enum Relation {
 }
 
 impl Source {
-    pub(super) fn cut(
-        partition: &Arc<Partition>,
-        hold: &Arc<Hold>,
-        may_block: bool,
-    ) -> Result<Source, ottla_replica::Error> {
-        Ok(Source {
-            cut: partition.take_cut(hold, may_block)?,
-            key: PartitionKey::of(partition),
-            partition: partition.clone(),
-        })
-    }
-
     pub(super) fn is_compacted(&self) -> bool {
         self.partition.config().log.compaction.is_some()
     }

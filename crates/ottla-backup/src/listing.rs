@@ -19,7 +19,7 @@ pub(crate) struct Listing<'a> {
     /// The roots that exist and have not expired, ascending.
     pub(crate) numbers: Vec<u64>,
     /// The highest number; 0 in an empty bucket.
-    pub(super) last_number: u64,
+    pub(crate) last_number: u64,
 }
 
 impl<'a> Listing<'a> {
@@ -81,6 +81,6 @@ impl<'a> Listing<'a> {
 }
 
 /// The summaries of these roots, in their order.
-pub(super) fn summaries(bucket: &Bucket, numbers: Vec<u64>) -> BoxStream<'_, Result<Summary>> {
+pub(crate) fn summaries(bucket: &Bucket, numbers: Vec<u64>) -> BoxStream<'_, Result<Summary>> {
     stream::iter(numbers).map(|number| bucket.summary(number)).buffered(PARALLEL_READS).boxed()
 }

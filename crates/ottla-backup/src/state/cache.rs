@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use ottla_base::{Offset, OffsetWatch, Wait};
+use ottla_net::TaskScope;
 use ottla_net::timer::{self, Instant};
 use parking_lot::Mutex;
 
-use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Contents, Object};
 
@@ -29,13 +29,13 @@ const FAILURE_REPORTED: Duration = Duration::from_secs(15);
 
 /// The reason for which there is no result now.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Miss {
+pub(crate) enum Miss {
     Downloading,
     Failed(Error),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Key {
+pub(crate) enum Key {
     /// The archives of the root with this number. They do not count against the limit, and only another root replaces them.
     Root(u64),
     Page(Object),
@@ -46,13 +46,13 @@ pub(super) enum Key {
 
 /// The reason for a download.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Need {
+pub(crate) enum Need {
     Now,
     /// A reader is approaching it. That may take only half of the memory.
     Soon,
 }
 
-pub(super) struct Cache {
+pub(crate) struct Cache {
     state: Mutex<State>,
     /// Counts the downloads that have ended.
     ended: OffsetWatch,
@@ -92,23 +92,24 @@ impl Default for Cache {
 
 impl Cache {
     /// The value of `key`, which takes about `bytes`. If it is not there, `download` begins, unless there is no room for it.
-    pub(super) fn get<T: Send + Sync + 'static>(
-        context: &Arc<Context>,
+    pub(crate) fn get<T: Send + Sync + 'static>(
+        self: &Arc<Self>,
+        scope: &TaskScope,
+        limit: u64,
         (key, bytes): (Key, u64),
         need: Need,
-        download: impl FnOnce(Arc<Context>) -> BoxFuture<'static, Result<T>>,
+        download: impl FnOnce() -> BoxFuture<'static, Result<T>>,
     ) -> Result<Arc<T>, Miss> {
-        let limit = context.tiering().cache_bytes as u64;
-        let found = context.tiers.cache.state.lock().look_up(key, bytes, need, limit, timer::now());
+        let found = self.state.lock().look_up(key, bytes, need, limit, timer::now());
         let Reserved = match found? {
             Ok(value) => return Ok(value.downcast().expect("each kind of key has one type")),
             Err(reserved) => reserved,
         };
 
-        let (owned, download) = (context.clone(), download(context.clone()));
-        context.parts.scope.spawn(async move {
+        let cache = self.clone();
+        let download = download();
+        scope.spawn(async move {
             let value = download.await.map(|value| Arc::new(value) as Value);
-            let cache = &owned.tiers.cache;
             cache.state.lock().on_downloaded(key, value, timer::now());
             cache.ended.advance(cache.ended.get() + 1);
         });
@@ -116,28 +117,28 @@ impl Cache {
     }
 
     /// Lets the entry of `key` go first.
-    pub(super) fn release(&self, key: Key) {
+    pub(crate) fn release(&self, key: Key) {
         if let Some(entry) = self.state.lock().entries.get_mut(&key) {
             entry.is_in_use = false;
         }
     }
 
     /// A wait that ends with the next download.
-    pub(super) fn progress(&self) -> Wait {
+    pub(crate) fn progress(&self) -> Wait {
         self.ended.wait(self.ended.get() + 1)
     }
 
-    pub(super) fn last_root(&self) -> Option<Arc<Contents>> {
+    pub(crate) fn last_root(&self) -> Option<Arc<Contents>> {
         self.state.lock().last_root.clone()
     }
 
-    pub(super) fn usage(&self) -> (u64, u64) {
+    pub(crate) fn usage(&self) -> (u64, u64) {
         let state = self.state.lock();
         (state.bytes, state.downloaded_bytes)
     }
 
     /// The cause for which readers have been stuck lately, if they have.
-    pub(super) fn failure(&self) -> Option<String> {
+    pub(crate) fn failure(&self) -> Option<String> {
         let state = self.state.lock();
         let is_overdue = |entry: &Entry| entry.value.is_none() && entry.used_at.elapsed() >= OVERDUE;
         match &state.failure {

@@ -83,7 +83,7 @@ impl State {
     /// The offset below which the pins let segments be deleted.
     pub(crate) fn kept_for_backup(&self) -> Offset {
         Some(self.least_of_pins(|pin| &pin.kept_from))
-            .filter(|it| *it < self.log.log_start_offset())
+            .filter(|it| *it < self.log.local_start().offset())
             .unwrap_or(Offset::MAX)
     }
 
@@ -106,7 +106,7 @@ impl Partition {
     pub fn take_cut(&self, hold: &Arc<Hold>, may_block: bool) -> Result<Cut, Error> {
         let mut state = if may_block { self.lock() } else { self.try_lock().ok_or(Error::WouldBlock)? };
         let high_watermark = state.high_watermark;
-        let start = state.log.log_start_offset().min(high_watermark);
+        let start = state.log.local_start().offset().min(high_watermark);
         let leader = state.leader().ok_or(Error::NotLeader)?;
         if high_watermark < leader.epoch_start() {
             return Err(Error::OffsetNotAvailable { high_watermark, epoch_start: leader.epoch_start() });

@@ -168,7 +168,7 @@ impl Partition {
     /// Reads about `bytes_max` bytes from `from` on, only to find damage. Returns their number and the offset at which
     /// to go on; `None` at the end, and if the records cannot be read. Blocks.
     pub fn scrub(&self, from: Offset, bytes_max: usize) -> Option<(usize, Offset)> {
-        let from = from.max(self.log().log_start_offset());
+        let from = from.max(self.log().local_start().offset());
         let request =
             ReadRequest { from, up_to: Offset::MAX, bytes_max, at_least_one_batch: true, access: Access::Copy };
         let read = self.log().read(request).map_err(|error| self.on_read_error(from, error)).ok()?;

@@ -199,7 +199,7 @@ impl Partition {
     }
 
     fn dispose_of(&self, mut future: FutureLog) -> ottla_storage::Result<()> {
-        let copied = future.log().log_start_offset()..future.log().log_end_offset();
+        let copied = future.log().local_start().offset()..future.log().log_end_offset();
         let is_needed = !copied.is_empty() && self.may_have_lost_below(copied.end);
         if !is_needed {
             if copied.is_empty() || future.has_taken_name() || !self.is_only_replica() {
@@ -243,7 +243,7 @@ impl LogCopy {
         let request =
             ReadRequest { from, up_to: offsets.end, bytes_max, at_least_one_batch: true, access: Access::Copy };
         let read = original.log().strict().read(request);
-        if original.log().generation() != self.generation || original.log().log_start_offset() > from {
+        if original.log().generation() != self.generation || original.log().local_start().offset() > from {
             return Ok(CopyStep::Behind(0));
         }
         let records = read.map_err(|error| original.on_read_error(from, error))?.bytes;
@@ -274,8 +274,8 @@ impl LogCopy {
                 return Ok(None);
             }
             let (offsets, generation) =
-                (state.log.log_start_offset()..state.log.log_end_offset(), state.log.generation());
-            let (start, end) = (copy.log_start_offset(), copy.log_end_offset());
+                (state.log.local_start().offset()..state.log.log_end_offset(), state.log.generation());
+            let (start, end) = (copy.local_start().offset(), copy.log_end_offset());
             let last_epoch = copy.epoch_at(end + -1).filter(|_| start < end && generation != self.generation);
             let divergence = find_divergence(&state.log, end, last_epoch);
             // A compacted log may have been fetched anew, with other gaps, which no epoch shows.

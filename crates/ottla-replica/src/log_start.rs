@@ -89,7 +89,7 @@ impl Partition {
 
     /// The log start that a crash does not take back.
     pub fn durable_log_start(&self) -> Offset {
-        self.log().log_start_offset().min(self.checkpointed_log_start())
+        self.log().local_start().offset().min(self.checkpointed_log_start())
     }
 
     /// The log start to write to the checkpoint now. Takes the partition's lock.
@@ -119,7 +119,7 @@ impl Partition {
     /// The log start, but not past the durable offset: after a power cut the log may end there, and the checkpoint would hide the records
     /// that are appended next.
     fn safe_log_start(&self) -> Offset {
-        self.log().log_start_offset().min(self.log().durable_offset().max(self.checkpointed_log_start()))
+        self.log().local_start().offset().min(self.log().durable_offset().max(self.checkpointed_log_start()))
     }
 
     fn checkpointed_log_start(&self) -> Offset {

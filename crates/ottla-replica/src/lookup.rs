@@ -63,7 +63,7 @@ impl Partition {
         let end = self.visible_end(isolation);
         let found = match lookup {
             OffsetLookup::Earliest => return Ok(Some(self.bound_at(self.log_start_offset()))),
-            OffsetLookup::EarliestLocal => return Ok(Some(self.bound_at(self.log().log_start_offset()))),
+            OffsetLookup::EarliestLocal => return Ok(Some(self.bound_at(self.log().local_start().offset()))),
             OffsetLookup::LatestTiered => {
                 let last =
                     |(end, leader_epoch)| FoundOffset { offset: end + -1, timestamp: Timestamp::NONE, leader_epoch };

@@ -99,7 +99,7 @@ impl Partition {
         let Ok(_folder) = self.lock_folder() else { return };
         let mut state = self.lock();
         let skipped = state.log.skip_lost_end(epoch, now);
-        state.high_watermark = state.high_watermark.max(state.log.log_start_offset());
+        state.high_watermark = state.high_watermark.max(state.log.local_start().offset());
         drop(state);
         if let Err(error) = skipped {
             drop(self.on_log_error(error));

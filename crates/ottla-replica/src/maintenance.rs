@@ -80,7 +80,7 @@ impl Partition {
             true => Offset::ZERO,
             false => self.queue.kept_from(self).min(kept_by_age).min(state.kept_for_mirror()),
         };
-        let end = high_watermark.min(kept_from.max(state.log.log_start_offset())).min(state.kept_for_backup());
+        let end = high_watermark.min(kept_from.max(state.log.local_start().offset())).min(state.kept_for_backup());
         let deleted = roll_if_all_deleted(&mut state.log, now).and_then(|()| match state.replica_role {
             ReplicaRole::Lead(_) => as_leader(&mut state.log, end),
             ReplicaRole::Follow(_) | ReplicaRole::None => Ok(state.log.delete_below_log_start(high_watermark)),
@@ -197,7 +197,7 @@ impl Partition {
 /// Closes the active segment if it has only deleted records, so that it can be removed. If there is no room for that, older segments go
 /// first.
 fn roll_if_all_deleted(log: &mut Log, now: Timestamp) -> ottla_storage::Result<()> {
-    if log.log_start_offset() < log.log_end_offset() || log.corrupt_at().is_some() {
+    if log.local_start().offset() < log.log_end_offset() || log.corrupt_at().is_some() {
         return Ok(());
     }
     match log.roll(now) {

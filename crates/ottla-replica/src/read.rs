@@ -88,7 +88,7 @@ impl Partition {
         let is_misleading = match &read {
             Ok(read) => read.diverging.is_some(),
             Err(Error::OffsetOutOfRange { .. } | Error::Log(ottla_storage::Error::OffsetOutOfRange { .. })) => {
-                self.with_log(|log| log.condition() == Condition::Lacking && request.from >= log.log_start_offset())
+                self.with_log(|log| log.condition() == Condition::Lacking && request.from >= log.local_start().offset())
             }
             Err(_) => false,
         };

@@ -17,7 +17,7 @@ impl Partition {
         Retirement {
             name: self.topic_partition().clone(),
             topic_id: self.topic_id(),
-            acknowledged: state.log.log_start_offset()..state.acknowledged_end(),
+            acknowledged: state.log.local_start().offset()..state.acknowledged_end(),
             leader_epoch: in_sync_epoch.or(state.epoch_before(state.log.log_end_offset())).unwrap_or(LeaderEpoch::NONE),
             was_in_sync: in_sync_epoch.is_some(),
         }

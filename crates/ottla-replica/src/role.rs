@@ -88,6 +88,11 @@ impl Partition {
         }
     }
 
+    /// Has appends fail with `NotLeader`, so that producers retry, or ends that. None is under way when this returns.
+    pub fn set_sealed(&self, is_sealed: bool) {
+        self.lock().is_sealed = is_sealed;
+    }
+
     /// Notes that the log is from before an unclean shutdown, and may have lost its end without a trace.
     pub fn on_unclean_shutdown(&self) {
         self.lock().may_be_outdated = true;
@@ -140,7 +145,7 @@ impl Partition {
     /// Publishes the progress, and requests a flush if there are records that count only once they are durable. Releases the lock.
     pub(crate) fn publish_and_flush(self: &Arc<Self>, state: MutexGuard<'_, State>) {
         let is_dirty = state.log.durable_offset() < state.log.log_end_offset();
-        let holds_log_start = state.log.durable_offset() < state.log.log_start_offset();
+        let holds_log_start = state.log.durable_offset() < state.log.local_start().offset();
         let is_awaited = (state.ack_level == AckLevel::Durable || holds_log_start)
             && !matches!(state.replica_role, ReplicaRole::None);
         self.publish_progress(state);

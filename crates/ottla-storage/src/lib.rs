@@ -63,6 +63,7 @@ pub use formats::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties
 pub use formats::partition_metadata::{mark_lacking, partition_created_at, read_topic_id};
 pub use index::txn::AbortedTxn;
 pub use journal::{Erasure, Journal, Replayed, Tail};
+pub use log::tiered::LocalStart;
 pub use log::token::FileToken;
 pub use log::{
     AppendInfo, BatchDigest, CompactionReason, Comparison, Condition, EpochJump, FutureLog, Log, LogHistory,

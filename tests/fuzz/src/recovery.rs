@@ -77,7 +77,7 @@ fn check_surviving_records(
     let is_reported = recovered.corrupt_at.is_some() || recovered.cut.is_some() || recovered.created;
     assert!(end >= known_durable || is_reported, "{known_durable} were durable, it ends at {end} without a word");
     if damaged_from > 0 {
-        assert_eq!(log.log_start_offset(), Offset(0));
+        assert_eq!(log.local_start().offset(), Offset(0));
     }
     for offset in 0..sound.min(end) {
         let read = read(log, offset).expect("what is sound is readable");
@@ -87,7 +87,7 @@ fn check_surviving_records(
 
 /// Reads behind the damage, which may return records or errors but must not panic.
 fn read_behind_the_damage(log: &Log) {
-    for offset in log.log_start_offset().0..log.log_end_offset().0.min(BATCHES + 8) {
+    for offset in log.local_start().offset().0..log.log_end_offset().0.min(BATCHES + 8) {
         let _ = read(log, offset);
     }
     for timestamp in [0, NOW.0, NOW.0 + BATCHES] {

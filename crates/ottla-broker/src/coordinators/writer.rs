@@ -39,7 +39,7 @@ impl PartitionWriter for ReplicaWriter {
         }
         let log = self.partition.log().verifying();
         let read = log.read(ReadRequest {
-            from: from.max(log.log_start_offset()),
+            from: from.max(self.partition.log_start_offset()),
             up_to: Offset::MAX,
             bytes_max: self.read_bytes_max,
             at_least_one_batch: true,

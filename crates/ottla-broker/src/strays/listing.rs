@@ -49,7 +49,8 @@ impl Strays {
             }
             let replica = self.partitions.replicas().get(topic.name.as_str(), partition);
             let log = replica.as_ref().map(|replica| replica.log());
-            let offsets = log.map_or(Offset::ZERO..Offset::ZERO, |log| log.log_start_offset()..log.log_end_offset());
+            let offsets =
+                log.map_or(Offset::ZERO..Offset::ZERO, |log| log.local_start().offset()..log.log_end_offset());
             let last_epoch = log.filter(|_| !offsets.is_empty()).and_then(|log| epoch_before(log, offsets.end));
             replicas.push(LiveReplica { partition, has_records, offsets, last_epoch });
         }

@@ -159,7 +159,7 @@ impl LogStore {
     fn read_through(&self) -> io::Result<()> {
         let mut state = self.shared.state.lock();
         let reader = state.log.reader();
-        let (mut next, end) = (reader.log_start_offset(), reader.log_end_offset());
+        let (mut next, end) = (reader.local_start().offset(), reader.log_end_offset());
         while next < end {
             let entries = read_entries(&reader, next, end, READ_BYTES_MAX)?;
             next += entries.len() as i64;
@@ -294,7 +294,7 @@ impl Shared {
     /// Lets an empty log begin at `first`, the offset of its first entry. Raft requires a log without gaps.
     fn begin_at(&self, log: &mut Log, first: Offset) -> io::Result<()> {
         let end = log.log_end_offset();
-        if first > end && log.log_start_offset() == end {
+        if first > end && log.local_start().offset() == end {
             log.truncate_fully_and_start_at(first, TruncationReason::Raft, self.clock.wall())
                 .map_err(io::Error::other)?;
         }
@@ -457,7 +457,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 impl EntryReader {
     /// Reads the available part of a range. Entries may be missing at its ends, but not in its middle.
     fn read(&self, (start, end): (Offset, Offset), bytes_max: usize) -> io::Result<Vec<Entry>> {
-        let (first, log_end) = (self.reader.log_start_offset(), self.reader.log_end_offset());
+        let (first, log_end) = (self.reader.local_start().offset(), self.reader.log_end_offset());
         read_entries(&self.reader, start.max(first), end.min(log_end), bytes_max)
     }
 }

@@ -208,7 +208,7 @@ impl Cursor {
     pub(super) fn log_starts_to_follow(&self, is_deletion_paused: bool) -> Option<(Offset, Offset)> {
         let keeps_records = self.keeps_records || is_deletion_paused;
         let log_start = if keeps_records { self.stored.start?.offset } else { self.source_log_start };
-        let is_behind = self.replica.log().log_start_offset() < log_start.min(self.replica.high_watermark());
+        let is_behind = self.replica.log_start_offset() < log_start.min(self.replica.high_watermark());
         (is_behind || self.noted_log_start != self.source_log_start).then_some((self.source_log_start, log_start))
     }
 

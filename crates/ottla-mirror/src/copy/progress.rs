@@ -76,7 +76,7 @@ impl ProgressTable {
         let lag = observed.lag(high_watermark, timer::now()).filter(|_| is_copying);
         Some(Progress {
             leader_epoch,
-            log_start: replica.log().log_start_offset(),
+            log_start: replica.log_start_offset(),
             high_watermark,
             source_end: observed.source_end.map(|(end, _)| end),
             source_end_age_ms: observed.source_end.map(|(_, at)| at.elapsed().as_millis() as u64),

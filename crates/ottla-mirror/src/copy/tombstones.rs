@@ -64,7 +64,7 @@ pub(super) async fn source_has_all(
     end: Offset,
 ) -> Result<bool, Problem> {
     let replica = cursor.replica.clone();
-    let start = replica.log().log_start_offset().max(cursor.source_log_start);
+    let start = replica.log_start_offset().max(cursor.source_log_start);
     let counted = offload(&*link.context.workers, Lane::ColdRead, move || count_records(&replica, start..end)).await;
     let Some(mut unseen) = counted.map_err(|error| Problem::new(ProblemKind::Other, error))? else { return Ok(false) };
     let mut offset = start;

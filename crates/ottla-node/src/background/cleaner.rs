@@ -272,7 +272,7 @@ impl LogCleaner {
 
 fn is_cleaned(partition: &Partition) -> bool {
     let config = &partition.config().log;
-    let is_trimmed = config.rewrites_trimmed && partition.log().log_start_offset().0 > 0;
+    let is_trimmed = config.rewrites_trimmed && partition.log_start_offset().0 > 0;
     (config.compaction.is_some() || is_trimmed) && partition.log().size_in_bytes() > 0
 }
 

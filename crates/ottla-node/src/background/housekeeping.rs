@@ -288,7 +288,7 @@ impl Housekeeping {
     fn progress(&self) -> Vec<Progress> {
         let progress_of = |partition: &Arc<Partition>| {
             let log = partition.log();
-            let offsets = [log.log_start_offset(), log.durable_offset(), partition.high_watermark()];
+            let offsets = [log.local_start().offset(), log.durable_offset(), partition.high_watermark()];
             (partition.topic_id(), partition.topic_partition().partition, log.generation(), offsets)
         };
         self.partitions().iter().map(progress_of).collect()
@@ -336,7 +336,7 @@ impl Housekeeping {
                         partition = %partition.topic_partition(),
                         segments = deletion.segment_count(),
                         bytes = deletion.bytes(),
-                        local_start_offset = partition.log().log_start_offset().0,
+                        local_start_offset = partition.log().local_start().offset().0,
                         "evicted log segments that the bucket has"
                     );
                     self.logs.remove(Removal::Segments(deletion), now);
@@ -346,7 +346,7 @@ impl Housekeeping {
                         partition = %partition.topic_partition(),
                         segments = deletion.segment_count(),
                         bytes = deletion.bytes(),
-                        log_start_offset = partition.log().log_start_offset().0,
+                        log_start_offset = partition.log_start_offset().0,
                         reason = %deletion.reason(),
                         "deleted log segments"
                     );

@@ -223,7 +223,7 @@ impl Checkpoints {
     pub(crate) fn begin_arrival(&self, partition: &Partition) -> Result<(), ReplaceError> {
         self.write_arriving(&[(partition.topic_partition(), partition)], |partition, checkpoint| match checkpoint {
             Checkpoint::RecoveryPoint => partition.log().log_end_offset(),
-            Checkpoint::LogStartOffset => partition.log().log_start_offset(),
+            Checkpoint::LogStartOffset => partition.log().local_start().offset(),
             Checkpoint::HighWatermark => partition.high_watermark(),
         })
     }

@@ -58,7 +58,7 @@ impl Scrub {
 
     /// Reads the records at `offsets` that `replica` has now.
     async fn scrub(&self, replica: Arc<Partition>, offsets: Range<Offset>, checkpoint_at: &mut timer::Instant) {
-        let mut from = offsets.start.max(replica.log().log_start_offset());
+        let mut from = offsets.start.max(replica.log().local_start().offset());
         let end = offsets.end.min(replica.log().log_end_offset());
         while from < end {
             if timer::now() >= *checkpoint_at {

@@ -30,7 +30,7 @@ impl State {
         }
         match self.log.copy_epoch() {
             Some(epoch) if epoch == position.leader_epoch => Preparation::Nothing,
-            _ if position.offset <= self.log.log_start_offset() => Preparation::NoteEpoch(position.leader_epoch),
+            _ if position.offset <= self.log.local_start().offset() => Preparation::NoteEpoch(position.leader_epoch),
             Some(_) => Preparation::BeginAnew,
             // The records are from a time before the replica was taken from this broker, and no tombstone has waited for it since.
             None if is_added => Preparation::BeginAnew,

@@ -140,7 +140,7 @@ impl State {
 
     /// The leader epoch of the last record below `end`, if there is one.
     pub(crate) fn epoch_before(&self, end: Offset) -> Option<LeaderEpoch> {
-        if self.log.log_start_offset() < end { self.log.epoch_at(end + -1) } else { None }
+        if self.log.local_start().offset() < end { self.log.epoch_at(end + -1) } else { None }
     }
 
     /// The follower's state, if its log still ends where it did when a request named `position`.
@@ -337,7 +337,7 @@ pub(crate) fn diverging_offset(log: &Log, end: Offset, divergence: Divergence) -
 /// Appends fetched batches. An empty log may have to begin earlier than it does: the leader's log start can lie within a batch, and batches
 /// are only sent as a whole. Source: Kafka `Partition.appendRecordsToFollowerOrFutureReplica`.
 pub(crate) fn append(log: &mut Log, records: Bytes, now: Timestamp) -> ottla_storage::Result<()> {
-    let is_empty = log.log_start_offset() == log.log_end_offset();
+    let is_empty = log.local_start().offset() == log.log_end_offset();
     if is_empty {
         // The epoch of deleted records may be later than that of the next one, if an unclean election has given up records.
         log.forget_unused_epochs();

@@ -72,7 +72,7 @@ impl Partition {
             following.has_caught_up = false;
         }
         self.bound_high_watermark(&mut state);
-        state.high_watermark = state.high_watermark.max(state.log.log_start_offset());
+        state.high_watermark = state.high_watermark.max(state.log.local_start().offset());
         self.publish_progress(state);
         result.map_err(|error| self.on_log_error(error))
     }
@@ -123,7 +123,7 @@ impl Partition {
         };
 
         let has_diverged = reason == SetAsideReason::Diverged;
-        let own_start = from.max(state.log.log_start_offset());
+        let own_start = from.max(state.log.local_start().offset());
         let is_evicted =
             has_diverged && matches!(truncation, Truncation::Restart(offset) if from < offset && own_start < offset);
         let reason = if is_evicted { SetAsideReason::Evicted } else { reason };

@@ -64,7 +64,7 @@ impl Partition {
         let is_aligned = leader.is_aligned((broker_id, broker_epoch), position.generation);
         let is_known = is_aligned || leader.assignment().may_lead(broker_id);
         let log = &state.log;
-        let (log_start_offset, end, generation) = (log.log_start_offset(), log.log_end_offset(), log.generation());
+        let (log_start_offset, end, generation) = (log.local_start().offset(), log.log_end_offset(), log.generation());
         let confirmed_start = self.log().confirmed_log_start();
         let is_at_start = position.offset == log_start_offset;
         let is_of_other_history = match position.last_epoch {
@@ -133,7 +133,7 @@ impl Partition {
     /// there needs them to recognize their retries.
     pub fn evicted_producers(&self) -> Option<(Offset, Vec<u8>)> {
         self.recorded_start()?;
-        Some(self.with_log(|log| (log.log_start_offset(), log.producers_below_start())))
+        Some(self.with_log(|log| (log.local_start().offset(), log.producers_below_start())))
     }
 
     /// Like [`Partition::read_as_replica`], with a [wait for records](Partition::wait_for_log_end) if it finds none.
@@ -169,7 +169,7 @@ impl Partition {
     /// Source: Kafka `RackAwareReplicaSelector` and `ReplicaManager.findPreferredReadReplica`.
     pub fn preferred_read_replica(&self, from: Offset, is_near: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
         // Followers are about to delete what their leader has deleted, though they have not reported it yet.
-        if from < self.log().log_start_offset() {
+        if from < self.log().local_start().offset() {
             return None;
         }
         self.try_lock()?.leader()?.preferred_read_replica(from, is_near)
@@ -274,7 +274,7 @@ pub(crate) fn find_divergence(
     from: Offset,
     last_epoch: Option<LeaderEpoch>,
 ) -> Result<Option<Divergence>, Error> {
-    let (log_start, end) = (log.log_start_offset(), log.log_end_offset());
+    let (log_start, end) = (log.local_start().offset(), log.log_end_offset());
     let out_of_range = || Error::OffsetOutOfRange { requested: from, log_start, end };
     if from < log_start {
         return Err(out_of_range());

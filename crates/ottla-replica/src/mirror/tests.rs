@@ -75,7 +75,7 @@ fn batches_keep_all_but_their_leader_epoch() {
     let fixture = mirrored();
     let source = [source_batch(1000, 0, false), source_batch(1010, 1, false)];
     assert_eq!(fixture.copy(1000, &source).unwrap().offset, Offset(1012));
-    assert_eq!(fixture.partition.log().log_start_offset(), Offset(1000));
+    assert_eq!(fixture.partition.log().local_start().offset(), Offset(1000));
     let expected = source.map(|it| it.clone().with_position(it.header().base_offset, LeaderEpoch(2)).bytes());
     assert_eq!(Vec::from_iter(fixture.batches_from(1000).iter().map(Batch::bytes)), expected);
 }
@@ -112,7 +112,7 @@ fn log_start_may_lie_inside_a_batch() {
     let fixture = mirrored();
     fixture.copy(1000, &[source_batch(1000, 0, false)]).unwrap();
     fixture.partition.follow_log_start(LeaderEpoch(2), Offset(1001), Offset(1001)).unwrap();
-    assert_eq!(fixture.partition.log().log_start_offset(), Offset(1001));
+    assert_eq!(fixture.partition.log().local_start().offset(), Offset(1001));
     assert_eq!(fixture.batches_from(1001)[0].header().base_offset, Offset(1000));
 }
 

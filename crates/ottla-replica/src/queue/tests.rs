@@ -76,7 +76,7 @@ fn runs(fixture: &Fixture) -> Vec<String> {
 /// The log start offset after retention has run at `now`.
 fn retained_from(fixture: &Fixture, now: i64) -> i64 {
     fixture.partition.retain(Timestamp(now)).unwrap().remove().unwrap();
-    fixture.partition.log().log_start_offset().0
+    fixture.partition.log().local_start().offset().0
 }
 
 #[test]

@@ -67,7 +67,7 @@ impl Judge {
     pub(super) fn observe(&mut self, node: &Node, controller: &Controller) {
         let Some(Running { partition, applied, .. }) = &node.running else { return };
         let Some(assignment) = controller.assignment(*applied, node.broker_id) else { return };
-        let (log_start, log_end) = (partition.log().log_start_offset(), partition.log().log_end_offset());
+        let (log_start, log_end) = (partition.log().local_start().offset(), partition.log().log_end_offset());
         let (high_watermark, generation) = (partition.high_watermark(), partition.log().generation());
         let last_stable_offset = partition.last_stable_offset();
         assert!(

@@ -161,7 +161,7 @@ impl Script {
 
     /// The keys of a replica's records.
     pub(super) fn keys(&self, at: usize) -> String {
-        let stored = read_batches(self.partition(at), self.partition(at).log().log_start_offset());
+        let stored = read_batches(self.partition(at), self.partition(at).log().local_start().offset());
         let found = stored.into_iter().flat_map(|stored| batches(stored.bytes)).map(Result::unwrap);
         let records = found.flat_map(|batch| batch.records(1 << 20).map(Result::unwrap).collect::<Vec<_>>());
         records.map(|record| String::from_utf8_lossy(&record.key.unwrap()).into_owned()).collect()
@@ -238,7 +238,7 @@ fn a_checkpointed_log_start_from_before_an_unclean_election_hides_no_later_recor
     for _ in 0..2 {
         script.catch_up(0);
         script.restart(0);
-        assert_eq!(script.partition(0).log().log_start_offset().0, 0);
+        assert_eq!(script.partition(0).log().local_start().offset().0, 0);
     }
     script.nodes[0].checkpoint();
     script.catch_up(0);

@@ -43,7 +43,7 @@ impl Partition {
         let _folder = self.lock_folder()?;
         let mut state = self.lock();
         let (leader_epoch, limit) = (self.replica_epoch()?, self.eviction_limit(&state).min(promoted_from));
-        let start = state.log.log_start_offset();
+        let start = state.log.local_start().offset();
         let due_end = due_end(&mut state.log, retention, limit, is_filling, now);
         self.publish_and_flush(state);
 
@@ -61,7 +61,7 @@ impl Partition {
         let _ = self.log().note_last_evicted(end);
 
         let state = self.lock();
-        let start = state.log.log_start_offset();
+        let start = state.log.local_start().offset();
         let is_current = self.replica_epoch()? == plan.leader_epoch && start >= plan.start && self.may_evict();
         // Otherwise the records would count as deleted.
         let is_recorded = self.recorded_start().is_some_and(|recorded| recorded.offset <= start);
@@ -103,7 +103,7 @@ fn due_end(
         return Ok(end);
     }
 
-    let (reader, start) = (log.reader(), log.log_start_offset());
+    let (reader, start) = (log.reader(), log.local_start().offset());
     let first_end = || reader.closed_segments().into_iter().map(|(offsets, _)| offsets.end).find(|end| *end > start);
     if first_end().is_none() && reader.bytes_from(start)? >= EARLY_SEGMENT_BYTES_MIN {
         log.roll(now)?;

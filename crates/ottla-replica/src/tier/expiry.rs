@@ -32,13 +32,13 @@ impl Partition {
         let state = self.lock();
         let leader_epoch = self.leader_epoch()?;
         self.tier.state.lock().proposed_in = Some(leader_epoch);
-        Ok(LogStart { offset: state.log.log_start_offset(), leader_epoch })
+        Ok(LogStart { offset: state.log.local_start().offset(), leader_epoch })
     }
 
     /// Deletes the local records below the recorded log start. Returns false if that is about other records, because the log has
     /// lost its end since. Blocks. Errors: those of [`Partition::leader_epoch`], `Log`.
     pub fn follow_recorded_start(self: &Arc<Self>) -> Result<bool, Error> {
-        let Some(start) = self.recorded_start().filter(|it| it.offset > self.log().log_start_offset()) else {
+        let Some(start) = self.recorded_start().filter(|it| it.offset > self.log().local_start().offset()) else {
             return Ok(true);
         };
         let _folder = self.lock_folder()?;

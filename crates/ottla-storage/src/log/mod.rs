@@ -321,8 +321,8 @@ impl Log {
         self.integrity.write(&*self.environment.disk, &self.directory, topic_id)
     }
 
-    /// The first offset that may be read.
-    pub fn log_start_offset(&self) -> Offset {
+    /// The first offset that may be read. Other crates know it as [`Log::local_start`].
+    pub(crate) fn log_start_offset(&self) -> Offset {
         self.shared.log_start_offset.get()
     }
 

@@ -16,7 +16,27 @@ use crate::{Access, LogReader, ReadRequest, Retention};
 /// An empty file in the directory of a log that has evicted records. It outlasts metadata that forgets the true log start.
 pub(crate) const EVICTED_MARKER: &str = "evicted";
 
+/// The first offset on disk. The records before it may be in the bucket, so readers take the partition's log start offset instead.
+///
+/// Only storage, replication and eviction may name it: `tests/tidy` has the list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LocalStart(Offset);
+
+impl LocalStart {
+    /// Its place in the log.
+    #[inline]
+    pub fn offset(self) -> Offset {
+        self.0
+    }
+}
+
 impl LogReader {
+    /// The first offset on disk.
+    #[inline]
+    pub fn local_start(&self) -> LocalStart {
+        LocalStart(self.log_start_offset())
+    }
+
     /// The offsets of the segments that no longer grow, each with its size, the oldest first.
     pub fn closed_segments(&self) -> Vec<(Range<Offset>, u64)> {
         let segments = self.shared.segments.load();
@@ -80,6 +100,12 @@ impl LogReader {
 }
 
 impl Log {
+    /// The first offset on disk.
+    #[inline]
+    pub fn local_start(&self) -> LocalStart {
+        LocalStart(self.log_start_offset())
+    }
+
     /// True if the log was last noted to have evicted records.
     pub fn has_evicted(&self) -> bool {
         self.has_evicted

@@ -203,8 +203,8 @@ impl LogReader {
         &self.shared.environment
     }
 
-    /// The first offset that may be read.
-    pub fn log_start_offset(&self) -> Offset {
+    /// The first offset that may be read. Other crates know it as [`LogReader::local_start`].
+    pub(crate) fn log_start_offset(&self) -> Offset {
         self.shared.log_start_offset.get()
     }
 

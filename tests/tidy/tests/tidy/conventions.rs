@@ -32,6 +32,22 @@ const STATICS: &[&str] = &[
     "crates/ottla-security/src/tls/stream.rs",
 ];
 
+/// Files that may name the local start. To all others the log is one, and begins at `Partition::log_start_offset`.
+const LOCAL_START: &[&str] = &[
+    // Storage.
+    "crates/ottla-storage",
+    "crates/ottla-controller/src/raft/log_store.rs",
+    "crates/ottla-node/src/logs",
+    "crates/ottla-broker/src/strays/listing.rs",
+    // Replication. The replica also joins the two tiers.
+    "crates/ottla-replica",
+    "crates/ottla-peer/src/replication",
+    "crates/ottla-node/src/replication",
+    // Eviction.
+    "crates/ottla-backup",
+    "crates/ottla-node/src/background/housekeeping.rs",
+];
+
 /// The maximum number of lines of a file without its tests. A longer file usually has two subjects.
 const LINES_MAX: usize = 600;
 
@@ -57,6 +73,14 @@ fn find(sources: impl Iterator<Item = Source>, is_wrong: impl Fn(&str) -> bool) 
         found.extend(lines.map(|(number, line)| format!("{}:{number}: {}", source.path, line.trim())));
     }
     found
+}
+
+#[test]
+fn only_storage_replication_and_eviction_name_the_local_start() {
+    let others = rust().filter(|source| source.is_product() && !is_under(source, LOCAL_START));
+    let found =
+        find(others, |line| ["LocalStart", ".local_start(", "::local_start"].iter().any(|name| line.contains(name)));
+    assert_none(&found, "records before the local start may be in the bucket: use Partition::log_start_offset");
 }
 
 #[test]

@@ -123,7 +123,7 @@ impl Search {
     pub(super) fn step(mut self, partition: &Partition) -> Result<Search, Failure> {
         // A deleted job counts as missing, and is added again. It is unlikely to have run, because the write of its
         // acknowledgement would also have ended its intent.
-        self.offsets.start = self.offsets.start.max(partition.log().log_start_offset());
+        self.offsets.start = self.offsets.start.max(partition.log_start_offset());
         if self.offsets.is_empty() {
             return Ok(self);
         }

@@ -206,7 +206,7 @@ impl Fetcher {
                 let is_caught_up = cursor.stored.start.zip(source_end).is_some_and(|(start, end)| end <= start.offset);
                 cursor.is_untouched &= scan.is_none() && !is_caught_up;
                 let (replica, now) = (&cursor.replica, timer::now());
-                let is_empty = replica.log().log_start_offset() == replica.log().log_end_offset();
+                let is_empty = replica.log_start_offset() == replica.log().log_end_offset();
                 cursor.observations.on_leader(cursor.source_leader_epoch, is_empty);
                 let caught_up_at = cursor.observations.on_response(source_end, replica.high_watermark(), asked_at, now);
                 cursor.intact_at = cursor.intact_at.max(if is_empty { Some(asked_at) } else { caught_up_at });

@@ -322,7 +322,7 @@ impl DirectoryLogs {
         let mut found = self.unclaimed.lock().remove(topic_partition);
         if let Some(RecoveredLog { log, .. }) = found.as_mut().filter(|found| found.log.topic_id().is_none()) {
             // An empty log needs no warning: a crash leaves it behind when a partition is being created.
-            if log.log_end_offset() > log.log_start_offset() {
+            if log.log_end_offset() > log.local_start().offset() {
                 tracing::warn!(
                     code = "topic-id-missing",
                     partition = %topic_partition,

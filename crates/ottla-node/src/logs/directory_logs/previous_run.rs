@@ -217,7 +217,7 @@ fn find_vanished(directory: &LogDirectory, mut points: Offsets) -> disk::Result<
 /// Keeps `saved` once retention has passed it, or each deletion would rewrite the file.
 fn last_epoch_jump(replica: &Partition, saved: Option<EpochJump>) -> Option<EpochJump> {
     let jump = replica.log().last_epoch_jump(replica.high_watermark())?;
-    let is_passed = jump.offset <= replica.log().log_start_offset();
+    let is_passed = jump.offset <= replica.log().local_start().offset();
     saved
         .filter(|saved| is_passed && saved.offset < jump.offset && saved.leader_epoch <= jump.leader_epoch)
         .or(Some(jump))

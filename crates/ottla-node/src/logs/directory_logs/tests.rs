@@ -93,7 +93,7 @@ fn a_recreated_topic_is_not_affected_by_the_old_ones_checkpoints() {
     after.recover(&partition()).unwrap();
     let RecoveredLog { log, recovered } = claim(&after, NEW);
     assert_eq!((recovered.corrupt_at, recovered.cut), (None, None));
-    assert_eq!((log.log_start_offset(), log.log_end_offset()), (Offset(0), Offset(60)));
+    assert_eq!((log.local_start().offset(), log.log_end_offset()), (Offset(0), Offset(60)));
     assert_eq!(after.checkpoints().get(Checkpoint::HighWatermark, &partition()), Offset(0));
 }
 
@@ -111,7 +111,7 @@ fn an_older_checkpoint_does_not_move_the_log_start_of_a_recreated_topic() {
 
         let after = logs(&disk.crash(1));
         after.recover(&partition()).unwrap();
-        assert_eq!(claim(&after, NEW).log.log_start_offset(), Offset(log_start));
+        assert_eq!(claim(&after, NEW).log.local_start().offset(), Offset(log_start));
     }
 }
 
@@ -136,7 +136,7 @@ fn an_unconfirmed_log_start_deletes_no_segment_until_a_decision_passes_it() {
         write_checkpoint(&logs, Checkpoint::LogStartOffset, 25);
         log.advance_log_start_offset(Offset(decided), Offset(30), LogStartReason::DeleteRecords).unwrap();
         log.delete_below_log_start(Offset(30)).rename().unwrap();
-        assert_eq!((log.log_start_offset(), log.reader().confirmed_log_start()), (Offset(25), Offset(decided)));
+        assert_eq!((log.local_start().offset(), log.reader().confirmed_log_start()), (Offset(25), Offset(decided)));
         assert_eq!(log.segment_count(), segments);
     }
 }
@@ -207,7 +207,7 @@ fn a_topic_recreated_after_a_restart_begins_at_zero() {
     let logs = logs(&disk.kill());
     logs.recover(&partition()).unwrap();
     let moved_aside = claim(&logs, NEW).log;
-    assert_eq!(moved_aside.log_start_offset(), Offset(0));
+    assert_eq!(moved_aside.local_start().offset(), Offset(0));
     assert_eq!(moved_aside.log_end_offset(), Offset(0));
 }
 
@@ -252,7 +252,7 @@ fn a_log_without_a_topic_id_is_claimed_by_the_topic_of_its_name() {
         let logs = logs(&disk);
         logs.recover(&partition()).unwrap();
         let log = claim(&logs, OLD).log;
-        assert_eq!((log.log_start_offset(), log.log_end_offset()), (Offset(80), Offset(100)));
+        assert_eq!((log.local_start().offset(), log.log_end_offset()), (Offset(80), Offset(100)));
     }
 }
 
@@ -284,7 +284,7 @@ fn a_log_that_could_not_be_opened_at_the_start_is_opened_when_it_is_claimed() {
     disk.fail_next_open();
     assert!(logs.recover(&partition()).is_err());
     let log = claim(&logs, OLD).log;
-    assert_eq!((log.log_start_offset(), log.log_end_offset()), (Offset(80), Offset(100)));
+    assert_eq!((log.local_start().offset(), log.log_end_offset()), (Offset(80), Offset(100)));
     assert!(logs.check_all_are_whole(&Replicas::new()).is_ok());
 }
 
@@ -512,7 +512,7 @@ fn no_crash_during_an_adoption_loses_records_or_brings_deleted_ones_back() {
         let has_finished = adopt(&before, &stray).is_ok();
         for seed in 0..4 {
             let log = adopt(&logs(&disk.crash(seed)), &stray).unwrap();
-            assert_eq!((log.log_start_offset(), log.durable_offset()), (Offset(80), Offset(100)), "I/O {io}");
+            assert_eq!((log.local_start().offset(), log.durable_offset()), (Offset(80), Offset(100)), "I/O {io}");
         }
         if has_finished {
             return;

@@ -144,7 +144,7 @@ impl Story {
 
     /// The base offset and leader epoch of each batch. Checks that the batches are whole, and where they were written.
     fn batches(&self) -> Vec<(i64, i32)> {
-        let (mut found, mut from) = (Vec::new(), self.partition.log().log_start_offset());
+        let (mut found, mut from) = (Vec::new(), self.partition.log().local_start().offset());
         while from < self.partition.log().log_end_offset() {
             let request =
                 ReadRequest { from, up_to: Offset::MAX, bytes_max: 1, at_least_one_batch: true, access: Access::Copy };
@@ -161,7 +161,7 @@ impl Story {
     /// Checks that the log starts at 3, has the records below `acknowledged`, and knows their producer.
     fn check(&self, acknowledged: Offset) {
         assert_ne!(self.condition, Condition::Lacking);
-        assert_eq!(self.partition.log().log_start_offset(), Offset(3));
+        assert_eq!(self.partition.log().local_start().offset(), Offset(3));
         assert!(self.partition.log().log_end_offset() >= acknowledged);
         let last = self.partition.log().log_end_offset().0 - 2;
         assert!(self.batches().into_iter().map(|(offset, _)| offset).eq((2..=last).step_by(2)));

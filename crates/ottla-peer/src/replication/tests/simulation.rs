@@ -405,7 +405,7 @@ impl World {
     async fn until_equal(&self, index: usize, within: Duration) {
         let begin = timer::now();
         let leader = self.leaders[index].0;
-        let start = || self.brokers.iter().map(|broker| broker.partitions[index].log().log_start_offset()).max();
+        let start = || self.brokers.iter().map(|broker| broker.partitions[index].log().local_start().offset()).max();
         let contents = |partition: &Partition| contents(partition, start().expect("there are brokers"));
         let logs = || self.brokers.iter().map(|broker| contents(&broker.partitions[index]));
         while logs().any(|log| log != contents(&self.brokers[leader].partitions[index])) {

@@ -28,5 +28,5 @@ fn a_cut_does_not_delay_retention() {
 
     let _cut = fixture.partition.take_cut(&Arc::default(), true).unwrap();
     drop(fixture.partition.retain(Timestamp(NOW.0 + 1_000)).unwrap());
-    assert!(fixture.partition.log().log_start_offset() > Offset::ZERO);
+    assert!(fixture.partition.log().local_start().offset() > Offset::ZERO);
 }

@@ -464,7 +464,7 @@ fn aborted_records_do_not_pass_for_committed_if_their_segment_is_deleted_during_
         Ok(read) => assert_eq!((read.record_count, read.aborted.len()), (2, 1)),
         Err(error) => assert!(matches!(error, Error::Log(ottla_storage::Error::OffsetOutOfRange { .. })), "{error}"),
     }
-    assert_eq!(fixture.partition.log().log_start_offset(), Offset(2));
+    assert_eq!(fixture.partition.log().local_start().offset(), Offset(2));
 }
 
 #[test]
@@ -541,7 +541,7 @@ fn a_deletion_is_confirmed_once_the_log_and_then_its_start_are_durable() {
     (0..3).for_each(|sequence| _ = fixture.append(sequence).unwrap());
     let mut wait = std::pin::pin!(partition.delete_records(Some(Offset(2))).unwrap());
     let mut is_confirmed = || wait.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready();
-    assert_eq!((partition.log().log_start_offset(), partition.log_start_to_checkpoint()), (Offset(2), Offset(0)));
+    assert_eq!((partition.log().local_start().offset(), partition.log_start_to_checkpoint()), (Offset(2), Offset(0)));
     fixture.workers.run_all();
     assert_eq!(partition.log_start_to_checkpoint(), Offset(2));
     assert!(!is_confirmed());

@@ -12,7 +12,15 @@ use crate::{Protocol, Writer};
 #[error("{text}")]
 pub struct Error {
     text: Cow<'static, str>,
-    is_arity: bool,
+    class: Class,
+}
+
+/// The errors that are not simply sent to the client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Class {
+    Arity,
+    NotYet,
+    Other,
 }
 
 impl Error {
@@ -23,7 +31,7 @@ impl Error {
     pub fn new(text: impl Into<Cow<'static, str>>) -> Error {
         let text = text.into();
         let text = if text.contains(['\r', '\n']) { text.replace(['\r', '\n'], " ").into() } else { text };
-        Error { text, is_arity: false }
+        Error { text, class: Class::Other }
     }
 
     /// The error for a wrong number of arguments. `command` is in lower case, and a subcommand is written `xgroup|create`.
@@ -33,7 +41,17 @@ impl Error {
 
     /// Returns true if Redis finds this error before it queues a command, so that it aborts a MULTI.
     pub fn is_arity(&self) -> bool {
-        self.is_arity
+        self.class == Class::Arity
+    }
+
+    /// The error for [`crate::Read::NotYet`].
+    pub(crate) fn not_yet(reason: &str) -> Error {
+        Error { class: Class::NotYet, ..Error::new(format!("TRYAGAIN The stream is tiered, and {reason}")) }
+    }
+
+    /// Returns true if the command needs records from the bucket. It has had no effect that its repetition would notice.
+    pub(crate) fn is_not_yet(&self) -> bool {
+        self.class == Class::NotYet
     }
 
     /// The text, with its code.
@@ -49,11 +67,11 @@ impl Error {
     }
 
     const fn fixed(text: &'static str) -> Error {
-        Error { text: Cow::Borrowed(text), is_arity: false }
+        Error { text: Cow::Borrowed(text), class: Class::Other }
     }
 
     pub(crate) fn with_arity(self, is_arity: bool) -> Error {
-        Error { is_arity, ..self }
+        Error { class: if is_arity { Class::Arity } else { Class::Other }, ..self }
     }
 }
 

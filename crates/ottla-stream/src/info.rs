@@ -52,20 +52,19 @@ pub(crate) fn write_groups(groups: &BTreeMap<Name, Group>, summary: &Summary, ou
 
 /// See [`Command::report`](crate::Command::report).
 pub(crate) fn write_report(
-    groups: &BTreeMap<Name, Group>,
+    groups: &mut BTreeMap<Name, Group>,
     entries: &mut Entries,
     log: &mut dyn Log,
     now: Timestamp,
     out: &mut Writer,
 ) -> Result<(), Error> {
-    let summary = entries.summary(log)?;
+    let summary = entries.summary_at_once(log)?;
     out.array(groups.len());
     for (name, group) in groups {
         out.map(10);
         write_group(name, group, &summary, out);
 
-        let undelivered = entries.first_after(log, group.progress().last_delivered_id)?;
-        write_number("age-ms", group.age_ms(undelivered.map(|entry| entry.id), now), out);
+        write_number("age-ms", group.age_ms(entries, log, now)?, out);
         write_number("latency-ms", group.latency_ms(now), out);
         member(out, "redelivered").count(group.delivery_counts().filter(|count| *count > 1).count());
         member(out, "deliveries-max").integer(group.delivery_counts().max().unwrap_or(0));

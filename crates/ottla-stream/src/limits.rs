@@ -1,5 +1,7 @@
 //! The limits of a stream. Redis has none of them, because only its memory limits it.
 
+use std::time::Duration;
+
 use ottla_base::memory;
 
 use crate::Error;
@@ -18,6 +20,10 @@ pub(crate) fn read_bytes_max() -> usize {
 pub(crate) fn run_bytes_max() -> usize {
     memory::scaled(8 << 20)
 }
+
+/// The time for which a job waits for the bucket. It is below the 5 s after which many clients give up. The download goes on, and
+/// serves the client's next attempt.
+pub(crate) const BUCKET_WAIT_MAX: Duration = Duration::from_secs(4);
 
 /// The pending entries of a group.
 pub(crate) const PENDING_MAX: usize = count_limit(1_000_000);

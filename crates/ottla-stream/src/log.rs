@@ -35,12 +35,12 @@ pub trait Log {
     /// The IDs that the topic allows.
     fn ids(&self) -> IdKind;
 
-    /// The offsets that readers see, with the stream's own appends unless a transaction is open before them. During one
-    /// [`crate::Stream::run`] only [`Log::append`] changes them.
+    /// The offsets that readers see, on disk and in the bucket, with the stream's own appends unless a transaction is open before them.
+    /// During one [`crate::Stream::run`] only [`Log::append`] changes them.
     fn visible(&self) -> Range<Offset>;
 
-    /// Reads about `bytes_max` bytes of whole batches, from the batch that has `from`, which is a visible offset.
-    fn read(&mut self, from: Offset, bytes_max: usize) -> Result<Window, Error>;
+    /// Reads about `bytes_max` bytes of whole batches, from the batch that has `from`, which is a visible offset. Never waits for the bucket.
+    fn read(&mut self, from: Offset, bytes_max: usize) -> Result<Read, Error>;
 
     /// The most bytes that a batch may decode to.
     fn decoded_bytes_max(&self) -> usize;
@@ -59,6 +59,17 @@ pub trait Log {
     fn hold_append_time(&mut self, next_time_min: Timestamp);
 }
 
+impl dyn Log + '_ {
+    /// Like [`Log::read`], for a command that ends if its records are [not there yet](Error::is_not_yet).
+    pub(crate) fn window(&mut self, from: Offset, bytes_max: usize) -> Result<Window, Error> {
+        match self.read(from, bytes_max)? {
+            Read::Records(window) => Ok(window),
+            Read::End => Ok(Window { batches: Vec::new(), end: self.visible().end }),
+            Read::NotYet(reason) => Err(Error::not_yet(&reason)),
+        }
+    }
+}
+
 /// The IDs that a topic allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IdKind {
@@ -71,6 +82,17 @@ pub enum IdKind {
 }
 
 /// The result of [`Log::read`].
+#[derive(Clone, Debug)]
+pub enum Read {
+    /// The records of the next offsets, which may have none for readers.
+    Records(Window),
+    /// The remaining visible offsets have no batch.
+    End,
+    /// The records are only in the bucket, and have not arrived. The text tells a client why.
+    NotYet(String),
+}
+
+/// The batches of some consecutive offsets.
 #[derive(Clone, Debug)]
 pub struct Window {
     /// The batches, without control batches and aborted ones. The first may begin before the offset that was asked for.

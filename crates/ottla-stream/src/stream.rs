@@ -1,16 +1,20 @@
 //! [`Stream`]: runs the commands of one stream in order, and collects what they change.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, Timestamp};
 
-use crate::command::op::{Deferred, GroupOp, GroupRead, GroupStart, Op};
+use crate::command::op::{Deferred, GroupOp, GroupRead, GroupStart, NewId, Op};
 use crate::entries::{Addition, Entries, Position, check_group_id, last_usable_id};
 use crate::group::{Group, Name, Progress};
-use crate::limits::{GROUPS_MAX, check_state, reply_bytes_max, run_bytes_max};
+use crate::limits::{BUCKET_WAIT_MAX, GROUPS_MAX, check_state, reply_bytes_max, run_bytes_max};
 use crate::stored::{self, Loaded, Writes};
-use crate::{Change, Command, EntryId, Error, LoadError, Log, Outcome, Protocol, Writer, info};
+use crate::{Change, Command, EntryId, Error, Kind, LoadError, Log, Outcome, Protocol, Writer, info};
+
+/// The time for which the cache keeps what a command has read before it had to wait for the bucket.
+const CACHE_HELD_MS: i64 = 2000;
 
 /// Commands of one client.
 #[derive(Clone, Copy, Debug)]
@@ -24,9 +28,27 @@ pub struct Job<'a> {
     /// The end of the entries that were confirmed when the job arrived. A blocking read of `$` gets the later ones,
     /// because it was waiting when they were confirmed.
     pub confirmed_end: Offset,
+    /// The time since its first [`Turn::NotYet`].
+    pub waited: Duration,
+}
+
+/// The result of a [`Job`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Turn {
+    /// The outcomes of its first commands. The caller submits the others again.
+    Ran(Vec<Outcome>),
+    /// Nothing has run, because the job needs records from the bucket. The caller submits it again after a download. Once it has
+    /// [waited](Job::waited) for some seconds, the commands that still lack their records fail with TRYAGAIN.
+    NotYet,
 }
 
 impl Job<'_> {
+    /// Returns true if the command at `index` may wait for the bucket. A MULTI then begins anew, so it must not have changed anything.
+    fn may_wait_at(&self, index: usize) -> bool {
+        let only_reads = |command: &Command| matches!(command.kind(), Kind::Read | Kind::Describe);
+        self.waited < BUCKET_WAIT_MAX && (!self.is_atomic || self.commands[..index].iter().all(only_reads))
+    }
+
     /// The start of the job's XREAD, if that is all it has. `Some(None)` is `$`.
     fn lone_read(&self) -> Option<Option<EntryId>> {
         match self.commands {
@@ -47,12 +69,15 @@ pub struct Stream {
     /// The deletions of destroyed groups.
     writes: Writes,
     leader_epoch: LeaderEpoch,
+    cache_held_until: Timestamp,
 }
 
 /// The outcomes of one [`Stream::run`] so far.
 struct Run<'a> {
     outcomes: Vec<Vec<Outcome>>,
     reply_bytes: usize,
+    /// The indexes of the jobs that have stopped at a command that waits for the bucket.
+    waiting_jobs: BTreeSet<usize>,
     /// The XADDs that wait for their batch, and the index of the job of each.
     additions: Vec<Addition<'a>>,
     addition_jobs: Vec<usize>,
@@ -76,17 +101,33 @@ impl Stream {
         let groups_bytes = groups.values().map(Group::stored_bytes).sum();
         let changed_groups =
             groups.iter().filter(|(_, group)| group.has_changes()).map(|(name, _)| name.clone()).collect();
-        Ok(Stream { entries, groups, groups_bytes, changed_groups, writes, leader_epoch: log.leader_epoch() })
+        Ok(Stream {
+            entries,
+            groups,
+            groups_bytes,
+            changed_groups,
+            writes,
+            leader_epoch: log.leader_epoch(),
+            cache_held_until: Timestamp::NONE,
+        })
     }
 
     /// Runs `jobs` in order, and returns the outcomes of each. Consecutive XADDs become one batch, even those of different jobs.
     ///
     /// Once the replies exceed some MiB, no more commands run, except the rest of an atomic job. Lists of outcomes are then short or empty,
     /// and the caller submits the rest again. It does the same with an XREAD that found nothing just before an XADD.
-    pub fn run(&mut self, log: &mut dyn Log, jobs: &[Job<'_>], now: Timestamp) -> Vec<Vec<Outcome>> {
+    pub fn run(&mut self, log: &mut dyn Log, jobs: &[Job<'_>], now: Timestamp) -> Vec<Turn> {
         self.entries.observe(log);
+        self.entries.hold_cache(now < self.cache_held_until);
+
         let outcomes = jobs.iter().map(|job| Vec::with_capacity(job.commands.len())).collect();
-        let mut run = Run { outcomes, reply_bytes: 0, additions: Vec::new(), addition_jobs: Vec::new() };
+        let mut run = Run {
+            outcomes,
+            reply_bytes: 0,
+            waiting_jobs: BTreeSet::new(),
+            additions: Vec::new(),
+            addition_jobs: Vec::new(),
+        };
         'jobs: for (job_index, job) in jobs.iter().enumerate() {
             let bytes_before = run.reply_bytes;
             for (index, command) in job.commands.iter().enumerate() {
@@ -95,6 +136,10 @@ impl Stream {
                     break 'jobs;
                 }
                 if let Op::Add(add) = &command.op {
+                    if add.id != NewId::Auto && self.lacks_last_id(log) && job.may_wait_at(index) {
+                        run.waiting_jobs.insert(job_index);
+                        break;
+                    }
                     run.additions.push(Addition { add, fields: &command.args()[add.fields_index..], is_joined });
                     run.addition_jobs.push(job_index);
                     continue;
@@ -106,6 +151,10 @@ impl Stream {
                 } else {
                     self.run_one(log, command, job, now)
                 };
+                if outcome.as_ref().is_err_and(Error::is_not_yet) && job.may_wait_at(index) {
+                    run.waiting_jobs.insert(job_index);
+                    break;
+                }
                 run.push(job_index, outcome.unwrap_or_else(Outcome::from));
             }
         }
@@ -119,8 +168,12 @@ impl Stream {
                 outcomes.clear();
             }
         }
+
+        if !run.waiting_jobs.is_empty() {
+            self.cache_held_until = Timestamp(now.0.saturating_add(CACHE_HELD_MS));
+        }
         self.entries.shrink_cache();
-        run.outcomes
+        run.into_turns(jobs)
     }
 
     /// Returns true if running the blocked `read` now might return entries or an error. After it has been [`Outcome::Empty`], this is
@@ -164,6 +217,11 @@ impl Stream {
     /// Frees the cached entries of a stream that is idle.
     pub fn drop_cache(&mut self) {
         self.entries.drop_cache();
+    }
+
+    /// Returns true if the last entry, with which an explicit ID is compared, has yet to come from the bucket.
+    fn lacks_last_id(&mut self, log: &mut dyn Log) -> bool {
+        self.entries.last_id(log).is_err_and(|error| error.is_not_yet())
     }
 
     /// Runs the XADDs that have gathered.
@@ -212,7 +270,7 @@ impl Stream {
                 info::write_stream(entries, &self.groups, log, *checked(full_count)?, &mut out)?
             }
             Op::InfoGroups => info::write_groups(&self.groups, &entries.summary(log)?, &mut out),
-            Op::Report => info::write_report(&self.groups, entries, log, now, &mut out)?,
+            Op::Report => info::write_report(&mut self.groups, entries, log, now, &mut out)?,
             Op::CreateGroup { start, .. } => {
                 let progress = progress_at(checked(start)?, entries, log)?;
                 self.create_group(command.group_name(), progress)?;
@@ -273,6 +331,15 @@ impl Run<'_> {
             self.reply_bytes += reply.len();
         }
         self.outcomes[job_index].push(outcome);
+    }
+
+    fn into_turns(self, jobs: &[Job<'_>]) -> Vec<Turn> {
+        let mut turns = Vec::with_capacity(jobs.len());
+        for (index, outcomes) in self.outcomes.into_iter().enumerate() {
+            let begins_anew = self.waiting_jobs.contains(&index) && (outcomes.is_empty() || jobs[index].is_atomic);
+            turns.push(if begins_anew { Turn::NotYet } else { Turn::Ran(outcomes) });
+        }
+        turns
     }
 }
 

@@ -15,12 +15,13 @@ use ottla_coordinator::PartitionId;
 use ottla_net::timer::Instant;
 use ottla_net::{offload, timer};
 use ottla_replica::AppendResult;
-use ottla_stream::{Command, Job, LoadError, Log, Outcome, Stream};
+use ottla_stream::{Command, Job, LoadError, Log, Stream, Turn};
 
 use super::Streams;
 use super::errors;
 use super::leader::{Done, Fault, LeaderStream, Submitted};
 use super::partition_log::PartitionLog;
+use super::tiered_trim;
 use super::watchers::Watchers;
 use crate::partitions::acknowledged;
 use crate::state_store::{StateLease, leadership_ends};
@@ -56,7 +57,7 @@ struct Driver {
 /// The commands of a round, when they have run.
 struct Round {
     work: Vec<Submitted>,
-    outcomes: Vec<Vec<Outcome>>,
+    turns: Vec<Turn>,
     last_append: Option<AppendResult>,
     took: Duration,
 }
@@ -177,7 +178,7 @@ impl Driver {
 
     /// The time at which the log start is to follow the stream's trim point, if it is behind.
     fn trim_deadline(&self, stream: &Stream) -> Option<Instant> {
-        (stream.trim_point() > self.leader.partition.log().log_start_offset()).then_some(self.next_trim_at)
+        (stream.trim_point() > self.leader.partition.log_start_offset()).then_some(self.next_trim_at)
     }
 
     fn wake_watchers(&mut self, stream: &Stream) {
@@ -191,6 +192,12 @@ impl Driver {
         if trims {
             self.next_trim_at = timer::now() + TRIM_PAUSE;
         }
+        if trims && self.leader.partition.is_tiered() {
+            self.next_trim_at = timer::now() + tiered_trim::PAUSE;
+            let trim = tiered_trim::run(self.streams.clone(), self.leader.partition.clone(), stream.trim_point());
+            self.streams.inter_broker.scope.spawn(trim);
+        }
+
         let streams = self.streams.clone();
         let leader = self.leader.clone();
         let is_light = !trims && self.is_light(&work);
@@ -241,29 +248,37 @@ impl Round {
     fn run(streams: &Streams, leader: &LeaderStream, stream: &mut Stream, work: Vec<Submitted>) -> Round {
         let began_at = streams.clock.now();
         let now = streams.clock.wall();
-        let jobs = work.iter().map(|Submitted { work, confirmed_end, .. }| Job {
+        let jobs = work.iter().map(|Submitted { work, confirmed_end, waited, .. }| Job {
             commands: &work.commands,
             protocol: work.protocol,
             is_atomic: work.is_atomic,
             confirmed_end: *confirmed_end,
+            waited: *waited,
         });
         let mut log = PartitionLog::new(leader, now);
-        let outcomes = stream.run(&mut log, &jobs.collect::<Vec<_>>(), now);
-        Round { work, outcomes, last_append: log.last_append, took: streams.clock.now() - began_at }
+        let turns = stream.run(&mut log, &jobs.collect::<Vec<_>>(), now);
+        Round { work, turns, last_append: log.last_append, took: streams.clock.now() - began_at }
     }
 
     /// Returns the work that has not had its turn.
     fn reply(self) -> Vec<Submitted> {
-        let commands = self.outcomes.iter().map(Vec::len).sum::<usize>().max(1);
-        let mut outcomes = self.outcomes.into_iter();
+        let count = |turn: &Turn| match turn {
+            Turn::Ran(outcomes) => outcomes.len(),
+            Turn::NotYet => 0,
+        };
+        let commands = self.turns.iter().map(count).sum::<usize>().max(1);
+
         let mut left = Vec::new();
-        for submitted in self.work {
-            let outcomes = outcomes.next().unwrap_or_default();
-            if outcomes.is_empty() && !submitted.work.commands.is_empty() {
-                left.push(submitted);
-            } else {
-                let took = self.took.mul_f64(outcomes.len() as f64 / commands as f64);
-                submitted.answer(Ok(Done { outcomes, took }));
+        for (submitted, turn) in self.work.into_iter().zip(self.turns) {
+            match turn {
+                Turn::NotYet => submitted.postpone(),
+                Turn::Ran(outcomes) if outcomes.is_empty() && !submitted.work.commands.is_empty() => {
+                    left.push(submitted)
+                }
+                Turn::Ran(outcomes) => {
+                    let took = self.took.mul_f64(outcomes.len() as f64 / commands as f64);
+                    submitted.answer(Ok(Done { outcomes, took }));
+                }
             }
         }
         left

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ottla_base::{LeaderEpoch, Offset, TopicId};
 use ottla_coordinator::PartitionId;
+use ottla_net::timer;
 use ottla_replica::Partition;
 use ottla_stream::{Command, Error, Outcome, Protocol};
 use parking_lot::Mutex;
@@ -14,7 +15,11 @@ use tokio::sync::{Notify, oneshot};
 
 use super::watchers::Watcher;
 use super::{Streams, driver, errors, rights, schemas};
+use crate::fetch::wait_for_download;
 use crate::state_store;
+
+/// The longest pause of work that waits for the bucket.
+const BUCKET_PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// Commands of one client for one stream.
 #[derive(Clone)]
@@ -49,7 +54,19 @@ pub(super) struct Submitted {
     pub(super) work: Work,
     /// See [`ottla_stream::Job::confirmed_end`].
     pub(super) confirmed_end: Offset,
-    pub(super) reply: oneshot::Sender<Result<Done, Fault>>,
+    /// See [`ottla_stream::Job::waited`].
+    pub(super) waited: Duration,
+    pub(super) reply: oneshot::Sender<Result<Reply, Fault>>,
+}
+
+/// The task's reply to [`Submitted`] work.
+pub(super) enum Reply {
+    Done(Done),
+    /// The work needs records from the bucket. Its client waits for them, so that the task can serve the others.
+    NotYet {
+        work: Work,
+        confirmed_end: Offset,
+    },
 }
 
 /// A stream in one leader epoch.
@@ -138,13 +155,36 @@ impl LeaderStream {
                 Err(outcomes) => return Ok(Done::at_once(outcomes)),
             }
         }
+
         let (reply, replied) = oneshot::channel();
         let visible_end = self.partition.last_stable_offset();
         self.post(|inbox| {
             let confirmed_end = visible_end.min(inbox.unconfirmed_from.unwrap_or(Offset::MAX));
-            inbox.work.push_back(Submitted { work, confirmed_end, reply });
+            inbox.work.push_back(Submitted { work, confirmed_end, waited: Duration::ZERO, reply });
         })?;
-        replied.await.unwrap_or(Err(Fault::Unknown))
+        match replied.await.unwrap_or(Err(Fault::Unknown))? {
+            Reply::Done(done) => Ok(done),
+            Reply::NotYet { work, confirmed_end } => Box::pin(self.run_after_downloads(work, confirmed_end)).await,
+        }
+    }
+
+    /// Repeats `work` until its records have come from the bucket, or the stream finds that it has waited long enough.
+    async fn run_after_downloads(&self, work: Work, confirmed_end: Offset) -> Result<Done, Fault> {
+        let began_at = timer::now();
+        loop {
+            let download = self.partition.wait_for_download();
+            let (reply, replied) = oneshot::channel();
+            let submitted = Submitted { work: work.clone(), confirmed_end, waited: began_at.elapsed(), reply };
+            self.post(|inbox| inbox.work.push_back(submitted))?;
+            if let Reply::Done(done) = replied.await.unwrap_or(Err(Fault::Unknown))? {
+                return Ok(done);
+            }
+
+            match download {
+                Some(download) => wait_for_download(download, timer::now() + BUCKET_PAUSE_MAX).await,
+                None => timer::sleep(BUCKET_PAUSE_MAX).await,
+            }
+        }
     }
 
     /// Waits until `read` may find something, or the task ends. Has no deadline: the caller sets one.
@@ -213,7 +253,12 @@ impl LeaderStream {
 impl Submitted {
     pub(super) fn answer(self, result: Result<Done, Fault>) {
         // The client may be gone.
-        let _ = self.reply.send(result);
+        let _ = self.reply.send(result.map(Reply::Done));
+    }
+
+    /// Gives the work back to its client, which waits for the bucket.
+    pub(super) fn postpone(self) {
+        let _ = self.reply.send(Ok(Reply::NotYet { work: self.work, confirmed_end: self.confirmed_end }));
     }
 }
 

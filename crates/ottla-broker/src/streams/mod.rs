@@ -10,7 +10,7 @@
 //! - `keys.rs`: finds, creates and deletes the topic of a key. `route.rs`: reaches its leader, through elections.
 //! - `remote.rs`: both ends of a call to another broker.
 //! - `leader.rs`: [`LeaderStream`], the inbox of one stream. `driver.rs`: its task. `watchers.rs`: the blocked reads
-//!   that the task wakes.
+//!   that the task wakes. `tiered_trim.rs`: moves the log start of a tiered stream.
 //! - `partition_log.rs`: the partition as the rules see it. `errors.rs`: Redis' errors for Kafka's.
 //! - `groups.rs`: the groups of a stream, for reports. `schemas.rs`: the schema validation of XADD.
 
@@ -26,6 +26,7 @@ mod remote;
 mod rights;
 mod route;
 mod schemas;
+mod tiered_trim;
 mod watchers;
 
 use std::collections::BTreeMap;

@@ -7,7 +7,7 @@ use ottla_base::{LeaderEpoch, Markers, Offset, Timestamp, TopicId, memory};
 use ottla_protocol::ErrorCode;
 use ottla_records::{Batch, TimestampType, batches};
 use ottla_replica::{AppendResult, ExplicitIds};
-use ottla_stream::{AppendError, Appended, Error, Explicit, IdKind, Log, Tail, Window};
+use ottla_stream::{AppendError, Appended, Error, Explicit, IdKind, Log, Read, Tail, Window};
 
 use super::errors::error_of;
 use super::leader::LeaderStream;
@@ -25,7 +25,7 @@ pub(super) struct PartitionLog<'a> {
 
 impl PartitionLog<'_> {
     pub(super) fn new(leader: &LeaderStream, now: Timestamp) -> PartitionLog<'_> {
-        let start = leader.partition.log().log_start_offset();
+        let start = leader.partition.log_start_offset();
         PartitionLog {
             leader,
             now,
@@ -69,25 +69,29 @@ impl Log for PartitionLog<'_> {
         self.visible.clone()
     }
 
-    fn read(&mut self, from: Offset, bytes_max: usize) -> Result<Window, Error> {
+    fn read(&mut self, from: Offset, bytes_max: usize) -> Result<Read, Error> {
+        use ottla_replica::Error::{BucketUnavailable, Downloading, LostFromBucket};
+
         let partition = &self.leader.partition;
         let (read, aborted) = match partition.read_entries(from..self.visible.end, bytes_max) {
             Ok(read) => read,
-            Err(error) => {
-                // Retention may have moved the start since the round began.
-                let start = partition.log().log_start_offset();
-                return if from < start {
-                    Ok(Window { batches: Vec::new(), end: start })
-                } else {
-                    Err(error_of(error))
-                };
+            // Retention has moved the start since the round began.
+            Err(_) if from < partition.log_start_offset() => {
+                return Ok(Read::Records(Window { batches: Vec::new(), end: partition.log_start_offset() }));
             }
+            Err(error @ (Downloading | BucketUnavailable(_) | LostFromBucket(_))) => {
+                return Ok(Read::NotYet(error.to_string()));
+            }
+            Err(error) => return Err(error_of(error)),
         };
-        let end = if read.bytes.is_empty() { self.visible.end.max(from + 1) } else { read.end_offset };
+        if read.bytes.is_empty() {
+            return Ok(Read::End);
+        }
+
         let batches: Result<Vec<Batch>, _> = batches(read.bytes).collect();
         let mut batches = batches.map_err(|error| error_of(Failure::new(ErrorCode::CorruptMessage, error)))?;
         batches.retain(|batch| !batch.header().attributes.is_control() && !is_void(batch.header(), &aborted));
-        Ok(Window { batches, end })
+        Ok(Read::Records(Window { batches, end: read.end_offset }))
     }
 
     fn decoded_bytes_max(&self) -> usize {

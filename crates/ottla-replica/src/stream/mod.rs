@@ -16,7 +16,7 @@ use ottla_storage::{AbortedTxn, Access, Read, ReadRequest};
 
 pub(crate) use self::append_times::AppendTimes;
 use crate::transactions::Admission;
-use crate::{AppendResult, Error, Partition, RequiredAcks};
+use crate::{AppendResult, Error, Isolation, Partition, RequiredAcks};
 
 /// The terms of a batch whose records carry their IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,11 +63,18 @@ impl Partition {
     }
 
     /// Copies about `bytes_max` of the batches within `offsets`, at least one, and returns their aborted transactions. `offsets` may reach
-    /// beyond the high watermark, but not into an open transaction. Blocks. Errors: those of [`Partition::read`].
+    /// beyond the high watermark, but not into an open transaction. The result is empty only if they have no batch, on disk or in the
+    /// bucket. Blocks. Errors: those of [`Partition::read`].
     pub fn read_entries(&self, offsets: Range<Offset>, bytes_max: usize) -> Result<(Read, Vec<AbortedTxn>), Error> {
         let (from, up_to) = (offsets.start, offsets.end);
         let request = ReadRequest { from, up_to, bytes_max, at_least_one_batch: true, access: Access::Copy };
-        self.log().verifying().read_with_aborted(request).map_err(|error| self.on_read_error(from, error))
+        let (read, aborted) = self.read_any_tier(&self.log().verifying(), request, Isolation::ReadCommitted)?;
+
+        // The bucket's reader has stopped before the records on disk, so more may follow.
+        if read.bytes.is_empty() && read.end_offset < up_to && self.evicted_offsets().contains(&read.end_offset) {
+            return Err(Error::Downloading);
+        }
+        Ok((read, aborted))
     }
 
     /// The log end offset, and a time that no batch so far is after and that the next one is not before. Blocks once for each leadership.

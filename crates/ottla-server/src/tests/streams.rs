@@ -213,7 +213,7 @@ fn the_log_start_follows_a_trim() {
         for trimmed in 0..3 {
             story.call("XADD s MAXLEN 1 * a b").await;
             story.syncing(timer::sleep(Duration::from_secs(1))).await;
-            assert_eq!(story.stream.partition.log().log_start_offset().0, trimmed);
+            assert_eq!(story.stream.partition.log_start_offset().0, trimmed);
         }
     });
 }

@@ -9,6 +9,7 @@ use ottla_records::RecordsError;
 use super::Position;
 use super::open_batch::OpenBatch;
 use crate::format::{self, Decoder};
+use crate::limits::reply_bytes_max;
 use crate::{EntryId, Error, Log, Protocol, Window, Writer};
 
 /// The size of a read for a single entry.
@@ -22,6 +23,9 @@ const GROWTH_MAX: usize = 4;
 
 const CHUNKS_MAX: usize = 16;
 const BYTES_MAX: usize = 1 << 20;
+
+/// The bound on the chunks of a [held](Cache::is_held) cache. Their size is that of the largest reply.
+const HELD_CHUNKS_MAX: usize = 4096;
 
 /// The most offsets by which one read goes backward.
 const BACKWARD_STEP_MAX: i64 = 4096;
@@ -39,6 +43,8 @@ pub(super) struct Cache {
     open: Option<OpenBatch>,
     /// The number of runs since a chunk was made of it.
     open_runs: usize,
+    /// True while a command waits for the bucket. Each attempt begins anew, and the broker's cache may drop what the last one has read.
+    pub(super) is_held: bool,
 }
 
 /// All records of some consecutive offsets.
@@ -113,7 +119,9 @@ impl Cache {
         let bytes = |chunks: &VecDeque<Chunk>| -> usize {
             chunks.iter().map(|chunk| chunk.encoded.len() + size_of_val(&*chunk.slots)).sum()
         };
-        while self.chunks.len() > kept_min && (self.chunks.len() > CHUNKS_MAX || bytes(&self.chunks) > BYTES_MAX) {
+        let chunks_max = if self.is_held { HELD_CHUNKS_MAX } else { CHUNKS_MAX };
+        let bytes_max = if self.is_held { reply_bytes_max() } else { BYTES_MAX };
+        while self.chunks.len() > kept_min && (self.chunks.len() > chunks_max || bytes(&self.chunks) > bytes_max) {
             self.chunks.pop_back();
         }
     }
@@ -123,7 +131,7 @@ impl Cache {
         let open = self.open.take_if(|open| open.offsets.contains(&offsets.start));
         let window = match &open {
             Some(open) => Window { batches: Vec::new(), end: open.offsets.end },
-            None => log.read(offsets.start, read_bytes)?,
+            None => log.window(offsets.start, read_bytes)?,
         };
         let mut decoder = Decoder::new();
         let (mut slots, mut encoded) = (Vec::new(), Writer::new(Protocol::Resp2));

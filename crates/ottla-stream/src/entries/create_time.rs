@@ -48,7 +48,7 @@ pub(crate) fn has_create_time(log: &mut dyn Log, entry: Option<Position>) -> Res
 
     // A client may have chosen the same ID.
     let has_it = |batch: &Batch| batch.header().attributes.timestamp_type() == TimestampType::CreateTime;
-    Ok(log.read(entry.offset, 1)?.batches.first().is_some_and(has_it))
+    Ok(log.window(entry.offset, 1)?.batches.first().is_some_and(has_it))
 }
 
 /// Fails if a group that is set to `id` would never get an entry.

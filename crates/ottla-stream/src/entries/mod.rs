@@ -133,7 +133,11 @@ impl Entries {
         // The head accounts for earlier entries, and XSETID may have taken their IDs back.
         let mut known_id = delivered.filter(|entry| entry.offset >= self.head.records_end).map(|entry| entry.id).max();
         self.observe(log);
-        self.catch_up(log)?;
+        match self.catch_up(log) {
+            // XADD must not depend on the bucket. The head has every ID that the clock may not have passed.
+            Err(error) if error.is_not_yet() => {}
+            result => result?,
+        }
         if log.ids() == IdKind::Offsets {
             // If the topic once had LogAppendTime, its last record does not have the greatest ID. An unreadable record fails only reads.
             known_id = known_id.max(self.first(log).ok().flatten().map(|first| first.id));
@@ -212,6 +216,11 @@ impl Entries {
             let first = Offset(page * DELETED_PAGE_OFFSETS);
             (page, self.deleted.starting_in(first..first + DELETED_PAGE_OFFSETS).collect())
         })
+    }
+
+    /// Lets the cache keep all that a command reads, or no longer.
+    pub(crate) fn hold_cache(&mut self, is_held: bool) {
+        self.cache.is_held = is_held;
     }
 
     /// Ends a run, after which the cache keeps less.

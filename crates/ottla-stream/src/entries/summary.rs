@@ -1,6 +1,8 @@
 //! [`Summary`]: the counters of a stream, and Redis' rules for deriving a group's progress from them.
 
-use super::Entries;
+use ottla_base::Offset;
+
+use super::{Entries, Position};
 use crate::{EntryId, Error, Log};
 
 /// The counters of a stream. They count offsets, so they include transaction markers, aborted records and compacted ones.
@@ -17,19 +19,51 @@ pub(crate) struct Summary {
 impl Entries {
     pub(crate) fn summary(&mut self, log: &mut dyn Log) -> Result<Summary, Error> {
         let first = self.first(log)?;
-        let skipped = first.map_or(Ok(0), |first| self.count_skipped(log, first.offset))?;
-        let head = &self.head;
-        let length = first.map_or(0, |first| {
-            let deleted = self.deleted.offset_count() - self.deleted.count_in(self.offsets.start..first.offset);
-            head.records_end - first.offset - deleted - self.count_promotion_markers(first.offset..head.records_end)
-        });
-        Ok(Summary {
-            length: length - skipped,
-            entries_added: self.count_added().saturating_add(head.entries_added_shift).max(0),
-            first_id: first.map_or(EntryId::MIN, |first| first.id),
-            last_id: head.last_id,
-            max_deleted_id: head.max_deleted_id,
-        })
+        let length = self.length_from(log, first)?;
+        Ok(self.summary_with(length, first.map_or(EntryId::MIN, |first| first.id)))
+    }
+
+    /// Like [`Entries::summary`], for a group's counters, which must not depend on the bucket. While that has not delivered the first or
+    /// the last entry, their offsets count as entries, with IDs that no group has reached.
+    pub(crate) fn summary_at_once(&mut self, log: &mut dyn Log) -> Result<Summary, Error> {
+        match self.summary(log) {
+            Err(error) if error.is_not_yet() => {}
+            summary => return summary,
+        }
+
+        let first = self.deleted.skip_forward(self.offsets.start);
+        let mut summary = self.summary_with(self.count_from(first), EntryId::of_record(first, None));
+        if self.seen_end < self.offsets.end {
+            let unread = self.offsets.end - self.head.records_end;
+            summary.length += unread;
+            summary.entries_added = summary.entries_added.saturating_add(unread);
+            summary.last_id = EntryId::MAX;
+        }
+        Ok(summary)
+    }
+
+    /// The length of the stream if it began with `first`.
+    pub(super) fn length_from(&mut self, log: &mut dyn Log, first: Option<Position>) -> Result<i64, Error> {
+        let Some(first) = first else { return Ok(0) };
+        let skipped = self.count_skipped(log, first.offset)?;
+        Ok(self.count_from(first.offset) - skipped)
+    }
+
+    /// The number of offsets from `first` up to the last record, without deleted ones and the markers of a promotion.
+    fn count_from(&self, first: Offset) -> i64 {
+        let end = self.head.records_end;
+        let deleted = self.deleted.offset_count() - self.deleted.count_in(self.offsets.start..first);
+        end - first - deleted - self.count_promotion_markers(first..end)
+    }
+
+    fn summary_with(&self, length: i64, first_id: EntryId) -> Summary {
+        Summary {
+            length,
+            entries_added: self.count_added().saturating_add(self.head.entries_added_shift).max(0),
+            first_id,
+            last_id: self.head.last_id,
+            max_deleted_id: self.head.max_deleted_id,
+        }
     }
 }
 

@@ -39,12 +39,36 @@ impl Entries {
     /// XTRIM. Returns the number by which the stream has become shorter.
     pub(crate) fn trim(&mut self, log: &mut dyn Log, trim: &Trim) -> Result<i64, Error> {
         let length = self.summary(log)?.length;
-        self.trim_below(log, trim, Offset::MAX)?;
-        Ok(length - self.summary(log)?.length)
+        let point = self.find_trim_point(log, trim, Offset::MAX)?;
+        if point <= self.offsets.start {
+            return Ok(0);
+        }
+
+        // All reads come first, so that a command that fails has trimmed nothing.
+        let first_kept = self.next(log, point..self.offsets.end, PROBE_BYTES)?;
+        let length_kept = self.length_from(log, first_kept)?;
+        self.trim_to(point);
+        self.first = first_kept;
+        Ok(length - length_kept)
     }
 
     /// Trims as if the stream ended at `end`, which is above all deleted offsets.
     pub(super) fn trim_below(&mut self, log: &mut dyn Log, trim: &Trim, end: Offset) -> Result<(), Error> {
+        let point = self.find_trim_point(log, trim, end)?;
+        self.trim_to(point);
+        Ok(())
+    }
+
+    fn trim_to(&mut self, point: Offset) {
+        if point > self.offsets.start {
+            self.head.trim_point = point;
+            self.is_head_changed = true;
+            self.move_start(point);
+        }
+    }
+
+    /// The offset below which [`Entries::trim_below`] removes the entries.
+    fn find_trim_point(&mut self, log: &mut dyn Log, trim: &Trim, end: Offset) -> Result<Offset, Error> {
         self.trim_rejection(log, trim)?.map_or(Ok(()), Err)?;
         self.catch_up(log)?;
         let (start, end) = (self.offsets.start, end.min(self.head.records_end).min(self.offsets.end));
@@ -66,12 +90,7 @@ impl Entries {
         if trim.is_approximate && point < end {
             point.0 -= point.0 % APPROXIMATE_OFFSETS;
         }
-        let point = point.min(end);
-        if point > start {
-            (self.head.trim_point, self.is_head_changed) = (point, true);
-            self.move_start(point);
-        }
-        Ok(())
+        Ok(point.min(end))
     }
 
     /// Lowers the trim `point` to a loss, unless an entry behind that is trimmed too. Only such an entry proves that the lost ones are
@@ -174,7 +193,7 @@ impl Gaps {
         let mut next = offsets.start;
         while next < offsets.end && *bytes_left > 0 {
             self.unfinished = next..offsets.end;
-            let window = log.read(next, SEARCH_READ_BYTES)?;
+            let window = log.window(next, SEARCH_READ_BYTES)?;
             let end = window.end.clamp(next + 1, offsets.end);
             let mut on_records = |records: Range<Offset>| {
                 let gap_end = records.start.min(end);

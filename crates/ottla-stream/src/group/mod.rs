@@ -40,6 +40,8 @@ pub(crate) struct Group {
     size: Size,
     /// The oldest of the entries that were acknowledged in the last second with any, and the time of that. It is not stored.
     last_acknowledged: Option<(EntryId, Timestamp)>,
+    /// The first entry that was not delivered at the last report. It is not stored.
+    reported_undelivered: Option<EntryId>,
 }
 
 #[derive(Debug)]

@@ -39,7 +39,7 @@ impl Group {
         if count == 0 {
             return Err(too_many_pending());
         }
-        let (summary, mut delivered) = (entries.summary(log)?, Vec::new());
+        let (summary, mut delivered) = (entries.summary_at_once(log)?, Vec::new());
         entries.write_from(log, first, count, out, |entry| delivered.push(entry))?;
         self.set_progress(
             delivered.iter().fold(self.progress, |progress, &entry| progress.after(entry, entries, &summary)),

@@ -3,7 +3,8 @@
 use ottla_base::Timestamp;
 
 use super::{Group, ms_since};
-use crate::EntryId;
+use crate::entries::Entries;
+use crate::{EntryId, Error, Log};
 
 /// An ID below this is a client's own number, and no time.
 const TIME_MS_MIN: i64 = 1_000_000_000_000;
@@ -25,10 +26,30 @@ impl Group {
         self.acknowledge(ids)
     }
 
-    /// The age of the oldest entry that is pending or `undelivered`; 0 if there is none.
-    pub(crate) fn age_ms(&self, undelivered: Option<EntryId>, now: Timestamp) -> Option<i64> {
-        let oldest = self.pending.keys().next().copied().into_iter().chain(undelivered).min();
-        oldest.map_or(Some(0), |id| Some(ms_since(time_of(id)?, now)))
+    /// The age of the oldest entry that is pending or undelivered; 0 if there is none, and `None` if it is unknown.
+    pub(crate) fn age_ms(
+        &mut self,
+        entries: &mut Entries,
+        log: &mut dyn Log,
+        now: Timestamp,
+    ) -> Result<Option<i64>, Error> {
+        let last_delivered_id = self.progress.last_delivered_id;
+        let first_pending = self.pending.keys().next().copied();
+
+        match entries.first_after(log, last_delivered_id) {
+            Ok(first) => self.reported_undelivered = first.map(|first| first.id),
+            // A group that stands still keeps its age while the bucket does not respond.
+            Err(error) if error.is_not_yet() => {
+                self.reported_undelivered.take_if(|id| *id <= last_delivered_id);
+                if self.reported_undelivered.is_none() && first_pending.is_none() {
+                    return Ok(None);
+                }
+            }
+            Err(error) => return Err(error),
+        }
+
+        let Some(oldest) = first_pending.into_iter().chain(self.reported_undelivered).min() else { return Ok(Some(0)) };
+        Ok(time_of(oldest).map(|time| ms_since(time, now)))
     }
 
     /// The time from XADD to a recent XACK.

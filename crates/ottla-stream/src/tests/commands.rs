@@ -146,6 +146,7 @@ fn consecutive_adds_of_all_jobs_are_one_batch_and_change_no_state() {
         protocol: Protocol::Resp2,
         is_atomic: false,
         confirmed_end: ottla_base::Offset::MAX,
+        waited: Default::default(),
     });
     let replies: Vec<Vec<String>> =
         leader.run_jobs(&jobs).iter().map(|outcomes| outcomes.iter().map(show).collect()).collect();

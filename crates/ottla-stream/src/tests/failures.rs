@@ -8,7 +8,13 @@ use crate::limits::STATE_BYTES_MAX;
 use crate::{Command, IdKind, Job, LoadError, Outcome, Protocol, Stream};
 
 fn job(commands: &[Command], is_atomic: bool) -> Job<'_> {
-    Job { commands, protocol: Protocol::Resp3, is_atomic, confirmed_end: ottla_base::Offset::MAX }
+    Job {
+        commands,
+        protocol: Protocol::Resp3,
+        is_atomic,
+        confirmed_end: ottla_base::Offset::MAX,
+        waited: Default::default(),
+    }
 }
 
 /// The first word of each reply, job after job.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Markers, Offset, Timestamp, TopicId, Uuid};
 use ottla_records::{Batch, Header, TimestampType, check_queue_headers};
 
-use crate::{AppendError, Appended, Error, Explicit, IdKind, Log, Tail, Window};
+use crate::{AppendError, Appended, Error, Explicit, IdKind, Log, Read, Tail, Window};
 
 #[derive(Clone, Debug)]
 pub(super) struct MemoryLog {
@@ -27,6 +27,12 @@ pub(super) struct MemoryLog {
     pub(super) rivals: Vec<Batch>,
     /// The number of reads that succeed.
     pub(super) reads_left: usize,
+    /// The end of the offsets that are only in the bucket.
+    pub(super) evicted_end: Offset,
+    /// The one evicted offset that can be read, as with the smallest cache.
+    pub(super) downloaded: Option<Offset>,
+    /// The last evicted offset that a read has missed.
+    pub(super) missed: Option<Offset>,
     /// The log end offset after each unclean election, by the epoch that it has ended.
     truncations: Vec<Offset>,
 }
@@ -47,6 +53,9 @@ impl MemoryLog {
             batch_bytes_max: 2 << 20,
             rivals: Vec::new(),
             reads_left: usize::MAX,
+            evicted_end: Offset::ZERO,
+            downloaded: None,
+            missed: None,
             truncations: Vec::new(),
         }
     }
@@ -107,9 +116,17 @@ impl Log for MemoryLog {
         self.start..self.last_stable.unwrap_or(self.end)
     }
 
-    fn read(&mut self, from: Offset, bytes_max: usize) -> Result<Window, Error> {
+    fn read(&mut self, from: Offset, mut bytes_max: usize) -> Result<Read, Error> {
         assert!(self.visible().contains(&from), "{from:?} is outside {:?}", self.visible());
         self.reads_left = self.reads_left.checked_sub(1).ok_or_else(|| Error::new("ERR the disk has failed"))?;
+        if from < self.evicted_end {
+            if self.downloaded != Some(from) {
+                self.missed = Some(from);
+                return Ok(Read::NotYet("the bucket is slow".to_owned()));
+            }
+            bytes_max = 1;
+        }
+
         let (mut window, mut bytes) = (Window { batches: Vec::new(), end: self.visible().end }, 0);
         let first = self.batches.partition_point(|batch| batch.header().next_offset() <= from);
         for batch in &self.batches[first..] {
@@ -120,7 +137,7 @@ impl Log for MemoryLog {
             bytes += batch.size_in_bytes();
             window.batches.push(batch.clone());
         }
-        Ok(window)
+        Ok(if window.batches.is_empty() { Read::End } else { Read::Records(window) })
     }
 
     fn decoded_bytes_max(&self) -> usize {

@@ -8,6 +8,7 @@ mod losses;
 mod memory_log;
 mod random;
 mod records;
+mod tiered;
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use ottla_base::Timestamp;
 use ottla_records::{Batch, BatchBuilder};
 
 use self::memory_log::MemoryLog;
-use crate::{Change, Command, IdKind, Job, Outcome, Parsed, Protocol, Stream, parse};
+use crate::{Change, Command, IdKind, Job, Outcome, Parsed, Protocol, Stream, Turn, parse};
 
 /// A stream with its log and its stored state.
 struct Leader {
@@ -68,17 +69,30 @@ impl Leader {
     }
 
     fn run_all(&mut self, commands: &[Command]) -> Vec<String> {
-        let jobs =
-            [Job { commands, protocol: self.protocol, is_atomic: false, confirmed_end: ottla_base::Offset::MAX }];
+        let jobs = [Job {
+            commands,
+            protocol: self.protocol,
+            is_atomic: false,
+            confirmed_end: ottla_base::Offset::MAX,
+            waited: Default::default(),
+        }];
         self.run_jobs(&jobs).remove(0).iter().map(show).collect()
     }
 
     fn run_jobs(&mut self, jobs: &[Job<'_>]) -> Vec<Vec<Outcome>> {
+        let outcomes = |turn| match turn {
+            Turn::Ran(outcomes) => outcomes,
+            Turn::NotYet => panic!("a job waits for the bucket"),
+        };
+        self.run_round(jobs).into_iter().map(outcomes).collect()
+    }
+
+    fn run_round(&mut self, jobs: &[Job<'_>]) -> Vec<Turn> {
         let now = self.log.now;
-        let outcomes = self.stream.run(&mut self.log, jobs, now);
+        let turns = self.stream.run(&mut self.log, jobs, now);
         let changes = self.stream.take_changes();
         self.store(changes);
-        outcomes
+        turns
     }
 
     fn store(&mut self, changes: Vec<Change>) {

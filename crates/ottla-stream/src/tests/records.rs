@@ -53,7 +53,7 @@ proptest! {
         let padding = (0..padding).map(|n: u8| (vec![b'A' + n], Vec::new()));
         let fields: Vec<Bytes> = fields.into_iter().chain(padding).flat_map(|(name, value)| [name.into(), value.into()]).collect();
         let commands = [Command::from_args(&[args("XADD s 1-1"), fields.clone()].concat()).unwrap(), command("XRANGE s - +")];
-        let outcomes = Leader::new().run_jobs(&[Job { commands: &commands, protocol: Protocol::Resp2, is_atomic: false, confirmed_end: ottla_base::Offset::MAX }]);
+        let outcomes = Leader::new().run_jobs(&[Job { commands: &commands, protocol: Protocol::Resp2, is_atomic: false, confirmed_end: ottla_base::Offset::MAX, waited: Default::default() }]);
 
         let mut expected = Writer::new(Protocol::Resp2);
         expected.raw(b"*1\r\n*2\r\n$3\r\n1-1\r\n");

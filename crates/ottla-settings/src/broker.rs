@@ -116,14 +116,14 @@ impl BrokerSettings {
         // Kafka reads 0 as no bound too.
         broker.network.queued_max_request_bytes = broker.network.queued_max_request_bytes.filter(|bytes| *bytes > 0);
         broker.raise_defaults(Values::of_broker(layers));
-        broker.fit_defaults_to_memory(Values::of_broker(layers));
+        broker.fit_defaults_to_memory(Values::of_broker(layers), memory::scaled);
         broker.resp_logins = broker.read_resp_logins(layers);
         Ok(broker)
     }
 
     /// Shrinks the buffers that are not set, if the process has little memory. A request that exceeds its buffer is served alone.
-    fn fit_defaults_to_memory(&mut self, values: Values<'_>) {
-        let fit = |name, bytes: usize| if values.configured(name).is_none() { memory::scaled(bytes) } else { bytes };
+    fn fit_defaults_to_memory(&mut self, values: Values<'_>, scaled: fn(usize) -> usize) {
+        let fit = |name, bytes: usize| if values.configured(name).is_none() { scaled(bytes) } else { bytes };
         let (network, storage) = (&mut self.network, &mut self.storage);
 
         network.queued_max_request_bytes =
@@ -132,6 +132,11 @@ impl BrokerSettings {
         if let Ok(bytes) = storage.log_cleaner_dedupe_buffer_size.try_into() {
             storage.log_cleaner_dedupe_buffer_size = fit("log.cleaner.dedupe.buffer.size", bytes) as i64;
         }
+
+        // An object is built in memory.
+        self.bucket.backup_object_bytes = fit("backup.object.bytes", self.bucket.backup_object_bytes);
+        self.bucket.backup_buffer_bytes = fit("backup.buffer.bytes", self.bucket.backup_buffer_bytes);
+        self.tiering.cache_bytes = fit("tiering.cache.bytes", self.tiering.cache_bytes);
     }
 
     /// Makes room for the largest request and the largest batch in limits that Kafka does not have by default, unless they are set.
@@ -227,6 +232,19 @@ mod tests {
     fn resolve(overrides: &[&str]) -> Result<BrokerSettings, String> {
         let overrides: Vec<String> = overrides.iter().map(|text| (*text).to_owned()).collect();
         load(None, &overrides).map(|loaded| loaded.broker).map_err(|errors| errors.to_string())
+    }
+
+    #[test]
+    fn the_buffers_of_the_bucket_shrink_with_the_memory_unless_they_are_set() {
+        for (overrides, expected_mib) in [(vec![], [4, 2, 4]), (vec!["backup.buffer.bytes=8388608".into()], [8, 2, 4])]
+        {
+            let mut loaded = load(None, &overrides).unwrap();
+            loaded.broker.fit_defaults_to_memory(Values::of_broker(&loaded.layers), |bytes| bytes / 16);
+
+            let BrokerSettings { bucket, tiering, .. } = loaded.broker;
+            let sizes = [bucket.backup_buffer_bytes, bucket.backup_object_bytes, tiering.cache_bytes];
+            assert_eq!(sizes.map(|bytes| bytes >> 20), expected_mib);
+        }
     }
 
     #[test]

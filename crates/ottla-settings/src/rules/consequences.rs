@@ -76,11 +76,14 @@ const OF_TOPIC: &[Row] = &[
 const NO_RETENTION: Row = ("retention.ms", 0..=0, "deletes every record; for no limit, set -1");
 
 /// The settings whose whole value a node may hold in memory.
-const BUFFERS: [&str; 4] = [
+const BUFFERS: [&str; 7] = [
+    "backup.buffer.bytes",
+    "backup.object.bytes",
     "log.cleaner.dedupe.buffer.size",
     "max.decompressed.message.bytes",
     "message.max.bytes",
     "queued.max.request.bytes",
+    "tiering.cache.bytes",
 ];
 
 /// Warnings about the configured settings of a broker.

@@ -8,20 +8,21 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ottla_metadata::RootId;
-use ottla_net::{Backoff, timer};
+use ottla_net::Backoff;
 
 use crate::error::{Error, Result};
 use crate::format::{
     DATA, Extent, Index, Object, ObjectName, Page, ROOTS, Root, Summary, document, root_key, root_number,
 };
-use crate::store::{Store, StoreError};
+use crate::retry::{BACKOFF_MAX, BACKOFF_MIN, Next, Patience, Retries};
+use crate::store::{Progress, Store, StoreError, TimeLimits};
 
-const ATTEMPTS: u32 = 3;
-const FIRST_BACKOFF: Duration = Duration::from_millis(200);
-
-/// The time for a request, plus that for its bytes at the least rate.
+/// The time for which a request may move no bytes. If the store reports no progress, that for its bytes at the least rate is added.
 const REQUEST_MAX: Duration = Duration::from_secs(15);
 const BYTES_PER_SECOND_MIN: u64 = 128 << 10;
+
+/// The same for a large upload, whose last bytes leave the kernel's buffer unseen.
+const UPLOAD_SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// The time for requests of unknown size, and for listing all objects.
 const LONG_REQUEST_MAX: Duration = Duration::from_secs(60);
@@ -41,10 +42,20 @@ enum Operation {
     Delete,
 }
 
+/// The terms of one request.
+#[derive(Clone, Copy)]
+struct Request {
+    operation: Operation,
+    /// The time for each attempt, if the store reports no progress.
+    time: Duration,
+    patience: Patience,
+}
+
 pub(crate) struct Bucket {
     pub(crate) url: String,
     store: Arc<dyn Store>,
     is_probed: AtomicBool,
+    retries: Retries,
     /// The attempts of each of [`OPERATIONS`].
     pub(crate) requests: [AtomicU64; 4],
     pub(crate) failures: AtomicU64,
@@ -53,8 +64,13 @@ pub(crate) struct Bucket {
 
 impl Bucket {
     pub(crate) fn new(url: String, store: Arc<dyn Store>) -> Bucket {
-        let (is_probed, requests, failures, uploaded_bytes) = Default::default();
-        Bucket { url, store, is_probed, requests, failures, uploaded_bytes }
+        let (is_probed, retries, requests, failures, uploaded_bytes) = Default::default();
+        Bucket { url, store, is_probed, retries, requests, failures, uploaded_bytes }
+    }
+
+    /// The store's error while a request has been failing for seconds, and is still being retried.
+    pub(crate) fn failure(&self) -> Option<Error> {
+        self.retries.latest()
     }
 
     /// Checks once that the store takes objects, and overwrites none.
@@ -63,10 +79,13 @@ impl Bucket {
             return Ok(());
         }
         for _ in 0..2 {
-            match self.call(Operation::Put, REQUEST_MAX, &|| self.store.create(PROBE.0, vec![PROBE.1.into()])).await {
+            match self
+                .call(Request::brief(Operation::Put, REQUEST_MAX), &|| self.store.create(PROBE.0, vec![PROBE.1.into()]))
+                .await
+            {
                 Ok(()) => continue,
                 Err(StoreError::Exists) => self.is_probed.store(true, Ordering::Relaxed),
-                Err(error) => return Err(self.failure("write to", &error)),
+                Err(error) => return Err(self.error(Operation::Put, &error)),
             }
             return Ok(());
         }
@@ -79,28 +98,40 @@ impl Bucket {
     /// Creates an object whose first part is unique. Errors: `Conflict` if another object has the key.
     pub(crate) async fn put(&self, key: &str, parts: Vec<Bytes>) -> Result<()> {
         let size = parts.iter().map(|part| part.len() as u64).sum();
-        match self.call(Operation::Put, time_for(size), &|| self.store.create(key, parts.clone())).await {
+        // A root is small, and the next round writes a newer one.
+        let patience = if ObjectName::parse(key).is_some() { Patience::Minutes } else { Patience::Brief };
+        let request = Request { operation: Operation::Put, time: time_for(size), patience };
+
+        match self.call(request, &|| self.store.create(key, parts.clone())).await {
             Ok(()) => {}
             // An attempt that has reported a failure may have succeeded.
-            Err(StoreError::Exists) if self.get(key, Some(0..parts[0].len() as u64)).await? == parts[0] => {}
+            Err(StoreError::Exists)
+                if self.get_with(patience, key, Some(0..parts[0].len() as u64)).await? == parts[0] => {}
             Err(StoreError::Exists) => return Err(Error::Conflict(format!("another broker has written {key} first"))),
-            Err(error) => return Err(self.failure("write to", &error)),
+            Err(error) => return Err(self.error(Operation::Put, &error)),
         }
         self.uploaded_bytes.fetch_add(size, Ordering::Relaxed);
         Ok(())
     }
 
     pub(crate) async fn get(&self, key: &str, range: Option<Range<u64>>) -> Result<Bytes> {
+        self.get_with(Patience::Brief, key, range).await
+    }
+
+    pub(crate) async fn get_with(&self, patience: Patience, key: &str, range: Option<Range<u64>>) -> Result<Bytes> {
         let time = range.as_ref().map_or(LONG_REQUEST_MAX, |range| time_for(range.end - range.start));
-        match self.call(Operation::Get, time, &|| self.store.get(key, range.clone())).await {
+        match self
+            .call(Request { operation: Operation::Get, time, patience }, &|| self.store.get(key, range.clone()))
+            .await
+        {
             Err(StoreError::NotFound) => Err(Error::missing(key)),
-            read => read.map_err(|error| self.failure("read from", &error)),
+            read => read.map_err(|error| self.error(Operation::Get, &error)),
         }
     }
 
     pub(crate) async fn delete(&self, keys: &[String]) -> Result<()> {
-        let deleted = self.call(Operation::Delete, LONG_REQUEST_MAX, &|| self.store.delete(keys)).await;
-        deleted.map_err(|error| self.failure("delete from", &error))
+        let deleted = self.call(Request::brief(Operation::Delete, LONG_REQUEST_MAX), &|| self.store.delete(keys)).await;
+        deleted.map_err(|error| self.error(Operation::Delete, &error))
     }
 
     /// The numbers of the roots from `first` on, ascending.
@@ -137,8 +168,13 @@ impl Bucket {
     }
 
     pub(crate) async fn index(&self, object: Object) -> Result<Index> {
+        self.index_with(Patience::Brief, object).await
+    }
+
+    pub(crate) async fn index_with(&self, patience: Patience, object: Object) -> Result<Index> {
         let key = object.key();
-        let index: Index = document::decode(&key, &mut &self.get(&key, Some(0..object.document_bytes)).await?[..])?;
+        let bytes = self.get_with(patience, &key, Some(0..object.document_bytes)).await?;
+        let index: Index = document::decode(&key, &mut &bytes[..])?;
         if index.id == object.id { Ok(index) } else { Err(Error::corrupt(&key)) }
     }
 
@@ -165,36 +201,88 @@ impl Bucket {
                 Ok(listed)
             })
         };
-        self.call(Operation::List, time, &attempt).await.map_err(|error| self.failure("list", &error))
+        self.call(Request::brief(Operation::List, time), &attempt)
+            .await
+            .map_err(|error| self.error(Operation::List, &error))
     }
 
+    /// Repeats `attempt` after passing errors, and after a denial once, with the keys as they are now.
     async fn call<'a, T>(
         &self,
-        operation: Operation,
-        time: Duration,
+        request: Request,
         attempt: &(dyn Fn() -> BoxFuture<'a, Result<T, StoreError>> + Sync),
     ) -> Result<T, StoreError> {
-        let (mut backoff, mut attempts) = (Backoff::new(FIRST_BACKOFF, REQUEST_MAX), 0);
+        match self.retry(request, attempt).await {
+            Err(StoreError::Denied(_)) if self.store.reload().await => self.retry(request, attempt).await,
+            outcome => outcome,
+        }
+    }
+
+    async fn retry<'a, T>(
+        &self,
+        request: Request,
+        attempt: &(dyn Fn() -> BoxFuture<'a, Result<T, StoreError>> + Sync),
+    ) -> Result<T, StoreError> {
+        let progress = Progress::default();
+        let mut backoff = None;
+        let mut failures = 0;
+        let mut timeouts = 0;
+        let mut _reported = None;
+
         loop {
-            attempts += 1;
-            self.requests[operation as usize].fetch_add(1, Ordering::Relaxed);
-            let timed_out = |_| Err(StoreError::Failed(format!("no response within {} s", time.as_secs())));
-            let error = match timer::timeout(time, attempt()).await.unwrap_or_else(timed_out) {
-                Err(error @ (StoreError::Failed(_) | StoreError::Denied(_))) => error,
-                outcome => return outcome,
+            self.requests[request.operation as usize].fetch_add(1, Ordering::Relaxed);
+            let limits = request.patience.stretch(request.limits(), timeouts);
+            let error = match progress.watch(limits, attempt()).await {
+                Ok(outcome @ (Ok(_) | Err(StoreError::NotFound | StoreError::Exists))) => return outcome,
+                Ok(Err(error)) => error,
+                Err(limit) => {
+                    timeouts += 1;
+                    StoreError::Failed(format!("no response within {} s", limit.as_secs()))
+                }
             };
 
+            failures += 1;
             self.failures.fetch_add(1, Ordering::Relaxed);
-            if attempts == ATTEMPTS || matches!(error, StoreError::Denied(_)) {
-                return Err(error);
+            let StoreError::Failed(_) = error else { return Err(error) };
+
+            let backoff = backoff.get_or_insert_with(|| Backoff::new(BACKOFF_MIN, BACKOFF_MAX));
+            match request.patience.after(failures, backoff.elapsed()) {
+                Next::GiveUp => return Err(error),
+                Next::Report => _reported = Some(self.retries.report(self.error(request.operation, &error), &progress)),
+                Next::Retry => {}
             }
             backoff.wait().await;
         }
     }
 
-    fn failure(&self, verb: &str, error: &StoreError) -> Error {
+    fn error(&self, operation: Operation, error: &StoreError) -> Error {
+        let verb = match operation {
+            Operation::Put => "write to",
+            Operation::Get => "read from",
+            Operation::List => "list",
+            Operation::Delete => "delete from",
+        };
+
         let message = format!("failed to {verb} {}: {error}", self.url);
-        if let StoreError::Denied(_) = error { Error::Rejected(message) } else { Error::Store(message) }
+        match error {
+            StoreError::Denied(_) | StoreError::Full(_) => Error::Rejected(message),
+            StoreError::Failed(_) | StoreError::NotFound | StoreError::Exists => Error::Store(message),
+        }
+    }
+}
+
+impl Request {
+    fn brief(operation: Operation, time: Duration) -> Request {
+        Request { operation, time, patience: Patience::Brief }
+    }
+
+    fn limits(&self) -> TimeLimits {
+        let silence_max = match self.operation {
+            Operation::Put => UPLOAD_SILENCE_MAX,
+            Operation::Get => REQUEST_MAX,
+            Operation::List | Operation::Delete => LONG_REQUEST_MAX,
+        };
+        TimeLimits { total: self.time, silence: self.time.min(silence_max) }
     }
 }
 
@@ -204,8 +292,10 @@ fn time_for(bytes: u64) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use ottla_net::timer;
+
     use super::*;
-    use crate::store::Visit;
+    use crate::store::{Visit, report_progress};
 
     /// Takes every write, as a store does that ignores If-None-Match.
     #[derive(Debug)]
@@ -234,5 +324,102 @@ mod tests {
     async fn a_store_without_conditional_writes_is_rejected() {
         let probed = Bucket::new("s3://logs".to_owned(), Arc::new(Overwriting)).probe().await;
         assert!(matches!(probed, Err(Error::Rejected(message)) if message.contains("ignores conditional writes")));
+    }
+
+    const CHUNK: &str = "data/000000000001-00000000000000000000000000000001";
+
+    /// Fails each upload with `error` until a time or a reload, and afterwards takes `seconds` for it.
+    #[derive(Debug)]
+    struct Troubled {
+        error: StoreError,
+        until: timer::Instant,
+        seconds: u64,
+        has_new_key: bool,
+        is_reloaded: AtomicBool,
+    }
+
+    impl Troubled {
+        fn new(error: StoreError, for_s: u64) -> Troubled {
+            let until = timer::now() + Duration::from_secs(for_s);
+            Troubled { error, until, seconds: 0, has_new_key: false, is_reloaded: false.into() }
+        }
+
+        fn bucket(self) -> Bucket {
+            Bucket::new("s3://logs".to_owned(), Arc::new(self))
+        }
+    }
+
+    #[async_trait::async_trait]
+    impl Store for Troubled {
+        async fn create(&self, _: &str, _: Vec<Bytes>) -> Result<(), StoreError> {
+            if timer::now() < self.until && !self.is_reloaded.load(Ordering::Relaxed) {
+                return Err(self.error.clone());
+            }
+            for _ in 0..self.seconds {
+                timer::sleep(Duration::from_secs(1)).await;
+                report_progress();
+            }
+            Ok(())
+        }
+
+        async fn get(&self, _: &str, _: Option<Range<u64>>) -> Result<Bytes, StoreError> {
+            Err(self.error.clone())
+        }
+
+        async fn list(&self, _: &str, _: Option<&str>, _: &mut Visit<'_>) -> Result<(), StoreError> {
+            Err(self.error.clone())
+        }
+
+        async fn delete(&self, _: &[String]) -> Result<(), StoreError> {
+            Err(self.error.clone())
+        }
+
+        async fn reload(&self) -> bool {
+            self.is_reloaded.store(self.has_new_key, Ordering::Relaxed);
+            true
+        }
+    }
+
+    fn throttled() -> StoreError {
+        StoreError::Failed("slow down".to_owned())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_an_upload_of_records_outlasts_minutes_of_passing_errors() {
+        let denied = StoreError::Denied("no".to_owned());
+        let full = StoreError::Full("quota".to_owned());
+        for (key, error, for_s, expected, after_s) in [
+            (CHUNK, throttled(), 170, "Ok", 172),
+            (CHUNK, throttled(), 999, "Err(Store", 182),
+            ("points/000000000001", throttled(), 999, "Err(Store", 1),
+            (CHUNK, denied, 999, "Err(Rejected", 0),
+            (CHUNK, full, 999, "Err(Rejected", 0),
+        ] {
+            let began_at = timer::now();
+            let outcome = format!("{:?}", Troubled::new(error, for_s).bucket().put(key, vec!["x".into()]).await);
+            assert!(outcome.starts_with(expected), "{outcome}");
+            assert_eq!(began_at.elapsed().as_secs(), after_s, "{outcome}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_failure_shows_from_seconds_on_until_a_slow_upload_moves() {
+        let bucket = Troubled { seconds: 600, ..Troubled::new(throttled(), 60) }.bucket();
+        let began_at = timer::now();
+        let observe = async {
+            for (at_s, is_failing) in [(4, false), (7, true), (59, true), (80, false)] {
+                timer::sleep_until(began_at + Duration::from_secs(at_s)).await;
+                assert_eq!(bucket.failure().is_some(), is_failing, "after {at_s} s");
+            }
+        };
+
+        assert_eq!(tokio::join!(bucket.put(CHUNK, vec!["x".into()]), observe).0, Ok(()));
+        assert_eq!(bucket.failure(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_that_is_denied_is_repeated_with_a_new_key() {
+        let store = Troubled { has_new_key: true, ..Troubled::new(StoreError::Denied("no".to_owned()), 999) };
+        assert_eq!(store.bucket().put(CHUNK, vec!["x".into()]).await, Ok(()));
     }
 }

@@ -86,9 +86,9 @@ pub(crate) async fn carry_out(context: Arc<Context>, call: Call) -> Result<Bytes
     match call {
         Call::Status => Ok(done(status::describe(context))),
         Call::List { until, limit } => Listing::read(context.bucket()?).await?.page(until, limit).await.map(done),
-        Call::Now => points::now(context).await.map(done),
+        Call::Now => steps::unless_store_fails(context, points::now(context)).await.map(done),
         Call::Verify { point } => points::verify(context, point).await.map(done),
-        Call::Release { point } => points::release(context, point).await.map(done),
+        Call::Release { point } => steps::unless_store_fails(context, points::release(context, point)).await.map(done),
         Call::Attach { takes_over } => points::attach(context, takes_over).await.map(done),
         Call::Detach => points::detach(context).await.map(done),
         Call::PlanRestore(request) => restore::plan(context, &request).await.map(|(plan, _)| done(plan)),

@@ -25,8 +25,11 @@ pub(crate) fn serve(context: Arc<Context>, request: Request<Step>) -> BoxFuture<
             Step::Hold { cut_id, hold_max } => upload::hold(&context, cut_id, hold_max).await.map(done),
             Step::Release { cut_id } => upload::release(&context, cut_id).map(done),
             Step::Download { restore_id } => restore::download_of(&context, restore_id).map(done),
+            Step::Disks => Ok(done(restore::own_disks(&context).await)),
             Step::HasApplied(offset) => Ok(done(context.image().metadata_offset >= offset)),
+            Step::UsedTopics { as_of } => restore::own_used_topics(&context, as_of).map(done),
             Step::LocalStarts => Ok(done(tier::own_local_starts(&context).await)),
+            Step::StoreFailure => context.bucket().map(|bucket| done(bucket.failure().map(|error| error.to_string()))),
             Step::Hurry(damage) => {
                 context.rounds.repair(damage);
                 context.rounds.hurry();

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ottla_admin::backup::Call;
-use ottla_base::{BrokerEpoch, LeaderEpoch, Offset, Timestamp, TopicId, Uuid};
+use ottla_base::{BrokerEpoch, DirectoryId, LeaderEpoch, Offset, Timestamp, TopicId, Uuid};
 use ottla_metadata::RootId;
 use serde::{Deserialize, Serialize};
 
@@ -32,6 +32,12 @@ pub(crate) enum Step {
     Hurry(Option<Damage>),
     /// Returns the local starts of the broker's replicas.
     LocalStarts,
+    /// Returns the error of the store, if the broker keeps retrying a request.
+    StoreFailure,
+    /// Returns the broker's [`Disk`]s. Older versions reject it.
+    Disks,
+    /// Returns the names of the topics of which the broker has ever had a record, once it has applied the metadata up to `as_of`.
+    UsedTopics { as_of: Offset },
     /// A call that the sender has authorized.
     Operator(Call),
 }
@@ -50,6 +56,20 @@ pub(crate) struct Download {
     /// The last failure, and true if a retry will not help.
     pub(crate) delay: Option<String>,
     pub(crate) is_stuck: bool,
+    /// The disk that producers need, for which the restore has to be cancelled.
+    #[serde(default)]
+    pub(crate) shortage: Option<String>,
+}
+
+/// A file system that has log directories of a broker.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Disk {
+    /// The path of the first one.
+    pub(crate) path: String,
+    pub(crate) directories: Vec<DirectoryId>,
+    /// The free space beyond `log.dir.min.free.bytes`.
+    pub(crate) spare_bytes: u64,
+    pub(crate) total_bytes: u64,
 }
 
 /// The beginning of a replica's log.
@@ -104,6 +124,21 @@ pub(crate) struct Report {
     pub(crate) with_losses: Vec<PartitionKey>,
     /// Any of the new objects.
     pub(crate) sample: Option<Object>,
+}
+
+impl Download {
+    pub(crate) fn on_progress(&mut self, bytes: u64) {
+        self.done_bytes = self.total_bytes.min(self.done_bytes + bytes);
+
+        // Progress ends the last failure.
+        self.delay = None;
+        self.is_stuck = false;
+    }
+
+    pub(crate) fn on_ready(&mut self, broker_epoch: Option<BrokerEpoch>) {
+        self.on_progress(self.total_bytes);
+        self.ready_in = broker_epoch;
+    }
 }
 
 impl Damage {

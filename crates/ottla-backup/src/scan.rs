@@ -7,16 +7,18 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use ottla_base::{Offset, Uuid};
+use ottla_base::{Offset, Uuid, memory};
 use ottla_records::batches;
 
 use crate::bucket::Bucket;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Block, Contents, Index, Object, PartitionKey};
+use crate::retry::Patience;
 
-/// The most bytes of one request, unless a block is larger.
-const SPAN_BYTES_MAX: u64 = 8 << 20;
+/// The most bytes of one request, unless a block is larger. With little memory, it shrinks to the usual size of a block.
+const SPAN_BYTES_MAX: usize = 8 << 20;
+const SPAN_BYTES_MIN: usize = 1 << 20;
 
 /// The most unwanted bytes that are read to save a request.
 const GAP_BYTES_MAX: u64 = 1 << 20;
@@ -36,12 +38,12 @@ pub(crate) struct Span {
 impl Span {
     /// The number of spans that fit into the buffer.
     pub(crate) fn parallel_reads(context: &Context) -> usize {
-        (context.settings().backup_buffer_bytes / SPAN_BYTES_MAX as usize).max(1)
+        (context.settings().backup_buffer_bytes / span_bytes()).max(1)
     }
 
     /// The spans with the wanted blocks of `object`.
     pub(crate) fn all_of(object: Object, index: Index, is_wanted: impl Fn(&Block) -> bool) -> Vec<Span> {
-        Span::of_size(SPAN_BYTES_MAX, object, index.blocks, is_wanted)
+        Span::of_size(span_bytes() as u64, object, index.blocks, is_wanted)
     }
 
     /// Like [`Span::all_of`], with up to `bytes_max` in each.
@@ -87,8 +89,12 @@ impl Span {
     }
 
     pub(crate) async fn read(self, bucket: &Bucket) -> Result<Blocks> {
+        self.read_with(Patience::Brief, bucket).await
+    }
+
+    pub(crate) async fn read_with(self, patience: Patience, bucket: &Bucket) -> Result<Blocks> {
         let (key, Range { start, end }) = (self.object.key(), self.bytes);
-        let bytes = if start < end { bucket.get(&key, Some(start..end)).await? } else { Bytes::new() };
+        let bytes = if start < end { bucket.get_with(patience, &key, Some(start..end)).await? } else { Bytes::new() };
         if bytes.len() as u64 != end - start {
             return Err(Error::Damaged { key, fault: "is truncated" });
         }
@@ -151,6 +157,10 @@ pub(crate) async fn scan(
         })
     };
     Ok(stream::iter(objects).map(spans_of).buffered(parallel).try_flatten().map(read).buffered(parallel).boxed())
+}
+
+fn span_bytes() -> usize {
+    memory::scaled(SPAN_BYTES_MAX).max(SPAN_BYTES_MIN)
 }
 
 pub(crate) fn overlap(one: &Range<Offset>, other: &Range<Offset>) -> bool {

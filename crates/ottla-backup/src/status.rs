@@ -6,11 +6,11 @@ use std::time::Duration;
 use ottla_admin::backup::{BackupState, BackupStatus, KeptPoint};
 use ottla_admin::text::{first_few, time};
 
-use crate::bucket::OPERATIONS;
+use crate::bucket::{Bucket, OPERATIONS};
 use crate::context::Context;
 use crate::format::{Archive, Kept};
 use crate::state::Findings;
-use crate::{restore, tier};
+use crate::{first_start, restore, tier};
 
 /// The newest point is overdue after this many intervals, but not before the least time.
 const OVERDUE_INTERVALS: u32 = 5;
@@ -46,7 +46,7 @@ pub(crate) fn describe(context: &Context) -> BackupStatus {
     let bucket = context.bucket().ok().map(|bucket| bucket.url.clone());
     let state = match &delays {
         _ if bucket.is_none() => BackupState::Off,
-        _ if backup.is_restoring_cluster() => BackupState::Restoring,
+        _ if backup.is_restoring_cluster() || context.image().awaits_restore() => BackupState::Restoring,
         _ if backup.is_detached => BackupState::Detached,
         None => BackupState::Starting,
         Some(delays) if delays.iter().any(|delay| delay.is_problem()) => BackupState::Failing,
@@ -67,6 +67,7 @@ pub(crate) fn describe(context: &Context) -> BackupStatus {
         problems: problems(context),
         restore: backup.restore.as_ref().map(|restore| restore::progress(context, restore)),
         tiered_bytes: context.tiers.archives().map(|it| it.archives.values().map(Archive::evicted_bytes).sum()),
+        cancelled_restore: context.restore.lock().cancelled.clone(),
         finished_restores: backup.restored.iter().map(ToString::to_string).collect(),
     }
 }
@@ -84,6 +85,9 @@ fn stuck_restore(context: &Context) -> Option<String> {
 
 fn backup_problems(context: &Context) -> Vec<String> {
     let backup = context.image().backup.clone();
+    if let Some(delay) = first_start::delay(context) {
+        return vec![format!("clients wait for the restore of the cluster, which has not begun: {delay}")];
+    }
     if backup.is_restoring_cluster() {
         return vec!["the cluster is being restored: follow that with `ottla backup status`".to_owned()];
     }
@@ -97,7 +101,8 @@ fn backup_problems(context: &Context) -> Vec<String> {
     }
 
     let Findings { catalog, delays, upkeep, .. } = context.rounds.findings();
-    let failures = delays.iter().flatten().filter(|delay| delay.is_problem());
+    let retried = context.bucket().ok().and_then(Bucket::failure);
+    let failures = delays.iter().flatten().chain(&retried).filter(|delay| delay.is_problem());
     let mut problems = Vec::from_iter(failures.map(|failure| format!("the backup fails: {failure}")));
     problems.extend(upkeep);
     for (number, kept) in

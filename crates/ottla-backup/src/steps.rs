@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_admin::backup::{CallError, Reply, Request};
 use ottla_base::BrokerId;
+use ottla_net::timer;
 use ottla_protocol::tags;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
@@ -13,9 +14,13 @@ use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::jobs::encode;
 use crate::messages::{Damage, Step};
+use crate::retry::BACKOFF_MAX;
 
 /// The time for each reply.
 const REPLY_MAX: Duration = Duration::from_secs(5);
+
+/// The time between two looks at the requests that brokers retry.
+const FAILURE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Has the broker `to`, which may be this one, take `step`.
 pub(crate) async fn take<T: DeserializeOwned>(context: &Arc<Context>, to: BrokerId, step: Step) -> Result<T> {
@@ -53,5 +58,29 @@ pub(crate) async fn last_reply(context: &Arc<Context>, to: BrokerId, step: Step)
 pub(crate) async fn hurry(context: &Arc<Context>, damage: Option<Damage>) {
     if let Some(coordinator) = context.coordinator() {
         let _ = take::<()>(context, coordinator, Step::Hurry(damage)).await;
+    }
+}
+
+/// Ends an operator's wait for a `round` if the store keeps failing on any broker. The round goes on retrying for minutes.
+pub(crate) async fn unless_store_fails<T>(context: &Arc<Context>, round: impl Future<Output = Result<T>>) -> Result<T> {
+    tokio::select! {
+        biased;
+        outcome = round => outcome,
+        error = store_failure(context) => Err(error),
+    }
+}
+
+async fn store_failure(context: &Arc<Context>) -> Error {
+    // The operator may have mended the store just now, so each request first gets another attempt.
+    timer::sleep(BACKOFF_MAX).await;
+    loop {
+        timer::sleep(FAILURE_INTERVAL).await;
+        let broker_ids = Vec::from_iter(context.image().brokers.unfenced().map(|broker| broker.broker_id));
+        for broker_id in broker_ids {
+            // A broker of an earlier release does not know the step, and gives up by itself.
+            if let Ok(Some(error)) = take::<Option<String>>(context, broker_id, Step::StoreFailure).await {
+                return Error::Store(format!("broker {broker_id} is still retrying: {error}"));
+            }
+        }
     }
 }

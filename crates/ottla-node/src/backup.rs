@@ -21,7 +21,8 @@ pub(crate) fn start(
     if !settings.node.process_roles.broker {
         return Ok(None);
     }
-    let objects = Objects::new(&settings.bucket, environment.transport.clone());
+    let reader = environment.configuration_reader.clone();
+    let objects = Objects::new(&settings.bucket, reader, environment.transport.clone());
     let store = objects.map(|real| environment.store.clone().unwrap_or_else(|| Arc::new(real) as Arc<dyn Store>));
     let runtime =
         if store.is_some() { environment.on_demand.start("ottla-backup")? } else { environment.control.clone() };

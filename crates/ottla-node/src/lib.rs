@@ -40,6 +40,7 @@ mod reconcile;
 mod redis;
 mod registry;
 mod replication;
+mod restore_gate;
 mod security;
 mod server;
 #[cfg(test)]
@@ -50,4 +51,4 @@ pub use listeners::{DataThreads, ListenError, RuntimeStarter};
 pub use logs::salvage_partition;
 pub use ottla_broker::Loggers;
 pub use quorum::{RebuildOptions, Rebuilt, rebuild_metadata, recover_quorum};
-pub use security::{sasl_errors, security_warnings, tls_errors};
+pub use security::{bucket_errors, sasl_errors, security_warnings, tls_errors};

@@ -15,6 +15,7 @@ use crate::error::{Error, Result, unless_damaged};
 use crate::format::{Object, Root, RootKind, root_key};
 use crate::listing::Listing;
 use crate::messages::Damage;
+use crate::retry::Patience;
 use crate::scan::Span;
 
 /// Verifies one point, or all. The next round uploads the records of damaged objects again.
@@ -95,8 +96,9 @@ async fn check_object(bucket: &Bucket, object: Object) -> Result<()> {
     if object.batch_bytes == 0 && unless_damaged(bucket.page(object).await)?.is_ok() {
         return Ok(());
     }
-    for span in Span::all_of(object, bucket.index(object).await?, |_| true) {
-        span.read(bucket).await?;
+    // Unlike a restore, a verification cannot continue where it has failed.
+    for span in Span::all_of(object, bucket.index_with(Patience::Minutes, object).await?, |_| true) {
+        span.read_with(Patience::Minutes, bucket).await?;
     }
     Ok(())
 }

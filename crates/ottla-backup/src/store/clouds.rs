@@ -2,13 +2,18 @@
 //!
 //! Without a key, `object_store` would query the cloud's metadata service. That needs `bucket.instance.credentials`.
 
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as S3};
+use std::sync::Arc;
+
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as S3, Checksum};
 use object_store::azure::{AzureConfigKey as Azure, MicrosoftAzureBuilder};
 use object_store::gcp::{GoogleCloudStorageBuilder, GoogleConfigKey as Google};
 use object_store::{ObjectStore, RetryConfig};
+use ottla_net::transport::Transport;
 use ottla_settings::{Bucket, Cloud};
 
+use super::explain::hide;
 use super::http::Connector;
+use super::variables::Variables;
 
 /// A client, and the texts that its errors must not show.
 pub(super) struct Client {
@@ -16,50 +21,108 @@ pub(super) struct Client {
     pub(super) secrets: Vec<String>,
 }
 
-/// Blocks, but sends nothing. Errors: a message for the operator.
-pub(super) fn client(cloud: Cloud, name: &str, settings: &Bucket, http: Connector) -> Result<Client, String> {
-    let (id, secret) = (Some(settings.access_key_id.expose()), Some(settings.secret_access_key.expose()));
-    let (endpoint, region) = (settings.endpoint.as_deref(), settings.region.as_deref());
-    let retry = RetryConfig { max_retries: 0, ..RetryConfig::default() };
+/// The parts of a client.
+struct Recipe<'a> {
+    /// The name of the bucket.
+    name: &'a str,
+    settings: &'a Bucket,
+    variables: Variables,
+    http: Connector,
+}
 
+/// Waits for the disk, but sends nothing. Errors: a message for the operator.
+pub(super) fn client(
+    cloud: Cloud,
+    name: &str,
+    settings: &Bucket,
+    transport: Arc<dyn Transport>,
+) -> Result<Client, String> {
+    let variables = Variables::read(settings)?;
+    let bundle = if cloud == Cloud::S3 { variables.get("AWS_CA_BUNDLE") } else { None };
+    let http = Connector::new(transport, settings.ca_location.as_deref().or(bundle));
+
+    let recipe = Recipe { name, settings, variables, http };
     match cloud {
-        Cloud::S3 => {
-            let own = [
-                (S3::AccessKeyId, id),
-                (S3::SecretAccessKey, secret),
-                (S3::S3Endpoint, endpoint),
-                (S3::Region, region),
-            ];
-            let builder = given(own).fold(AmazonS3Builder::from_env(), |it, (key, value)| it.with_config(key, value));
-            let secrets = [S3::SecretAccessKey, S3::AccessKeyId, S3::Token].map(|key| builder.get_config_value(&key));
-            check_key(settings, secrets[0].is_some(), "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")?;
+        Cloud::S3 => recipe.s3(),
+        Cloud::Azure => recipe.azure(),
+        Cloud::Google => recipe.google(),
+    }
+}
 
-            // Objects have checksums of their own, and SHA-256 would cost more CPU than all the rest.
-            let builder = builder.with_bucket_name(name).with_unsigned_payload(true);
-            Client::new(builder.with_http_connector(http).with_retry(retry).build(), secrets)
+impl Recipe<'_> {
+    fn s3(self) -> Result<Client, String> {
+        // Object Lock needs a checksum. SHA-256, which a signed payload also takes, would cost more CPU than all the rest.
+        let mut builder = AmazonS3Builder::new();
+        let calculation = self.variables.get("AWS_REQUEST_CHECKSUM_CALCULATION").unwrap_or_default();
+        if !calculation.eq_ignore_ascii_case("when_required") {
+            builder = builder.with_checksum_algorithm(Checksum::CRC64NVME);
         }
-        Cloud::Azure => {
-            let own = [(Azure::AccountName, id), (Azure::AccessKey, secret), (Azure::Endpoint, endpoint)];
-            let builder =
-                given(own).fold(MicrosoftAzureBuilder::from_env(), |it, (key, value)| it.with_config(key, value));
-            let secrets = [Azure::AccessKey, Azure::SasKey, Azure::Token, Azure::ClientSecret];
-            let secrets = secrets.map(|key| builder.get_config_value(&key));
-            let has_key = secrets[..3].iter().any(Option::is_some);
-            check_key(settings, has_key, "AZURE_STORAGE_ACCOUNT_NAME and AZURE_STORAGE_ACCOUNT_KEY")?;
 
-            Client::new(builder.with_container_name(name).with_http_connector(http).with_retry(retry).build(), secrets)
+        let own = [
+            (S3::AccessKeyId, Some(self.settings.access_key_id.expose())),
+            (S3::SecretAccessKey, Some(self.settings.secret_access_key.expose())),
+            (S3::S3Endpoint, self.settings.endpoint.as_deref()),
+            (S3::Region, self.settings.region.as_deref()),
+        ];
+        for (key, value) in self.variables.options("AWS_").chain(given(own)) {
+            builder = builder.with_config(key, value);
         }
-        Cloud::Google => {
-            let own = [(Google::ServiceAccountKey, secret), (Google::BaseUrl, endpoint)];
-            let builder =
-                given(own).fold(GoogleCloudStorageBuilder::from_env(), |it, (key, value)| it.with_config(key, value));
-            let keys = [Google::ServiceAccountKey, Google::ServiceAccount, Google::ApplicationCredentials];
-            let has_key = keys.iter().any(|key| builder.get_config_value(key).is_some());
-            check_key(settings, has_key, "GOOGLE_APPLICATION_CREDENTIALS")?;
+        let secrets = [S3::SecretAccessKey, S3::AccessKeyId, S3::Token].map(|key| builder.get_config_value(&key));
+        self.check_key(secrets[0].is_some(), "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")?;
 
-            let secrets = [builder.get_config_value(&Google::ServiceAccountKey)];
-            Client::new(builder.with_bucket_name(name).with_http_connector(http).with_retry(retry).build(), secrets)
+        let builder = builder.with_bucket_name(self.name).with_unsigned_payload(true);
+        Client::new(builder.with_http_connector(self.http).with_retry(no_retry()).build(), secrets)
+    }
+
+    fn azure(self) -> Result<Client, String> {
+        let own = [
+            (Azure::AccountName, Some(self.settings.access_key_id.expose())),
+            (Azure::AccessKey, Some(self.settings.secret_access_key.expose())),
+            (Azure::Endpoint, self.settings.endpoint.as_deref()),
+        ];
+        let mut builder = MicrosoftAzureBuilder::from_env();
+        for (key, value) in self.variables.options("AZURE_").chain(given(own)) {
+            builder = builder.with_config(key, value);
         }
+
+        let is_set = |key: &Azure| builder.get_config_value(key).is_some();
+        let is_service_principal = [Azure::ClientId, Azure::ClientSecret, Azure::AuthorityId].iter().all(is_set);
+        let has_key = is_service_principal || [Azure::AccessKey, Azure::SasKey, Azure::Token].iter().any(is_set);
+        self.check_key(has_key, "AZURE_STORAGE_ACCOUNT_NAME and AZURE_STORAGE_ACCOUNT_KEY")?;
+
+        let secrets = [Azure::AccessKey, Azure::SasKey, Azure::Token, Azure::ClientSecret];
+        let secrets = secrets.map(|key| builder.get_config_value(&key));
+        let builder = builder.with_container_name(self.name);
+        Client::new(builder.with_http_connector(self.http).with_retry(no_retry()).build(), secrets)
+    }
+
+    fn google(self) -> Result<Client, String> {
+        let own = [
+            (Google::ServiceAccountKey, Some(self.settings.secret_access_key.expose())),
+            (Google::BaseUrl, self.settings.endpoint.as_deref()),
+        ];
+        let mut builder = GoogleCloudStorageBuilder::from_env();
+        for (key, value) in self.variables.options("GOOGLE_").chain(given(own)) {
+            builder = builder.with_config(key, value);
+        }
+
+        let keys = [Google::ServiceAccountKey, Google::ServiceAccount, Google::ApplicationCredentials];
+        let has_key = keys.iter().any(|key| builder.get_config_value(key).is_some());
+        self.check_key(has_key, "GOOGLE_APPLICATION_CREDENTIALS")?;
+
+        let secrets = [builder.get_config_value(&Google::ServiceAccountKey)];
+        let builder = builder.with_bucket_name(self.name);
+        Client::new(builder.with_http_connector(self.http).with_retry(no_retry()).build(), secrets)
+    }
+
+    fn check_key(&self, has_key: bool, variables: &str) -> Result<(), String> {
+        if has_key || self.settings.uses_instance_credentials {
+            return Ok(());
+        }
+        Err(format!(
+            "there are no credentials: set bucket.access.key.id and bucket.secret.access.key, or {variables}, or \
+             bucket.instance.credentials=true"
+        ))
     }
 }
 
@@ -78,21 +141,11 @@ impl Client {
     }
 }
 
-/// `message` without the `secrets`.
-pub(super) fn hide(secrets: &[String], message: String) -> String {
-    secrets.iter().fold(message, |message, secret| message.replace(secret, "[hidden]"))
+/// A call of a store is one attempt.
+fn no_retry() -> RetryConfig {
+    RetryConfig { max_retries: 0, ..RetryConfig::default() }
 }
 
 fn given<K, const N: usize>(values: [(K, Option<&str>); N]) -> impl Iterator<Item = (K, &str)> {
     values.into_iter().filter_map(|(key, value)| Some((key, value.map(str::trim).filter(|it| !it.is_empty())?)))
-}
-
-fn check_key(settings: &Bucket, has_key: bool, variables: &str) -> Result<(), String> {
-    if has_key || settings.uses_instance_credentials {
-        return Ok(());
-    }
-    Err(format!(
-        "there are no credentials: set bucket.access.key.id and bucket.secret.access.key, or {variables}, or \
-         bucket.instance.credentials=true"
-    ))
 }

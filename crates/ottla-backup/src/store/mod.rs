@@ -1,9 +1,14 @@
-//! [`Store`]: the seam to the object store. `objects.rs` implements it with the `object_store` crate, `clouds.rs` configures that, and
-//! `http.rs` carries its requests.
+//! [`Store`]: the seam to the object store. `progress.rs` has the deadline of a call.
+//!
+//! `objects.rs` implements it with the `object_store` crate. `clouds.rs` configures that from the settings and `variables.rs`, `http.rs`
+//! carries its requests, and `explain.rs` reads its errors.
 
 mod clouds;
+mod explain;
 mod http;
 mod objects;
+mod progress;
+mod variables;
 
 use std::fmt;
 use std::ops::Range;
@@ -11,12 +16,16 @@ use std::ops::Range;
 use async_trait::async_trait;
 use bytes::Bytes;
 
+pub use self::http::ca_error;
 pub use self::objects::Objects;
+pub use self::progress::report_progress;
+pub(crate) use self::progress::{Progress, TimeLimits};
 
 /// Takes the key and the size of a listed object. A bucket may have too many to keep their keys in memory.
 pub type Visit<'a> = dyn FnMut(&str, u64) + Send + 'a;
 
 /// Objects by key. A call is one attempt without a deadline. After an error, or if it is dropped, it may still take effect.
+/// It should call [`report_progress`] whenever it moves bytes.
 #[async_trait]
 pub trait Store: Send + Sync + fmt::Debug {
     /// Creates an object of all `parts`, atomically and durably. Errors: [`StoreError::Exists`].
@@ -30,6 +39,11 @@ pub trait Store: Send + Sync + fmt::Debug {
 
     /// Deletes those of the objects that exist.
     async fn delete(&self, keys: &[String]) -> Result<(), StoreError>;
+
+    /// Reads the keys and the trusted authorities again. Returns true if a call that was denied may succeed now.
+    async fn reload(&self) -> bool {
+        false
+    }
 }
 
 /// The failure of a call to a [`Store`]. Its messages have no secret.
@@ -41,10 +55,13 @@ pub enum StoreError {
     /// The key is taken.
     #[error("the object exists")]
     Exists,
-    /// The configuration or the rights are wrong.
+    /// The configuration or the rights are wrong. It lasts until an operator acts.
     #[error("{0}")]
     Denied(String),
-    /// A retry may succeed.
+    /// The store has no space, or a quota is used up. It lasts until objects are deleted.
+    #[error("the bucket is full ({0})")]
+    Full(String),
+    /// The store throttles, has failed or cannot be reached. A retry may succeed.
     #[error("{0}")]
     Failed(String),
 }

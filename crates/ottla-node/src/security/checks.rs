@@ -17,6 +17,11 @@ pub fn tls_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
         .collect()
 }
 
+/// The errors in the bucket's settings, with which a node starts but cannot reach the store. Blocks on the disk.
+pub fn bucket_errors(settings: &BrokerSettings) -> Vec<String> {
+    Vec::from_iter(ottla_backup::store::ca_error(&settings.bucket))
+}
+
 /// The SASL errors that would keep a node with these settings from starting.
 pub fn sasl_errors(settings: &BrokerSettings, layers: &Layers) -> Vec<String> {
     let (seams, has_others) = (sasl::Seams::of_system(), !settings.is_sole_voter());

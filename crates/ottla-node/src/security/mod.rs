@@ -31,7 +31,7 @@ use crate::audit::AuditLog;
 use crate::lifecycle::NodeContext;
 use crate::listeners::advertise;
 
-pub use checks::{sasl_errors, security_warnings, tls_errors};
+pub use checks::{bucket_errors, sasl_errors, security_warnings, tls_errors};
 
 /// The interval between checks of the TLS settings and files for changes.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(2);

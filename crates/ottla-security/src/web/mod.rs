@@ -1,10 +1,11 @@
 //! [`Web`]: a small client of HTTPS and HTTP, for identity providers and other schema registries.
 //!
 //! A few redirects are followed, but none from HTTPS to HTTP, and none with a secret. `proxy.rs` finds the proxy.
-//! `relay.rs` sends the requests of a library.
+//! `relay.rs` sends the requests of a library, over the streams of `watched.rs`.
 
 pub(crate) mod proxy;
 mod relay;
+mod watched;
 
 use std::fmt;
 use std::time::Duration;

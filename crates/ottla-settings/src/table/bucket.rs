@@ -28,11 +28,24 @@ settings! {
         /// `AZURE_STORAGE_ACCOUNT_KEY` or `GOOGLE_APPLICATION_CREDENTIALS` applies.
         secret_access_key: Password = Setting::password("bucket.secret.access.key").ours();
 
+        /// Directory with a file for each variable that has a key, such as `AWS_SECRET_ACCESS_KEY`, as Kubernetes mounts a Secret. The
+        /// files count before the environment, and are read again when the store denies a request.
+        credentials_directory: Option<String> = Setting::string("bucket.credentials.directory").non_empty().ours();
+
         /// Lets a broker without a key use the credentials of its instance or pod. It then queries the cloud's metadata service.
         uses_instance_credentials: bool = Setting::boolean("bucket.instance.credentials").default("false").ours();
 
-        /// PEM file with the authorities that may sign the store's certificate. If unset, those of the system are trusted.
+        /// PEM file with the authorities that may sign the store's certificate. If unset, `AWS_CA_BUNDLE` applies to S3, or
+        /// else those of the system are trusted.
         ca_location: Option<String> = Setting::string("bucket.ca.location").non_empty().ours();
+
+        /// Makes the cluster only read the bucket, as a staging copy should: it writes no restore points, deletes and evicts nothing, and
+        /// every restore is a drill.
+        is_read_only: bool = Setting::boolean("bucket.read.only").default("false").ours();
+
+        /// Has a new cluster restore the bucket's newest complete point while its clients wait, as `ottla start --restore` does. Give it to
+        /// all brokers. The node fails if there is no such point. It has no effect on a cluster that has formed before.
+        restores: bool = Setting::boolean("bucket.restore").default("false").ours();
 
         /// Time between two restore points.
         backup_interval: Duration = Setting::long("backup.interval.ms").default("60000").between(100, 604_800_000).uniform().ours();

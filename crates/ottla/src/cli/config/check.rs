@@ -67,9 +67,11 @@ impl Report {
         let mut warnings = examination.all_warnings();
         warnings.retain(|warning| !examination.mistakes.contains(warning));
         let mut warnings = Warning::lines(&warnings);
+        let mut mistakes = Warning::lines(&examination.mistakes);
         let mut errors = match examination.clone().into_configuration() {
             Ok(loaded) => {
                 warnings.extend(ottla_node::security_warnings(&loaded.broker, &loaded.layers));
+                mistakes.extend(ottla_node::bucket_errors(&loaded.broker));
                 [ottla_node::tls_errors, ottla_node::sasl_errors, initial_user_errors]
                     .map(|find| find(&loaded.broker, &loaded.layers))
                     .concat()
@@ -77,7 +79,7 @@ impl Report {
             Err(_) => examination.errors.iter().map(ToString::to_string).collect(),
         };
         let starts = errors.is_empty();
-        errors.extend(Warning::lines(&examination.mistakes));
+        errors.extend(mistakes);
         Report {
             starts,
             settings: examination.changes().into_iter().map(Setting::of).collect(),

@@ -154,6 +154,16 @@ pub enum Error {
         /// The requested offset.
         offset: i64,
     },
+    /// The partition has records from the offset on, but they have not arrived in time.
+    #[error("timed out reading offset {offset} of partition {} of {}: {delay}", .partition.partition, .partition.topic)]
+    RecordsDelayed {
+        /// The partition.
+        partition: TopicPartition,
+        /// The first offset that was not read.
+        offset: i64,
+        /// The reason.
+        delay: crate::records::Delay,
+    },
     /// A record is needed whole, and cannot be read within the reader's limits.
     #[error("the record at offset {offset} cannot be read whole: {reason}")]
     RecordTooLarge {
@@ -231,6 +241,7 @@ impl Error {
     pub(crate) fn is_transient(&self) -> bool {
         self.is_network_failure()
             || self.rejection().is_some_and(Rejection::is_transient)
+            || matches!(self, Error::RecordsDelayed { .. })
             || matches!(self, Error::Backup(crate::backup::CallError::Unavailable(_)))
     }
 

@@ -48,6 +48,18 @@ pub enum Error {
         /// The thing that the client was waiting for.
         awaited: &'static str,
     },
+    /// A consumer that stops at the end has got no records for its whole timeout, although it has not reached that.
+    #[error(
+        "timed out reading offset {offset} of partition {partition} of {topic}: its leader may be waiting for the bucket"
+    )]
+    RecordsDelayed {
+        /// The topic.
+        topic: String,
+        /// The partition's index.
+        partition: i32,
+        /// The first offset that was not read.
+        offset: i64,
+    },
     /// A response lacks a topic or partition that the request named.
     #[error("the broker's {api} response is incomplete")]
     IncompleteResponse {
@@ -76,6 +88,7 @@ impl Error {
             | Error::Join { source, .. } => Some(source),
             Error::Cluster(_)
             | Error::TimedOut { .. }
+            | Error::RecordsDelayed { .. }
             | Error::IncompleteResponse { .. }
             | Error::CorruptBatch { .. } => None,
         }

@@ -111,6 +111,7 @@ impl From<ottla_admin::Error> for Error {
             Cause::Network(_) | Cause::Backup(_) | Cause::Mirror(CallError::Unavailable(_)) => {
                 StatusCode::SERVICE_UNAVAILABLE
             }
+            Cause::RecordsDelayed { .. } => StatusCode::SERVICE_UNAVAILABLE,
             Cause::InvalidResponse(_) => StatusCode::BAD_GATEWAY,
             _ if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
                 return Error::new(StatusCode::NOT_FOUND, with_causes(&error)).with_code(40401);

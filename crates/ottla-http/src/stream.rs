@@ -5,6 +5,7 @@ use std::io;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use futures_util::stream::unfold;
 use hyper::header::{CONNECTION, CONTENT_DISPOSITION, CONTENT_TYPE, HeaderValue};
 use tokio::sync::{mpsc, oneshot};
 
@@ -13,6 +14,9 @@ use crate::error::{Error, Result};
 
 /// The media type of server-sent events.
 pub(crate) const EVENTS: &str = "text/event-stream";
+
+/// The other end of a [`Sink`].
+type Pieces = mpsc::Receiver<Option<Bytes>>;
 
 /// Takes the pieces of a body, no faster than the client does.
 pub(crate) struct Sink {
@@ -42,7 +46,7 @@ pub(crate) async fn respond<W>(call: Call, content_type: &'static str, write: W)
 where
     W: for<'a> FnOnce(&'a Call, &'a mut Sink) -> futures_util::future::BoxFuture<'a, Result<()>> + Send + 'static,
 {
-    let ((pieces, mut body), (status, begun)) = (mpsc::channel(1), oneshot::channel());
+    let ((pieces, body), (status, begun)) = (mpsc::channel(1), oneshot::channel());
     call.console.clone().spawn(async move {
         let (client, mut sink) = (pieces.clone(), Sink { pieces, status: Some(status) });
         let written = tokio::select! {
@@ -58,12 +62,20 @@ where
     begun
         .await
         .unwrap_or_else(|_| Err(Error::new(hyper::StatusCode::SERVICE_UNAVAILABLE, "the node is shutting down")))?;
-    let next =
-        |piece: Option<Option<Bytes>>| piece.ok_or(io::ErrorKind::UnexpectedEof).map_err(io::Error::from).transpose();
-    let body = Body::from_stream(futures_util::stream::poll_fn(move |context| body.poll_recv(context).map(next)));
+    let body = Body::from_stream(unfold(body, next_piece));
     // The last header keeps nginx from buffering the stream.
     let headers = [(CONTENT_TYPE.as_str(), content_type), (CONNECTION.as_str(), "close"), ("x-accel-buffering", "no")];
     Ok((headers, body).into_response())
+}
+
+/// The next piece of a body, or an error if the writer has gone before its end.
+async fn next_piece(mut body: Pieces) -> Option<(io::Result<Bytes>, Pieces)> {
+    let Some(piece) = body.recv().await else {
+        // At an error, hyper drops what it has not flushed yet.
+        tokio::task::yield_now().await;
+        return Some((Err(io::ErrorKind::UnexpectedEof.into()), body));
+    };
+    Some((Ok(piece?), body))
 }
 
 /// Has a browser save `response` as a file, and never show it.

@@ -163,7 +163,7 @@ impl Admin {
                     continue;
                 }
                 Ok(topic) => {
-                    self.find_mirrored_jobs(&topic, &mut letters, limits).await;
+                    self.find_mirrored_jobs(&topic, &mut letters, limits).await?;
                     let missing = self.reopen(group, &topic, letters).await?;
                     (missing.len() as u64, self.add_copies(group, &topic, &missing, now).await?)
                 }
@@ -208,13 +208,20 @@ impl Admin {
     }
 
     /// A letter that a mirror has copied has the source's topic id. It gets that of `topic` if its job is still at its offset.
-    async fn find_mirrored_jobs(&self, topic: &Topic, letters: &mut [Letter], limits: &ReadLimits) {
+    async fn find_mirrored_jobs(&self, topic: &Topic, letters: &mut [Letter], limits: &ReadLimits) -> Result<()> {
         let reader = self.reader(&topic.name, limits);
         for letter in letters.iter_mut().filter(|letter| letter.topic_id.is_some_and(|id| id != topic.id)) {
-            if reader.whole_record(letter.partition, letter.offset).await.is_ok_and(|job| letter.is_copy_of(&job)) {
-                (letter.topic_id, letter.leader_epoch) = (Some(topic.id), None);
+            match reader.whole_record(letter.partition, letter.offset).await {
+                Ok(job) if letter.is_copy_of(&job) => {
+                    letter.topic_id = Some(topic.id);
+                    letter.leader_epoch = None;
+                }
+                // A job that cannot be read now may still be there.
+                Err(error) if error.is_transient() => return Err(error),
+                Ok(_) | Err(_) => {}
             }
         }
+        Ok(())
     }
 
     /// Reopens the jobs of `letters` in `topic`, and returns those that it no longer has.

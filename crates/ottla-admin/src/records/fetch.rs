@@ -13,6 +13,7 @@ use ottla_protocol::{ApiKey, ErrorCode, FetchWindow};
 use ottla_records::{Batch, Excerpt, HEADER_LEN, Header, excerpts};
 
 use super::decoded::{Named, Schemas};
+use super::read::Read;
 use super::{Decoded, Isolation, Query, ReadLimits, Record, Visibility};
 use crate::offsets::OffsetSpec;
 use crate::text::{size, with_causes};
@@ -41,6 +42,8 @@ pub struct TopicReader<'a> {
     pub(super) topic: &'a str,
     /// The client that looks schemas up; `None` if records stay bytes.
     registry: Option<&'a Admin>,
+    /// The longest wait for records that are on their way.
+    pub(super) patience: Duration,
 }
 
 /// The result of one fetch.
@@ -48,7 +51,7 @@ pub struct TopicReader<'a> {
 pub(super) struct Chunk {
     /// The records that match, in order.
     pub(super) records: Vec<Record>,
-    /// The offset up to which the partition was examined. It is the fetch offset if there is nothing to read yet.
+    /// The offset up to which the partition was examined.
     pub(super) next_offset: i64,
     pub(super) scanned_records: u64,
     named: Named,
@@ -59,7 +62,7 @@ pub(super) struct Chunk {
 impl Admin {
     /// A reader of `topic`.
     pub fn reader<'a>(&'a self, topic: &'a str, limits: &'a ReadLimits) -> TopicReader<'a> {
-        TopicReader { admin: self, limits, topic, registry: None }
+        TopicReader { admin: self, limits, topic, registry: None, patience: self.timeout() }
     }
 }
 
@@ -70,45 +73,73 @@ impl<'a> TopicReader<'a> {
         TopicReader { registry: Some(registry), ..self }
     }
 
-    /// Reads from the start of `offsets` on, up to a page of records. Deleted offsets are skipped. Errors: [`Error::OffsetBeyondEnd`].
-    pub(super) async fn read_chunk(&self, partition: i32, offsets: Range<i64>, query: &Query) -> Result<Chunk> {
+    /// Waits for the bucket for `patience` at a time, instead of the client's timeout.
+    pub fn waiting(self, patience: Duration) -> TopicReader<'a> {
+        TopicReader { patience, ..self }
+    }
+
+    /// Reads from the start of `offsets` on, up to a page of records; `None` at the end of the partition. Deleted offsets are skipped.
+    /// Errors: [`Error::OffsetBeyondEnd`], [`Error::RecordsDelayed`].
+    pub(super) async fn read_chunk(&self, partition: i32, offsets: Range<i64>, query: &Query) -> Result<Option<Chunk>> {
+        let attempt = || self.try_read_chunk(partition, offsets.clone(), query);
+        let chunk = match self.wait_for(partition, offsets.start, attempt).await {
+            Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                Some(self.skip_deleted(partition, offsets.start).await?)
+            }
+            chunk => chunk?,
+        };
+        // The log may have been truncated, so that every loop over chunks would stand still.
+        Ok(chunk.filter(|chunk| chunk.next_offset > offsets.start))
+    }
+
+    /// Takes its turn anew each time, so that a reader that waits for the bucket lets others pass.
+    async fn try_read_chunk(&self, partition: i32, offsets: Range<i64>, query: &Query) -> Result<Read<Chunk>> {
         let turn = self.limits.turn(&self.admin.pace).await;
         let wanted_bytes = if query.filter.is_some() { CHUNK_BYTES } else { BROWSE_BYTES };
-        let fetch =
-            |len| self.fetch(partition, offsets.start, query.isolation, wanted_bytes, FetchWindow { skip: 0, len });
-        let mut data = match fetch(CHUNK_BYTES).await {
-            Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
-                return self.skip_deleted(partition, offsets.start).await;
-            }
-            data => data?,
+        let read = |isolation, len| self.read(partition, offsets.start, isolation, wanted_bytes, len);
+
+        let mut first = read(query.isolation, CHUNK_BYTES).await?;
+        let mut large_turn = None;
+        if matches!(&first, Read::Records(data) if begins_with_large_batch(data)) {
+            drop(first);
+            large_turn = Some(self.limits.large_turn(&self.admin.pace).await);
+            first = read(query.isolation, self.limits.batch_bytes_max).await?;
+        }
+        let mut data = match first {
+            Read::Records(data) => data,
+            Read::End => return Ok(Read::End),
+            Read::Wait(delay) => return Ok(Read::Wait(delay)),
         };
-        // A new leader's high watermark is too low at first. Fetch does not say so, but ListOffsets fails until it has caught up.
-        if data.high_watermark <= offsets.start && self.find(partition, OffsetSpec::Latest).await? > offsets.start {
-            data = fetch(CHUNK_BYTES).await?;
-        }
-        let records = data.records.as_deref().unwrap_or_default();
-        let is_large = Header::read(records).is_ok_and(|first| first.size_in_bytes() > records.len());
-        let large_turn = if is_large { Some(self.limits.large_turn(&self.admin.pace).await) } else { None };
-        if is_large {
-            drop(data);
-            data = fetch(self.limits.batch_bytes_max).await?;
-        }
-        // Only a response for read_committed lists the aborted transactions. This one needs none of its records.
+
+        // Only a response for read_committed lists the aborted transactions. One byte of its records shows that it has.
         if query.isolation == Isolation::ReadUncommitted && data.records.as_deref().is_some_and(has_transactions) {
-            let no_records = FetchWindow { skip: 0, len: 0 };
-            let stable =
-                match self.fetch(partition, offsets.start, Isolation::ReadCommitted, wanted_bytes, no_records).await {
-                    Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
-                        return self.skip_deleted(partition, offsets.start).await;
-                    }
-                    stable => stable?,
-                };
-            data.aborted_transactions = stable.aborted_transactions;
-            data.last_stable_offset = stable.last_stable_offset;
+            match read(Isolation::ReadCommitted, 1).await? {
+                Read::Records(stable) => {
+                    data.aborted_transactions = stable.aborted_transactions;
+                    data.last_stable_offset = stable.last_stable_offset;
+                }
+                // None of the records is stable.
+                Read::End => data.last_stable_offset = 0,
+                Read::Wait(delay) => return Ok(Read::Wait(delay)),
+            }
         }
+
         let bytes_max = self.limits.batch_bytes_max;
         let decoder = Decoder { partition, offsets, query: query.clone(), bytes_max, pass: Pass::Plain };
-        Ok(self.decode(decoder, data, Arc::new((turn, large_turn))).await)
+        Ok(Read::Records(self.decode(decoder, data, Arc::new((turn, large_turn))).await))
+    }
+
+    /// Fetches the first `len` bytes of the batches from `offset` on.
+    pub(super) async fn read(
+        &self,
+        partition: i32,
+        offset: i64,
+        isolation: Isolation,
+        wanted_bytes: usize,
+        len: usize,
+    ) -> Result<Read<PartitionData>> {
+        let data = self.fetch(partition, offset, isolation, wanted_bytes, FetchWindow { skip: 0, len }).await?;
+        self.interpret(data, offset, isolation).await
     }
 
     /// Decodes `data`, and does so again if its records turn out to have schemas.
@@ -163,7 +194,7 @@ impl<'a> TopicReader<'a> {
             .await
     }
 
-    async fn find(&self, partition: i32, spec: OffsetSpec) -> Result<i64> {
+    pub(super) async fn find(&self, partition: i32, spec: OffsetSpec) -> Result<i64> {
         Ok(self.admin.list_offsets(self.topic, &[partition], spec).await?.into_values().sum())
     }
 
@@ -194,6 +225,11 @@ pub(super) fn request(
         leader_epoch: None,
     };
     fetch.request(topic, positions)
+}
+
+fn begins_with_large_batch(data: &PartitionData) -> bool {
+    let records = data.records.as_deref().unwrap_or_default();
+    Header::read(records).is_ok_and(|first| first.size_in_bytes() > records.len())
 }
 
 fn has_transactions(mut records: &[u8]) -> bool {

@@ -1,6 +1,7 @@
 //! Browses, searches and follows the records of a topic in bounded memory. It joins no group and commits nothing.
 //!
 //! - `fetch.rs`: [`TopicReader`], which fetches and decodes one chunk of a partition. `limits.rs`: the [`ReadLimits`] on that.
+//! - `read.rs`: tells the end of a partition from records that have not arrived yet, and waits for those.
 //! - `pages.rs`: pages of records over many partitions, forward and backward. `tail.rs`: [`Tail`], which waits for new ones.
 //! - `cursor.rs`: [`Cursor`], the offsets that are left to read. It is all the state of a search, so the caller can stop at any page.
 //! - `filter.rs`, `json_path.rs`, `number.rs`: [`Filter`], which runs in linear time.
@@ -16,6 +17,7 @@ mod json_path;
 mod limits;
 mod number;
 mod pages;
+mod read;
 mod single;
 mod tail;
 
@@ -35,6 +37,7 @@ pub use self::json::{FieldJson, KeyAndValue};
 pub(crate) use self::limits::Pace;
 pub use self::limits::ReadLimits;
 pub use self::pages::Page;
+pub use self::read::Delay;
 pub use self::tail::Tail;
 
 /// The most bytes that are kept of a record that cannot be kept whole.

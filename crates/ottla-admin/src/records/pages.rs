@@ -88,12 +88,16 @@ impl TopicReader<'_> {
             let (turn, began_at) = (Vec::from_iter(cursor.0.drain(..parallel.min(cursor.0.len()))), timer::now());
             let reads = turn.iter().map(|(partition, offsets)| self.read_chunk(*partition, offsets.clone(), query));
             for ((partition, offsets), chunk) in turn.iter().cloned().zip(try_join_all(reads).await?) {
-                (unvisited, scanned_records) = (unvisited.saturating_sub(1), scanned_records + chunk.scanned_records);
-                visited.insert(partition, chunk.next_offset..offsets.end);
+                unvisited = unvisited.saturating_sub(1);
+                let next_offset = chunk.as_ref().map_or(offsets.start, |chunk| chunk.next_offset);
+                visited.insert(partition, next_offset..offsets.end);
+
+                // At the end, the rest is behind an open transaction, or was truncated.
+                let Some(chunk) = chunk else { continue };
+                scanned_records += chunk.scanned_records;
                 chunk.records.into_iter().for_each(|record| selection.add(record.timestamp, record.offset, record));
-                // Without progress, the rest is behind an open transaction, or was truncated.
-                if chunk.next_offset > offsets.start && chunk.next_offset < offsets.end {
-                    cursor.0.push_back((partition, chunk.next_offset..offsets.end));
+                if next_offset < offsets.end {
+                    cursor.0.push_back((partition, next_offset..offsets.end));
                 }
             }
             // A search leaves the disk idle for a third of the time, however slow that is.
@@ -162,11 +166,11 @@ impl TopicReader<'_> {
     async fn last_records(&self, partition: i32, mut offsets: Range<i64>, query: &Query) -> Result<(Vec<Record>, i64)> {
         let (mut records, mut start) = (Vec::new(), offsets.start);
         while !offsets.is_empty() {
-            let chunk = self.read_chunk(partition, offsets.clone(), query).await?;
+            let Some(chunk) = self.read_chunk(partition, offsets.clone(), query).await? else { break };
             records.extend(chunk.records);
             let surplus = records.drain(..records.len().saturating_sub(query.limit));
             start = surplus.last().map_or(start, |record: Record| record.offset + 1);
-            offsets.start = if chunk.next_offset > offsets.start { chunk.next_offset } else { offsets.end };
+            offsets.start = chunk.next_offset;
             // A window that has grown over a gap may begin millions of records before it, so its end is found by bisection.
             let unread = offsets.end - offsets.start;
             if records.len() >= query.limit && unread > query.limit as i64 {

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use ottla_protocol::FetchWindow;
 use ottla_records::{Compression, HEADER_LEN, Header, decoded_range};
 
+use super::read::{Delay, Read};
 use super::{Isolation, Part, Query, Record, TopicReader};
 use crate::text::{size, with_causes};
 use crate::{Error, Result, TopicPartition};
@@ -22,7 +23,7 @@ impl TopicReader<'_> {
             Query { filter: None, limit: 1, record_bytes_max: bytes_max, isolation: Isolation::ReadUncommitted };
         let found = match self.read_chunk(partition, offset..offset.saturating_add(1), &query).await {
             Err(Error::OffsetBeyondEnd { .. }) => None,
-            chunk => chunk?.records.pop(),
+            chunk => chunk?.and_then(|mut chunk| chunk.records.pop()),
         };
         found.ok_or_else(|| Error::UnknownRecord { partition: TopicPartition::new(self.topic, partition), offset })
     }
@@ -48,9 +49,8 @@ impl TopicReader<'_> {
         let mut rest = &offsets[..];
         let mut records = Vec::new();
         while let Some(run) = first_run(rest) {
-            let chunk = self.read_chunk(partition, run, &query).await?;
-            // The first offset is passed in any case: without progress, the log does not have it.
-            let (examined, later) = rest.split_at(rest.partition_point(|offset| *offset < chunk.next_offset).max(1));
+            let Some(chunk) = self.read_chunk(partition, run, &query).await? else { break };
+            let (examined, later) = rest.split_at(rest.partition_point(|offset| *offset < chunk.next_offset));
             records.extend(examined.iter().filter_map(|offset| record_at(&chunk.records, *offset)));
             rest = later;
         }
@@ -60,31 +60,53 @@ impl TopicReader<'_> {
     /// The bytes `range` of `part`, which is a field of `record`. Errors: [`Error::UnknownRecord`] if a compaction has rewritten the batch
     /// since, [`Error::RecordTooLarge`] if the batch is compressed and exceeds the limits.
     pub async fn piece(&self, record: &Record, part: &Part, range: Range<usize>) -> Result<Bytes> {
-        let Record { partition, offset, batch_crc, .. } = *record;
-        let fetch = |skip, len| async move {
-            let data = self.fetch(partition, offset, Isolation::ReadUncommitted, 1, FetchWindow { skip, len }).await?;
-            Ok::<_, Error>(data.records.unwrap_or_default())
-        };
-        let gone = || Error::UnknownRecord { partition: TopicPartition::new(self.topic, partition), offset };
-        let same_header =
-            |bytes: &[u8]| Header::read(bytes).ok().filter(|header| header.crc == batch_crc).ok_or_else(gone);
-        let (header, range) =
-            (same_header(&fetch(0, HEADER_LEN).await?)?, part.position + range.start..part.position + range.end);
-        let turn = self.limits.large_turn(&self.admin.pace).await;
-        if header.attributes.compression() == Ok(Compression::None) {
-            let piece = fetch(HEADER_LEN + range.start, range.len()).await?;
-            drop(turn);
-            same_header(&fetch(0, HEADER_LEN).await?)?;
-            return if piece.len() == range.len() { Ok(piece) } else { Err(gone()) };
-        }
-        if header.size_in_bytes() > self.limits.batch_bytes_max {
+        let range = part.position + range.start..part.position + range.end;
+        let piece = self.wait_for(record.partition, record.offset, || self.try_piece(record, range.clone())).await?;
+        piece.ok_or_else(|| self.gone(record))
+    }
+
+    /// The bytes `range` of the decompressed records of the batch of `record`.
+    async fn try_piece(&self, record: &Record, range: Range<usize>) -> Result<Read<Bytes>> {
+        let Record { partition, offset, .. } = *record;
+        let header = self.header_of(record).await?;
+        let is_compressed = header.attributes.compression() != Ok(Compression::None);
+        if is_compressed && header.size_in_bytes() > self.limits.batch_bytes_max {
             let reason = format!("its compressed batch has more than {}", size(self.limits.batch_bytes_max as u64));
             return Err(Error::RecordTooLarge { offset, reason });
         }
-        let batch = fetch(0, header.size_in_bytes()).await?;
-        same_header(&batch)?;
-        let piece = self.limits.run(turn, move || decoded_range(&header, &batch[HEADER_LEN..], range));
-        piece.await.map(Bytes::from).map_err(|error| Error::RecordTooLarge { offset, reason: with_causes(&error) })
+
+        let window = match is_compressed {
+            true => FetchWindow { skip: HEADER_LEN, len: header.size_in_bytes() - HEADER_LEN },
+            false => FetchWindow { skip: HEADER_LEN + range.start, len: range.len() },
+        };
+        let turn = self.limits.large_turn(&self.admin.pace).await;
+        let data = self.fetch(partition, offset, Isolation::ReadUncommitted, 1, window).await?;
+        let bytes = data.records.unwrap_or_default();
+
+        // If the batch is still the same, missing bytes have only left the leader's cache of the bucket.
+        self.header_of(record).await?;
+        if bytes.len() < window.len {
+            return Ok(Read::Wait(Delay::Bucket));
+        }
+        if !is_compressed {
+            return Ok(Read::Records(bytes));
+        }
+
+        let piece = self.limits.run(turn, move || decoded_range(&header, &bytes, range)).await;
+        let piece = piece.map_err(|error| Error::RecordTooLarge { offset, reason: with_causes(&error) })?;
+        Ok(Read::Records(piece.into()))
+    }
+
+    /// The header of the batch of `record`. Errors: [`Error::UnknownRecord`] if that has changed.
+    async fn header_of(&self, record: &Record) -> Result<Header> {
+        let read = || self.read(record.partition, record.offset, Isolation::ReadUncommitted, 1, HEADER_LEN);
+        let data = self.wait_for(record.partition, record.offset, read).await?;
+        let header = data.and_then(|data| Header::read(&data.records?).ok());
+        header.filter(|header| header.crc == record.batch_crc).ok_or_else(|| self.gone(record))
+    }
+
+    fn gone(&self, record: &Record) -> Error {
+        Error::UnknownRecord { partition: TopicPartition::new(self.topic, record.partition), offset: record.offset }
     }
 }
 

@@ -155,7 +155,8 @@ impl<'a> Fetcher<'a> {
     /// The future may be dropped: the positions are correct at any time.
     ///
     /// If a leader is unreachable or has lost leadership, the metadata is refreshed for a later call. Errors: no leader has responded for
-    /// the client's timeout, a permanent rejection, a corrupt batch, and those of `on_record`, whose record is then delivered again.
+    /// the client's timeout (with `stop_at_end`: with records), a permanent rejection, a corrupt batch, and those of `on_record`, whose
+    /// record is then delivered again.
     pub async fn fetch<E: From<Error>>(
         &mut self,
         mut on_record: impl FnMut(i32, &Record) -> Result<ControlFlow<()>, E>,
@@ -250,6 +251,9 @@ impl<'a> Fetcher<'a> {
     ) -> Result<(), E> {
         let mut failed = Vec::new();
         let mut transient = None;
+        let mut delayed = None;
+        // A quota is no failure, however long it holds the records back.
+        let expects_records = self.options.stop_at_end && response.throttle_time_ms == 0;
         let mut all = Vec::from_iter(response.responses.into_iter().flat_map(|topic| topic.partitions));
         all.retain(|data| requested.binary_search(&data.partition_index).is_ok());
         for data in all {
@@ -259,6 +263,7 @@ impl<'a> Fetcher<'a> {
                     self.retry = None;
                     self.rewind(partition, epoch_end);
                 }
+                Ok(completed) if expects_records && completed.batches.is_empty() => delayed = Some(partition),
                 Ok(completed) => {
                     self.retry = None;
                     if self.deliver(partition, completed, on_record)?.is_break() {
@@ -275,7 +280,20 @@ impl<'a> Fetcher<'a> {
                 Err(error) => self.on_failed(vec![partition], error)?,
             }
         }
-        Ok(transient.map_or(Ok(()), |error| self.on_failed(failed, error))?)
+
+        if let Some(error) = transient {
+            self.on_failed(failed, error)?;
+        }
+        Ok(delayed.map_or(Ok(()), |partition| self.on_delayed(partition))?)
+    }
+
+    /// `partition` has sent nothing although it is not finished. Errors: no other has either, for the client's timeout.
+    fn on_delayed(&self, partition: i32) -> Result<()> {
+        if self.retry.as_ref().is_some_and(|retry| retry.remaining().is_zero()) {
+            let offset = self.partitions[&partition].position;
+            return Err(Error::RecordsDelayed { topic: self.topic.to_owned(), partition, offset });
+        }
+        Ok(())
     }
 
     /// Has `partitions` wait for new metadata. Errors: `error`, if it is permanent or the time for retries is over.

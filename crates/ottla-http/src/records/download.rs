@@ -1,9 +1,11 @@
 //! Downloads: records as JSON lines or CSV, and the value of one record.
 
+use std::time::Duration;
+
 use axum::response::Response;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hyper::StatusCode;
-use ottla_admin::records::{Part, Query, Record};
+use ottla_admin::records::{Cursor, Part, Query, Record, TopicReader};
 use ottla_admin::text::{list, time};
 use ottla_base::Timestamp;
 
@@ -22,6 +24,9 @@ const PIECE_BYTES: usize = 2 << 20;
 
 /// The records that are read at a time.
 const PAGE_LEN: usize = 5000;
+
+/// The longest wait for the bucket. A download cannot be resumed, so it waits longer than a page.
+const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The first line of a CSV file. The byte order mark tells spreadsheets that it is UTF-8.
 const CSV_HEAD: &str = "\u{feff}partition,offset,timestamp,key,value,headers,note\r\n";
@@ -54,10 +59,31 @@ async fn write_records(call: &Call, format: Format, sink: &mut Sink) -> Result<(
             format_args!("the file would be incomplete, because these partitions are offline: {}", list(&offline));
         return Err(Error::new(StatusCode::SERVICE_UNAVAILABLE, message));
     }
-    sink.send(if format == Format::Csv { CSV_HEAD } else { "" }).await;
+
+    let reader = parameters.reader(call).waiting(PATIENCE);
+    let written = write_pages(call, reader, cursor, &query, format, sink).await;
+    // The connection is aborted too, but HTTP/1.0 cannot show that, and neither can the file.
+    if let Err(error) = &written
+        && sink.has_begun()
+    {
+        sink.send(failure_line(error, format)).await;
+    }
+    written
+}
+
+async fn write_pages(
+    call: &Call,
+    reader: TopicReader<'_>,
+    cursor: Cursor,
+    query: &Query,
+    format: Format,
+    sink: &mut Sink,
+) -> Result<()> {
+    // The response begins with the first page, so that the status tells if that cannot be read.
+    let mut lines = Vec::from(if format == Format::Csv { CSV_HEAD } else { "" });
     for mut cursor in cursor.split() {
         while !cursor.is_finished() {
-            let (page, mut lines) = (parameters.reader(call).oldest(cursor, &query).await?, Vec::new());
+            let page = reader.oldest(cursor, query).await?;
             for record in page.records {
                 match format {
                     Format::Jsonl => json::append_line(&mut lines, &RecordJson::from(record)),
@@ -65,15 +91,25 @@ async fn write_records(call: &Call, format: Format, sink: &mut Sink) -> Result<(
                 }
             }
             call.check_session()?;
-            sink.send(lines).await;
+            sink.send(std::mem::take(&mut lines)).await;
             cursor = page.cursor;
         }
     }
+    sink.send(lines).await;
     Ok(())
 }
 
+/// The last line of a file that is incomplete.
+fn failure_line(error: &Error, format: Format) -> Vec<u8> {
+    let message = format!("this file is incomplete: {}", error.message);
+    match format {
+        Format::Jsonl => json::to_line(&Error { message, ..error.clone() }),
+        Format::Csv => format!(",,,,,,{}\r\n", csv_cell(&message)).into_bytes(),
+    }
+}
+
 async fn write_value(call: &Call, sink: &mut Sink) -> Result<()> {
-    let reader = call.reader();
+    let reader = call.reader().waiting(PATIENCE);
     let record = reader.record(call.number("partition")?, call.number("offset")?, PIECE_BYTES).await?;
     if let Some(reason) = record.fault {
         return Err(ottla_admin::Error::RecordTooLarge { offset: record.offset, reason }.into());

@@ -28,7 +28,8 @@ async fn follow(call: &Call, sink: &mut Sink) -> Result<()> {
     parameters.cursor = call.header("last-event-id").map(str::to_owned).or(parameters.cursor);
     let cursor = parameters.open_cursor(call, OffsetSpec::Latest).await?;
     let first = format!("id: {cursor}\n\n");
-    let mut tail = parameters.reader(call).tail(cursor, parameters.query(call, RECORD_BYTES_MAX).await?).await?;
+    let reader = parameters.reader(call).waiting(SILENCE_MAX);
+    let mut tail = reader.tail(cursor, parameters.query(call, RECORD_BYTES_MAX).await?).await?;
     sink.send(first).await;
     loop {
         let page = tail.next(SILENCE_MAX).await?;

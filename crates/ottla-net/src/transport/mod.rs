@@ -88,6 +88,11 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + fmt::Debug {
         Ok(())
     }
 
+    /// Has a write wait while the system holds this many `bytes` that it has not sent yet (TCP_NOTSENT_LOWAT).
+    fn limit_unsent(&mut self, _bytes: u32) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Has the system probe the peer after `silence`, and fail the stream if the peer is gone (SO_KEEPALIVE).
     fn keep_alive(&mut self, _silence: Duration) -> io::Result<()> {
         Ok(())

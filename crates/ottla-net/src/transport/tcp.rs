@@ -146,6 +146,10 @@ impl Stream for TcpStream {
         SockRef::from(&self.stream).set_tcp_cork(is_corked)
     }
 
+    fn limit_unsent(&mut self, bytes: u32) -> io::Result<()> {
+        SockRef::from(&self.stream).set_tcp_notsent_lowat(bytes)
+    }
+
     fn keep_alive(&mut self, silence: Duration) -> io::Result<()> {
         SockRef::from(&self.stream).set_tcp_keepalive(&TcpKeepalive::new().with_time(silence))
     }

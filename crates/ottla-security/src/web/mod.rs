@@ -32,6 +32,9 @@ const DIRECT_MAX: Duration = Duration::from_secs(4);
 /// The most redirects of one request.
 const REDIRECTS_MAX: usize = 5;
 
+/// The most bytes of a request that wait in the kernel. It would take megabytes at once, and so hide the progress on a slow link.
+const UNSENT_BYTES_MAX: u32 = 256 << 10;
+
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// A page, and the means to reach it, the pages below it, and those that they redirect to.
@@ -193,6 +196,9 @@ impl Page {
         tls: &Result<tls::Connector, tls::Error>,
     ) -> Result<Box<dyn Stream>, Failure> {
         let mut stream = transport.connect(proxy.map_or(&self.endpoint, |proxy| &proxy.endpoint)).await?;
+        // Where the system does not have this limit, the kernel holds more.
+        let _ = stream.limit_unsent(UNSENT_BYTES_MAX);
+
         if self.is_https {
             if let Some(proxy) = proxy {
                 proxy.open_tunnel(&mut *stream, &self.endpoint).await?;

@@ -68,7 +68,7 @@ pub use kafka_application::KafkaApplication;
 pub use kafka_tools::KafkaTools;
 pub use kcat::Kcat;
 pub use kubernetes_tools::KubernetesTools;
-pub use object_store::ObjectStore;
+pub use object_store::{ObjectStore, Protection};
 pub use ottla_cli::{CommandOutput, OttlaCli, RunningCommand};
 pub use process_usage::ProcessUsage;
 pub use redis::Redis;

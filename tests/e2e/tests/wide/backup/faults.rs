@@ -1,7 +1,8 @@
 //! Wrong settings, a store that hangs, and corrupt objects.
 #![expect(clippy::disallowed_methods, reason = "the tests damage the files of a bucket")]
 
-use testkit::{Launcher, ObjectStore};
+use testkit::certificates::Authority;
+use testkit::{Launcher, ObjectStore, OttlaCli, Protection, wait};
 
 use super::{failure, json, minio, node_with, ottla, records};
 
@@ -26,6 +27,41 @@ fn a_wrong_setting_is_named_without_its_secret() {
         let all = failures.concat() + &ottla(&node.bootstrap(), "config describe --broker 1", "") + &node.stderr();
         assert!(!all.contains("a-wrong-secret") && !all.contains(ObjectStore::SECRET), "{all}");
     }
+}
+
+#[test]
+fn a_locked_bucket_is_written_once_its_ca_and_key_are_mended_without_a_restart() -> anyhow::Result<()> {
+    let authority = Authority::new();
+    let store = ObjectStore::protected_minio(&authority, Protection::ObjectLock)?;
+    let files = tempfile::tempdir()?;
+    let ca_file = files.path().join("ca.pem");
+    let secret_file = files.path().join("AWS_SECRET_ACCESS_KEY");
+    std::fs::write(&secret_file, "a-revoked-secret")?;
+
+    let check = format!("ottla config check --override bucket.url=s3://b --override bucket.ca.location={ca_file:?}");
+    assert!(crate::manual::run(files.path(), &[], &check).unwrap_err().contains("bucket.ca.location="));
+
+    let node = Launcher::default()
+        .setting("bucket.url", store.url)
+        .setting("bucket.endpoint", &store.endpoint)
+        .setting("bucket.access.key.id", ObjectStore::KEY_ID)
+        .setting("bucket.ca.location", ca_file.display())
+        .setting("bucket.credentials.directory", files.path().display())
+        .start()?;
+    let broker = &node.bootstrap();
+    let fails_with = |text: &str| wait::until(text, || failure(broker, "backup now").contains(text).then_some(()));
+    ottla(broker, "produce orders", "first");
+    fails_with("bucket.ca.location=");
+
+    std::fs::copy(Authority::new().path(), &ca_file)?;
+    fails_with("not signed by a trusted CA (bucket.ca.location)");
+    std::fs::copy(authority.path(), &ca_file)?;
+    fails_with("SignatureDoesNotMatch: The request signature");
+
+    std::fs::write(&secret_file, format!("{}\n", ObjectStore::SECRET))?;
+    wait::until("a point is written", || OttlaCli::new(broker).run(&["backup", "now"], b"").ok());
+    ottla(broker, "backup verify", "");
+    Ok(())
 }
 
 #[test]

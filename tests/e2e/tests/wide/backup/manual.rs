@@ -2,14 +2,17 @@
 
 use std::path::Path;
 
-use testkit::ObjectStore;
 use testkit::network::in_own_network;
+use testkit::certificates::Authority;
+use testkit::{ObjectStore, Protection};
 
 use super::{minio, records, url_of};
 use crate::manual::{commands, run};
 use crate::terminal::Terminal;
 
 const PAGE: &str = include_str!("../../../../../docs/operating/backup.md");
+
+const S3_VARIABLES: [&str; 3] = ["AWS_ENDPOINT_URL", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
 
 #[test]
 fn in_a_directory() {
@@ -19,8 +22,24 @@ fn in_a_directory() {
 
 #[test]
 fn on_minio() {
-    let names = ["AWS_ENDPOINT_URL", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
-    on_own_loopback(|| drop(minio()), || follow_page_with(&minio(), names));
+    on_own_loopback(|| drop(minio()), || follow_page(&variables(&minio(), S3_VARIABLES)));
+}
+
+#[test]
+#[ignore = "long: `cargo xtask soak minio-versions`"]
+fn with_versioning_and_a_private_ca_on_minio() {
+    let test = || {
+        let authority = Authority::new();
+        follow_both_pages(ObjectStore::protected_minio(&authority, Protection::Versioning).expect("MinIO starts"));
+    };
+    on_own_loopback(|| drop(minio()), test);
+}
+
+#[test]
+#[ignore = "installs SeaweedFS: `cargo xtask soak seaweedfs`"]
+fn on_seaweedfs() {
+    let install = || drop(ObjectStore::install_seaweedfs().expect("SeaweedFS is installed"));
+    on_own_loopback(install, || follow_both_pages(ObjectStore::seaweedfs().expect("SeaweedFS starts")));
 }
 
 #[test]
@@ -28,23 +47,13 @@ fn on_minio() {
 fn on_azurite() {
     let azurite = || ObjectStore::azurite().expect("Azurite starts");
     let names = ["AZURE_STORAGE_ENDPOINT", "AZURE_STORAGE_ACCOUNT_NAME", "AZURE_STORAGE_ACCOUNT_KEY"];
-    on_own_loopback(|| drop(azurite()), || follow_page_with(&azurite(), names));
+    on_own_loopback(|| drop(azurite()), || follow_page(&variables(&azurite(), names)));
 }
 
 #[test]
 fn tiered_storage_is_turned_on() {
-    let page = include_str!("../../../../../docs/operating/tiered-storage.md");
-    let ([start, enable], home) = (commands(page, "Turn it on"), tempfile::tempdir().expect("a temporary directory"));
-    on_own_loopback(
-        || (),
-        || {
-            let node =
-                Terminal::run(home.path(), &format!("export BUCKET={}\n{start}", url_of(&home.path().join("backup"))));
-            node.wait_for("listening on");
-            let output = run(home.path(), &[], enable).expect("the commands succeed");
-            assert!(output.contains("enabled tiered storage"), "{output}");
-        },
-    );
+    let parent = tempfile::tempdir().expect("a temporary directory");
+    on_own_loopback(|| (), || follow_tiering_page(&format!("BUCKET={}", url_of(&parent.path().join("backup")))));
 }
 
 /// The page uses the default ports.
@@ -55,9 +64,39 @@ fn on_own_loopback(install: impl FnOnce(), test: impl FnOnce()) {
     });
 }
 
-fn follow_page_with(store: &ObjectStore, [endpoint, id, secret]: [&str; 3]) {
+/// The assignments with which a shell gives `store` to a node.
+fn variables(store: &ObjectStore, [endpoint, id, secret]: [&str; 3]) -> String {
     let keys = format!("{id}={} {secret}={}", ObjectStore::KEY_ID, ObjectStore::SECRET);
-    follow_page(&format!("BUCKET={} {endpoint}={} {keys}", store.url, store.endpoint));
+    let trust = store.ca_location.as_ref().map(|path| format!("KAFKA_BUCKET_CA_LOCATION={}", path.display()));
+    format!("BUCKET={} {endpoint}={} {keys} {}", store.url, store.endpoint, trust.unwrap_or_default())
+}
+
+fn follow_both_pages(mut store: ObjectStore) {
+    follow_page(&variables(&store, S3_VARIABLES));
+
+    // Each cluster needs a prefix of its own.
+    store.url = "s3://backups/tiered";
+    follow_tiering_page(&variables(&store, S3_VARIABLES));
+}
+
+fn follow_tiering_page(variables: &str) {
+    let page = include_str!("../../../../../docs/operating/tiered-storage.md");
+    let [start, enable] = commands(page, "Turn it on");
+    let home = tempfile::tempdir().expect("a temporary directory");
+    let shell = |commands: &str| run(home.path(), &[], commands).unwrap_or_else(|output| panic!("{commands}{output}"));
+
+    let quick = "KAFKA_BACKUP_INTERVAL_MS=500 KAFKA_REMOTE_LOG_MANAGER_TASK_INTERVAL_MS=300";
+    let node = Terminal::run(home.path(), &format!("export {variables} {quick}\n{start}"));
+    node.wait_for("listening on");
+    assert!(shell(enable).contains("enabled tiered storage"));
+
+    // A record leaves the disk, and comes back from the store.
+    shell("ottla topic alter events --set local.retention.ms=1 --set segment.ms=1");
+    shell("echo first | ottla produce events");
+    let is_evicted =
+        || shell("echo next | ottla produce events && ottla topic describe events").contains("LOCAL START");
+    testkit::wait::until("a segment is evicted", || is_evicted().then_some(()));
+    assert!(records("localhost:9092", "events", "%s").contains(&"first".to_owned()));
 }
 
 fn follow_page(variables: &str) {

@@ -75,6 +75,7 @@ fn change_of(call: &Call) -> Option<Change> {
         | Call::List { .. }
         | Call::Now
         | Call::Verify { .. }
+        | Call::PlanTakeover
         | Call::PlanRestore(_)
         | Call::AwaitRestore => return None,
     };
@@ -90,6 +91,7 @@ pub(crate) async fn carry_out(context: Arc<Context>, call: Call) -> Result<Bytes
         Call::Verify { point } => points::verify(context, point).await.map(done),
         Call::Release { point } => steps::unless_store_fails(context, points::release(context, point)).await.map(done),
         Call::Attach { takes_over } => points::attach(context, takes_over).await.map(done),
+        Call::PlanTakeover => points::plan_takeover(context).await.map(done),
         Call::Detach => points::detach(context).await.map(done),
         Call::PlanRestore(request) => restore::plan(context, &request).await.map(|(plan, _)| done(plan)),
         Call::Restore(request) => restore::begin(context, &request).await.map(done),

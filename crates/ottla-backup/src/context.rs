@@ -20,7 +20,7 @@ use crate::error::{Error, Result};
 use crate::jobs::Jobs;
 use crate::messages::Step;
 use crate::state::{LeaderState, RestoreState, Rounds, Tiers};
-use crate::store::Store;
+use crate::store::{ReadOnly, Store};
 
 /// The time for a decision of the controller.
 const DECISION_MAX: Duration = Duration::from_secs(15);
@@ -76,7 +76,9 @@ pub(crate) struct Context {
 impl Context {
     pub(crate) fn new(parts: Parts, dispatch: Dispatch) -> Context {
         let url = &parts.config.at_startup().bucket.url;
-        let bucket = parts.store.clone().map(|store| Bucket::new(url.clone(), store));
+        let is_read_only = parts.config.at_startup().bucket.is_read_only;
+        let store = if is_read_only { parts.store.clone().map(ReadOnly::of) } else { parts.store.clone() };
+        let bucket = store.map(|store| Bucket::new(url.clone(), store));
         Context {
             parts,
             dispatch,
@@ -128,6 +130,15 @@ impl Context {
 
     pub(crate) fn is_coordinator(&self) -> bool {
         self.coordinator() == Some(self.broker_id())
+    }
+
+    /// True if the cluster must not change the bucket.
+    pub(crate) fn is_detached(&self) -> bool {
+        self.is_read_only() || self.image().backup.is_detached
+    }
+
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.parts.config.at_startup().bucket.is_read_only
     }
 
     pub(crate) fn is_left_out(&self, image: &Image, topic: &Topic) -> bool {

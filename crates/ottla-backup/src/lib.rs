@@ -9,15 +9,15 @@
 //! Each layer knows only those below it:
 //!
 //! 1. `service.rs`: [`Backups`], a broker's part in all of this. `dispatch.rs`: the calls of brokers. `calls.rs`: those of operators.
-//!    `status.rs`: health problems and metrics. `first_start.rs`: the restore that a new cluster begins by itself.
+//!    `status.rs`: the status and the metrics. `first_start.rs`: the restore that a new cluster begins by itself.
 //! 2. `restore/`: the way back. `points/`: the coordinator's rounds, and the upkeep of the bucket. `tier/`: serves, evicts and expires
 //!    the records of tiered partitions. `upload/`: a leader's part in a round.
-//! 3. `steps.rs`: calls a broker. `scan.rs`: reads archives in order. `context.rs`: what all tasks share.
-//! 4. `state/`: the data of each service. `messages.rs`: what brokers send each other. `jobs.rs`: runs long calls.
+//! 3. `ownership.rs`: who may change the bucket. `steps.rs`: calls a broker. `scan.rs`: reads archives in order. `context.rs`: what all tasks share.
+//! 4. `state/`: the data of each service. `messages.rs`: what brokers send each other. `problem.rs`: health problems. `jobs.rs`: runs long calls.
 //! 5. `listing.rs`: finds points. `bucket.rs`: reads and writes objects. `retry.rs`: its patience. `store/`: the seam below
 //!    that. `format/`: the objects.
 //!
-//! **Architecture invariant:** no object is ever overwritten, nothing is deleted except by a confirmed root, and only a read of
+//! **Architecture invariant:** no object is ever overwritten, only the owner of the bucket deletes or evicts, and only a read of
 //! evicted records ever waits for the store.
 
 mod bucket;
@@ -30,7 +30,9 @@ mod format;
 mod jobs;
 mod listing;
 mod messages;
+mod ownership;
 mod points;
+mod problem;
 mod restore;
 mod retry;
 mod scan;

@@ -4,11 +4,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ottla_admin::backup::{BackupState, BackupStatus, KeptPoint};
-use ottla_admin::text::{first_few, time};
+use ottla_admin::text::first_few;
 
 use crate::bucket::{Bucket, OPERATIONS};
 use crate::context::Context;
+use crate::error::Error;
 use crate::format::{Archive, Kept};
+use crate::problem::Problem;
 use crate::state::Findings;
 use crate::{first_start, restore, tier};
 
@@ -47,7 +49,7 @@ pub(crate) fn describe(context: &Context) -> BackupStatus {
     let state = match &delays {
         _ if bucket.is_none() => BackupState::Off,
         _ if backup.is_restoring_cluster() || context.image().awaits_restore() => BackupState::Restoring,
-        _ if backup.is_detached => BackupState::Detached,
+        _ if context.is_detached() => BackupState::Detached,
         None => BackupState::Starting,
         Some(delays) if delays.iter().any(|delay| delay.is_problem()) => BackupState::Failing,
         Some(_) => BackupState::Running,
@@ -63,8 +65,8 @@ pub(crate) fn describe(context: &Context) -> BackupStatus {
         newest_point: catalog.as_ref().and_then(|catalog| Some(catalog.describe(&catalog.newest_complete?))),
         age_ms: backup.newest_point_at.map(|_| age(context).as_millis() as u64),
         delays: delays.iter().flatten().filter(|delay| !delay.is_problem()).map(ToString::to_string).collect(),
-        kept: kept.map(|(number, kept)| KeptPoint { number: *number, reason: reason(kept) }).collect(),
-        problems: problems(context),
+        kept: kept.map(|(number, kept)| KeptPoint { number: *number, reason: reason(*number, kept) }).collect(),
+        problems: problems(context).into_iter().chain(interruption(context).map(|it| it.to_string())).collect(),
         restore: backup.restore.as_ref().map(|restore| restore::progress(context, restore)),
         tiered_bytes: context.tiers.archives().map(|it| it.archives.values().map(Archive::evicted_bytes).sum()),
         cancelled_restore: context.restore.lock().cancelled.clone(),
@@ -72,51 +74,68 @@ pub(crate) fn describe(context: &Context) -> BackupStatus {
     }
 }
 
+/// The texts of this broker's health problems.
 pub(crate) fn problems(context: &Context) -> Vec<String> {
-    backup_problems(context).into_iter().chain(stuck_restore(context)).chain(tier::problems(context)).collect()
+    let all = backup_problems(context).into_iter().chain(stuck_restore(context)).chain(tier::problems(context));
+    all.map(|problem| problem.to_string()).collect()
 }
 
 /// The restore of a cluster is a problem as long as it runs, and that of a topic only if it needs the operator.
-fn stuck_restore(context: &Context) -> Option<String> {
+fn stuck_restore(context: &Context) -> Option<Problem> {
     let progress = restore::progress(context, context.image().backup.restore.as_ref()?);
-    let topic = progress.topic.filter(|_| progress.stuck)?;
-    Some(format!("the restore of {topic} is stuck: {}", progress.delays.first()?))
+    if !progress.stuck {
+        return None;
+    }
+    Some(Problem::RestoreStuck { topic: progress.topic?, cause: progress.delays.first()?.clone() })
 }
 
-fn backup_problems(context: &Context) -> Vec<String> {
-    let backup = context.image().backup.clone();
+fn backup_problems(context: &Context) -> Vec<Problem> {
+    let image = context.image();
     if let Some(delay) = first_start::delay(context) {
-        return vec![format!("clients wait for the restore of the cluster, which has not begun: {delay}")];
+        return vec![Problem::RestoreDelayed(delay)];
     }
-    if backup.is_restoring_cluster() {
-        return vec!["the cluster is being restored: follow that with `ottla backup status`".to_owned()];
-    }
-    if !is_expected(context) {
-        return Vec::new();
-    }
-    if context.parts.store.is_none() {
-        let is_needed = context.image().topics.iter().any(|topic| topic.is_tiered());
-        let other_remedy = if is_needed { "" } else { ", or end the backup with `ottla backup detach`" };
-        return vec![format!("the backup lacks bucket.url: set it{other_remedy}")];
+    if image.backup.is_restoring_cluster() {
+        return vec![Problem::Restoring];
     }
 
+    match context.parts.store {
+        _ if !is_expected(context) => Vec::new(),
+        Some(_) => round_problems(context),
+        None => vec![Problem::NoBucket { has_tiered_topics: has_tiered_topics(context) }],
+    }
+}
+
+/// An operator has detached the backup, so that is a problem of the backup but not of the cluster. A drill has never had one.
+fn interruption(context: &Context) -> Option<Problem> {
+    let backup = &context.image().backup;
+    let could_write = context.parts.store.is_some() && !context.is_read_only() && !backup.is_restoring_cluster();
+    let is_interrupted = could_write && backup.is_detached && backup.confirmed.is_some();
+    is_interrupted.then(|| Problem::Detached { has_tiered_topics: has_tiered_topics(context) })
+}
+
+fn has_tiered_topics(context: &Context) -> bool {
+    context.image().topics.iter().any(|topic| topic.is_tiered())
+}
+
+fn round_problems(context: &Context) -> Vec<Problem> {
     let Findings { catalog, delays, upkeep, .. } = context.rounds.findings();
     let retried = context.bucket().ok().and_then(Bucket::failure);
-    let failures = delays.iter().flatten().chain(&retried).filter(|delay| delay.is_problem());
-    let mut problems = Vec::from_iter(failures.map(|failure| format!("the backup fails: {failure}")));
-    problems.extend(upkeep);
-    for (number, kept) in
-        catalog.iter().flat_map(|it| &it.kept).filter(|(_, kept)| matches!(kept, Kept::LostRecords(_)))
-    {
-        problems.push(format!(
-            "restore point {number} is kept, because {}: save them with `ottla topic restore TOPIC --point {number} --as NAME \
-             --allow-partial`, then run `ottla backup release {number}`",
-            reason(kept)
-        ));
+    let failures = delays.into_iter().flatten().chain(retried).filter(Error::is_problem);
+    let mut problems = Vec::from_iter(failures.map(Problem::RoundFails));
+
+    // One outage is one problem.
+    let is_outage = matches!(upkeep.problem, Some(Problem::DeletionFails(Error::Store(_)))) && !problems.is_empty();
+    if !is_outage {
+        problems.extend(upkeep.problem);
+    }
+
+    for (number, kept) in catalog.into_iter().flat_map(|catalog| catalog.kept) {
+        if let Kept::LostRecords(partitions) = kept {
+            problems.push(Problem::PointHasLostRecords { number, partitions });
+        }
     }
     if age(context) > (context.settings().backup_interval * OVERDUE_INTERVALS).max(OVERDUE_MIN) {
-        let since = backup.newest_point_at.map_or_else(|| "yet".to_owned(), |at| format!("since {}", time::format(at)));
-        problems.push(format!("the backup has no complete restore point {since}: see `ottla backup status`"));
+        problems.push(Problem::Overdue { since: context.image().backup.newest_point_at });
     }
     problems
 }
@@ -143,8 +162,7 @@ pub(crate) fn metrics(context: &Context) -> Option<BackupMetrics> {
 
 /// True if points should be made. A line that has vanished from the configuration does not end that.
 fn is_expected(context: &Context) -> bool {
-    let backup = &context.image().backup;
-    !backup.is_detached && (context.parts.store.is_some() || backup.confirmed.is_some())
+    !context.is_detached() && (context.parts.store.is_some() || context.image().backup.confirmed.is_some())
 }
 
 fn age(context: &Context) -> Duration {
@@ -154,11 +172,14 @@ fn age(context: &Context) -> Duration {
     }
 }
 
-fn reason(kept: &Kept) -> String {
+fn reason(number: u64, kept: &Kept) -> String {
     match kept {
         Kept::LostRecords(partitions) => {
             format!("it has records that the cluster has lost from {}", first_few(partitions))
         }
-        Kept::Abandoned => "a restore or a takeover may have left some of its records behind".to_owned(),
+        Kept::Abandoned => format!(
+            "the bucket's former owner may need it, or it has records that a restore has left behind; `ottla backup release {number}` \
+             lets it expire"
+        ),
     }
 }

@@ -4,6 +4,11 @@
 use ottla_base::{Timestamp, Uuid};
 use serde::{Deserialize, Serialize};
 
+use crate::text::time;
+
+/// The time by which the operator's clock may be ahead of a broker's.
+const CLOCK_SKEW_MAX_MS: i64 = 60_000;
+
 /// A message to a broker. A call may take hours, so it runs as a job, which ends when nobody polls it any more.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Request<C> {
@@ -32,6 +37,7 @@ pub enum Call {
     Verify { point: Option<u64> },
     Release { point: u64 },
     Attach { takes_over: bool },
+    PlanTakeover,
     Detach,
     PlanRestore(RestoreRequest),
     Restore(RestoreRequest),
@@ -58,6 +64,21 @@ pub struct RestoreRequest {
     pub is_drill: bool,
 }
 
+impl RestoreRequest {
+    /// Checks that `at` is not in the future, where it would select the newest point. Errors: a message for the operator.
+    pub fn check_time(&self, now: Timestamp) -> Result<(), String> {
+        match self.at {
+            Some(at) if at.0 > now.0.saturating_add(CLOCK_SKEW_MAX_MS) => Err(format!(
+                "--at {} is in the future: it is {} now. A time without a zone is in UTC, so add your offset, as in \
+                 2026-11-24T10:00:00+01:00",
+                time::format(at),
+                time::format(now)
+            )),
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
 /// The failure of a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum CallError {
@@ -70,4 +91,20 @@ pub enum CallError {
     /// The bucket or the cluster does not allow it.
     #[error("{0}")]
     Failed(String),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_beyond_the_skew_of_clocks_is_in_the_future() {
+        let now = Timestamp(1_000_000);
+        for (at, is_valid) in
+            [(None, true), (Some(0), true), (Some(1_060_000), true), (Some(1_060_001), false), (Some(i64::MAX), false)]
+        {
+            let request = RestoreRequest { at: at.map(Timestamp), ..RestoreRequest::default() };
+            assert_eq!(request.check_time(now).is_ok(), is_valid, "{at:?}");
+        }
+    }
 }

@@ -52,6 +52,11 @@ impl Admin {
         self.call_backup(Call::Attach { takes_over }).await
     }
 
+    /// The warnings for a takeover of the bucket, such as that its owner still runs. Changes nothing.
+    pub async fn plan_takeover(&self) -> Result<Vec<String>> {
+        self.call_backup(Call::PlanTakeover).await
+    }
+
     /// Stops all writes and deletions in the bucket.
     pub async fn detach_backup(&self) -> Result<()> {
         self.call_backup(Call::Detach).await

@@ -1,14 +1,17 @@
 //! The coordinator's work: a round after each interval, and whenever an operator asks for one.
 //!
-//! - `round.rs`: makes one point. `cut.rs`: finds its instant. `ownership.rs`: the right to write the next root.
-//! - `sweep.rs`: expires points, and deletes their objects. `verify.rs`: reads them.
-//! - `references.rs`: finds their objects.
+//! - `round.rs`: makes one point. `cut.rs`: finds its instant. `publish.rs`: writes its root. `takeover.rs`: changes the owner.
+//! - `expiry.rs`: decides what has expired. `sweep.rs`: deletes it.
+//! - `verify.rs`: reads points. `references.rs`: finds their objects. `sharing.rs`: keeps old chunks for a restored topic.
 
 mod cut;
-mod ownership;
+mod expiry;
+mod publish;
 mod references;
 mod round;
+mod sharing;
 mod sweep;
+mod takeover;
 mod verify;
 
 use std::sync::Arc;
@@ -19,13 +22,16 @@ use ottla_metadata::AlterBackup;
 use ottla_net::{Backoff, timer};
 use tokio::sync::oneshot;
 
-pub(crate) use self::ownership::{recent_writer_warning, take_over};
-pub(crate) use self::references::damage_of;
+pub(crate) use self::references::{Reference, References, damage_of};
+pub(crate) use self::sharing::{has_shared_archives, shared_archives};
 use self::sweep::Sweeper;
+pub(crate) use self::takeover::take_over;
 pub(crate) use self::verify::verify;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::listing::Listing;
+use crate::ownership;
+use crate::problem::Problem;
 use crate::state::{Findings, Point, Rounds};
 
 /// The pause after the first round without a complete point. It doubles up to the interval, or the longest pause.
@@ -46,7 +52,9 @@ impl Drop for Tenure<'_> {
 
 /// Makes points until it is dropped.
 pub(crate) async fn run(context: Arc<Context>) {
-    let (_tenure, mut sweeper, mut failures) = (Tenure(&context.rounds), Sweeper::default(), 0);
+    let _tenure = Tenure(&context.rounds);
+    let mut sweeper = Sweeper::default();
+    let mut failures = 0;
     let mut is_routine = false;
     loop {
         let began_at = timer::now();
@@ -71,7 +79,8 @@ fn record(context: &Context, delays: Vec<Error>, failures: u32) {
     }
     for error in &delays {
         let is_new = !before.iter().flatten().any(|known| known == error);
-        if if error.is_problem() { is_new } else { failures == QUIET_FAILURES } {
+        let is_logged = if error.is_problem() { is_new } else { failures == QUIET_FAILURES };
+        if is_logged {
             tracing::warn!(code = "backup-failed", %error, "failed to write a complete restore point; retrying");
         }
     }
@@ -118,9 +127,17 @@ pub(crate) async fn release(context: &Context, point: u64) -> Result<()> {
     next_round(context, Some(point)).await.map(drop)
 }
 
+/// The warnings for a takeover. Changes nothing.
+pub(crate) async fn plan_takeover(context: &Context) -> Result<Vec<String>> {
+    reject_if_read_only(context)?;
+    let newest = Listing::read(context.bucket()?).await?.newest;
+    Ok(Vec::from_iter(newest.and_then(|root| ownership::recent_writer_warning(context, &root))))
+}
+
 pub(crate) async fn attach(context: &Arc<Context>, takes_over: bool) -> Result<()> {
+    reject_if_read_only(context)?;
     reject_during_restore(context)?;
-    match ownership::newest_own_root(context).await {
+    match publish::newest_own_root(context).await {
         Err(Error::Conflict(_)) if takes_over => take_over(context, &context.image(), None).await?,
         newest => newest?,
     };
@@ -135,17 +152,24 @@ pub(crate) async fn detach(context: &Context) -> Result<()> {
     context.alter(AlterBackup::SetDetached(true)).await.map(drop)
 }
 
+fn reject_if_read_only(context: &Context) -> Result<()> {
+    if context.is_read_only() {
+        return Err(Error::Rejected("this cluster only reads the bucket, because of bucket.read.only=true".to_owned()));
+    }
+    Ok(())
+}
+
 fn reject_during_restore(context: &Context) -> Result<()> {
-    if context.image().backup.is_restoring_cluster() {
-        return Err(Error::Rejected(
-            "the cluster is being restored: follow that with `ottla backup status`".to_owned(),
-        ));
+    let image = context.image();
+    if image.backup.is_restoring_cluster() || image.awaits_restore() {
+        return Err(Error::Rejected(Problem::Restoring.to_string()));
     }
     Ok(())
 }
 
 async fn next_round(context: &Context, released: Option<u64>) -> Result<Arc<Point>> {
     context.bucket()?;
+    reject_if_read_only(context)?;
     reject_during_restore(context)?;
     context.image().check_backup_level().map_err(Error::Rejected)?;
     let (waiter, mut point) = oneshot::channel();

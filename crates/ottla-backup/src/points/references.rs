@@ -9,28 +9,28 @@ use crate::messages::Damage;
 
 /// An object that a root needs.
 #[derive(Clone, Copy)]
-pub(super) struct Reference {
-    pub(super) object: Object,
+pub(crate) struct Reference {
+    pub(crate) object: Object,
     /// The meaning of its loss.
-    pub(super) damage: Damage,
+    pub(crate) damage: Damage,
     /// True for a damaged page, whose chunks are unknown.
-    pub(super) is_unreadable: bool,
+    pub(crate) is_unreadable: bool,
 }
 
 /// By default it has one page in memory at a time.
 #[derive(Default)]
-pub(super) struct References {
+pub(crate) struct References {
     /// The pages of the last root, if they are remembered.
     pages: Option<BTreeMap<Object, Option<Vec<Extent>>>>,
 }
 
 impl References {
     /// Remembers the pages of each root, most of which the next one has too.
-    pub(super) fn of_many_roots() -> References {
+    pub(crate) fn of_many_roots() -> References {
         References { pages: Some(BTreeMap::new()) }
     }
 
-    pub(super) async fn visit(&mut self, bucket: &Bucket, root: &Root, mut visit: impl FnMut(Reference)) -> Result<()> {
+    pub(crate) async fn visit(&mut self, bucket: &Bucket, root: &Root, mut visit: impl FnMut(Reference)) -> Result<()> {
         let mut known = self.pages.as_mut().map(std::mem::take).unwrap_or_default();
         let reference = |object, damage| Reference { object, damage, is_unreadable: false };
         root.contents.packs.iter().for_each(|pack| visit(reference(*pack, Damage::Packs { root: pack.root })));

@@ -9,8 +9,9 @@ use ottla_base::{BrokerId, Offset};
 use ottla_metadata::RootId;
 
 use super::cut::{ClusterCut, cut_cluster};
-use super::ownership;
-use super::sweep::Sweeper;
+use super::publish;
+use super::sharing::share_chunks;
+use super::sweep::{self, Sweeper};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Archive, Catalog, Contents, DeletedTopic, Kept, PartitionKey, Root, RootKind, Summary};
@@ -21,6 +22,16 @@ use crate::steps;
 /// The most causes of a partial point that are reported.
 const DELAYS_MAX: usize = 5;
 
+/// One attempt at the root after `base`.
+struct Round<'a> {
+    context: &'a Arc<Context>,
+    base: Root,
+    cut: ClusterCut,
+    /// The points that are no longer to be kept.
+    released: &'a [u64],
+    sweeper: &'a mut Sweeper,
+}
+
 /// Writes the next root, in which the points `released` are no longer kept. Nobody waits for one that `is_routine`.
 pub(super) async fn run(
     context: &Arc<Context>,
@@ -28,41 +39,79 @@ pub(super) async fn run(
     is_routine: bool,
     sweeper: &mut Sweeper,
 ) -> Result<Point> {
-    let base = ownership::newest_own_root(context).await?;
+    let mut base = publish::newest_own_root(context).await?;
     context.rounds.findings.lock().catalog = Some(base.catalog.clone());
-    context.bucket()?.probe().await?;
 
-    let mut cut = cut_cluster(context).await?;
-    let report = upload_all(context, &base, &mut cut, is_routine).await;
-    if report.archives.is_empty()
-        && let Some(failure) = cut.failures.values().next()
-        && !cut.image.topics.is_empty()
-    {
-        return Err(failure.clone());
+    let cut = cut_cluster(context).await?;
+    base.catalog.retention_ms = retention_ms(&base.catalog, &cut);
+
+    let mut round = Round { context, base, cut, released, sweeper };
+    let point = round.write_point(is_routine).await;
+    if point.as_ref().is_err_and(Error::is_problem) {
+        round.free_space().await;
+    }
+    point
+}
+
+impl Round<'_> {
+    async fn write_point(&mut self, is_routine: bool) -> Result<Point> {
+        self.context.bucket()?.probe().await?;
+        let report = upload_all(self.context, &self.base, &mut self.cut, is_routine).await;
+        self.check_progress(&report)?;
+
+        let has_backlog = report.outdated.values().any(|cause| cause == BACKLOG);
+        let mut catalog = next_catalog(&self.base, &self.cut, &report, self.released)?;
+        let (contents, delays) = next_contents(self.context, &self.base, &self.cut, report);
+        let id = RootId { number: self.base.number() + 1, id: self.context.new_id() };
+        let summary = summarize(id, &self.cut, &contents);
+        if summary.kind == RootKind::Complete {
+            catalog.newest_complete = Some(summary);
+        }
+
+        let mandate = if self.wants_sweep(&catalog) { sweep::expire(self.context, &mut catalog).await } else { None };
+        let mut root = Root { summary, catalog, contents };
+        Box::pin(share_chunks(self.context, &self.cut.image, &self.base, &mut root)).await;
+        publish::publish(self.context, Some(self.base.summary.root), &root).await?;
+        on_published(self.context, &self.base, &root);
+
+        let described = root.catalog.describe(&summary);
+        if let Some(mandate) = mandate {
+            self.sweeper.start(self.context, root, mandate);
+        }
+        Ok(Point { described, delays, has_backlog })
     }
 
-    let mut catalog = next_catalog(&base, &cut, &report)?;
-    catalog.kept.retain(|number, _| !released.contains(number) || Some(*number) == lost_point(&base, &report));
-    let has_backlog = report.outdated.values().any(|cause| cause == BACKLOG);
-    let (contents, delays) = next_contents(context, &base, &cut, report);
-    let summary = summarize(RootId { number: base.number() + 1, id: context.new_id() }, &cut, &contents);
-    if summary.kind == RootKind::Complete {
-        catalog.newest_complete = Some(summary);
-    }
-    let wants_sweep = std::mem::take(&mut context.rounds.findings.lock().wants_sweep);
-    let sweeps = sweeper.is_due(&catalog) || !released.is_empty() || wants_sweep;
-    if sweeps {
-        super::sweep::expire(context, &mut catalog).await;
+    /// Errors: a broker has failed, and the root would have nothing new.
+    fn check_progress(&self, report: &Report) -> Result<()> {
+        let has_news = !report.archives.is_empty() || !self.released.is_empty() || self.cut.image.topics.is_empty();
+        match self.cut.failures.values().next() {
+            Some(failure) if !has_news => Err(failure.clone()),
+            _ => Ok(()),
+        }
     }
 
-    let root = Root { summary, catalog, contents };
-    ownership::publish(context, Some(base.summary.root), &root).await?;
-    on_published(context, &base, &root);
-    let described = root.catalog.describe(&summary);
-    if sweeps {
-        sweeper.start(context, root);
+    fn wants_sweep(&self, catalog: &Catalog) -> bool {
+        let is_requested = std::mem::take(&mut self.context.rounds.findings.lock().wants_sweep);
+        is_requested
+            || !self.released.is_empty()
+            || self.sweeper.is_ahead_of(catalog)
+            || self.sweeper.is_due(self.context, catalog)
     }
-    Ok(Point { described, delays, has_backlog })
+
+    /// Sweeps without a new root, because the bucket may be too full for one.
+    async fn free_space(mut self) {
+        if self.sweeper.is_due(self.context, &self.base.catalog)
+            && let Some(mandate) = sweep::expire(self.context, &mut self.base.catalog).await
+        {
+            self.sweeper.start(self.context, self.base, mandate);
+        }
+    }
+}
+
+/// Neither a line that has vanished from a file nor a broker that is down shortens the retention.
+fn retention_ms(catalog: &Catalog, cut: &ClusterCut) -> u64 {
+    let former = (cut.retentions.len() < cut.image.brokers.len()).then_some(catalog.retention_ms);
+    cut.retentions.values().copied().fold(former, Ord::max).unwrap_or(catalog.retention_ms)
 }
 
 /// The merged reports. A broker that fails joins the failures of `cut`.
@@ -153,18 +202,20 @@ fn next_contents(context: &Context, base: &Root, cut: &ClusterCut, mut report: R
     (contents, delays)
 }
 
-fn next_catalog(base: &Root, cut: &ClusterCut, report: &Report) -> Result<Catalog> {
-    let (mut catalog, image) = (base.catalog.clone(), &cut.image);
+fn next_catalog(base: &Root, cut: &ClusterCut, report: &Report, released: &[u64]) -> Result<Catalog> {
+    let image = &cut.image;
+    let mut catalog = base.catalog.clone();
     catalog.issued = catalog.issued.max(image.issued_ids());
+    catalog.kept.retain(|number, _| !released.contains(number));
 
-    // Neither a line that has vanished from a file nor a broker that is down shortens the retention.
-    let former = (cut.retentions.len() < image.brokers.len()).then_some(catalog.retention_ms);
-    catalog.retention_ms = cut.retentions.values().copied().fold(former, Ord::max).unwrap_or(catalog.retention_ms);
-
-    if let Some(point) = lost_point(base, report) {
+    // The base is the last point that has the records which leaders have lost.
+    if let Some(point) = base.contents.point
+        && !report.with_losses.is_empty()
+    {
         let names = report.with_losses.iter().filter_map(|key| key.name_in(image));
         catalog.kept.insert(point, Kept::LostRecords(names.collect()));
     }
+
     let is_deleted = |topic_id| image.topics.by_id(topic_id).is_none();
     if base.contents.archives.keys().any(|key| is_deleted(key.0))
         && let Some(point) = base.contents.point.min(catalog.newest_complete.map(|it| it.root.number))
@@ -174,11 +225,6 @@ fn next_catalog(base: &Root, cut: &ClusterCut, report: &Report) -> Result<Catalo
         }
     }
     Ok(catalog)
-}
-
-/// The last point that has the records which leaders have lost, if any have.
-fn lost_point(base: &Root, report: &Report) -> Option<u64> {
-    base.contents.point.filter(|_| !report.with_losses.is_empty())
 }
 
 fn summarize(root: RootId, cut: &ClusterCut, contents: &Contents) -> Summary {

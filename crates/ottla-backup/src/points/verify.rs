@@ -9,10 +9,11 @@ use futures_util::{StreamExt as _, stream};
 use ottla_admin::backup::{DamagedObject, Verification};
 
 use super::references::{Reference, References};
+use super::sweep::expire_at;
 use crate::bucket::Bucket;
 use crate::context::Context;
 use crate::error::{Error, Result, unless_damaged};
-use crate::format::{Object, Root, RootKind, root_key};
+use crate::format::{Catalog, Object, Root, RootKind, root_key};
 use crate::listing::Listing;
 use crate::messages::Damage;
 use crate::retry::Patience;
@@ -25,7 +26,8 @@ pub(crate) async fn verify(context: &Arc<Context>, point: Option<u64>) -> Result
     let numbers = Vec::from_iter(listing.numbers.iter().copied().filter(|it| point.is_none_or(|point| point == *it)));
     let mut result = Verification::default();
     if point.is_none() {
-        result.damaged.extend(missing_roots(&listing).into_iter().map(|numbers| damaged_root("is missing", numbers)));
+        let missing = missing_roots(&listing, oldest_point(context, &listing).await?);
+        result.damaged.extend(missing.into_iter().map(|numbers| damaged_root("is missing", numbers)));
     }
 
     let (mut references, mut objects) = (References::of_many_roots(), BTreeMap::new());
@@ -103,13 +105,25 @@ async fn check_object(bucket: &Bucket, object: Object) -> Result<()> {
     Ok(())
 }
 
-fn missing_roots(listing: &Listing<'_>) -> Vec<RangeInclusive<u64>> {
+/// The oldest point that has to exist. A full bucket's owner deletes expired ones before a catalog says so.
+async fn oldest_point(context: &Context, listing: &Listing<'_>) -> Result<u64> {
+    let Some(Root { catalog, .. }) = &listing.newest else { return Ok(0) };
+    let retention_ms = context.settings().backup_retention_ms.unwrap_or(u64::MAX).min(catalog.retention_ms);
+
+    let mut expired = Catalog { retention_ms, ..catalog.clone() };
+    if !listing.numbers.contains(&catalog.oldest) {
+        expire_at(context, &mut expired, context.parts.clock.wall()).await?;
+    }
+    Ok(expired.oldest)
+}
+
+fn missing_roots(listing: &Listing<'_>, oldest: u64) -> Vec<RangeInclusive<u64>> {
     let Some(Root { catalog, .. }) = &listing.newest else { return Vec::new() };
-    let kept = catalog.kept.range(..catalog.oldest).filter(|(number, _)| !listing.numbers.contains(number));
+    let kept = catalog.kept.range(..oldest).filter(|(number, _)| !listing.numbers.contains(number));
     let mut missing = Vec::from_iter(kept.map(|(number, _)| *number..=*number));
 
-    let mut expected = catalog.oldest;
-    for &number in listing.numbers.iter().filter(|number| **number >= catalog.oldest) {
+    let mut expected = oldest;
+    for &number in listing.numbers.iter().filter(|number| **number >= oldest) {
         // A handover may skip numbers.
         if number > expected && !catalog.handovers.contains(&number) {
             missing.push(expected..=number - 1);

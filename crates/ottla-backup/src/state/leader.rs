@@ -7,12 +7,15 @@ use ottla_base::Uuid;
 use ottla_net::{Task, timer};
 use ottla_replica::{Cut, Hold, Partition};
 
+use super::uploaded::Uploaded;
+
 /// The state of a leader between the steps of rounds.
 #[derive(Default)]
 pub(crate) struct LeaderState {
     pub(crate) cut: Option<BrokerCut>,
     /// Owns the pins of the last upload.
     pub(crate) compaction_wait: Option<Task<()>>,
+    pub(crate) uploaded: Uploaded,
     /// The longest hold so far.
     pub(crate) hold_max: Duration,
 }

@@ -6,8 +6,11 @@ mod leader;
 mod restore;
 mod rounds;
 mod tiers;
+mod upkeep;
+mod uploaded;
 
 pub(crate) use self::leader::{BrokerCut, Holding, LeaderState};
 pub(crate) use self::restore::RestoreState;
 pub(crate) use self::rounds::{Findings, Point, Rounds};
 pub(crate) use self::tiers::Tiers;
+pub(crate) use self::uploaded::Fingerprint;

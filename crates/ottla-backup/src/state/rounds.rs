@@ -7,6 +7,7 @@ use ottla_admin::backup::RestorePoint;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
+use super::upkeep::Upkeep;
 use crate::error::{Error, Result};
 use crate::format::Catalog;
 use crate::messages::Damage;
@@ -37,9 +38,8 @@ pub(crate) struct Findings {
     pub(crate) catalog: Option<Catalog>,
     /// The causes for which the last round has made no complete point; `None` before the first.
     pub(crate) delays: Option<Vec<Error>>,
-    /// The health problem of the last sweep.
-    pub(crate) upkeep: Option<String>,
-    /// True if that may be remedied, so that the next round sweeps again.
+    pub(crate) upkeep: Upkeep,
+    /// True if its problem may be remedied, so that the next round sweeps again.
     pub(crate) wants_sweep: bool,
     /// The records that have to be uploaded again.
     pub(crate) damage: BTreeSet<Damage>,
@@ -61,7 +61,7 @@ impl Rounds {
     /// Has the problem of the last sweep checked again, if there is one.
     pub(crate) fn recheck_upkeep(&self) {
         let mut findings = self.findings.lock();
-        if findings.upkeep.is_some() {
+        if findings.upkeep.problem.is_some() {
             findings.wants_sweep = true;
             self.hurry();
         }

@@ -7,6 +7,7 @@ use ottla_base::Offset;
 use parking_lot::Mutex;
 
 use super::cache::Cache;
+use crate::error::Error;
 use crate::format::{Contents, PartitionKey};
 
 /// The state of tiered storage on a broker.
@@ -16,7 +17,7 @@ pub(crate) struct Tiers {
     /// The end of the segments that each leader wants to copy or to evict. The next round puts their records into chunks.
     pub(crate) wanted: Mutex<BTreeMap<PartitionKey, Offset>>,
     /// The causes for which partitions have failed to read their segments back.
-    pub(crate) stalled: Mutex<BTreeMap<PartitionKey, String>>,
+    pub(crate) stalled: Mutex<BTreeMap<PartitionKey, Error>>,
 }
 
 impl Tiers {

@@ -1,4 +1,4 @@
-//! [`Store`]: the seam to the object store. `progress.rs` has the deadline of a call.
+//! [`Store`]: the seam to the object store. `progress.rs` has the deadline of a call, and `read_only.rs` rejects writes.
 //!
 //! `objects.rs` implements it with the `object_store` crate. `clouds.rs` configures that from the settings and `variables.rs`, `http.rs`
 //! carries its requests, and `explain.rs` reads its errors.
@@ -8,6 +8,7 @@ mod explain;
 mod http;
 mod objects;
 mod progress;
+mod read_only;
 mod variables;
 
 use std::fmt;
@@ -20,6 +21,7 @@ pub use self::http::ca_error;
 pub use self::objects::Objects;
 pub use self::progress::report_progress;
 pub(crate) use self::progress::{Progress, TimeLimits};
+pub(crate) use self::read_only::ReadOnly;
 
 /// Takes the key and the size of a listed object. A bucket may have too many to keep their keys in memory.
 pub type Visit<'a> = dyn FnMut(&str, u64) + Send + 'a;
@@ -59,7 +61,7 @@ pub enum StoreError {
     #[error("{0}")]
     Denied(String),
     /// The store has no space, or a quota is used up. It lasts until objects are deleted.
-    #[error("the bucket is full ({0})")]
+    #[error("the bucket is full ({0}): give it more space, or lower backup.retention.ms with `ottla config alter --cluster`")]
     Full(String),
     /// The store throttles, has failed or cannot be reached. A retry may succeed.
     #[error("{0}")]

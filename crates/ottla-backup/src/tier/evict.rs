@@ -1,4 +1,5 @@
-//! Evicts the segments that are due, once their batches were read back from a confirmed root's chunks.
+//! Evicts the segments that are due, once their batches were read back from a confirmed root's chunks, in a bucket that the cluster
+//! still owns.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Archive, Contents, PartitionKey};
 use crate::messages::Damage;
+use crate::ownership;
 use crate::scan::scan;
 use crate::steps::hurry;
 
@@ -58,15 +60,25 @@ async fn pass(context: &Arc<Context>, filling: &[Arc<LogDirectory>]) -> bool {
     context.tiers.stalled.lock().retain(|key, _| planned.contains(key));
     *context.tiers.wanted.lock() = wanted;
 
-    let (mut has_more, mut needs_round) = (false, false);
+    let mut has_more = false;
+    let mut needs_round = false;
+    let mut is_owner = None;
     for (replica, plan, is_filling) in plans {
         let Ok(contents) = await_archives(context, TICK).await else { return true };
         let archive = contents.archives.get(&PartitionKey::of(&replica)).filter(|it| describes(it, &plan));
         // A round puts only those records into chunks that the leader wants there.
         let reachable = |it: &Archive| if replica.leader_epoch().is_ok() { it.stable_end } else { it.offsets.end };
         needs_round |= is_filling && archive.is_none_or(|it| reachable(it) < end_of(&plan));
-        if let Some(archive) = archive {
-            has_more |= evict(context, &contents, archive, replica, plan).await;
+        let Some(archive) = archive.filter(|archive| turn_end(archive, &plan) > plan.start) else { continue };
+
+        // Another owner may delete what this cluster's roots have. The bucket is asked once in a pass, and only if it matters.
+        if is_owner.is_none() {
+            is_owner = Some(ownership::is_owner(context).await);
+        }
+        match &is_owner {
+            Some(Ok(true)) => has_more |= evict(context, &contents, archive, replica, plan).await,
+            Some(Err(error)) => drop(context.tiers.stalled.lock().insert(PartitionKey::of(&replica), error.clone())),
+            Some(Ok(false)) | None => {}
         }
     }
     if needs_round {
@@ -77,8 +89,8 @@ async fn pass(context: &Arc<Context>, filling: &[Arc<LogDirectory>]) -> bool {
 
 /// The time by which segments are due; `None` while deletion is paused, or the cluster does not write to the bucket.
 fn eviction_time(context: &Context) -> Option<Timestamp> {
-    let backup = &context.image().backup;
-    (context.parts.expiry_time)().filter(|_| !backup.is_detached && backup.confirmed.is_some())
+    let writes_points = !context.is_detached() && context.image().backup.confirmed.is_some();
+    if writes_points { (context.parts.expiry_time)() } else { None }
 }
 
 /// True if the chunks of `archive` have the batches of the replica that has made `plan`, as far as they reach.
@@ -90,6 +102,20 @@ fn end_of(plan: &Eviction) -> Offset {
     plan.segments.last().map_or(plan.start, |(end, _)| *end)
 }
 
+/// The end of the segments of `plan` that `archive` has, and that one turn takes.
+fn turn_end(archive: &Archive, plan: &Eviction) -> Offset {
+    let mut end = plan.start;
+    let mut bytes = 0;
+    for &(segment_end, size) in &plan.segments {
+        if segment_end > archive.stable_end || bytes >= TURN_BYTES {
+            break;
+        }
+        end = segment_end;
+        bytes += size;
+    }
+    end
+}
+
 /// Returns true if it has evicted any segments.
 async fn evict(
     context: &Arc<Context>,
@@ -98,18 +124,10 @@ async fn evict(
     replica: Arc<Partition>,
     plan: Eviction,
 ) -> bool {
-    let (key, mut end, mut bytes) = (PartitionKey::of(&replica), plan.start, 0);
-    for (segment_end, size) in plan.segments.iter().take_while(|(end, _)| *end <= archive.stable_end) {
-        if bytes < TURN_BYTES {
-            (end, bytes) = (*segment_end, bytes + size);
-        }
-    }
-    if end == plan.start {
-        return false;
-    }
-
+    let key = PartitionKey::of(&replica);
+    let end = turn_end(archive, &plan);
     if let Err(error) = read_back(context, contents, key, plan.start, end).await {
-        context.tiers.stalled.lock().insert(key, error.to_string());
+        context.tiers.stalled.lock().insert(key, error.clone());
         if let Error::Damaged { .. } = error {
             hurry(context, Some(Damage::Chunks { partition: key, first_root: archive.first_root })).await;
         }

@@ -4,8 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_admin::backup::FORGOTTEN_RECORDS;
-use ottla_admin::text::first_few;
 use ottla_net::timer;
 use ottla_replica::Partition;
 
@@ -13,6 +11,7 @@ use crate::context::Context;
 use crate::error::Result;
 use crate::format::PartitionKey;
 use crate::listing::Listing;
+use crate::problem::Problem;
 
 /// The time between two looks at the replicas, and the same after one at the bucket.
 const TICK: Duration = Duration::from_millis(200);
@@ -31,18 +30,11 @@ pub(crate) async fn confirm_starts(context: Arc<Context>) {
     }
 }
 
-pub(super) fn problem(context: &Context) -> Option<String> {
+pub(super) fn problem(context: &Context) -> Option<Problem> {
     let mut doubted = doubted(context);
     doubted.retain(|replica| replica.leader_epoch().is_ok() && !replica.evicted_offsets().is_empty());
-    let names = Vec::from_iter(doubted.iter().map(|replica| replica.topic_partition()));
-    (!names.is_empty()).then(|| {
-        format!(
-            "{FORGOTTEN_RECORDS} {} that the metadata has forgotten, so their consumers wait: check bucket.url, and run \
-             `ottla backup attach --take-over`; if they still wait, as when it has two histories of them, save the records of the \
-             right kept point with `ottla topic restore TOPIC --point N --as NAME` before you resume deletion",
-            first_few(&names)
-        )
-    })
+    let names = Vec::from_iter(doubted.iter().map(|replica| replica.topic_partition().clone()));
+    (!names.is_empty()).then_some(Problem::Forgotten(names))
 }
 
 fn doubted(context: &Context) -> Vec<Arc<Partition>> {

@@ -36,7 +36,10 @@ const COMPACTION_WAIT_MAX: Duration = Duration::from_secs(300);
 pub(crate) async fn run(context: Arc<Context>, order: Order) -> Result<Report> {
     let mut sources = hold::take_sources(&context, order.cut_id)?;
     sources.retain(|source| order.partitions.contains(&source.key));
-    let bases = context.bucket()?.same_root(order.base).await?.contents.archives;
+    let base = context.bucket()?.same_root(order.base).await?;
+    context.leader.lock().uploaded.on_round(&base.catalog, &order.damage);
+
+    let bases = base.contents.archives;
     // One partition's backlog must not delay the others.
     sources.sort_by_cached_key(|it| {
         it.cut.offsets.end - bases.get(&it.key).map_or(it.cut.offsets.start, |base| base.offsets.end)

@@ -14,6 +14,7 @@ use super::source::{Batches, Source};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Archive, Extent, Index, Object, Page, document};
+use crate::state::Fingerprint;
 
 const BLOCK_BYTES_MAX: u64 = 1 << 20;
 const UPLOADS_MAX: usize = 16;
@@ -132,7 +133,7 @@ impl Writer {
         for chunks in chunks.chunks(PAGE_CHUNKS_MAX) {
             let page = Page { id: self.context.new_id(), chunks: chunks.to_vec() };
             archive.pages.push(Extent {
-                object: self.upload(page.id, document::encode(&page), Vec::new()).await?,
+                object: self.upload(page.id, document::encode(&page), Vec::new(), None).await?,
                 offsets: chunks[0].offsets.start..chunks[chunks.len() - 1].offsets.end,
                 bytes: chunks.iter().map(|chunk| chunk.bytes).sum(),
                 max_timestamp: chunks.iter().map(|chunk| chunk.max_timestamp).fold(Timestamp::NONE, Ord::max),
@@ -160,17 +161,37 @@ impl Writer {
     }
 
     async fn write(&mut self, Draft { mut index, parts, .. }: Draft) -> Result<Object> {
+        let fingerprint = Fingerprint::of(&index, self.root);
+        let uploaded = self.context.leader.lock().uploaded.get(fingerprint);
+        if let Some(object) = uploaded {
+            self.last = Some(object);
+            return Ok(object);
+        }
+
         index.id = self.context.new_id();
-        self.upload(index.id, document::encode(&index), parts).await
+        self.upload(index.id, document::encode(&index), parts, Some(fingerprint)).await
     }
 
-    async fn upload(&mut self, id: Uuid, document: Bytes, mut parts: Vec<Bytes>) -> Result<Object> {
+    /// With a `fingerprint`, the object outlasts a failure of the round.
+    async fn upload(
+        &mut self,
+        id: Uuid,
+        document: Bytes,
+        mut parts: Vec<Bytes>,
+        fingerprint: Option<Fingerprint>,
+    ) -> Result<Object> {
         let batch_bytes = parts.iter().map(|part| part.len() as u64).sum();
         let object = Object { root: self.root, id, document_bytes: document.len() as u64, batch_bytes };
         parts.insert(0, document);
 
         let context = self.context.clone();
-        let upload = self.context.start(async move { context.bucket()?.put(&object.key(), parts).await });
+        let upload = self.context.start(async move {
+            context.bucket()?.put(&object.key(), parts).await?;
+            if let Some(fingerprint) = fingerprint {
+                context.leader.lock().uploaded.insert(fingerprint, object);
+            }
+            Ok(())
+        });
         self.uploads.push_back((object.size(), Box::pin(upload)));
         self.last = Some(object);
         self.make_space(0).await?;

@@ -84,13 +84,16 @@ fn progress(restore: &RestoreProgress) -> Markup {
 }
 
 fn points(listed: &RestorePoints) -> Markup {
-    let head = html! { th { "Point" } th { "Time" } th { "State" } th.number.wide { "Topics" } th.number { "Size" } };
+    let head = html! {
+        th { "Point" } th { "Time" } th { "State" } th.wide { "Written by" } th.number.wide { "Topics" } th.number { "Size" }
+    };
     let rows = html! {
         @for point in &listed.points {
             tr {
                 td { (point.number) }
                 td { (timestamp(point.timestamp)) }
                 td { (badge(if point.complete { Tone::Good } else { Tone::Warning }, point.state())) }
+                td.wide { code { (point.cluster_id) } }
                 td.number.wide { (count(point.topics)) }
                 td.number { (size(point.bytes)) }
             }

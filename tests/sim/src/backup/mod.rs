@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! faults ► freeze a copy of the bucket ► end faults ► a last point ► a second cluster restores an older one, under faults, and
-//! takes the bucket over ► it sweeps ► every point of the frozen copy, and the last of each cluster, is restored and judged
+//! takes the bucket over ► it deletes its topics and sweeps ► the first takes the bucket back, and has all its records ► every
+//! point of the frozen copy, and the last of each cluster, is restored and judged
 //! ```
 //!
 //! - `site.rs`: a cluster and its operator. `reading.rs`: reads what it has.
@@ -29,6 +30,7 @@ use ottla_net::timer;
 use tokio::sync::watch;
 
 use self::chain::{CACHED, Chain, INBOX, TABLE};
+use self::reading::Contents;
 use self::site::{Site, within};
 use crate::client::transaction::TOPIC;
 use crate::client::{ClientContext, Phase, topics};
@@ -56,6 +58,8 @@ struct Run {
     transactions: TransactionRun,
     chain: Chain,
     is_tiered: bool,
+    /// The partitions of the first cluster, before the second one takes its bucket.
+    originals: Vec<Contents>,
     /// The last subnet that a cluster has got.
     subnet: u8,
     exercised: BTreeMap<&'static str, usize>,
@@ -96,7 +100,7 @@ pub(crate) async fn run(seed: u64, Workload { kind, nodes }: Workload, prints: b
     let exercised =
         [COMPLETE, PARTIAL, SWEPT].into_iter().chain(is_tiered.then_some(EVICTED)).map(|it| (it, 0)).collect();
     let (source, chain) = (Site::new(world, store), Chain::default());
-    let mut run = Run { source, transactions, chain, is_tiered, subnet: 0, exercised };
+    let mut run = Run { source, transactions, chain, is_tiered, originals: Vec::new(), subnet: 0, exercised };
 
     let mut report = Box::pin(run.execute()).await;
     match &mut report {
@@ -124,9 +128,12 @@ impl Run {
         let (cached, settled_at) = (self.source.read(CACHED, 0).await?, self.source.world.elapsed());
         let (last, at_end) = (self.source.back_up().await?, self.source.store.frozen());
 
+        self.originals = self.source.read_all(&[TOPIC, INBOX]).await?;
         let (inherited, after) = Box::pin(self.hand_over(&mut successor)).await.context("the second cluster")?;
         self.exercised.insert(SWEPT, successor.store.swept());
-        self.drill(successor.store.frozen(), inherited, Some(after)).await?.world.end().await;
+        let handed_over = successor.store.frozen();
+        Box::pin(self.take_back(&mut successor)).await.context("the first cluster takes its bucket back")?;
+        self.drill(handed_over, inherited, Some(after)).await?.world.end().await;
 
         let mut restored = self.drill(at_end, last, Some(settled_at)).await?;
         ensure!(restored.read(CACHED, 0).await? == cached, "point {last} differs from the log with cached acks");
@@ -204,7 +211,8 @@ impl Run {
         configure(&self.source, &[("backup.retention.ms", "600000")]).await?;
         self.source.back_up().await?;
         let points = Vec::from_iter(list(successor).await?.iter().filter(|it| can_be_judged(it)).map(|it| it.number));
-        let point = one_of(&self.source.world.entropy, &points);
+        // Most restores take the newest one.
+        let point = one_of(&self.source.world.entropy, &[points[0], one_of(&self.source.world.entropy, &points)]);
         successor.store.may_write.store(true, Relaxed);
         let id = successor
             .admin
@@ -222,7 +230,7 @@ impl Run {
 
         let rejection = self.source.back_up().await.err().context("both clusters write points")?;
         ensure!(format!("{rejection:#}").contains("another cluster"), "{rejection:#}");
-        self.source.world.end().await;
+        self.source.store.may_write.store(false, Relaxed);
         let after = successor.store.time_before(point);
         self.judge(successor, after).await.with_context(|| format!("point {point}"))?;
 
@@ -235,9 +243,26 @@ impl Run {
             timer::sleep(Duration::from_secs(2)).await;
             successor.verify().await?;
         }
-        let last = successor.back_up().await?;
+        Ok((successor.back_up().await?, after))
+    }
+
+    /// Has `successor` delete its copies of the topics and sweep, as a staging cluster would. The source must not lose a record by that.
+    async fn take_back(&mut self, successor: &mut Site) -> anyhow::Result<()> {
+        let topics = [TOPIC, INBOX];
+        within("delete topics", successor.admin.delete_topics_or_fail(&topics.map(str::to_owned))).await??;
+        for _ in 0..3 {
+            successor.back_up().await?;
+            timer::sleep(Duration::from_secs(1)).await;
+        }
         successor.world.end().await;
-        Ok((last, after))
+
+        self.source.store.may_write.store(true, Relaxed);
+        within("take the bucket over", self.source.admin.attach_backup(true)).await??;
+        self.source.back_up().await?;
+        self.source.verify().await?;
+        ensure!(self.source.read_all(&topics).await? == self.originals, "its records have changed");
+        self.source.world.end().await;
+        Ok(())
     }
 
     async fn drill_all(&mut self, store: Arc<SimStore>) -> anyhow::Result<()> {

@@ -82,6 +82,18 @@ impl Site {
     pub(super) async fn read(&mut self, topic: &str, partition: i32) -> anyhow::Result<Contents> {
         within(&format!("read {topic}"), reading::read(&mut self.world.cluster_client(), topic, partition)).await
     }
+
+    /// Reads all partitions of `topics`.
+    pub(super) async fn read_all(&mut self, topics: &[&str]) -> anyhow::Result<Vec<Contents>> {
+        let mut all = Vec::new();
+        for topic in topics {
+            let described = within("describe a topic", self.admin.describe_topic(topic)).await??;
+            for partition in 0..described.partitions.len() {
+                all.push(self.read(topic, partition as i32).await?);
+            }
+        }
+        Ok(all)
+    }
 }
 
 pub(super) async fn within<T>(action: &str, step: impl Future<Output = T>) -> anyhow::Result<T> {

@@ -11,8 +11,8 @@ use ottla_base::{Clock as _, SystemClock, Timestamp};
 use serde_json::json;
 
 use crate::cli::connect::Connect;
-use crate::cli::terminal::confirm::confirm;
-use crate::cli::terminal::output::Output;
+use crate::cli::terminal::confirm::{confirm, warn_and_ask};
+use crate::cli::terminal::output::{Output, note};
 
 /// The arguments of `ottla backup`.
 #[derive(Debug, clap::Args)]
@@ -63,7 +63,7 @@ struct Target {
 /// The arguments of `ottla backup release`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "A point is kept if it has records that the cluster lacks: after a loss, a takeover, or the restore of an older point.
+    after_help = "A point is kept if it has records that the cluster lacks, or that the bucket's former owner has evicted.
 
 Example:
     ottla backup release 1440"
@@ -84,7 +84,7 @@ struct Release {
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "After a takeover, the cluster uploads all records on its disks. A cluster that has written to the bucket until then stops
-doing so. Its newest point is kept, and its older ones expire as usual.
+doing so. Its newest point is kept, and its older ones expire by this cluster's retention.
 
 Examples:
     ottla backup attach
@@ -94,6 +94,10 @@ struct Attach {
     /// Also if the bucket is a new one, was changed, or belongs to another cluster
     #[arg(long)]
     take_over: bool,
+
+    /// Do not ask for confirmation if the bucket's owner seems to be running
+    #[arg(short, long)]
+    yes: bool,
 
     #[command(flatten)]
     target: Target,
@@ -113,11 +117,27 @@ pub(super) fn run(backup: Backup) -> anyhow::Result<()> {
             }
             target.change(&format!("released point {point}"), async |admin| admin.release_restore_point(point).await)
         }
-        Action::Attach(Attach { take_over, target }) => {
-            target.change("attached the cluster to its bucket", async |admin| admin.attach_backup(take_over).await)
+        Action::Attach(attach) => attach.run(),
+        Action::Detach(target) => {
+            target.change("detached the cluster from its bucket", Admin::detach_backup)?;
+            note("until `ottla backup attach`, no restore points are written, and tiered topics evict nothing");
+            Ok(())
         }
-        Action::Detach(target) => target.change("detached the cluster from its bucket", Admin::detach_backup),
         Action::CancelRestore(target) => target.change("cancelled the restore", Admin::cancel_restore),
+    }
+}
+
+impl Attach {
+    fn run(&self) -> anyhow::Result<()> {
+        if self.take_over {
+            self.target.connect.run(async |admin| {
+                // Brokers of an earlier release do not know this call. The takeover itself reports any other failure.
+                let warnings = admin.plan_takeover().await.unwrap_or_default();
+                warnings.iter().try_for_each(|warning| warn_and_ask(warning, self.yes))
+            })?;
+        }
+        self.target
+            .change("attached the cluster to its bucket", async |admin| admin.attach_backup(self.take_over).await)
     }
 }
 

@@ -13,6 +13,7 @@ use crate::cli::terminal::table::Table;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "A partial point lacks the newest records of some partitions. SIZE is that of one replica; points share their objects.
+CLUSTER has written the point: `ottla cluster describe` shows the id of this one.
 
 Examples:
     ottla backup list
@@ -56,7 +57,7 @@ pub(super) struct Verify {
 pub(super) fn list(List { until, limit, all, target }: &List) -> anyhow::Result<()> {
     target.connect.run(async |admin| {
         let listed = admin.list_restore_points(*until, if *all { usize::MAX } else { *limit }).await?;
-        let mut table = Table::new(["point", "time", "state", "topics", "partitions", "size"]);
+        let mut table = Table::new(["point", "time", "state", "topics", "partitions", "size", "cluster"]);
         for it in &listed.points {
             let time = time::format(Timestamp(it.timestamp));
             table.row([
@@ -66,6 +67,7 @@ pub(super) fn list(List { until, limit, all, target }: &List) -> anyhow::Result<
                 it.topics.to_string(),
                 it.partitions.to_string(),
                 size(it.bytes),
+                it.cluster_id.clone(),
             ]);
         }
         target.output.show(&listed.points, &table)?;

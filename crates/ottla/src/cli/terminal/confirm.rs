@@ -14,10 +14,14 @@ pub(in crate::cli) fn confirm(warning: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Warns of `hazard` if `topic` is internal, and asks on a terminal unless `yes`. A script only gets the warning.
+/// Warns of `hazard` if `topic` is internal.
 pub(in crate::cli) fn confirm_hazard(topic: &str, hazard: Hazard, yes: bool) -> anyhow::Result<()> {
-    let Some(consequence) = hazard.consequence(topic) else { return Ok(()) };
-    note(format_args!("warning: {consequence}"));
+    hazard.consequence(topic).map_or(Ok(()), |consequence| warn_and_ask(&consequence, yes))
+}
+
+/// Shows `warning`, and asks on a terminal unless `yes`. A script only gets the warning.
+pub(in crate::cli) fn warn_and_ask(warning: &str, yes: bool) -> anyhow::Result<()> {
+    note(format_args!("warning: {warning}"));
     ensure!(yes || !can_ask() || ask("Continue?")?, "nothing was changed");
     Ok(())
 }

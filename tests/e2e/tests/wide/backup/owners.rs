@@ -1,0 +1,138 @@
+//! A bucket has one owner: a copy never changes its original, and the owner can free its space.
+
+use anyhow::Result;
+use testkit::{Tmpfs, wait};
+
+use super::tiering::{launcher, node_with_events, offsets};
+use super::{failure, json, node_with, ottla, output, records};
+
+#[test]
+fn a_staging_copy_erases_nothing_and_production_takes_its_bucket_back() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let (mut production, before) = node_with_events(bucket.path())?;
+    ottla(&production.bootstrap(), "config alter --cluster --set backup.interval.ms=3600000", "");
+    let last = json(&production.bootstrap(), "backup now");
+
+    let staging = launcher(bucket.path()).start()?;
+    let copy = &staging.bootstrap();
+    assert!(output(copy, "cluster restore --yes").contains("--drill"));
+    ottla(copy, "cluster resume-deletion --yes", "");
+    ottla(copy, "topic delete events --yes", "");
+    ottla(copy, "config alter --cluster --set backup.retention.ms=0", "");
+    wait::until("only its own last two points and the kept one are left", || {
+        ottla(copy, "backup now", "");
+        (ottla(copy, "backup list", "").lines().skip(1).count() == 3).then_some(())
+    });
+    let writer = last["cluster_id"].as_str().expect("a point has a writer");
+    assert!(ottla(copy, "backup list", "").lines().any(|line| line.contains("kept") && line.contains(writer)));
+
+    production.stop()?;
+    production.start()?;
+    let broker = &production.bootstrap();
+    assert!(failure(broker, "backup now").contains("evicts nothing"));
+    assert!(output(broker, "backup attach --take-over").contains("If it still runs"));
+    ottla(broker, "backup verify", "");
+    assert_eq!(records(broker, "events", "%o %T %s"), before);
+    Ok(())
+}
+
+#[test]
+fn a_cluster_that_has_lost_its_bucket_evicts_nothing_until_it_has_it_back() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let (production, _) = node_with_events(bucket.path())?;
+    let broker = &production.bootstrap();
+    // A large record gets a chunk at once, so the point has all that an eviction needs.
+    ottla(broker, "topic alter events --set local.retention.ms=3600000000", "");
+    ottla(broker, "produce events", &"x".repeat(4000));
+    ottla(broker, "backup now", "");
+
+    let staging = launcher(bucket.path()).start()?;
+    ottla(&staging.bootstrap(), "cluster restore --yes", "");
+    assert!(failure(broker, "backup now").contains("another cluster"));
+    ottla(broker, "topic alter events --set local.retention.ms=1", "");
+    let later = json(&staging.bootstrap(), "backup now")["number"].as_u64().expect("a number") + 5;
+    let newest = || json(&staging.bootstrap(), "backup list")[0]["number"].as_u64();
+    wait::until("many passes of the eviction have gone by", || (newest() >= Some(later)).then_some(()));
+    assert_eq!(offsets(broker, "events"), [0, 330, 331]);
+
+    ottla(broker, "backup attach --take-over --yes", "");
+    wait::until("it evicts again", || (offsets(broker, "events") == [0, 331, 331]).then_some(()));
+    Ok(())
+}
+
+#[test]
+fn a_cluster_with_a_read_only_bucket_restores_it_and_cannot_take_it_over() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let (production, before) = node_with_events(bucket.path())?;
+
+    let staging = launcher(bucket.path()).setting("bucket.read.only", true).start()?;
+    let copy = &staging.bootstrap();
+    ottla(copy, "cluster restore --yes", "");
+    assert_eq!(records(copy, "events", "%o %T %s"), before);
+    for command in ["backup now", "backup attach --take-over"] {
+        assert!(failure(copy, command).contains("bucket.read.only"));
+    }
+
+    ottla(copy, "backup status", "");
+    ottla(&production.bootstrap(), "backup now", "");
+    Ok(())
+}
+
+#[test]
+fn a_new_node_that_has_written_to_a_mistyped_bucket_is_advised_to_restore() -> Result<()> {
+    let buckets = tempfile::tempdir()?;
+    let lost = node_with(&buckets.path().join("real"));
+    ottla(&lost.bootstrap(), "produce orders", "first");
+    ottla(&lost.bootstrap(), "backup now", "");
+    drop(lost);
+
+    let mut node = node_with(&buckets.path().join("named"));
+    (0..5).for_each(|_| drop(ottla(&node.bootstrap(), "backup now", "")));
+    node.stop()?;
+    crate::manual::run(buckets.path(), &[], "mv named mistyped && mv real named").expect("the buckets are swapped");
+    node.start()?;
+
+    let broker = &node.bootstrap();
+    let advice = failure(broker, "backup now");
+    assert!(advice.contains("cluster restore") && !advice.contains("--take-over"), "{advice}");
+    ottla(broker, "cluster restore --yes", "");
+    assert_eq!(records(broker, "orders", "%o %s"), ["0 first"]);
+    Ok(())
+}
+
+#[test]
+fn a_shorter_retention_frees_a_bucket_that_takes_no_object() -> Result<()> {
+    let disk = Tmpfs::mount(4)?;
+    let node = node_with(&disk.path().join("bucket"));
+    let broker = &node.bootstrap();
+    ottla(broker, "produce old", &"a record of the old topic\n".repeat(20_000));
+    ottla(broker, "backup now", "");
+    ottla(broker, "topic delete old --yes", "");
+    ottla(broker, "produce orders", "first");
+    ottla(broker, "backup now", "");
+
+    disk.fill()?;
+    ottla(broker, "produce orders", "second");
+    assert!(failure(broker, "backup now").contains("backup.retention.ms"));
+
+    ottla(broker, "config alter --cluster --set backup.retention.ms=0", "");
+    let back_up = || crate::manual::run(disk.path(), &[], &format!("ottla backup now -b {broker}")).ok();
+    wait::until("the backup goes on", back_up);
+    ottla(broker, "backup verify", "");
+    ottla(broker, "topic restore orders --as copy", "");
+    assert_eq!(records(broker, "copy", "%o %s"), ["0 first", "1 second"]);
+    Ok(())
+}
+
+#[test]
+fn a_detached_backup_is_a_problem_until_it_is_attached() {
+    let bucket = tempfile::tempdir().expect("a temporary directory");
+    let node = node_with(bucket.path());
+    let broker = &node.bootstrap();
+    ottla(broker, "backup now", "");
+
+    ottla(broker, "backup detach", "");
+    assert!(failure(broker, "backup status").contains("`ottla backup attach`"));
+    ottla(broker, "backup attach", "");
+    ottla(broker, "backup status", "");
+}

@@ -1,5 +1,5 @@
 //! [`SimStore`]: an object store that is slow, hangs, fails, reports false failures, and carries out requests after their callers have
-//! timed out or crashed.
+//! timed out or crashed. For seconds at a time it also throttles, has a slow link, denies deletions or is full.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use ottla_backup::store::{Store, StoreError, Visit};
+use ottla_backup::store::{Store, StoreError, Visit, report_progress};
 use ottla_base::{Entropy as _, SeededEntropy};
 use ottla_net::{TaskScope, timer};
 use parking_lot::Mutex;
@@ -33,7 +33,27 @@ pub(crate) struct SimStore {
     pub(crate) is_faulty: AtomicBool,
     /// False while a write is a violation.
     pub(crate) may_write: AtomicBool,
+    /// The current spell, and its end.
+    spell: Mutex<Option<(Spell, timer::Instant)>>,
+    /// Carries one packet at a time, in the order of their arrival.
+    link: tokio::sync::Mutex<()>,
 }
+
+/// A state of the store that lasts for a while, and ends with the faults at the latest.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Spell {
+    Calm,
+    /// Nine of ten requests are rejected.
+    Throttles,
+    /// Uploads and downloads share this many bytes a second.
+    SlowLink(usize),
+    DeniesDeletions,
+    /// The bucket takes this many bytes, so only a deletion makes room.
+    Full(usize),
+}
+
+/// The time for which a packet takes a slow link.
+const PACKET_TIME: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Default)]
 struct Bucket {
@@ -42,12 +62,29 @@ struct Bucket {
     created_at: BTreeMap<String, Duration>,
 }
 
+impl Bucket {
+    fn bytes(&self) -> usize {
+        self.objects.values().map(Bytes::len).sum()
+    }
+}
+
 impl SimStore {
     /// An empty bucket.
     pub(crate) fn new(journal: &Journal, entropy: SeededEntropy, latency_ms_max: u64) -> SimStore {
         let scope = TaskScope::new("store", Handle::current(), Arc::new(entropy.fork()));
-        let (bucket, hangs_until, is_faulty, may_write) = Default::default();
-        SimStore { bucket, journal: journal.clone(), entropy, scope, latency_ms_max, hangs_until, is_faulty, may_write }
+        let (bucket, hangs_until, is_faulty, may_write, spell, link) = Default::default();
+        SimStore {
+            bucket,
+            journal: journal.clone(),
+            entropy,
+            scope,
+            latency_ms_max,
+            hangs_until,
+            is_faulty,
+            may_write,
+            spell,
+            link,
+        }
     }
 
     /// Another cluster's access to the same bucket.
@@ -89,6 +126,45 @@ impl SimStore {
         }
     }
 
+    fn spell(&self) -> Spell {
+        let mut current = self.spell.lock();
+        if !self.is_faulty.load(Ordering::Relaxed) {
+            *current = None;
+            return Spell::Calm;
+        }
+        if let Some((spell, until)) = *current
+            && timer::now() < until
+        {
+            return spell;
+        }
+
+        let spell = match self.entropy.below(10) {
+            0 => Spell::Throttles,
+            1 => Spell::SlowLink(one_of(&self.entropy, &[200, 4000, 64_000])),
+            2 => Spell::DeniesDeletions,
+            3 => Spell::Full(self.bucket.lock().bytes()),
+            _ => Spell::Calm,
+        };
+        // The longest outlasts a request's time without progress.
+        let duration = Duration::from_secs(one_of(&self.entropy, &[1, 1, 2, 2, 4, 4, 8, 20]));
+        self.journal.trace(format_args!("store: {spell:?} for {duration:?}"));
+        *current = Some((spell, timer::now() + duration));
+        spell
+    }
+
+    /// Waits until the link has carried `bytes`.
+    async fn transfer(&self, mut bytes: usize) {
+        while bytes > 0 {
+            let _turn = self.link.lock().await;
+            let Spell::SlowLink(bytes_per_second) = self.spell() else { return };
+
+            let packet_bytes = bytes.min(bytes_per_second * PACKET_TIME.as_millis() as usize / 1000);
+            timer::sleep(Duration::from_secs(packet_bytes as u64) / bytes_per_second as u32).await;
+            bytes -= packet_bytes;
+            report_progress();
+        }
+    }
+
     async fn serve<T: Send + 'static>(
         &self,
         effect: impl FnOnce(&mut Bucket) -> Result<T, StoreError> + Send + 'static,
@@ -100,7 +176,8 @@ impl SimStore {
             Duration::from_millis(self.entropy.below(ms_max + 1))
         };
         let (there, back, is_rejected, is_lost) = (delay(), delay(), strikes(20), strikes(20));
-        if is_rejected {
+        let is_throttled = self.spell() == Spell::Throttles && !self.entropy.one_in(10);
+        if is_rejected || is_throttled {
             return Err(StoreError::Failed("503 Slow Down".to_owned()));
         }
 
@@ -129,12 +206,19 @@ impl Store for SimStore {
     async fn create(&self, key: &str, parts: Vec<Bytes>) -> Result<(), StoreError> {
         self.check_write(format_args!("PUT {key}"));
         let (key, journal) = (key.to_owned(), self.journal.clone());
+        let bytes = Bytes::from(parts.concat());
+        self.transfer(bytes.len()).await;
+
+        let spell = self.spell();
         self.serve(move |bucket| {
+            if matches!(spell, Spell::Full(capacity) if bucket.bytes() + bytes.len() > capacity) {
+                return Err(StoreError::Full("507 Insufficient Storage".to_owned()));
+            }
             if bucket.objects.contains_key(&key) {
                 return Err(StoreError::Exists);
             }
             bucket.created_at.entry(key.clone()).or_insert(journal.elapsed());
-            bucket.objects.insert(key, parts.concat().into());
+            bucket.objects.insert(key, bytes);
             Ok(())
         })
         .await
@@ -144,7 +228,10 @@ impl Store for SimStore {
         let key = key.to_owned();
         let bytes = self.serve(move |bucket| bucket.objects.get(&key).cloned().ok_or(StoreError::NotFound)).await?;
         let Range { start, end } = range.unwrap_or(0..u64::MAX);
-        Ok(bytes.slice(bytes.len().min(start as usize)..bytes.len().min(end as usize)))
+        let bytes = bytes.slice(bytes.len().min(start as usize)..bytes.len().min(end as usize));
+
+        self.transfer(bytes.len()).await;
+        Ok(bytes)
     }
 
     async fn list(&self, directory: &str, after: Option<&str>, visit: &mut Visit<'_>) -> Result<(), StoreError> {
@@ -159,6 +246,10 @@ impl Store for SimStore {
 
     async fn delete(&self, keys: &[String]) -> Result<(), StoreError> {
         self.check_write(format_args!("DELETE {keys:?}"));
+        if self.spell() == Spell::DeniesDeletions {
+            return Err(StoreError::Denied("access is denied (AccessDenied)".to_owned()));
+        }
+
         let keys = keys.to_vec();
         self.serve(move |bucket| {
             bucket.objects.retain(|key, _| !keys.contains(key));

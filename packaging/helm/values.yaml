@@ -80,6 +80,8 @@ redis:
 backup:
   # Such as s3://logs/prod.
   bucket: ""
+  # Has a new installation restore the bucket's newest point. Pods are not ready until then. It has no effect on existing volumes.
+  restore: false
   # A Secret whose keys are the store's variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
   existingSecret: ""
 

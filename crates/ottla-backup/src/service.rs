@@ -13,7 +13,7 @@ use ottla_replica::RemoteLogs;
 
 use crate::context::{Context, Parts};
 use crate::status::{self, BackupMetrics};
-use crate::{calls, dispatch, jobs, points, restore, tier};
+use crate::{calls, dispatch, first_start, jobs, points, restore, tier};
 
 /// The time that aborted tasks get to be dropped.
 const STOP_MAX: Duration = Duration::from_secs(2);
@@ -31,6 +31,7 @@ enum Duty {
     MakePoints,
     KeepTiers,
     ConfirmLogStarts,
+    BeginRestore,
     Download(Uuid),
     FinishRestore(Uuid),
     /// Discards what other restores than this one have left.
@@ -53,6 +54,13 @@ impl Backups {
     pub async fn stop(&self) {
         self.context.parts.scope.abort();
         let _ = timer::timeout(STOP_MAX, self.context.parts.scope.ended()).await;
+    }
+
+    /// Resolves with the cause if a new cluster cannot begin the restore that it awaits.
+    pub async fn failed(&self) -> String {
+        let mut failure = self.context.restore.lock().first_failure.subscribe();
+        let cause = failure.wait_for(Option::is_some).await.expect("the context holds the sender");
+        cause.clone().unwrap_or_default()
     }
 
     /// The metrics; `None` if the cluster has no backup.
@@ -81,13 +89,18 @@ impl BackupService for Backups {
 async fn follow_metadata(context: Arc<Context>) {
     let (mut images, mut running) = (context.parts.cluster.published().clone(), BTreeMap::new());
     loop {
-        let (backup, is_coordinator) = (images.get().backup.clone(), context.is_coordinator());
+        let image = images.get();
+        let backup = &image.backup;
+        let is_coordinator = context.is_coordinator();
         let mut duties = BTreeMap::<Duty, BoxFuture<'static, ()>>::new();
         duties.insert(
             Duty::CleanUp(backup.restore.as_ref().map(|it| it.id)),
             Box::pin(restore::clean_up(context.clone())),
         );
-        if is_coordinator && !backup.is_detached {
+        if first_start::is_due(&image) {
+            duties.insert(Duty::BeginRestore, Box::pin(first_start::run(context.clone())));
+        }
+        if is_coordinator && !image.awaits_restore() && !context.is_detached() {
             duties.insert(Duty::MakePoints, Box::pin(points::run(context.clone())));
         }
         if context.tiering().is_enabled || images.get().topics.iter().any(|topic| topic.is_tiered()) {

@@ -9,6 +9,7 @@ use ottla_resp::{CommandMemory, Counts, RespService};
 use crate::Environment;
 use crate::lifecycle::NodeContext;
 use crate::listeners::{BoundSocket, Listeners, bind_endpoints};
+use crate::restore_gate::guard_listener;
 use crate::security::Security;
 
 /// The RESP listeners of a node, of which it may have none. Clones share them.
@@ -48,6 +49,7 @@ impl RedisListeners {
                 counts.clone(),
                 memory.clone(),
             );
+            let socket = socket.wrapped(|listener| guard_listener(listener, broker.cluster.published()));
             socket.serve_raw(Arc::new(service), &listeners.acceptor, &listeners.connections);
         }
         Ok(RedisListeners { addresses, counts })

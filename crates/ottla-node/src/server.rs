@@ -18,6 +18,7 @@ use crate::listeners::Listeners;
 use crate::logs::Storage;
 use crate::quorum::Quorum;
 use crate::replication::ReplicationService;
+use crate::restore_gate::RestoreGate;
 use crate::security::Security;
 
 /// The cluster as the request handlers see it.
@@ -81,7 +82,7 @@ pub(crate) fn start(
 
 /// The service of the client listeners: SASL, then the requests of other nodes and of clients.
 pub(crate) fn service(broker: &Arc<Broker>, security: &Security, quorum: &Quorum) -> Arc<dyn Service> {
-    let dispatcher = Arc::new(Dispatcher::new(broker.clone()));
+    let dispatcher = RestoreGate::guard(Arc::new(Dispatcher::new(broker.clone())), broker.cluster.published());
     let service: Arc<dyn Service> = match &quorum.peers {
         Some(peers) => Arc::new(PeerService::new(peers.node.clone(), security.authorizer.clone()).beside(dispatcher)),
         None => dispatcher,

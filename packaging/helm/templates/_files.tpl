@@ -61,6 +61,12 @@ log.dirs=/var/lib/kafka/data/log
 {{- with (.Values.backup).bucket }}
 bucket.url={{ . }}
 {{- end }}
+{{- if (.Values.backup).restore }}
+bucket.restore=true
+{{- end }}
+{{- if (.Values.backup).existingSecret }}
+bucket.credentials.directory=/etc/ottla-bucket
+{{- end }}
 {{ include "ottla.providers" . }}
 {{- if .Values.tls.existingSecret }}
 ssl.certificate.location=/etc/kafka/secrets/tls.crt

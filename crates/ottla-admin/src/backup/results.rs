@@ -33,6 +33,9 @@ pub struct BackupStatus {
     /// The size of the records that are only in the bucket, if the cluster has tiered storage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tiered_bytes: Option<u64>,
+    /// The last restore that has given way to producers, with the causes in its `delays`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cancelled_restore: Option<RestoreProgress>,
     /// The ids of the last finished restores.
     pub finished_restores: Vec<String>,
 }
@@ -131,6 +134,9 @@ pub struct RestorePlan {
     pub id: String,
     /// True if the same restore was running already.
     pub resumed: bool,
+    /// True if a cluster is restored without taking the bucket over.
+    #[serde(default)]
+    pub drill: bool,
     /// The point.
     pub point: RestorePoint,
     /// The names that the topics get.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use jiff::SignedDuration;
 use jiff::civil::{self, DateTime, Time};
 use jiff::fmt::temporal::Pieces;
+use jiff::tz::{Offset, TimeZone};
 use ottla_base::Timestamp;
 use ottla_settings::parse_span;
 
@@ -55,6 +56,16 @@ pub fn format(timestamp: Timestamp) -> String {
     utc(timestamp).map_or_else(|| format!("@{}", timestamp.0), |time| format!("{time:.3}Z"))
 }
 
+/// Writes `timestamp` in the zone of `TZ` or /etc/localtime, in a form that [`parse`] reads. `None` if that is the same as UTC.
+pub fn format_local(timestamp: Timestamp) -> Option<String> {
+    format_in(timestamp, TimeZone::try_system().ok()?)
+}
+
+fn format_in(timestamp: Timestamp, zone: TimeZone) -> Option<String> {
+    let local = jiff::Timestamp::from_millisecond(timestamp.0).ok()?.to_zoned_datetime(zone);
+    (local.offset() != Offset::UTC).then(|| local.strftime("%F %T %:z").to_string())
+}
+
 fn utc(timestamp: Timestamp) -> Option<DateTime> {
     EPOCH.checked_add(SignedDuration::from_millis(timestamp.0)).ok()
 }
@@ -99,6 +110,18 @@ mod tests {
         check("2001-09-09t01:46:40.1239999999z", 1_000_000_000_123);
         check("2001-09-09 03:46:40 +0200", 1_000_000_000_000);
         check("2024-12-31", 1_735_603_200_000);
+    }
+
+    #[test]
+    fn a_local_time_has_its_offset() {
+        for (zone, expected) in [
+            (TimeZone::posix("CET-1").unwrap(), Some("2001-09-09 02:46:40 +01:00")),
+            (TimeZone::get("America/New_York").unwrap(), Some("2001-09-08 21:46:40 -04:00")),
+            (TimeZone::UTC, None),
+        ] {
+            assert_eq!(format_in(NOW, zone).as_deref(), expected);
+            expected.inspect(|text| check(text, NOW.0));
+        }
     }
 
     #[test]

@@ -35,6 +35,7 @@ pub async fn create_topic(creator: &TopicCreator, settings: &BrokerSettings, nam
     match creator.create(request, WAIT_MAX).await?.pop() {
         // Another request has created the topic meanwhile.
         Some(Ok(_) | Err(Error::TopicExists { .. })) | None => Ok(()),
+        Some(Err(error @ Error::Restoring)) => Err(error.into()),
         Some(Err(error)) => {
             tracing::error!(
                 code = "internal-topic-creation-failed",

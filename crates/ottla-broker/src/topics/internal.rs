@@ -19,6 +19,11 @@ pub fn is_internal(topic: &str) -> bool {
     matches!(topic, CONSUMER_OFFSETS | TRANSACTION_STATE | QUEUE_STATE | REGISTRY_TOPIC | "__share_group_state")
 }
 
+/// Returns true if the topic only has the state of groups, producers or workers, which clients cause by connecting.
+pub fn is_client_state(topic: &str) -> bool {
+    matches!(topic, CONSUMER_OFFSETS | TRANSACTION_STATE | QUEUE_STATE)
+}
+
 /// Returns true for a topic that has the registry's name, but that a user created with an older version. It stays an
 /// ordinary topic.
 pub fn is_users(image: &Image, topic: &str) -> bool {

@@ -45,6 +45,9 @@ impl Readiness {
         if self.was_ready.load(Ordering::Relaxed) {
             return None;
         }
+        if image.awaits_restore() {
+            return Some("the cluster is being restored: see `ottla backup status`".to_owned());
+        }
         let own = image.controllers.get(&node_id).filter(|own| Some(own.incarnation) == self.controller);
         if self.controller.is_some() && own.is_none_or(|own| own.is_vote_due()) {
             return Some("the controller is catching up with the metadata quorum".to_owned());

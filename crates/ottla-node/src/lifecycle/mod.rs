@@ -30,6 +30,7 @@ use crate::quorum::{MetadataCheckpoints, Quorum};
 use crate::reconcile::Reconciler;
 use crate::redis::RedisListeners;
 use crate::replication::ReplicationService;
+use crate::restore_gate;
 
 pub(crate) use context::NodeContext;
 pub use environment::Environment;
@@ -57,7 +58,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts a node. When this returns, clients are served. All of the node's tasks run in one scope, so that a start that fails, or whose
+    /// Starts a node. When this returns, clients are served, unless they wait for a [restore](Node::restored). All of the node's tasks run in one scope, so that a start that fails, or whose
     /// future is dropped, leaves none behind.
     pub fn start(environment: Environment, loaded: Configuration) -> LocalBoxFuture<'static, anyhow::Result<Node>> {
         // A future is compiled in the crate that polls it. Without the box, each crate that starts a node would compile its tasks.
@@ -91,6 +92,15 @@ impl Node {
         self.quorum.submissions.clone()
     }
 
+    /// Resolves when the cluster does not await a restore (`bucket.restore`), or no longer.
+    pub async fn restored(&self) {
+        let published = &self.reconciler.published;
+        if published.get().awaits_restore() {
+            restore_gate::restored(published.clone()).await;
+            tracing::info!("clients no longer wait for the restore; `ottla cluster describe` shows what is left to do");
+        }
+    }
+
     /// Resolves with the cause when the node has failed and must stop.
     pub async fn failed(&self) -> anyhow::Error {
         tokio::select! {
@@ -98,6 +108,10 @@ impl Node {
             failure = self.quorum.failed() => failure,
             failure = self.storage.failed() => failure,
             Some(failure) = OptionFuture::from(self.broker.as_ref().map(BrokerRole::failed)) => failure,
+            Some(cause) = OptionFuture::from(self.backup.as_deref().map(Backups::failed)) => anyhow::anyhow!(
+                "cannot restore the cluster: {cause}. Start again once that is corrected, or without --restore to get an empty cluster, \
+                 in which `ottla cluster restore` can choose another point"
+            ),
         }
     }
 

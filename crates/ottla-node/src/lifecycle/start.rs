@@ -27,7 +27,7 @@ use crate::redis::RedisListeners;
 use crate::registry::{self, RegistryListeners};
 use crate::replication::{IsrProposer, ReplicationService};
 use crate::security::{Security, credentials};
-use crate::{Environment, backup, balancer, coordinators, mirrors, server};
+use crate::{Environment, backup, balancer, coordinators, mirrors, restore_gate, server};
 
 /// Starts the units of a node.
 pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
@@ -51,6 +51,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     let registry_listeners = RegistryListeners::bind(&context).await?;
 
     // Join the cluster.
+    let is_restart = storage.directories.metadata().cluster_id().is_some();
     check_has_metadata(settings, &storage.directories)?;
     let quorum = Quorum::start(&context, &storage.directories, &security, incarnation).await;
     let quorum = quorum.map_err(|error| with_rebuild_remedy(settings, error))?;
@@ -61,8 +62,12 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
         quorum.report_restore(&context, storage.directories.metadata()).await?;
         quorum.compare_logs(&context, &storage.logs).await?;
         let (broker, reconciler) = if settings.node.process_roles.broker {
+            restore_gate::await_restore_if_new(&context, &quorum).await?;
             let (broker, reconciler) =
                 BrokerRole::start(&context, &quorum, &storage, &replication, &coordinators, &sockets).await?;
+            if is_restart {
+                restore_gate::give_up_if_unwanted(&context, &quorum, &reconciler.published).await?;
+            }
             (Some(broker), reconciler)
         } else {
             (None, Reconciler::start_without_broker(&context, &quorum, &storage, &coordinators))

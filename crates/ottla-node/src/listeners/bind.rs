@@ -21,6 +21,11 @@ pub(crate) struct BoundSocket {
 }
 
 impl BoundSocket {
+    /// The socket with the listener that `wrap` makes of its own.
+    pub(crate) fn wrapped(self, wrap: impl FnOnce(Box<dyn Listener>) -> Box<dyn Listener>) -> BoundSocket {
+        BoundSocket { listener: wrap(self.listener), ..self }
+    }
+
     /// Makes `acceptor` accept connections on the socket, in tasks of `scope`.
     pub(crate) fn serve(self, acceptor: &Acceptor, scope: &TaskScope) {
         acceptor.serve_through(self.policy, self.name, self.listener, scope);

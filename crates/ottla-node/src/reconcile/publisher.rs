@@ -28,7 +28,7 @@ use super::adoption::Adopted;
 use super::partition_config::balancing_rate;
 use super::removal::{Disposal, RemovedReplica};
 use super::replica_store::{Expected, ReplicaStore, no_space};
-use super::roles::{Roles, may_change_roles, only_reserves_schema_id};
+use super::roles::{Roles, may_change_roles, only_reserves_schema_id, seal};
 use crate::lifecycle::NodeContext;
 use crate::logs::{PlacementError, Recorded, Storage};
 use crate::quorum::Quorum;
@@ -132,6 +132,9 @@ impl MetadataPublisher {
         }
         if may_change_roles(&before, &image) {
             self.renew_roles(&image);
+        }
+        if before.backup.is_restoring_cluster() != image.backup.is_restoring_cluster() {
+            self.renew_seals(&image);
         }
         changes.created.iter().for_each(|topic| self.store.logs.make_way_for(&topic.name));
         let mut seen: BTreeSet<TopicId> = missing.iter().map(|(assigned, _)| assigned.topic.topic_id).collect();
@@ -353,6 +356,14 @@ impl MetadataPublisher {
                 if let Some(replica) = self.replica_of(&assigned) {
                     self.take_role(&replica, image, &assigned);
                 }
+            }
+        }
+    }
+
+    fn renew_seals(&self, image: &Image) {
+        for topic in image.topics.iter() {
+            for replica in self.assigned(topic).filter_map(|assigned| self.replica_of(&assigned)) {
+                seal(&replica, image, topic);
             }
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId, PartitionIndex, TopicPartition};
 use ottla_broker::Coordinators;
-use ottla_broker::topics::internal::is_internal_in;
+use ottla_broker::topics::internal::{is_client_state, is_internal_in};
 use ottla_metadata::{
     Broker, Defaults, Image, LeaderRecoveryState, Partition as PartitionImage, Topic, TopicState,
     accepts_unclean_losses, effective_min_isr,
@@ -42,6 +42,7 @@ impl Roles {
         let is_elected = is_unclean && partition.leader == Some(self.broker_id);
         let has_recovered = is_elected && self.recover(replica, topic, partition);
 
+        seal(replica, image, topic);
         set_markers(replica, topic);
         replica.set_recorded_start(topic.log_starts.get(&replica.topic_partition().partition).copied());
         replica.apply_role(&assignment, self.clock.now());
@@ -134,6 +135,11 @@ fn assignment(
         is_recovering: partition.recovery_state == LeaderRecoveryState::Recovering,
         writer,
     }
+}
+
+/// Keeps records out of `replica` while a restore is about to remove its topic.
+pub(super) fn seal(replica: &Partition, image: &Image, topic: &Topic) {
+    replica.set_sealed(image.is_sealed(topic) && !is_client_state(topic.name.as_str()));
 }
 
 /// Tells `replica` the offsets that promotions have taken in it.

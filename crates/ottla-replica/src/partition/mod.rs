@@ -149,7 +149,7 @@ impl Partition {
         durability: Durability,
     ) -> Arc<Partition> {
         let checkpointed_high_watermark = high_watermark;
-        let high_watermark = high_watermark.min(log.durable_offset()).max(log.log_start_offset());
+        let high_watermark = high_watermark.min(log.durable_offset()).max(log.local_start().offset());
         Arc::new_cyclic(|this| Partition {
             topic_partition,
             topic_id,
@@ -162,7 +162,7 @@ impl Partition {
             high_watermark: ArcSwap::from_pointee(OffsetWatch::new(high_watermark)),
             last_stable_offset: AtomicI64::new(log.last_stable_offset(high_watermark).0),
             oldest_transaction_ms: AtomicI64::new(i64::MAX),
-            checkpointed_log_start: AtomicI64::new(log.log_start_offset().max(log.checkpointed_log_start_max()).0),
+            checkpointed_log_start: AtomicI64::new(log.local_start().offset().max(log.checkpointed_log_start_max()).0),
             traffic: TrafficCounters::default(),
             unsynced: Unsynced::default(),
             queue: QueueState::default(),
@@ -176,6 +176,7 @@ impl Partition {
             state: Mutex::new(State {
                 log,
                 replica_role: ReplicaRole::None,
+                is_sealed: false,
                 is_switching: false,
                 source_log_start: Offset::ZERO,
                 confirmed_policy: None,
@@ -360,7 +361,7 @@ impl Partition {
         }
         let mut state = self.lock_for_append(may_block)?;
         self.leader_epoch()?;
-        let State { log, replica_role: ReplicaRole::Lead(leader), .. } = &mut *state else {
+        let State { log, replica_role: ReplicaRole::Lead(leader), is_sealed: false, .. } = &mut *state else {
             return Err(Error::NotLeader);
         };
         // A stale log start is replaced within moments, and the producer tries again.
@@ -541,7 +542,7 @@ impl Partition {
     /// Hides all records from `read_committed` until the next [`Partition::publish_progress`]. A truncation may remove the marker of a
     /// transaction that counted as ended, as all do after a restart, and its records would pass for committed.
     pub(crate) fn withdraw_last_stable_offset(&self) {
-        self.last_stable_offset.store(self.log().log_start_offset().0, Ordering::SeqCst);
+        self.last_stable_offset.store(self.log().local_start().offset().0, Ordering::SeqCst);
     }
 
     /// Takes the high watermark back to the log end offset if that is lower. Those who wait for it look at the partition again.

@@ -29,6 +29,8 @@ pub(crate) struct State {
     pub(crate) assigned_ack_level: AckLevel,
     /// The ack level in force, which is stricter while acks are about to become durable.
     pub(crate) ack_level: AckLevel,
+    /// See [`Partition::set_sealed`](crate::Partition::set_sealed).
+    pub(crate) is_sealed: bool,
     /// True while a copy in another directory takes the place of the log. Appends wait for the lock of the folder meanwhile.
     pub(crate) is_switching: bool,
     /// In a mirrored partition, the offset below which the source is known to have deleted its records.

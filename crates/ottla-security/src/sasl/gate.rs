@@ -182,6 +182,10 @@ impl Gate {
             offer.count(Event::Failed);
             context.fail(&connection, offer.mechanism, &refusal);
             timer::sleep_until(refuse_at).await;
+            // The restore may bring this user. Clients give up after a rejection, and retry after a lost connection.
+            if context.images.borrow().awaits_restore() {
+                return Reply::Close;
+            }
             let response = envelope.zip(failure(offer.mechanism, &refusal));
             response.map_or(Reply::Close, |(envelope, response)| Reply::Last(envelope.around(&response)))
         })))

@@ -21,6 +21,9 @@ pub(super) fn conflicts(broker: &BrokerSettings, values: Values<'_>) -> Vec<Conf
     let of_endpoint = bucket.endpoint.as_deref().filter(|endpoint| !is_address(endpoint));
     let of_endpoint = of_endpoint.map(|_| "expected https://HOST:PORT or http://HOST:PORT, without a user or a query");
 
-    let faults = [("bucket.url", of_url), ("bucket.endpoint", of_endpoint)];
+    let lacks_bucket = bucket.restores && bucket.url.is_empty() && broker.node.process_roles.broker;
+    let of_restore = lacks_bucket.then_some("there is nothing to restore from: add --bucket URL, or set bucket.url");
+
+    let faults = [("bucket.url", of_url), ("bucket.restore", of_restore), ("bucket.endpoint", of_endpoint)];
     faults.into_iter().filter_map(|(name, fault)| Some(values.conflict_within(name, fault?))).collect()
 }

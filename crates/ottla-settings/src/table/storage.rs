@@ -91,6 +91,9 @@ settings! {
         /// that returns on an older copy reports what it may lack.
         _ = Setting::string("recovered.start.counters").default("").dynamic_only().ours();
 
+        /// True from the first start of a cluster with `bucket.restore` until it has been restored. The cluster sets it.
+        _ = Setting::boolean("restore.awaited").default("false").dynamic_only().ours();
+
         /// Threads for work that is not urgent: cold reads, retention, deletion.
         _ = Setting::int("background.threads").default("10").at_least(1).cluster_wide()
             .without_effect("blocking work uses the threads of num.recovery.threads.per.data.dir");

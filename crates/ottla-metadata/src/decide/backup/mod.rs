@@ -6,17 +6,26 @@ mod log_starts;
 #[cfg(test)]
 mod tests;
 
-use ottla_base::{Offset, Timestamp, Uuid};
+use std::sync::Arc;
+
+use ottla_base::{Offset, Timestamp, TopicId, Uuid};
 use serde::{Deserialize, Serialize};
 
 pub use self::import::Import;
 pub use self::log_starts::{LogStartChange, LogStartMove};
 use super::cordons::is_cordoned;
+use super::recovery::cluster_setting;
 use super::{Context, Decide, Decision};
-use crate::{BACKUP_FEATURE, Backup, Image, Record, Restore, RestoreBroker, RestoreScope, RootId};
+use crate::{
+    BACKUP_FEATURE, Backup, ConfigRecord, ConfigResource, Image, Record, RemoveTopicRecord, Restore, RestoreBroker,
+    RestoreScope, RootId, Topic,
+};
 
 /// The most announced roots and finished restores that are remembered.
 const REMEMBERED_MAX: usize = 64;
+
+/// The setting of a new cluster whose clients wait for its restore.
+const RESTORE_AWAITED: &str = "restore.awaited";
 
 /// Changes the state of the backup. Each step may be repeated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,6 +56,17 @@ pub enum AlterBackup {
     FinishRestore(Import),
     /// Changes the log starts of tiered partitions. An outdated change is ignored.
     MoveLogStarts(Vec<LogStartMove>),
+    /// Has clients wait for a restore. It is ignored unless the cluster is new: no broker has registered yet.
+    AwaitRestore,
+    /// Ends that wait, unless the restore has begun.
+    ForgoRestore,
+    /// Removes topics that are in the way of a cluster's restore. Brokers have found them empty since that has begun.
+    RemoveEmptyTopics {
+        /// The restore, which keeps them empty only as long as it runs.
+        restore_id: Uuid,
+        /// The topics.
+        topics: Vec<TopicId>,
+    },
 }
 
 impl Decide for AlterBackup {
@@ -89,6 +109,20 @@ impl AlterBackup {
                 return Err("the cluster is being restored".to_owned());
             }
             AlterBackup::SetDetached(is_detached) => backup.is_detached = *is_detached,
+            AlterBackup::AwaitRestore => {
+                let image = context.image;
+                let is_new = image.brokers.is_empty() && image.topics.is_empty() && *backup == Backup::default();
+                records.extend((is_new && !image.awaits_restore()).then(|| cluster_setting(RESTORE_AWAITED, true)));
+            }
+            AlterBackup::ForgoRestore if backup.restore.is_some() => {}
+            AlterBackup::ForgoRestore => records.extend(end_of_wait(context.image)),
+            AlterBackup::RemoveEmptyTopics { restore_id, topics } => {
+                let restore = backup.restore.as_ref().filter(|restore| restore.id == *restore_id);
+                let in_the_way = context.image.topics_in_the_way(&restore.ok_or("the restore has ended")?.scope);
+                for topic in in_the_way.iter().filter(|topic| topics.contains(&topic.topic_id)) {
+                    records.push(Record::RemoveTopic(RemoveTopicRecord { topic_id: topic.topic_id }));
+                }
+            }
             AlterBackup::BeginRestore(restore) => begin_restore(context.image, backup, restore)?,
             AlterBackup::CancelRestore(id) if backup.restored.contains(id) => {
                 return Err("the restore has finished".to_owned());
@@ -100,6 +134,7 @@ impl AlterBackup {
                 let restore = restore.ok_or("the restore was cancelled")?;
                 context.image.check_restore_target(&restore.scope)?;
                 *records = import.records(context, &restore)?;
+                records.extend(end_of_wait(context.image));
                 remember(&mut backup.restored, restore.id);
                 if let RestoreScope::Cluster { is_drill, .. } = restore.scope {
                     backup.is_detached = is_drill;
@@ -117,7 +152,11 @@ fn begin_restore(image: &Image, backup: &mut Backup, restore: &Restore) -> Resul
     if backup.restore.is_some() {
         return Err("another restore is running".to_owned());
     }
-    image.check_restore_target(&restore.scope)?;
+    // Only brokers know if the topics in the way of a cluster are empty. A mirror would fill its own despite the restore.
+    let has_mirrors = image.topics_in_the_way(&restore.scope).iter().any(|topic| topic.mirror.is_some());
+    if has_mirrors || matches!(restore.scope, RestoreScope::Topic { .. }) {
+        image.check_restore_target(&restore.scope)?;
+    }
 
     let brokers = image.brokers_for_restore(&restore.scope)?;
     if brokers.len() < restore.brokers.len() {
@@ -128,6 +167,13 @@ fn begin_restore(image: &Image, backup: &mut Backup, restore: &Restore) -> Resul
     // Even if the restore is cancelled, the empty cluster must not become the newest point.
     backup.is_detached |= backup.is_restoring_cluster();
     Ok(())
+}
+
+/// The record that lets clients in, if they wait.
+fn end_of_wait(image: &Image) -> Option<Record> {
+    let record =
+        ConfigRecord { resource: ConfigResource::ClusterDefault, name: RESTORE_AWAITED.to_owned(), value: None };
+    image.cluster_setting(RESTORE_AWAITED).is_some().then_some(Record::Config(record))
 }
 
 fn remember<T: PartialEq>(last: &mut Vec<T>, item: T) {
@@ -144,6 +190,22 @@ impl Image {
             return Err("the backup needs a newer feature level: run `ottla cluster upgrade`".to_owned());
         }
         Ok(())
+    }
+
+    /// True while the clients of a new cluster wait for its restore, which may not have begun yet.
+    pub fn awaits_restore(&self) -> bool {
+        self.cluster_setting(RESTORE_AWAITED) == Some("true") && self.backup.restored.is_empty()
+    }
+
+    /// The topics that have to go before a cluster is restored. That of a single topic removes none.
+    pub fn topics_in_the_way(&self, scope: &RestoreScope) -> Vec<&Arc<Topic>> {
+        let RestoreScope::Cluster { audit_topic, .. } = scope else { return Vec::new() };
+        self.topics.iter().filter(|topic| Some(&topic.name) != audit_topic.as_ref()).collect()
+    }
+
+    /// True while `topic` must get no records, because the running restore is about to remove it.
+    pub fn is_sealed(&self, topic: &Topic) -> bool {
+        self.backup.is_restoring_cluster() && self.backup.reserves(&topic.name)
     }
 
     /// The brokers that a restore would use. That of a cluster needs all. Errors: a message for the operator.
@@ -176,15 +238,9 @@ impl Image {
                 let taken = self.topics.by_name(name.as_str()).map(|topic| &topic.name).or(self.topics.collision(name));
                 taken.map(|name| format!("topic {name} exists: restore under another name, with `--as NAME`"))
             }
-            RestoreScope::Cluster { audit_topic, .. } => {
-                let other = self.topics.iter().find(|topic| Some(&topic.name) != audit_topic.as_ref());
-                other.map(|topic| {
-                    format!(
-                        "the cluster has topics, such as {}: stop all clients and start the nodes on empty log directories, or \
-                         restore single topics with `ottla topic restore`",
-                        topic.name
-                    )
-                })
+            RestoreScope::Cluster { .. } => {
+                let topics = self.topics_in_the_way(scope);
+                topics.first().map(|topic| format!("the cluster has topics, such as {}", topic.name))
             }
         };
         obstacle.map_or(Ok(()), Err)

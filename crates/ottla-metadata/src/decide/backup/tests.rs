@@ -31,6 +31,7 @@ fn begin(scope: RestoreScope) -> AlterBackup {
         scope,
         brokers: Vec::new(),
         skipped: vec![ID],
+        shares_chunks: false,
     })
 }
 
@@ -86,7 +87,9 @@ fn a_smaller_cluster_gets_the_topics_with_deletion_paused_and_ids_skipped() {
 fn a_restore_replaces_nothing() {
     let mut cluster = original();
     let source = cluster.image.topics.by_name("t").unwrap().topic_id;
-    assert!(cluster.submit(&begin(WHOLE)).is_err());
+    cluster.submit(&begin(WHOLE)).unwrap();
+    assert!(cluster.submit(&finish(&Image::empty(), &cluster)).is_err());
+    cluster.submit(&AlterBackup::CancelRestore(ID)).unwrap();
     assert!(cluster.submit(&begin(RestoreScope::Topic { source, name: name("t") })).is_err());
 
     cluster.submit(&begin(RestoreScope::Topic { source, name: name("copy") })).unwrap();
@@ -95,6 +98,49 @@ fn a_restore_replaces_nothing() {
     cluster.submit(&finish(&cluster.image, &cluster)).unwrap();
     assert!(cluster.image.topics.by_id(TopicId(ID)).unwrap().deletion_paused_at().is_some());
     assert!(!cluster.image.is_deletion_paused());
+}
+
+#[test]
+fn empty_topics_are_removed_only_while_the_restore_seals_them() {
+    let saved = original().image;
+    let mut cluster = cluster_of(1);
+    cluster.create_on("early", &[0], &[]);
+    let topic = cluster.image.topics.by_name("early").unwrap().clone();
+    let remove = AlterBackup::RemoveEmptyTopics { restore_id: ID, topics: vec![topic.topic_id] };
+
+    cluster.submit(&begin(WHOLE)).unwrap();
+    cluster.submit(&AlterBackup::CancelRestore(ID)).unwrap();
+    assert!(!cluster.image.is_sealed(&topic));
+    assert!(cluster.submit(&remove).is_err());
+
+    cluster.submit(&begin(WHOLE)).unwrap();
+    assert!(cluster.image.is_sealed(&topic));
+    cluster.submit(&remove).unwrap();
+    cluster.submit(&remove).unwrap();
+    cluster.submit(&finish(&saved, &cluster)).unwrap();
+    assert_eq!(Vec::from_iter(cluster.image.topics.iter().map(|topic| topic.name.as_str())), ["t"]);
+}
+
+#[test]
+fn only_a_cluster_without_brokers_begins_to_await_a_restore() {
+    let mut formed = cluster_of(1);
+    formed.submit(&AlterBackup::AwaitRestore).unwrap();
+    assert!(!formed.image.awaits_restore());
+
+    let mut cluster = cluster_of(0);
+    cluster.submit(&AlterBackup::AwaitRestore).unwrap();
+    cluster.submit(&AlterBackup::ForgoRestore).unwrap();
+    assert!(!cluster.image.awaits_restore());
+
+    cluster.submit(&AlterBackup::AwaitRestore).unwrap();
+    cluster.start(0, 1, true);
+    cluster.submit(&begin(WHOLE)).unwrap();
+    cluster.submit(&AlterBackup::ForgoRestore).unwrap();
+    assert!(cluster.through_snapshot().awaits_restore());
+
+    cluster.submit(&finish(&original().image, &cluster)).unwrap();
+    cluster.submit(&AlterBackup::AwaitRestore).unwrap();
+    assert_eq!(cluster.image.cluster_setting(RESTORE_AWAITED), None);
 }
 
 #[test]
@@ -154,4 +200,26 @@ fn only_the_bucket_makes_a_topic_without_remote_storage_tiered() {
     assert_eq!(move_start(&mut cluster, LogStartChange::Advance(start(5, 0))), None);
     assert_eq!(move_start(&mut cluster, LogStartChange::Inherit(Offset(5))), Some(5));
     assert_eq!(move_start(&mut cluster, LogStartChange::Inherit(Offset(3))), Some(5));
+}
+
+#[test]
+fn a_restored_topic_is_tiered_only_if_it_shares_chunks() {
+    for shares_chunks in [false, true] {
+        let mut cluster = original();
+        let source = cluster.image.topics.by_name("t").unwrap().topic_id;
+        move_start(&mut cluster, LogStartChange::Inherit(Offset(5)));
+        let AlterBackup::BeginRestore(restore) = begin(RestoreScope::Topic { source, name: name("copy") }) else {
+            unreachable!()
+        };
+        cluster.submit(&AlterBackup::BeginRestore(Restore { shares_chunks, ..restore })).unwrap();
+
+        // A point has the log starts of its own instant.
+        let AlterBackup::FinishRestore(mut import) = finish(&cluster.image, &cluster) else { unreachable!() };
+        import.snapshot.clear();
+        encode_records(&cluster.image.snapshot(), &mut import.snapshot);
+        cluster.submit(&AlterBackup::FinishRestore(import)).unwrap();
+
+        let copy = cluster.image.topics.by_id(TopicId(ID)).unwrap();
+        assert_eq!(copy.log_starts.get(&PartitionIndex(0)).map(|it| it.offset), shares_chunks.then_some(Offset(5)));
+    }
 }

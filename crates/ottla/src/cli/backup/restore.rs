@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use ottla_admin::Admin;
 use ottla_admin::backup::{RestorePlan, RestoreProgress, RestoreRequest};
-use ottla_admin::text::{counted, size};
-use ottla_base::Timestamp;
+use ottla_admin::text::{counted, size, time};
+use ottla_base::{Clock as _, SystemClock, Timestamp};
 use ottla_net::timer;
 
 use super::{Target, named, parse_time};
@@ -27,7 +27,8 @@ const BAR_WIDTH: usize = 30;
 /// The arguments of `ottla cluster restore`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Start any number of nodes on empty log directories, with the --bucket of the backup, and keep clients away.
+    after_help = "Start any number of nodes on empty log directories, with the --bucket of the backup. Topics without records are
+replaced, but one record prevents the restore: `ottla start --restore` keeps clients waiting, and needs no command.
 The restore continues if this command or a node is interrupted: run the command again to follow it.
 
 Examples:
@@ -71,7 +72,7 @@ pub(in crate::cli) struct RestoreTopic {
 /// The arguments that both have.
 #[derive(Debug, clap::Args)]
 struct Options {
-    /// The last point up to this time, such as 2026-11-24T10:00:00Z, or 3h for three hours ago [default: the newest]
+    /// The last point up to this time, such as 2026-11-24T10:00:00Z, or 3h for three hours ago; UTC unless it has an offset [default: the newest]
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     at: Option<Timestamp>,
 
@@ -110,6 +111,8 @@ impl Options {
     fn run(&self, request: RestoreRequest, asks: bool) -> anyhow::Result<()> {
         let Options { at, point, allow_partial: allows_partial, skip_corrupt: skips_corrupt, dry_run, .. } = *self;
         let request = RestoreRequest { at, point, allows_partial, skips_corrupt, ..request };
+        request.check_time(SystemClock::new().wall()).map_err(anyhow::Error::msg)?;
+
         let Target { connect, output } = &self.target;
         connect.run(async |admin| {
             let plan = admin.plan_restore(&request).await?;
@@ -118,7 +121,7 @@ impl Options {
             if dry_run {
                 return output.show(&plan, &format_args!("would restore {subject}\n"));
             }
-            if asks && !plan.resumed {
+            if asks && !plan.resumed && !plan.drill {
                 confirm(&format!(
                     "this restores {subject}, and takes the bucket over: if the original cluster still runs, its backup ends \
                      (--drill avoids that)"
@@ -133,7 +136,9 @@ impl Options {
 
             follow(admin, &begun.id).await?;
             output.show(&begun, &format_args!("restored {subject}\n"))?;
-if skips_corrupt { note("`ottla cluster describe` shows the offsets of any records that were skipped"); }
+            if skips_corrupt {
+                note("`ottla cluster describe` shows the offsets of any records that were skipped");
+            }
             note("deletion is paused in the restored topics: check their retention, then run `ottla cluster resume-deletion`");
             Ok(())
         })
@@ -145,7 +150,9 @@ fn subject(request: &RestoreRequest, plan: &RestorePlan) -> String {
         Some(_) => format!("topic {}", plan.topics.concat()),
         None => counted(plan.topics.len(), "topic", "topics"),
     };
-    format!("{topics} ({}) from {}", size(plan.bytes), named(&plan.point))
+    let local = time::format_local(Timestamp(plan.point.timestamp));
+    let local = local.map(|local| format!(" ({local} local time)")).unwrap_or_default();
+    format!("{topics} ({}) from {}{local}", size(plan.bytes), named(&plan.point))
 }
 
 /// Shows the progress until the restore `id` has finished.
@@ -156,6 +163,13 @@ async fn follow(admin: &Admin, id: &str) -> anyhow::Result<()> {
         let status = admin.backup_status().await.context("the restore continues, but its progress is unknown")?;
         if status.finished_restores.iter().any(|finished| finished == id) {
             return Ok(admin.wait_for_restored_topics().await?);
+        }
+
+        if let Some(cancelled) = status.cancelled_restore.filter(|cancelled| cancelled.id == id) {
+            bail!(
+                "the restore has given way to producers, and its downloads are discarded: {}. Free or add disk space, and begin it again",
+                cancelled.delays.join("; ")
+            );
         }
 
         match status.restore.filter(|restore| restore.id == id) {

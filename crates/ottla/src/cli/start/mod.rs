@@ -41,6 +41,7 @@ const KILL_MAX: Duration = Duration::from_secs(2);
     ottla start --redis                  # also for Redis clients, on localhost:6379
     ottla start --registry               # with the schema registry, on localhost:8081
     ottla start --bucket s3://logs/prod  # with a continuous backup
+    ottla start --bucket URL --restore   # after the loss of all disks
     OTTLA_LOG=debug ottla start          # the log level: error, warn, info, debug, or per module: info,ottla_net=debug
     OTTLA_LOG_FORMAT=json ottla start    # one JSON object per line")]
 pub(super) struct Start {
@@ -58,6 +59,11 @@ pub(super) struct Start {
     /// bucket.url
     #[arg(long, value_name = "URL", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     bucket: Option<String>,
+
+    /// In a new cluster, restore the newest point in the bucket while clients wait; later starts ignore it; short for the setting
+    /// bucket.restore=true
+    #[arg(long)]
+    restore: bool,
 
     /// All disks were restored from a backup: pause deletion, and skip the ids that were issued since; short for the setting
     /// restored.from.backup=true
@@ -82,6 +88,9 @@ fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
     limits::follow_memory_limit();
     let mut overrides = start.mirror_sources.clone();
     overrides.extend(start.bucket.iter().map(|url| format!("bucket.url={url}")));
+    if start.restore {
+        overrides.push("bucket.restore=true".to_owned());
+    }
     if start.restored {
         overrides.push("restored.from.backup=true".to_owned());
     }
@@ -164,16 +173,21 @@ async fn run_node(environment: Environment, loaded: Configuration) -> anyhow::Re
         },
         started = &mut start => started?,
     };
-    readiness::notify();
-    // The first steps would not work with TLS or SASL, and their setting would turn both off.
-    if is_open {
-        screen::first_steps(node.addresses(), &other_listeners).iter().for_each(|step| tracing::info!("{step}"));
-    }
-    if let Some(address) = node.redis_addresses().first().filter(|_| is_open_for_redis) {
-        tracing::info!("{}", screen::first_redis_step(*address));
-    }
+    let serve = async {
+        node.restored().await;
+        readiness::notify();
+        // The first steps would not work with TLS or SASL, and their setting would turn both off.
+        if is_open {
+            screen::first_steps(node.addresses(), &other_listeners).iter().for_each(|step| tracing::info!("{step}"));
+        }
+        if let Some(address) = node.redis_addresses().first().filter(|_| is_open_for_redis) {
+            tracing::info!("{}", screen::first_redis_step(*address));
+        }
+        std::future::pending().await
+    };
     let failure = tokio::select! {
         biased;
+        never = serve => never,
         () = stop.received() => None,
         failure = node.failed() => Some(failure),
     };

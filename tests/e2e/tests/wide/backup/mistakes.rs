@@ -89,3 +89,35 @@ fn an_empty_cluster_is_told_to_restore_although_the_newest_point_is_corrupt() ->
     assert_eq!(records(broker, "orders", "%o %s"), ["0 first"]);
     Ok(())
 }
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "the test removes files of the bucket")]
+fn a_plan_names_the_point_that_the_operator_may_want_instead() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let node = node_with(bucket.path());
+    let [early, last] = ["first", "second"].map(|record| {
+        ottla(&node.bootstrap(), "produce orders", record);
+        json(&node.bootstrap(), "backup now")["number"].as_u64().expect("a number")
+    });
+    drop(node);
+
+    let attempt = node_with(bucket.path());
+    ottla(&attempt.bootstrap(), &format!("cluster restore --yes --point {early}"), "");
+    ottla(&attempt.bootstrap(), "backup now", "");
+    drop(attempt);
+
+    let node = node_with(bucket.path());
+    let warnings = json(&node.bootstrap(), "cluster restore --dry-run")["warnings"].to_string();
+    assert!(warnings.contains(&format!("--point {last} restores")) && warnings.contains("--drill"), "{warnings}");
+
+    // A copy of a bucket in use has roots without their objects.
+    for entry in std::fs::read_dir(bucket.path().join("data"))? {
+        let entry = entry?;
+        if entry.file_name().to_string_lossy().starts_with(&format!("{last:012}")) {
+            std::fs::remove_file(entry.path())?;
+        }
+    }
+    let rejection = failure(&node.bootstrap(), &format!("cluster restore --dry-run --point {last}"));
+    assert!(rejection.contains(&format!("--point {early}, which is the last whole one")), "{rejection}");
+    Ok(())
+}

@@ -2,11 +2,16 @@
 
 mod disaster;
 mod faults;
+mod first_start;
 mod manual;
 mod mistakes;
+mod owners;
+mod readers;
+mod released;
 mod takeovers;
 mod tiering;
 mod tiering_kafka;
+mod topic_restores;
 
 use std::path::Path;
 
@@ -37,6 +42,12 @@ fn ottla(bootstrap: &str, command: &str, input: &str) -> String {
 #[track_caller]
 fn json(bootstrap: &str, command: &str) -> Value {
     ottla(bootstrap, &format!("{command} --json"), "").parse().expect("JSON")
+}
+
+/// All output of a command that must succeed, with its warnings.
+#[track_caller]
+fn output(bootstrap: &str, command: &str) -> String {
+    crate::manual::run(Path::new("."), &[], &format!("ottla {command} -b {bootstrap} </dev/null")).expect(command)
 }
 
 /// All output of a command that must fail.

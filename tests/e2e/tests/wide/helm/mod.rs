@@ -131,9 +131,15 @@ fn the_chart_with_all_options_serves_authenticated_clients() {
         api.helm(&format!("upgrade events packaging/helm {ALL_OPTIONS} {node_ports}")).expect("the chart upgrades");
         assert_eq!(api.get("service/ottla-3-external")["spec"]["ports"][0]["nodePort"], 31003);
 
-        api.helm(&format!("upgrade events packaging/helm {ALL_OPTIONS} --set backup.bucket=s3://logs/prod"))
-            .expect("the chart upgrades");
-        assert!(api.get("configmap/ottla")["data"].to_string().contains(r"\nbucket.url=s3://logs/prod\n"));
+        api.helm(&format!(
+            "upgrade events packaging/helm {ALL_OPTIONS} --set backup.bucket=s3://logs/prod,backup.restore=true"
+        ))
+        .expect("the chart upgrades");
+        assert!(
+            api.get("configmap/ottla")["data"]
+                .to_string()
+                .contains(r"\nbucket.url=s3://logs/prod\nbucket.restore=true\n")
+        );
     });
 }
 

@@ -35,6 +35,15 @@ pub(crate) struct Span {
     blocks: Vec<(u64, Block)>,
 }
 
+/// The part that a chunk plays in an archive.
+#[derive(Clone, Copy)]
+struct ChunkUse {
+    /// The archive's partition. If a restored topic shares the chunk, its blocks name another one.
+    partition: PartitionKey,
+    /// The end of the records that count.
+    end: Offset,
+}
+
 impl Span {
     /// The number of spans that fit into the buffer.
     pub(crate) fn parallel_reads(context: &Context) -> usize {
@@ -114,7 +123,7 @@ pub(crate) async fn scan(
     wanted: BTreeMap<PartitionKey, Range<Offset>>,
     skipped: &[Uuid],
 ) -> Result<BoxStream<'static, Result<Blocks>>> {
-    // A chunk comes with the end of its records that count, and a pack without one.
+    // A chunk comes with its use, and a pack without one.
     let (mut objects, mut tails) = (Vec::new(), BTreeMap::new());
     for (key, offsets) in &wanted {
         let Some(archive) = contents.archives.get(key).filter(|it| it.offsets.end > offsets.start) else { continue };
@@ -125,7 +134,7 @@ pub(crate) async fn scan(
             }
         }
         let chunks = chunks.iter().chain(&archive.chunks).filter(|it| overlap(&it.offsets, offsets));
-        objects.extend(chunks.map(|it| (it.object, Some(it.offsets.end))));
+        objects.extend(chunks.map(|it| (it.object, Some(ChunkUse { partition: *key, end: it.offsets.end }))));
         tails.extend(
             archive.tail.as_ref().filter(|tail| tail.from < offsets.end).map(|tail| (*key, tail.roots.clone())),
         );
@@ -141,10 +150,15 @@ pub(crate) async fn scan(
             && end.map_or_else(is_in_tail, |end| block.offsets.start < end)
     });
     let (for_indexes, for_spans, parallel) = (context.clone(), context.clone(), Span::parallel_reads(context));
-    let spans_of = move |(object, end): (Object, Option<Offset>)| {
+    let spans_of = move |(object, chunk): (Object, Option<ChunkUse>)| {
         let (context, is_wanted) = (for_indexes.clone(), is_wanted.clone());
         for_indexes.start(async move {
-            let index = context.bucket()?.index(object).await?;
+            let mut index = context.bucket()?.index(object).await?;
+            if let Some(chunk) = chunk {
+                index.blocks.iter_mut().for_each(|block| block.partition = chunk.partition);
+            }
+
+            let end = chunk.map(|chunk| chunk.end);
             let spans = Span::all_of(object, index, |block| is_wanted(block, object, end));
             Ok(stream::iter(spans).map(move |span| Ok::<_, Error>((span, end.unwrap_or(Offset::MAX)))))
         })

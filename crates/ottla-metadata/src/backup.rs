@@ -9,7 +9,7 @@ use std::sync::Arc;
 use ottla_base::{BrokerId, DirectoryId, LeaderEpoch, ProducerId, Timestamp, TopicId, TopicName, Uuid};
 use serde::{Deserialize, Serialize};
 
-use crate::{ConfigRecord, ConfigResource, Image, Record, Topic};
+use crate::{BACKUP_FEATURE, ConfigRecord, ConfigResource, Image, Record, Topic};
 
 /// The state of the backup. [`Record::Backup`] stores all its fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -52,6 +52,9 @@ pub struct Restore {
     pub brokers: Vec<RestoreBroker>,
     /// The ids of the damaged objects that are left out.
     pub skipped: Vec<Uuid>,
+    /// True if a single tiered topic shares the chunks of its evicted records with the point. It needs [`Image::can_share_chunks`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shares_chunks: bool,
 }
 
 /// The part of a restore point that is restored.
@@ -146,7 +149,10 @@ impl Restore {
 
     /// True if the records that a tiered partition had evicted stay in the bucket. Any other restore does not inherit their objects.
     pub fn keeps_tiers(&self) -> bool {
-        matches!(self.scope, RestoreScope::Cluster { .. }) && self.skipped.is_empty()
+        match self.scope {
+            RestoreScope::Cluster { .. } => self.skipped.is_empty(),
+            RestoreScope::Topic { .. } => self.shares_chunks,
+        }
     }
 
     fn identity_of(&self, topic: &Topic) -> Option<(TopicName, TopicId)> {
@@ -195,6 +201,11 @@ impl IssuedIds {
 }
 
 impl Image {
+    /// True if all nodes know [`Restore::shares_chunks`], and the archives that it leads to.
+    pub fn can_share_chunks(&self) -> bool {
+        self.feature_level(BACKUP_FEATURE) >= 3
+    }
+
     /// The snapshot for a restore point. It lacks the nodes, their own settings and the secret that they share, and the
     /// log starts, which a point takes at its own instant.
     pub fn snapshot_for_backup(&self) -> Vec<Record> {

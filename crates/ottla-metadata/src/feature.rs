@@ -47,7 +47,8 @@ pub const REGISTRY_FEATURE: &str = "ottla.registry.version";
 /// The feature of mirrors, whose records older nodes cannot read, and whose markers they would not obey.
 pub const MIRROR_FEATURE: &str = "ottla.mirror.version";
 
-/// The feature of the backup in a bucket, whose record older nodes cannot read. Level 2 adds tiered storage.
+/// The feature of the backup in a bucket, whose record older nodes cannot read. Level 2 adds tiered storage, and level 3
+/// restored topics that share chunks.
 pub const BACKUP_FEATURE: &str = "ottla.backup.version";
 
 /// The name of the schema registry's topic.
@@ -79,7 +80,7 @@ pub fn supported_features() -> LevelRanges {
 /// The highest level of each feature but that of the metadata.
 pub(crate) fn newest_levels() -> impl Iterator<Item = (&'static str, i16)> {
     KAFKA_FEATURES.iter().copied().chain([
-        (BACKUP_FEATURE, 2),
+        (BACKUP_FEATURE, 3),
         (MIRROR_FEATURE, 1),
         (QUEUE_FEATURE, 2),
         (REGISTRY_FEATURE, 1),

@@ -54,6 +54,9 @@ pub(crate) struct Tier {
     pub(crate) missing: Vec<Range<Offset>>,
     /// The aborts of evicted records that only chunks had which were replaced since.
     pub(crate) aborts: Vec<Abort>,
+    /// The end of the chunks that a restored topic shares with its original, whose id their blocks have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) shared_end: Option<Offset>,
 }
 
 /// A chunk, or a page of chunks. Records of its object beyond `offsets` do not count.
@@ -128,6 +131,7 @@ impl Archive {
         if let Some(tier) = &mut self.tier {
             tier.missing.retain(|missing| missing.end > start);
             tier.aborts.retain(|abort| abort.marker_offset >= start);
+            tier.shared_end.take_if(|end| *end <= start);
         }
     }
 
@@ -154,6 +158,21 @@ impl Archive {
     /// True if the records below `offset` can be served from here, as far as they are not deleted.
     pub(crate) fn reaches(&self, offset: Offset) -> bool {
         self.stable_end.max(self.offsets.start) >= offset
+    }
+
+    /// True if it has records that no replica has.
+    pub(crate) fn has_evicted(&self) -> bool {
+        self.offsets.start < self.local_start()
+    }
+
+    /// True if some of its chunks were written for another topic.
+    pub(crate) fn shares_chunks(&self) -> bool {
+        self.tier.as_ref().is_some_and(|tier| tier.shared_end.is_some())
+    }
+
+    /// True if it is known to lack evicted records.
+    pub(crate) fn has_missing(&self) -> bool {
+        self.tier.as_ref().is_some_and(|tier| !tier.missing.is_empty())
     }
 
     /// The first part of `offsets` that cannot be served, if there is one.

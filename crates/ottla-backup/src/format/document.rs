@@ -13,11 +13,18 @@ use crate::error::{Error, Result};
 const MAGIC: &[u8; 4] = b"OTLB";
 const VERSION: u16 = 1;
 
+/// The version of contents with shared chunks. A reader of version 1 would take their blocks for those of the original topic.
+pub(super) const SHARING_VERSION: u16 = 2;
+
 /// The most bytes of JSON, which is enough for a million partitions.
 const JSON_BYTES_MAX: u64 = 1 << 30;
 
 pub(crate) fn encode(value: &impl Serialize) -> Bytes {
-    seal(VERSION, &serde_json::to_vec(value).expect("all keys are strings"))
+    encode_as(VERSION, value)
+}
+
+pub(super) fn encode_as(version: u16, value: &impl Serialize) -> Bytes {
+    seal(version, &serde_json::to_vec(value).expect("all keys are strings"))
 }
 
 /// Decodes the document with which `bytes` of the object `key` begin, and advances behind it.
@@ -33,7 +40,7 @@ fn seal(version: u16, json: &[u8]) -> Bytes {
 
 fn unseal(key: &str, bytes: &mut &[u8]) -> Result<Vec<u8>> {
     let (version, frame) = split(bytes).ok_or_else(|| Error::corrupt(key))?;
-    if version != VERSION {
+    if !(VERSION..=SHARING_VERSION).contains(&version) {
         return Err(Error::Rejected(format!(
             "object {key} has format {version}, which needs a newer version of Ottla"
         )));
@@ -75,6 +82,6 @@ mod tests {
 
     #[test]
     fn a_newer_format_does_not_pass_for_corruption() {
-        assert!(matches!(read(&seal(VERSION + 1, b"[]")), Err(Error::Rejected(_))));
+        assert!(matches!(read(&seal(SHARING_VERSION + 1, b"[]")), Err(Error::Rejected(_))));
     }
 }

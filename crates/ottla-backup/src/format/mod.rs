@@ -1,4 +1,5 @@
-//! The objects in the bucket. **This shapes stored bytes**, which `docs/reference/bucket.md` describes. There is one version, 1.
+//! The objects in the bucket. **This shapes stored bytes**, which `docs/reference/bucket.md` describes. Documents have version 1,
+//! except for contents with shared chunks.
 //!
 //! ```text
 //!   root ──► archive of each partition ──► pages ──► chunks      old records of one partition

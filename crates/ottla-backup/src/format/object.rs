@@ -46,6 +46,7 @@ pub(crate) struct Index {
 /// Consecutive batches of one partition, which can be read and checked alone.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Block {
+    /// In a chunk, only the partition that has written it. A restored topic may share the chunk.
     pub(crate) partition: PartitionKey,
     /// It has all batches that the log had in these offsets. The next block begins at their end.
     pub(crate) offsets: Range<Offset>,

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use ottla_admin::backup::RestorePoint;
-use ottla_base::{Offset, Timestamp, TopicName, Uuid};
+use ottla_base::{Offset, PartitionIndex, Timestamp, TopicId, TopicName, Uuid};
 use ottla_metadata::{Image, IssuedIds, LogStart, LogStartRecord, Record, RootId, decode_records, encode_records};
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +55,8 @@ pub(crate) struct Catalog {
     /// The roots before this one have expired, unless they are kept.
     pub(crate) oldest: u64,
     pub(crate) kept: BTreeMap<u64, Kept>,
-    /// The handovers that have not expired. Only they may refer to an older object that their predecessor lacks.
+    /// The handovers that have not expired, and the points at which a restored topic has begun to share chunks. Only they may refer to
+    /// an older object that their predecessor lacks.
     pub(crate) handovers: Vec<u64>,
     /// The newest handover, even if it has expired. The roots from there on have one history.
     #[serde(default)]
@@ -113,7 +114,7 @@ impl Root {
     }
 
     pub(crate) fn encode(&self) -> Vec<Bytes> {
-        vec![document::encode(&self.summary), document::encode(&self.catalog), document::encode(&self.contents)]
+        vec![document::encode(&self.summary), document::encode(&self.catalog), self.contents.encode()]
     }
 
     pub(crate) fn decode(number: u64, mut bytes: &[u8]) -> Result<Root> {
@@ -171,6 +172,9 @@ impl Catalog {
     }
 
     pub(crate) fn expire_before(&mut self, oldest: u64) {
+        assert!(oldest >= self.oldest, "no point comes back");
+        assert!(self.newest_complete.is_some_and(|it| oldest <= it.root.number), "the newest complete point stays");
+
         self.oldest = oldest;
         self.handovers.retain(|number| *number >= oldest);
         self.deleted_topics.retain(|topic| topic.point >= oldest || self.kept.contains_key(&topic.point));
@@ -193,10 +197,22 @@ impl Catalog {
 }
 
 impl Contents {
+    /// Older versions can read it, unless they would misread it.
+    fn encode(&self) -> Bytes {
+        match self.archives.values().any(Archive::shares_chunks) {
+            true => document::encode_as(document::SHARING_VERSION, self),
+            false => document::encode(self),
+        }
+    }
+
     /// Sets the metadata, once all archives are there.
     pub(crate) fn set_metadata(&mut self, image: &Image) {
         let (mut records, mut encoded) = (image.snapshot_for_backup(), Vec::new());
-        for (&PartitionKey(topic_id, partition), archive) in self.archives.iter().filter(|(_, it)| it.tier.is_some()) {
+        for (&PartitionKey(topic_id, partition), archive) in &self.archives {
+            // A topic that is being restored has its archives before it exists.
+            if archive.tier.is_none() || image.topics.by_id(topic_id).is_none() {
+                continue;
+            }
             let start = Some(LogStart { offset: archive.offsets.start, leader_epoch: archive.leader_epoch });
             records.push(Record::LogStart(LogStartRecord { topic_id, partition, start }));
         }
@@ -204,8 +220,39 @@ impl Contents {
         self.metadata = BASE64_STANDARD.encode(encoded);
     }
 
+    pub(crate) fn archives_of(&self, topic_id: TopicId) -> impl Iterator<Item = (&PartitionKey, &Archive)> {
+        self.archives
+            .range(PartitionKey(topic_id, PartitionIndex(0))..=PartitionKey(topic_id, PartitionIndex(i32::MAX)))
+    }
+
     /// Drops the packs that no archive needs.
     pub(crate) fn drop_unused_packs(&mut self) {
         self.packs.retain(|pack| self.archives.values().any(|archive| archive.needs_packs_of(pack.root)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::format::Tier;
+
+    fn version_of(contents: &Contents) -> u8 {
+        contents.encode()[9]
+    }
+
+    #[test]
+    fn contents_have_version_2_only_while_they_share_chunks() {
+        let key = PartitionKey(TopicId(Uuid([1; 16])), PartitionIndex(0));
+        let tier = Tier { local_start: Offset(10), shared_end: Some(Offset(10)), ..Tier::default() };
+        let empty = Archive::empty(Offset(20), 1, Timestamp(0));
+        let archive = Archive { offsets: Offset(0)..Offset(20), tier: Some(tier), ..empty };
+        let mut contents = Contents { archives: [(key, archive)].into(), ..Contents::default() };
+        let decoded: Contents = document::decode("k", &mut &contents.encode()[..]).unwrap();
+        assert_eq!(decoded.archives, contents.archives);
+
+        for (start, version) in [(0, 2), (9, 2), (10, 1)] {
+            contents.archives.get_mut(&key).unwrap().trim(Offset(start));
+            assert_eq!(version_of(&contents), version, "from offset {start}");
+        }
     }
 }

@@ -5,6 +5,11 @@ use ottla_base::{LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId};
 use super::codec::{DecodeError, Reader, Writer};
 use crate::{Backup, LogStart, LogStartRecord, Restore, RestoreBroker, RestoreScope, RootId};
 
+/// The tags of a restore's scope. The last one needs level 3 of the backup's feature.
+const CLUSTER: u8 = 0;
+const TOPIC: u8 = 1;
+const SHARING_TOPIC: u8 = 2;
+
 pub(super) fn encode(backup: &Backup, w: &mut Writer<'_>) {
     w.option(backup.confirmed.as_ref(), encode_root);
     w.list(&backup.announced, encode_root);
@@ -57,12 +62,12 @@ fn encode_restore(w: &mut Writer<'_>, restore: &Restore) {
     w.signed(restore.began_at.0);
     match &restore.scope {
         RestoreScope::Cluster { is_drill, audit_topic } => {
-            w.unsigned(0);
+            w.unsigned(CLUSTER.into());
             w.bool(*is_drill);
             w.option(audit_topic.as_ref(), |w, name| w.string(name.as_str()));
         }
         RestoreScope::Topic { source, name } => {
-            w.unsigned(1);
+            w.unsigned(if restore.shares_chunks { SHARING_TOPIC } else { TOPIC }.into());
             w.uuid(source.0);
             w.string(name.as_str());
         }
@@ -76,15 +81,22 @@ fn encode_restore(w: &mut Writer<'_>, restore: &Restore) {
 }
 
 fn decode_restore(r: &mut Reader<'_>) -> Result<Restore, DecodeError> {
+    let id = r.uuid()?;
+    let root = decode_root(r)?;
+    let began_at = Timestamp(r.signed()?);
+    let tag = r.byte()?;
+    let scope = match tag {
+        CLUSTER => RestoreScope::Cluster { is_drill: r.bool()?, audit_topic: r.option(Reader::topic_name)? },
+        TOPIC | SHARING_TOPIC => RestoreScope::Topic { source: TopicId(r.uuid()?), name: r.topic_name()? },
+        tag => return Err(DecodeError::UnknownTag { tag }),
+    };
+
     Ok(Restore {
-        id: r.uuid()?,
-        root: decode_root(r)?,
-        began_at: Timestamp(r.signed()?),
-        scope: match r.byte()? {
-            0 => RestoreScope::Cluster { is_drill: r.bool()?, audit_topic: r.option(Reader::topic_name)? },
-            1 => RestoreScope::Topic { source: TopicId(r.uuid()?), name: r.topic_name()? },
-            tag => return Err(DecodeError::UnknownTag { tag }),
-        },
+        id,
+        root,
+        began_at,
+        scope,
+        shares_chunks: tag == SHARING_TOPIC,
         skipped: r.list(Reader::uuid)?,
         brokers: r.list(|r| {
             Ok(RestoreBroker { broker_id: r.broker()?, rack: r.option(Reader::string)?, directories: r.directories()? })

@@ -77,8 +77,11 @@ fn backup() -> impl Strategy<Value = Backup> {
         rack,
         directories,
     });
-    let restore = (uuid(), root(), time(), scope, vec(broker, 0..3), vec(uuid(), 0..3)).prop_map(
-        |(id, root, began_at, scope, brokers, skipped)| Restore { id, root, began_at, scope, brokers, skipped },
+    let restore = (uuid(), root(), time(), scope, vec(broker, 0..3), vec(uuid(), 0..3), any::<bool>()).prop_map(
+        |(id, root, began_at, scope, brokers, skipped, shares)| {
+            let shares_chunks = shares && matches!(scope, RestoreScope::Topic { .. });
+            Restore { id, root, began_at, scope, brokers, skipped, shares_chunks }
+        },
     );
 
     (option::of(root()), vec(root(), 0..3), option::of(time()), any::<bool>(), option::of(restore), vec(uuid(), 0..3))

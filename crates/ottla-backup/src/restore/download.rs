@@ -1,21 +1,22 @@
 //! Fills the logs that a restore places on this broker. Every replica downloads its own, so none is ever the only copy.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use ottla_base::{DirectoryId, Offset, PartitionIndex};
+use ottla_base::{DirectoryId, Offset, PartitionIndex, ProducerId, Timestamp};
 use ottla_metadata::{Restore, RestoreScope};
 use ottla_net::{Backoff, timer};
-use ottla_records::TransactionResult;
-use ottla_storage::{LogConfig, LogDirectory, LogEnvironment, RestoreKey, RestoredLog, RestoringLog, disk};
+use ottla_storage::{LogConfig, LogDirectory, LogEnvironment, RestoreKey, RestoringLog};
+use parking_lot::{MappedMutexGuard, MutexGuard};
 
 use super::decisions::committing_producers;
+use super::filling::Filling;
+use super::space::{self, Demand, downloaded};
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::{Archive, PartitionKey, Root};
+use crate::format::{PartitionKey, Root};
 use crate::messages::Download;
 use crate::scan::{Blocks, scan};
 use crate::{points, steps};
@@ -23,9 +24,15 @@ use crate::{points, steps};
 const RETRY_MIN: Duration = Duration::from_millis(500);
 const RETRY_MAX: Duration = Duration::from_secs(5);
 
+/// The time between two looks at the disks, beside those before each write.
+const WATCH_INTERVAL: Duration = Duration::from_millis(500);
+
 /// The segments that the logs keep open, and the logs that are closed at a time.
 const OPEN_SEGMENTS_MAX: usize = 16;
 const PARALLEL_CLOSES: usize = 4;
+
+/// The unfinished logs, by their partition in the point.
+type Logs = BTreeMap<PartitionKey, Filling>;
 
 /// A replica that this broker gets.
 struct Target {
@@ -35,116 +42,133 @@ struct Target {
     config: LogConfig,
 }
 
-/// An unfinished log.
-struct Filling {
-    log: RestoringLog,
-    directory: Arc<LogDirectory>,
-    /// The end of its last block, which may lie beyond its last batch.
-    reached: Offset,
-    /// True if the point is known to lack some of its records.
-    may_skip: bool,
-}
-
 struct Downloader {
     context: Arc<Context>,
     restore: Restore,
     /// They stay open across failures of the store, because reopening one reads all of it.
-    logs: BTreeMap<PartitionKey, Filling>,
+    logs: Logs,
+    /// The key of the last damaged object that the backup was told of.
+    reported: Option<String>,
 }
 
-/// The offsets of `archive` that `restore` downloads.
-pub(super) fn downloaded(restore: &Restore, archive: &Archive) -> Range<Offset> {
-    (if restore.keeps_tiers() { archive.local_start() } else { archive.offsets.start })..archive.offsets.end
-}
-
-/// Downloads until all logs are ready.
+/// Downloads until all logs are ready. The restore of a topic then still watches the disks, until it is dropped.
 pub(crate) async fn download(context: Arc<Context>, restore: Restore) {
-    context.restore.lock().download = Download { restore_id: restore.id, ..Download::default() };
+    context.restore.lock().begin(restore.id);
     tracing::info!(point = restore.root.number, "restoring from the backup");
-    let (mut downloader, mut backoff) =
-        (Downloader { context, restore, logs: BTreeMap::new() }, Backoff::new(RETRY_MIN, RETRY_MAX));
-    let mut reported = None;
-    while let Err(error) = Box::pin(downloader.attempt()).await {
-        if let Error::Damaged { key, .. } = &error
-            && reported.as_ref() != Some(key)
-            && Box::pin(downloader.report_damage(key)).await.is_ok()
-        {
-            reported = Some(key.clone());
-        }
-        downloader.update(|download| {
-            if download.delay.replace(error.to_string()).is_none() {
-                tracing::warn!(code = "restore-failed", %error, "failed to download a restore point; retrying");
-            }
-            download.is_stuck = error.is_problem() && !matches!(error, Error::Store(_));
-        });
-        backoff.wait().await;
-    }
 
-    let context = &downloader.context;
-    let ready_in = context.image().brokers.get(context.broker_id()).map(|broker| broker.broker_epoch);
-    downloader
-        .update(|it| *it = Download { ready_in, done_bytes: it.total_bytes, delay: None, is_stuck: false, ..*it });
+    let downloader = Downloader { context: context.clone(), restore, logs: Logs::new(), reported: None };
+    if downloader.is_of_topic() {
+        tokio::join!(biased; Box::pin(downloader.run()), watch_disks(&context));
+    } else {
+        Box::pin(downloader.run()).await;
+    }
+}
+
+/// Producers also fill the disks while the restore waits for the store, or for other brokers.
+async fn watch_disks(context: &Context) {
+    while leave_headroom(context, &Demand::new()).await.is_ok() {
+        timer::sleep(WATCH_INTERVAL).await;
+    }
+}
+
+/// Checks that the `next` bytes leave producers enough space. The first failure is final: the coordinator then cancels the restore.
+async fn leave_headroom(context: &Context, next: &Demand) -> Result<()> {
+    let disks = space::own_disks(context).await;
+    let state = &mut *context.restore.lock();
+    if let Some(shortage) = disks.iter().find_map(|disk| space::shortage(disk, &state.demand, next)) {
+        state.download.shortage.get_or_insert(shortage);
+    }
+    state.download.shortage.clone().map_or(Ok(()), |shortage| Err(Error::Rejected(shortage)))
 }
 
 impl Downloader {
+    async fn run(mut self) {
+        let mut backoff = Backoff::new(RETRY_MIN, RETRY_MAX);
+        while let Err(error) = Box::pin(self.attempt()).await {
+            Box::pin(self.on_failure(&error)).await;
+            backoff.wait().await;
+        }
+
+        let broker_epoch = self.context.image().brokers.get(self.context.broker_id()).map(|it| it.broker_epoch);
+        self.progress().on_ready(broker_epoch);
+    }
+
     async fn attempt(&mut self) -> Result<()> {
-        let context = self.context.clone();
-        let root = context.bucket()?.same_root(self.restore.root).await?;
+        let root = self.context.bucket()?.same_root(self.restore.root).await?;
         let targets = self.targets(&root)?;
         let directories = BTreeMap::from_iter(targets.iter().map(|it| (it.directory.id(), it.directory.clone())));
-        let archives = targets.iter().filter_map(|it| root.contents.archives.get(&it.source));
-        let total_bytes: u64 = archives.map(|it| it.bytes_from(downloaded(&self.restore, it).start)).sum();
         self.open(&root, targets, &directories).await?;
+        self.note_sizes(&root)?;
 
-        let wanted = BTreeMap::from_iter(self.logs.iter().map(|(key, filling)| (*key, filling.reached..Offset::MAX)));
-        let left =
-            wanted.iter().filter_map(|(key, left)| Some(root.contents.archives.get(key)?.bytes_from(left.start)));
-        let done_bytes = total_bytes.saturating_sub(left.sum());
-        self.update(|it| (it.done_bytes, it.total_bytes) = (done_bytes, total_bytes));
-        let mut spans = scan(&context, &root.contents, wanted, &self.restore.skipped).await?;
+        let wanted = self.logs.iter().map(|(key, filling)| (*key, filling.reached()..Offset::MAX)).collect();
+        let mut spans = scan(&self.context, &root.contents, wanted, &self.restore.skipped).await?;
         while let Some(blocks) = spans.try_next().await? {
             self.append(blocks).await?;
         }
 
         self.close(&root).await?;
-        context.on_worker(move || directories.values().try_for_each(|it| it.sync_restored())).await.map_err(Error::log)
+        let sync = move || directories.values().try_for_each(|directory| directory.sync_restored());
+        self.context.on_worker(sync).await.map_err(Error::log)
+    }
+
+    async fn on_failure(&mut self, error: &Error) {
+        if let Error::Damaged { key, .. } = error
+            && self.is_of_topic()
+            && self.reported.as_ref() != Some(key)
+            && self.report_damage(key).await.is_ok()
+        {
+            self.reported = Some(key.clone());
+        }
+
+        let mut progress = self.progress();
+        if progress.delay.is_none() {
+            tracing::warn!(code = "restore-failed", %error, "failed to download a restore point; retrying");
+        }
+        progress.delay = Some(error.to_string());
+        progress.is_stuck = needs_operator(error);
     }
 
     /// Has the backup upload the records of the object with `key` again, for the points to come.
     async fn report_damage(&self, key: &str) -> Result<()> {
-        if let RestoreScope::Topic { .. } = self.restore.scope {
-            let bucket = self.context.bucket()?;
-            let damage = points::damage_of(bucket, &bucket.same_root(self.restore.root).await?, key).await?;
-            steps::hurry(&self.context, damage).await;
-        }
+        let bucket = self.context.bucket()?;
+        let root = bucket.same_root(self.restore.root).await?;
+        let damage = points::damage_of(bucket, &root, key).await?;
+        steps::hurry(&self.context, damage).await;
         Ok(())
     }
 
-    fn update(&self, change: impl FnOnce(&mut Download)) {
-        change(&mut self.context.restore.lock().download);
+    fn is_of_topic(&self) -> bool {
+        matches!(self.restore.scope, RestoreScope::Topic { .. })
+    }
+
+    fn progress(&self) -> MappedMutexGuard<'_, Download> {
+        MutexGuard::map(self.context.restore.lock(), |state| &mut state.download)
     }
 
     fn targets(&self, root: &Root) -> Result<Vec<Target>> {
-        let (context, mut targets) = (&self.context, Vec::new());
+        let own_id = self.context.broker_id();
+        let mut targets = Vec::new();
         for topic in self.restore.topics(&root.image()?) {
-            let config = (context.parts.log_config)(&context.settings_of(&topic.source));
+            let config = (self.context.parts.log_config)(&self.context.settings_of(&topic.source));
             for (partition, replicas) in (0..).map(PartitionIndex).zip(&topic.placement) {
-                let Some((_, id)) = replicas.iter().find(|(broker_id, _)| *broker_id == context.broker_id()) else {
+                let Some((_, directory_id)) = replicas.iter().find(|(broker_id, _)| *broker_id == own_id) else {
                     continue;
                 };
-                let directory =
-                    context.parts.log_dirs.all().iter().find(|it| it.id() == *id && it.health().failure().is_none());
                 targets.push(Target {
                     source: PartitionKey(topic.source.topic_id, partition),
                     key: RestoreKey { restore_id: self.restore.id, topic_id: topic.topic_id, partition },
-                    directory: directory
-                        .cloned()
-                        .ok_or_else(|| Error::Rejected("a log directory is offline or was replaced".into()))?,
+                    directory: self.directory(*directory_id)?,
                     config: config.clone(),
                 });
             }
         }
         Ok(targets)
+    }
+
+    fn directory(&self, directory_id: DirectoryId) -> Result<Arc<LogDirectory>> {
+        let mut directories = self.context.parts.log_dirs.all().iter();
+        let online = directories.find(|it| it.id() == directory_id && it.health().failure().is_none());
+        online.cloned().ok_or_else(|| Error::Rejected("a log directory is offline or was replaced".to_owned()))
     }
 
     /// Opens the logs that are neither open nor finished.
@@ -154,132 +178,114 @@ impl Downloader {
         mut targets: Vec<Target>,
         directories: &BTreeMap<DirectoryId, Arc<LogDirectory>>,
     ) -> Result<()> {
-        for directory in directories.values() {
-            let directory = directory.clone();
-            let listed = self.context.on_worker(move || directory.restored_logs());
-            let listed = listed.await.map_err(Error::log)?;
-            let finished = BTreeSet::from_iter(listed.iter().filter(|log| log.offsets.is_some()).map(|log| log.key));
-            targets.retain(|target| !finished.contains(&target.key) && !self.logs.contains_key(&target.source));
+        let mut finished = BTreeSet::new();
+        for directory in directories.values().cloned() {
+            let listed = self.context.on_worker(move || directory.restored_logs()).await.map_err(Error::log)?;
+            finished.extend(listed.iter().filter(|log| log.offsets.is_some()).map(|log| log.key));
+        }
+        targets.retain(|target| !finished.contains(&target.key) && !self.logs.contains_key(&target.source));
+
+        let Some(first) = targets.first() else { return Ok(()) };
+        let entropy = self.context.parts.scope.entropy().clone();
+        let environment = LogEnvironment::new(first.directory.disk().clone(), entropy, OPEN_SEGMENTS_MAX);
+        for target in targets {
+            let source = target.source;
+            let filling = self.open_log(root, target, environment.clone()).await?;
+            self.logs.insert(source, filling);
+        }
+        Ok(())
+    }
+
+    async fn open_log(&self, root: &Root, target: Target, environment: Arc<LogEnvironment>) -> Result<Filling> {
+        let Target { source, key, directory, config } = target;
+        let archive = root.contents.archives.get(&source);
+        let offsets = archive.map(|archive| downloaded(&self.restore, archive)).unwrap_or_default();
+        let may_skip = archive.is_some_and(|archive| archive.has_missing()) || !self.restore.skipped.is_empty();
+
+        let now = self.restore.began_at;
+        let open = move || {
+            let log = RestoringLog::open(directory.clone(), environment, key, config, offsets, now);
+            Ok(Filling::new(log.map_err(Error::log)?, directory, may_skip))
+        };
+        self.context.on_worker(open).await
+    }
+
+    /// Notes what this broker gets in all, and how much of that its logs have.
+    fn note_sizes(&self, root: &Root) -> Result<()> {
+        let demand = space::demands(root, &self.restore)?.remove(&self.context.broker_id()).unwrap_or_default();
+        let mut left_bytes = 0;
+        for (key, filling) in &self.logs {
+            left_bytes += root.contents.archives.get(key).map_or(0, |archive| archive.bytes_from(filling.reached()));
         }
 
-        let Some(disk) = targets.first().map(|target| target.directory.disk().clone()) else { return Ok(()) };
-        let environment = LogEnvironment::new(disk, self.context.parts.scope.entropy().clone(), OPEN_SEGMENTS_MAX);
-        for Target { source, key, directory, config } in targets {
-            let archive = root.contents.archives.get(&source);
-            let offsets = archive.map(|it| downloaded(&self.restore, it)).unwrap_or_default();
-            let has_missing = archive.and_then(|it| it.tier.as_ref()).is_some_and(|tier| !tier.missing.is_empty());
-            let may_skip = has_missing || !self.restore.skipped.is_empty();
-            let (place, environment, now) = (directory.clone(), environment.clone(), self.restore.began_at);
-            let opened =
-                self.context.on_worker(move || RestoringLog::open(place, environment, key, config, offsets, now));
-            let log = opened.await.map_err(Error::log)?;
-            self.logs.insert(source, Filling { reached: log.next_offset(), log, directory, may_skip });
-        }
+        let mut state = self.context.restore.lock();
+        state.download.total_bytes = demand.values().sum();
+        state.download.done_bytes = state.download.total_bytes.saturating_sub(left_bytes);
+        state.demand = demand;
         Ok(())
     }
 
     async fn append(&mut self, blocks: Blocks) -> Result<()> {
-        let size: u64 = blocks.iter().map(|(block, _)| block.bytes).sum();
-        let (mut logs, now) = (std::mem::take(&mut self.logs), self.context.parts.clock.wall());
-        let append = move || {
-            let appended = blocks.into_iter().try_for_each(|(block, bytes)| {
-                let filling = logs.get_mut(&block.partition).expect("only the blocks of open logs are read");
-                filling
-                    .directory
-                    .space_guard()
-                    .admit(bytes.len(), now)
-                    .map_err(|it| Error::Rejected(it.to_string()))?;
-                let written = filling.write_from(block.offsets.start, |log| log.append(bytes));
-                filling.reached = block.offsets.end;
-                written.inspect_err(|_| drop(logs.remove(&block.partition)))
-            });
-            (logs, appended)
-        };
+        let mut next = Demand::new();
+        for (block, _) in &blocks {
+            *next.entry(self.logs[&block.partition].directory_id()).or_default() += block.bytes;
+        }
+        if self.is_of_topic() {
+            leave_headroom(&self.context, &next).await?;
+        }
 
-        let appended;
-        (self.logs, appended) = self.context.on_worker(append).await;
+        // The worker owns the logs meanwhile.
+        let mut logs = std::mem::take(&mut self.logs);
+        let now = self.context.parts.clock.wall();
+        let work = move || (append_all(&mut logs, blocks, now), logs);
+        let (appended, logs) = self.context.on_worker(work).await;
+        self.logs = logs;
+
         appended?;
-        self.update(|it| {
-            (it.done_bytes, it.delay, it.is_stuck) = ((it.done_bytes + size).min(it.total_bytes), None, false)
-        });
+        self.progress().on_progress(next.values().sum());
         Ok(())
     }
 
     async fn close(&mut self, root: &Root) -> Result<()> {
-        let (context, skipped) = (&self.context, &self.restore.skipped);
-        let is_single = matches!(self.restore.scope, RestoreScope::Topic { .. });
-        let mut committing = Arc::new(BTreeSet::new());
-        if is_single && self.logs.values().any(|filling| filling.log.has_open_transaction()) {
-            committing = Arc::new(committing_producers(context, root, skipped).await?);
-        }
-
-        let close = |(key, mut filling): (PartitionKey, Filling)| {
+        let committing = self.committing(root).await?.map(Arc::new);
+        let logs = std::mem::take(&mut self.logs);
+        let close = |(key, filling): (PartitionKey, Filling)| {
             let end = root.contents.archives.get(&key).map_or(Offset::ZERO, |archive| archive.offsets.end);
             let committing = committing.clone();
-            let result_of =
-                move |id| if committing.contains(&id) { TransactionResult::Commit } else { TransactionResult::Abort };
-            context.on_worker(move || {
-                filling.write_from(end, |log| {
-                    if is_single {
-                        log.end_transactions(result_of)?;
-                    }
-                    log.finish()
-                })
-            })
+            self.context.on_worker(move || filling.finish(end, committing.as_deref()))
         };
-        // The next attempt must not open a log that a worker still has.
-        let closes = stream::iter(std::mem::take(&mut self.logs)).map(close).buffer_unordered(PARALLEL_CLOSES);
-        closes.collect::<Vec<_>>().await.into_iter().collect()
+
+        // All have to end before an error counts: the next attempt must not open a log that a worker still has.
+        let results: Vec<_> = stream::iter(logs).map(close).buffer_unordered(PARALLEL_CLOSES).collect().await;
+        results.into_iter().collect()
+    }
+
+    /// The producers whose open transactions the logs commit; `None` if their coordinators are restored too, and end them.
+    async fn committing(&self, root: &Root) -> Result<Option<BTreeSet<ProducerId>>> {
+        if !self.is_of_topic() {
+            return Ok(None);
+        }
+        if !self.logs.values().any(Filling::has_open_transaction) {
+            return Ok(Some(BTreeSet::new()));
+        }
+        committing_producers(&self.context, root, &self.restore.skipped).await.map(Some)
     }
 }
 
-impl Filling {
-    /// Runs `write` on the log, which must have all records before `offset`. After an error, the caller drops it. Blocks.
-    fn write_from(
-        &mut self,
-        offset: Offset,
-        write: impl FnOnce(&mut RestoringLog) -> ottla_storage::Result<()>,
-    ) -> Result<()> {
-        let skipped = match self.reached {
-            reached if reached >= offset => Ok(()),
-            _ if self.may_skip => self.log.skip_to(offset),
-            reached => {
-                return Err(Error::Rejected(format!("the point lacks offsets {reached} to {offset} of a partition")));
-            }
-        };
-        skipped.and_then(|()| write(&mut self.log)).map_err(|error| {
-            if let Err(cause) = self.log.discard() {
-                self.directory.health().fail(ottla_storage::DirectoryFailure::Disk(cause));
-            }
-            Error::log(error)
-        })
-    }
-}
-
-/// Discards the downloads that no restore needs any more.
-pub(crate) async fn clean_up(context: Arc<Context>) {
-    // A worker may still be writing for a restore that was cancelled.
-    for pause in [Duration::ZERO, RETRY_MAX] {
-        timer::sleep(pause).await;
-        for directory in context.parts.log_dirs.all() {
-            let (owned, directory) = (context.clone(), directory.clone());
-            if let Err(error) = context.on_worker(move || discard_leftovers(&owned, &directory)).await {
-                tracing::debug!(%error, "failed to discard the downloads of a restore");
-            }
+/// Blocks.
+fn append_all(logs: &mut Logs, blocks: Blocks, now: Timestamp) -> Result<()> {
+    for (block, bytes) in blocks {
+        let filling = logs.get_mut(&block.partition).expect("only the blocks of open logs are read");
+        filling.admit(bytes.len(), now)?;
+        if let Err(error) = filling.append(&block, bytes) {
+            logs.remove(&block.partition);
+            return Err(error);
         }
     }
+    Ok(())
 }
 
-fn discard_leftovers(context: &Context, directory: &LogDirectory) -> disk::Result<()> {
-    if directory.health().failure().is_some() {
-        return Ok(());
-    }
-    // The image is at least as new as the logs.
-    let (logs, image) = (directory.restored_logs()?, context.image());
-    let is_needed = |RestoredLog { key, .. }: &RestoredLog| {
-        let place = image.partition(key.topic_id, key.partition).and_then(|it| it.directory_of(context.broker_id()));
-        let awaits_install = image.backup.restored.contains(&key.restore_id) && place == Some(directory.id());
-        awaits_install || image.backup.restore.as_ref().is_some_and(|restore| restore.id == key.restore_id)
-    };
-    logs.iter().filter(|log| !is_needed(log)).try_for_each(|log| directory.discard_restored(&log.path))
+/// True if retries alone will not end `error`.
+pub(super) fn needs_operator(error: &Error) -> bool {
+    error.is_problem() && !matches!(error, Error::Store(_))
 }

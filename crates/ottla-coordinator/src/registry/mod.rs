@@ -24,6 +24,7 @@ mod tests;
 
 pub use fingerprint::Digest;
 pub use listing::{Chunk, Listing, Position, Scan};
+pub use record::subject_of_version;
 pub use schema::SchemaEntry;
 pub use shard::{RegistryShard, Usage};
 pub use submission::{Baseline, Findings, Inputs, NewId, Parsed, Purpose, Step, Submission};

@@ -120,6 +120,14 @@ impl Record {
     }
 }
 
+/// The subject in `key`, if that is the key of a version.
+pub fn subject_of_version(key: &[u8]) -> Option<Arc<str>> {
+    match Record::decode(Some(key), None) {
+        Ok(Record::Version(subject, ..)) => Some(subject),
+        _ => None,
+    }
+}
+
 struct Writer(Vec<u8>);
 
 impl Writer {

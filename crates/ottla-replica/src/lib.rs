@@ -72,6 +72,6 @@ pub use read::{Isolation, ReadRequest, ReadResult};
 pub use replicas::Replicas;
 pub use stream::ExplicitIds;
 pub use throttle::{Allowance, PartitionSet, Throttle, Throttled, Throttles};
-pub use tier::{Eviction, Expiry, RemoteLogs, TimeSearch};
+pub use tier::{Eviction, Expiry, FirstRecord, RemoteLogs, TimeSearch};
 pub use traffic::Traffic;
 pub use transactions::{Marker, MarkerRound, MarkerTerms, TransactionGuard};

@@ -5,11 +5,12 @@
 //! ```
 //!
 //! - `chunks.rs`: finds a partition's blocks, through the cache. `reader.rs`: serves reads. `search.rs`: and lookups by time.
-//!   `short_reads.rs`: gets them past gaps.
+//!   `short_reads.rs`: gets them past gaps. `estimate.rs`: the age of a record, without a download.
 //! - `evict.rs`: frees the disks. `expire.rs`: moves the log starts. `passes.rs`: times both. `health.rs`: their problems.
 //! - `forgotten.rs`: notices metadata that has gone back. `inherit.rs`: carries the records across a takeover.
 
 mod chunks;
+mod estimate;
 mod evict;
 mod expire;
 mod forgotten;

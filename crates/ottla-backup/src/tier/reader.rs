@@ -7,9 +7,10 @@ use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, Wait};
 use ottla_records::Header;
 use ottla_replica::{Isolation, Partition, RemoteLogs, TimeSearch};
-use ottla_storage::{AbortedTxn, Read, ReadRequest, TimestampOffset};
+use ottla_storage::{AbortedTxn, Read, ReadRequest, RecordLocation, TimestampOffset};
 
 use super::chunks::{Chunks, SPAN_BYTES_MAX, archives, key_of};
+use super::estimate::estimate;
 use super::search::search;
 use crate::context::Context;
 use crate::error::Error;
@@ -91,6 +92,13 @@ impl RemoteLogs for Reader {
                 layout.and_then(|it| it.epochs.iter().rfind(|(_, first)| *first < end).map(|(epoch, _)| *epoch));
             Ok(Some((end, epoch)))
         })
+    }
+
+    fn estimate(&self, partition: &Partition, offsets: Range<Offset>) -> Option<RecordLocation> {
+        // The newest root may be out of reach, and every eviction has read one that has its records.
+        let contents = self.0.tiers.archives()?;
+        let archive = contents.archives.get(&PartitionKey::of(partition))?;
+        estimate(&Chunks { context: &self.0, name: partition.topic_partition(), archive }, offsets)
     }
 
     fn progress(&self) -> Wait {

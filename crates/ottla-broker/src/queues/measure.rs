@@ -21,7 +21,7 @@
 use ottla_base::{DueKey, Lookahead, Mark, Offset, Timestamp};
 use ottla_protocol::queue::{Completion, QueueStatus};
 use ottla_queue::{Corrections, Cursors, Lane, Queue};
-use ottla_replica::Partition;
+use ottla_replica::{FirstRecord, Isolation, Partition};
 
 use super::leader::{LeaderQueues, Rewinds, isolation_of};
 use crate::error::Failure;
@@ -46,7 +46,7 @@ struct Snapshot {
     first_waiting: Option<Offset>,
     last_accepted: Option<(Offset, Timestamp)>,
     skipped_balance: i64,
-    is_read_committed: bool,
+    isolation: Isolation,
     corrections: Corrections,
     tracked_jobs: u64,
 }
@@ -184,7 +184,7 @@ fn snapshot(leader: &LeaderQueues, queue: &Queue, now: Timestamp) -> Snapshot {
         first_waiting: queue.open_waiting(Offset::ZERO).take(1).chain(queue.lanes().map(|(_, lane)| lane.from)).min(),
         last_accepted: queue.last_accepted(),
         skipped_balance: queue.skipped_balance(),
-        is_read_committed: queue.policy().is_read_committed,
+        isolation: isolation_of(queue.policy()),
         corrections: queue.corrections(now),
         tracked_jobs: queue.tracked_jobs(),
     }
@@ -205,12 +205,12 @@ fn oldest_waiting(partition: &Partition, queue: &Snapshot, now: Timestamp) -> Re
         return Ok(None);
     }
 
-    let log = partition.log();
     let mut times = Vec::from_iter(first_due);
     for offset in queue.first_waiting.into_iter().chain([first_unread]) {
-        let offsets = offset..queue.status.end_offset;
-        let record = if queue.is_read_committed { log.locate_committed(offsets)? } else { log.locate(offsets)? };
-        times.extend(record.map(|record| record.timestamp));
+        match partition.first_record(offset..queue.status.end_offset, queue.isolation)? {
+            FirstRecord::At(record) => times.push(record.timestamp),
+            FirstRecord::None | FirstRecord::Unknown => {}
+        }
     }
 
     Ok(times.into_iter().filter(|time| *time != Timestamp::NONE).min())

@@ -10,7 +10,7 @@ use ottla_coordinator::PartitionId;
 use ottla_net::{offload, timer};
 use ottla_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use ottla_protocol::report::{Position, Probe, Report, ReportRequest};
-use ottla_replica::Partition;
+use ottla_replica::{FirstRecord, Isolation, Partition};
 use tokio::sync::Semaphore;
 
 use super::Reports;
@@ -138,19 +138,20 @@ fn read(partition: &Partition, probe: &Probe, tails: &VoidTails) -> Position {
     let bounds = Position { epoch_end, ..bounds(partition, probe, tails) };
 
     let committed = Offset(probe.committed);
-    let log = partition.log();
-    let from = committed + bounds.void_offsets;
-    // The time of an evicted record would take a download.
-    let evicted = partition.evicted_offsets();
-    if from.max(evicted.start) < evicted.end {
-        return bounds;
-    }
-    let Ok(unread) = log.locate_committed(from..Offset(bounds.end)) else { return bounds };
-    if unread.is_none() {
-        tails.add(id_of(partition), from.max(log.log_start_offset())..Offset(bounds.end));
-    }
-    let processed = probe.processed.map(Offset).filter(|offset| offset.0 >= bounds.start);
-    let processed = processed.and_then(|offset| log.locate_committed(offset..committed).ok().flatten());
+    let unread_offsets = committed + bounds.void_offsets..Offset(bounds.end);
+    let unread = match partition.first_record(unread_offsets.clone(), Isolation::ReadCommitted) {
+        Ok(FirstRecord::At(record)) => Some(record),
+        Ok(FirstRecord::None) => {
+            tails.add(id_of(partition), unread_offsets.start.max(partition.log_start_offset())..unread_offsets.end);
+            None
+        }
+        Ok(FirstRecord::Unknown) | Err(_) => return bounds,
+    };
+
+    // An estimate is too coarse for a latency.
+    let is_on_disk = |offset: &Offset| *offset >= partition.evicted_offsets().end;
+    let processed = probe.processed.map(Offset).filter(is_on_disk);
+    let processed = processed.and_then(|offset| partition.log().locate_committed(offset..committed).ok().flatten());
     Position {
         unread: unread.map(|record| (record.timestamp.0, record.bytes_to_end)),
         processed_at: processed.map(|record| record.timestamp.0),

@@ -5,15 +5,15 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use ottla_base::{LeaderEpoch, Offset, Wait};
+use ottla_base::{LeaderEpoch, Offset, Timestamp, Wait};
 use ottla_metadata::LogStart;
 use ottla_records::batches;
 use ottla_storage::directory::stray_listing;
-use ottla_storage::{AbortedTxn, Inventory, Read, ReadRequest, Retention, TimestampOffset};
+use ottla_storage::{AbortedTxn, Inventory, Read, ReadRequest, RecordLocation, Retention, TimestampOffset};
 
 use super::node::{config, read_batches};
 use super::scripted::{NOW, Script};
-use crate::{Error, Isolation, Partition, RemoteLogs, TimeSearch};
+use crate::{Error, FirstRecord, Isolation, Partition, RemoteLogs, TimeSearch};
 
 /// The batches from offset 0 on, of one record each.
 struct Bucket(Vec<Bytes>);
@@ -31,6 +31,10 @@ impl RemoteLogs for Bucket {
 
     fn copied_end(&self, _: &Partition) -> Result<Option<(Offset, Option<LeaderEpoch>)>, Error> {
         unreachable!("no test lists offsets")
+    }
+
+    fn estimate(&self, _: &Partition, offsets: Range<Offset>) -> Option<RecordLocation> {
+        Some(RecordLocation { timestamp: Timestamp(7), bytes_to_end: 1000 * (offsets.end - offsets.start) as u64 })
     }
 
     fn progress(&self) -> Wait {
@@ -113,4 +117,20 @@ fn a_retired_replica_is_compared_with_the_bucket() {
     let (read, _) = leader.read_batches(Offset(1)..Offset(2), 1, Isolation::ReadUncommitted).unwrap();
     let headers = batches(read).map(|batch| *batch.unwrap().header()).collect();
     assert_eq!(leader.inventory(Offset(1)), Some(Inventory::Intact(headers)));
+}
+
+#[test]
+fn the_first_unread_record_is_estimated_once_it_is_evicted() {
+    let (script, bucket) = after_an_eviction(2);
+    let leader = script.partition(1);
+    let first = |start, end| leader.first_record(Offset(start)..Offset(end), Isolation::ReadCommitted).unwrap();
+    let FirstRecord::At(local) = first(4, 5) else { panic!("the last record is on disk") };
+    assert_eq!([first(0, 5), first(0, 4)], [FirstRecord::At(local), FirstRecord::Unknown], "there is no bucket");
+
+    connect(leader, &bucket);
+
+    let estimate = RecordLocation { timestamp: Timestamp(7), bytes_to_end: 3000 + local.bytes_to_end };
+    assert_eq!(first(1, 5), FirstRecord::At(estimate));
+    assert_eq!(first(3, 4), FirstRecord::Unknown, "one offset may be a marker");
+    assert_eq!(first(5, 5), FirstRecord::None);
 }

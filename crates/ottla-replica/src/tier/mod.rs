@@ -3,7 +3,7 @@
 //! ```text
 //!     log start                 local start                                 log end
 //!   ──────┼────── bucket only ───────┼────────── log, and the backup ──────────┤
-//!    in the metadata          the log's own start
+//!    in the metadata          ottla_storage::LocalStart
 //! ```
 //!
 //! Only the metadata deletes records of such a partition: its leader first has a new log start recorded, and then follows it. Otherwise
@@ -12,10 +12,12 @@
 //! Metadata that has gone back may not know that a partition is tiered. No record then counts as deleted if the log has noted an eviction,
 //! or until the bucket has denied one.
 //!
-//! - `remote.rs`: reads them. `expiry.rs`: the leader's part in moving the log start. `eviction.rs`: moves the local start.
+//! - `remote.rs`: reads them. `locate.rs`: estimates their age.
+//! - `expiry.rs`: the leader's part in moving the log start. `eviction.rs`: moves the local start.
 
 mod eviction;
 mod expiry;
+mod locate;
 mod remote;
 #[cfg(test)]
 mod tests;
@@ -31,6 +33,7 @@ use parking_lot::Mutex;
 
 pub use self::eviction::Eviction;
 pub use self::expiry::Expiry;
+pub use self::locate::FirstRecord;
 pub(crate) use self::remote::RemoteHook;
 pub use self::remote::{RemoteLogs, TimeSearch};
 use crate::{Partition, TieringConfig};
@@ -118,12 +121,12 @@ impl Partition {
     /// The first offset that clients can read. [`Partition::log`] starts later if the partition is tiered.
     #[inline]
     pub fn log_start_offset(&self) -> Offset {
-        self.log().log_start_offset().min(self.tier.start())
+        self.log().local_start().offset().min(self.tier.start())
     }
 
     /// The offsets that are only in the bucket.
     pub fn evicted_offsets(&self) -> Range<Offset> {
-        self.log_start_offset()..self.log().log_start_offset()
+        self.log_start_offset()..self.log().local_start().offset()
     }
 
     /// The log start in the metadata, which only a tiered partition has.
@@ -155,7 +158,7 @@ impl Partition {
     /// Updates [`Log::has_evicted`]. A failure is left to the next call, because a full disk must still delete segments.
     pub(crate) fn note_evictions(&self, log: &mut Log) {
         let has_evicted = match self.recorded_start() {
-            Some(recorded) => recorded.offset < log.log_start_offset(),
+            Some(recorded) => recorded.offset < log.local_start().offset(),
             None => log.has_evicted() && self.is_start_in_doubt(),
         };
         if has_evicted != log.has_evicted() && log.set_has_evicted(has_evicted).is_ok() {

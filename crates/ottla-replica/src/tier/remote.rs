@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, Timestamp, Wait};
-use ottla_storage::{AbortedTxn, EvictedRecords, LogReader, Read, ReadRequest, TimestampOffset};
+use ottla_storage::{AbortedTxn, EvictedRecords, LogReader, Read, ReadRequest, RecordLocation, TimestampOffset};
 
 use crate::{Error, Isolation, Partition};
 
@@ -32,6 +32,9 @@ pub trait RemoteLogs: Send + Sync {
 
     /// The end of the segments that are evicted or were copied for that, and the epoch of the last one; `None` if there are none.
     fn copied_end(&self, partition: &Partition) -> Result<Option<(Offset, Option<LeaderEpoch>)>, Error>;
+
+    /// Estimates the time of the first of the evicted `offsets`, and the size of them all, from what this broker knows already.
+    fn estimate(&self, partition: &Partition, offsets: Range<Offset>) -> Option<RecordLocation>;
 
     /// A wait that ends with the next download, whichever that is.
     fn progress(&self) -> Wait;

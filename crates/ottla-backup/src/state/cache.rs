@@ -1,7 +1,9 @@
 //! [`Cache`]: the parts of the bucket that readers need, within `tiering.cache.bytes`.
 //!
 //! Nobody waits here. A miss reserves the memory and begins a download, and the reader comes back when [any](Cache::progress) has ended.
-//! An entry that a reader is working through is not dropped for another, or many readers would only ever download.
+//! An entry that a reader is working through is not dropped for another, or many readers would only ever download. But slow readers
+//! must not keep the others out, so they take turns: downloads that find no room line up, and after [`PATIENCE`] they displace the spans
+//! that have been here longest.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -17,8 +19,14 @@ use parking_lot::Mutex;
 use crate::error::{Error, Result};
 use crate::format::{Contents, Object};
 
-/// The time for which an entry waits for its reader.
+/// The time for which an entry, or a place in the line, waits for its reader.
 const IN_USE: Duration = Duration::from_secs(2);
+
+/// The time for which a download waits for room to become free.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+/// The time after its arrival for which a span in use is not displaced.
+const TURN: Duration = Duration::from_secs(2);
 
 /// The time for which readers get the error of a download, before it is tried again.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -61,6 +69,8 @@ pub(crate) struct Cache {
 #[derive(Default)]
 struct State {
     entries: BTreeMap<Key, Entry>,
+    /// The spans that have found no room, in the order of their first request.
+    line: Vec<Waiter>,
     bytes: u64,
     downloaded_bytes: u64,
     last_root: Option<Arc<Contents>>,
@@ -74,8 +84,27 @@ struct Entry {
     bytes: u64,
     /// The time of the last use, or of the download's beginning or end.
     used_at: Instant,
+    /// The time of the download's beginning or end.
+    arrived_at: Instant,
     /// False once its reader has passed it.
     is_in_use: bool,
+}
+
+struct Waiter {
+    key: Key,
+    bytes: u64,
+    first_asked_at: Instant,
+    last_asked_at: Instant,
+}
+
+/// The right of an entry to its memory, the weakest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Claim {
+    /// Nobody has used it since then.
+    Idle(Instant),
+    /// A reader has had it since then, which is more than a turn.
+    Overstaying(Instant),
+    Held,
 }
 
 type Value = Arc<dyn Any + Send + Sync>;
@@ -170,41 +199,75 @@ impl State {
             None => {}
         }
 
+        self.line.retain(|waiter| now < waiter.last_asked_at + IN_USE);
         if !self.make_room(key, bytes, need, limit, now) {
+            if need == Need::Now {
+                self.line_up(key, bytes, now);
+            }
             return Err(Miss::Downloading);
         }
-        self.entries.insert(key, Entry { value: None, bytes, used_at: now, is_in_use: true });
+
+        self.line.retain(|waiter| waiter.key != key);
+        self.entries.insert(key, Entry { value: None, bytes, used_at: now, arrived_at: now, is_in_use: true });
         self.bytes += bytes;
         Ok(Err(Reserved))
     }
 
-    /// Drops the entries that were used least recently until `bytes` more fit. Returns false if those in use leave too little.
+    /// Drops the entries with the weakest claims until `bytes` more fit. Returns false if the others leave too little, after the downloads
+    /// that are ahead in the line.
     fn make_room(&mut self, key: Key, bytes: u64, need: Need, limit: u64, now: Instant) -> bool {
-        let is_held = |entry: &Entry| entry.value.is_none() || (entry.is_in_use && now < entry.used_at + IN_USE);
-        let held = self.entries.iter().filter(|(_, entry)| is_held(entry));
-        // A read needs its pages and indexes, and one span, however small the limit is.
-        let (held_bytes, has_span) =
-            held.fold((0, false), |(sum, any), (key, it)| (sum + it.bytes, any || matches!(key, Key::Span(..))));
+        let may_displace = self.line.iter().any(|it| it.key == key && now >= it.first_asked_at + PATIENCE);
+        let ahead = self.line.iter().take_while(|waiter| waiter.key != key);
+        let bytes_ahead: u64 = ahead.map(|waiter| waiter.bytes).sum();
+        let mut needed_bytes = bytes + bytes_ahead;
+        let mut keeps_span = false;
+        let mut droppable = Vec::new();
+        for (other, entry) in self.entries.iter().filter(|(other, _)| !matches!(other, Key::Root(_))) {
+            match entry.claim(*other, now) {
+                claim @ Claim::Idle(_) => droppable.push((claim, *other)),
+                claim @ Claim::Overstaying(_) if may_displace => {
+                    droppable.push((claim, *other));
+                    // Those ahead have the first right to it.
+                    keeps_span |= bytes_ahead > 0;
+                }
+                Claim::Overstaying(_) | Claim::Held => {
+                    needed_bytes += entry.bytes;
+                    keeps_span |= other.is_span();
+                }
+            }
+        }
+
         let fits = match need {
-            Need::Now => held_bytes + bytes <= limit || !has_span || !matches!(key, Key::Span(..)),
-            Need::Soon => held_bytes + bytes <= limit / 2,
+            // A read needs its pages and indexes, and one span, however small the limit is.
+            Need::Now => needed_bytes <= limit || !keeps_span || !key.is_span(),
+            Need::Soon => needed_bytes <= limit / 2,
         };
         if !fits || self.bytes + bytes <= limit {
             return fits;
         }
 
-        let idle = self.entries.iter().filter(|(key, entry)| !is_held(entry) && !matches!(key, Key::Root(_)));
-        let mut idle = Vec::from_iter(idle.map(|(key, entry)| (entry.used_at, *key)));
-        idle.sort_unstable_by(|one, other| other.cmp(one));
-        while let Some((_, oldest)) = idle.pop_if(|_| self.bytes + bytes > limit) {
-            self.remove(oldest);
+        droppable.sort_unstable();
+        for (_, other) in droppable {
+            if self.bytes + bytes <= limit {
+                break;
+            }
+            self.remove(other);
         }
         true
     }
 
+    fn line_up(&mut self, key: Key, bytes: u64, now: Instant) {
+        match self.line.iter_mut().find(|waiter| waiter.key == key) {
+            Some(waiter) => waiter.last_asked_at = now,
+            None => self.line.push(Waiter { key, bytes, first_asked_at: now, last_asked_at: now }),
+        }
+    }
+
     fn on_downloaded(&mut self, key: Key, value: Result<Value>, now: Instant) {
         let Some(entry) = self.entries.get_mut(&key) else { return };
-        (entry.value, entry.used_at) = (Some(value.clone()), now);
+        entry.value = Some(value.clone());
+        entry.used_at = now;
+        entry.arrived_at = now;
         let value = match value {
             Ok(value) => value,
             Err(error) => {
@@ -232,6 +295,26 @@ impl State {
 
     fn remove(&mut self, key: Key) {
         self.bytes -= self.entries.remove(&key).map_or(0, |entry| entry.bytes);
+    }
+}
+
+impl Entry {
+    fn claim(&self, key: Key, now: Instant) -> Claim {
+        if self.value.is_none() {
+            Claim::Held
+        } else if !self.is_in_use || now >= self.used_at + IN_USE {
+            Claim::Idle(self.used_at)
+        } else if key.is_span() && now >= self.arrived_at + TURN {
+            Claim::Overstaying(self.arrived_at)
+        } else {
+            Claim::Held
+        }
+    }
+}
+
+impl Key {
+    fn is_span(self) -> bool {
+        matches!(self, Key::Span(..))
     }
 }
 
@@ -273,6 +356,41 @@ mod tests {
         assert!(download(&mut state, 2, Need::Now, now));
         assert_eq!(Vec::from_iter(state.entries.keys().copied()), [span(0), span(2)]);
         assert!(download(&mut state, 3, Need::Now, now + IN_USE), "the readers have left");
+    }
+
+    /// Readers that never get through their spans ask ten times a second for a minute, always in the same order. Returns the longest wait
+    /// of any, and the number of downloads.
+    fn compete(readers: usize) -> (Duration, usize) {
+        let mut state = State::default();
+        let start = timer::now();
+        let mut served_at = vec![start; readers];
+        let mut longest_wait = Duration::ZERO;
+        let mut downloads = 0;
+        for now in (0..600).map(|step| start + Duration::from_millis(100) * step) {
+            for (position, served_at) in (0..).zip(&mut served_at) {
+                longest_wait = longest_wait.max(now - *served_at);
+                match state.look_up(span(position), 10, Need::Now, LIMIT, now) {
+                    Ok(Ok(_)) => *served_at = now,
+                    Ok(Err(Reserved)) => {
+                        downloads += 1;
+                        state.on_downloaded(span(position), Ok(Arc::new(())), now);
+                    }
+                    Err(_) => {}
+                }
+                assert!(state.bytes <= LIMIT);
+            }
+        }
+        (longest_wait, downloads)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_readers_take_turns() {
+        // Ten spans fit.
+        for (readers, wait_ms_max, downloads_max) in [(10, 100, 10), (11, 2500, 70), (20, 2500, 300), (40, 7000, 300)] {
+            let (longest_wait, downloads) = compete(readers);
+            assert!(longest_wait.as_millis() <= wait_ms_max, "one of {readers} has waited for {longest_wait:?}");
+            assert!(downloads <= downloads_max, "{readers} readers have caused {downloads} downloads");
+        }
     }
 
     #[tokio::test(start_paused = true)]

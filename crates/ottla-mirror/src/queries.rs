@@ -16,6 +16,8 @@ use crate::problem;
 
 /// These begin with the first version that takes a consumer's leader epoch, that of Kafka 2.3 at the latest.
 const LIST_OFFSETS_VERSIONS: RangeInclusive<i16> = 4..=7;
+/// Version 8 knows [`LogEnd::EarliestLocal`].
+const TIERED_VERSIONS: RangeInclusive<i16> = 4..=8;
 const EPOCH_END_VERSIONS: RangeInclusive<i16> = 3..=4;
 
 /// The `replica_id` of a consumer.
@@ -35,6 +37,8 @@ pub(crate) struct Target<'a> {
 pub(crate) enum LogEnd {
     Start = -2,
     HighWatermark = -1,
+    /// The end of the records that are only in the bucket.
+    EarliestLocal = -4,
 }
 
 /// The result for each target, in their order. An error is the partition's code.
@@ -55,7 +59,11 @@ pub(crate) async fn offsets(
     });
     let topics = by_topic(partitions, |name, it| ListOffsetsTopic::default().with_name(name).with_partitions(it));
     let request = ListOffsetsRequest::default().with_replica_id(CONSUMER).with_topics(topics);
-    let response = broker.call(LIST_OFFSETS_VERSIONS, &request).await.map_err(|error| problem::of_broker(&error))?;
+    let versions = match end {
+        LogEnd::Start | LogEnd::HighWatermark => LIST_OFFSETS_VERSIONS,
+        LogEnd::EarliestLocal => TIERED_VERSIONS,
+    };
+    let response = broker.call(versions, &request).await.map_err(|error| problem::of_broker(&error))?;
     let found = response.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(move |it| {
             let has_none = it.error_code == 0 && it.offset < 0;

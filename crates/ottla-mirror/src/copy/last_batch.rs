@@ -21,6 +21,7 @@ use super::peek;
 use super::scan::headers;
 use super::session::{Naming, Wanted};
 use crate::problem;
+use crate::queries::{self, LogEnd};
 
 /// The size of the batches after which a Fetch takes no more partitions.
 const FETCH_BYTES: usize = 1 << 20;
@@ -57,6 +58,7 @@ pub(super) async fn compare(
         let is_final = !partitions.values().any(has_outcome);
         for ((cursor, copied), (key, _)) in asked.into_iter().zip(&wanted) {
             match partitions.remove(key) {
+                Some(data) if is_final && is_downloading(broker, cursor, &copied, &data).await? => cursor.retry(None),
                 Some(data) if is_final || has_outcome(&data) => judge(cursor, &copied, data),
                 Some(_) => pending.push((cursor, copied)),
                 None => cursor.retry(None),
@@ -70,7 +72,7 @@ pub(super) async fn compare(
 fn read_last(replica: &Partition) -> Option<Header> {
     let log = replica.log();
     let end = log.log_end_offset();
-    if end <= log.log_start_offset() {
+    if end <= replica.log_start_offset() {
         return None;
     }
     let request =
@@ -96,6 +98,22 @@ fn wanted(cursor: &Cursor, copied: &Header) -> Wanted {
 /// True if `data` has an error or a complete batch.
 fn has_outcome(data: &PartitionData) -> bool {
     data.error_code != 0 || data.records.as_ref().is_some_and(|records| headers(records).next().is_some())
+}
+
+/// True if `data` has no batch only because the source is still getting it from its bucket. A restored tiered topic is all there.
+async fn is_downloading(
+    broker: &BrokerClient,
+    cursor: &Cursor,
+    copied: &Header,
+    data: &PartitionData,
+) -> Result<bool, Problem> {
+    let offset = last_offset(copied);
+    if offset >= Offset(data.high_watermark) {
+        return Ok(false);
+    }
+
+    let evicted_ends = queries::offsets(broker, &[cursor.target()], LogEnd::EarliestLocal).await?;
+    Ok(matches!(evicted_ends[..], [Ok(end)] if offset < end))
 }
 
 fn judge(cursor: &mut Cursor, copied: &Header, data: PartitionData) {

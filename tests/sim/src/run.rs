@@ -135,6 +135,8 @@ pub enum Kind {
     TieredTransactions,
     /// The same for `accidents`.
     TieredAccidents,
+    /// The same for `streams`.
+    TieredStreams,
 }
 
 impl Kind {
@@ -145,6 +147,7 @@ impl Kind {
             Kind::TieredMoves => Kind::StorageMoves,
             Kind::TieredTransactions => Kind::StorageTransactions,
             Kind::TieredAccidents => Kind::Accidents,
+            Kind::TieredStreams => Kind::Streams,
             other => other,
         }
     }
@@ -175,7 +178,7 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
                 Options::draw_with_transactions(&entropy, workload.nodes)
             }
             Kind::Queues => Options::draw_with_queues(&entropy, workload.nodes),
-            Kind::Streams => Options::draw_with_stream(&entropy, workload.nodes),
+            Kind::Streams | Kind::TieredStreams => Options::draw_with_stream(&entropy, workload.nodes),
             Kind::Registry => Options::draw_with_registry(&entropy, workload.nodes),
             Kind::Accidents | Kind::TieredAccidents => {
                 return Box::pin(accidents::run(seed, workload.nodes, is_tiered, prints)).await;
@@ -218,7 +221,11 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
         };
         let mut report = run.execute(&mut world).await;
         if let Some(report) = report.as_mut().filter(|_| is_tiered) {
-            report.measures.exercised.insert(tiering::EVICTED, storage::evicted_records(&world));
+            let evicted = match &run.stream {
+                Some(stream) => stream.evicted_entries(&world),
+                None => storage::evicted_records(&world),
+            };
+            report.measures.exercised.insert(tiering::EVICTED, evicted);
         }
         let committed = run.groups.map_or(0, |groups| groups.ledger.counts().0);
         outcome(seed, &world, report, committed)
@@ -258,6 +265,7 @@ impl Run {
             | Kind::Transactions
             | Kind::Queues
             | Kind::Streams
+            | Kind::TieredStreams
             | Kind::Registry => Box::pin(nemesis.inject_faults(world, until)).await,
             Kind::Mirror | Kind::Accidents | Kind::TieredAccidents | Kind::Backup | Kind::Tiering => {
                 unreachable!("these worlds have a run of their own")

@@ -17,11 +17,12 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::client::stream::{PARTITION, Step, StreamClient};
+use crate::client::stream::{KEY, PARTITION, Step, StreamClient};
 use crate::client::{ClientContext, Phase};
 use crate::invariants::Monitor;
 use crate::journal::PartitionId;
 use crate::nemesis::{Nemesis, fault_count};
+use crate::stored;
 use crate::stream_options::StreamPlan;
 use crate::world::World;
 
@@ -105,6 +106,15 @@ impl StreamRun {
             world.journal.violation(format_args!("the run proves nothing: {shortfall}"));
         }
         (report, history.consumed.last().map(|last| BTreeMap::from([(PARTITION, last.offset as i64 + 1)])))
+    }
+
+    /// The number of records that were consumed in the end, and that are on no disk.
+    pub(crate) fn evicted_entries(&self, world: &World) -> usize {
+        let folder = format!("{KEY}-0");
+        let replicas = world.nodes.iter().filter_map(|node| stored::read_replica(node.disk(), 0, &folder).ok()?);
+        let first_on_disk = replicas.map(|replica| replica.first_offset).min().unwrap_or(0);
+
+        self.history.lock().consumed.iter().filter(|record| (record.offset as i64) < first_on_disk).count()
     }
 
     /// Errors: the step that has timed out.

@@ -45,8 +45,12 @@ impl Options {
             format!("backup.object.bytes={}", one_of(entropy, &[1024, 1 << 20])),
         ]);
 
+        // IDs that are ahead of the clock need `redis.stream=true`, which a tiered topic cannot have.
+        if let Some(stream) = &mut self.stream {
+            stream.has_explicit_ids = false;
+        }
         for topic in self.topics.iter_mut().filter(|topic| topic.promise != Promise::Compacted) {
-            topic.configs.retain(|(name, _)| *name != "segment.ms");
+            topic.configs.retain(|(name, _)| !matches!(*name, "segment.ms" | "redis.stream"));
             let configs = draw_configs(entropy).into_iter().chain([("segment.ms", "700")]);
             topic.configs.extend(configs.map(|(name, value)| (name, value.to_owned())));
         }

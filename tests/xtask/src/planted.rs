@@ -30,6 +30,7 @@ const REGISTRY: Judge = Judge::World { name: "cluster_registry" };
 const MIRROR: Judge = Judge::World { name: "clusters_mirror" };
 const BACKUP: Judge = Judge::World { name: "clusters_backup" };
 const TIERING: Judge = Judge::World { name: "node_tiering" };
+const TIERED_STREAMS: Judge = Judge::World { name: "tiered_streams" };
 const TIERED_ACCIDENTS: Judge = Judge::World { name: "node_tiered_accidents" };
 const ACCIDENTS: Judge = Judge::World { name: "node_accidents" };
 const JOURNAL: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::crashes" };
@@ -60,6 +61,8 @@ const PLANTED: &[(&str, Judge)] = &[
     ("stream-reply-before-high-watermark", STREAMS),
     ("stream-reply-before-write", STREAMS),
     ("stream-deletions-forgotten-at-load", STREAMS),
+    ("stream-starts-at-local-start", TIERED_STREAMS),
+    ("stream-takes-download-for-end", TIERED_STREAMS),
     ("registry-reply-before-high-watermark", REGISTRY),
     ("registry-highest-id-forgotten", REGISTRY),
     ("registry-not-found-unconfirmed", Judge::Unit { package: "ottla-server", module: "tests::registry" }),
@@ -76,6 +79,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("tiering-copy-drops-history", TIERED_ACCIDENTS),
     ("tiering-forgotten-start-trusted", TIERED_ACCIDENTS),
     ("tiering-aborts-of-one-chunk", TIERING),
+    ("takeover-keeps-no-last-copies", TIERING),
     ("older-metadata-trusted", ACCIDENTS),
     ("first-file-is-log-start", ACCIDENTS),
     ("state-loaded-unverified", ACCIDENTS),

@@ -55,6 +55,7 @@ worlds! {
     tiered_records: TieredRecords on 3, found_bugs [], first 4;
     tiered_moves: TieredMoves on 4, found_bugs [], first 1;
     tiered_transactions: TieredTransactions on 3, found_bugs [104, 229], first 2;
+    tiered_streams: TieredStreams on 3, found_bugs [], first 4;
     node_accidents: Accidents on 1, found_bugs [34], first 40;
     cluster_accidents: Accidents on 3, found_bugs [2, 35, 64, 69, 142], first 30;
     node_tiered_accidents: TieredAccidents on 1, found_bugs [1, 3, 7, 22, 62, 122, 1_799_039_405_975], first 12;

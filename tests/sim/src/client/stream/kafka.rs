@@ -38,7 +38,8 @@ impl StreamClient {
         let mut offset = start;
         while offset < end {
             let fetched = self.fetch(offset).await?;
-            offset = fetched.last()?.offset as i64 + 1;
+            // A Fetch is empty while its records come from the bucket.
+            offset = fetched.last().map_or(offset, |last| last.offset as i64 + 1);
             records.extend(fetched.into_iter().filter(|record| record.offset as i64 >= start));
         }
         self.context.journal.trace(format_args!("{} has consumed {start}..{end}", self.context.name));

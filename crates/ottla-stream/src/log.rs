@@ -39,7 +39,7 @@ pub trait Log {
     /// During one [`crate::Stream::run`] only [`Log::append`] changes them.
     fn visible(&self) -> Range<Offset>;
 
-    /// Reads about `bytes_max` bytes of whole batches, from the batch that has `from`, which is a visible offset. Never waits for the bucket.
+    /// Reads about `bytes_max` bytes of whole batches, from the batch that has `from`, which is visible. Never waits for the bucket.
     fn read(&mut self, from: Offset, bytes_max: usize) -> Result<Read, Error>;
 
     /// The most bytes that a batch may decode to.

@@ -8,7 +8,8 @@
 //! - `plan.rs`: makes a restore of it. `emptiness.rs`: rejects a restore of nothing. `space.rs`: and one that does not fit.
 //! - `caveats.rs`, `left_behind.rs`: what it does not bring back. `decisions.rs`: reads the coordinators' state at a point.
 //! - `download.rs`: fills the logs of one broker. `filling.rs`: one of them. `leftovers.rs`: discards those that nobody needs.
-//! - `finish.rs`: the coordinator's part. `sharing.rs`: spares a tiered topic the download of its evicted records. `room.rs`: removes the empty topics of a cluster that is to be restored.
+//! - `finish.rs`: the coordinator's part. `sharing.rs`: spares a tiered topic the download of its evicted records.
+//! - `room.rs`: removes the empty topics of a cluster that is to be restored.
 
 mod caveats;
 mod choice;

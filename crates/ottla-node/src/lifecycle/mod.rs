@@ -58,8 +58,8 @@ pub struct Node {
 }
 
 impl Node {
-    /// Starts a node. When this returns, clients are served, unless they wait for a [restore](Node::restored). All of the node's tasks run in one scope, so that a start that fails, or whose
-    /// future is dropped, leaves none behind.
+    /// Starts a node. When this returns, clients are served, unless they wait for a [restore](Node::restored). All of the node's tasks
+    /// run in one scope, so that a start that fails, or whose future is dropped, leaves none behind.
     pub fn start(environment: Environment, loaded: Configuration) -> LocalBoxFuture<'static, anyhow::Result<Node>> {
         // A future is compiled in the crate that polls it. Without the box, each crate that starts a node would compile its tasks.
         Box::pin(async move {

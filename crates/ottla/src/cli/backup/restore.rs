@@ -72,7 +72,7 @@ pub(in crate::cli) struct RestoreTopic {
 /// The arguments that both have.
 #[derive(Debug, clap::Args)]
 struct Options {
-    /// The last point up to this time, such as 2026-11-24T10:00:00Z, or 3h for three hours ago; UTC unless it has an offset [default: the newest]
+    /// The last point up to this time, such as 2026-11-24T10:00:00Z (UTC without a zone), or 3h for three hours ago [default: the newest]
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     at: Option<Timestamp>,
 

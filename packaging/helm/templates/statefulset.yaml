@@ -141,6 +141,10 @@ spec:
             {{- if .Values.tls.existingSecret }}
             - {name: tls, mountPath: /etc/kafka/secrets, readOnly: true}
             {{- end }}
+            {{- if (.Values.backup).existingSecret }}
+            # Unlike the environment, the files follow a change of the Secret.
+            - {name: bucket-credentials, mountPath: /etc/ottla-bucket, readOnly: true}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -153,6 +157,11 @@ spec:
           secret:
             secretName: {{ quote . }}
             defaultMode: 0440
+        {{- end }}
+        {{- with (.Values.backup).existingSecret }}
+        - name: bucket-credentials
+          secret:
+            secretName: {{ quote . }}
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}

@@ -130,7 +130,7 @@ impl Source {
         }
 
         // A rewrite of the segment may have dropped the batches below the new log start.
-        if read.holes > 0 && self.partition.log().log_start_offset() > start {
+        if read.holes > 0 && self.partition.log().local_start().offset() > start {
             return Err(deleted());
         }
         Ok(read)

@@ -21,7 +21,7 @@ use crate::store::{Progress, Store, StoreError, TimeLimits};
 const REQUEST_MAX: Duration = Duration::from_secs(15);
 const BYTES_PER_SECOND_MIN: u64 = 128 << 10;
 
-/// The same for a large upload, whose last bytes leave the kernel's buffer unseen.
+/// The same for an upload, whose last bytes leave the kernel's buffer unseen.
 const UPLOAD_SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// The time for requests of unknown size, and for listing all objects.
@@ -80,7 +80,9 @@ impl Bucket {
         }
         for _ in 0..2 {
             match self
-                .call(Request::brief(Operation::Put, REQUEST_MAX), &|| self.store.create(PROBE.0, vec![PROBE.1.into()]))
+                .call(Request::brief(Operation::Put, REQUEST_MAX), &|progress| {
+                    self.store.create(PROBE.0, vec![PROBE.1.into()], progress)
+                })
                 .await
             {
                 Ok(()) => continue,
@@ -102,7 +104,7 @@ impl Bucket {
         let patience = if ObjectName::parse(key).is_some() { Patience::Minutes } else { Patience::Brief };
         let request = Request { operation: Operation::Put, time: time_for(size), patience };
 
-        match self.call(request, &|| self.store.create(key, parts.clone())).await {
+        match self.call(request, &|progress| self.store.create(key, parts.clone(), progress)).await {
             Ok(()) => {}
             // An attempt that has reported a failure may have succeeded.
             Err(StoreError::Exists)
@@ -121,7 +123,9 @@ impl Bucket {
     pub(crate) async fn get_with(&self, patience: Patience, key: &str, range: Option<Range<u64>>) -> Result<Bytes> {
         let time = range.as_ref().map_or(LONG_REQUEST_MAX, |range| time_for(range.end - range.start));
         match self
-            .call(Request { operation: Operation::Get, time, patience }, &|| self.store.get(key, range.clone()))
+            .call(Request { operation: Operation::Get, time, patience }, &|progress| {
+                self.store.get(key, range.clone(), progress)
+            })
             .await
         {
             Err(StoreError::NotFound) => Err(Error::missing(key)),
@@ -130,7 +134,8 @@ impl Bucket {
     }
 
     pub(crate) async fn delete(&self, keys: &[String]) -> Result<()> {
-        let deleted = self.call(Request::brief(Operation::Delete, LONG_REQUEST_MAX), &|| self.store.delete(keys)).await;
+        let deleted =
+            self.call(Request::brief(Operation::Delete, LONG_REQUEST_MAX), &|_| self.store.delete(keys)).await;
         deleted.map_err(|error| self.error(Operation::Delete, &error))
     }
 
@@ -193,7 +198,7 @@ impl Bucket {
         time: Duration,
         parse: fn(&str, u64) -> Option<T>,
     ) -> Result<Vec<T>> {
-        let attempt = || -> BoxFuture<'_, _> {
+        let attempt = |_| -> BoxFuture<'_, _> {
             Box::pin(async move {
                 let mut listed = Vec::new();
                 self.store.list(directory, after, &mut |key, size| listed.extend(parse(key, size))).await?;
@@ -210,7 +215,7 @@ impl Bucket {
     async fn call<'a, T>(
         &self,
         request: Request,
-        attempt: &(dyn Fn() -> BoxFuture<'a, Result<T, StoreError>> + Sync),
+        attempt: &(dyn Fn(Progress) -> BoxFuture<'a, Result<T, StoreError>> + Sync),
     ) -> Result<T, StoreError> {
         match self.retry(request, attempt).await {
             Err(StoreError::Denied(_)) if self.store.reload().await => self.retry(request, attempt).await,
@@ -221,7 +226,7 @@ impl Bucket {
     async fn retry<'a, T>(
         &self,
         request: Request,
-        attempt: &(dyn Fn() -> BoxFuture<'a, Result<T, StoreError>> + Sync),
+        attempt: &(dyn Fn(Progress) -> BoxFuture<'a, Result<T, StoreError>> + Sync),
     ) -> Result<T, StoreError> {
         let progress = Progress::default();
         let mut backoff = None;
@@ -232,7 +237,7 @@ impl Bucket {
         loop {
             self.requests[request.operation as usize].fetch_add(1, Ordering::Relaxed);
             let limits = request.patience.stretch(request.limits(), timeouts);
-            let error = match progress.watch(limits, attempt()).await {
+            let error = match progress.watch(limits, attempt(progress.clone())).await {
                 Ok(outcome @ (Ok(_) | Err(StoreError::NotFound | StoreError::Exists))) => return outcome,
                 Ok(Err(error)) => error,
                 Err(limit) => {
@@ -280,7 +285,7 @@ impl Request {
         let silence_max = match self.operation {
             Operation::Put => UPLOAD_SILENCE_MAX,
             Operation::Get => REQUEST_MAX,
-            Operation::List | Operation::Delete => LONG_REQUEST_MAX,
+            Operation::List | Operation::Delete => self.time,
         };
         TimeLimits { total: self.time, silence: self.time.min(silence_max) }
     }
@@ -295,7 +300,7 @@ mod tests {
     use ottla_net::timer;
 
     use super::*;
-    use crate::store::{Visit, report_progress};
+    use crate::store::Visit;
 
     /// Takes every write, as a store does that ignores If-None-Match.
     #[derive(Debug)]
@@ -303,11 +308,11 @@ mod tests {
 
     #[async_trait::async_trait]
     impl Store for Overwriting {
-        async fn create(&self, _: &str, _: Vec<Bytes>) -> Result<(), StoreError> {
+        async fn create(&self, _: &str, _: Vec<Bytes>, _: Progress) -> Result<(), StoreError> {
             Ok(())
         }
 
-        async fn get(&self, _: &str, _: Option<Range<u64>>) -> Result<Bytes, StoreError> {
+        async fn get(&self, _: &str, _: Option<Range<u64>>, _: Progress) -> Result<Bytes, StoreError> {
             Err(StoreError::NotFound)
         }
 
@@ -351,18 +356,18 @@ mod tests {
 
     #[async_trait::async_trait]
     impl Store for Troubled {
-        async fn create(&self, _: &str, _: Vec<Bytes>) -> Result<(), StoreError> {
+        async fn create(&self, _: &str, _: Vec<Bytes>, progress: Progress) -> Result<(), StoreError> {
             if timer::now() < self.until && !self.is_reloaded.load(Ordering::Relaxed) {
                 return Err(self.error.clone());
             }
             for _ in 0..self.seconds {
                 timer::sleep(Duration::from_secs(1)).await;
-                report_progress();
+                progress.report();
             }
             Ok(())
         }
 
-        async fn get(&self, _: &str, _: Option<Range<u64>>) -> Result<Bytes, StoreError> {
+        async fn get(&self, _: &str, _: Option<Range<u64>>, _: Progress) -> Result<Bytes, StoreError> {
             Err(self.error.clone())
         }
 

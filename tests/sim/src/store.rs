@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use ottla_backup::store::{Store, StoreError, Visit, report_progress};
+use ottla_backup::store::{Progress, Store, StoreError, Visit};
 use ottla_base::{Entropy as _, SeededEntropy};
 use ottla_net::{TaskScope, timer};
 use parking_lot::Mutex;
@@ -153,7 +153,7 @@ impl SimStore {
     }
 
     /// Waits until the link has carried `bytes`.
-    async fn transfer(&self, mut bytes: usize) {
+    async fn transfer(&self, mut bytes: usize, progress: &Progress) {
         while bytes > 0 {
             let _turn = self.link.lock().await;
             let Spell::SlowLink(bytes_per_second) = self.spell() else { return };
@@ -161,7 +161,7 @@ impl SimStore {
             let packet_bytes = bytes.min(bytes_per_second * PACKET_TIME.as_millis() as usize / 1000);
             timer::sleep(Duration::from_secs(packet_bytes as u64) / bytes_per_second as u32).await;
             bytes -= packet_bytes;
-            report_progress();
+            progress.report();
         }
     }
 
@@ -203,11 +203,11 @@ impl SimStore {
 
 #[async_trait]
 impl Store for SimStore {
-    async fn create(&self, key: &str, parts: Vec<Bytes>) -> Result<(), StoreError> {
+    async fn create(&self, key: &str, parts: Vec<Bytes>, progress: Progress) -> Result<(), StoreError> {
         self.check_write(format_args!("PUT {key}"));
         let (key, journal) = (key.to_owned(), self.journal.clone());
         let bytes = Bytes::from(parts.concat());
-        self.transfer(bytes.len()).await;
+        self.transfer(bytes.len(), &progress).await;
 
         let spell = self.spell();
         self.serve(move |bucket| {
@@ -224,13 +224,13 @@ impl Store for SimStore {
         .await
     }
 
-    async fn get(&self, key: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
+    async fn get(&self, key: &str, range: Option<Range<u64>>, progress: Progress) -> Result<Bytes, StoreError> {
         let key = key.to_owned();
         let bytes = self.serve(move |bucket| bucket.objects.get(&key).cloned().ok_or(StoreError::NotFound)).await?;
         let Range { start, end } = range.unwrap_or(0..u64::MAX);
         let bytes = bytes.slice(bytes.len().min(start as usize)..bytes.len().min(end as usize));
 
-        self.transfer(bytes.len()).await;
+        self.transfer(bytes.len(), &progress).await;
         Ok(bytes)
     }
 

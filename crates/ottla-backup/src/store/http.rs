@@ -13,7 +13,7 @@ use ottla_security::tls;
 use ottla_security::web::Relay;
 use ottla_settings::{Bucket, BucketUrl};
 
-use super::report_progress;
+use super::Progress;
 
 /// The settings of Kafka's connections that errors of TLS name, and those of the bucket in their place.
 const SETTINGS: [(&str, &str); 4] = [
@@ -39,7 +39,7 @@ pub fn ca_error(settings: &Bucket) -> Option<String> {
 impl Connector {
     /// Reads the trusted authorities, and so blocks.
     pub(super) fn new(transport: Arc<dyn Transport>, ca_location: Option<&str>) -> Connector {
-        Connector { relay: Arc::new(Relay::new(trusting(ca_location), report_progress)), transport }
+        Connector { relay: Arc::new(Relay::new(trusting(ca_location))), transport }
     }
 }
 
@@ -60,7 +60,10 @@ impl HttpConnector for Connector {
 #[async_trait]
 impl HttpService for Connector {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        match self.relay.send(&*self.transport, request).await {
+        // Listings, deletions and requests for credentials have none.
+        let progress = request.extensions().get::<Progress>().cloned().unwrap_or_default();
+
+        match self.relay.send(&*self.transport, request, &|| progress.report()).await {
             Ok(response) => Ok(response.map(Into::into)),
             Err(error) => {
                 Err(HttpError::new(HttpErrorKind::Unknown, io::Error::new(error.kind(), with_own_settings(&error))))

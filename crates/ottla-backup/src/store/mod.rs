@@ -19,22 +19,22 @@ use bytes::Bytes;
 
 pub use self::http::ca_error;
 pub use self::objects::Objects;
-pub use self::progress::report_progress;
-pub(crate) use self::progress::{Progress, TimeLimits};
+pub use self::progress::Progress;
+pub(crate) use self::progress::TimeLimits;
 pub(crate) use self::read_only::ReadOnly;
 
 /// Takes the key and the size of a listed object. A bucket may have too many to keep their keys in memory.
 pub type Visit<'a> = dyn FnMut(&str, u64) + Send + 'a;
 
 /// Objects by key. A call is one attempt without a deadline. After an error, or if it is dropped, it may still take effect.
-/// It should call [`report_progress`] whenever it moves bytes.
+/// One that has a [`Progress`] should report to it whenever it moves bytes.
 #[async_trait]
 pub trait Store: Send + Sync + fmt::Debug {
     /// Creates an object of all `parts`, atomically and durably. Errors: [`StoreError::Exists`].
-    async fn create(&self, key: &str, parts: Vec<Bytes>) -> Result<(), StoreError>;
+    async fn create(&self, key: &str, parts: Vec<Bytes>, progress: Progress) -> Result<(), StoreError>;
 
     /// Reads an object, or as much of `range` as it has. Errors: [`StoreError::NotFound`].
-    async fn get(&self, key: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError>;
+    async fn get(&self, key: &str, range: Option<Range<u64>>, progress: Progress) -> Result<Bytes, StoreError>;
 
     /// Calls `visit` for each object in `directory`, in any order. With `after`, only for those with greater keys.
     async fn list(&self, directory: &str, after: Option<&str>, visit: &mut Visit<'_>) -> Result<(), StoreError>;
@@ -61,7 +61,9 @@ pub enum StoreError {
     #[error("{0}")]
     Denied(String),
     /// The store has no space, or a quota is used up. It lasts until objects are deleted.
-    #[error("the bucket is full ({0}): give it more space, or lower backup.retention.ms with `ottla config alter --cluster`")]
+    #[error(
+        "the bucket is full ({0}): give it more space, or lower backup.retention.ms with `ottla config alter --cluster`"
+    )]
     Full(String),
     /// The store throttles, has failed or cannot be reached. A retry may succeed.
     #[error("{0}")]

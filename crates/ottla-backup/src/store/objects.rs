@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{Error, GetOptions, ObjectStoreExt as _, PutMode};
+use object_store::{Error, GetOptions, ObjectStoreExt as _, PutMode, PutOptions};
 use ottla_net::timer::{self, Instant};
 use ottla_net::transport::Transport;
 use ottla_settings::{Bucket, BucketUrl, ConfigurationReader};
@@ -19,7 +19,7 @@ use tokio::sync::Mutex;
 
 use super::clouds::{self, Client};
 use super::explain::{Refusal, cause, explain};
-use super::{Store, StoreError, Visit};
+use super::{Progress, Store, StoreError, Visit};
 
 /// The least time between two readings of the keys and the authorities. Many requests are denied at once.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
@@ -120,11 +120,13 @@ fn current_settings(at_start: Bucket, reader: Option<ConfigurationReader>) -> Bu
 
 #[async_trait]
 impl Store for Objects {
-    async fn create(&self, key: &str, parts: Vec<Bytes>) -> Result<(), StoreError> {
+    async fn create(&self, key: &str, parts: Vec<Bytes>, progress: Progress) -> Result<(), StoreError> {
         self.prepare_directory(true).await?;
         let client = self.client().await?;
+        let mut options = PutOptions::from(PutMode::Create);
+        options.extensions.insert(progress);
 
-        match client.store.put_opts(&self.path(key)?, parts.into_iter().collect(), PutMode::Create.into()).await {
+        match client.store.put_opts(&self.path(key)?, parts.into_iter().collect(), options).await {
             Ok(_) => Ok(()),
             Err(error) if is_refusal(&error, |it| it.is_collision()) => Err(client.explain(&error)),
             Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Err(StoreError::Exists),
@@ -132,10 +134,11 @@ impl Store for Objects {
         }
     }
 
-    async fn get(&self, key: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
+    async fn get(&self, key: &str, range: Option<Range<u64>>, progress: Progress) -> Result<Bytes, StoreError> {
         let client = self.client().await?;
         let path = self.path(key)?;
-        let options = GetOptions { range: range.clone().map(Into::into), ..GetOptions::default() };
+        let mut options = GetOptions { range: range.clone().map(Into::into), ..GetOptions::default() };
+        options.extensions.insert(progress);
 
         let error = match async { client.store.get_opts(&path, options).await?.bytes().await }.await {
             Ok(bytes) => return Ok(bytes),

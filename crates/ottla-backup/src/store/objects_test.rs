@@ -14,6 +14,10 @@ fn objects_in(directory: &std::path::Path) -> Objects {
     objects_with(&[format!("bucket.url=file://{}", directory.display())])
 }
 
+fn unwatched() -> Progress {
+    Progress::default()
+}
+
 async fn listed(store: &Objects, after: Option<&str>) -> Vec<(String, u64)> {
     let mut listed = Vec::new();
     store.list("a", after, &mut |key, size| listed.push((key.to_owned(), size))).await.unwrap();
@@ -28,22 +32,22 @@ async fn a_directory_is_created_by_its_first_object_which_is_never_overwritten()
     assert_eq!(listed(&store, None).await, []);
     assert!(!directory.exists());
 
-    store.create("a/1", vec!["he".into(), "llo".into()]).await.unwrap();
-    store.create("a/2", Vec::new()).await.unwrap();
+    store.create("a/1", vec!["he".into(), "llo".into()], unwatched()).await.unwrap();
+    store.create("a/2", Vec::new(), unwatched()).await.unwrap();
     assert!(directory.join("a/1").exists());
-    assert_eq!(store.create("a/1", Vec::new()).await, Err(StoreError::Exists));
-    assert_eq!(store.get("a/1", Some(3..99)).await, Ok("lo".into()));
-    assert_eq!(store.get("a/2", Some(0..99)).await, Ok(Bytes::new()));
+    assert_eq!(store.create("a/1", Vec::new(), unwatched()).await, Err(StoreError::Exists));
+    assert_eq!(store.get("a/1", Some(3..99), unwatched()).await, Ok("lo".into()));
+    assert_eq!(store.get("a/2", Some(0..99), unwatched()).await, Ok(Bytes::new()));
     assert_eq!(listed(&store, Some("a/1")).await, [("a/2".to_owned(), 0)]);
 
     store.delete(&["a/0".to_owned(), "a/1".to_owned()]).await.unwrap();
-    assert_eq!(store.get("a/1", None).await, Err(StoreError::NotFound));
+    assert_eq!(store.get("a/1", None, unwatched()).await, Err(StoreError::NotFound));
 }
 
 #[tokio::test]
 async fn a_disk_that_is_not_mounted_gets_no_objects() {
     let parent = tempfile::tempdir().unwrap();
-    let created = objects_in(&parent.path().join("disk/backup")).create("a/1", Vec::new()).await;
+    let created = objects_in(&parent.path().join("disk/backup")).create("a/1", Vec::new(), unwatched()).await;
     assert!(matches!(created, Err(StoreError::Denied(message)) if message.ends_with("disk does not exist")));
 }
 
@@ -108,10 +112,23 @@ async fn uploads_have_a_checksum_and_share_a_connection() {
     let store = objects_with(&server.settings("hunter2"));
 
     for _ in 0..3 {
-        let (created, head) = server.serve(200, "", store.create("a", vec!["1234".into(), "56789".into()])).await;
+        let (created, head) =
+            server.serve(200, "", store.create("a", vec!["1234".into(), "56789".into()], unwatched())).await;
         assert_eq!(created, Ok(()));
         assert!(head.contains(&"x-amz-checksum-crc64nvme: rosUhgp5mIg=".to_lowercase()), "{head}");
     }
+}
+
+#[tokio::test]
+async fn uploads_and_downloads_report_their_progress() {
+    let mut server = Server::new();
+    let store = objects_with(&server.settings("hunter2"));
+    let [upload, download] = <[Progress; 2]>::default();
+
+    server.serve(200, "", store.create("a", Vec::new(), upload.clone())).await.0.unwrap();
+    server.serve(404, "", store.get("a", None, download.clone())).await.0.unwrap_err();
+    assert!(upload.moved_at().is_some());
+    assert!(download.moved_at().is_some());
 }
 
 #[tokio::test]
@@ -127,14 +144,15 @@ async fn a_refusal_is_passing_or_lasting_and_has_the_words_of_the_store() {
         (301, "PermanentRedirect", "Denied(\"check bucket.region"),
         (400, "Invalid", "Denied(\"the store rejects the request (400 Bad Request, Invalid: Its words)"),
     ] {
-        let (created, _) = server.serve(status, &error_of(code), store.create("a", vec!["x".into()])).await;
+        let (created, _) =
+            server.serve(status, &error_of(code), store.create("a", vec!["x".into()], unwatched())).await;
         let shown = format!("{:?}", created.unwrap_err());
         assert!(shown.starts_with(expected), "{shown}");
     }
 
-    let (read, _) = server.serve(404, &error_of("NoSuchKey"), store.get("a", None)).await;
+    let (read, _) = server.serve(404, &error_of("NoSuchKey"), store.get("a", None, unwatched())).await;
     assert_eq!(read, Err(StoreError::NotFound));
-    let (read, _) = server.serve(404, &error_of("NoSuchBucket"), store.get("a", None)).await;
+    let (read, _) = server.serve(404, &error_of("NoSuchBucket"), store.get("a", None, unwatched())).await;
     assert!(matches!(read, Err(StoreError::Denied(_))), "{read:?}");
 
     let by_key = format!("<DeleteResult>{}</DeleteResult>", error_of("AccessDenied"));
@@ -152,7 +170,7 @@ async fn a_refusal_before_the_end_of_an_upload_is_read() {
         server.connection = None;
     };
 
-    let (created, ()) = tokio::join!(store.create("a", vec![vec![0; 16 << 20].into()]), refuse);
+    let (created, ()) = tokio::join!(store.create("a", vec![vec![0; 16 << 20].into()], unwatched()), refuse);
     assert!(matches!(&created, Err(StoreError::Denied(message)) if message.contains("too large")), "{created:?}");
 }
 
@@ -167,7 +185,7 @@ async fn a_changed_key_is_read_again_unless_it_is_for_another_store() {
         assert!(store.reload().await);
 
         server.connection = None;
-        let (_, head) = server.serve(200, "", store.create("a", Vec::new())).await;
+        let (_, head) = server.serve(200, "", store.create("a", Vec::new(), unwatched())).await;
         assert!(head.contains(&format!("credential=id-of-{expected}/")), "{head}");
     }
 }

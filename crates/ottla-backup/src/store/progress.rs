@@ -1,7 +1,6 @@
 //! [`Progress`]: the deadline of a request, which moves for as long as its bytes do.
 //!
-//! Requests share a link of unknown speed, so the size of one says little about its time. The request is known from its task, because
-//! the library between a [`Store`](super::Store) and its sockets passes nothing on.
+//! Requests share a link of unknown speed, so the size of one says little about its time.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -9,15 +8,6 @@ use std::time::Duration;
 
 use ottla_net::timer::{self, Instant};
 use parking_lot::Mutex;
-
-tokio::task_local! {
-    static CURRENT: Progress;
-}
-
-/// Notes that the call of a [`Store`](super::Store) in which this runs has sent or received bytes.
-pub fn report_progress() {
-    let _ = CURRENT.try_with(|progress| *progress.moved_at.lock() = Some(timer::now()));
-}
 
 /// The time for one attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,11 +20,16 @@ pub(crate) struct TimeLimits {
 
 /// Watches the attempts of one request. Clones share it.
 #[derive(Clone, Default)]
-pub(crate) struct Progress {
+pub struct Progress {
     moved_at: Arc<Mutex<Option<Instant>>>,
 }
 
 impl Progress {
+    /// Notes that the attempt has sent or received bytes.
+    pub fn report(&self) {
+        *self.moved_at.lock() = Some(timer::now());
+    }
+
     /// The last time at which the latest attempt has moved bytes.
     pub(crate) fn moved_at(&self) -> Option<Instant> {
         *self.moved_at.lock()
@@ -44,7 +39,7 @@ impl Progress {
     pub(crate) async fn watch<T>(&self, limits: TimeLimits, attempt: impl Future<Output = T>) -> Result<T, Duration> {
         let began_at = timer::now();
         *self.moved_at.lock() = None;
-        let mut attempt = pin!(CURRENT.scope(self.clone(), attempt));
+        let mut attempt = pin!(attempt);
 
         let mut remaining = limits.total;
         loop {
@@ -72,15 +67,16 @@ mod tests {
     async fn an_attempt_is_dropped_only_after_a_silence() {
         for (reports, dropped_after_s) in [(0, 100), (1, 25), (1000, 10_015)] {
             let began_at = timer::now();
+            let progress = Progress::default();
             let attempt = async {
                 for _ in 0..reports {
                     timer::sleep(Duration::from_secs(10)).await;
-                    report_progress();
+                    progress.report();
                 }
                 std::future::pending::<()>().await
             };
 
-            assert!(Progress::default().watch(LIMITS, attempt).await.is_err());
+            assert!(progress.watch(LIMITS, attempt).await.is_err());
             assert_eq!(began_at.elapsed().as_secs(), dropped_after_s);
         }
     }

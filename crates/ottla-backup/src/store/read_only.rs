@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use super::{Store, StoreError, Visit};
+use super::{Progress, Store, StoreError, Visit};
 
 #[derive(Debug)]
 pub(crate) struct ReadOnly(Arc<dyn Store>);
@@ -19,12 +19,12 @@ impl ReadOnly {
 
 #[async_trait]
 impl Store for ReadOnly {
-    async fn create(&self, _: &str, _: Vec<Bytes>) -> Result<(), StoreError> {
+    async fn create(&self, _: &str, _: Vec<Bytes>, _: Progress) -> Result<(), StoreError> {
         Err(denied())
     }
 
-    async fn get(&self, key: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
-        self.0.get(key, range).await
+    async fn get(&self, key: &str, range: Option<Range<u64>>, progress: Progress) -> Result<Bytes, StoreError> {
+        self.0.get(key, range, progress).await
     }
 
     async fn list(&self, directory: &str, after: Option<&str>, visit: &mut Visit<'_>) -> Result<(), StoreError> {

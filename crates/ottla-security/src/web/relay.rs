@@ -5,6 +5,8 @@
 use std::error::Error;
 use std::future::poll_fn;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 use std::time::Duration;
 use std::{io, iter};
@@ -41,7 +43,6 @@ const IDLE_MAX: Duration = Duration::from_secs(15);
 pub struct Relay<B> {
     tls: Result<tls::Connector, tls::Error>,
     proxies: Proxies,
-    on_progress: fn(),
     /// The most recently used is the last.
     idle: Mutex<Vec<Connection<B>>>,
 }
@@ -51,28 +52,36 @@ struct Connection<B> {
     sender: SendRequest<B>,
     /// Moves the bytes; `None` once the connection has ended.
     driver: Option<Driver>,
+    has_moved: Arc<AtomicBool>,
     used_at: Instant,
 }
 
 type Driver = Pin<Box<dyn Future<Output = hyper::Result<()>> + Send>>;
 
 impl<B: Body<Data = Bytes, Error: Error + Send + Sync> + Send + 'static> Relay<B> {
-    /// An error in `tls` counts when HTTPS is needed. A request calls `on_progress` whenever it has moved bytes.
-    pub fn new(tls: Result<tls::Connector, tls::Error>, on_progress: fn()) -> Relay<B> {
-        Relay { tls, proxies: Proxies::of_process(), on_progress, idle: Mutex::default() }
+    /// An error in `tls` counts when HTTPS is needed.
+    pub fn new(tls: Result<tls::Connector, tls::Error>) -> Relay<B> {
+        Relay { tls, proxies: Proxies::of_process(), idle: Mutex::default() }
     }
 
-    /// Sends `request`, and reads the whole response. Only connecting has a deadline: the caller sets one for the rest.
+    /// Sends `request`, and reads the whole response. Only connecting has a deadline: the caller sets one for the rest, and
+    /// `on_progress` tells it whenever bytes have moved.
     ///
     /// Errors: `PermissionDenied` if TLS cannot be used, or one side does not accept the other.
-    pub async fn send(&self, transport: &dyn Transport, mut request: Request<B>) -> io::Result<Response<Bytes>> {
+    pub async fn send(
+        &self,
+        transport: &dyn Transport,
+        mut request: Request<B>,
+        on_progress: &(dyn Fn() + Sync),
+    ) -> io::Result<Response<Bytes>> {
         let page = address(&mut request).map_err(io::Error::other)?;
         let mut connection = match self.reuse(&page).await {
             Some(connection) => connection,
             None => self.open(transport, page).await?,
         };
 
-        let response = connection.exchange(request).await.map_err(|error| io::Error::other(innermost(&*error)))?;
+        let response =
+            connection.exchange(request, on_progress).await.map_err(|error| io::Error::other(innermost(&*error)))?;
         // A response may come before the request has been sent completely.
         if connection.is_ready().await {
             self.keep(connection);
@@ -105,9 +114,10 @@ impl<B: Body<Data = Bytes, Error: Error + Send + Sync> + Send + 'static> Relay<B
     }
 
     async fn open(&self, transport: &dyn Transport, server: Page) -> io::Result<Connection<B>> {
-        let stream = Watched::new(self.connect(transport, &server).await?, self.on_progress);
+        let has_moved = Arc::new(AtomicBool::new(false));
+        let stream = Watched::new(self.connect(transport, &server).await?, has_moved.clone());
         let (sender, driver) = handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
-        Ok(Connection { server, sender, driver: Some(Box::pin(driver)), used_at: timer::now() })
+        Ok(Connection { server, sender, driver: Some(Box::pin(driver)), has_moved, used_at: timer::now() })
     }
 
     /// Connects through the proxy, if there is one, and else or after its failure directly: it may be meant for other programs.
@@ -165,7 +175,11 @@ impl<B: Body + 'static> Connection<B> {
         .await
     }
 
-    async fn exchange(&mut self, request: Request<B>) -> Result<Response<Bytes>, Failure> {
+    async fn exchange(
+        &mut self,
+        request: Request<B>,
+        on_progress: &(dyn Fn() + Sync),
+    ) -> Result<Response<Bytes>, Failure> {
         let response = self.sender.send_request(request);
         let mut read = std::pin::pin!(async {
             let (head, mut frames) = response.await?.into_parts();
@@ -182,6 +196,9 @@ impl<B: Body + 'static> Connection<B> {
         // The reader hears of the connection's errors, and may have more to read after its end.
         poll_fn(|context| {
             drive(&mut self.driver, context);
+            if self.has_moved.swap(false, Ordering::Relaxed) {
+                on_progress();
+            }
             read.as_mut().poll(context)
         })
         .await

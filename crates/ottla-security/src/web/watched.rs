@@ -1,7 +1,9 @@
-//! [`Watched`]: the stream under an HTTP client, which reports progress and outlasts a failed write.
+//! [`Watched`]: the stream under an HTTP client, which notes progress and outlasts a failed write.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 
 use ottla_net::transport::Stream;
@@ -11,13 +13,14 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// rest of the request is discarded, and the next read ends the exchange.
 pub(super) struct Watched {
     stream: Box<dyn Stream>,
-    on_progress: fn(),
+    /// Set whenever bytes are read or written.
+    has_moved: Arc<AtomicBool>,
     is_closed: bool,
 }
 
 impl Watched {
-    pub(super) fn new(stream: Box<dyn Stream>, on_progress: fn()) -> Watched {
-        Watched { stream, on_progress, is_closed: false }
+    pub(super) fn new(stream: Box<dyn Stream>, has_moved: Arc<AtomicBool>) -> Watched {
+        Watched { stream, has_moved, is_closed: false }
     }
 
     /// Returns `discarded` once the server has closed the connection.
@@ -40,7 +43,7 @@ impl Watched {
 
     fn report<T>(&self, moved: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         if let Poll::Ready(Ok(_)) = moved {
-            (self.on_progress)();
+            self.has_moved.store(true, Ordering::Relaxed);
         }
         moved
     }

@@ -50,6 +50,8 @@ pub(crate) async fn run(context: Arc<Context>) {
     let error = loop {
         match Box::pin(attempt(&context)).await {
             Ok(()) => return,
+            // An outage of the store does not mean that it has no point.
+            Err(error @ Error::Store(_)) => wait_because(&context, error.to_string()),
             Err(error) if error.is_problem() && is_due(&context.image()) => break error,
             Err(error) => wait_because(&context, error.to_string()),
         }

@@ -12,10 +12,10 @@
 //!    `status.rs`: the status and the metrics. `first_start.rs`: the restore that a new cluster begins by itself.
 //! 2. `restore/`: the way back. `points/`: the coordinator's rounds, and the upkeep of the bucket. `tier/`: serves, evicts and expires
 //!    the records of tiered partitions. `upload/`: a leader's part in a round.
-//! 3. `ownership.rs`: who may change the bucket. `steps.rs`: calls a broker. `scan.rs`: reads archives in order. `context.rs`: what all tasks share.
-//! 4. `state/`: the data of each service. `messages.rs`: what brokers send each other. `problem.rs`: health problems. `jobs.rs`: runs long calls.
-//! 5. `listing.rs`: finds points. `bucket.rs`: reads and writes objects. `retry.rs`: its patience. `store/`: the seam below
-//!    that. `format/`: the objects.
+//! 3. `ownership.rs`: the right to change the bucket. `steps.rs`: calls a broker. `scan.rs`: reads archives in order.
+//! 4. `context.rs`: what all tasks share. `state/`: the data of each service in it. `jobs.rs`: runs long calls.
+//! 5. `messages.rs`: what brokers send each other. `problem.rs`: health problems. `listing.rs`: finds points.
+//! 6. `bucket.rs`: reads and writes objects. `retry.rs`: its patience. `store/`: the seam below that. `format/`: the objects.
 //!
 //! **Architecture invariant:** no object is ever overwritten, only the owner of the bucket deletes or evicts, and only a read of
 //! evicted records ever waits for the store.

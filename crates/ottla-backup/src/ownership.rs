@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use ottla_admin::text::{first_few, span};
-use ottla_base::{Timestamp, TopicName, Uuid};
+use ottla_admin::text::{first_few, span, time};
+use ottla_base::{TopicName, Uuid};
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_metadata::{Backup, Image, RootId};
 
@@ -70,11 +70,12 @@ impl Claim {
 
         // The pause follows a recovery, after which the metadata says too little about the past.
         let is_recovered = context.parts.config.live().get().storage.deletion_paused;
+        let has_past = is_recovered || (has_topics && has_had_bucket);
         Claim {
             cluster_id: image.cluster_id.unwrap_or_default(),
             confirmed: *confirmed,
             announced: announced.clone(),
-            is_new: !is_recovered && !(has_topics && has_had_bucket),
+            is_new: !has_past,
         }
     }
 
@@ -163,19 +164,16 @@ pub(crate) fn recent_writer_warning(context: &Context, newest: &Root) -> Option<
     if is_own(&context.image().backup, newest.summary.root) {
         return None;
     }
-    let age = recent_age(newest.summary.timestamp, context.parts.clock.wall(), context.settings().backup_interval)?;
-    Some(format!(
-        "cluster {} wrote to the bucket {} ago. If it still runs, this ends its backup and its evictions: for a copy beside it, \
-         use `ottla cluster restore --drill`, or set bucket.read.only=true",
+    let window = RECENT_MIN.max(context.settings().backup_interval * RECENT_INTERVALS);
+    let warning = format!(
+        "cluster {} has written to the bucket within the last {}. If it still runs, this ends its backup and its evictions: for a \
+         copy beside it, use `ottla cluster restore --drill`, or set bucket.read.only=true",
         newest.summary.cluster_id,
-        span(age.as_secs_f64())
-    ))
-}
+        span(window.as_secs_f64())
+    );
 
-/// The age of a root, if that is recent. The writer's clock may be ahead.
-fn recent_age(written_at: Timestamp, now: Timestamp, interval: Duration) -> Option<Duration> {
-    let age = Duration::from_millis(now.0.saturating_sub(written_at.0).max(0).unsigned_abs());
-    (age < RECENT_MIN.max(interval * RECENT_INTERVALS)).then_some(age)
+    // The writer's clock may be ahead.
+    (newest.summary.timestamp > time::before(context.parts.clock.wall(), window)).then_some(warning)
 }
 
 #[cfg(test)]
@@ -240,17 +238,6 @@ mod tests {
         for writer in [None, Some(THEIRS)] {
             let advice = Conflict::Backup(writer).explain("s3://logs", &[]).to_string();
             assert!(advice.contains("cluster restore") && !advice.contains("take-over"), "{advice}");
-        }
-    }
-
-    #[test]
-    fn an_owner_is_recent_for_five_intervals_but_at_least_ten_minutes() {
-        let minutes = |count: i64| Timestamp(count * 60_000);
-        for (age, interval, is_recent) in
-            [(-5, 1, true), (9, 1, true), (10, 1, false), (299, 60, true), (300, 60, false)]
-        {
-            let recent = recent_age(minutes(1000 - age), minutes(1000), Duration::from_secs(interval * 60));
-            assert_eq!(recent.is_some(), is_recent, "{age} minutes, with an interval of {interval}");
         }
     }
 }

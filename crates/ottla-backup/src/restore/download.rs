@@ -179,7 +179,8 @@ impl Downloader {
         directories: &BTreeMap<DirectoryId, Arc<LogDirectory>>,
     ) -> Result<()> {
         let mut finished = BTreeSet::new();
-        for directory in directories.values().cloned() {
+        for directory in directories.values() {
+            let directory = directory.clone();
             let listed = self.context.on_worker(move || directory.restored_logs()).await.map_err(Error::log)?;
             finished.extend(listed.iter().filter(|log| log.offsets.is_some()).map(|log| log.key));
         }

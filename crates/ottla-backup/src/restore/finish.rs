@@ -11,7 +11,7 @@ use ottla_metadata::{AlterBackup, Import, Restore, RestoreScope};
 use ottla_net::timer;
 
 use super::download::needs_operator;
-use super::room::{self, Room};
+use super::empty_topics::{self, Removal};
 use super::sharing;
 use crate::context::Context;
 use crate::error::{Error, Result};
@@ -41,7 +41,7 @@ struct Share {
 }
 
 pub(crate) async fn finish(context: Arc<Context>, restore: Restore) {
-    if let Room::Cancelled = make_room(&context, &restore).await {
+    if let Removal::Cancelled = remove_empty_topics(&context, &restore).await {
         return;
     }
 
@@ -114,15 +114,15 @@ fn initial_progress(restore: &Restore) -> RestoreProgress {
     RestoreProgress { id: restore.id.to_string(), point: restore.root.number, topic, ..RestoreProgress::default() }
 }
 
-async fn make_room(context: &Arc<Context>, restore: &Restore) -> Room {
+async fn remove_empty_topics(context: &Arc<Context>, restore: &Restore) -> Removal {
     loop {
-        match Box::pin(room::make(context, restore)).await {
-            Ok(Room::Removed) => {
+        match Box::pin(empty_topics::remove(context, restore)).await {
+            Ok(Removal::Done) => {
                 // A broker that learned of both at once could take restored offsets for those of the removed topics.
                 let _ = wait_for_brokers(context).await;
-                return Room::Removed;
+                return Removal::Done;
             }
-            Ok(room) => return room,
+            Ok(removal) => return removal,
             Err(error) => {
                 let delays = vec![error.to_string()];
                 context.restore.lock().progress =

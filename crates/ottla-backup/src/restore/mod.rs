@@ -9,20 +9,20 @@
 //! - `caveats.rs`, `left_behind.rs`: what it does not bring back. `decisions.rs`: reads the coordinators' state at a point.
 //! - `download.rs`: fills the logs of one broker. `filling.rs`: one of them. `leftovers.rs`: discards those that nobody needs.
 //! - `finish.rs`: the coordinator's part. `sharing.rs`: spares a tiered topic the download of its evicted records.
-//! - `room.rs`: removes the empty topics of a cluster that is to be restored.
+//! - `empty_topics.rs`: removes the empty topics of a cluster that is to be restored.
 
 mod caveats;
 mod choice;
 mod decisions;
 mod download;
 mod emptiness;
+mod empty_topics;
 mod filling;
 mod finish;
 mod left_behind;
 mod leftovers;
 mod origin;
 mod plan;
-mod room;
 mod search;
 mod sharing;
 mod space;
@@ -35,10 +35,10 @@ use ottla_base::Uuid;
 use ottla_metadata::{AlterBackup, RestoreScope};
 
 pub(crate) use self::download::download;
+pub(crate) use self::empty_topics::own_used_topics;
 pub(crate) use self::finish::{finish, progress, wait_for_brokers};
 pub(crate) use self::leftovers::clean_up;
 pub(crate) use self::plan::plan;
-pub(crate) use self::room::own_used_topics;
 pub(crate) use self::search::choose;
 pub(crate) use self::space::own_disks;
 use crate::context::Context;
@@ -71,7 +71,7 @@ pub(crate) async fn begin(context: &Arc<Context>, request: &RestoreRequest) -> R
     }
 
     let image = context.alter(AlterBackup::BeginRestore(restore.clone())).await?;
-    room::check_sealed(context, &image, &restore).await?;
+    empty_topics::check_sealed(context, &image, &restore).await?;
     Ok(plan)
 }
 

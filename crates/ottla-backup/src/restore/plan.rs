@@ -9,7 +9,7 @@ use ottla_broker::topics::internal::{CLUSTER_METADATA, is_internal};
 use ottla_metadata::{AlterBackup, Image, Restore, RestoreBroker, RestoreScope};
 
 use super::caveats::caveats;
-use super::room;
+use super::empty_topics;
 use super::search::{Chosen, choose};
 use super::sharing::{self, Evicted};
 use super::space::{check_fit, downloaded};
@@ -42,7 +42,7 @@ pub(crate) async fn plan(context: &Arc<Context>, request: &RestoreRequest) -> Re
             )));
         }
         None => {
-            warnings.extend(room::check(context, &image, &scope, &saved).await?);
+            warnings.extend(empty_topics::check(context, &image, &scope, &saved).await?);
             if let RestoreScope::Cluster { is_drill: false, .. } = scope {
                 warnings.extend(ownership::recent_writer_warning(context, &newest));
             }

@@ -1,10 +1,12 @@
 //! Checks that the bucket has the objects of a point. A copy that was made while it was in use has the last roots without them.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use ottla_admin::backup::RestoreRequest;
 use ottla_admin::text::first_few;
+use ottla_net::timer;
 
 use crate::bucket::Bucket;
 use crate::error::{Error, Result, unless_damaged};
@@ -12,6 +14,9 @@ use crate::format::{ObjectName, PartitionKey, Root, RootKind};
 use crate::listing::{Listing, summaries};
 use crate::messages::Damage;
 use crate::points::{Reference, References};
+
+/// A restore is urgent, and a bucket may have millions of objects.
+const LISTING_MAX: Duration = Duration::from_secs(10);
 
 /// The most earlier points among which a whole one is looked for.
 const EARLIER_POINTS_MAX: usize = 200;
@@ -40,7 +45,14 @@ pub(super) async fn check(
     root: &Root,
     request: &RestoreRequest,
 ) -> Result<Option<String>> {
-    let sizes = bucket.objects().await?.into_iter().collect();
+    let Ok(objects) = timer::timeout(LISTING_MAX, bucket.objects()).await else {
+        let number = root.number();
+        return Ok(Some(format!(
+            "the bucket is too large or too slow for a check of its objects: see `ottla backup verify --point {number}`"
+        )));
+    };
+
+    let sizes = objects?.into_iter().collect();
     let topic = request.topic.as_deref();
     let mut inventory = Inventory { bucket, sizes, references: References::of_many_roots(), topic };
     let gaps = inventory.gaps_of(root).await?;

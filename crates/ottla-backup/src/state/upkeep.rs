@@ -29,7 +29,7 @@ impl Upkeep {
         let before = self.problem.clone();
         match outcome {
             Ok(missing) => {
-                let problem = (!missing.is_empty()).then(|| Problem::ObjectsLost(missing));
+                let problem = (!missing.is_empty()).then_some(Problem::ObjectsLost(missing));
                 *self = Upkeep { problem, ..Upkeep::default() };
             }
             Err(error) => self.on_failure(error, now),

@@ -19,6 +19,8 @@ use super::variables::Variables;
 pub(super) struct Client {
     pub(super) store: Box<dyn ObjectStore>,
     pub(super) secrets: Vec<String>,
+    /// True if its uploads have the default checksum.
+    pub(super) sends_checksums: bool,
 }
 
 /// The parts of a client.
@@ -36,6 +38,7 @@ pub(super) fn client(
     name: &str,
     settings: &Bucket,
     transport: Arc<dyn Transport>,
+    takes_checksums: bool,
 ) -> Result<Client, String> {
     let variables = Variables::read(settings)?;
     let bundle = if cloud == Cloud::S3 { variables.get("AWS_CA_BUNDLE") } else { None };
@@ -43,18 +46,19 @@ pub(super) fn client(
 
     let recipe = Recipe { name, settings, variables, http };
     match cloud {
-        Cloud::S3 => recipe.s3(),
+        Cloud::S3 => recipe.s3(takes_checksums),
         Cloud::Azure => recipe.azure(),
         Cloud::Google => recipe.google(),
     }
 }
 
 impl Recipe<'_> {
-    fn s3(self) -> Result<Client, String> {
+    fn s3(self, takes_checksums: bool) -> Result<Client, String> {
         // Object Lock needs a checksum. SHA-256, which a signed payload also takes, would cost more CPU than all the rest.
         let mut builder = AmazonS3Builder::new();
         let calculation = self.variables.get("AWS_REQUEST_CHECKSUM_CALCULATION").unwrap_or_default();
-        if !calculation.eq_ignore_ascii_case("when_required") {
+        let sends_checksums = takes_checksums && !calculation.eq_ignore_ascii_case("when_required");
+        if sends_checksums {
             builder = builder.with_checksum_algorithm(Checksum::CRC64NVME);
         }
 
@@ -71,7 +75,8 @@ impl Recipe<'_> {
         self.check_key(secrets[0].is_some(), "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")?;
 
         let builder = builder.with_bucket_name(self.name).with_unsigned_payload(true);
-        Client::new(builder.with_http_connector(self.http).with_retry(no_retry()).build(), secrets)
+        let client = Client::new(builder.with_http_connector(self.http).with_retry(no_retry()).build(), secrets)?;
+        Ok(Client { sends_checksums, ..client })
     }
 
     fn azure(self) -> Result<Client, String> {
@@ -137,7 +142,7 @@ impl Client {
             return Err("a key has a line break or another control character".to_owned());
         }
         let store = built.map_err(|error| hide(&secrets, error.to_string()))?;
-        Ok(Client { store: Box::new(store), secrets })
+        Ok(Client { store: Box::new(store), secrets, sends_checksums: false })
     }
 }
 

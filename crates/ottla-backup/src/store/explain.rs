@@ -24,9 +24,9 @@ const PASSING_CODES: [&str; 7] = [
     "SlowDown",
 ];
 
-/// A store's refusal of a request, or of one key in a bulk delete.
+/// A store's rejection of a request, or of one key in a bulk delete.
 #[derive(Debug, Default)]
-pub(super) struct Refusal<'a> {
+pub(super) struct Rejection<'a> {
     /// Such as `403 Forbidden`. Empty if the response as a whole was a success.
     status: &'a str,
     code: &'a str,
@@ -41,8 +41,8 @@ pub(super) fn cause<'a>(error: &'a (dyn StdError + 'static)) -> &'a (dyn StdErro
 pub(super) fn explain(error: &(dyn StdError + 'static), secrets: &[String]) -> StoreError {
     let cause = cause(error);
     let text = cause.to_string();
-    if let Some(refusal) = Refusal::parse(&text) {
-        return refusal.explain(secrets);
+    if let Some(rejection) = Rejection::parse(&text) {
+        return rejection.explain(secrets);
     }
 
     let shown = shown(&text, secrets);
@@ -66,27 +66,27 @@ fn is_of_link(error: &dyn StdError) -> bool {
     error.to_string().contains("Unable to rename file")
 }
 
-impl<'a> Refusal<'a> {
+impl<'a> Rejection<'a> {
     /// `None` unless `cause` is a response.
-    pub(super) fn parse(cause: &'a str) -> Option<Refusal<'a>> {
+    pub(super) fn parse(cause: &'a str) -> Option<Rejection<'a>> {
         let code = element(cause, "<Code>");
         let message = element(cause, "<Message>");
         if let Some((_, response)) = cause.split_once("status code: ") {
-            return Some(Refusal { status: response.split(':').next()?, code, message });
+            return Some(Rejection { status: response.split(':').next()?, code, message });
         }
         if cause.starts_with("Server returned error response") {
-            return Some(Refusal { status: "", code, message });
+            return Some(Rejection { status: "", code, message });
         }
         if cause.starts_with("Received redirect without LOCATION") {
-            return Some(Refusal { status: "301 Moved Permanently", ..Refusal::default() });
+            return Some(Rejection { status: "301 Moved Permanently", ..Rejection::default() });
         }
 
         // For one key of a bulk delete, S3 has a code, and Azure a status.
         let (words, code) = cause.strip_suffix(')')?.rsplit_once(" (code: ")?;
         let message = words.split_once(": ")?.1;
         match code.parse::<u16>() {
-            Ok(_) => Some(Refusal { status: code, code: "", message }),
-            Err(_) => Some(Refusal { status: "", code, message }),
+            Ok(_) => Some(Rejection { status: code, code: "", message }),
+            Err(_) => Some(Rejection { status: "", code, message }),
         }
     }
 
@@ -104,6 +104,15 @@ impl<'a> Refusal<'a> {
         // One key of Azure's bulk delete has no code, and that status if it is locked.
         let is_locked = self.status == "409";
         self.status() == Some(409) && !is_taken && !is_locked
+    }
+
+    /// True if the store does not know the checksum's header. A checksum that differs has a code of its own.
+    pub(super) fn lacks_checksums(&self) -> bool {
+        let is_mismatch = self.code == "BadDigest" || self.code.contains("Mismatch");
+        let message = self.message.to_lowercase();
+        matches!(self.status(), Some(400 | 501))
+            && !is_mismatch
+            && (message.contains("checksum") || message.contains("crc64"))
     }
 
     fn is_full(&self) -> bool {

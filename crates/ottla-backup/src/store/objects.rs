@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{fmt, fs, io};
 
@@ -18,7 +19,7 @@ use ottla_settings::{Bucket, BucketUrl, ConfigurationReader};
 use tokio::sync::Mutex;
 
 use super::clouds::{self, Client};
-use super::explain::{Refusal, cause, explain};
+use super::explain::{Rejection, cause, explain};
 use super::{Progress, Store, StoreError, Visit};
 
 /// The least time between two readings of the keys and the authorities. Many requests are denied at once.
@@ -31,6 +32,8 @@ pub struct Objects {
     reader: Option<ConfigurationReader>,
     transport: Arc<dyn Transport>,
     loaded: Mutex<Option<Loaded>>,
+    /// False once the store has rejected the kind of checksum that uploads have.
+    takes_checksums: AtomicBool,
 }
 
 struct Loaded {
@@ -46,7 +49,14 @@ impl Objects {
         transport: Arc<dyn Transport>,
     ) -> Option<Objects> {
         let url = settings.url.parse().ok()?;
-        Some(Objects { url, settings: settings.clone(), reader, transport, loaded: Mutex::default() })
+        Some(Objects {
+            url,
+            settings: settings.clone(),
+            reader,
+            transport,
+            loaded: Mutex::default(),
+            takes_checksums: AtomicBool::new(true),
+        })
     }
 
     async fn client(&self) -> Result<Arc<Client>, StoreError> {
@@ -61,17 +71,29 @@ impl Objects {
         let url = self.url.clone();
         let settings = self.settings.clone();
         let transport = self.transport.clone();
+        let takes_checksums = self.takes_checksums.load(Ordering::Relaxed);
         let build = move || match url {
-            BucketUrl::Directory(_) => {
-                Ok(Client { store: Box::new(LocalFileSystem::new().with_fsync(true)), secrets: Vec::new() })
-            }
+            BucketUrl::Directory(_) => Ok(Client {
+                store: Box::new(LocalFileSystem::new().with_fsync(true)),
+                secrets: Vec::new(),
+                sends_checksums: false,
+            }),
             BucketUrl::Remote { cloud, name, .. } => {
-                clouds::client(cloud, &name, &current_settings(settings, reader), transport)
+                clouds::client(cloud, &name, &current_settings(settings, reader), transport, takes_checksums)
             }
         };
 
         let client = on_own_thread(build).await.unwrap_or_else(|error| Err(error.to_string()));
         Loaded { client: client.map(Arc::new).map_err(StoreError::Denied), loaded_at: timer::now() }
+    }
+
+    /// Has later uploads go without a checksum. Returns false if `client` has sent none.
+    async fn drop_checksums(&self, client: &Client) -> bool {
+        if client.sends_checksums && self.takes_checksums.swap(false, Ordering::Relaxed) {
+            tracing::info!("the store does not know CRC64NVME, so uploads have no checksum for it");
+            *self.loaded.lock().await = Some(self.load(self.reader.clone()).await);
+        }
+        client.sends_checksums
     }
 
     fn path(&self, key: &str) -> Result<Path, StoreError> {
@@ -128,8 +150,11 @@ impl Store for Objects {
 
         match client.store.put_opts(&self.path(key)?, parts.into_iter().collect(), options).await {
             Ok(_) => Ok(()),
-            Err(error) if is_refusal(&error, |it| it.is_collision()) => Err(client.explain(&error)),
+            Err(error) if is_rejection(&error, |it| it.is_collision()) => Err(client.explain(&error)),
             Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Err(StoreError::Exists),
+            Err(error) if is_rejection(&error, |it| it.lacks_checksums()) && self.drop_checksums(&client).await => {
+                Err(StoreError::Failed(client.explain(&error).to_string()))
+            }
             Err(error) => Err(client.explain(&error)),
         }
     }
@@ -142,13 +167,13 @@ impl Store for Objects {
 
         let error = match async { client.store.get_opts(&path, options).await?.bytes().await }.await {
             Ok(bytes) => return Ok(bytes),
-            Err(error) if is_refusal(&error, |it| it.lacks_bucket()) => return Err(client.explain(&error)),
+            Err(error) if is_rejection(&error, |it| it.lacks_bucket()) => return Err(client.explain(&error)),
             Err(Error::NotFound { .. }) => return Err(StoreError::NotFound),
             Err(error) => error,
         };
 
         // A range that begins behind the end is an error to the library.
-        let has_other_cause = cause(&error).is::<io::Error>() || is_refusal(&error, |it| it.status() != Some(416));
+        let has_other_cause = cause(&error).is::<io::Error>() || is_rejection(&error, |it| it.status() != Some(416));
         if let Some(range) = range
             && !has_other_cause
             && client.store.head(&path).await.is_ok_and(|object| object.size <= range.start)
@@ -206,8 +231,8 @@ impl Client {
     }
 }
 
-fn is_refusal(error: &Error, matches: fn(Refusal<'_>) -> bool) -> bool {
-    Refusal::parse(&cause(error).to_string()).is_some_and(matches)
+fn is_rejection(error: &Error, matches: fn(Rejection<'_>) -> bool) -> bool {
+    Rejection::parse(&cause(error).to_string()).is_some_and(matches)
 }
 
 impl fmt::Debug for Objects {

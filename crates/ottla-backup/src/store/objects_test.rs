@@ -120,6 +120,21 @@ async fn uploads_have_a_checksum_and_share_a_connection() {
 }
 
 #[tokio::test]
+async fn a_store_that_does_not_know_the_checksum_gets_none() {
+    let mut server = Server::new();
+    let store = objects_with(&server.settings("hunter2"));
+    let unknown = "<Code>InvalidArgument</Code><Message>Unsupported header 'x-amz-checksum-crc64nvme'</Message>";
+    let (created, _) = server.serve(400, unknown, store.create("a", Vec::new(), unwatched())).await;
+    assert!(matches!(created, Err(StoreError::Failed(_))), "{created:?}");
+
+    // The new client has connections of its own.
+    server.connection = None;
+    let (created, head) = server.serve(400, unknown, store.create("a", Vec::new(), unwatched())).await;
+    assert!(!head.contains("checksum"), "{head}");
+    assert!(matches!(created, Err(StoreError::Denied(_))), "{created:?}");
+}
+
+#[tokio::test]
 async fn uploads_and_downloads_report_their_progress() {
     let mut server = Server::new();
     let store = objects_with(&server.settings("hunter2"));
@@ -132,7 +147,7 @@ async fn uploads_and_downloads_report_their_progress() {
 }
 
 #[tokio::test]
-async fn a_refusal_is_passing_or_lasting_and_has_the_words_of_the_store() {
+async fn a_rejection_is_passing_or_lasting_and_has_the_words_of_the_store() {
     let mut server = Server::new();
     let store = objects_with(&server.settings("hunter2"));
 
@@ -161,16 +176,16 @@ async fn a_refusal_is_passing_or_lasting_and_has_the_words_of_the_store() {
 }
 
 #[tokio::test]
-async fn a_refusal_before_the_end_of_an_upload_is_read() {
+async fn a_rejection_before_the_end_of_an_upload_is_read() {
     let mut server = Server::new();
     let store = objects_with(&server.settings("hunter2"));
-    let refuse = async {
+    let reject = async {
         server.read_head().await;
         server.write(413, "").await;
         server.connection = None;
     };
 
-    let (created, ()) = tokio::join!(store.create("a", vec![vec![0; 16 << 20].into()], unwatched()), refuse);
+    let (created, ()) = tokio::join!(store.create("a", vec![vec![0; 16 << 20].into()], unwatched()), reject);
     assert!(matches!(&created, Err(StoreError::Denied(message)) if message.contains("too large")), "{created:?}");
 }
 

@@ -20,11 +20,11 @@ use crate::error::{Error, Result};
 use crate::messages::Step;
 use crate::steps;
 
-/// The outcome of [`make`].
-pub(super) enum Room {
+/// The outcome of [`remove`].
+pub(super) enum Removal {
     /// No topic was in the way.
-    Free,
-    Removed,
+    Needless,
+    Done,
     /// The restore has ended.
     Cancelled,
 }
@@ -50,7 +50,10 @@ pub(super) async fn check(
     }
 
     let names = Vec::from_iter(topics.iter().map(|topic| &topic.name));
-    Ok(Some(format!("topics without records are removed first, with their settings and groups: {}", first_few(&names))))
+    Ok(Some(format!(
+        "topics without records are removed first, with their settings, groups and schedules: {}",
+        first_few(&names)
+    )))
 }
 
 /// Checks once more, now that `restore` has begun. Errors: a record has come in since the plan.
@@ -63,29 +66,29 @@ pub(super) async fn check_sealed(context: &Arc<Context>, image: &Image, restore:
         Ok(Some(name)) if !context.alter(AlterBackup::Read).await?.backup.restored.contains(&restore.id) => {
             Err(obstacle(image, &name))
         }
-        // `make` has the last word.
+        // `remove` has the last word.
         Ok(_) | Err(_) => Ok(()),
     }
 }
 
 /// Removes the topics that are in the way of `restore`, or cancels it.
-pub(super) async fn make(context: &Arc<Context>, restore: &Restore) -> Result<Room> {
+pub(super) async fn remove(context: &Arc<Context>, restore: &Restore) -> Result<Removal> {
     let image = context.image();
     if image.backup.restore.as_ref().is_none_or(|running| running.id != restore.id) {
-        return Ok(Room::Cancelled);
+        return Ok(Removal::Cancelled);
     }
     let topics = Vec::from_iter(image.topics_in_the_way(&restore.scope).iter().map(|topic| topic.topic_id));
     if topics.is_empty() {
-        return Ok(Room::Free);
+        return Ok(Removal::Needless);
     }
 
     if let Some(topic) = topic_with_records(context, &image, &restore.scope).await? {
         tracing::warn!(code = "restore-cancelled", %topic, "cancelled the restore, because a topic has got records");
         context.alter(AlterBackup::CancelRestore(restore.id)).await?;
-        return Ok(Room::Cancelled);
+        return Ok(Removal::Cancelled);
     }
     context.alter(AlterBackup::RemoveEmptyTopics { restore_id: restore.id, topics }).await?;
-    Ok(Room::Removed)
+    Ok(Removal::Done)
 }
 
 /// The topics of which this broker has ever had a record. Errors: it lacks the metadata up to `as_of`, or a replica is not open.

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use testkit::network::in_own_network;
 use testkit::certificates::Authority;
+use testkit::network::in_own_network;
 use testkit::{ObjectStore, Protection};
 
 use super::{minio, records, url_of};
@@ -103,24 +103,33 @@ fn follow_page(variables: &str) {
     let [start, back_up] = commands(PAGE, "Back up");
     let [restore_topic] = commands(PAGE, "Restore a topic");
     let [restore_cluster, resume] = commands(PAGE, "Restore a cluster");
-    let [original, restored] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary directory"));
+    let [restore_point] = commands(PAGE, "Restore an earlier point");
+    let [rehearse] = commands(PAGE, "Rehearse");
+    let [original, staging, earlier, restored] = [(); 4].map(|()| tempfile::tempdir().expect("a temporary directory"));
     let shell =
         |commands: &str| run(original.path(), &[], commands).unwrap_or_else(|output| panic!("{commands}{output}"));
-    let start_in = |directory: &Path| {
+    let start_in = |directory: &Path, start: &str| {
         let node = Terminal::run(directory, &format!("export {variables}\n{start}"));
         node.wait_for("listening on");
         node
     };
 
-    let node = start_in(original.path());
+    let node = start_in(original.path(), start);
     assert!(shell(back_up).contains("all intact"));
     shell(restore_topic);
     shell("ottla backup now");
     node.interrupt();
 
-    let _node = start_in(restored.path());
-    assert!(shell(restore_cluster).contains("hello"));
-    shell(resume);
+    let node = start_in(staging.path(), rehearse);
+    assert_eq!(records("localhost:9092", "orders", "%o %s"), ["0 hello"]);
+    node.interrupt();
+
+    let node = start_in(earlier.path(), start);
+    shell(restore_point);
+    node.interrupt();
+
+    let _node = start_in(restored.path(), restore_cluster);
+    assert!(shell(resume).contains("hello"));
     assert_eq!(records("localhost:9092", "orders-copy", "%o %s"), ["0 hello"]);
 
     // The new cluster continues the backup, and expires the points of the former one.

@@ -6,13 +6,14 @@
 //! point of the frozen copy, and the last of each cluster, is restored and judged
 //! ```
 //!
-//! - `site.rs`: a cluster and its operator. `reading.rs`: reads what it has.
+//! - `site.rs`: a cluster and its operator. `reading.rs`: reads what it has. `sharing.rs`: restores a copy of a tiered topic.
 //! - `chain.rs`: a client that compacts and trims, and its judge. Transactions go to the history checker.
 //!
 //! With tiering, the topic of the transactions and the trimmed one evict their segments within seconds. The judges are the same.
 
 mod chain;
 mod reading;
+mod sharing;
 mod site;
 
 use std::collections::BTreeMap;
@@ -233,6 +234,9 @@ impl Run {
         self.source.store.may_write.store(false, Relaxed);
         let after = successor.store.time_before(point);
         self.judge(successor, after).await.with_context(|| format!("point {point}"))?;
+        if self.is_tiered {
+            successor.restore_shared_copy(point).await?;
+        }
 
         // The oldest point passes first the restored one, and then the handover.
         let behind_point = successor.world.entropy.below((successor.world.elapsed() - after).as_millis() as u64);
@@ -242,6 +246,9 @@ impl Run {
             successor.back_up().await?;
             timer::sleep(Duration::from_secs(2)).await;
             successor.verify().await?;
+        }
+        if self.is_tiered {
+            successor.check_shared_copy().await?;
         }
         Ok((successor.back_up().await?, after))
     }
@@ -267,6 +274,8 @@ impl Run {
 
     async fn drill_all(&mut self, store: Arc<SimStore>) -> anyhow::Result<()> {
         let mut observer = self.empty_cluster(1, store.clone()).await?;
+        // A new machine's clock begins with the world's first instant, at which no point could have expired.
+        observer.world.nodes[0].clock().set_skew_ms(self.source.world.elapsed().as_millis() as i64);
         observer.verify().await?;
         let points = list(&observer).await?;
         observer.world.end().await;

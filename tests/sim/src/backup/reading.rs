@@ -42,8 +42,14 @@ async fn try_read(cluster: &mut ClusterClient, partition: (&str, i32)) -> Option
     let (mut contents, mut next) = (Contents { offsets: start..end, ..Contents::default() }, start);
     while next < end {
         let response = fetch(cluster, partition, next).await?;
+        let fetched = response.responses.first()?.partitions.first().filter(|it| it.error_code == 0)?;
+        // A slow download leaves a response empty. Beginning again could take longer than the time to the next one.
+        let Some(bytes) = fetched.records.clone().filter(|bytes| !bytes.is_empty()) else {
+            cluster.back_off().await;
+            continue;
+        };
+
         contents.committed.extend(views(&response).first()?.committed_from(next));
-        let bytes = response.responses[0].partitions[0].records.clone().filter(|bytes| !bytes.is_empty())?;
         for batch in batches(bytes).flatten() {
             let records = batch.records(usize::MAX).flatten().filter(|record| record.offset.0 >= start);
             contents.records.extend(records.map(|it| (it.offset.0, (it.key.unwrap_or_default().to_vec(), it.value))));

@@ -70,8 +70,8 @@ impl Ties {
         let mut warnings = Vec::new();
         if self.has_group_offsets {
             warnings.push(format!(
-                "the committed offsets of consumer groups are not restored, so they begin {name} at their auto.offset.reset: set \
-                 them with `ottla group reset-offsets`"
+                "the committed offsets of consumer groups are not restored, so auto.offset.reset decides where they begin in \
+                 {name}: set them with `ottla group reset-offsets`"
             ));
         }
         if self.is_queue {

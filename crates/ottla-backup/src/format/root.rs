@@ -65,6 +65,9 @@ pub(crate) struct Catalog {
     pub(crate) newest_complete: Option<Summary>,
     pub(crate) retention_ms: u64,
     pub(crate) issued: IssuedIds,
+    /// The advertised addresses of the owner's brokers, by their ids.
+    #[serde(default)]
+    pub(crate) addresses: BTreeMap<i32, Vec<String>>,
 }
 
 /// The reason for which a point does not expire.
@@ -73,7 +76,7 @@ pub(crate) struct Catalog {
 pub(crate) enum Kept {
     /// It has records that these partitions have lost.
     LostRecords(Vec<String>),
-    /// A handover has continued without its records.
+    /// A new owner has continued without its records, or the former one may have evicted them.
     Abandoned,
 }
 
@@ -163,6 +166,7 @@ impl Catalog {
             newest_complete: None,
             retention_ms: RETENTION_MS,
             issued,
+            addresses: BTreeMap::new(),
         }
     }
 
@@ -223,6 +227,11 @@ impl Contents {
     pub(crate) fn archives_of(&self, topic_id: TopicId) -> impl Iterator<Item = (&PartitionKey, &Archive)> {
         self.archives
             .range(PartitionKey(topic_id, PartitionIndex(0))..=PartitionKey(topic_id, PartitionIndex(i32::MAX)))
+    }
+
+    /// True if their owner may have evicted any records. It evicts after it has written a root, so the local starts say too little.
+    pub(crate) fn may_have_last_copies(&self) -> bool {
+        self.archives.values().any(|archive| archive.tier.is_some() && archive.stable_end > archive.offsets.start)
     }
 
     /// Drops the packs that no archive needs.

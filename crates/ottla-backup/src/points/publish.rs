@@ -68,6 +68,7 @@ pub(super) async fn write_handover(
 ) -> Result<Root> {
     catalog.handovers.push(number);
     catalog.last_handover = number;
+    catalog.addresses.clear();
     let summary = Summary {
         root: RootId { number, id: context.new_id() },
         kind: RootKind::Handover,

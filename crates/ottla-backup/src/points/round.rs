@@ -9,9 +9,9 @@ use ottla_base::{BrokerId, Offset};
 use ottla_metadata::RootId;
 
 use super::cut::{ClusterCut, cut_cluster};
-use super::publish;
 use super::sharing::share_chunks;
 use super::sweep::{self, Sweeper};
+use super::{publish, relocation};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Archive, Catalog, Contents, DeletedTopic, Kept, PartitionKey, Root, RootKind, Summary};
@@ -39,11 +39,14 @@ pub(super) async fn run(
     is_routine: bool,
     sweeper: &mut Sweeper,
 ) -> Result<Point> {
-    let mut base = publish::newest_own_root(context).await?;
-    context.rounds.findings.lock().catalog = Some(base.catalog.clone());
-
+    let newest = publish::newest_own_root(context).await;
+    if let Err(Error::Conflict(_)) = newest {
+        sweeper.stop();
+    }
+    let mut base = newest?;
     let cut = cut_cluster(context).await?;
     base.catalog.retention_ms = retention_ms(&base.catalog, &cut);
+    context.rounds.findings.lock().catalog = Some(base.catalog.clone());
 
     let mut round = Round { context, base, cut, released, sweeper };
     let point = round.write_point(is_routine).await;
@@ -207,6 +210,7 @@ fn next_catalog(base: &Root, cut: &ClusterCut, report: &Report, released: &[u64]
     let mut catalog = base.catalog.clone();
     catalog.issued = catalog.issued.max(image.issued_ids());
     catalog.kept.retain(|number, _| !released.contains(number));
+    relocation::follow(&mut catalog, base, cut);
 
     // The base is the last point that has the records which leaders have lost.
     if let Some(point) = base.contents.point

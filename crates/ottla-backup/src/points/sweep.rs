@@ -65,6 +65,11 @@ impl Sweeper {
         self.last.as_ref().is_some_and(|last| last.oldest > catalog.oldest)
     }
 
+    /// Ends the running sweep, which may be retrying a deletion from the time when the cluster owned the bucket.
+    pub(super) fn stop(&mut self) {
+        self.last = None;
+    }
+
     /// Sweeps by `root`, which is confirmed.
     pub(super) fn start(&mut self, context: &Arc<Context>, root: Root, mandate: Mandate) {
         let oldest = root.catalog.oldest;

@@ -68,15 +68,11 @@ impl Legacy {
     fn of(newest: &Root, image: &Image) -> Legacy {
         // An interrupted restore meets its own handover.
         let is_foreign = !ownership::is_own(&image.backup, newest.summary.root);
-
-        // Its owner evicts after it has written a root, so the root's local starts say too little.
-        let mut archives = newest.contents.archives.values();
-        let may_be_evicted = archives.any(|it| it.tier.is_some() && it.stable_end > it.offsets.start);
         Legacy {
             root: newest.number(),
             point: newest.contents.point,
             complete_point: newest.catalog.newest_complete.map(|summary| summary.root.number),
-            has_last_copies: is_foreign && may_be_evicted,
+            has_last_copies: is_foreign && newest.contents.may_have_last_copies(),
         }
     }
 

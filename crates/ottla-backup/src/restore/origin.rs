@@ -52,16 +52,27 @@ pub(super) async fn warnings(
         return Ok(Vec::new());
     }
 
-    let chosen_offsets = offsets_of(context, chosen)?;
-    let inherited = read(context, handover).await?.map(|root| offsets_of(context, &root)).transpose()?;
-    let mut warnings = Vec::new();
+    let mut kept_roots = Vec::new();
     for number in former.into_iter().rev() {
-        let Some(kept) = read(context, number).await? else { continue };
+        kept_roots.extend(read(context, number).await?);
+    }
+
+    // A cluster that has attached its own disks has inherited no point. If it has written one of the kept ones, it has only taken its
+    // bucket back, and the others are those of copies.
+    let restored = read(context, handover).await?.filter(|root| root.contents.point.is_some());
+    let is_own = |root: &Root| root.summary.cluster_id == chosen.summary.cluster_id;
+    let is_taken_back = restored.is_none() && kept_roots.iter().any(is_own);
+    kept_roots.retain(|root| !is_taken_back || is_own(root));
+
+    let chosen_offsets = offsets_of(context, chosen)?;
+    let inherited = restored.map(|root| offsets_of(context, &root)).transpose()?;
+    let mut warnings = Vec::new();
+    for kept in kept_roots {
         let comparison = Comparison {
             kept: &offsets_of(context, &kept)?,
             chosen: &chosen_offsets,
             inherited: inherited.as_ref(),
-            is_recent: number >= catalog.oldest,
+            is_recent: kept.number() >= catalog.oldest && !is_taken_back,
         };
         if comparison.has_other_records() {
             warnings.push(of_former_owner(&chosen.summary, &kept.summary));

@@ -87,7 +87,13 @@ fn own_root_number(context: &Context) -> Option<u64> {
 async fn own_root(context: &Context, number: u64) -> Result<Root> {
     match context.image().backup.confirmed.filter(|root| root.number == number) {
         Some(confirmed) => context.bucket()?.same_root(confirmed).await,
-        None => context.bucket()?.root(number).await,
+        None => context.bucket()?.root(number).await.map_err(|error| match error {
+            Error::Damaged { fault: "is missing", .. } => Error::Rejected(format!(
+                "point {number}, from which this copy was restored, has expired in its original: start the copy on empty log \
+                 directories, and restore it again"
+            )),
+            other => other,
+        }),
     }
 }
 

@@ -6,6 +6,16 @@ use testkit::{Tmpfs, wait};
 use super::tiering::{launcher, node_with_events, offsets};
 use super::{failure, json, node_with, ottla, output, records};
 
+/// Deletes `events` in a copy, and lets its points expire.
+fn delete_and_sweep(copy: &str) {
+    ottla(copy, "topic delete events --yes", "");
+    ottla(copy, "config alter --cluster --set backup.retention.ms=0", "");
+    wait::until("only its own last two points and the kept one are left", || {
+        ottla(copy, "backup now", "");
+        (ottla(copy, "backup list", "").lines().skip(1).count() == 3).then_some(())
+    });
+}
+
 #[test]
 fn a_staging_copy_erases_nothing_and_production_takes_its_bucket_back() -> Result<()> {
     let bucket = tempfile::tempdir()?;
@@ -17,12 +27,7 @@ fn a_staging_copy_erases_nothing_and_production_takes_its_bucket_back() -> Resul
     let copy = &staging.bootstrap();
     assert!(output(copy, "cluster restore --yes").contains("--drill"));
     ottla(copy, "cluster resume-deletion --yes", "");
-    ottla(copy, "topic delete events --yes", "");
-    ottla(copy, "config alter --cluster --set backup.retention.ms=0", "");
-    wait::until("only its own last two points and the kept one are left", || {
-        ottla(copy, "backup now", "");
-        (ottla(copy, "backup list", "").lines().skip(1).count() == 3).then_some(())
-    });
+    delete_and_sweep(copy);
     let writer = last["cluster_id"].as_str().expect("a point has a writer");
     assert!(ottla(copy, "backup list", "").lines().any(|line| line.contains("kept") && line.contains(writer)));
 
@@ -33,6 +38,33 @@ fn a_staging_copy_erases_nothing_and_production_takes_its_bucket_back() -> Resul
     assert!(output(broker, "backup attach --take-over").contains("If it still runs"));
     ottla(broker, "backup verify", "");
     assert_eq!(records(broker, "events", "%o %T %s"), before);
+
+    // Neither kept point has anything that a later restore should know of.
+    ottla(broker, "produce events", "later");
+    ottla(broker, "backup now", "");
+    let plan = output(&launcher(bucket.path()).start()?.bootstrap(), "cluster restore --drill --dry-run");
+    assert!(!plan.contains("--point"), "{plan}");
+    Ok(())
+}
+
+#[test]
+fn a_copy_of_the_disks_keeps_the_point_from_which_it_continues() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let (mut production, before) = node_with_events(bucket.path())?;
+    production.stop()?;
+    let mut staging = launcher(bucket.path()).start()?;
+    staging.stop()?;
+    let copy_disks =
+        format!("rm -r {1} && cp -a {0} {1}", production.data_dir().display(), staging.data_dir().display());
+    crate::manual::run(bucket.path(), &[], &copy_disks).expect("the disks are copied");
+
+    staging.start()?;
+    delete_and_sweep(&staging.bootstrap());
+    staging.stop()?;
+
+    production.start()?;
+    ottla(&production.bootstrap(), "backup attach --take-over", "");
+    assert_eq!(records(&production.bootstrap(), "events", "%o %T %s"), before);
     Ok(())
 }
 
@@ -65,7 +97,7 @@ fn a_cluster_with_a_read_only_bucket_restores_it_and_cannot_take_it_over() -> Re
     let bucket = tempfile::tempdir()?;
     let (production, before) = node_with_events(bucket.path())?;
 
-    let staging = launcher(bucket.path()).setting("bucket.read.only", true).start()?;
+    let mut staging = launcher(bucket.path()).setting("bucket.read.only", true).start()?;
     let copy = &staging.bootstrap();
     ottla(copy, "cluster restore --yes", "");
     assert_eq!(records(copy, "events", "%o %T %s"), before);
@@ -75,6 +107,18 @@ fn a_cluster_with_a_read_only_bucket_restores_it_and_cannot_take_it_over() -> Re
 
     ottla(copy, "backup status", "");
     ottla(&production.bootstrap(), "backup now", "");
+
+    // The copy cannot keep its point.
+    staging.stop()?;
+    ottla(&production.bootstrap(), "config alter --cluster --set backup.retention.ms=0", "");
+    let roots = || crate::manual::run(bucket.path(), &[], "ls points").expect("the bucket has points").lines().count();
+    ottla(&production.bootstrap(), "backup now", "");
+    ottla(&production.bootstrap(), "backup now", "");
+    wait::until("the point has expired", || (roots() <= 2).then_some(()));
+    staging.start()?;
+    let describe = format!("ottla cluster describe -b {}", staging.bootstrap());
+    let problems = || crate::manual::run(bucket.path(), &[], &describe).err();
+    wait::until("the copy says so", || problems().filter(|all| all.contains("has expired in its original")));
     Ok(())
 }
 

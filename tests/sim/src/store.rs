@@ -27,8 +27,7 @@ pub(crate) struct SimStore {
     /// The requests under way, which outlive nodes.
     scope: TaskScope,
     latency_ms_max: u64,
-    /// The end of the last request that hangs. It may outlast the faults.
-    pub(crate) hangs_until: Mutex<Option<timer::Instant>>,
+    hangs_until: Mutex<Option<timer::Instant>>,
     /// True while requests meet faults.
     pub(crate) is_faulty: AtomicBool,
     /// False while a write is a violation.
@@ -119,6 +118,11 @@ impl SimStore {
         objects.iter().filter(|(key, _)| key.starts_with("data/")).map(|(_, bytes)| bytes.clone()).collect()
     }
 
+    /// The time until the last request that hangs has ended. It may outlast the faults.
+    pub(crate) fn hangs_for(&self) -> Duration {
+        self.hangs_until.lock().map_or(Duration::ZERO, |end| end.saturating_duration_since(timer::now()))
+    }
+
     fn check_write(&self, request: fmt::Arguments<'_>) {
         self.journal.trace(format_args!("store: {request}"));
         if !self.may_write.load(Ordering::Relaxed) {
@@ -167,6 +171,7 @@ impl SimStore {
 
     async fn serve<T: Send + 'static>(
         &self,
+        name: String,
         effect: impl FnOnce(&mut Bucket) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, StoreError> {
         let strikes = |one_in| self.is_faulty.load(Ordering::Relaxed) && self.entropy.one_in(one_in);
@@ -182,7 +187,7 @@ impl SimStore {
         }
 
         if there + back > Duration::from_millis(self.latency_ms_max) {
-            self.journal.trace(format_args!("store: a request hangs for {:?}", there + back));
+            self.journal.trace(format_args!("store: {name} hangs for {:?}", there + back));
             let mut hangs_until = self.hangs_until.lock();
             *hangs_until = hangs_until.max(Some(timer::now() + there + back));
         }
@@ -210,7 +215,7 @@ impl Store for SimStore {
         self.transfer(bytes.len(), &progress).await;
 
         let spell = self.spell();
-        self.serve(move |bucket| {
+        self.serve(format!("PUT {key}"), move |bucket| {
             if matches!(spell, Spell::Full(capacity) if bucket.bytes() + bytes.len() > capacity) {
                 return Err(StoreError::Full("507 Insufficient Storage".to_owned()));
             }
@@ -226,7 +231,9 @@ impl Store for SimStore {
 
     async fn get(&self, key: &str, range: Option<Range<u64>>, progress: Progress) -> Result<Bytes, StoreError> {
         let key = key.to_owned();
-        let bytes = self.serve(move |bucket| bucket.objects.get(&key).cloned().ok_or(StoreError::NotFound)).await?;
+        let bytes = self
+            .serve(format!("GET {key}"), move |bucket| bucket.objects.get(&key).cloned().ok_or(StoreError::NotFound))
+            .await?;
         let Range { start, end } = range.unwrap_or(0..u64::MAX);
         let bytes = bytes.slice(bytes.len().min(start as usize)..bytes.len().min(end as usize));
 
@@ -240,7 +247,7 @@ impl Store for SimStore {
             let listed = bucket.objects.iter().rev().filter(|(key, _)| key.starts_with(&prefix) && **key > after);
             Ok(Vec::from_iter(listed.map(|(key, bytes)| (key.clone(), bytes.len() as u64))))
         };
-        self.serve(list).await?.iter().for_each(|(key, size)| visit(key, *size));
+        self.serve(format!("LIST {directory}"), list).await?.iter().for_each(|(key, size)| visit(key, *size));
         Ok(())
     }
 
@@ -251,7 +258,7 @@ impl Store for SimStore {
         }
 
         let keys = keys.to_vec();
-        self.serve(move |bucket| {
+        self.serve("DELETE".to_owned(), move |bucket| {
             bucket.objects.retain(|key, _| !keys.contains(key));
             Ok(())
         })

@@ -75,6 +75,11 @@ impl World {
         self.store.iter().for_each(|store| store.is_faulty.store(is_faulty, Relaxed));
     }
 
+    /// The time for which a request to the store still hangs.
+    pub(crate) fn store_hangs_for(&self) -> Duration {
+        self.store.as_ref().map_or(Duration::ZERO, |store| store.hangs_for())
+    }
+
     /// The objects that have records; none without a store.
     pub(crate) fn objects(&self) -> Vec<Bytes> {
         self.store.as_ref().map_or(Vec::new(), |store| store.data())

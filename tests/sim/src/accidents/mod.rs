@@ -170,7 +170,8 @@ impl Story {
         self.check_state(Stage::Remedied).await?;
         self.work(PATIENCE, async |clients| clients.write_records().await).await??;
         self.let_deletion_run().await?;
-        let mut client = self.cluster.client(PATIENCE);
+        // A consumer has to wait for a download that hangs.
+        let mut client = self.cluster.client(self.cluster.world.store_hangs_for() + PATIENCE);
         self.report.measures.polled +=
             self.cluster.during(verdict::check_records(&mut client, &mut self.ledger)).await??;
         verdict::check_metadata(&self.cluster)?;

@@ -32,8 +32,7 @@ pub(super) async fn restore_health(story: &mut Story) -> Result<(), String> {
     let begin = timer::now();
     let mut last_remedy = story.journal.elapsed();
     // No cluster can be healthy before its store is.
-    let hangs_until = story.cluster.world.store.as_ref().and_then(|store| *store.hangs_until.lock());
-    let deadline = hangs_until.map_or(begin, |end| end.max(begin)) + HEALTHY_WITHIN;
+    let deadline = begin + story.cluster.world.store_hangs_for() + HEALTHY_WITHIN;
     loop {
         story.cluster.start_all().await?;
         let is_backed_up = has_point_since(story, last_remedy).await?;

@@ -267,7 +267,9 @@ impl Run {
         within("take the bucket over", self.source.admin.attach_backup(true)).await??;
         self.source.back_up().await?;
         self.source.verify().await?;
-        ensure!(self.source.read_all(&topics).await? == self.originals, "its records have changed");
+        for (now, before) in self.source.read_all(&topics).await?.iter().zip(&self.originals) {
+            ensure!(now.continues(before), "the partition with {:?} has changed: {:?}", before.offsets, now.offsets);
+        }
         self.source.world.end().await;
         Ok(())
     }

@@ -15,6 +15,9 @@ use crate::client::views;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 
+/// The key of a marker that aborts: version 0 and type 0.
+const ABORT_KEY: [u8; 4] = [0; 4];
+
 /// A partition.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Contents {
@@ -23,6 +26,18 @@ pub(super) struct Contents {
     pub(super) records: BTreeMap<i64, (Vec<u8>, Option<Bytes>)>,
     /// The numbers that a `read_committed` consumer gets from transactions.
     pub(super) committed: Vec<(i64, Value)>,
+}
+
+impl Contents {
+    /// True if it has all of `earlier`, and behind that only the markers of transactions that have timed out since.
+    pub(super) fn continues(&self, earlier: &Contents) -> bool {
+        let is_whole = self.records.range(..earlier.offsets.end).eq(&earlier.records);
+        let has_only_aborts = self.records.range(earlier.offsets.end..).all(|(_, (key, _))| *key == ABORT_KEY);
+        is_whole
+            && has_only_aborts
+            && self.offsets.start == earlier.offsets.start
+            && self.committed == earlier.committed
+    }
 }
 
 /// Retries without a limit; the caller sets a deadline.

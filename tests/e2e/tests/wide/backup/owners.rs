@@ -1,10 +1,10 @@
 //! A bucket has one owner: a copy never changes its original, and the owner can free its space.
 
 use anyhow::Result;
-use testkit::{Tmpfs, wait};
+use testkit::{Launcher, Tmpfs, wait};
 
 use super::tiering::{launcher, node_with_events, offsets};
-use super::{failure, json, node_with, ottla, output, records};
+use super::{failure, json, node_with, ottla, output, records, url_of};
 
 /// Deletes `events` in a copy, and lets its points expire.
 fn delete_and_sweep(copy: &str) {
@@ -165,6 +165,33 @@ fn a_shorter_retention_frees_a_bucket_that_takes_no_object() -> Result<()> {
     ottla(broker, "backup verify", "");
     ottla(broker, "topic restore orders --as copy", "");
     assert_eq!(records(broker, "copy", "%o %s"), ["0 first", "1 second"]);
+    Ok(())
+}
+
+#[test]
+fn failed_rounds_leave_no_dead_copy() -> Result<()> {
+    let disk = Tmpfs::mount(8)?;
+    let shell = |command: &str| crate::manual::run(disk.path(), &[], command).expect(command);
+    shell("head -c 6M /dev/zero > filler");
+    let node = Launcher::default()
+        .setting("bucket.url", url_of(&disk.path().join("bucket")))
+        .setting("backup.object.bytes", 256 << 10)
+        .setting("backup.buffer.bytes", 1)
+        .start()?;
+    let broker = &node.bootstrap();
+    ottla(broker, "backup now", "");
+
+    for _ in 0..20 {
+        ottla(broker, "produce orders", &"x".repeat(200_000));
+    }
+    for _ in 0..3 {
+        assert!(failure(broker, "backup now").contains("full"));
+    }
+    assert_ne!(shell("ls bucket/data"), "", "some uploads have fitted");
+
+    shell("rm filler");
+    ottla(broker, "backup now", "");
+    assert_eq!(json(broker, "backup verify")["objects"], shell("ls bucket/data").lines().count());
     Ok(())
 }
 

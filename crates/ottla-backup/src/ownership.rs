@@ -68,8 +68,8 @@ impl Claim {
         let has_topics = names.any(|name| !is_internal_in(image, name) && Some(name) != audit_topic);
         let has_had_bucket = confirmed.is_some() || *is_detached;
 
-        // The pause follows a recovery, after which the metadata says too little about the past.
-        let is_recovered = context.parts.config.live().get().storage.deletion_paused;
+        // After a recovery, the metadata says too little about the past.
+        let is_recovered = context.parts.config.live().get().storage.recovered_at >= 0;
         let has_past = is_recovered || (has_topics && has_had_bucket);
         Claim {
             cluster_id: image.cluster_id.unwrap_or_default(),

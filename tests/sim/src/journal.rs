@@ -134,6 +134,8 @@ pub struct RunLog {
     lossy: BTreeSet<PartitionId>,
     /// True if they may have destroyed the state of transactions.
     may_lack_transactions: bool,
+    /// True after an unclean election in `__transaction_state`.
+    has_expired_transactional_ids: bool,
     keys: BTreeMap<(PartitionId, usize), Key>,
     next_value: u64,
     next_process: u32,
@@ -211,6 +213,19 @@ impl Journal {
             return self.trace(format_args!("excused: {what}"));
         }
         self.violation(what);
+    }
+
+    /// Records that a coordinator does not know a producer's id.
+    pub(crate) fn sign_of_expired_id(&self, what: fmt::Arguments<'_>) {
+        if self.with_log(|log| log.has_expired_transactional_ids) {
+            return self.trace(format_args!("expected: {what}"));
+        }
+        self.sign_of_lost_transactions(what);
+    }
+
+    /// Notes an unclean election in `__transaction_state`, which expires its ids even if no record is lost.
+    pub(crate) fn expire_transactional_ids(&self) {
+        self.log.lock().has_expired_transactional_ids = true;
     }
 
     /// Notes that faults may have destroyed acknowledged records of `__transaction_state`.

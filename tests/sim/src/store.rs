@@ -32,6 +32,8 @@ pub(crate) struct SimStore {
     pub(crate) is_faulty: AtomicBool,
     /// False while a write is a violation.
     pub(crate) may_write: AtomicBool,
+    /// True while a root or a deletion is one. A leader may still be uploading for a round whose coordinator has died.
+    pub(crate) is_deposed: AtomicBool,
     /// The current spell, and its end.
     spell: Mutex<Option<(Spell, timer::Instant)>>,
     /// Carries one packet at a time, in the order of their arrival.
@@ -71,7 +73,7 @@ impl SimStore {
     /// An empty bucket.
     pub(crate) fn new(journal: &Journal, entropy: SeededEntropy, latency_ms_max: u64) -> SimStore {
         let scope = TaskScope::new("store", Handle::current(), Arc::new(entropy.fork()));
-        let (bucket, hangs_until, is_faulty, may_write, spell, link) = Default::default();
+        let (bucket, hangs_until, is_faulty, may_write, is_deposed, spell, link) = Default::default();
         SimStore {
             bucket,
             journal: journal.clone(),
@@ -81,6 +83,7 @@ impl SimStore {
             hangs_until,
             is_faulty,
             may_write,
+            is_deposed,
             spell,
             link,
         }
@@ -125,7 +128,8 @@ impl SimStore {
 
     fn check_write(&self, request: fmt::Arguments<'_>) {
         self.journal.trace(format_args!("store: {request}"));
-        if !self.may_write.load(Ordering::Relaxed) {
+        let is_upload = request.to_string().starts_with("PUT data/");
+        if !self.may_write.load(Ordering::Relaxed) || (self.is_deposed.load(Ordering::Relaxed) && !is_upload) {
             self.journal.violation(format_args!("a cluster that does not own the bucket has sent {request}"));
         }
     }

@@ -231,7 +231,7 @@ impl Run {
 
         let rejection = self.source.back_up().await.err().context("both clusters write points")?;
         ensure!(format!("{rejection:#}").contains("another cluster"), "{rejection:#}");
-        self.source.store.may_write.store(false, Relaxed);
+        self.source.store.is_deposed.store(true, Relaxed);
         let after = successor.store.time_before(point);
         self.judge(successor, after).await.with_context(|| format!("point {point}"))?;
         if self.is_tiered {
@@ -263,7 +263,7 @@ impl Run {
         }
         successor.world.end().await;
 
-        self.source.store.may_write.store(true, Relaxed);
+        self.source.store.is_deposed.store(false, Relaxed);
         within("take the bucket over", self.source.admin.attach_backup(true)).await??;
         self.source.back_up().await?;
         self.source.verify().await?;

@@ -35,6 +35,9 @@ pub(super) async fn elect_leaders(world: &World, lost: BrokerId) {
                     is_settled = false;
                     if began_at.elapsed() > PATIENCE && partition.candidates.len() == partition.replicas.len() - 1 {
                         world.journal.trace(format_args!("the operator elects a leader of {}-{index}", topic.name));
+                        if topic.name.as_str() == "__transaction_state" {
+                            world.journal.expire_transactional_ids();
+                        }
                         let partitions = Some(vec![(topic.topic_id, index)]);
                         let request = ElectLeaders { reason: ElectionReason::Unclean, partitions };
                         _ = timer::timeout(PATIENCE, node.submissions().submit(request)).await;

@@ -365,7 +365,7 @@ impl Producer {
             ErrorCode::TransactionAbortable => return Failure::Abortable,
             ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch | ErrorCode::InvalidTxnState => {}
             ErrorCode::InvalidProducerIdMapping => {
-                self.context.journal.sign_of_lost_transactions(format_args!("{} receives {code}", self.context.name));
+                self.context.journal.sign_of_expired_id(format_args!("{} receives {code}", self.context.name));
             }
             _ => self.context.journal.violation(format_args!("{}: {:?} is answered {code}", self.context.name, R::KEY)),
         }

@@ -44,9 +44,9 @@ worlds! {
     cluster_streams: Streams on 3, found_bugs [], first 5;
     cluster_registry: Registry on 3, found_bugs [7, 11], first 2;
     clusters_mirror: Mirror on 3, found_bugs [133, 208, 237, 243], first 5;
-    clusters_backup: Backup on 3, found_bugs [], first 5;
+    clusters_backup: Backup on 3, found_bugs [5, 6, 7], first 5;
     clusters_tiering: Tiering on 3, found_bugs [12], first 5;
-    node_tiering: Tiering on 1, found_bugs [1_799_059_008_080], first 4;
+    node_tiering: Tiering on 1, found_bugs [5, 1_799_059_008_080], first 4;
     power_cut: PowerCut on 3, found_bugs [62], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], first 10;
     storage_records: StorageRecords on 3, found_bugs [23, 27, 33, 263], first 8;

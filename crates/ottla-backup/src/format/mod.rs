@@ -1,4 +1,4 @@
-//! The objects in the bucket. **This shapes stored bytes**, which `docs/reference/bucket.md` describes. Documents have version 1,
+//! The objects in the bucket. **This shapes stored bytes**, which `docs/internals/bucket.md` describes. Documents have version 1,
 //! except for contents with shared chunks.
 //!
 //! ```text

@@ -1,4 +1,4 @@
-//! The parts of `cargo xtask soak` and of `cargo xtask bench limits`. `docs/proof.md` says what each promises.
+//! The parts of `cargo xtask soak` and of `cargo xtask bench limits`. `docs/internals/proof.md` says what each promises.
 
 use testkit::build::{binary_before_journal, released_binary};
 
@@ -185,11 +185,11 @@ mod tests {
 
     #[test]
     fn every_part_has_its_own_name_and_a_documented_promise() {
-        let page = read("docs/proof.md");
+        let page = read("docs/internals/proof.md");
         let mut names = BTreeSet::new();
         for part in SOAK.iter().chain(LIMITS) {
             assert!(names.insert(part.name), "{} stands twice", part.name);
-            assert!(page.split('`').any(|text| part.matches(text)), "docs/proof.md lacks {}", part.name);
+            assert!(page.split('`').any(|text| part.matches(text)), "docs/internals/proof.md lacks {}", part.name);
         }
     }
 

@@ -1,4 +1,4 @@
-//! [`Judge`]: compares Ottla's answers with Kafka's, and holds the declared differences against the page that explains them.
+//! [`Judge`]: compares Ottla's answers with Kafka's, and holds the declared differences against the pages that explain them.
 
 use anyhow::Result;
 use indexmap::IndexMap;
@@ -65,14 +65,14 @@ impl<'p> Judge<'p> {
         Ok(heading.into_iter().chain(lines).collect())
     }
 
-    /// Returns a line for each declaration that no comparison has needed, or whose row `page` lacks.
-    pub(crate) fn wrong_declarations(&self, page: &str) -> Vec<String> {
+    /// Returns a line for each declaration that no comparison has needed, or whose row `pages` lack.
+    pub(crate) fn wrong_declarations(&self, pages: &str) -> Vec<String> {
         let mut findings = Vec::new();
         for (place, Declared { row, is_needed }) in &self.declared {
             if !is_needed {
                 findings.push(format!("{place}: nothing differs like this"));
-            } else if !page.contains(&format!("\n| {row} |")) {
-                findings.push(format!("{place}: docs/differences.md has no row \"{row}\""));
+            } else if !pages.contains(&format!("\n| {row} |")) {
+                findings.push(format!("{place}: differences.md has no row \"{row}\""));
             }
         }
         findings

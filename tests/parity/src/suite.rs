@@ -124,7 +124,8 @@ impl Suite {
                     compared += if step.action == Action::Preparation { 0 } else { ottlas.len() };
                 }
             }
-            findings.extend(judge.wrong_declarations(&files::read("../../docs/differences.md")?));
+            let pages = [files::read("differences.md")?, files::read("../../docs/differences.md")?];
+            findings.extend(judge.wrong_declarations(&pages.concat()));
             eprintln!("compared {compared} answers with Kafka's");
             Ok(findings)
         })

@@ -1,6 +1,6 @@
 //! Comparison of the table with Kafka's. `testdata/kafka-4.3.1.tsv` lists every setting of Apache Kafka as its `ConfigDef`s
-//! define it; an end-to-end test checks that file against a real Kafka. `docs/differences.md` must list every difference
-//! with its reason, and nothing else.
+//! define it; an end-to-end test checks that file against a real Kafka. `docs/differences.md` must list every default that
+//! differs, and `tests/parity/differences.md` every other difference, each with its reason, and nothing else.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use crate::table::Table;
 use crate::value::Value;
 
 const FACTS: &str = include_str!("../../testdata/kafka-4.3.1.tsv");
-const DIFFERENCES: &str = include_str!("../../../../docs/differences.md");
+const MANUAL: &str = include_str!("../../../../docs/differences.md");
+const MINOR: &str = include_str!("../../../../tests/parity/differences.md");
 
 /// One line of Kafka's settings.
 struct KafkaSetting {
@@ -114,9 +115,9 @@ fn differences() -> Vec<Difference> {
     differences
 }
 
-/// The differences that the table of settings in `docs/differences.md` lists, each with its reason.
-fn rows() -> Vec<(Difference, &'static str)> {
-    let section = DIFFERENCES.split("\n## ").find(|section| section.starts_with("Settings\n")).expect("it is there");
+/// The differences that the table of settings in `page` lists, each with its reason.
+fn rows(page: &'static str) -> Vec<(Difference, &'static str)> {
+    let section = page.split("\n## ").find(|section| section.starts_with("Settings\n")).expect("it is there");
     let rows = section.lines().filter(|line| line.starts_with("| `"));
     let row = |line: &'static str| {
         let cells: Vec<&'static str> = line.trim_matches('|').split(" | ").map(str::trim).collect();
@@ -131,23 +132,24 @@ fn rows() -> Vec<(Difference, &'static str)> {
 
 #[test]
 fn the_docs_list_exactly_the_differences_from_kafka() {
-    let actual = differences();
-    let documented: Vec<Difference> = rows().into_iter().map(|(difference, _)| difference).collect();
+    let (defaults, others): (Vec<_>, Vec<_>) = differences().into_iter().partition(|it| it.what == "default");
+    assert_lists("docs/differences.md", MANUAL, &defaults);
+    assert_lists("tests/parity/differences.md", MINOR, &others);
+}
+
+fn assert_lists(path: &str, page: &'static str, actual: &[Difference]) {
+    let documented: Vec<Difference> = rows(page).into_iter().map(|(difference, _)| difference).collect();
     let line = |d: &&Difference| format!("| `{}` | {} | `{}` | `{}` | why |", d.setting, d.what, d.kafka, d.ours);
     let missing: Vec<String> = actual.iter().filter(|d| !documented.contains(d)).map(|d| line(&d)).collect();
-    assert!(missing.is_empty(), "docs/differences.md lacks:\n{}", missing.join("\n"));
+    assert!(missing.is_empty(), "{path} lacks:\n{}", missing.join("\n"));
     let outdated: Vec<String> = documented.iter().filter(|d| !actual.contains(d)).map(|d| line(&d)).collect();
-    assert!(
-        outdated.is_empty(),
-        "docs/differences.md lists differences that no longer exist:\n{}",
-        outdated.join("\n")
-    );
+    assert!(outdated.is_empty(), "{path} lists differences that no longer exist:\n{}", outdated.join("\n"));
 }
 
 #[test]
 fn every_difference_has_its_reason() {
     let table = Table::new();
-    for (Difference { setting, what, kafka, .. }, why) in rows() {
+    for (Difference { setting, what, kafka, .. }, why) in [MANUAL, MINOR].into_iter().flat_map(rows) {
         assert!(why.len() > 10, "{setting}: {why:?}");
         if what == "default" {
             let deviation = table.broker(&setting).and_then(|setting| setting.deviation).expect("the entry says why");

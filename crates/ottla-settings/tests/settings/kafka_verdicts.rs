@@ -11,7 +11,7 @@ const VERDICTS: &str = include_str!("../../testdata/kafka-4.3.1-verdicts.tsv");
 const ACCEPTED: &str = "accepted";
 
 /// The page that lists the settings whose range differs from Kafka's, each with its reason.
-const DOCUMENTED: &str = include_str!("../../../../docs/differences.md");
+const DOCUMENTED: &str = include_str!("../../../../tests/parity/differences.md");
 
 /// The page that lists the settings without effect.
 const IGNORED: &str = include_str!("../../../../config/ignored.md");

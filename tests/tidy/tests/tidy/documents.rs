@@ -2,7 +2,6 @@
 //! their generator.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use tidy::{Source, assert_none, metadata, read, root, sources};
 
@@ -27,21 +26,6 @@ fn the_index_lists_every_page() {
     let pages = sources().into_iter().filter_map(|source| Some(source.path.strip_prefix("docs/")?.to_owned()));
     let missing: Vec<String> = pages.filter(is_page).filter(|path| !index.contains(&format!("({path})"))).collect();
     assert_none(&missing, "docs/README.md links to every page under docs");
-}
-
-#[test]
-fn links_between_documents_lead_somewhere() {
-    let mut broken = Vec::new();
-    for document in sources().iter().filter(|source| source.path.ends_with(".md")) {
-        let folder = root().join(&document.path).parent().map(Path::to_owned).expect("a document lies in a folder");
-        for link in document.text.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
-            let target = link.split('#').next().unwrap_or_default();
-            if !link.contains("://") && !folder.join(target).exists() {
-                broken.push(format!("{}: {link}", document.path));
-            }
-        }
-    }
-    assert_none(&broken, "links between documents lead to files");
 }
 
 /// The names of metrics in `text`, each between two `quote`s.

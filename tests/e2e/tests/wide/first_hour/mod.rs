@@ -34,4 +34,9 @@ fn the_first_hour_works_as_written() {
         }
     }
     assert!(!terminals.is_empty(), "the page starts a node");
+
+    // The page shows only the job that has failed. The other one must not be dead too.
+    let mut letters = Terminal::run(folder.path(), "ottla consume dlq.mail --exit");
+    assert_eq!(letters.end(), 0, "{}", letters.output());
+    assert_eq!(letters.output(), "nowhere\n");
 }

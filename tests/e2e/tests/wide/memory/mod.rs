@@ -1,6 +1,6 @@
 //! Memory of a real broker process: every holder of memory that clients can fill has a bound.
 //!
-//! Each test fills one holder, and asserts the bound that the table "Memory limits" in `docs/operating/sizing.md` has for it. The rows
+//! Each test fills one holder, and asserts the bound that `docs/internals/memory.md` has for it. The rows
 //! without a test here are tested in `ottla-net/tests`, `bad_input/memory.rs`, and beside the code of the crates.
 
 mod clients;

@@ -6,6 +6,7 @@ use std::path::Path;
 use testkit::network::in_own_network;
 use testkit::{ClientProgram, KafkaTools};
 
+use crate::manual;
 use crate::terminal::Terminal;
 
 const PAGE: &str = include_str!("../../../../../docs/operating/security.md");
@@ -68,7 +69,8 @@ fn the_way_to_a_safe_cluster_works_as_written() {
 }
 
 fn clients_use_the_files(operator: &Operator<'_>) {
-    operator.check("echo kcat | kcat -F secure/shop/librdkafka.properties -P -t orders", 0, "");
+    let [with_kcat] = manual::commands(PAGE, "Connecting clients");
+    operator.check(with_kcat, 0, ", lag 1\n");
     for (client, program) in PYTHON {
         let python = client.interpreter().expect("it is installed");
         operator.check(&format!("cd secure/shop; {python:?} -c \"from client_settings import *; {program}\""), 0, "");

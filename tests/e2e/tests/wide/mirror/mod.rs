@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use testkit::certificates::Authority;
 use testkit::{Broker, ClientProgram, HttpClient, Launcher, StreamEntry, free_port};
 
-use self::operator::{Operator, section};
+use self::operator::{Operator, failover_command, section};
 use crate::security::sasl::support::{PASSWORD, jaas};
 
 const PROGRAMS: [ClientProgram; 1] = [ClientProgram::Rdkafka];
@@ -192,7 +192,7 @@ impl Sites {
 
         self.source.kill()?;
         operator.wait_for("main", |mirror| mirror.to_string().contains("source_unreachable"));
-        let report = operator.run(section::<2>("A second site")[1]);
+        let report = operator.run(failover_command());
         assert!(report.contains("abort"), "{report}");
         let described = operator.wait_for("main", |mirror| mirror["state"] == "promoted");
         assert_eq!(first_partition(&described)["mirrored_end"], 2);

@@ -1,4 +1,4 @@
-//! [`Operator`]: runs the commands of `docs/operating/migration.md`, and others, in a shell.
+//! [`Operator`]: runs the commands of `docs/operating/migration.md` and `second-site.md`, and others, in a shell.
 
 use std::cell::RefCell;
 
@@ -9,6 +9,8 @@ use testkit::wait;
 use crate::manual::{commands, run};
 
 const PAGE: &str = include_str!("../../../../../docs/operating/migration.md");
+
+const SECOND_SITE: &str = include_str!("../../../../../docs/operating/second-site.md");
 
 /// The functions `original` and `copy` run `ottla` against the two clusters.
 const FUNCTIONS: &str = r#"
@@ -24,9 +26,14 @@ pub(crate) struct Operator {
     transcript: RefCell<String>,
 }
 
-/// The blocks of commands in the section `heading` of the page.
+/// The blocks of commands in the section `heading` of the page on migration.
 pub(crate) fn section<const N: usize>(heading: &str) -> [&'static str; N] {
     commands(PAGE, heading)
+}
+
+/// The command with which a second site takes over.
+pub(crate) fn failover_command() -> &'static str {
+    commands::<1>(SECOND_SITE, "Fail over")[0]
 }
 
 impl Operator {

@@ -26,6 +26,28 @@ fn an_unknown_command_is_refused_on_standard_error() {
     assert!(String::from_utf8_lossy(&output.stderr).contains("topic"), "the nearest command is named");
 }
 
+#[test]
+fn a_code_is_explained_without_a_node() {
+    let stdout = |arguments: &[&str]| {
+        let output = ottla(arguments);
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let text = stdout(&["explain", "code=\"disk-full\""]);
+    assert!(text.starts_with("disk-full\n") && text.contains("\nRemedy: "), "{text}");
+    assert!(stdout(&["explain"]).contains("\ndisk-full "));
+
+    let one: Value = stdout(&["explain", "disk-full", "--json"]).parse().unwrap();
+    assert!(["code", "meaning", "remedy", "page"].iter().all(|key| one[key].is_string()), "{one}");
+    let all: Value = stdout(&["explain", "--json"]).parse().unwrap();
+    assert!(all.as_array().unwrap().contains(&one));
+
+    let unknown = ottla(&["explain", "disk-ful"]);
+    assert_eq!(unknown.status.code(), Some(1));
+    assert!(unknown.stdout.is_empty());
+    assert!(String::from_utf8_lossy(&unknown.stderr).contains("did you mean disk-full?"));
+}
+
 /// The command that starts a node in `directory`, on a free port and with a log in `format`.
 fn node(directory: &Path, format: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ottla"));

@@ -17,7 +17,8 @@ pub(crate) fn run() -> anyhow::Result<()> {
     let rights = "api::access::tests::table::the_table_of_rights_is_fresh";
     let routes = "routes::docs::the_table_of_routes_is_fresh";
     let commands = "cli::docs::the_table_of_commands_is_fresh";
+    let codes = "log_codes::docs::the_reference_of_codes_is_fresh";
     let packages = ["--package", "ottla-server", "--package", "ottla-http", "--package", "ottla"];
-    let tests = [&["test"], &packages[..], &["--lib", "--", "--exact", apis, rights, routes, commands]].concat();
+    let tests = [&["test"], &packages[..], &["--lib", "--", "--exact", apis, rights, routes, commands, codes]].concat();
     execute(cargo(&tests).env("OTTLA_WRITE_DOCS", "1"))
 }

@@ -15,6 +15,7 @@ mod connect;
 mod consume;
 #[cfg(test)]
 mod docs;
+mod explain;
 mod group;
 mod health;
 // These tools have their own directory because their command lines are Kafka's. They are built on the commands here.
@@ -108,6 +109,8 @@ enum Subcommands {
     Acl(acl::Acls),
     /// Check that a node responds: exit code 0 if it does, 1 if not
     Health(health::Health),
+    /// Explain the code of a warning or an error in the log
+    Explain(explain::Explain),
     /// Inspect the files of a log, and manage set-aside data
     Log(log_dump::Log),
     /// Print a shell completion script
@@ -139,6 +142,7 @@ pub fn run(command: Command) -> anyhow::Result<()> {
         Some(Subcommands::User(user)) => user::run(user),
         Some(Subcommands::Acl(acls)) => acl::run(acls),
         Some(Subcommands::Health(health)) => health::run(&health),
+        Some(Subcommands::Explain(explain)) => explain::run(&explain),
         Some(Subcommands::Log(log)) => log_dump::run(&log),
         Some(Subcommands::Completion(completion)) => completion::run(&completion),
     };

@@ -1,11 +1,11 @@
-//! Every warning and error of the log has a code, and the troubleshooting page has an entry for exactly these codes.
+//! Every warning and error of the log has a code, and exactly these codes are explained.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use tidy::rust::{Literal, literals};
-use tidy::{Source, assert_none, read, sources};
+use tidy::rust::literals;
+use tidy::{Source, assert_none, sources};
 
-const PAGE: &str = "docs/operating/troubleshooting.md";
+const EXPLANATIONS: &str = "crates/ottla/src/log_codes/";
 
 /// A call of `warn!` or `error!`.
 struct Call {
@@ -13,8 +13,6 @@ struct Call {
     place: String,
     /// The value of `code`, if that is the first field.
     code: Option<String>,
-    /// The string literals among its arguments.
-    texts: Vec<String>,
 }
 
 /// The calls in the product, and the lines with which a JSON log ends.
@@ -33,35 +31,19 @@ fn calls_in(source: &Source) -> Vec<Call> {
                 continue;
             }
             let start = at + opening.len();
-            let end = closing_parenthesis(code, start, &literals);
-            let inside: Vec<&Literal> = literals.iter().filter(|it| (start..end).contains(&it.start)).collect();
-            let first = inside.first().filter(|first| code[start..first.start].trim() == before_code);
-            calls.push(Call {
-                place: source.place(at),
-                code: first.map(|first| first.text.clone()),
-                texts: inside.iter().map(|literal| literal.text.clone()).collect(),
-            });
+            let first = literals.iter().find(|literal| literal.start >= start);
+            let first = first.filter(|first| code[start..first.start].trim() == before_code);
+            calls.push(Call { place: source.place(at), code: first.map(|first| first.text.clone()) });
         }
     }
     calls
 }
 
-/// The position of the parenthesis that closes the one before `start`.
-fn closing_parenthesis(code: &str, start: usize, literals: &[Literal]) -> usize {
-    let all = code[start..].match_indices(['(', ')']).map(|(at, parenthesis)| (start + at, parenthesis));
-    let mut in_code = all.filter(|(at, _)| !literals.iter().any(|literal| (literal.start..literal.end).contains(at)));
-    let mut depth = 1;
-    let closing = in_code.find(|(_, parenthesis)| {
-        depth += if *parenthesis == "(" { 1 } else { -1 };
-        depth == 0
-    });
-    closing.expect("the code compiles").0
-}
-
-/// The entries of the page by code, each with the messages that it quotes.
-fn entries(page: &str) -> BTreeMap<&str, Vec<&str>> {
-    let entries = page.split("\n### ").skip(1).filter_map(|entry| entry.split_once('\n'));
-    entries.map(|(code, text)| (code, text.lines().filter_map(|line| line.strip_prefix("> ")).collect())).collect()
+/// The codes that have an explanation in `source`.
+fn explained_in(source: &Source) -> Vec<String> {
+    let code = source.without_tests();
+    let codes = literals(code).into_iter().filter(|literal| code[..literal.start].ends_with(" code: "));
+    codes.map(|literal| literal.text).collect()
 }
 
 #[test]
@@ -74,26 +56,13 @@ fn every_warning_and_error_has_a_code() {
 }
 
 #[test]
-fn exactly_the_codes_that_are_logged_are_documented() {
-    let (page, calls) = (read(PAGE), calls());
-    let documented: BTreeSet<&str> = entries(&page).into_keys().collect();
-    let logged: BTreeSet<&str> = calls.iter().filter_map(|call| call.code.as_deref()).collect();
-    let missing = logged.difference(&documented).map(|code| format!("{code} has no entry"));
-    let stale = documented.difference(&logged).map(|code| format!("{code} is never logged"));
-    assert_none(&missing.chain(stale).collect::<Vec<_>>(), &format!("{PAGE} has a heading for each code"));
-}
-
-#[test]
-fn the_messages_that_an_entry_quotes_are_logged_with_its_code() {
-    let (page, calls) = (read(PAGE), calls());
-    let mut stale = Vec::new();
-    for (code, quotes) in entries(&page) {
-        let with_code = calls.iter().filter(|call| call.code.as_deref() == Some(code));
-        let texts: Vec<&String> = with_code.flat_map(|call| &call.texts).collect();
-        let unknown = quotes.iter().filter(|quote| !texts.iter().any(|text| text.contains(*quote)));
-        stale.extend(unknown.map(|quote| format!("{code}: {quote}")));
-    }
-    assert_none(&stale, &format!("{PAGE} quotes messages as they are logged"));
+fn exactly_the_codes_that_are_logged_are_explained() {
+    let explained: BTreeSet<String> =
+        sources().iter().filter(|source| source.path.starts_with(EXPLANATIONS)).flat_map(explained_in).collect();
+    let logged: BTreeSet<String> = calls().into_iter().filter_map(|call| call.code).collect();
+    let missing = logged.difference(&explained).map(|code| format!("{code} has no explanation"));
+    let stale = explained.difference(&logged).map(|code| format!("{code} is never logged"));
+    assert_none(&missing.chain(stale).collect::<Vec<_>>(), &format!("{EXPLANATIONS} explains each code"));
 }
 
 #[test]
@@ -101,5 +70,4 @@ fn a_code_counts_only_as_the_first_field() {
     let text = r#"warn!(code = "a", b = f(")"), "c"); error!(d, code = "e"); warn!("f"); // warn!("g")"#;
     let calls = calls_in(&Source { path: "crates/a/src/b.rs".to_owned(), text: text.to_owned() });
     assert_eq!(calls.iter().map(|call| call.code.as_deref()).collect::<Vec<_>>(), [Some("a"), None, None]);
-    assert_eq!(calls[0].texts, ["a", ")", "c"]);
 }

@@ -1,0 +1,60 @@
+//! The codes of the backup and tiered storage.
+
+use super::Explanation;
+
+pub(super) const CODES: &[Explanation] = &[
+    Explanation {
+        code: "backup-failed",
+        meaning: "The backup could not write a complete restore point, and retries. Clients are not affected. On new \
+                  nodes, this is expected until `ottla cluster restore`.",
+        remedy: "Fix the cause that `ottla backup status` shows.",
+        page: Some("operating/backup.md"),
+    },
+    Explanation {
+        code: "backup-has-lost-records",
+        meaning: "The cluster has lost records that a restore point still has. That point is kept until you release \
+                  it.",
+        remedy: "Save the records with `ottla topic restore TOPIC --point N --as NAME`, and then run `ottla backup \
+                 release N`.",
+        page: Some("operating/backup.md"),
+    },
+    Explanation {
+        code: "backup-sweep-failed",
+        meaning: "Objects are missing from the bucket, or expired ones cannot be deleted.",
+        remedy: "Correct the bucket's lifecycle rules and permissions, and then run `ottla backup verify`.",
+        page: None,
+    },
+    Explanation {
+        code: "tiered-read-failed",
+        meaning: "Records of a tiered topic cannot be read from the bucket. The store does not respond, or an object \
+                  is missing or corrupt. Consumers of those records wait.",
+        remedy: "Fix the cause in `error`. The broker retries.",
+        page: Some("operating/tiered-storage.md#when-the-bucket-fails"),
+    },
+    Explanation {
+        code: "restore-cancelled",
+        meaning: "`ottla cluster restore` was cancelled, because the cluster was not empty. A producer had just \
+                  written to `topic`.",
+        remedy: "Stop the producer, delete that topic, and run the command again.",
+        page: None,
+    },
+    Explanation {
+        code: "restore-failed",
+        meaning: "A restore cannot download its restore point, and retries. The store does not respond, a disk is \
+                  full, or an object is corrupt.",
+        remedy: "Fix the cause in `error`, and the restore continues.",
+        page: Some("operating/backup.md"),
+    },
+    Explanation {
+        code: "restore-gave-way",
+        meaning: "`ottla topic restore` was cancelled, because a disk was about to fill up.",
+        remedy: "Free or add disk space, and run the command again.",
+        page: None,
+    },
+    Explanation {
+        code: "restore-warning",
+        meaning: "A restore with `ottla start --restore` has a caveat, and continues.",
+        remedy: "Read the field `warning` before clients use the cluster.",
+        page: Some("operating/backup.md"),
+    },
+];

@@ -261,7 +261,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Mirror {{ $labels.mirror }} no longer copies all of {{ $labels.topic }}: run `ottla mirror describe`."
-          description: The partition does not recover by itself. See mirror-partition-failed in docs/operating/troubleshooting.md.
+          description: The partition does not recover by itself. See `ottla explain mirror-partition-failed`.
 
       - alert: OttlaMirrorSourceUnreachable
         expr: sum by (job, namespace, mirror) (ottla_mirror_problems{kind=~"source_unreachable|source_not_configured|authentication_failed|wrong_cluster"}) > 0

@@ -1,6 +1,6 @@
 //! The JSON log format: one object per line, for log collectors.
 //!
-//! The keys are an interface, which `docs/operating/troubleshooting.md` describes. The fields of an event are nested under `fields`, so
+//! The keys are an interface, which `docs/reference/log-codes.md` describes. The fields of an event are nested under `fields`, so
 //! that their names cannot collide with the fixed keys.
 
 use std::backtrace::{Backtrace, BacktraceStatus};

@@ -195,7 +195,8 @@ pub(crate) fn decode_answer(node_id: BrokerId, mut body: Bytes) -> Result<Reply,
             Err(error) => Err(failed(error.to_string())),
         },
         Ok(2) => Err(failed(String::from_utf8_lossy(&body).into_owned())),
-        outcome => Err(failed(format!("unknown outcome {outcome:?}"))),
+        Ok(outcome) => Err(failed(format!("unknown outcome {outcome}"))),
+        Err(_) => Err(failed("the response is empty".to_owned())),
     }
 }
 

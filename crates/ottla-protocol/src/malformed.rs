@@ -9,7 +9,7 @@ pub enum Malformed {
     #[error(transparent)]
     UnknownApi(#[from] UnknownApi),
     /// The codec has no such version of the message.
-    #[error("{api:?} has no version {version}")]
+    #[error("{api} has no version {version}")]
     UnknownVersion {
         /// The message's API.
         api: ApiKey,
@@ -20,7 +20,7 @@ pub enum Malformed {
     #[error("the header is truncated or has an invalid client id")]
     Header,
     /// The body does not follow its schema: too short, a negative length, a string that is not UTF-8.
-    #[error("{api:?} version {version}: {reason}")]
+    #[error("{api} version {version}: {reason}")]
     Body {
         /// The message's API.
         api: ApiKey,
@@ -30,7 +30,7 @@ pub enum Malformed {
         reason: String,
     },
     /// A response is followed by further bytes. After a request, they are ignored.
-    #[error("{api:?} version {version} is followed by {bytes} bytes that are not part of it")]
+    #[error("{api} version {version} is followed by {bytes} bytes that are not part of it")]
     Trailing {
         /// The message's API.
         api: ApiKey,
@@ -44,7 +44,7 @@ pub enum Malformed {
 /// An error in a message to be encoded: it sets a field that the version does not have, or a string or array is too long for its length
 /// field. As the message is our own, this is a bug in the caller.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{api:?} version {version} cannot carry this message: {reason}")]
+#[error("{api} version {version} cannot carry this message: {reason}")]
 pub struct Unencodable {
     /// The message's API.
     pub api: ApiKey,

@@ -46,7 +46,7 @@ pub enum InvalidControlRecord {
     #[error("control record has version {0}")]
     Version(i16),
     /// The record is not an end-transaction marker.
-    #[error("control record is not an end-transaction marker: {0:?}")]
+    #[error("control record is not an end-transaction marker")]
     NoMarker(ControlRecordType),
 }
 

@@ -141,7 +141,7 @@ impl<C: Coordinator> Hosted<C> {
                         code = "coordinator-records-skipped",
                         %partition,
                         records = skipped_count,
-                        ?first,
+                        first = format!("offset {}: {}", first.offset, first.reason),
                         "skipped unknown records while loading coordinator state"
                     );
                 }

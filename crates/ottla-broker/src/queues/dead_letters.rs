@@ -79,7 +79,7 @@ pub(super) async fn write_dead_letters(host: &Arc<Queues>, leader: &Arc<LeaderQu
                     code = "dead-letters-failed",
                     %group,
                     partition = %leader.partition.topic_partition(),
-                    error = ?failure.code,
+                    error = %failure.code,
                     cause = failure.message,
                     "failed to write dead letters; keeping the records and retrying"
                 ),

@@ -149,7 +149,7 @@ async fn back_off(backoff: &mut Backoff, partition: &TopicPartition, code: Error
         tracing::warn!(
             code = "queue-state-unavailable",
             %partition,
-            error = ?code,
+            error = %code,
             "failed to reach the state of the partition's queues; retrying"
         );
     }

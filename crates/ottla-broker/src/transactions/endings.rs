@@ -69,7 +69,7 @@ async fn end(service: &Transactions, ending: Ending, leadership: &Leadership) ->
             Err(Fenced::Producer) => {
                 tracing::warn!(
                     code = "transaction-marker-fenced",
-                    ?transactional_id,
+                    transactional_id = &*transactional_id,
                     "partition rejected a transaction marker: it has a newer producer epoch"
                 );
                 break;
@@ -78,7 +78,7 @@ async fn end(service: &Transactions, ending: Ending, leadership: &Leadership) ->
                 timer::sleep(FENCED_PAUSE).await;
                 tracing::warn!(
                     code = "transaction-marker-fenced",
-                    ?transactional_id,
+                    transactional_id = &*transactional_id,
                     "partition rejected a transaction marker: it has a newer coordinator epoch"
                 );
             }

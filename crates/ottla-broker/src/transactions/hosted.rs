@@ -108,7 +108,7 @@ impl Coordinator for TransactionCoordinator {
             for transactional_id in shard.on_records_lost(lost_end, now()) {
                 tracing::warn!(
                     code = "transaction-state-outdated",
-                    ?transactional_id,
+                    transactional_id = &*transactional_id,
                     "not repeating the markers of a commit, because later state of its producer may be lost"
                 );
             }
@@ -125,7 +125,7 @@ impl Coordinator for TransactionCoordinator {
 
     fn on_time(&mut self, now: Now) {
         for transactional_id in self.shard.on_time(now) {
-            tracing::info!(?transactional_id, "aborted timed-out transaction");
+            tracing::info!(transactional_id = &*transactional_id, "aborted timed-out transaction");
         }
         self.send_endings();
     }

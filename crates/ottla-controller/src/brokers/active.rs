@@ -288,7 +288,7 @@ impl Handle {
         let elected = self.submit(request).await.unwrap_or_default();
         let partitions = elected.iter().filter(|(_, _, outcome)| outcome.is_ok()).count();
         if partitions > 0 {
-            tracing::info!(partitions, ?reason, "elected partition leaders");
+            tracing::info!(partitions, reason = reason.to_string(), "elected partition leaders");
         }
     }
 

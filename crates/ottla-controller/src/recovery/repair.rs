@@ -138,11 +138,12 @@ impl Handle {
         let (disk, workers) = (self.inner.disk.clone(), self.inner.workers.clone());
         let directory = self.inner.options.directory.clone();
         self.inner.scope.spawn(async move {
-            match job::run(&workers, Lane::Background, move || remove_abstention(&*disk, &directory)).await {
-                Ok(Ok(())) => tracing::info!("restored the metadata log from the quorum; resumed voting"),
-                outcome => tracing::warn!(
+            let remove = move || remove_abstention(&*disk, &directory).map_err(|error| error.to_string());
+            match job::run(&workers, Lane::Background, remove).await.unwrap_or_else(|error| Err(error.to_string())) {
+                Ok(()) => tracing::info!("restored the metadata log from the quorum; resumed voting"),
+                Err(error) => tracing::warn!(
                     code = "metadata-repair-not-recorded",
-                    ?outcome,
+                    outcome = error,
                     "failed to remove the metadata repair marker; after a restart, this node will not vote until it has caught up"
                 ),
             }

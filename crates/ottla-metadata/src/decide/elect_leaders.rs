@@ -1,6 +1,7 @@
 //! ElectLeaders (KIP-460): leaders that an operator, or the controller's own clock, asks for.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use ottla_base::{PartitionIndex, TopicId};
 use serde::{Deserialize, Serialize};
@@ -20,6 +21,16 @@ pub enum ElectionReason {
     Overdue,
     /// A partition without a leader shall have one, even if records are lost.
     Unclean,
+}
+
+impl fmt::Display for ElectionReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            ElectionReason::Preferred => "preferred leader election",
+            ElectionReason::Overdue => "the wait for absent replicas has timed out",
+            ElectionReason::Unclean => "unclean leader election",
+        })
+    }
 }
 
 /// Elects leaders. Each partition succeeds or fails by itself.

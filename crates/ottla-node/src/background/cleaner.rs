@@ -195,11 +195,12 @@ impl LogCleaner {
                 bytes_before,
                 bytes_after,
                 took_ms,
-                ?reason,
+                reason = reason.to_string(),
                 "compacted part of log; its keys exceed log.cleaner.dedupe.buffer.size, so another pass follows"
             );
         } else if !stays_small(partition) {
-            tracing::info!(partition = %name, bytes_before, bytes_after, took_ms, ?reason, "compacted log");
+            let reason = reason.to_string();
+            tracing::info!(partition = %name, bytes_before, bytes_after, took_ms, reason, "compacted log");
         }
         Ok(())
     }

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use ottla_base::{BrokerEpoch, BrokerId, Clock, DirectoryId, Lane, Workers};
 use ottla_broker::MoveQueue;
-use ottla_controller::Answer;
 use ottla_metadata::AssignDirectories;
 use ottla_net::{offload, timer};
 use ottla_replica::{CopyStep, Error, Partition};
@@ -106,12 +105,11 @@ impl ReplicaMover {
         let name = partition.topic_partition();
         let replicas = vec![(partition.topic_id(), name.partition, directory)];
         let request = AssignDirectories { broker_id: self.broker_id, broker_epoch: self.broker_epoch, replicas };
-        let assigned = self.quorum.submit(request).await;
-        if !matches!(assigned, Ok(Answer { response: Ok(()), .. })) {
+        if let Err(error) = self.quorum.execute(request).await {
             tracing::warn!(
                 code = "log-dir-assignment-failed",
                 partition = %name,
-                outcome = ?assigned,
+                outcome = format!("{error:#}"),
                 "failed to report the new log directory of a replica to the controller"
             );
         }

@@ -1,5 +1,7 @@
 //! [`DeletionReason`]: what permits the deletion of a partition's directory. The functions that delete one take it.
 
+use std::fmt;
+
 use ottla_base::Offset;
 use ottla_metadata::Image;
 
@@ -18,6 +20,23 @@ pub(crate) enum DeletionReason {
     Empty,
     /// It was marked as deleted before the restart, for one of the other reasons.
     Resumed,
+}
+
+impl fmt::Display for DeletionReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            DeletionReason::TopicDeleted(proof) => {
+                write!(f, "the topic is deleted as of metadata offset {}", proof.metadata_offset)
+            }
+            DeletionReason::Reassigned(proof) => {
+                write!(f, "the replica is reassigned as of metadata offset {}", proof.metadata_offset)
+            }
+            DeletionReason::Moved => f.write_str("the replica has moved to another log directory"),
+            DeletionReason::OutdatedCopy => f.write_str("it is the copy of an unfinished move"),
+            DeletionReason::Empty => f.write_str("it has no records"),
+            DeletionReason::Resumed => f.write_str("it was marked as deleted before the restart"),
+        }
+    }
 }
 
 /// The proof that records have removed whatever an image lacks. Snapshots hold no deletions, so absence alone may also

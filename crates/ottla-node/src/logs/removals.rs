@@ -50,7 +50,7 @@ impl Removal {
         let removed: anyhow::Result<()> = match self {
             // The removal is not synced: if a crash undoes it, the next start finds the directory again.
             Removal::Folder(folder, reason) => {
-                tracing::info!(path = %folder.display(), ?reason, "deleting partition directory");
+                tracing::info!(path = %folder.display(), reason = reason.to_string(), "deleting partition directory");
                 remove_log_folder(&**directory.disk(), &folder).map(drop).map_err(Into::into)
             }
             Removal::Segments(deletion) => deletion.remove().map_err(Into::into),

@@ -45,13 +45,13 @@ pub(super) async fn upgrade_for_first_broker(quorum: Quorum, node: LocalNode) {
         return;
     }
     let levels = [(METADATA_FEATURE.to_owned(), quorum.image().record_level())].into();
-    match quorum.submit(UpdateFeatures { levels, validate_only: false }).await.map(|answer| answer.response) {
-        Ok(Ok(())) => {
+    match quorum.execute(UpdateFeatures { levels, validate_only: false }).await {
+        Ok(()) => {
             tracing::info!("upgraded the single-node metadata so that another broker can join")
         }
-        outcome => tracing::warn!(
+        Err(error) => tracing::warn!(
             code = "upgrade-required",
-            ?outcome,
+            outcome = format!("{error:#}"),
             "another broker cannot join this single node: run `ottla cluster upgrade`"
         ),
     }

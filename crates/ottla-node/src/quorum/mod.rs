@@ -105,6 +105,14 @@ impl Quorum {
         }
     }
 
+    /// Like [`Quorum::submit`], for a request that is only accepted or rejected. A rejection is an error too.
+    pub(crate) async fn execute<R>(&self, request: R) -> anyhow::Result<()>
+    where
+        R: RequestType<Response = Result<(), ottla_metadata::Error>> + Clone,
+    {
+        Ok(self.submit(request).await?.response?)
+    }
+
     /// Starts the heartbeats of the broker with `broker_epoch`, which report the images in `applied`. `None` if no other node can reach
     /// this one.
     pub(crate) fn start_heartbeats(

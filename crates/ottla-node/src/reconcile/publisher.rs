@@ -13,7 +13,6 @@ use ottla_base::{
 };
 use ottla_broker::topics::internal::is_internal;
 use ottla_broker::{Coordinators, PublishedImage, Unserved, dynamic_configs};
-use ottla_controller::Answer;
 use ottla_metadata::{
     AssignDirectories, Image, LeaderRecoveryState, Partition as PartitionImage, ReplicaCondition, ReplicaReport,
     ReportReplicas, Topic,
@@ -545,11 +544,10 @@ async fn report_replicas(quorum: Quorum, request: ReportReplicas) {
 async fn assign_directories(quorum: Quorum, request: AssignDirectories) {
     let partitions = request.replicas.len();
     tracing::info!(partitions, "created logs in a different log directory because the assigned one is full or missing");
-    let assigned = quorum.submit(request).await;
-    if !matches!(assigned, Ok(Answer { response: Ok(()), .. })) {
+    if let Err(error) = quorum.execute(request).await {
         tracing::warn!(
             code = "log-dir-assignment-failed",
-            outcome = ?assigned,
+            outcome = format!("{error:#}"),
             "failed to report the log directories of new replicas to the controller"
         );
     }

@@ -1,6 +1,8 @@
 //! The reasons that permit a log to erase records. Each function that does so takes one, and logs it. Retention has
 //! its own, [`Reason`](crate::Reason).
 
+use std::fmt;
+
 use crate::SetAsideReason;
 
 /// The reason that permits a truncation.
@@ -16,6 +18,22 @@ pub enum TruncationReason {
     DeletedAtSource,
     /// Raft has not committed the entries, or has them in a snapshot.
     Raft,
+}
+
+impl fmt::Display for TruncationReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            TruncationReason::Preserved(Preserved(SetAsideReason::Diverged)) => "the leader does not have them",
+            TruncationReason::Preserved(Preserved(SetAsideReason::Refetched)) => "they are replicated again",
+            TruncationReason::Preserved(Preserved(SetAsideReason::Evicted)) => "the leader has evicted their offsets",
+            TruncationReason::Preserved(Preserved(SetAsideReason::DeletedByLeader)) => "the leader has deleted them",
+            TruncationReason::Preserved(_) => "any that may have no other copy are set aside",
+            TruncationReason::NoRecords => "these offsets have no records",
+            TruncationReason::OutdatedCopy => "the original of this moving replica has changed",
+            TruncationReason::DeletedAtSource => "the mirror's source has deleted them",
+            TruncationReason::Raft => "the quorum has not committed them, or has them in a snapshot",
+        })
+    }
 }
 
 /// The proof that [`Log::preserving`](crate::Log::preserving) has dealt with the records.
@@ -48,4 +66,14 @@ pub enum CompactionReason {
     CoordinatorState,
     /// A client has deleted the records. This permits the removal of no others, whatever the policy.
     BelowLogStart,
+}
+
+impl fmt::Display for CompactionReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            CompactionReason::CleanupPolicy => "cleanup.policy includes compact",
+            CompactionReason::CoordinatorState => "the log holds a coordinator's state",
+            CompactionReason::BelowLogStart => "a client has deleted records",
+        })
+    }
 }

@@ -135,7 +135,8 @@ impl Log {
     fn log_truncation(&self, from: Offset, reason: TruncationReason) {
         let (directory, to) = (self.directory.display(), self.log_end_offset());
         if from < to {
-            tracing::info!(%directory, from = from.0, to = to.0, ?reason, "removing records from the log");
+            let reason = reason.to_string();
+            tracing::info!(%directory, from = from.0, to = to.0, reason, "removing records from the log");
         }
     }
 

@@ -1,5 +1,6 @@
 //! Whole replicas that are set aside, and the deletion of stray directories.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use ottla_base::{Entropy, Offset, TopicId, TopicPartition};
@@ -73,9 +74,21 @@ pub enum StrayDeletion {
     Operator,
 }
 
+impl fmt::Display for StrayDeletion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            StrayDeletion::VerifiedCopy => "the log has its records",
+            StrayDeletion::Restaged => "an adoption has staged its source again",
+            StrayDeletion::TopicDeleted => "the topic is deleted",
+            StrayDeletion::Expired => "its records have expired, and the disk is almost full",
+            StrayDeletion::Operator => "an operator has asked for it",
+        })
+    }
+}
+
 /// Deletes the stray directory at `path`. If a crash interrupts that, the next start completes it.
 pub fn delete_stray(disk: &dyn Disk, path: &Path, reason: StrayDeletion) -> disk::Result<KeptFiles> {
-    tracing::info!(path = %path.display(), ?reason, "deleting stray directory");
+    tracing::info!(path = %path.display(), reason = reason.to_string(), "deleting stray directory");
     if matches!(reason, StrayDeletion::Operator | StrayDeletion::Expired) {
         // A rename can fail on the full disk that is to be freed.
         return remove_log_folder(disk, path);

@@ -1,11 +1,13 @@
 //! The rules, one file for each subject.
 
 mod conventions;
+mod debug_forms;
 mod dependencies;
 mod documents;
 mod glossary;
 mod layering;
 mod libraries;
+mod links;
 mod log_codes;
 mod seams;
 mod settings;

@@ -54,7 +54,7 @@ pub(in crate::queues) async fn run_schedules(host: &Arc<Queues>, leader: &Arc<Le
                 tracing::warn!(
                     code = "scheduled-jobs-delayed",
                     partition = %leader.partition.topic_partition(),
-                    error = ?failure.code,
+                    error = %failure.code,
                     cause = failure.message,
                     "failed to add the jobs of schedules; retrying"
                 );

@@ -69,7 +69,7 @@ impl TopicsChange {
             TopicsChange::Configure(resources) => {
                 resources.iter().try_for_each(|change| match &change.resource {
                     ConfigResource::Topic(name) => check(name),
-                    other => Err(MirrorError::Invalid(format!("{other:?} is not a topic"))),
+                    _ => Err(MirrorError::Invalid("a mirror can only change the configs of topics".to_owned())),
                 })?;
                 Ok(AlterConfigs { resources: resources.clone(), validate_only: false }.decide(context))
             }

@@ -533,7 +533,7 @@ impl DirectoryLogs {
     /// Renames a partition's directory to one that any start removes.
     fn mark_deleted(&self, partition: &TopicPartition, reason: DeletionReason) -> disk::Result<PathBuf> {
         let folder = self.directory.move_to_delete(partition, &*self.entropy)?;
-        tracing::info!(%partition, ?reason, "marked partition directory as deleted");
+        tracing::info!(%partition, reason = reason.to_string(), "marked partition directory as deleted");
         Ok(folder)
     }
 }

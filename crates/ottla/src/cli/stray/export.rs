@@ -98,7 +98,11 @@ fn read_records(
         let mut scan = Scan::open(path, *base_offset)?;
         while let Some(piece) = scan.next_piece()? {
             match piece {
-                Piece::Corrupt(bytes) => on_skip(format!("{name}: skipped the corrupt bytes {bytes:?}")),
+                Piece::Corrupt(bytes) => on_skip(format!(
+                    "{name}: skipped {} corrupt bytes at position {}",
+                    bytes.end - bytes.start,
+                    bytes.start
+                )),
                 Piece::Intact(batch) if batch.header().attributes.is_control() => {}
                 Piece::Intact(batch) => {
                     let outcome = is_transactional(&batch).then(|| outcomes.next().unwrap_or(Outcome::Unknown));

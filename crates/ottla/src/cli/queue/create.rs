@@ -2,15 +2,27 @@
 
 use std::time::Duration;
 
+use anyhow::anyhow;
 use ottla_admin::Error;
 use ottla_admin::queues::{self, NewQueue, Rate};
 use ottla_admin::text::counted;
+use ottla_protocol::ErrorCode;
 
 use super::describe::settings_text;
 use super::{Named, advise, title};
 use crate::cli::args::duration;
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::{Output, note};
+
+/// The group configs that options set.
+const OPTIONS: [(&str, &str); 6] = [
+    ("share.delivery.count.limit", "--attempts"),
+    ("share.retry.backoff.ms", "--backoff"),
+    ("share.retry.backoff.max.ms", "--backoff-max"),
+    ("share.record.lock.duration.ms", "--lock"),
+    ("share.delivery.rate.max", "--rate"),
+    ("errors.deadletterqueue.topic.name", "--dead-letter-topic"),
+];
 
 /// The arguments of `ottla queue create`.
 #[derive(Debug, clap::Args)]
@@ -94,7 +106,10 @@ pub(super) fn run(create: &Create) -> anyhow::Result<()> {
         dead_letter_topic: create.dead_letter_topic.clone(),
     };
     create.connect.run(async |admin| {
-        let created = admin.create_queue(&queue).await.map_err(|error| advise(error, &queue.name))?;
+        let created = admin.create_queue(&queue).await.map_err(|error| match blame_option(&error) {
+            Some(message) => anyhow!(message),
+            None => advise(error, &queue.name),
+        })?;
         let (topic, partitions, factor) = (&queue.name.topic, created.partitions, created.replication_factor);
         if create.partitions.is_some_and(|wanted| usize::try_from(wanted) != Ok(partitions)) {
             note(format_args!(
@@ -121,4 +136,60 @@ pub(super) fn run(create: &Create) -> anyhow::Result<()> {
             &format_args!("{heading}: partitions {partitions}, replication factor {factor}\n{settings}\n"),
         )
     })
+}
+
+/// The message of `error` in the terms of the options, if a broker has rejected a config that one of them sets.
+fn blame_option(error: &Error) -> Option<String> {
+    let message = error.rejection().filter(|it| it.code() == Some(ErrorCode::InvalidConfig))?.message()?;
+    OPTIONS.iter().any(|(config, _)| message.contains(*config)).then(|| with_options(message))
+}
+
+/// A broker's `message`, which has Kafka's words, with options in place of configs and spans in place of milliseconds.
+fn with_options(message: &str) -> String {
+    let has_millis = message.contains(".ms");
+    let message = message.replace("for configuration ", "for ");
+    let words = message.split(' ').map(|word| {
+        let term = word.trim_matches(|c: char| "():;".contains(c));
+        let option = OPTIONS.iter().find(|(config, _)| *config == term);
+        match (option, term.parse::<u64>()) {
+            (Some((_, option)), _) => word.replace(term, option),
+            (None, Ok(millis)) if has_millis => word.replace(term, &exact_span(millis)),
+            _ if term.starts_with("group.share.") || term.ends_with(".prefix") => format!("the broker setting {word}"),
+            _ => word.to_owned(),
+        }
+    });
+    Vec::from_iter(words).join(" ")
+}
+
+/// A span as an option takes it, in the largest unit that needs no rounding.
+fn exact_span(millis: u64) -> String {
+    let units: [(u64, &str); 4] = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1000, "s")];
+    let whole = units.into_iter().find(|(unit, _)| millis > 0 && millis.is_multiple_of(*unit));
+    let (unit, name) = whole.unwrap_or((1, "ms"));
+    format!("{}{name}", millis / unit)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rejected_config_is_named_by_its_option() {
+        for (message, expected) in [
+            (
+                "share.delivery.count.limit must be less than or equal to group.share.max.delivery.count.limit",
+                "--attempts must be less than or equal to the broker setting group.share.max.delivery.count.limit",
+            ),
+            (
+                "share.retry.backoff.ms (3660000) must be at most share.retry.backoff.max.ms (3600000)",
+                "--backoff (61m) must be at most --backoff-max (1h)",
+            ),
+            (
+                "Invalid value 0 for configuration share.record.lock.duration.ms: Value must be at least 1000",
+                "Invalid value 0ms for --lock: Value must be at least 1s",
+            ),
+        ] {
+            assert_eq!(with_options(message), expected);
+        }
+    }
 }

@@ -40,6 +40,19 @@ impl ExtraListeners {
         error
     }
 
+    /// The same for `errors` about the configuration.
+    pub(super) fn name_options(&self, mut errors: String) -> String {
+        if self.registry.is_some() {
+            errors = errors.replace("--override: registry.listeners", "--registry");
+        }
+        if let Some(listener) = self.redis.as_ref().map(ToString::to_string) {
+            let option = listener.replace("RESP://", "--redis=");
+            errors = errors.replace(&format!("listeners: {listener} has the port"), &format!("{option} has the port"));
+            errors = errors.replace(&format!("{listener} of listeners"), &option);
+        }
+        errors
+    }
+
     fn registry_setting(&self) -> Option<String> {
         self.registry.as_ref().map(|listener| format!("registry.listeners={listener}"))
     }

@@ -71,6 +71,19 @@ pub(super) struct Start {
     restored: bool,
 }
 
+impl Start {
+    /// Names the options in `errors` about the configuration, in place of the overrides that they are short for.
+    fn name_options(&self, mut errors: String) -> String {
+        if self.bucket.is_some() {
+            errors = errors.replace("--override: bucket.url:", "--bucket:");
+        }
+        if self.restore {
+            errors = errors.replace("--override: bucket.restore:", "--restore:");
+        }
+        self.extra_listeners.name_options(errors)
+    }
+}
+
 /// Reads `NAME=HOST:PORT[,..]` as the setting that it is short for.
 fn parse_mirror_source(text: &str) -> Result<String, &'static str> {
     let (name, servers) = text.split_once('=').ok_or("expected NAME=HOST:PORT, such as old=kafka:9092")?;
@@ -96,7 +109,8 @@ fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
     }
     let examination = start.extra_listeners.examine(&start.sources, &overrides)?;
     Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!(code = "config-warning", "{line}"));
-    let mut loaded = examination.into_configuration()?;
+    let mut loaded =
+        examination.into_configuration().map_err(|errors| anyhow!(start.name_options(errors.to_string())))?;
     identity::adopt_cluster_id(&OsDisk, &mut loaded.broker)?;
 
     let (listeners, sources) = (start.extra_listeners.clone(), start.sources.clone());
@@ -248,6 +262,14 @@ mod tests {
     use ottla_net::transport::Transport as _;
 
     use super::*;
+
+    #[test]
+    fn an_error_names_the_option_only_if_it_was_given() {
+        let error = || "--override: bucket.url: expected s3://BUCKET/PREFIX".to_owned();
+        let with_bucket = Start { bucket: Some("a".to_owned()), ..Start::default() };
+        assert_eq!(with_bucket.name_options(error()), "--bucket: expected s3://BUCKET/PREFIX");
+        assert_eq!(Start::default().name_options(error()), error());
+    }
 
     /// The settings are checked for that, but two host names can lead to one address.
     #[tokio::test]

@@ -177,27 +177,31 @@ fn sole_replica_remedy(partitions: &[TopicPartition], broker: i32, is_running: b
 
 fn lost_records(broker: i32, losses: &[LostRecords]) -> String {
     let place = |it: &LostRecords| format!("{} at offsets {} to {}", it.partition, it.from, it.to.saturating_sub(1));
-    let has_lost = |topic| losses.iter().any(|it| it.partition.rsplit_once('-').is_some_and(|(name, _)| name == topic));
+    let mut topics = Vec::from_iter(losses.iter().filter_map(|it| Some(it.partition.rsplit_once('-')?.0)));
+    topics.sort_unstable();
+    topics.dedup();
+    let target = if let [only] = topics.as_slice() { *only } else { "TOPIC" };
+
+    // A finding does not say whether its topic is a queue, whose skipped jobs the acknowledgement lets retention delete.
     let further = [
         (
-            "__transaction_state",
+            topics.iter().any(|topic| !topic.starts_with("__")),
+            "; if you have put back the files of a queue, first run its skipped jobs with `ottla group reset-offsets`",
+        ),
+        (
+            topics.contains(&"__transaction_state"),
             "; open transactions may hang, so also run `ottla transaction find-hanging --idle-since 1m`",
         ),
         (
-            "__consumer_offsets",
+            topics.contains(&"__consumer_offsets"),
             "; a queue that is not listed keeps its jobs, and returns with its workers or `ottla queue create`",
         ),
     ];
-    let further =
-        String::from_iter(further.into_iter().filter(|(topic, _)| has_lost(*topic)).map(|(_, advice)| advice));
+    let further = String::from_iter(further.into_iter().filter(|(applies, _)| *applies).map(|(_, advice)| advice));
 
     format!(
-        "broker {broker} has lost records that no replica has supplied ({}): find out the cause, and \
-         accept the loss with `ottla partition acknowledge-loss TOPIC`; if you have copied files in, restart the broker and \
-         first check that their records belong to this partition; \
-         if you have put back the files of a queue, \
-         first run its skipped jobs with `ottla group reset-offsets`; if the topic has transactions, review those in doubt \
-         with `ottla consume --isolation read_uncommitted`{further}",
+        "broker {broker} has lost records that no replica has supplied ({}): accept the loss with \
+         `ottla partition acknowledge-loss {target}`, whose --help says what to check first{further}",
         first_few(&Vec::from_iter(losses.iter().map(place)))
     )
 }
@@ -294,5 +298,18 @@ mod tests {
             let line = describe(problem);
             assert!(line.starts_with(expected), "{line}");
         }
+    }
+
+    #[test]
+    fn a_loss_names_its_topic_and_only_the_advice_for_that() {
+        let line = |partitions: &[&str]| {
+            let losses = partitions.iter().map(|name| LostRecords { partition: (*name).to_owned(), from: 0, to: 1 });
+            lost_records(1, &Vec::from_iter(losses))
+        };
+        assert!(line(&["my-t-0", "my-t-1"]).contains("acknowledge-loss my-t`"));
+        assert!(line(&["a-0", "b-0"]).contains("acknowledge-loss TOPIC`"));
+        let internal = line(&["__transaction_state-0"]);
+        assert!(internal.contains("find-hanging"), "{internal}");
+        assert!(!internal.contains("queue"), "{internal}");
     }
 }

@@ -58,7 +58,10 @@ pub enum OpenError {
         second: PathBuf,
     },
     /// The directory belongs to another node.
-    #[error("log directory {} belongs to node {found}, this is node {expected}", path.display())]
+    #[error(
+        "log directory {} belongs to node {found}, this is node {expected}: to run on its data, set node.id={found}",
+        path.display()
+    )]
     OtherNode {
         /// The directory.
         path: PathBuf,
@@ -81,8 +84,9 @@ pub enum OpenError {
     #[error(
         "{} is a log directory of Apache Kafka: it holds {META_PROPERTIES_FILE} (node {node_id} of cluster {cluster_id}), {partitions} \
          partitions and no {START_COUNTER_FILE}. Nothing in it was touched. Ottla cannot read Kafka's metadata: use another log \
-         directory, and copy the records with MirrorMaker 2. If Ottla wrote it, copy its hidden files too; if {START_COUNTER_FILE} \
-         was lost, recreate that file with a number larger than its last value, such as the output of `date +%s%6N`",
+         directory, and copy the records with `ottla mirror create`. If Ottla wrote it, copy its hidden files too; if \
+         {START_COUNTER_FILE} was lost, recreate that file with a number larger than its last value, such as the output of \
+         `date +%s%6N`",
         path.display()
     )]
     Foreign {

@@ -92,7 +92,7 @@ fn a_directory_of_another_node_or_cluster_is_refused() {
     };
     assert_eq!(
         refusal(LogDirectoryOptions { node_id: BrokerId(2), ..options() }, "cluster"),
-        "log directory /var/ottla/data belongs to node 1, this is node 2"
+        "log directory /var/ottla/data belongs to node 1, this is node 2: to run on its data, set node.id=1"
     );
     assert_eq!(
         refusal(options(), "other"),

@@ -12,6 +12,11 @@ use crate::cli::terminal::output::Output;
     after_help = "`ottla cluster describe` reports lost records until you acknowledge them. This deletes nothing. A broker that is down
 reports its losses again when it returns.
 
+Find out the cause first.
+- If you have copied files in, restart the broker, and check that their records belong to the partition.
+- If you have put back the files of a queue, run its skipped jobs with `ottla group reset-offsets`.
+- If the topic has transactions, review those in doubt with `ottla consume --isolation read_uncommitted`.
+
 Examples:
     ottla partition acknowledge-loss orders
     ottla partition acknowledge-loss orders --partition 4"

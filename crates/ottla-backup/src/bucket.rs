@@ -12,7 +12,7 @@ use ottla_net::Backoff;
 
 use crate::error::{Error, Result};
 use crate::format::{
-    DATA, Extent, Index, Object, ObjectName, Page, ROOTS, Root, Summary, document, root_key, root_number,
+    DATA, Extent, Index, Object, ObjectName, Page, ROOTS, Root, Summary, document, pinned_number, root_key, root_number,
 };
 use crate::retry::{BACKOFF_MAX, BACKOFF_MIN, Next, Patience, Retries};
 use crate::store::{Progress, Store, StoreError, TimeLimits};
@@ -49,6 +49,12 @@ struct Request {
     /// The time for each attempt, if the store reports no progress.
     time: Duration,
     patience: Patience,
+}
+
+/// The numbers of some roots, and of those among them that are pinned, both ascending.
+pub(crate) struct Points {
+    pub(crate) roots: Vec<u64>,
+    pub(crate) pins: Vec<u64>,
 }
 
 pub(crate) struct Bucket {
@@ -141,9 +147,19 @@ impl Bucket {
 
     /// The numbers of the roots from `first` on, ascending.
     pub(crate) async fn root_numbers(&self, first: u64) -> Result<Vec<u64>> {
+        Ok(self.points(first).await?.roots)
+    }
+
+    /// The roots from `first` on, and their pins.
+    pub(crate) async fn points(&self, first: u64) -> Result<Points> {
         let after = first.checked_sub(1).map(root_key);
         let time = if first > 0 { REQUEST_MAX } else { LONG_REQUEST_MAX };
-        self.list(ROOTS, after.as_deref(), time, |key, _| root_number(key)).await
+        let listed =
+            self.list(ROOTS, after.as_deref(), time, |key, _| Some((root_number(key), pinned_number(key)))).await?;
+
+        let roots = Vec::from_iter(listed.iter().filter_map(|(root, _)| *root));
+        let pins = listed.iter().filter_map(|(_, pin)| *pin).filter(|pin| roots.contains(pin)).collect();
+        Ok(Points { roots, pins })
     }
 
     /// The names and sizes of all chunks, packs and pages, ascending.

@@ -5,7 +5,7 @@ use futures_util::{StreamExt as _, stream};
 use ottla_admin::backup::RestorePoints;
 use ottla_base::Timestamp;
 
-use crate::bucket::Bucket;
+use crate::bucket::{Bucket, Points};
 use crate::error::{Error, Result};
 use crate::format::{Root, RootKind, Summary};
 
@@ -18,13 +18,15 @@ pub(crate) struct Listing<'a> {
     pub(crate) newest: Option<Root>,
     /// The roots that exist and have not expired, ascending.
     pub(crate) numbers: Vec<u64>,
+    /// The roots that are pinned.
+    pub(crate) pins: Vec<u64>,
     /// The highest number; 0 in an empty bucket.
     pub(crate) last_number: u64,
 }
 
 impl<'a> Listing<'a> {
     pub(crate) async fn read(bucket: &'a Bucket) -> Result<Listing<'a>> {
-        let mut numbers = bucket.root_numbers(0).await?;
+        let Points { roots: mut numbers, pins } = bucket.points(0).await?;
         let last_number = numbers.last().copied().unwrap_or(0);
         let mut newest = None;
         for number in numbers.iter().rev() {
@@ -35,7 +37,7 @@ impl<'a> Listing<'a> {
             break;
         }
         numbers.retain(|number| newest.as_ref().is_none_or(|root| root.catalog.retains(*number)));
-        Ok(Listing { bucket, newest, numbers, last_number })
+        Ok(Listing { bucket, newest, numbers, pins, last_number })
     }
 
     /// The newest `limit` points up to the time `until`.

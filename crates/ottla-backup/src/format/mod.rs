@@ -14,4 +14,7 @@ mod root;
 
 pub(crate) use archive::{Archive, Extent, LastBatch, PartitionKey, Tail, Tier};
 pub(crate) use object::{Abort, Block, DATA, Index, Object, ObjectName, Page};
-pub(crate) use root::{Catalog, Contents, DeletedTopic, Kept, ROOTS, Root, RootKind, Summary, root_key, root_number};
+pub(crate) use root::{
+    Catalog, Contents, DeletedTopic, Kept, ROOTS, Root, RootKind, Summary, pin_key, pinned_number, root_key,
+    root_number,
+};

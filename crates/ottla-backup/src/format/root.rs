@@ -16,6 +16,9 @@ use crate::error::{Error, Result};
 /// The directory of the roots.
 pub(crate) const ROOTS: &str = "points";
 
+/// A pin lies beside its root, so that one listing finds both.
+const PIN_SUFFIX: &str = ".pin";
+
 /// The time for which points are kept until `backup.retention.ms` is first set.
 const RETENTION_MS: u64 = 86_400_000;
 
@@ -109,6 +112,16 @@ pub(crate) fn root_key(number: u64) -> String {
 /// The number in `key`; `None` for an object of somebody else.
 pub(crate) fn root_number(key: &str) -> Option<u64> {
     key.rsplit('/').next()?.parse().ok().filter(|number| root_key(*number) == key)
+}
+
+/// The key of the object that keeps the root with `number` from expiring.
+pub(crate) fn pin_key(number: u64) -> String {
+    root_key(number) + PIN_SUFFIX
+}
+
+/// The number of the root that `key` pins.
+pub(crate) fn pinned_number(key: &str) -> Option<u64> {
+    root_number(key.strip_suffix(PIN_SUFFIX)?)
 }
 
 impl Root {

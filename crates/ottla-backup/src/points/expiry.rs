@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use ottla_base::Timestamp;
 
-use crate::format::{Catalog, Object, ObjectName, RootKind, Summary};
+use crate::format::{Catalog, Kept, Object, ObjectName, RootKind, Summary};
 
 /// The part that a root plays in the search for the oldest point, which goes from the older roots to the newer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +31,15 @@ pub(super) fn age_of(summary: &Summary, catalog: &Catalog, now: Timestamp) -> Ag
 
     // A point from a wrong clock's future goes with its successors.
     if age_ms >= 0 && summary.kind == RootKind::Complete { Age::Oldest } else { Age::Passed }
+}
+
+/// Expires the points before `oldest`, but keeps those among `pins`. A pin thus acts once, and a release needs no other step.
+pub(super) fn expire_unpinned(catalog: &mut Catalog, oldest: u64, pins: &[u64]) {
+    let expiring = catalog.oldest..oldest;
+    for number in pins.iter().filter(|number| expiring.contains(number)) {
+        catalog.kept.entry(*number).or_insert(Kept::Abandoned);
+    }
+    catalog.expire_before(oldest);
 }
 
 /// The roots that have all old objects which are still needed.
@@ -72,7 +81,6 @@ mod tests {
 
     use super::RootKind::{Complete, Handover, Partial};
     use super::*;
-    use crate::format::Kept;
 
     fn summary(number: u64, (kind, time): (RootKind, i64)) -> Summary {
         let root = RootId { number, id: Uuid::ZERO };
@@ -118,6 +126,19 @@ mod tests {
     #[test]
     fn an_unconfirmed_root_does_not_expire_the_confirmed_one() {
         assert_eq!(oldest_of(&[(Complete, 10), (Complete, 20), (Complete, 30)], 2), 2);
+    }
+
+    #[test]
+    fn a_pinned_point_is_kept_when_it_expires_and_not_again_after_its_release() {
+        let mut catalog = Catalog { newest_complete: Some(summary(9, (Complete, 0))), ..catalog() };
+        let pins = [3, 5];
+
+        expire_unpinned(&mut catalog, 5, &pins);
+        assert_eq!(Vec::from_iter(catalog.kept.keys()), [&3]);
+
+        catalog.kept.clear();
+        expire_unpinned(&mut catalog, 9, &pins);
+        assert_eq!(Vec::from_iter(catalog.kept.keys()), [&5]);
     }
 
     #[test]

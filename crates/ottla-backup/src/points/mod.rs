@@ -1,14 +1,14 @@
 //! The coordinator's work: a round after each interval, and whenever an operator asks for one.
 //!
 //! - `round.rs`: makes one point. `cut.rs`: finds its instant. `publish.rs`: writes its root. `takeover.rs`: changes the owner.
-//! - `expiry.rs`: decides what has expired. `sweep.rs`: deletes it. `relocation.rs`: spares the point from which a copy continues.
+//! - `expiry.rs`: decides what has expired. `sweep.rs`: deletes it. `fork.rs`: spares the point from which a copy continues.
 //! - `verify.rs`: reads points. `references.rs`: finds their objects. `sharing.rs`: keeps old chunks for a restored topic.
 
 mod cut;
 mod expiry;
+mod fork;
 mod publish;
 mod references;
-mod relocation;
 mod round;
 mod sharing;
 mod sweep;

@@ -3,11 +3,12 @@
 use ottla_base::TopicName;
 use ottla_metadata::{AlterBackup, Image, RootId};
 
+use super::fork;
 use crate::bucket::Bucket;
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Catalog, Contents, Root, RootKind, Summary, root_key};
-use crate::ownership::{Claim, Newest, Verdict};
+use crate::ownership::{Claim, Conflict, Newest, Verdict};
 
 /// The newest root. An empty bucket gets its first one, unless this cluster has had a backup. Errors: `Conflict`.
 pub(super) async fn newest_own_root(context: &Context) -> Result<Root> {
@@ -26,6 +27,12 @@ pub(super) async fn newest_own_root(context: &Context) -> Result<Root> {
             write_handover(context, None, 1, Catalog::new(1, image.issued_ids()), Contents::default()).await
         }
         Verdict::Conflict(conflict) => {
+            if let (Conflict::Ahead, Some(newest)) = (&conflict, &root)
+                && let Err(error) = fork::pin(context, &image, newest).await
+            {
+                tracing::warn!(code = "backup-failed", %error, "failed to pin this cluster's last restore point; retrying");
+            }
+
             let forgotten = root.map(|root| forgotten_tiered_topics(&root, &image)).unwrap_or_default();
             Err(conflict.explain(&bucket.url, &forgotten))
         }

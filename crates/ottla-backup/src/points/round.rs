@@ -11,7 +11,7 @@ use ottla_metadata::RootId;
 use super::cut::{ClusterCut, cut_cluster};
 use super::sharing::share_chunks;
 use super::sweep::{self, Sweeper};
-use super::{publish, relocation};
+use super::{fork, publish};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{Archive, Catalog, Contents, DeletedTopic, Kept, PartitionKey, Root, RootKind, Summary};
@@ -210,7 +210,7 @@ fn next_catalog(base: &Root, cut: &ClusterCut, report: &Report, released: &[u64]
     let mut catalog = base.catalog.clone();
     catalog.issued = catalog.issued.max(image.issued_ids());
     catalog.kept.retain(|number, _| !released.contains(number));
-    relocation::follow(&mut catalog, base, cut);
+    fork::follow(&mut catalog, base, cut);
 
     // The base is the last point that has the records which leaders have lost.
     if let Some(point) = base.contents.point

@@ -12,12 +12,12 @@ use futures_util::StreamExt as _;
 use ottla_base::Timestamp;
 use ottla_net::{Task, timer};
 
-use super::expiry::{Age, Inventory, age_of, witnesses};
+use super::expiry::{Age, Inventory, age_of, expire_unpinned, witnesses};
 use super::references::{Reference, References};
-use crate::bucket::Bucket;
+use crate::bucket::{Bucket, Points};
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::{Catalog, ObjectName, Root, root_key};
+use crate::format::{Catalog, ObjectName, Root, pin_key, root_key};
 use crate::listing::summaries;
 use crate::ownership;
 
@@ -108,14 +108,15 @@ pub(super) async fn expire(context: &Context, catalog: &mut Catalog) -> Option<M
 
 pub(super) async fn expire_at(context: &Context, catalog: &mut Catalog, now: Timestamp) -> Result<()> {
     let bucket = context.bucket()?;
-    let mut roots = summaries(bucket, bucket.root_numbers(catalog.oldest).await?);
+    let Points { roots, pins } = bucket.points(catalog.oldest).await?;
+    let mut roots = summaries(bucket, roots);
     while let Some(summary) = roots.next().await {
         let summary = match summary {
             Err(Error::Damaged { .. }) => continue,
             summary => summary?,
         };
         match age_of(&summary, catalog, now) {
-            Age::Oldest => catalog.expire_before(summary.root.number),
+            Age::Oldest => expire_unpinned(catalog, summary.root.number, &pins),
             Age::Passed => {}
             Age::Young => break,
         }
@@ -138,8 +139,12 @@ async fn sweep(context: &Context, root: &Root, mandate: Mandate) -> Result<Vec<S
         keep_witness(bucket, number, &mut inventory).await?;
     }
 
-    let expired = bucket.root_numbers(0).await?.into_iter().filter(|number| !catalog.retains(*number));
-    if delete(context, expired.map(root_key)).await? {
+    let Points { mut roots, mut pins } = bucket.points(0).await?;
+    roots.retain(|number| !catalog.retains(*number));
+    pins.retain(|number| !catalog.retains(*number));
+
+    let expired = pins.into_iter().map(pin_key).chain(roots.into_iter().map(root_key));
+    if delete(context, expired).await? {
         delete(context, inventory.unused().map(ObjectName::key)).await?;
     }
     Ok(missing)

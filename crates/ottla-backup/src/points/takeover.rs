@@ -9,7 +9,7 @@ use ottla_metadata::Image;
 use super::publish::write_handover;
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::format::{Catalog, Kept, Root};
+use crate::format::{Catalog, Kept, Root, pin_key};
 use crate::listing::Listing;
 use crate::{ownership, tier};
 
@@ -54,6 +54,11 @@ pub(crate) async fn take_over(context: &Arc<Context>, image: &Image, restored: O
         None => Catalog::new(number, image.issued_ids()),
     };
     let handover = write_handover(context, confirmed, number, catalog, contents).await?;
+
+    // The handover has all that this cluster needs from its last root. If the pin stays, it only keeps a point too many.
+    if let Some(pinned) = confirmed.filter(|root| listing.pins.contains(&root.number)) {
+        let _ = bucket.delete(&[pin_key(pinned.number)]).await;
+    }
 
     // An owner that cannot write expires points without a record of it. It deletes their roots first, and stops at a handover.
     if let Some(root) = continued

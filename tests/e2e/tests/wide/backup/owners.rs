@@ -1,7 +1,7 @@
 //! A bucket has one owner: a copy never changes its original, and the owner can free its space.
 
 use anyhow::Result;
-use testkit::{Launcher, Tmpfs, wait};
+use testkit::{Broker, Launcher, Tmpfs, wait};
 
 use super::tiering::{launcher, node_with_events, offsets};
 use super::{failure, json, node_with, ottla, output, records, url_of};
@@ -14,6 +14,17 @@ fn delete_and_sweep(copy: &str) {
         ottla(copy, "backup now", "");
         (ottla(copy, "backup list", "").lines().skip(1).count() == 3).then_some(())
     });
+}
+
+/// A node that `launcher` has set up, and whose disks are a copy of those of `original`. Both are stopped.
+fn copy_of_disks(original: &mut Broker, launcher: Launcher) -> Result<Broker> {
+    original.stop()?;
+    let mut copy = launcher.start()?;
+    copy.stop()?;
+
+    let command = format!("rm -r {1} && cp -a {0} {1}", original.data_dir().display(), copy.data_dir().display());
+    crate::manual::run(original.data_dir(), &[], &command).expect("the disks are copied");
+    Ok(copy)
 }
 
 #[test]
@@ -51,12 +62,7 @@ fn a_staging_copy_erases_nothing_and_production_takes_its_bucket_back() -> Resul
 fn a_copy_of_the_disks_keeps_the_point_from_which_it_continues() -> Result<()> {
     let bucket = tempfile::tempdir()?;
     let (mut production, before) = node_with_events(bucket.path())?;
-    production.stop()?;
-    let mut staging = launcher(bucket.path()).start()?;
-    staging.stop()?;
-    let copy_disks =
-        format!("rm -r {1} && cp -a {0} {1}", production.data_dir().display(), staging.data_dir().display());
-    crate::manual::run(bucket.path(), &[], &copy_disks).expect("the disks are copied");
+    let mut staging = copy_of_disks(&mut production, launcher(bucket.path()))?;
 
     staging.start()?;
     delete_and_sweep(&staging.bootstrap());
@@ -65,6 +71,52 @@ fn a_copy_of_the_disks_keeps_the_point_from_which_it_continues() -> Result<()> {
     production.start()?;
     ottla(&production.bootstrap(), "backup attach --take-over", "");
     assert_eq!(records(&production.bootstrap(), "events", "%o %T %s"), before);
+    Ok(())
+}
+
+/// As with one compose file on two hosts. Here they take turns, to share the address.
+#[test]
+fn an_original_pins_its_point_if_a_copy_with_its_addresses_has_the_bucket() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let (mut production, before) = node_with_events(bucket.path())?;
+    let twin = launcher(bucket.path()).listen_at(production.address());
+    let mut staging = copy_of_disks(&mut production, twin)?;
+    let broker = &production.bootstrap();
+
+    staging.start()?;
+    ottla(broker, "backup now", "");
+    staging.stop()?;
+
+    production.start()?;
+    assert!(failure(broker, "backup now").contains("does not know"));
+    production.stop()?;
+
+    staging.start()?;
+    delete_and_sweep(broker);
+    staging.stop()?;
+
+    production.start()?;
+    ottla(broker, "backup attach --take-over", "");
+    assert_eq!(records(broker, "events", "%o %T %s"), before);
+    assert!(!crate::manual::run(bucket.path(), &[], "ls points").expect("the bucket has points").contains("pin"));
+    Ok(())
+}
+
+#[test]
+fn an_outdated_copy_with_other_addresses_writes_nothing() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let (mut production, _) = node_with_events(bucket.path())?;
+    let mut staging = copy_of_disks(&mut production, launcher(bucket.path()))?;
+    let objects = || crate::manual::run(bucket.path(), &[], "find . -type f | sort").expect("the bucket is listed");
+
+    production.start()?;
+    ottla(&production.bootstrap(), "backup now", "");
+    production.stop()?;
+    let before = objects();
+
+    staging.start()?;
+    assert!(failure(&staging.bootstrap(), "backup now").contains("does not know"));
+    assert_eq!(objects(), before);
     Ok(())
 }
 

@@ -1,15 +1,21 @@
-//! Keeps the last point of a cluster that continues at other addresses.
+//! Keeps the point at which a cluster and a copy of its disks part, because the original's evicted records may be nowhere else.
 //!
-//! A copy of a cluster's disks knows the newest root, and so becomes the owner without a takeover. The bucket cannot tell it from a
-//! cluster that has moved. But a copy runs beside its original, so all its brokers have other addresses.
+//! Both know the newest root, so the first to write the next one is the owner, and the bucket cannot tell if that is the original.
+//! An owner whose brokers all have other addresses keeps the point itself. At the same addresses, only the other cluster can notice
+//! the fork: it *pins* the point, and the owner keeps it instead of expiring it.
 
 use std::collections::BTreeMap;
 
 use ottla_base::BrokerId;
-use ottla_metadata::Broker;
+use ottla_metadata::{Broker, Image};
 
 use super::cut::ClusterCut;
-use crate::format::{Catalog, Kept, Root};
+use crate::context::Context;
+use crate::error::Result;
+use crate::format::{Catalog, Kept, Root, pin_key};
+
+/// The content of a pin.
+const PIN: &str = "A cluster that no longer owns this bucket has evicted records in this point.\n";
 
 /// The advertised addresses of each broker, by its id.
 type Addresses = BTreeMap<i32, Vec<String>>;
@@ -28,6 +34,29 @@ pub(super) fn follow(catalog: &mut Catalog, base: &Root, cut: &ClusterCut) {
     }
     catalog.addresses.extend(current);
     catalog.addresses.retain(|broker_id, _| cut.image.brokers.get(BrokerId(*broker_id)).is_some());
+}
+
+/// Pins this cluster's last root, after a cluster with the same past has written the root `newest`.
+pub(super) async fn pin(context: &Context, image: &Image, newest: &Root) -> Result<()> {
+    let bucket = context.bucket()?;
+    let Some(confirmed) = image.backup.confirmed else { return Ok(()) };
+    if confirmed.number < newest.catalog.oldest || newest.catalog.kept.contains_key(&confirmed.number) {
+        return Ok(());
+    }
+    if bucket.points(confirmed.number).await?.pins.contains(&confirmed.number) {
+        return Ok(());
+    }
+
+    let own = bucket.root(confirmed.number).await?;
+    let broker = image.brokers.get(context.broker_id());
+    let current = Addresses::from_iter(broker.map(|broker| (broker.broker_id.0, addresses_of(broker))));
+
+    // A cluster that has other addresses than the writer of its root is the copy, which leaves the bucket alone.
+    let may_be_original = own.summary.root == confirmed && !has_moved(&own.catalog.addresses, &current);
+    if may_be_original && own.contents.may_have_last_copies() {
+        bucket.put(&pin_key(confirmed.number), vec![PIN.into()]).await?;
+    }
+    Ok(())
 }
 
 fn addresses_of(broker: &Broker) -> Vec<String> {

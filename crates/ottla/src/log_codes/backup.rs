@@ -35,7 +35,8 @@ pub(super) const CODES: &[Explanation] = &[
         code: "restore-cancelled",
         meaning: "`ottla cluster restore` was cancelled, because the cluster was not empty. A producer had just \
                   written to `topic`.",
-        remedy: "Stop the producer, delete that topic, and run the command again.",
+        remedy: "Stop the producer, and save its records if you need them. Then delete that topic, and run the command \
+                 again.",
         page: None,
     },
     Explanation {

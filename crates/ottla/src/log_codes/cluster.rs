@@ -73,14 +73,15 @@ pub(super) const CODES: &[Explanation] = &[
         code: "metadata-rolled-back",
         meaning: "The controller's metadata is older than what another node has seen. The controller rejects that \
                   node, and pauses deletion.",
-        remedy: "Stop all controllers, and start them on their newest disks.",
+        remedy: "Start the controllers on their newest disks. If those are lost, recover the quorum.",
         page: Some("operating/recovery.md#older-metadata"),
     },
     Explanation {
         code: "log-dirs-emptied",
         meaning: "All log directories were emptied, as by `rm -r data/*`. A single node begins a new cluster, and a \
-                  node of a larger cluster copies its replicas again.",
-        remedy: "If that was a mistake, stop the node and restore its data.",
+                  node of a larger cluster copies its replicas again. A node that was running has set its open \
+                  segments aside.",
+        remedy: "If you did not mean to empty a single node, stop it and restore its data.",
         page: Some("operating/recovery.md"),
     },
     Explanation {
@@ -93,9 +94,9 @@ pub(super) const CODES: &[Explanation] = &[
     Explanation {
         code: "restored-from-backup",
         meaning: "Deletion is paused, because the node's disk was restored from a copy. Each start with `--restored` \
-                  pauses it again.",
-        remedy: "Repeat the changes of configs, users and ACLs that the copy lacks, and then run `ottla cluster \
-                 resume-deletion`.",
+                  or `restored.from.backup=true` pauses it again.",
+        remedy: "Finish the restore, and repeat the changes of configs, users and ACLs that the copy lacks. Only then \
+                 resume deletion.",
         page: Some("operating/disk-backup.md#restore"),
     },
     Explanation {
@@ -150,16 +151,16 @@ pub(super) const CODES: &[Explanation] = &[
     Explanation {
         code: "last-intact-replica",
         meaning: "A reassigned replica was kept, because no remaining one is intact. It is in `path`.",
-        remedy: "Add this broker to the partition again with `ottla partition reassign`, so that the others are \
-                 repaired from it.",
+        remedy: "If the others are corrupt, add this broker again with `ottla partition reassign`, which repairs them. \
+                 If they have lost files, run `ottla log stray adopt TOPIC --as NAME` instead.",
         page: Some("operating/recovery.md#limits-of-a-repair-in-place"),
     },
     Explanation {
         code: "records-set-aside",
         meaning: "This broker moved records that the partition no longer has to `path`. That may be their only copy, \
                   for example after an unclean election.",
-        remedy: "Save the records that you need with `ottla log stray export PATH`, and then run `ottla log stray \
-                 delete PATH`.",
+        remedy: "Save the records with `ottla log stray export PATH > FILE`, and then run `ottla log stray delete \
+                 PATH`.",
         page: Some("operating/recovery.md#set-aside-data"),
     },
     Explanation {

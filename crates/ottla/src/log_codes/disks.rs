@@ -47,7 +47,8 @@ pub(super) const CODES: &[Explanation] = &[
         code: "log-dir-failure-not-reported",
         meaning: "The controller does not know that a log directory is offline. The directory's partitions therefore \
                   get no new leaders.",
-        remedy: "If this persists, stop this broker, so that other replicas take over.",
+        remedy: "Check with `ottla quorum describe` that there is an active controller. If it has rejected the report, \
+                 stop this broker, so that other replicas take over.",
         page: None,
     },
     Explanation {
@@ -73,8 +74,8 @@ pub(super) const CODES: &[Explanation] = &[
     },
     Explanation {
         code: "replica-move-failed",
-        meaning: "A move to another log directory failed, or was interrupted. The replica stays where it was. A \
-                  directory in the field `copy` or `original` is kept until you delete it.",
+        meaning: "A move to another log directory failed, or was interrupted. The replica stays where it was. Delete a \
+                  directory in the field `copy` or `original` only once the partition has all its records.",
         remedy: "Fix the cause, such as a full target disk, and repeat `ottla partition relocate`.",
         page: None,
     },

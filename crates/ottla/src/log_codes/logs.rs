@@ -28,13 +28,14 @@ pub(super) const CODES: &[Explanation] = &[
         code: "journal-replay-failed",
         meaning: "The journal could not be replayed, so partitions stay offline. Their records stay in the journal.",
         remedy: "Fix the cause in `error`, such as a full disk, and restart the node.",
-        page: None,
+        page: Some("operating/recovery.md#corruption"),
     },
     Explanation {
         code: "log-truncated",
         meaning: "A crash interrupted a write, which normally had not been acknowledged. The removed bytes are in a \
                   `.cut` file, which `kept_in` names.",
-        remedy: "None is needed.",
+        remedy: "None is needed. If that file is a whole segment that you had copied in, take it back before it \
+                 expires.",
         page: Some("operating/recovery.md#after-a-crash"),
     },
     Explanation {
@@ -63,7 +64,8 @@ pub(super) const CODES: &[Explanation] = &[
         code: "segments-missing",
         meaning: "Segments were deleted from outside, as by a cleanup job for `*.log` files. Other replicas restore \
                   the records.",
-        remedy: "If no replica or backup has them, accept the loss with `ottla partition acknowledge-loss TOPIC`.",
+        remedy: "If the partition has one replica, put the files back. If the records are nowhere, accept the loss \
+                 with `ottla partition acknowledge-loss TOPIC`.",
         page: Some("operating/recovery.md#missing-files"),
     },
     Explanation {
@@ -84,8 +86,8 @@ pub(super) const CODES: &[Explanation] = &[
         code: "transaction-state-outdated",
         meaning: "`__transaction_state` has lost records, so a commit may be incomplete. The coordinator does not \
                   repeat it, because that could commit a later transaction.",
-        remedy: "Restart the producer, and run `ottla transaction find-hanging`. Review a hanging transaction's \
-                 records before you abort it: they may belong to this commit.",
+        remedy: "Restart the producer, and run `ottla transaction find-hanging`. Read a hanging transaction with \
+                 `read_uncommitted` before you abort it: its records may belong to this commit.",
         page: None,
     },
     Explanation {

@@ -18,8 +18,8 @@ pub(super) const CODES: &[Explanation] = &[
     },
     Explanation {
         code: "mirror-records-skipped",
-        meaning: "The source deleted records before the mirror had copied them. That is normal for topics that their \
-                  application purges.",
+        meaning: "The source deleted records before the mirror had copied them. The copy drops its older records too. \
+                  That is normal for topics that their application purges.",
         remedy: "For other topics, raise the retention at the source.",
         page: None,
     },

@@ -19,8 +19,8 @@ pub(super) const CODES: &[Explanation] = &[
     Explanation {
         code: "outbox-behind",
         meaning: "A row has been waiting for more than a minute.",
-        remedy: "Look for the cause in the log of the active relay. If all relays of the table stand by, those of \
-                 another database have the same `--name`.",
+        remedy: "Look for the cause in the log of the active relay. If none is active, another database's relays use \
+                 the same name: set `--name`.",
         page: None,
     },
     Explanation {
@@ -39,7 +39,7 @@ pub(super) const CODES: &[Explanation] = &[
     Explanation {
         code: "outbox-row-security",
         meaning: "Row security may hide rows from the relay. Such rows are never published, and no metric counts them.",
-        remedy: "Give the relay's database user `BYPASSRLS`.",
+        remedy: "Check that a policy for the relay's user has `USING (true)`. Only `BYPASSRLS` ends the warning.",
         page: None,
     },
     Explanation {

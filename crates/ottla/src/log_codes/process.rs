@@ -61,8 +61,8 @@ pub(super) const CODES: &[Explanation] = &[
     Explanation {
         code: "deletion-paused",
         meaning: "Deletion is paused, as after a restore, so disks grow.",
-        remedy: "Check what would be deleted with `ottla cluster resume-deletion --dry-run`, and then run it without \
-                 `--dry-run`.",
+        remedy: "Check what would be deleted with `ottla cluster resume-deletion --dry-run`. Correct outdated topic \
+                 configs, and then run it without `--dry-run`.",
         page: Some("using/retention.md#paused-deletion"),
     },
     Explanation {
@@ -76,7 +76,7 @@ pub(super) const CODES: &[Explanation] = &[
         code: "admin-listener-unavailable",
         meaning: "The admin listener could not start, usually because port 9644 is in use. The node runs without the \
                   console, /metrics, /healthz and /readyz.",
-        remedy: "Set `admin.listeners` to a free address.",
+        remedy: "Set `admin.listeners` to a free address. The console then also needs `console.access`.",
         page: None,
     },
     Explanation {
@@ -128,7 +128,7 @@ pub(super) const CODES: &[Explanation] = &[
         code: "clock-jump",
         meaning: "The clock has jumped ahead, or the node was down or idle for long. Retention ignores that time for \
                   another `counts_in_seconds`.",
-        remedy: "If the clock is wrong, correct it before then.",
+        remedy: "If the clock is wrong, correct it before then, or records are deleted early.",
         page: Some("using/retention.md#clock-skew"),
     },
 ];

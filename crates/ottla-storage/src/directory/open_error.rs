@@ -71,7 +71,11 @@ pub enum OpenError {
         expected: BrokerId,
     },
     /// The directory belongs to another cluster.
-    #[error("log directory {} belongs to cluster {found}, this is cluster {expected}", path.display())]
+    #[error(
+        "log directory {} belongs to cluster {found}, this is cluster {expected}: to run on its data, name the controllers of its \
+         cluster in controller.quorum.voters; to join this cluster, start with empty log directories and keep the old ones",
+        path.display()
+    )]
     OtherCluster {
         /// The directory.
         path: PathBuf,

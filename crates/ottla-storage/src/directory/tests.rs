@@ -96,7 +96,8 @@ fn a_directory_of_another_node_or_cluster_is_refused() {
     );
     assert_eq!(
         refusal(options(), "other"),
-        "log directory /var/ottla/data belongs to cluster cluster, this is cluster other"
+        "log directory /var/ottla/data belongs to cluster cluster, this is cluster other: to run on its data, name the controllers of \
+         its cluster in controller.quorum.voters; to join this cluster, start with empty log directories and keep the old ones"
     );
 }
 

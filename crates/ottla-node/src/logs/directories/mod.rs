@@ -220,7 +220,8 @@ fn common_cluster_id(locked: &[LockedDirectory]) -> anyhow::Result<Option<String
     let Some((path, cluster_id)) = known.next() else { return Ok(None) };
     if let Some((other_path, other)) = known.find(|(_, other)| *other != cluster_id) {
         bail!(
-            "log directory {} belongs to cluster {cluster_id}, and {} to cluster {other}",
+            "log directory {} belongs to cluster {cluster_id}, and {} to cluster {other}: check which disks are mounted, and name only \
+             directories of one cluster in log.dirs and metadata.log.dir",
             path.display(),
             other_path.display()
         );

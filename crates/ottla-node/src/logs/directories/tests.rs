@@ -134,7 +134,11 @@ fn directories_of_two_clusters_are_rejected() {
     other.adopt_cluster("other").unwrap();
     drop(other);
     let message = refusal(&disk, &["log.dirs=/a,/b"]);
-    assert_eq!(message, "log directory /a belongs to cluster cluster, and /b to cluster other");
+    assert_eq!(
+        message,
+        "log directory /a belongs to cluster cluster, and /b to cluster other: check which disks are mounted, and name only \
+         directories of one cluster in log.dirs and metadata.log.dir"
+    );
 }
 
 #[test]

@@ -21,6 +21,8 @@ mod health;
 // These tools have their own directory because their command lines are Kafka's. They are built on the commands here.
 mod kafka_tools;
 mod log_dump;
+#[cfg(test)]
+mod manual;
 mod mirror;
 mod moves;
 mod outbox;

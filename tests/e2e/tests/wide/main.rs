@@ -28,6 +28,7 @@ mod examples;
 mod fetch_memory;
 mod first_hour;
 mod forced_shutdown;
+mod guides;
 mod helm;
 mod http;
 mod internal_topics;

@@ -5,10 +5,15 @@ use std::path::Path;
 use crate::terminal::Terminal;
 
 /// The blocks of shell commands in the section `heading` of `page`.
+pub(crate) fn blocks(page: &'static str, heading: &str) -> Vec<&'static str> {
+    let section = page.split("\n## ").find(|section| section.starts_with(heading));
+    let section = section.unwrap_or_else(|| panic!("the page has no section {heading}"));
+    section.split("```").filter_map(|block| block.strip_prefix("sh\n")).collect()
+}
+
+/// Like [`blocks`], for a section that has exactly `N` blocks.
 pub(crate) fn commands<const N: usize>(page: &'static str, heading: &str) -> [&'static str; N] {
-    let section = page.split("\n## ").find(|section| section.starts_with(heading)).expect("the page has the section");
-    let blocks = Vec::from_iter(section.split("```").filter_map(|block| block.strip_prefix("sh\n")));
-    blocks.try_into().unwrap_or_else(|blocks| panic!("{heading} does not have {N} blocks: {blocks:?}"))
+    blocks(page, heading).try_into().unwrap_or_else(|blocks| panic!("{heading} does not have {N} blocks: {blocks:?}"))
 }
 
 /// Runs `commands` in `directory` with the shell variables `variables`. Returns their output, as an error if any line fails.

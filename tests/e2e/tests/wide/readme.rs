@@ -11,8 +11,7 @@ const README: &str = include_str!("../../../../README.md");
 
 /// The blocks of commands below `heading`.
 fn commands(heading: &str) -> Vec<&'static str> {
-    let section = README.split("\n## ").find(|section| section.starts_with(heading)).expect("the README has it");
-    section.split("```").filter_map(|block| block.strip_prefix("sh\n")).collect()
+    crate::manual::blocks(README, heading)
 }
 
 #[test]

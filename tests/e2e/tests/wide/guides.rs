@@ -48,14 +48,11 @@ const GROUP_WITHOUT_ORDERS: &str = "
     ottla group reset-offsets billing --topic greetings --to beginning --execute
     ottla topic delete orders --yes";
 
-/// The page deletes version 1 of `users-value`, so its own schema has to be version 2.
 const SCHEMA_FILES: &str = r#"
     echo '{"type":"record","name":"User","fields":[{"name":"name","type":"string"}]}' > user.avsc
-    echo '{"type":"record","name":"User","fields":[{"name":"name","type":"string"},{"name":"age","type":"int"}]}' > old.avsc
     echo 'syntax = "proto3"; message Money { int64 cents = 1; }' > money.proto
     echo 'syntax = "proto3"; import "money.proto"; message Order { Money total = 1; }' > order.proto
-    ottla schema register money money.proto
-    ottla schema register users-value old.avsc"#;
+    ottla schema register money money.proto"#;
 
 /// The page, the heading, the commands that prepare the section, and the number of its first blocks that run.
 const SECTIONS: &[(&str, &str, &str, usize)] = &[

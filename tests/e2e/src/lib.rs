@@ -29,7 +29,7 @@ pub use group::{Group, MemberEvent, PartitionOffset};
 pub use group_ledger::{FetchedCommit, GroupCommit, GroupFault, GroupLedger, Span};
 pub use kcat_records::{kcat_read, kcat_samples, kcat_write};
 pub use leaders::{wait_until_led, write_to_each, write_value_to_each};
-pub use librdkafka::{Delivery, admin, config, consumer, produce, read, read_messages, sample};
+pub use librdkafka::{Delivery, FLUSH_STEP, admin, config, consumer, produce, read, read_messages, sample};
 pub use lines::{parse_record, parse_records, record_line, record_lines};
 pub use load::{ClientProgress, Load, Recorded, SESSION_TIMEOUT_MS, Workers};
 pub use log_files::{damaged_copy, log_files};

@@ -17,6 +17,9 @@ use crate::Sample;
 
 const POLL: Duration = Duration::from_millis(50);
 
+/// The timeout of one `flush`. With a long one, the rdkafka crate notices the last delivery only after 100 ms.
+pub const FLUSH_STEP: Duration = Duration::from_millis(2);
+
 /// The outcome of one record: its offset, or the error. A record with an error may still have been written.
 pub type Delivery = Result<i64, KafkaError>;
 
@@ -70,7 +73,7 @@ pub fn produce(
             .map_err(|(error, _)| error)
             .expect("the queue has room");
     }
-    producer.flush(wait::TIMEOUT).expect("everything is delivered, or failed, in time");
+    wait::until("everything is delivered, or has failed", || producer.flush(FLUSH_STEP).ok());
     let mut deliveries = std::mem::take(&mut *producer.context().0.lock().expect("nobody panics holding it"));
     deliveries.sort_by_key(|(number, _)| *number);
     assert_eq!(deliveries.len(), samples.len(), "each record has one outcome");

@@ -50,6 +50,7 @@ pub(super) fn evict_events(broker: &str) -> Result<Vec<String>> {
     wait::until("all segments are evicted", || (offsets(broker, "events") == [0, 330, 330]).then_some(()));
     Ok(before)
 }
+
 fn write_transactions(broker: &str) -> Result<()> {
     let mut config = rdkafka::ClientConfig::new();
     let config = config.set("bootstrap.servers", broker).set("transactional.id", "writer");
@@ -62,7 +63,7 @@ fn write_transactions(broker: &str) -> Result<()> {
             let record = BaseRecord::<(), _>::to("events").payload(&value).timestamp(EPOCH + number * 1000);
             producer.send(record).map_err(|(error, _)| error)?;
         }
-        producer.flush(wait::TIMEOUT)?;
+        wait::until("the records are delivered", || producer.flush(e2e::FLUSH_STEP).ok());
         match transaction % 3 {
             0 => producer.abort_transaction(wait::TIMEOUT)?,
             _ => producer.commit_transaction(wait::TIMEOUT)?,
@@ -86,6 +87,15 @@ pub(super) fn first_fetch(node: &Broker) -> Result<i16> {
 
 fn chunks_in(bucket: &Path) -> usize {
     std::fs::read_dir(bucket.join("data")).expect("the bucket has objects").count()
+}
+
+/// The number of objects that have a record of [`write_transactions`].
+fn objects_with_events(bucket: &Path) -> usize {
+    let padding = "0".repeat(37);
+    let objects = std::fs::read_dir(bucket.join("data")).expect("the bucket has objects").flatten();
+    // The sweep may delete an object meanwhile.
+    let contents = objects.filter_map(|object| std::fs::read(object.path()).ok());
+    contents.filter(|bytes| String::from_utf8_lossy(bytes).contains(&padding)).count()
 }
 
 #[test]
@@ -143,7 +153,7 @@ fn deletion_frees_the_bucket_and_only_on_purpose() -> Result<()> {
     ottla(broker, "topic alter events --config retention.bytes=10000 --yes", "");
     starts_within(100..200);
 
-    let chunks = chunks_in(bucket.path());
+    let chunks = objects_with_events(bucket.path());
     ottla(
         broker,
         "topic alter events --config remote.storage.enable=false --config remote.log.delete.on.disable=true",
@@ -151,7 +161,7 @@ fn deletion_frees_the_bucket_and_only_on_purpose() -> Result<()> {
     );
     starts_within(330..331);
     ottla(broker, "config alter --cluster --set backup.retention.ms=0", "");
-    wait::until("the sweep deletes chunks", || (chunks_in(bucket.path()) < chunks / 2).then_some(()));
+    wait::until("the sweep deletes chunks", || (objects_with_events(bucket.path()) < chunks / 2).then_some(()));
     ottla(broker, "backup verify", "");
     Ok(())
 }

@@ -129,20 +129,21 @@ fn kafka_reads_what_an_unclean_restart_left() {
     let tools = KafkaTools::get().expect("Kafka's tools");
     let mut broker = start();
     make_topic(&broker, "load", 3);
-    let load = Load::new(broker.bootstrap(), "load".into(), PARTITIONS);
+    // The producers of one load mostly wait, and would take long to fill the segments.
+    let loads = [(); 4].map(|()| Load::new(broker.bootstrap(), "load".into(), PARTITIONS));
+    let acknowledged = || loads.iter().map(Load::acknowledged).sum::<u64>();
     std::thread::scope(|scope| {
-        let workers = load.start(scope);
+        let workers = loads.each_ref().map(|load| load.start(scope));
         for _ in 0..3 {
-            let enough = load.acknowledged() + 10_000;
-            wait::until("some segments are full", || (load.acknowledged() >= enough).then_some(()));
+            let enough = acknowledged() + 10_000;
+            wait::until("some segments are full", || (acknowledged() >= enough).then_some(()));
             broker.kill().expect("it ran until it was killed");
             broker.start().expect("it starts again");
         }
-        load.stop(workers);
+        loads.iter().zip(workers).for_each(|(load, workers)| load.stop(workers));
     });
-    let acknowledged = load.acknowledged();
     broker.stop().expect("it stops when it is told to");
-    judge_topic(&tools, broker.data_dir(), "load", acknowledged);
+    judge_topic(&tools, broker.data_dir(), "load", acknowledged());
 }
 
 #[test]

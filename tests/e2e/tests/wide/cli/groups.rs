@@ -156,6 +156,8 @@ fn members_of_librdkafka_and_of_the_command_line_share_a_group() {
         let settings = [
             ("group.id", group.as_str()),
             ("partition.assignment.strategy", "range"),
+            // It learns of a rebalance from a heartbeat.
+            ("heartbeat.interval.ms", "200"),
             ("auto.offset.reset", "earliest"),
             ("enable.auto.commit", "false"),
         ];

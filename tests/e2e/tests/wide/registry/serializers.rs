@@ -13,18 +13,18 @@ use crate::security::sasl::support::PASSWORD;
 const HEADER: &str = "__value_schema_id";
 
 #[test]
-fn serializers_share_avro() -> Result<()> {
-    share("AVRO")
-}
-
-#[test]
-fn serializers_share_protobuf() -> Result<()> {
-    share("PROTOBUF")
-}
-
-#[test]
-fn serializers_share_json() -> Result<()> {
-    share("JSON")
+fn serializers_share_every_format() -> Result<()> {
+    let mut clients = Clients { programs: start_programs()?, registry: Value::Null };
+    for format in FORMATS {
+        let broker = Launcher::default().registry()?.start()?;
+        clients.registry = json!({"url": format!("http://{}", broker.registry_address())});
+        // The first to register a schema decides which text is stored, so each client is the first once.
+        for _ in Serializers::ALL {
+            clients.evolve(&broker, format)?;
+            clients.programs.rotate_left(1);
+        }
+    }
+    Ok(())
 }
 
 #[test]
@@ -50,19 +50,6 @@ fn serializers_log_in_over_tls() -> Result<()> {
     for program in &mut clients.programs {
         let response = program.ask(&request)?;
         assert_eq!(response["status"], 401, "{:?}: {response}", program.client);
-    }
-    Ok(())
-}
-
-fn share(format: &str) -> Result<()> {
-    let programs = start_programs()?;
-    let broker = Launcher::default().registry()?.start()?;
-    let registry = json!({"url": format!("http://{}", broker.registry_address())});
-    let mut clients = Clients { programs, registry };
-    // The first to register a schema decides which text is stored, so each client is the first once.
-    for _ in Serializers::ALL {
-        clients.evolve(&broker, format)?;
-        clients.programs.rotate_left(1);
     }
     Ok(())
 }

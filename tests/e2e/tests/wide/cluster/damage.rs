@@ -204,7 +204,7 @@ fn a_flipped_bit_reaches_no_consumer_and_is_repaired() {
 
 /// With a flipped bit in each replica, none could be copied from another as a whole.
 #[test]
-fn corrupt_batches_are_replaced_in_place_and_the_leader_stays() {
+fn idle_for_eight_seconds_corrupt_batches_are_replaced_in_place_and_the_leader_stays() {
     let mut cluster = start();
     let topic = "in-place";
     write(&mut cluster, topic);

@@ -116,7 +116,7 @@ fn a_login_without_api_versions_counts_for_the_rate_of_connections() -> Result<(
 }
 
 #[test]
-fn a_token_that_expires_in_the_middle_ends_its_connection() -> Result<()> {
+fn idle_for_ten_seconds_a_token_that_expires_in_the_middle_ends_its_connection() -> Result<()> {
     let site = Site::start()?;
     let end = SystemTime::now() + Duration::from_secs(10);
     let token = site.provider.token(&json!({"claims": {"exp": end.duration_since(UNIX_EPOCH)?.as_secs_f64()}}))?;

@@ -45,7 +45,7 @@ fn stall(listener: &str) {
 }
 
 #[test]
-fn a_stranger_holds_64_kib_and_ten_seconds_at_most() {
+fn idle_for_ten_seconds_a_stranger_holds_64_kib_and_is_disconnected() {
     thread::scope(|scope| {
         for listener in ["SSL", "SASL_PLAINTEXT", "SASL_SSL"] {
             scope.spawn(|| stall(listener));

@@ -21,6 +21,7 @@ pub(crate) const STANDARD: Keyed = Keyed {
     producers: 1,
     consumers: Consumers::One,
     compression: Compression::None,
+    fills_batches: false,
     has_neighbour: false,
 };
 pub(crate) const FOUR_MB: Fetch = Fetch { batch: LARGE, batches_per_fetch: 4, source: Source::Cache, is_tls: false };
@@ -136,6 +137,8 @@ pub(crate) struct Keyed {
     pub(crate) consumers: Consumers,
     /// With a codec, the values are JSON.
     pub(crate) compression: Compression,
+    /// True if a key changes only after a batch of records. Without a rate limit, random keys leave the size of the batches to chance.
+    pub(crate) fills_batches: bool,
     /// True if another program writes to the file system meanwhile.
     pub(crate) has_neighbour: bool,
 }

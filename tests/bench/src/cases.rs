@@ -78,9 +78,15 @@ fn common(site: Site) -> Vec<Case> {
         fetch("disk", "4 MB fetches from disk", site, Fetch { source: Source::Disk, ..FOUR_MB }),
     ];
     cases.extend([10, 1_000].map(flood));
+    cases.push(full_batches(site));
     cases.extend(PARTITIONS.map(|partitions| standard("keyed", Table::Keyed, partitions)));
     cases.extend(PARTITIONS.map(sustained));
     cases
+}
+
+fn full_batches(site: Site) -> Case {
+    let case = keyed("full", Table::Flood, site, 1_000, Keyed { fills_batches: true, ..UNLIMITED });
+    Case { title: format!("{}, full batches", case.title), seconds: PEAK_SECONDS, ..case }
 }
 
 /// Peak throughput with compressed JSON.

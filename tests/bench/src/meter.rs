@@ -106,19 +106,21 @@ impl Meter {
     /// Runs `work`, and measures the processes `pids` meanwhile. The window begins with no dirty pages.
     pub(crate) fn measure<T>(&self, pids: &[u32], work: impl FnOnce() -> Result<T>) -> Result<(T, Usage)> {
         let traffic = || self.disk.as_ref().map(Disk::sync_and_count).transpose();
-        let cpu_times = || pids.iter().map(|pid| CpuTime::without_jit(*pid)).collect::<Result<Vec<_>>>();
+        let read = |time: fn(u32) -> Result<CpuTime>| pids.iter().map(|pid| time(*pid)).collect::<Result<Vec<_>>>();
         let client_time = || Ok::<_, anyhow::Error>(ProcessUsage::of(std::process::id())?.cpu_time);
         let traffic_before = traffic()?;
         pids.iter().try_for_each(|pid| ProcessUsage::reset_peak(*pid))?;
         let client_before = client_time()?;
         let machine_before = MachineTime::now()?;
-        let cpu_before = cpu_times()?;
+        let jit_before = read(CpuTime::of_jit)?;
+        let cpu_before = read(CpuTime::without_jit)?;
         let began_at = Instant::now();
 
         let outcome = work()?;
 
         let seconds = began_at.elapsed().as_secs_f64();
-        let cpu: Duration = cpu_times()?.iter().zip(&cpu_before).map(|(after, before)| after.since(before)).sum();
+        let cpu = time_between(&cpu_before, &read(CpuTime::without_jit)?);
+        let jit = time_between(&jit_before, &read(CpuTime::of_jit)?);
         let machine = MachineTime::now()?.since(machine_before);
         let client = client_time()? - client_before;
         let peaks = pids.iter().map(|pid| Ok(ProcessUsage::of(*pid)?.peak_bytes)).collect::<Result<Vec<_>>>()?;
@@ -128,11 +130,16 @@ impl Meter {
             (Metric::Cores, cpu.as_secs_f64() / seconds),
             (Metric::ResidentMb, peaks.into_iter().max().unwrap_or(0) as f64 / 1e6),
             (Metric::ClientCores, client.as_secs_f64() / seconds),
+            (Metric::JitCores, jit.as_secs_f64() / seconds),
             (Metric::OtherCores, machine.saturating_sub(cpu + client).as_secs_f64() / seconds),
         ]);
         let disk = traffic()?.zip(traffic_before).map(|(after, before)| after.since(before));
         Ok((outcome, Usage { seconds, cpu_seconds: cpu.as_secs_f64(), disk, round }))
     }
+}
+
+fn time_between(before: &[CpuTime], after: &[CpuTime]) -> Duration {
+    after.iter().zip(before).map(|(after, before)| after.since(before)).sum()
 }
 
 impl Disk {

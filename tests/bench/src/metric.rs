@@ -68,6 +68,8 @@ pub(crate) enum Metric {
     PairedRatio,
     /// CPU time of the load generator.
     ClientCores,
+    /// CPU time of the nodes' JIT compilers.
+    JitCores,
     /// CPU time of everything else: the kernel's threads, JIT compilers, idle subjects, other programs.
     OtherCores,
 }
@@ -119,6 +121,7 @@ impl Metric {
             Metric::CacheRatio => "cache, × its limit",
             Metric::PairedRatio => "ratio to the other case",
             Metric::ClientCores => "client, cores",
+            Metric::JitCores => "JIT, cores",
             Metric::OtherCores => "others, cores",
         }
     }

@@ -24,6 +24,12 @@ use crate::{batches, cases, machine};
 /// The length of a turn in Kafka's warm-up.
 const WARM_UP_TURN_SECONDS: f64 = 0.25;
 
+/// Kafka is warm for a case once its compilers have taken fewer cores than this in a trial turn of that length.
+const QUIET_JIT_CORES: f64 = 0.04;
+const TRIAL_SECONDS: f64 = 5.0;
+/// The longest that the trial turns of a case take.
+const TRIALS_MAX: Duration = Duration::from_secs(120);
+
 /// The rounds of this run, by case and subject.
 type Measured<'a> = BTreeMap<(&'a str, Subject), Vec<Round>>;
 
@@ -128,6 +134,12 @@ impl<'a> Runner<'a> {
         if let Load::Mirror(load) = turn.case.load {
             return self.take_with_source(turn, load);
         }
+        if turn.subject == Subject::Kafka
+            && turn.round == 0
+            && matches!(turn.case.load, Load::Keyed(_) | Load::Replay(_))
+        {
+            self.wait_for_compilers(turn)?;
+        }
         if turn.case.offered_rate().is_some() {
             self.meter.settle_if_necessary()?;
         }
@@ -151,9 +163,25 @@ impl<'a> Runner<'a> {
         measure(turn, &cluster, &self.meter, self.java.as_mut())
     }
 
+    /// Each load takes paths of its own, for which the JVM compiles again.
+    fn wait_for_compilers(&self, turn: Turn<'_>) -> Result<()> {
+        let kafka = running(self.kafka.as_ref())?;
+        let began_at = Instant::now();
+        while began_at.elapsed() < TRIALS_MAX {
+            let trial = measure(Turn { seconds: TRIAL_SECONDS, ..turn }, kafka, &Meter::default(), None);
+            topic::delete_all(kafka)?;
+
+            // A Kafka that is overloaded now may keep up once it is warm.
+            if trial.is_ok_and(|round| round[&Metric::JitCores] < QUIET_JIT_CORES) {
+                return Ok(());
+            }
+        }
+        self.progress(&format!("{}: Kafka is still compiling", turn.case.name));
+        Ok(())
+    }
+
     fn take_on_kafka(&mut self, turn: Turn<'_>) -> Result<Round> {
-        let kafka = self.kafka.as_ref().context("Kafka is not running")?;
-        let kafka = kafka.as_ref().map_err(|error| anyhow!("{error:#}"))?;
+        let kafka = running(self.kafka.as_ref())?;
         let outcome = measure(turn, kafka, &self.meter, self.java.as_mut());
         if let Err(error) = topic::delete_all(kafka) {
             self.kafka = Some(Err(error));
@@ -176,6 +204,10 @@ impl<'a> Runner<'a> {
     fn progress(&self, text: &str) {
         eprintln!("{:4} s  {text}", self.began_at.elapsed().as_secs());
     }
+}
+
+fn running(kafka: Option<&Result<Cluster>>) -> Result<&Cluster> {
+    kafka.context("Kafka is not running")?.as_ref().map_err(|error| anyhow!("{error:#}"))
 }
 
 fn measure(turn: Turn<'_>, cluster: &Cluster, meter: &Meter, java: Option<&mut JavaProducer>) -> Result<Round> {
@@ -206,20 +238,26 @@ fn warm_up(cluster: &Cluster, cases: &[Case], span: Duration) -> Result<()> {
 mod tests {
     use super::*;
 
-    /// Takes a tiny turn on the binary under test.
-    fn check(name: &str, metric: Metric) {
+    /// Takes a tiny turn on the binary under test, and returns the `metric`.
+    fn check(name: &str, metric: Metric) -> f64 {
         let case = &cases::named(name).unwrap();
         let directory = DataDirectory::new(&std::env::temp_dir()).unwrap();
         let cluster = Cluster::ottla(&testkit::binary(), case, &[], &directory).unwrap();
         let turn = Turn { case, subject: Subject::Ottla, seconds: 0.02, round: 0 };
         let round = measure(turn, &cluster, &Meter::default(), None).unwrap();
         assert!(round[&metric] > 0.0, "{name}: {round:?}");
+        round[&metric]
     }
 
     // A turn fails unless each consumer reads every record once and in order.
     #[test]
     fn keyed_records_reach_every_group() {
         check("groups-10", Metric::EndToEndP50Ms);
+    }
+
+    #[test]
+    fn runs_of_one_key_fill_each_batch() {
+        assert_eq!(check("full-1x1000", Metric::RecordsPerBatch), load::RECORDS_PER_BATCH as f64);
     }
 
     #[test]

@@ -25,10 +25,12 @@ impl CpuTime {
 
     /// Does the same as [`CpuTime::of`] without the compiler threads of a JVM, which a server that has run for days no longer needs.
     pub fn without_jit(pid: u32) -> Result<CpuTime> {
-        // The kernel keeps 15 bytes of names such as "C2 CompilerThread0".
-        CpuTime::of_threads(pid, |thread| {
-            !std::fs::read_to_string(thread.join("comm")).is_ok_and(|name| name.contains("CompilerThre"))
-        })
+        CpuTime::of_threads(pid, |thread| !is_compiler(thread))
+    }
+
+    /// The time that [`CpuTime::without_jit`] leaves out.
+    pub fn of_jit(pid: u32) -> Result<CpuTime> {
+        CpuTime::of_threads(pid, is_compiler)
     }
 
     /// Reads the threads for whose folders in `/proc` `counts` returns true.
@@ -58,6 +60,11 @@ impl CpuTime {
             .sum();
         Duration::from_nanos(nanoseconds)
     }
+}
+
+/// The kernel keeps 15 bytes of names such as "C2 CompilerThread0".
+fn is_compiler(thread: &Path) -> bool {
+    std::fs::read_to_string(thread.join("comm")).is_ok_and(|name| name.contains("CompilerThre"))
 }
 
 #[cfg(test)]

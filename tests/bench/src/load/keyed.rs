@@ -10,7 +10,7 @@ use anyhow::{Context, Result};
 use super::bulk::Log;
 use super::consumer::{Consumed, TailConsumer};
 use super::neighbour::Neighbour;
-use super::producer::{Produced, Producers, Schedule, VALUE_BYTES};
+use super::producer::{Produced, Producers, RECORDS_PER_BATCH, Schedule, VALUE_BYTES};
 use super::{ACK_LATENCY, Driver, batches_in_volume, join};
 use crate::case::{Acks, Consumers, FOUR_MB, Keyed, STANDARD, Source};
 use crate::cluster::{Cluster, PATIENCE, Server};
@@ -64,8 +64,9 @@ impl<'c> Workload<'c> {
         let span = Duration::from_secs_f64(seconds);
         let seed = self.windows;
         let count = (seconds * f64::from(self.keyed.rate.unwrap_or(0))).ceil() as u64;
+        let run = if self.keyed.fills_batches { RECORDS_PER_BATCH as u64 } else { 1 };
         let schedule =
-            self.keyed.rate.map_or(Schedule::Flood { span, seed }, |rate| Schedule::Paced { count, rate, seed });
+            self.keyed.rate.map_or(Schedule::Flood { span, seed, run }, |rate| Schedule::Paced { count, rate, seed });
         let nodes = 0..self.cluster.nodes.len();
         let expected: Vec<u64> = nodes.map(|node| self.producers.records_for(node, count, seed)).collect();
         let start = Instant::now();

@@ -30,6 +30,8 @@ use anyhow::{Context, Result, anyhow, bail};
 use self::idle::Idle;
 pub(crate) use self::java::JavaProducer;
 pub(crate) use self::mirror::SourceCluster;
+#[cfg(test)]
+pub(crate) use self::producer::RECORDS_PER_BATCH;
 use crate::case::{Case, Load, Registry};
 use crate::meter::Meter;
 use crate::metric::{Metric, Round};

@@ -47,8 +47,10 @@ const IN_FLIGHT: usize = 5;
 /// `buffer.memory`. A batch holds `batch.size` of it until it is acknowledged, however few records it has.
 const BATCHES_MAX: usize = (32 << 20) / BATCH_BYTES;
 
+/// The records of a full batch without compression.
+pub(crate) const RECORDS_PER_BATCH: usize = BATCH_BYTES / RECORD_BYTES;
 /// The most records that are appended between two visits to the sockets. In Java, another thread sends meanwhile.
-const RECORDS_PER_STEP: usize = 64;
+const RECORDS_PER_STEP: usize = 2 * RECORDS_PER_BATCH;
 /// The longest sleep, and so the longest that a full batch goes unnoticed.
 const STEP: Duration = Duration::from_millis(1);
 
@@ -61,8 +63,8 @@ pub(super) enum Schedule {
     EachPartition,
     /// `count` records with random keys, `rate` per second.
     Paced { count: u64, rate: u32, seed: u64 },
-    /// Records with random keys whenever the buffer has space, for `span`.
-    Flood { span: Duration, seed: u64 },
+    /// Records with random keys whenever the buffer has space, for `span`. So many in a row have the same key.
+    Flood { span: Duration, seed: u64, run: u64 },
 }
 
 /// The outcome of a schedule.
@@ -209,7 +211,7 @@ impl Producers {
             Schedule::Paced { count, rate, seed } => {
                 (number < count).then(|| (Duration::from_secs(number) / rate, key(seed, number)))
             }
-            Schedule::Flood { span, seed } => (now < span).then(|| (now, key(seed, number))),
+            Schedule::Flood { span, seed, run } => (now < span).then(|| (now, key(seed, number / run))),
         }
     }
 

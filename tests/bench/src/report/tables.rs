@@ -13,16 +13,14 @@ const ABSENT: &str = "–";
 const TIE: f64 = 0.1;
 
 /// The rows of the README: what is measured, its case and its metric.
-const HIGHLIGHTS: [(&str, &str, Metric); 11] = [
+const HIGHLIGHTS: [(&str, &str, Metric); 9] = [
     ("peak records/s", "flood-1x10", RecordsPerS),
-    ("peak records/s", "flood-1x1000", RecordsPerS),
+    ("peak records/s", "full-1x1000", RecordsPerS),
     ("peak MB/s", "bulk-1-defaults", MbPerS),
     ("peak MB/s", "bulk-3-defaults", MbPerS),
     ("p99, ms", "lone-3-defaults", P99Ms),
-    ("p99 at 5,000 records/s, ms", "keyed-1x10", P99Ms),
     ("p99 at 5,000 records/s, ms", "sustained-1x100", P99Ms),
     ("p99 at 5,000 records/s, ms", "sustained-3x10", P99Ms),
-    ("p99 at 5,000 records/s, ms", "sustained-3x1000", P99Ms),
     ("CPU at that rate, cores", "sustained-1x100", Cores),
     ("memory at that rate, MB", "sustained-1x100", ResidentMb),
 ];
@@ -144,14 +142,32 @@ fn markdown(head: &[&str], lines: impl IntoIterator<Item = Vec<String>>) -> Stri
 
 #[cfg(test)]
 mod tests {
+    use testkit::build::workspace_dir;
+
     use super::*;
+    use crate::load::RECORDS_PER_BATCH;
+    use crate::report::RESULTS;
     use crate::report::results::tests::measured;
 
     #[test]
     fn subject_that_does_not_keep_up_has_no_figure() {
         for (metric, slow) in [(RecordsPerS, 4_000.0), (P50Ms, 1_500.0)] {
-            let results = measured("sustained-3x1000", metric, &[(Kafka, slow)]);
+            let results = measured("sustained-3x10", metric, &[(Kafka, slow)]);
             assert!(highlights(&results).contains("| – | overloaded |"), "{metric:?}");
+        }
+    }
+
+    #[test]
+    fn no_highlight_rests_on_a_compiling_kafka_or_on_batches_that_did_not_fill() {
+        let results = Results::read(&workspace_dir().join(RESULTS)).unwrap();
+        for (_, case, metric) in HIGHLIGHTS {
+            let jit_cores = results.median(case, Kafka, JitCores).unwrap();
+            assert!(jit_cores <= 0.05, "{case}: Kafka's compilers took {jit_cores} cores");
+
+            for subject in [Ottla, Kafka].into_iter().filter(|_| metric == RecordsPerS) {
+                let records = results.median(case, subject, RecordsPerBatch).unwrap();
+                assert!(records >= 0.9 * RECORDS_PER_BATCH as f64, "{case}: {subject} got {records} records a batch");
+            }
         }
     }
 

@@ -1,5 +1,5 @@
-//! The project's chores, one file for each: `cargo xtask test`, `soak`, `planted`, `parity`, `bench`, `docs`, `deny`, `image`,
-//! `package`.
+//! The project's chores, one file for each: `cargo xtask test`, `install`, `soak`, `planted`, `parity`, `bench`, `docs`, `deny`,
+//! `image`, `package`.
 //!
 //! Chores that check something never write to the tree; `docs`, `bench` and `parity record` do. They share `command` (running
 //! programs), `harness` (selecting tests), `packages` and `clients` (what the wide tests need), `static_binary` (what is shipped) and
@@ -16,6 +16,7 @@ mod deny;
 mod docs;
 mod harness;
 mod image;
+mod install;
 mod package;
 mod packages;
 mod parity;
@@ -30,6 +31,12 @@ mod workspace;
 enum Chore {
     /// Runs the wide tests, which `cargo test` leaves out: other clients, network namespaces, compose, more seeds
     Test(test::Options),
+    /// Installs the Debian packages and the clients that the wide tests need
+    Install {
+        /// Install what is missing without asking
+        #[arg(long)]
+        yes: bool,
+    },
     /// Runs the tests that are too long for `.ci/run`, then fresh seeds and the fuzzers, and prints one report
     Soak(soak::Options),
     /// Applies known bugs to a copy of the tree, one by one, and fails unless the simulation or a test finds each
@@ -51,6 +58,7 @@ enum Chore {
 fn main() -> ExitCode {
     let outcome = match Chore::parse() {
         Chore::Test(options) => test::run(&options),
+        Chore::Install { yes } => install::run(yes),
         Chore::Soak(options) => soak::run(&options),
         Chore::Planted => planted::run(),
         Chore::Parity(options) => parity::run(&options),

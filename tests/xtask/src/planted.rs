@@ -147,7 +147,7 @@ fn check(name: &str, tree: &Path) -> anyhow::Result<()> {
     let outcome = execute_reading(in_copy(tree, &mut judge.command()), |line| is_found |= judge.is_verdict(line));
     ensure!(
         outcome.is_err(),
-        "no test found the bug; if `cargo run -p sim -- --until-found` does, add its seed to the fixed ones"
+        "no test found the bug; if `cargo run -p sim -- --until-found` does, add its seed to the world's planted ones"
     );
     ensure!(is_found, "the run failed without a verdict of the judge");
     println!("found: {name}");
@@ -199,7 +199,12 @@ impl Judge {
     fn is_verdict(&self, line: &str) -> bool {
         match self {
             Judge::World { .. } => {
-                line.starts_with("seed ") && !line.contains("panicked") && !line.contains("proves nothing")
+                let is_violation = line.strip_prefix("seed ").and_then(|rest| rest.split_once(": "));
+                is_violation.is_some_and(|(seed, violation)| {
+                    seed.parse::<u64>().is_ok()
+                        && !violation.contains("panicked")
+                        && !violation.contains("proves nothing")
+                })
             }
             Judge::Script { verdict, .. } => line.contains(verdict),
             Judge::Unit { module, .. } => {

@@ -13,7 +13,7 @@ use crate::command::{cargo, execute, with_low_priority};
 use crate::{clients, harness, packages};
 
 /// Tests of real processes that run at once, for each two cores.
-const TESTS_FOR_TWO_CORES: usize = 3;
+const TESTS_FOR_TWO_CORES: usize = 4;
 
 /// Marks the tests that only let time pass. They run in a process of their own, so that they keep no other test waiting.
 const IDLE: &str = "::idle_for_";
@@ -50,7 +50,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         let is_wanted = |path: &str| options.filters.iter().any(|filter| path.contains(filter));
         return execute(harness::select(PROCESSES, is_wanted)?.arg(threads));
     }
-    let mut worlds = harness::select(SIMULATION, |path| path.starts_with("worlds::"))?;
+    let mut worlds = harness::select(SIMULATION, |path| path.starts_with("worlds::fixed_seeds::"))?;
     // Two at once, because the last seed of a world and a repeated one each use only one core.
     let mut simulation = with_low_priority(worlds.args(["--ignored", "--test-threads=2"]));
     let mut idle = harness::select(WIDE, |path| path.contains(IDLE))?;

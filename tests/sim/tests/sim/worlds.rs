@@ -1,8 +1,10 @@
-//! Random worlds. `cargo test` runs one seed of a few, `cargo xtask test` the fixed seeds of all, and
-//! `cargo xtask soak` fresh ones.
+//! Random worlds. `cargo test` runs one seed of a few, `cargo xtask test` the fixed seeds of all, and `cargo xtask soak` the first
+//! seeds and fresh ones.
 //!
 //! A seed that has found a bug is added to the fixed ones. A change to the nodes can make another world of it, so the bug also gets a
 //! test of its own.
+
+use std::collections::BTreeSet;
 
 use clap::ValueEnum;
 use sim::{Kind, Outcome, Summary, Workload, first_difference, record_panics, run_guarded, run_seeds};
@@ -10,56 +12,67 @@ use testkit::proof;
 
 const THREADS: usize = 2;
 
-/// So many fixed seeds must use every feature of their world, also on one node.
+/// The fixed seeds that every world has.
+const COMMON_SEEDS: [u64; 2] = [1, 2];
+
+/// So many seeds must use every feature of their world, also on one node.
 const SEEDS_FOR_ALL_FEATURES: usize = 10;
 
-/// Makes a test of each row. The fixed seeds are those that have found a bug, and the `first` ones, which must include those that
-/// [`assert_deterministic`] repeats.
+/// Makes two tests of each row. The fixed seeds are those that have found a bug, those that catch a planted one, and the common
+/// ones. The `first` seeds are enough to use every feature of the world.
 macro_rules! worlds {
-    ($($name:ident: $kind:ident on $nodes:literal, found_bugs $found_bugs:expr, first $first:literal;)+) => {
+    ($($name:ident: $kind:ident on $nodes:literal, found_bugs $found:expr, planted $planted:expr, first $first:literal;)+) => {
         mod fixed_seeds {
             $(#[test]
-            #[ignore = "takes up to minutes: cargo xtask test"]
+            #[ignore = "takes up to a minute: cargo xtask test"]
             fn $name() {
-                let seeds = super::seeds(&$found_bugs, $first);
                 let workload = sim::Workload { kind: sim::Kind::$kind, nodes: $nodes };
-                super::check_world(workload, seeds);
+                super::check_fixed_seeds(workload, &$found, &$planted);
+            })+
+        }
+
+        mod first_seeds {
+            $(#[test]
+            #[ignore = "takes up to minutes: cargo xtask soak world-features"]
+            fn $name() {
+                let workload = sim::Workload { kind: sim::Kind::$kind, nodes: $nodes };
+                super::check_first_seeds(workload, &$found, $first);
             })+
         }
     };
 }
 
 worlds! {
-    node_records: Records on 1, found_bugs [2, 9, 498, 841, 914, 971, 1920], first 40;
-    node_groups: Groups on 1, found_bugs [], first 40;
-    cluster_records: Records on 3, found_bugs [15, 40, 324, 622, 744, 779, 782, 976], first 4;
-    cluster_groups: Groups on 3, found_bugs [277, 297], first 3;
-    cluster_moves: Moves on 4, found_bugs [15, 46], first 2;
-    cluster_balancing: Balancing on 4, found_bugs [90], first 4;
-    node_transactions: Transactions on 1, found_bugs [], first 20;
-    cluster_transactions: Transactions on 3, found_bugs [1, 2, 35, 50, 102, 340], first 20;
-    node_queues: Queues on 1, found_bugs [23], first 5;
-    cluster_queues: Queues on 3, found_bugs [], first 10;
-    node_streams: Streams on 1, found_bugs [], first 20;
-    cluster_streams: Streams on 3, found_bugs [], first 5;
-    cluster_registry: Registry on 3, found_bugs [7, 11], first 2;
-    clusters_mirror: Mirror on 3, found_bugs [133, 208, 237, 243], first 5;
-    clusters_backup: Backup on 3, found_bugs [5, 6, 7], first 5;
-    clusters_tiering: Tiering on 3, found_bugs [12], first 5;
-    node_tiering: Tiering on 1, found_bugs [5, 1_799_059_008_080], first 4;
-    power_cut: PowerCut on 3, found_bugs [62], first 10;
-    power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], first 10;
-    storage_records: StorageRecords on 3, found_bugs [23, 27, 33, 263], first 8;
-    storage_moves: StorageMoves on 4, found_bugs [6, 103], first 4;
-    storage_transactions: StorageTransactions on 3, found_bugs [138], first 4;
-    tiered_records: TieredRecords on 3, found_bugs [], first 4;
-    tiered_moves: TieredMoves on 4, found_bugs [], first 1;
-    tiered_transactions: TieredTransactions on 3, found_bugs [104, 229], first 2;
-    tiered_streams: TieredStreams on 3, found_bugs [], first 4;
-    node_accidents: Accidents on 1, found_bugs [34], first 40;
-    cluster_accidents: Accidents on 3, found_bugs [2, 35, 64, 69, 142], first 30;
-    node_tiered_accidents: TieredAccidents on 1, found_bugs [1, 3, 7, 22, 62, 122, 1_799_039_405_975], first 12;
-    cluster_tiered_accidents: TieredAccidents on 3, found_bugs [97, 121, 122, 139, 1_799_039_405_941], first 4;
+    node_records: Records on 1, found_bugs [2, 9, 498, 841, 914, 971, 1920], planted [], first 40;
+    node_groups: Groups on 1, found_bugs [], planted [], first 40;
+    cluster_records: Records on 3, found_bugs [15, 40, 324, 622, 744, 779, 782, 976], planted [], first 4;
+    cluster_groups: Groups on 3, found_bugs [277, 297], planted [], first 3;
+    cluster_moves: Moves on 4, found_bugs [15, 46], planted [], first 2;
+    cluster_balancing: Balancing on 4, found_bugs [90], planted [], first 4;
+    node_transactions: Transactions on 1, found_bugs [], planted [], first 20;
+    cluster_transactions: Transactions on 3, found_bugs [1, 2, 35, 50, 102, 340], planted [], first 20;
+    node_queues: Queues on 1, found_bugs [23], planted [], first 5;
+    cluster_queues: Queues on 3, found_bugs [], planted [], first 10;
+    node_streams: Streams on 1, found_bugs [], planted [], first 20;
+    cluster_streams: Streams on 3, found_bugs [], planted [], first 5;
+    cluster_registry: Registry on 3, found_bugs [7, 11], planted [], first 2;
+    clusters_mirror: Mirror on 3, found_bugs [133, 208, 237, 243], planted [], first 5;
+    clusters_backup: Backup on 3, found_bugs [5, 6, 7], planted [], first 5;
+    clusters_tiering: Tiering on 3, found_bugs [12], planted [], first 5;
+    node_tiering: Tiering on 1, found_bugs [5, 1_799_059_008_080], planted [], first 4;
+    power_cut: PowerCut on 3, found_bugs [62], planted [], first 10;
+    power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], planted [], first 10;
+    storage_records: StorageRecords on 3, found_bugs [23, 27, 33, 263], planted [], first 8;
+    storage_moves: StorageMoves on 4, found_bugs [6, 103], planted [], first 4;
+    storage_transactions: StorageTransactions on 3, found_bugs [138], planted [], first 4;
+    tiered_records: TieredRecords on 3, found_bugs [], planted [], first 4;
+    tiered_moves: TieredMoves on 4, found_bugs [], planted [], first 1;
+    tiered_transactions: TieredTransactions on 3, found_bugs [104, 229], planted [], first 2;
+    tiered_streams: TieredStreams on 3, found_bugs [], planted [], first 4;
+    node_accidents: Accidents on 1, found_bugs [34], planted [], first 40;
+    cluster_accidents: Accidents on 3, found_bugs [2, 35, 64, 69, 142], planted [], first 30;
+    node_tiered_accidents: TieredAccidents on 1, found_bugs [1, 3, 7, 22, 62, 122, 1_799_039_405_975], planted [], first 12;
+    cluster_tiered_accidents: TieredAccidents on 3, found_bugs [97, 121, 122, 139, 1_799_039_405_941], planted [], first 4;
 }
 
 #[test]
@@ -80,25 +93,43 @@ fn a_few_seeds_with_accidents() {
     assert_no_violations(Workload { kind: Kind::Accidents, nodes: 3 }, vec![1, 2]);
 }
 
-fn seeds(found_bugs: &[u64], first: u64) -> Vec<u64> {
-    if let Some(chosen) = proof::chosen_cases() {
-        return chosen.collect();
-    }
-    found_bugs.iter().copied().chain((0..first).filter(|seed| !found_bugs.contains(seed))).collect()
-}
-
 fn assert_no_violations(workload: Workload, seeds: Vec<u64>) {
     check_seeds(workload, seeds, |_| ());
 }
 
-fn check_world(workload: Workload, seeds: Vec<u64>) {
-    let are_enough = workload.nodes > 1 || seeds.len() >= SEEDS_FOR_ALL_FEATURES;
-    let unused = check_seeds(workload, seeds, |outcome| assert_deterministic(workload, outcome));
+fn check_fixed_seeds(workload: Workload, found_bugs: &[u64], planted: &[u64]) {
+    let fixed = || without_repeats([planted, found_bugs, &COMMON_SEEDS].concat());
+    let seeds = proof::chosen_cases().map_or_else(fixed, Vec::from_iter);
 
-    // Each seed draws only some features, so a round of a few fresh seeds may miss one.
-    if (are_enough && proof::chosen_cases().is_none()) || proof::is_full_size() {
-        assert!(unused.is_empty(), "the seeds prove nothing about {unused:?}: add one that uses them");
+    // The other clusters take long, and repeat a seed only among their first ones.
+    let last_repeated = u64::from(workload.nodes == 1 || workload.kind == Kind::Records);
+    let unused = check_seeds(workload, seeds, |outcome| assert_deterministic(workload, outcome, last_repeated));
+
+    // Each seed draws only some features, so a few may miss one.
+    if proof::is_full_size() {
+        assert_all_used(&unused);
     }
+}
+
+fn check_first_seeds(workload: Workload, found_bugs: &[u64], first: u64) {
+    let seeds = without_repeats(found_bugs.iter().copied().chain(0..first));
+    let are_enough = workload.nodes > 1 || seeds.len() >= SEEDS_FOR_ALL_FEATURES;
+
+    // Worlds of one node take a fraction of the time.
+    let last_repeated = if workload.nodes == 1 { 4 } else { 1 };
+    let unused = check_seeds(workload, seeds, |outcome| assert_deterministic(workload, outcome, last_repeated));
+    if are_enough {
+        assert_all_used(&unused);
+    }
+}
+
+fn without_repeats(seeds: impl IntoIterator<Item = u64>) -> Vec<u64> {
+    let mut seen = BTreeSet::new();
+    seeds.into_iter().filter(|seed| seen.insert(*seed)).collect()
+}
+
+fn assert_all_used(unused: &[&str]) {
+    assert!(unused.is_empty(), "the seeds prove nothing about {unused:?}: add one that uses them");
 }
 
 /// Returns the features that no seed has used.
@@ -149,12 +180,11 @@ fn print_violations(Workload { kind, nodes }: Workload, Outcome { seed, violatio
     }
 }
 
-/// Runs some seeds a second time and compares the traces. This is enough to detect a dependency on real time, threads or hash order.
-fn assert_deterministic(workload: Workload, first: &Outcome) {
+/// Runs the seeds from 1 to `last_repeated` a second time, and compares the traces. This is enough to detect a dependency on real
+/// time, threads or hash order.
+fn assert_deterministic(workload: Workload, first: &Outcome, last_repeated: u64) {
     let seed = first.seed;
-    // Worlds of one node take a fraction of the time.
-    let repeated = 1..=if workload.nodes == 1 { 4 } else { 1 };
-    if !repeated.contains(&seed) {
+    if !(1..=last_repeated).contains(&seed) {
         return;
     }
     let second = run_guarded(workload, seed, false);

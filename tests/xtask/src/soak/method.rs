@@ -14,6 +14,8 @@ use crate::{harness, workspace};
 pub(super) enum Method {
     /// Random worlds of `tests/sim`.
     World { prefix: &'static str },
+    /// The first seeds of all those worlds.
+    FirstSeeds,
     /// Unit tests.
     Unit { package: &'static str, prefix: &'static str },
     /// Wide tests, ignored ones included.
@@ -34,6 +36,7 @@ impl Method {
     pub(super) fn prepare(&self, options: &Options) -> anyhow::Result<Command> {
         match self {
             Method::World { prefix } => tests(options, "sim", "--test=sim", &format!("worlds::fixed_seeds::{prefix}")),
+            Method::FirstSeeds => tests(options, "sim", "--test=sim", "worlds::first_seeds::"),
             Method::Unit { package, prefix } => tests(options, package, "--lib", prefix),
             Method::Wide { prefix } => wide_tests(options, prefix),
             Method::WithRelease { prefix, build } => {

@@ -20,7 +20,7 @@ use self::parts::Part;
 use self::plan::Amount;
 use self::report::Outcome;
 use crate::command::{execute_reading, now};
-use crate::{clients, packages};
+use crate::install;
 
 /// The parts to run, and how much of each.
 #[derive(Debug, Default, clap::Parser)]
@@ -78,7 +78,7 @@ fn run_parts(all: &'static [Part], options: &Options) -> anyhow::Result<()> {
 
     let mut outcomes = Vec::new();
     if parts.iter().any(|part| part.method.needs_clients())
-        && let Err(error) = install(options.choice.yes)
+        && let Err(error) = install::run(options.choice.yes)
     {
         outcomes.push(Outcome::not_run("installation", &error));
     }
@@ -106,11 +106,6 @@ fn run_parts(all: &'static [Part], options: &Options) -> anyhow::Result<()> {
     let failed = outcomes.iter().filter(|outcome| outcome.failure.is_some()).count();
     ensure!(failed == 0, "{failed} of {} parts failed", outcomes.len());
     Ok(())
-}
-
-fn install(yes: bool) -> anyhow::Result<()> {
-    packages::install(&packages::confirm_missing(yes)?)?;
-    clients::install()
 }
 
 /// Runs the rounds of one part, up to the first that fails.

@@ -48,6 +48,7 @@ pub(super) const SOAK: &[Part] = &[
     wide("helm", Once, "helm::"),
     wide("suites", Once, "suites::"),
     wide("testcontainers", Once, "compose::testcontainers::"),
+    part("world-features", Once, Method::FirstSeeds),
     // `.ci/run` runs these too, but cannot assert how soon a cluster recovers.
     wide("kill", Once, "kill::").cases(200, 20),
     wide("cluster-quorum", Once, "cluster::quorum::").cases(10, 5),

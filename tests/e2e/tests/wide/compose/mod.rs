@@ -81,6 +81,7 @@ fn compose_files_start_nodes_that_clients_can_use() {
                 survives_the_loss_of_a_node(&engine, cluster);
             }
             serves_alone(&engine, of_kafka("single-node-plaintext.yml"));
+            serves_localhost_as_the_readme_says(&engine);
         },
     );
 }
@@ -91,6 +92,22 @@ fn serves_alone(engine: &Engine, file: PathBuf) {
     kcat.run(&["-P", "-t", "events"], b"one\ntwo\n").expect("kcat produces");
     let read = kcat.run_text(&["-C", "-t", "events", "-e", "-q"], b"").expect("kcat consumes");
     assert_eq!(read, "one\ntwo\n", "{}", services.logs().unwrap_or_default());
+}
+
+fn serves_localhost_as_the_readme_says(engine: &Engine) {
+    let [block] = crate::manual::commands(include_str!("../../../../../README.md"), "In Docker");
+    let options = block.lines().find_map(|line| line.strip_prefix("docker run ")).expect("the block runs the image");
+    let run = Vec::from_iter(["run", "--detach", "--name=readme"].into_iter().chain(options.split(' ')));
+    engine.docker(&run).expect("the container starts");
+
+    let ports = engine.docker(&["port", "readme"]).expect("the container runs");
+    assert!(ports.lines().count() == 2 && ports.lines().all(|port| port.contains("-> 127.0.0.1:")), "{ports}");
+
+    let topics = || crate::manual::run(&workspace_dir(), &[], "curl -fsS localhost:9644/api/v1/topics").ok();
+    wait::until("the console's API responds", topics);
+    Kcat::new("localhost:9092").run(&["-P", "-t", "greetings"], b"hello\n").expect("kcat produces");
+    assert!(topics().is_some_and(|topics| topics.contains("greetings")));
+    engine.docker(&["rm", "--force", "readme"]).expect("the container ends");
 }
 
 fn serves_only_its_admin(engine: &Engine) {

@@ -123,7 +123,8 @@ impl Conflict {
             ),
             Conflict::Ahead if forgotten.is_empty() => {
                 format!(
-                    "{url} has points that this cluster does not know, as after a restore of its disks: {take_over}"
+                    "{url} has points that this cluster does not know, from a copy of its disks or from before their restore: make sure \
+                     that no other copy of this cluster runs, and then run `ottla backup attach --take-over`"
                 )
             }
             Conflict::Ahead => format!(

@@ -17,12 +17,13 @@ pub fn describe(problem: Problem) -> String {
             with_causes(&error)
         ),
         Problem::UnreachableVoter(id) => format!(
-            "controller {id} is unreachable: start it or, if it is permanently lost, remove it from the voters with `ottla quorum remove \
-             {id}`"
+            "controller {id} is unreachable: start it, on empty log directories if its disks are lost; only if it will never return, \
+             run `ottla quorum remove {id}`"
         ),
         Problem::FencedBroker(Broker { id, host, port, .. }) => {
             format!(
-                "broker {id} ({host}:{port}) is fenced: start it or, if it is permanently lost, run `ottla broker unregister {id}`"
+                "broker {id} ({host}:{port}) is fenced: start it, on empty log directories if its disks are lost; only if it will \
+                 never return, run `ottla broker unregister {id}`"
             )
         }
         Problem::UnreachableBroker(Broker { id, host, port, .. }) => {

@@ -34,7 +34,7 @@ Examples:
 )]
 pub(super) struct Create {
     /// The source's name in the brokers' settings [default: the mirror's name]
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", value_parser = parse_source)]
     source: Option<String>,
 
     #[command(flatten)]
@@ -137,6 +137,14 @@ impl Create {
     }
 }
 
+/// Rejects an address, which other tools take in this place.
+fn parse_source(text: &str) -> Result<String, String> {
+    if text.contains(':') {
+        return Err(format!("expected a name, not an address: start every broker with `--mirror-source NAME={text}`"));
+    }
+    Ok(text.to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use clap::Parser;
@@ -162,5 +170,11 @@ mod tests {
     fn no_groups_excludes_all_and_allows_no_choice() {
         assert_eq!(spec("create old --no-groups").unwrap().groups.excluded, ["(?s).*"]);
         assert!(spec("create old --no-groups --group billing").is_err());
+    }
+
+    #[test]
+    fn an_address_is_no_source() {
+        assert_eq!(parse_source("old").as_deref(), Ok("old"));
+        assert!(parse_source("kafka:9092").unwrap_err().contains("--mirror-source NAME=kafka:9092"));
     }
 }

@@ -11,9 +11,13 @@ use crate::cli::terminal::output::note;
 pub(in crate::cli) fn report(event: Event) {
     match event {
         Event::Cordoned(broker) => note(cordoned(broker)),
-        Event::NotCordoned { broker, error } => {
-            let cause =
-                error.map_or_else(|| "it is not running".to_owned(), |it| format!("{:#}", anyhow::Error::from(it)));
+        Event::NotCordoned { broker, error: None } => {
+            note(format_args!(
+                "broker {broker} is not running, so it is not cordoned: new topics may use it if it returns"
+            ));
+        }
+        Event::NotCordoned { broker, error: Some(error) } => {
+            let cause = format!("{:#}", anyhow::Error::from(error));
             note(format_args!("failed to cordon broker {broker}, so new topics may use it again: {cause}"));
         }
         Event::Progress(progress) => note(progress_line(&progress)),

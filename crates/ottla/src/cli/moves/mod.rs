@@ -105,7 +105,8 @@ fn advise(error: Error, is_drain: bool) -> anyhow::Error {
             if is_drain =>
         {
             anyhow!(
-                "{error}: start another broker, or run `ottla topic alter {topic} --replication-factor {available}`"
+                "{error}: start another broker, and wait until `ottla cluster describe` lists it; only to shrink the cluster, run \
+                 `ottla topic alter {topic} --replication-factor {available}`"
             )
         }
         _ => error.into(),

@@ -49,6 +49,7 @@ impl ExtraListeners {
             let option = listener.replace("RESP://", "--redis=");
             errors = errors.replace(&format!("listeners: {listener} has the port"), &format!("{option} has the port"));
             errors = errors.replace(&format!("{listener} of listeners"), &option);
+            errors = errors.replace(&format!("--override: {option}"), &option);
         }
         errors
     }

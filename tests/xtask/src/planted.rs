@@ -64,7 +64,8 @@ const PLANTED: &[(&str, Judge)] = &[
     ("stream-starts-at-local-start", TIERED_STREAMS),
     ("stream-takes-download-for-end", TIERED_STREAMS),
     ("registry-reply-before-high-watermark", REGISTRY),
-    ("registry-highest-id-forgotten", REGISTRY),
+    // The metadata reserves each id too, so no world sees one twice.
+    ("registry-highest-id-forgotten", Judge::Unit { package: "ottla-coordinator", module: "registry::tests" }),
     ("registry-not-found-unconfirmed", Judge::Unit { package: "ottla-server", module: "tests::registry" }),
     ("balancing-awaits-no-restart", Judge::World { name: "cluster_balancing" }),
     ("mirror-keeps-producers", MIRROR),

@@ -13,13 +13,13 @@ use testkit::proof;
 const THREADS: usize = 2;
 
 /// The fixed seeds that every world has.
-const COMMON_SEEDS: [u64; 2] = [1, 2];
+const COMMON_SEEDS: [u64; 2] = [0, 1];
 
 /// So many seeds must use every feature of their world, also on one node.
 const SEEDS_FOR_ALL_FEATURES: usize = 10;
 
-/// Makes two tests of each row. The fixed seeds are those that have found a bug, those that catch a planted one, and the common
-/// ones. The `first` seeds are enough to use every feature of the world.
+/// Makes two tests of each row. The fixed seeds are the common ones, those that have found a bug, and those that a planted bug
+/// needs besides. The `first` seeds are enough to use every feature of the world.
 macro_rules! worlds {
     ($($name:ident: $kind:ident on $nodes:literal, found_bugs $found:expr, planted $planted:expr, first $first:literal;)+) => {
         mod fixed_seeds {
@@ -43,23 +43,23 @@ macro_rules! worlds {
 }
 
 worlds! {
-    node_records: Records on 1, found_bugs [2, 9, 498, 841, 914, 971, 1920], planted [], first 40;
-    node_groups: Groups on 1, found_bugs [], planted [], first 40;
+    node_records: Records on 1, found_bugs [2, 9, 498, 841, 914, 971, 1920], planted [498], first 40;
+    node_groups: Groups on 1, found_bugs [], planted [9], first 40;
     cluster_records: Records on 3, found_bugs [15, 40, 324, 622, 744, 779, 782, 976], planted [], first 4;
     cluster_groups: Groups on 3, found_bugs [277, 297], planted [], first 3;
     cluster_moves: Moves on 4, found_bugs [15, 46], planted [], first 2;
     cluster_balancing: Balancing on 4, found_bugs [90], planted [], first 4;
     node_transactions: Transactions on 1, found_bugs [], planted [], first 20;
-    cluster_transactions: Transactions on 3, found_bugs [1, 2, 35, 50, 102, 340], planted [], first 20;
-    node_queues: Queues on 1, found_bugs [23], planted [], first 5;
+    cluster_transactions: Transactions on 3, found_bugs [1, 2, 35, 50, 102, 340], planted [42, 102], first 20;
+    node_queues: Queues on 1, found_bugs [23], planted [4, 37], first 5;
     cluster_queues: Queues on 3, found_bugs [], planted [], first 10;
-    node_streams: Streams on 1, found_bugs [], planted [], first 20;
+    node_streams: Streams on 1, found_bugs [], planted [3, 4], first 20;
     cluster_streams: Streams on 3, found_bugs [], planted [], first 5;
     cluster_registry: Registry on 3, found_bugs [7, 11], planted [], first 2;
     clusters_mirror: Mirror on 3, found_bugs [133, 208, 237, 243], planted [], first 5;
-    clusters_backup: Backup on 3, found_bugs [5, 6, 7], planted [], first 5;
+    clusters_backup: Backup on 3, found_bugs [5, 6, 7], planted [5, 6], first 5;
     clusters_tiering: Tiering on 3, found_bugs [12], planted [], first 5;
-    node_tiering: Tiering on 1, found_bugs [5, 1_799_059_008_080], planted [], first 4;
+    node_tiering: Tiering on 1, found_bugs [5, 1_799_059_008_080], planted [5], first 4;
     power_cut: PowerCut on 3, found_bugs [62], planted [], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], planted [], first 10;
     storage_records: StorageRecords on 3, found_bugs [23, 27, 33, 263], planted [], first 8;
@@ -69,8 +69,8 @@ worlds! {
     tiered_moves: TieredMoves on 4, found_bugs [], planted [], first 1;
     tiered_transactions: TieredTransactions on 3, found_bugs [104, 229], planted [], first 2;
     tiered_streams: TieredStreams on 3, found_bugs [], planted [], first 4;
-    node_accidents: Accidents on 1, found_bugs [34], planted [], first 40;
-    cluster_accidents: Accidents on 3, found_bugs [2, 35, 64, 69, 142], planted [], first 30;
+    node_accidents: Accidents on 1, found_bugs [34], planted [2, 9, 10], first 40;
+    cluster_accidents: Accidents on 3, found_bugs [2, 35, 64, 69, 142], planted [4, 5], first 30;
     node_tiered_accidents: TieredAccidents on 1, found_bugs [1, 3, 7, 22, 62, 122, 1_799_039_405_975], planted [], first 12;
     cluster_tiered_accidents: TieredAccidents on 3, found_bugs [97, 121, 122, 139, 1_799_039_405_941], planted [], first 4;
 }
@@ -98,7 +98,7 @@ fn assert_no_violations(workload: Workload, seeds: Vec<u64>) {
 }
 
 fn check_fixed_seeds(workload: Workload, found_bugs: &[u64], planted: &[u64]) {
-    let fixed = || without_repeats([planted, found_bugs, &COMMON_SEEDS].concat());
+    let fixed = || without_repeats([&COMMON_SEEDS, planted, found_bugs].concat());
     let seeds = proof::chosen_cases().map_or_else(fixed, Vec::from_iter);
 
     // The other clusters take long, and repeat a seed only among their first ones.

@@ -46,7 +46,6 @@ mod neighbours;
 mod network;
 mod offsets_size;
 mod outbox;
-mod planted;
 mod queues;
 mod readme;
 mod recorded;

@@ -18,6 +18,7 @@ const NEW_NODE: &[Bound] = &[Times(1.5, Kafka), Times(1.5, Floor)];
 const LIMITS: &[(&str, Metric, &[Bound])] = &[
     ("flood-1x10", RecordsPerS, &[Times(1.05, Kafka)]),
     ("flood-1x1000", RecordsPerS, &[Times(1.0, Kafka)]),
+    ("full-1x1000", RecordsPerS, &[Times(1.0, Kafka)]),
     ("lz4-java-1x10", CpuUsPerRecord, COMPRESSED),
     ("lz4-rdkafka-1x10", CpuUsPerRecord, COMPRESSED),
     ("zstd-java-1x10", CpuUsPerRecord, COMPRESSED),

@@ -13,11 +13,10 @@ const ABSENT: &str = "–";
 const TIE: f64 = 0.1;
 
 /// The rows of the README: what is measured, its case and its metric.
-const HIGHLIGHTS: [(&str, &str, Metric); 9] = [
+const HIGHLIGHTS: [(&str, &str, Metric); 8] = [
     ("peak records/s", "flood-1x10", RecordsPerS),
     ("peak records/s", "full-1x1000", RecordsPerS),
     ("peak MB/s", "bulk-1-defaults", MbPerS),
-    ("peak MB/s", "bulk-3-defaults", MbPerS),
     ("p99, ms", "lone-3-defaults", P99Ms),
     ("p99 at 5,000 records/s, ms", "sustained-1x100", P99Ms),
     ("p99 at 5,000 records/s, ms", "sustained-3x10", P99Ms),
@@ -162,7 +161,7 @@ mod tests {
         let results = Results::read(&workspace_dir().join(RESULTS)).unwrap();
         for (_, case, metric) in HIGHLIGHTS {
             let jit_cores = results.median(case, Kafka, JitCores).unwrap();
-            assert!(jit_cores <= 0.05, "{case}: Kafka's compilers took {jit_cores} cores");
+            assert!(jit_cores <= 0.02, "{case}: Kafka's compilers took {jit_cores} cores");
 
             for subject in [Ottla, Kafka].into_iter().filter(|_| metric == RecordsPerS) {
                 let records = results.median(case, subject, RecordsPerBatch).unwrap();

@@ -35,6 +35,30 @@ fn pages(directory: &Path) -> Vec<PathBuf> {
     found
 }
 
+/// The words of `line` before any comment, without their quotes.
+fn words(line: &str) -> Vec<String> {
+    let mut words = Vec::new();
+    let mut word: Option<String> = None;
+    let mut quote = None;
+
+    for character in line.chars() {
+        match (quote, character) {
+            (None, '#') if word.is_none() => break,
+            (None, ' ') => words.extend(word.take()),
+            (None, '\'' | '"') => {
+                quote = Some(character);
+                word.get_or_insert_default();
+            }
+            (Some(open), _) if open == character => quote = None,
+            _ => word.get_or_insert_default().push(character),
+        }
+    }
+
+    assert!(quote.is_none(), "a quote is not closed: {line}");
+    words.extend(word);
+    words
+}
+
 /// The words of each `ottla` command in the `sh` blocks of `page`.
 fn commands(page: &str) -> Vec<Vec<String>> {
     let script: String = page.split("```").filter_map(|block| block.strip_prefix("sh\n")).collect();
@@ -46,7 +70,7 @@ fn commands(page: &str) -> Vec<Vec<String>> {
     let is_prefix = |word: &str| PREFIXES.contains(&word) || word.contains('=');
     let mut found = Vec::new();
     for line in script.lines().filter(|line| line.contains("ottla ")) {
-        let words = shlex::split(line).unwrap_or_else(|| panic!("a quote is not closed: {line}"));
+        let words = words(line);
         for command in words.split(|word| OPERATORS.contains(&word.as_str())) {
             let command: Vec<String> = command.iter().skip_while(|word| is_prefix(word.as_str())).cloned().collect();
             if command.first().is_some_and(|program| program == "ottla") {

@@ -18,11 +18,12 @@ const TESTS_FOR_TWO_CORES: usize = 4;
 /// Marks the tests that only let time pass. They run in a process of their own, so that they keep no other test waiting.
 const IDLE: &str = "::idle_for_";
 
-const PROCESSES: &[&str] = &[
+/// The tests of real processes, in two parts that run side by side. Cargo alone would run one executable at a time.
+const END_TO_END: &[&str] = &["test", "--locked", "--no-fail-fast", "--package=e2e"];
+const TOOLS: &[&str] = &[
     "test",
     "--locked",
     "--no-fail-fast",
-    "--package=e2e",
     "--package=bench",
     "--package=parity",
     "--package=history",
@@ -48,18 +49,23 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let threads = format!("--test-threads={}", (cores * TESTS_FOR_TWO_CORES).div_ceil(2));
     if !options.filters.is_empty() {
         let is_wanted = |path: &str| options.filters.iter().any(|filter| path.contains(filter));
-        return execute(harness::select(PROCESSES, is_wanted)?.arg(threads));
+        return execute(harness::select(&[TOOLS, &["--package=e2e"]].concat(), is_wanted)?.arg(threads));
     }
     let mut worlds = harness::select(SIMULATION, |path| path.starts_with("worlds::fixed_seeds::"))?;
     // Two at once, because the last seed of a world and a repeated one each use only one core.
     let mut simulation = with_low_priority(worlds.args(["--ignored", "--test-threads=2"]));
     let mut idle = harness::select(WIDE, |path| path.contains(IDLE))?;
     thread::scope(|scope| {
-        let (idle, simulation) = (scope.spawn(|| idle.output()), scope.spawn(|| simulation.output()));
-        let outcome = execute(cargo(PROCESSES).args(["--", &threads, "--skip", IDLE]));
-        // Printed last, so that the lines of the three do not mix.
-        let idle = report("the idle tests", idle.join().expect("it only waits"));
-        report("the simulation", simulation.join().expect("it only waits")).and(idle).and(outcome)
+        let background = [
+            ("the idle tests", scope.spawn(|| idle.output())),
+            ("the tests of the tools", scope.spawn(|| cargo(TOOLS).output())),
+            ("the simulation", scope.spawn(|| simulation.output())),
+        ];
+        let outcome = execute(cargo(END_TO_END).args(["--", &threads, "--skip", IDLE]));
+
+        // Printed last, so that their lines do not mix.
+        let reports = background.map(|(name, run)| report(name, run.join().expect("it only waits")));
+        reports.into_iter().fold(outcome, Result::and)
     })
 }
 
@@ -77,7 +83,7 @@ fn prepare(yes: bool) -> anyhow::Result<()> {
     let missing = packages::confirm_missing(yes)?;
     thread::scope(|scope| {
         let downloads = scope.spawn(|| packages::install(&missing).and_then(|()| clients::install()));
-        [PROCESSES, SIMULATION].into_iter().try_for_each(|tests| execute(cargo(tests).arg("--no-run")))?;
+        [END_TO_END, TOOLS, SIMULATION].into_iter().try_for_each(|tests| execute(cargo(tests).arg("--no-run")))?;
         println!("the binary under test is {}", testkit::binary().display());
         downloads.join().expect("an installation ends with a result")
     })

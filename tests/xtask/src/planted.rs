@@ -85,6 +85,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("first-file-is-log-start", ACCIDENTS),
     ("state-loaded-unverified", ACCIDENTS),
     ("sync-of-removed-segment", ACCIDENTS),
+    ("loss-names-first-offset", ACCIDENTS),
     ("unclean-loss-unreported", Judge::World { name: "cluster_accidents" }),
     ("snapshot-without-acls", Judge::World { name: "cluster_accidents" }),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),

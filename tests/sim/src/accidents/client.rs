@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ottla_admin::{Admin, Options};
 use ottla_net::timer;
+use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ottla_protocol::messages::{GroupId, InitProducerIdRequest, OffsetCommitRequest, OffsetFetchRequest, StrBytes};
 use ottla_protocol::registry::{Candidate, Definition};
@@ -16,6 +17,7 @@ use crate::client::Connection;
 use crate::client::cluster::ClusterClient;
 use crate::client::messages::{self, EARLIEST, FetchTerms, Position};
 use crate::client::transaction::{Subject, find_coordinator};
+use crate::journal::Journal;
 use crate::storage::files;
 use crate::world::World;
 
@@ -28,15 +30,19 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A client that has just started, and so remembers no epochs.
 pub(super) struct Client {
     pub(super) admin: Admin,
+    /// True if no accident excuses a rejected record or a skipped offset.
+    pub(super) is_ordinary_life: bool,
     cluster: ClusterClient,
+    journal: Journal,
     patience: Duration,
 }
 
 impl Client {
-    pub(super) fn new(world: &World, brokers: Vec<Connection>, patience: Duration) -> Client {
+    pub(super) fn new(world: &World, brokers: Vec<Connection>, patience: Duration, is_ordinary_life: bool) -> Client {
         let options = Options { timeout: patience, ..Options::new(brokers.iter().map(Connection::peer).collect()) };
         let admin = Admin::new(Arc::new(brokers[0].host().clone()), options, world.clients.clone());
-        Client { admin, cluster: ClusterClient::new(world.journal.clone(), brokers), patience }
+        let cluster = ClusterClient::new(world.journal.clone(), brokers);
+        Client { admin, is_ordinary_life, cluster, journal: world.journal.clone(), patience }
     }
 
     pub(super) async fn new_producer_id(&mut self) -> Option<i64> {
@@ -51,10 +57,18 @@ impl Client {
     /// Sends `batch` with acks=all, and returns its base offset.
     pub(super) async fn produce(&mut self, topic: &str, batch: Bytes) -> Option<i64> {
         let request = messages::produce(&[(topic, 0, batch)], -1, 4000);
+        let is_ordinary_life = self.is_ordinary_life;
+        let journal = self.journal.clone();
         self.retry(topic, async |cluster| {
             let response = cluster.call_leader((topic, 0), messages::PRODUCE, &request, RESPONSE_TIMEOUT).await.ok()?;
             let result = response.responses.first()?.partition_responses.first()?;
-            (result.error_code == 0).then_some(result.base_offset)
+            let error = ErrorCode::from_code(result.error_code)?;
+
+            // A real producer would give up here, however soon a retry succeeds.
+            if is_ordinary_life && error != ErrorCode::None && !error.is_retriable() {
+                journal.violation(format_args!("{topic} rejects a record in ordinary life: {error}"));
+            }
+            (error == ErrorCode::None).then_some(result.base_offset)
         })
         .await
     }
@@ -71,7 +85,7 @@ impl Client {
 
     pub(super) async fn commit(&mut self, topic: &str, offset: i64, number: u64) -> Option<()> {
         let partition = OffsetCommitRequestPartition::default().with_committed_offset(offset);
-        let partitions = vec![partition.with_committed_metadata(Some(StrBytes::from_string(number.to_string())))];
+        let partitions = vec![partition.with_committed_metadata(Some(StrBytes::from_string(record::label(number))))];
         let topic = OffsetCommitRequestTopic::default().with_name(topic_name(topic)).with_partitions(partitions);
         let request = OffsetCommitRequest::default()
             .with_group_id(GroupId(StrBytes::from_static_str(GROUP)))
@@ -101,7 +115,7 @@ impl Client {
 
     /// Registers the schema `number` in a subject of its own, and returns its id.
     pub(super) async fn register(&self, number: u64) -> Option<i32> {
-        let text = format!(r#"{{"type":"record","name":"{}","fields":[]}}"#, schema_name(number));
+        let text = format!(r#"{{"type":"record","name":"{}","fields":[]}}"#, record::label(number));
         let definition = Definition { text, ..Definition::default() };
         let candidate = Candidate { subject: format!("subject-{number}"), definition, normalize: None };
         Some(self.admin.register_schema(candidate).await.ok()?.schema.id.0)
@@ -128,10 +142,6 @@ impl Client {
             self.cluster.back_off().await;
         }
     }
-}
-
-pub(super) fn schema_name(number: u64) -> String {
-    format!("Event{number:06}")
 }
 
 async fn log_start_offset(cluster: &mut ClusterClient, topic: &str) -> Option<i64> {

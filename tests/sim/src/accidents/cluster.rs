@@ -28,6 +28,9 @@ const RECOVERY_MISSED: &str = "if no controller has the recovered metadata";
 /// Words of those that advise an empty disk.
 const OLD_COPY: &str = "its disk is an old copy";
 
+/// The log codes that would alarm an operator, and so must not appear in ordinary life.
+const ALARMS: [&str; 5] = ["segments-missing", "log-corrupt", "journal-corrupt", "clock-jump", "clock-skew"];
+
 /// The number of failures of one node, after one accident, that shows that its errors do not help.
 const FAILURES_MAX: usize = 4;
 
@@ -37,7 +40,7 @@ pub(super) struct Cluster {
     pub(super) plan: Plan,
     /// The disks that were replaced on the advice of an error, which also says to keep them.
     pub(super) shelved: Vec<Arc<SimDisk>>,
-    /// True if the current incident excuses the failure of a node.
+    /// True during an accident, which excuses the failure of a node. False in ordinary life.
     pub(super) may_fail: bool,
     /// True if the quorum was recovered in the current incident.
     pub(super) is_recovered: bool,
@@ -74,7 +77,7 @@ impl Cluster {
         let mut brokers = Vec::from_iter(self.brokers.iter().map(Connection::another));
         let running = (0..self.plan.brokers).find(|index| self.world.nodes[*index].is_running());
         brokers.rotate_left(running.unwrap_or(0));
-        Client::new(&self.world, brokers, patience)
+        Client::new(&self.world, brokers, patience, !self.may_fail)
     }
 
     pub(super) fn disk(&self, index: usize) -> Arc<SimDisk> {
@@ -96,6 +99,14 @@ impl Cluster {
         self.partition(topic).map_or(Vec::new(), |it| it.replicas.iter().map(|id| id.0 as usize - 1).collect())
     }
 
+    /// Checks the log of the current incident, which also has the alarms that ended before the operator looked.
+    pub(super) fn check_no_false_alarm(&self) -> Result<(), String> {
+        match ALARMS.into_iter().find(|code| self.log.has(self.incident_line, &[&format!("code=\"{code}\"")])) {
+            Some(code) if !self.may_fail => Err(format!("a node logs {code} in ordinary life")),
+            _ => Ok(()),
+        }
+    }
+
     pub(super) fn end_incident(&mut self) {
         self.may_fail = false;
         self.is_recovered = false;
@@ -108,6 +119,13 @@ impl Cluster {
         for index in nodes {
             ending.apply(&mut self.world, index).await;
         }
+    }
+
+    /// Advances the true time at once. It passes like a sleep for the nodes that run, and as downtime for the others.
+    pub(super) fn skip_time(&self, span: Duration) {
+        self.world.journal.fault(format_args!("{span:?} pass"));
+        self.world.clock.sleep(span);
+        self.world.nodes.iter().for_each(|node| node.clock().sleep(span));
     }
 
     pub(super) fn empty_disk(&mut self, index: usize) {

@@ -1,18 +1,20 @@
 //! The accidents that remove or change the files of one replica.
 
+use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 
 use ottla_base::Entropy;
 use ottla_storage::Checkpoint;
 use ottla_storage::disk::sim::SimDisk;
-use ottla_storage::disk::{self, Disk, remove_tree};
+use ottla_storage::disk::{self, Disk, Open, ensure_dir, remove_tree};
 
-use super::client::schema_name;
 use super::ledger::{Due, OFFSETS, SCHEMAS};
-use super::record::{self, LOG_DIRECTORY, Records};
+use super::record::{self, LOG_DIRECTORIES, Records};
 use super::workload::{KEPT, TEMPORARY, TRIMMED};
 use super::{PATIENCE, Story, verdict};
 use crate::storage::{Ending, files, pick};
+
+const MANIFESTS: [&str; 2] = ["manifest.0", "manifest.1"];
 
 pub(super) async fn remove_oldest_segments(story: &mut Story) -> Result<(), String> {
     story.work(PATIENCE, async |clients| clients.write_records().await.and(clients.delete_records().await)).await??;
@@ -26,7 +28,7 @@ pub(super) async fn remove_oldest_segments(story: &mut Story) -> Result<(), Stri
     let mut oldest = segments(&disk, &topic);
     oldest.pop();
     oldest.truncate(1 + story.entropy.below(3) as usize);
-    let mut paths = files::below(&disk, &directory_of(&topic));
+    let mut paths = files::below(&disk, &directory_of(&disk, &topic));
     paths.retain(|path| oldest.contains(&path.with_extension("log")));
 
     story.journal.fault(format_args!("node {}: {oldest:?} are removed", index + 1));
@@ -43,7 +45,7 @@ pub(super) async fn remove_directory(story: &mut Story) -> Result<(), String> {
     story.end([index]).await;
 
     story.journal.fault(format_args!("node {}: the directory of {topic} vanishes", index + 1));
-    durably(&story.cluster.disk(index), |disk| remove_tree(disk, &directory_of(&topic)));
+    durably(&story.cluster.disk(index), |disk| remove_tree(disk, &directory_of(disk, &topic)));
     if is_only_replica {
         story.ledger.lower(&topic, Due::Reported, |_| true);
     }
@@ -66,7 +68,7 @@ pub(super) async fn remove_everywhere(story: &mut Story) -> Result<(), String> {
         let disk = story.cluster.disk(index);
         if is_whole_directory {
             story.journal.fault(format_args!("node {}: the directory of {topic} vanishes", index + 1));
-            durably(&disk, |disk| remove_tree(disk, &directory_of(&topic)));
+            durably(&disk, |disk| remove_tree(disk, &directory_of(disk, &topic)));
             continue;
         }
         let count = 1 + story.entropy.below(2) as usize;
@@ -75,8 +77,9 @@ pub(super) async fn remove_everywhere(story: &mut Story) -> Result<(), String> {
         durably(&disk, |disk| newest.iter().try_for_each(|path| disk.remove_file(path)));
         if count == 1 {
             story.journal.fault(format_args!("node {}: the checkpoints of its log ends are removed", index + 1));
+            let directory = directory_of(&disk, &topic);
             for checkpoint in [Checkpoint::RecoveryPoint, Checkpoint::HighWatermark] {
-                durably(&disk, |disk| disk.remove_file(&Path::new(LOG_DIRECTORY).join(checkpoint.file_name())));
+                durably(&disk, |disk| disk.remove_file(&directory.with_file_name(checkpoint.file_name())));
             }
         }
     }
@@ -85,6 +88,23 @@ pub(super) async fn remove_everywhere(story: &mut Story) -> Result<(), String> {
     if is_whole_directory {
         story.ledger.lower(&topic, Due::Reported, |_| true);
     }
+    Ok(())
+}
+
+/// The records are intact, so nothing is excused.
+pub(super) async fn remove_manifest(story: &mut Story) -> Result<(), String> {
+    let topic = draw_topic(story);
+    let index = story.draw_replica(&topic);
+    story.end([index]).await;
+
+    let disk = story.cluster.disk(index);
+    let directory = directory_of(&disk, &topic);
+    let mut paths = MANIFESTS.map(|name| directory.with_file_name(name)).to_vec();
+    if story.entropy.one_in(3) {
+        paths = vec![pick(&story.entropy, &paths)];
+    }
+    story.journal.fault(format_args!("node {}: {paths:?} are removed", index + 1));
+    durably(&disk, |disk| paths.iter().try_for_each(|path| disk.remove_file(path)));
     Ok(())
 }
 
@@ -101,7 +121,7 @@ pub(super) async fn copy_foreign_segments(story: &mut Story) -> Result<(), Strin
     story.journal.fault(format_args!("node {}: the segments of {source} are copied into {target}", index + 1));
     let (before, disk) = (verdict::stored(&story.cluster), story.cluster.disk(index));
     for path in segments(&disk, &source) {
-        let copy = directory_of(&target).join(files::name(&path));
+        let copy = directory_of(&disk, &target).join(files::name(&path));
         durably(&disk, |disk| disk::atomic_write(disk, &copy, &files::read(disk, &path)));
     }
     excuse_removed(story, &before);
@@ -153,7 +173,7 @@ pub(super) async fn damage_state(story: &mut Story) -> Result<(), String> {
 
     if story.entropy.one_in(3) {
         story.journal.fault(format_args!("node {}: the directory of {topic} vanishes", index + 1));
-        durably(&disk, |disk| remove_tree(disk, &directory_of(topic)));
+        durably(&disk, |disk| remove_tree(disk, &directory_of(disk, topic)));
         story.ledger.lower(topic, due, |_| true);
         return Ok(());
     }
@@ -164,7 +184,7 @@ pub(super) async fn damage_state(story: &mut Story) -> Result<(), String> {
         (*number, [&commit.offset.to_be_bytes()[..], &[0xff; 4]].concat())
     } else {
         let number = pick(&story.entropy, &Vec::from_iter(story.ledger.schemas.values().map(|it| it.number)));
-        (number, schema_name(number).into_bytes())
+        (number, record::label(number).into_bytes())
     };
     for path in segments(&disk, topic) {
         if let Some(position) = files::read(&disk, &path).windows(bytes.len()).rposition(|it| it == bytes) {
@@ -193,15 +213,33 @@ pub(super) fn durably(disk: &SimDisk, change: impl FnOnce(&SimDisk) -> disk::Res
     change(disk).and_then(|()| disk.file_system(Path::new("/"))?.sync()).expect("the disk has no fault");
 }
 
+/// Copies a directory as `cp -r` does, but without the ballast, which is large and has no content.
+pub(super) fn copy_tree(from_disk: &SimDisk, from: &Path, to_disk: &SimDisk, to: &Path) -> disk::Result<()> {
+    ensure_dir(to_disk, to)?;
+    for entry in from_disk.list(from)? {
+        let source = from.join(&entry.name);
+        let target = to.join(&entry.name);
+        if entry.is_dir {
+            copy_tree(from_disk, &source, to_disk, &target)?;
+        } else if entry.name != files::BALLAST {
+            let bytes = files::read(from_disk, &source);
+            to_disk.open(&target, Open::CreateNew)?.write_all_at(&[IoSlice::new(&bytes)], 0)?;
+        }
+    }
+    Ok(())
+}
+
 fn draw_topic(story: &Story) -> String {
     pick(&story.entropy, &story.ledger.live_topics())
 }
 
-pub(super) fn directory_of(topic: &str) -> PathBuf {
-    Path::new(LOG_DIRECTORY).join(format!("{topic}-0"))
+/// The directory of a replica, in the log directory that has it, or else in the first.
+pub(super) fn directory_of(disk: &SimDisk, topic: &str) -> PathBuf {
+    let [first, second] = LOG_DIRECTORIES.map(|it| Path::new(it).join(format!("{topic}-0")));
+    if matches!(disk.entry(&second), Ok(Some(_))) { second } else { first }
 }
 
 /// The segments of a replica, oldest first.
 fn segments(disk: &SimDisk, topic: &str) -> Vec<PathBuf> {
-    files::below(disk, &directory_of(topic)).into_iter().filter(|path| files::is_segment(path)).collect()
+    files::below(disk, &directory_of(disk, topic)).into_iter().filter(|path| files::is_segment(path)).collect()
 }

@@ -1,18 +1,14 @@
 //! [`Incident`]: the events of ordinary life and the accidents, and the course of those that only end and start nodes.
 
-use std::time::Duration;
-
 use ottla_admin::elections::ElectionType;
 use ottla_base::Entropy;
 
 use super::ledger::Due;
+use super::ordinary::{self, LostTime};
 use super::plan::{KEEP_FOREVER, Plan};
-use super::workload::{KEPT, SINGLE};
-use super::{Story, damage, rollback};
+use super::workload::KEPT;
+use super::{FENCED_WITHIN, Story, damage, rollback};
 use crate::storage::{Ending, pick};
-
-/// Longer than a broker's session.
-const FENCED_WITHIN: Duration = Duration::from_secs(4);
 
 /// Something that happens to a healthy cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +21,12 @@ pub(super) enum Incident {
     Absence,
     /// The power fails while a partition has a file system of its own.
     MountedPartition,
+    /// The copy of a stopped node's log directories takes their place.
+    CopiedDirectories,
+    /// A replica is moved by hand to the other log directory of its stopped node.
+    MovedPartition,
+    /// Machines sleep, or are off for long.
+    LostTime(LostTime),
     /// One, several or all controllers start from an older copy of their metadata.
     OlderControllers,
     /// All disks are restored from a backup, and the operator says so.
@@ -40,6 +42,8 @@ pub(super) enum Incident {
     LostEverywhere,
     /// The segments of another topic are copied over those of a replica.
     ForeignSegments,
+    /// A log directory loses one or both copies of its manifest.
+    LostManifest,
     /// A segment is removed while its node runs.
     UnlinkedSegment,
     /// A bit flips in an internal topic, or its directory vanishes.
@@ -52,12 +56,18 @@ pub(super) enum Incident {
 
 impl Incident {
     /// The incidents that are drawn. One that has many variants is listed twice.
-    pub(super) const ALL: [Incident; 16] = [
+    pub(super) const ALL: [Incident; 22] = [
         Incident::Restart,
         Incident::PowerCut,
         Incident::Replacement,
         Incident::Absence,
         Incident::MountedPartition,
+        Incident::CopiedDirectories,
+        Incident::CopiedDirectories,
+        Incident::MovedPartition,
+        Incident::LostTime(LostTime::SleepOfOne),
+        Incident::LostTime(LostTime::SleepOfAll),
+        Incident::LostTime(LostTime::Downtime),
         Incident::OlderControllers,
         Incident::OlderControllers,
         Incident::Restore,
@@ -80,12 +90,16 @@ impl Incident {
                 | Incident::Replacement
                 | Incident::Absence
                 | Incident::MountedPartition
+                | Incident::CopiedDirectories
+                | Incident::MovedPartition
+                | Incident::LostTime(_)
         )
     }
 
     pub(super) fn is_possible(self, plan: &Plan) -> bool {
         match self {
-            Incident::Replacement | Incident::Absence => plan.brokers > 1,
+            Incident::Replacement | Incident::Absence | Incident::LostTime(LostTime::SleepOfOne) => plan.brokers > 1,
+            Incident::MovedPartition => plan.has_two_log_directories,
             Incident::LaggingSurvivor => plan.controllers.len() > 1,
             Incident::UncleanElection => plan.has_separate_controllers(),
             Incident::LostMetadata => plan.brokers == 1,
@@ -101,12 +115,16 @@ impl Incident {
             | Incident::Replacement
             | Incident::Absence
             | Incident::MountedPartition => "ordinary incidents",
+            Incident::CopiedDirectories | Incident::MovedPartition => "copies and moves by hand",
+            Incident::LostTime(_) => "sleeps and downtimes",
             Incident::OlderControllers | Incident::Restore | Incident::LaggingSurvivor | Incident::LostMetadata => {
                 "rollbacks of metadata"
             }
-            Incident::LostHead | Incident::VanishedDirectory | Incident::LostEverywhere | Incident::UnlinkedSegment => {
-                "removals of files"
-            }
+            Incident::LostHead
+            | Incident::VanishedDirectory
+            | Incident::LostEverywhere
+            | Incident::LostManifest
+            | Incident::UnlinkedSegment => "removals of files",
             Incident::ForeignSegments => "foreign segments",
             Incident::DamagedState => "damaged internal topics",
             Incident::OtherDefaults => "brokers with other defaults",
@@ -118,22 +136,24 @@ impl Incident {
     pub(super) async fn happen(self, story: &mut Story) -> Result<(), String> {
         match self {
             Incident::Restart => {
-                let index = story.entropy.below(story.cluster.plan.nodes().len() as u64) as usize;
-                story.end([index]).await;
+                story.end([story.draw_node()]).await;
                 Ok(())
             }
             Incident::PowerCut => {
                 story.cluster.end(story.cluster.plan.nodes(), Ending::PowerCut).await;
                 Ok(())
             }
-            Incident::Replacement => replace_node(story).await,
+            Incident::Replacement => ordinary::replace_node(story).await,
             Incident::Absence => {
                 story.end([story.draw_broker()]).await;
                 story.cluster.rest(FENCED_WITHIN).await?;
                 story.change().await?;
                 story.try_write().await
             }
-            Incident::MountedPartition => mount_partition(story).await,
+            Incident::MountedPartition => ordinary::mount_partition(story).await,
+            Incident::CopiedDirectories => ordinary::replace_by_copy(story).await,
+            Incident::MovedPartition => ordinary::move_by_hand(story).await,
+            Incident::LostTime(how) => ordinary::lose_time(story, how).await,
             Incident::OlderControllers => rollback::restore_controllers(story).await,
             Incident::Restore => rollback::restore_all(story).await,
             Incident::LaggingSurvivor => rollback::recover_from_lagging_survivor(story).await,
@@ -141,6 +161,7 @@ impl Incident {
             Incident::LostHead => damage::remove_oldest_segments(story).await,
             Incident::VanishedDirectory => damage::remove_directory(story).await,
             Incident::LostEverywhere => damage::remove_everywhere(story).await,
+            Incident::LostManifest => damage::remove_manifest(story).await,
             Incident::UnlinkedSegment => damage::unlink_segment(story).await,
             Incident::ForeignSegments => damage::copy_foreign_segments(story).await,
             Incident::DamagedState => damage::damage_state(story).await,
@@ -148,31 +169,6 @@ impl Incident {
             Incident::UncleanElection => elect_outdated_replica(story).await,
         }
     }
-}
-
-/// Spares the nodes that have the only copy of something.
-async fn replace_node(story: &mut Story) -> Result<(), String> {
-    let plan = &story.cluster.plan;
-    let nodes = if plan.controllers.len() == 1 { 0..plan.brokers } else { plan.nodes() };
-    let spared = story.cluster.replicas(SINGLE);
-    let index = pick(&story.entropy, &Vec::from_iter(nodes.filter(|index| !spared.contains(index))));
-
-    story.end([index]).await;
-    story.cluster.empty_disk(index);
-    Ok(())
-}
-
-async fn mount_partition(story: &mut Story) -> Result<(), String> {
-    let topic = if story.cluster.plan.brokers == 1 { KEPT } else { SINGLE };
-    let index = story.draw_replica(topic);
-    story.cluster.end([index], Ending::Stop).await;
-    damage::durably(&story.cluster.disk(index), |disk| disk.mount(&damage::directory_of(topic)));
-
-    story.cluster.start_all().await?;
-    story.write().await?;
-    story.let_deletion_run().await?;
-    story.cluster.end([index], Ending::PowerCut).await;
-    Ok(())
 }
 
 async fn change_defaults(story: &mut Story) -> Result<(), String> {

@@ -1,6 +1,9 @@
 //! [`Ledger`]: all that clients were promised, and all that they have allowed the cluster to delete.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use super::record::Records;
 
 pub(super) const OFFSETS: &str = "__consumer_offsets";
 pub(super) const SCHEMAS: &str = "__schemas";
@@ -17,16 +20,21 @@ pub(super) struct Ledger {
     pub(super) commits: BTreeMap<u64, Commit>,
     /// The topics to which an ACL denies writes.
     pub(super) denied: BTreeSet<String>,
-    /// The topics that a health problem has named, as lacking records, since the last incident began.
-    pub(super) reported: BTreeSet<String>,
+    /// The offsets of the commits and schemas in their internal topics, by their numbers, once they were seen on a disk.
+    pub(super) internal_offsets: BTreeMap<u64, i64>,
+    pub(super) reported: Reported,
 }
+
+/// The offsets that health problems have shown the operator to be missing, since the last incident began.
+#[derive(Debug, Default)]
+pub(super) struct Reported(BTreeMap<String, Vec<Range<i64>>>);
 
 /// The least that the cluster owes for something that it has acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Due {
     /// A client has allowed its deletion, or the operator has accepted its loss.
     Nothing,
-    /// An accident has removed its last copy. Unless it is served all the same, a health problem names its partition.
+    /// An accident has removed its last copy. Unless it is served all the same, a health problem names its offset.
     Reported,
     /// An accident may have taken it out of its partition. It is reported in that case, and stays on a disk.
     Kept,
@@ -108,6 +116,18 @@ impl Ledger {
         }
     }
 
+    /// Notes that a health problem has had the operator save the records of `topic` that are among `saved`.
+    pub(super) fn on_saved(&mut self, topic: &str, saved: &Records) {
+        let records = &mut self.topics.get_mut(topic).expect("a client has created it").records;
+        for (number, sent) in records {
+            let Some(place) = saved.get(number) else { continue };
+            self.reported.add(topic, place.offset..place.offset + 1);
+            if sent.due == Due::Kept {
+                sent.due = Due::Reported;
+            }
+        }
+    }
+
     /// Notes that all logs may have lost their ends, and every trace of them.
     pub(super) fn forget_log_ends(&mut self) {
         self.topics.values_mut().for_each(|topic| topic.next_offset_min = 0);
@@ -122,7 +142,33 @@ impl Ledger {
     }
 }
 
+impl Reported {
+    pub(super) fn add(&mut self, topic: &str, offsets: Range<i64>) {
+        self.0.entry(topic.to_owned()).or_default().push(offsets);
+    }
+
+    /// The reported offsets of `topic`.
+    pub(super) fn of(&self, topic: &str) -> &[Range<i64>] {
+        self.0.get(topic).map_or(&[], Vec::as_slice)
+    }
+
+    /// True if a report names `offset` of `topic`. None names an offset that is unknown.
+    pub(super) fn covers(&self, topic: &str, offset: Option<i64>) -> bool {
+        offset.is_some_and(|offset| self.of(topic).iter().any(|offsets| offsets.contains(&offset)))
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.0.clear();
+    }
+}
+
 impl Topic {
+    /// The highest offset that a new record gets if none is skipped. Writes without a response may have taken some.
+    pub(super) fn next_offset_max(&self) -> i64 {
+        let unacknowledged = self.records.values().rev().take_while(|sent| sent.offset.is_none());
+        self.next_offset_min + unacknowledged.count() as i64
+    }
+
     /// Releases the records that retention or compaction may delete now.
     pub(super) fn apply_policy(&mut self) {
         let mut later_bytes = 0;

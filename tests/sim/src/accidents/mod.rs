@@ -5,10 +5,11 @@
 //! ```
 //!
 //! A record leaves its last disk only if a client asked for that, or under the policy that a client last set. No id is
-//! issued twice, and no wrong state is served. A loss is a health problem until the operator has dealt with it.
-//! Ordinary life needs no operator, and never pauses deletion.
+//! issued twice, and no wrong state is served. A loss is a health problem that names its offsets, until the operator has
+//! dealt with it. Ordinary life needs no operator: nothing is reported, paused, skipped or rejected.
 //!
-//! - `plan.rs`: the seed's choices. `incident.rs`, `rollback.rs`, `damage.rs`: the incidents, and what each excuses.
+//! - `plan.rs`: the seed's choices.
+//! - `incident.rs`, `ordinary.rs`, `rollback.rs`, `damage.rs`: the incidents, and what each excuses.
 //! - `client.rs`, `workload.rs`, `record.rs`: the clients. They take turns with the incidents, which keeps a seed cheap.
 //! - `cluster.rs`, `operator.rs`: the responses to the errors of nodes, and to health problems.
 //! - `ledger.rs`, `verdict.rs`: the promises, and their check. `acls.rs`: the same for revoked rights.
@@ -20,6 +21,7 @@ mod damage;
 mod incident;
 mod ledger;
 mod operator;
+mod ordinary;
 mod plan;
 mod record;
 mod rollback;
@@ -53,6 +55,9 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// The same for a request that may fail.
 const SHORT_PATIENCE: Duration = Duration::from_millis(300);
 
+/// Longer than a broker's session.
+const FENCED_WITHIN: Duration = Duration::from_secs(4);
+
 /// The time in which retention, compaction and expiry run.
 const DELETION_TIME: Duration = Duration::from_millis(700);
 
@@ -72,8 +77,6 @@ struct Story {
     correct_settings: Option<(usize, Vec<String>)>,
     /// The topics whose losses the operator has ever acknowledged.
     acknowledged: BTreeSet<String>,
-    /// The lead of all wall clocks over the world's time.
-    clock_skew_ms: i64,
 }
 
 /// Runs `seed` with so many brokers.
@@ -99,7 +102,6 @@ pub(crate) async fn run(seed: u64, brokers: u8, is_tiered: bool, prints: bool) -
         may_pause: false,
         correct_settings: None,
         acknowledged: BTreeSet::new(),
-        clock_skew_ms: 0,
     };
     if let Err(what) = Box::pin(story.tell()).await {
         story.journal.violation(format_args!("{what}"));
@@ -178,6 +180,7 @@ impl Story {
 
         self.may_pause = false;
         self.ledger.reported.clear();
+        self.cluster.check_no_false_alarm()?;
         self.cluster.end_incident();
         Ok(())
     }
@@ -262,6 +265,10 @@ impl Story {
     /// Ends `nodes` in a way that the seed chooses.
     async fn end(&mut self, nodes: impl IntoIterator<Item = usize>) {
         self.cluster.end(nodes, Ending::draw(&self.entropy)).await;
+    }
+
+    fn draw_node(&self) -> usize {
+        self.entropy.below(self.cluster.plan.nodes().len() as u64) as usize
     }
 
     fn draw_broker(&self) -> usize {

@@ -7,10 +7,10 @@ use ottla_admin::backup::BackupState;
 use ottla_admin::cluster::{DiskUsage, Health, Problem};
 use ottla_admin::elections::ElectionType;
 use ottla_admin::strays::Adoption;
+use ottla_admin::text::problems::describe;
 use ottla_net::timer;
 use ottla_storage::disk::remove_tree;
 
-use super::ledger::Due;
 use super::workload::TRIMMED;
 use super::{PATIENCE, SHORT_PATIENCE, Story, acls, damage, record, verdict};
 use crate::storage::Ending;
@@ -41,6 +41,10 @@ pub(super) async fn restore_health(story: &mut Story) -> Result<(), String> {
             Ok(mut health) => {
                 // The skew is measured against the real clock.
                 health.problems.retain(|problem| !matches!(problem, Problem::ClockSkew(_)));
+                if let Some(position) = health.problems.iter().position(|it| is_false_alarm(story, it)) {
+                    return Err(format!("a false alarm: {}", describe(health.problems.swap_remove(position))));
+                }
+
                 let is_quorum_whole = complete_quorum(story, &health).await?;
                 if health.problems.is_empty() && is_quorum_whole && is_backed_up {
                     return Ok(());
@@ -51,7 +55,7 @@ pub(super) async fn restore_health(story: &mut Story) -> Result<(), String> {
                 } else if let Some(warning) = health.problems.iter().find_map(|it| late_report(story, it)) {
                     release(story, warning).await?;
                 }
-                let problems = health.problems.into_iter().map(ottla_admin::text::problems::describe);
+                let problems = health.problems.into_iter().map(describe);
                 format!("{:?}, whole quorum: {is_quorum_whole}, new point: {is_backed_up}", Vec::from_iter(problems))
             }
             Err(error) => error.to_string(),
@@ -63,6 +67,20 @@ pub(super) async fn restore_health(story: &mut Story) -> Result<(), String> {
         }
         story.cluster.rest(INTERVAL).await?;
     }
+}
+
+/// True for a problem that ordinary life must not cause even for a moment. The others only have to end by themselves.
+fn is_false_alarm(story: &Story, problem: &Problem) -> bool {
+    let is_alarm = match problem {
+        Problem::LostRecords { .. }
+        | Problem::CorruptReplicas { .. }
+        | Problem::SetAsideRecords(_)
+        | Problem::OfflineLogDir(_) => true,
+        // The backup warns in this way while its store is faulty.
+        Problem::Misconfiguration { warning, .. } => story.cluster.world.store.is_none() || warning.contains(PAUSED),
+        _ => false,
+    };
+    is_alarm && !story.cluster.may_fail
 }
 
 /// Returns false until a backup has a complete point from after `time`. Before that, it may still find a conflict or lost records.
@@ -121,7 +139,7 @@ async fn remedy(story: &mut Story, problems: &[Problem], waited: Duration) -> Re
                 salvage(story, *broker as usize - 1, topic_of(&replicas[0].partition)).await?;
             }
             Problem::LostRecords { losses, .. } if waited > INTERVAL => {
-                acknowledge(story, topic_of(&losses[0].partition)).await?;
+                acknowledge(story, topic_of(&losses[0].partition), problems).await?;
             }
             Problem::OfflinePartitions { partitions, down, .. } if down.is_empty() && waited > LAST_RESORT_AFTER => {
                 elect_uncleanly(story, partitions).await?;
@@ -243,9 +261,7 @@ async fn delete_missing(story: &mut Story, topic: &str, before: &str) -> Result<
 fn save_kept_point(story: &mut Story, warning: &str) {
     let in_bucket = verdict::evicted(&story.cluster);
     for topic in story.ledger.live_topics().into_iter().filter(|topic| warning.contains(&format!(" {topic}-0"))) {
-        let kept = story.ledger.topic(&topic).records.iter_mut().filter(|(_, sent)| sent.due == Due::Kept);
-        kept.filter(|(number, _)| in_bucket.contains_key(number)).for_each(|(_, sent)| sent.due = Due::Reported);
-        story.ledger.reported.insert(topic);
+        story.ledger.on_saved(&topic, &in_bucket);
     }
 }
 
@@ -267,12 +283,12 @@ fn export_and_delete(story: &mut Story, usage: &DiskUsage) -> Result<(), String>
     for stray in usage.findings.strays.iter().filter(|stray| stray.reason.is_some() && !stray.is_forgotten) {
         let path = usage.path.join(&stray.name);
         let exported = record::in_directory(&disk, &path);
-        for (number, sent) in story.ledger.topics.values_mut().flat_map(|topic| &mut topic.records) {
-            if sent.due == Due::Kept && exported.contains_key(number) {
-                sent.due = Due::Reported;
-            }
+        for topic in story.ledger.live_topics() {
+            story.ledger.on_saved(&topic, &exported);
         }
-        story.ledger.reported.insert(topic_of(&stray.name).to_owned());
+        for offset in record::labels_in(&disk, &path).into_values() {
+            story.ledger.reported.add(topic_of(&stray.name), offset..offset + 1);
+        }
         damage::durably(&disk, |disk| remove_tree(disk, &path));
     }
     Ok(())
@@ -280,14 +296,20 @@ fn export_and_delete(story: &mut Story, usage: &DiskUsage) -> Result<(), String>
 
 async fn salvage(story: &mut Story, index: usize, topic: &str) -> Result<(), String> {
     story.journal.trace(format_args!("the operator salvages {topic} on node {}", index + 1));
-    story.ledger.reported.insert(topic.to_owned());
     story.cluster.end([index], Ending::Stop).await;
     story.cluster.world.nodes[index].salvage(topic).map_err(|error| format!("{topic} is not salvaged: {error:#}"))
 }
 
-async fn acknowledge(story: &mut Story, topic: &str) -> Result<(), String> {
-    story.ledger.reported.insert(topic.to_owned());
+/// Acknowledges all losses of `topic`. That excuses the offsets that `problems` name.
+async fn acknowledge(story: &mut Story, topic: &str, problems: &[Problem]) -> Result<(), String> {
+    for problem in problems {
+        let Problem::LostRecords { losses, .. } = problem else { continue };
+        for loss in losses.iter().filter(|loss| topic_of(&loss.partition) == topic) {
+            story.ledger.reported.add(topic, loss.from..loss.to);
+        }
+    }
     story.acknowledged.insert(topic.to_owned());
+
     let client = story.cluster.client(PATIENCE);
     let outcome = story.cluster.during(client.admin.acknowledge_losses(&[TopicPartition::new(topic, 0)])).await?;
     story.journal.trace(format_args!("the operator acknowledges the losses of {topic}: {:?}", outcome.err()));
@@ -300,7 +322,6 @@ async fn elect_uncleanly(story: &mut Story, partitions: &[TopicPartition]) -> Re
             return Err(format!("{topic} has lost nothing, but needs an unclean election"));
         }
     }
-    story.ledger.reported.extend(partitions.iter().map(|partition| partition.topic.clone()));
     story.elect(ElectionType::Unclean, Some(partitions)).await
 }
 

@@ -7,6 +7,7 @@ use ottla_base::{Entropy, SeededEntropy};
 
 use super::acls;
 use super::incident::Incident;
+use super::record::LOG_DIRECTORIES;
 use crate::options::{Options, one_of};
 
 /// The line of every broker's file that keeps the records, all of which are older than the default retention.
@@ -25,7 +26,7 @@ const SETTINGS: [&str; 9] = [
     "offsets.topic.num.partitions=1",
 ];
 
-/// One of so many seeds has no accident. The next one ends with a loss on all replicas, and the third with foreign segments.
+/// One of so many seeds has no accident. The next three end with a loss on all replicas, foreign segments and a lost manifest.
 const ORDINARY_ONE_IN: u64 = 6;
 
 /// One of so many runs of [`ORDINARY_ONE_IN`] seeds has an authorizer.
@@ -41,6 +42,8 @@ pub(super) struct Plan {
     pub(super) incidents: Vec<Incident>,
     /// Never true of a single node, whose rebuild would lock the anonymous operator out.
     pub(super) has_acls: bool,
+    /// True in every other run of [`ORDINARY_ONE_IN`] seeds.
+    pub(super) has_two_log_directories: bool,
 }
 
 impl Plan {
@@ -48,7 +51,8 @@ impl Plan {
         let separate = if brokers == 1 { 0 } else { one_of(entropy, &[0, 0, 1, 1, 3]) };
         let controllers = if separate == 0 { 0..brokers } else { brokers..brokers + separate };
         let has_acls = brokers > 1 && (seed / ORDINARY_ONE_IN).is_multiple_of(ACLS_ONE_IN);
-        let mut plan = Plan { brokers, controllers, incidents: Vec::new(), has_acls };
+        let has_two_log_directories = !(seed / ORDINARY_ONE_IN).is_multiple_of(2);
+        let mut plan = Plan { brokers, controllers, incidents: Vec::new(), has_acls, has_two_log_directories };
 
         let possible = Incident::ALL.into_iter().filter(|incident| incident.is_possible(&plan));
         let (ordinary, accidents): (Vec<_>, Vec<_>) = possible.partition(|incident| incident.is_ordinary());
@@ -61,6 +65,7 @@ impl Plan {
         match seed % ORDINARY_ONE_IN {
             1 => plan.incidents.push(Incident::LostEverywhere),
             2 => plan.incidents.push(Incident::ForeignSegments),
+            3 => plan.incidents.push(Incident::LostManifest),
             _ => {}
         }
         plan
@@ -92,6 +97,9 @@ impl Plan {
             format!("replica.high.watermark.checkpoint.interval.ms={}", one_of(entropy, &[1000, 60_000])),
             format!("metadata.log.max.record.bytes.between.snapshots={}", one_of(entropy, &[2000, 20 << 20])),
         ]);
+        if self.has_two_log_directories {
+            options.node.settings.push(format!("log.dirs={}", LOG_DIRECTORIES.join(",")));
+        }
         if self.has_acls {
             options.node.settings.extend(acls::SETTINGS.map(str::to_owned));
         }

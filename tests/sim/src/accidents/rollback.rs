@@ -1,16 +1,15 @@
 //! The accidents that take the metadata back.
 
-use std::io::IoSlice;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::Entropy;
 use ottla_storage::disk::sim::SimDisk;
-use ottla_storage::disk::{self, Disk, Open, ensure_dir, remove_tree};
+use ottla_storage::disk::{self, remove_tree};
 
 use super::ledger::Due;
-use super::record::{LOG_DIRECTORY, MONTH_MS};
+use super::record::{LOG_DIRECTORIES, MONTH_MS};
 use super::workload::SINGLE;
 use super::{PATIENCE, Story, damage, verdict};
 use crate::storage::{Ending, files, pick};
@@ -90,8 +89,7 @@ pub(super) async fn recover_from_lagging_survivor(story: &mut Story) -> Result<(
 pub(super) async fn lose_metadata(story: &mut Story) -> Result<(), String> {
     story.end([0]).await;
     story.journal.fault(format_args!("the metadata of node 1 vanishes"));
-    let directory = Path::new(LOG_DIRECTORY).join(files::METADATA_DIRECTORY);
-    damage::durably(&story.cluster.disk(0), |disk| remove_tree(disk, &directory));
+    damage::durably(&story.cluster.disk(0), |disk| remove_tree(disk, &metadata_directory()));
     story.may_pause = true;
     Ok(())
 }
@@ -143,24 +141,22 @@ async fn restore_metadata(story: &mut Story, backup: &Backup, restored: &[usize]
 }
 
 fn copy_metadata(from: &SimDisk, to: &SimDisk) -> disk::Result<()> {
-    let directory = Path::new(LOG_DIRECTORY).join(files::METADATA_DIRECTORY);
+    let directory = metadata_directory();
     remove_tree(to, &directory)?;
-    for path in files::below(from, &directory) {
-        ensure_dir(to, files::parent(&path))?;
-        to.open(&path, Open::CreateNew)?.write_all_at(&[IoSlice::new(&files::read(from, &path))], 0)?;
-    }
-    Ok(())
+    damage::copy_tree(from, &directory, to, &directory)
+}
+
+fn metadata_directory() -> PathBuf {
+    Path::new(LOG_DIRECTORIES[0]).join(files::METADATA_DIRECTORY)
 }
 
 async fn restore_disks(story: &mut Story, backup: &Backup) -> Result<(), String> {
     story.cluster.end(story.cluster.plan.nodes(), Ending::Kill).await;
     // After a month, the committed offsets of the backup are due to expire.
-    let downtime_ms = pick(&story.entropy, &[60_000, MONTH_MS]);
-    story.clock_skew_ms += downtime_ms;
-    story.journal.fault(format_args!("all disks are restored, {downtime_ms} ms later"));
+    story.cluster.skip_time(Duration::from_millis(pick(&story.entropy, &[60_000, MONTH_MS as u64])));
+    story.journal.fault(format_args!("all disks are restored"));
     for (node, disk) in story.cluster.world.nodes.iter_mut().zip(&backup.disks) {
         node.replace_disk(files::snapshot(disk));
-        node.clock().set_skew_ms(story.clock_skew_ms);
         node.settings_mut().push(RESTORED.to_owned());
     }
 

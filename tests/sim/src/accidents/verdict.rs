@@ -1,14 +1,13 @@
 //! Compares the ledger with the disks, and with all that clients are served. An error is a violation.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use ottla_protocol::registry::{ErrorKind, SchemaId, SchemaKey};
 
-use super::client::{Client, schema_name};
+use super::client::Client;
 use super::cluster::Cluster;
 use super::ledger::{Commit, Due, Ledger, OFFSETS, SCHEMAS, Topic};
-use super::record::{self, LOG_DIRECTORY, Place, Records};
+use super::record::{self, Place, Records};
 use crate::storage::files;
 
 /// The time of a check, in the course of an incident.
@@ -51,15 +50,27 @@ pub(super) fn check_disks(cluster: &Cluster, ledger: &mut Ledger) -> Result<(), 
         }
         check_epochs(topic).map_err(|what| format!("{name}: {what}"))?;
     }
+
+    note_internal_offsets(cluster, ledger);
     Ok(())
+}
+
+/// Notes the offsets of commits and schemas, which no response tells a client.
+fn note_internal_offsets(cluster: &Cluster, ledger: &mut Ledger) {
+    for index in 0..cluster.plan.brokers {
+        let disk = cluster.disk(index);
+        let mut directories = record::partition_directories(&disk);
+        directories.retain(|it| [OFFSETS, SCHEMAS].iter().any(|topic| files::name(it).starts_with(topic)));
+        ledger.internal_offsets.extend(directories.iter().flat_map(|directory| record::labels_in(&disk, directory)));
+    }
 }
 
 /// Checks that a topic that was deleted while all brokers ran has no files but those that wait for their removal.
 pub(super) fn check_freed(cluster: &Cluster, topic: &str) -> Result<(), String> {
     for index in 0..cluster.plan.brokers {
-        for directory in files::directories(&cluster.disk(index), Path::new(LOG_DIRECTORY)) {
+        for directory in record::partition_directories(&cluster.disk(index)) {
             let name = files::name(&directory);
-            if name.starts_with(&format!("{topic}-")) && !name.ends_with("-delete") {
+            if name.starts_with(&format!("{topic}-")) {
                 return Err(format!("node {} keeps {name} of a deleted topic", index + 1));
             }
         }
@@ -79,22 +90,23 @@ pub(super) fn check_metadata(cluster: &Cluster) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks that each record is served at its offset, or was reported if it may be missing. Returns the number served.
+/// Checks that each record is served at its offset, or that offset was reported if it may be missing. Returns the number served.
 pub(super) async fn check_records(client: &mut Client, ledger: &mut Ledger) -> Result<usize, String> {
     let mut count = 0;
     for name in ledger.live_topics() {
         let served = client.read(&name).await.ok_or(format!("{name} cannot be read"))?;
         count += served.len();
 
-        let is_reported = ledger.reported.contains(&name);
-        let records = &mut ledger.topic(&name).records;
+        let reported = &ledger.reported;
+        let records = &mut ledger.topics.get_mut(&name).expect("it is live").records;
         if let Some(number) = served.keys().find(|number| !records.contains_key(number)) {
             return Err(format!("{name} serves record {number} of another topic"));
         }
         for (number, sent) in records {
             let is_served = served.get(number).is_some_and(|place| Some(place.offset) == sent.offset);
-            settle(&mut sent.due, is_served, is_reported)
-                .map_err(|what| format!("{name}: record {number} at {:?} {what}", sent.offset))?;
+            settle(&mut sent.due, is_served, reported.covers(&name, sent.offset)).map_err(|what| {
+                format!("{name}: record {number} at {:?} {what}; reported: {:?}", sent.offset, reported.of(&name))
+            })?;
         }
     }
     Ok(count)
@@ -127,14 +139,17 @@ async fn check_commit(client: &mut Client, ledger: &mut Ledger, stage: Stage) ->
     };
     let number_of = |(offset, metadata): (i64, String)| {
         let is_known = |number: &u64| ledger.commits.get(number).is_some_and(|commit| commit.offset == offset);
-        let number = metadata.parse().ok().filter(is_known);
+        let number = record::find_label(metadata.as_bytes()).filter(is_known);
         number.ok_or(format!("the group is at offset {offset}, which it has never committed as {metadata}"))
     };
     let committed = fetched.map(number_of).transpose()?;
 
-    for (number, Commit { due, .. }) in &mut ledger.commits {
+    // The loss of a commit explains the absence of earlier ones, which compaction may have removed.
+    let mut is_reported = false;
+    for (number, Commit { due, .. }) in ledger.commits.iter_mut().rev() {
+        is_reported |= ledger.reported.covers(OFFSETS, ledger.internal_offsets.get(number).copied());
         if stage == Stage::Remedied || *due == Due::Served {
-            settle(due, committed >= Some(*number), ledger.reported.contains(OFFSETS))
+            settle(due, committed >= Some(*number), is_reported)
                 .map_err(|what| format!("commit {number} {what}: the group is at {committed:?}"))?;
         }
     }
@@ -149,12 +164,13 @@ async fn check_schemas(client: &Client, ledger: &mut Ledger, stage: Stage) -> Re
             Err(_) if stage == Stage::Impaired => return Ok(()),
             Err(error) => return Err(format!("the schema with the id {id} cannot be read: {error}")),
         };
-        if let Some(text) = text.as_ref().filter(|text| !text.contains(&schema_name(schema.number))) {
+        if let Some(text) = text.as_ref().filter(|text| !text.contains(&record::label(schema.number))) {
             return Err(format!("the id {id} of schema {} now names {text}", schema.number));
         }
 
         if stage == Stage::Remedied || schema.due == Due::Served {
-            settle(&mut schema.due, text.is_some(), ledger.reported.contains(SCHEMAS))
+            let offset = ledger.internal_offsets.get(&schema.number).copied();
+            settle(&mut schema.due, text.is_some(), ledger.reported.covers(SCHEMAS, offset))
                 .map_err(|what| format!("the schema with the id {id} {what}"))?;
         }
     }
@@ -168,7 +184,7 @@ fn settle(due: &mut Due, is_served: bool, is_reported: bool) -> Result<(), &'sta
         _ if is_served => Due::Served,
         Due::Served => return Err("is not served"),
         Due::Reported | Due::Kept if is_reported => Due::Nothing,
-        Due::Reported | Due::Kept => return Err("is missing, and no health problem has said so"),
+        Due::Reported | Due::Kept => return Err("is missing, and no health problem has named its offset"),
     };
     Ok(())
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ottla_admin::TopicPartition;
 use ottla_admin::configs::{Operation, Resource};
 use ottla_admin::topics::NewTopic;
-use ottla_base::{Entropy, ProducerEpoch, ProducerId, SeededEntropy};
+use ottla_base::{Entropy, ProducerEpoch, ProducerId, SeededEntropy, Timestamp};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_records::{BatchBuilder, Compression};
@@ -27,6 +27,9 @@ pub(super) const COMPACTED: &str = "compacted";
 pub(super) const SINGLE: &str = "single";
 /// The prefix of the topics that come and go.
 pub(super) const TEMPORARY: &str = "temporary";
+
+/// The prefix of the topics whose records have the true time, and expire by it.
+const EXPIRING: &str = "expiring";
 
 /// The records of each batch. A broker takes a batch for a duplicate only if their numbers are equal.
 const BATCH_RECORDS: usize = 2;
@@ -159,7 +162,27 @@ impl Workload<'_> {
             replicas.truncate(1);
             configs.push(("min.insync.replicas", "1"));
         }
+        self.create_on(name, replicas, configs).await
+    }
 
+    /// Creates a topic whose only replica is on the broker `index`, and returns its name. The ledger does not know its
+    /// records, so it must be deleted before the next [`Workload::write`].
+    pub(super) async fn create_expiring(&mut self, index: usize, retention: Duration) -> Result<String, String> {
+        let name = format!("{EXPIRING}{}", self.journal.new_number());
+        let retention_ms = retention.as_millis().to_string();
+        let configs = vec![("segment.ms", "1"), ("retention.ms", retention_ms.as_str()), ("min.insync.replicas", "1")];
+        self.create_on(&name, vec![index as i32 + 1], configs).await?;
+        Ok(name)
+    }
+
+    /// Writes one record with `timestamp` to a topic of [`Workload::create_expiring`], and returns its offset.
+    pub(super) async fn write_at(&mut self, name: &str, timestamp: Timestamp) -> Result<i64, String> {
+        let mut builder = BatchBuilder::new(Compression::None);
+        builder.append(timestamp, None, Some(b"value"));
+        self.client.produce(name, builder.build().bytes()).await.ok_or(format!("{name} takes no records"))
+    }
+
+    async fn create_on(&mut self, name: &str, replicas: Vec<i32>, configs: Vec<(&str, &str)>) -> Result<(), String> {
         self.journal.trace(format_args!("a client creates {name} on {replicas:?}"));
         let created_at = self.journal.new_number();
         let topic = Topic { is_compacted: name == COMPACTED, created_at, assigned_at: created_at, ..Topic::default() };
@@ -210,6 +233,7 @@ impl Workload<'_> {
         let batch = builder.build().bytes();
         let bytes = batch.len().div_ceil(BATCH_RECORDS);
 
+        let next_offset_max = topic.next_offset_max();
         let base_offset = self.client.produce(name, batch).await;
         self.journal.trace(format_args!("producer {} has sent {records:?} to {name}@{base_offset:?}", producer_id.0));
         let due = if base_offset.is_some() { Due::Served } else { Due::Nothing };
@@ -222,6 +246,9 @@ impl Workload<'_> {
         let base_offset = base_offset.ok_or(format!("{name} takes no records"))?;
         if base_offset < topic.next_offset_min {
             self.journal.violation(format_args!("{name}: offset {base_offset} is issued twice, so a group skips it"));
+        }
+        if self.client.is_ordinary_life && base_offset > next_offset_max {
+            self.journal.violation(format_args!("{name} skips to offset {base_offset} in ordinary life"));
         }
         topic.next_offset_min = base_offset + BATCH_RECORDS as i64;
         Ok(())

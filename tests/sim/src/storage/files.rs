@@ -10,6 +10,7 @@ use ottla_storage::disk::sim::{Fate, PAGE_SIZE, SimDisk};
 use ottla_storage::disk::{Disk, read_file};
 
 pub(crate) const METADATA_DIRECTORY: &str = "__cluster_metadata-0";
+pub(crate) const BALLAST: &str = ".ballast";
 pub(crate) const JOURNALS: [&str; 2] = ["journal-0", "journal-1"];
 
 /// The position of the magic byte in a batch.
@@ -43,7 +44,7 @@ pub(crate) fn below(disk: &SimDisk, parent: &Path) -> Vec<PathBuf> {
     for entry in disk.list(parent).unwrap_or_default() {
         if entry.is_dir {
             files.extend(below(disk, &parent.join(entry.name)));
-        } else if entry.name != ".ballast" {
+        } else if entry.name != BALLAST {
             files.push(parent.join(entry.name));
         }
     }

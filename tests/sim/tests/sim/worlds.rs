@@ -89,7 +89,7 @@ fn one_seed_of_a_cluster_with_storage_faults() {
 
 #[test]
 fn a_few_seeds_with_accidents() {
-    assert_no_violations(Workload { kind: Kind::Accidents, nodes: 1 }, (0..6).collect());
+    assert_no_violations(Workload { kind: Kind::Accidents, nodes: 1 }, (0..7).collect());
     assert_no_violations(Workload { kind: Kind::Accidents, nodes: 3 }, vec![1, 2]);
 }
 

@@ -398,6 +398,14 @@ impl Dial for Network {
             contact.unwrap_or(Contact::Silent)
         })
     }
+
+    fn has_moved(&self, _image: &ottla_metadata::Image) -> bool {
+        false
+    }
+
+    fn has_met(&self, _node_id: BrokerId) -> bool {
+        true
+    }
 }
 
 impl Cluster {

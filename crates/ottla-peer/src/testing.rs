@@ -185,12 +185,21 @@ impl Cluster {
     }
 
     /// Starts a node on the host with `address`, which gets the node's name.
-    pub(crate) async fn boot_at(&mut self, node_id: i32, mut directory: Directory, address: IpAddr) {
+    pub(crate) async fn boot_at(&mut self, node_id: i32, directory: Directory, address: IpAddr) {
+        self.boot_named(node_id, directory, &name(node_id), address).await;
+    }
+
+    /// Starts a node on another host, whose name it advertises.
+    pub(crate) async fn boot_on(&mut self, node_id: i32, directory: Directory, host: i32) {
+        self.boot_named(node_id, directory, &name(host), address(host)).await;
+    }
+
+    async fn boot_named(&mut self, node_id: i32, mut directory: Directory, host: &str, address: IpAddr) {
         directory.start_counter += 1;
         let (directory_id, disk) = (directory.directory_id, directory.disk.clone());
         let entropy = Arc::new(SeededEntropy::new(self.entropy.next_u64()));
         let scope = TaskScope::new("node", runtime::Handle::current(), entropy.clone());
-        let transport = Arc::new(self.network.host(&name(node_id), address));
+        let transport = Arc::new(self.network.host(host, address));
         let listener = transport.bind(SocketAddr::new(address, PORT)).expect("free");
 
         let connections = Connections::new(transport, scope.clone());
@@ -202,6 +211,8 @@ impl Cluster {
         let voter = ControllerIdentity::new(directory_id, false);
         let identity = identity(node_id, &directory, Some(voter), &*entropy);
         let local = LocalNode::new(identity, handle.images(), Some(handle.clone()));
+        local.add_configured(self.voters.iter().map(|voter| voter.endpoint.clone()));
+        local.add_configured([Endpoint::new(host, PORT)]);
         connections.introduce(local.clone());
         let service = CountingService {
             service: PeerService::new(local.clone(), Authorizer::default()),
@@ -214,12 +225,7 @@ impl Cluster {
         let voters = self.voters.clone();
         let joining = (connections.clone(), local.clone());
         scope.spawn(async move { join_quorum(&joining.0, &joining.1, &voters).await.expect("its disk is sound") });
-        let listener = Listener {
-            name: "CONTROLLER".into(),
-            host: name(node_id).as_str().into(),
-            port: PORT,
-            security_protocol: None,
-        };
+        let listener = Listener { name: "CONTROLLER".into(), host: host.into(), port: PORT, security_protocol: None };
         let (_, start_counter) = watch::channel(directory.start_counter);
         scope.spawn(keep_registered(
             connections.clone(),

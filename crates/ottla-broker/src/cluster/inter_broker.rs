@@ -80,7 +80,7 @@ impl InterBroker {
         if let Some(client) = self.take_idle(key) {
             return Ok(PooledConnection { pool: self, key, client });
         }
-        let endpoint = self.cluster.endpoint_of(to).ok_or("it has no inter-broker listener")?;
+        let endpoint = self.cluster.endpoint_of(to).ok_or("it is fenced, or has no inter-broker listener")?;
         let client_id = wire::text(format_args!("broker-{}-{purpose}", self.cluster.broker_id()));
         // The state of a partition's queues comes in one response, and must load whatever its size.
         let response_bytes_max = i32::MAX as usize;

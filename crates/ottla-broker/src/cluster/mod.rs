@@ -116,10 +116,11 @@ impl ClusterView {
         timer::sleep(FORMER_LEADER_GRACE).await;
     }
 
-    /// The inter-broker endpoint of another broker.
+    /// The inter-broker endpoint of another broker. A fenced one has none: after a move, its address may be another cluster's.
     pub(crate) fn endpoint_of(&self, broker_id: BrokerId) -> Option<Endpoint> {
         let image = self.image();
-        let listener = image.brokers.get(broker_id)?.listener(self.inter_broker_listener.as_ref()?)?;
+        let broker = image.brokers.get(broker_id).filter(|broker| !broker.fenced)?;
+        let listener = broker.listener(self.inter_broker_listener.as_ref()?)?;
         Some(Endpoint::new(&listener.host, listener.port))
     }
 

@@ -36,6 +36,12 @@ const DIAL_PAUSE: Duration = Duration::from_millis(50);
 pub trait Dial: Send + Sync + fmt::Debug {
     /// Connects to the broker at one of its `listeners`, or at another address that is known of it.
     fn dial(&self, broker_id: BrokerId, listeners: &[Listener]) -> BoxFuture<Contact>;
+
+    /// True if the addresses in `image` may be those of another cluster, of whose disks this node has a copy.
+    fn has_moved(&self, image: &Image) -> bool;
+
+    /// True if `node_id` is this node, or has passed a handshake with it since its start.
+    fn has_met(&self, node_id: BrokerId) -> bool;
 }
 
 /// The outcome of a dial.
@@ -192,8 +198,9 @@ impl Handle {
         loop {
             let image = images.borrow_and_update().clone();
             let is_other = |broker: &&Arc<Broker>| broker.is_dialable && broker.broker_id != self.inner.options.node_id;
+            let may_dial = !self.has_moved(&image);
             for broker in image.brokers.unfenced().filter(is_other) {
-                if self.inner.active.lock().begin_reach(broker) {
+                if may_dial && self.inner.active.lock().begin_reach(broker) {
                     let (controller, broker) = (self.clone(), broker.clone());
                     self.inner.scope.spawn(async move {
                         let contact = controller.dial(broker.broker_id, &broker.listeners).await;
@@ -338,6 +345,7 @@ impl Handle {
 
     pub(crate) async fn dial(&self, broker_id: BrokerId, listeners: &[Listener]) -> Contact {
         let Some(dial) = self.inner.dial.get() else { return Contact::Silent };
+        let listeners = if dial.has_moved(&self.image()) { &[] } else { listeners };
         timer::timeout(DIAL_MAX, dial.dial(broker_id, listeners)).await.unwrap_or(Contact::Silent)
     }
 }

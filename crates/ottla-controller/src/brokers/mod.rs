@@ -3,5 +3,6 @@
 pub(crate) mod active;
 pub(crate) mod elections;
 pub(crate) mod heartbeat;
+pub(crate) mod moves;
 pub(crate) mod registrations;
 pub(crate) mod sessions;

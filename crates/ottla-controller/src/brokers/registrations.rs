@@ -27,6 +27,8 @@ impl Handle {
         if !self.is_active() {
             return Err(Error::NotActive { active: self.active().await });
         }
+        self.leave_former_addresses().await?;
+
         let contact = self.dial(broker_id, &request.listeners).await;
         request.is_dialable = contact.is_of(request.incarnation);
         let image = self.image();
@@ -34,7 +36,9 @@ impl Handle {
         // No other process with the id of this node gets through the handshake.
         if let Some(old) = predecessor.filter(|_| broker_id != self.inner.options.node_id) {
             let is_elsewhere = old.listeners != request.listeners;
-            let contact = if is_elsewhere { self.dial(broker_id, &old.listeners).await } else { contact };
+            // The listeners of a fenced broker may be from before a move of the cluster.
+            let former: &[_] = if old.fenced { &[] } else { &old.listeners };
+            let contact = if is_elsewhere { self.dial(broker_id, former).await } else { contact };
             if self.is_broker_alive(old, contact).await? {
                 return Ok(Err(Rejection::DuplicateBroker { broker_id }));
             }
@@ -66,6 +70,8 @@ impl Handle {
         &self,
         request: RegisterController,
     ) -> Result<Result<(), Rejection>, Error> {
+        self.leave_former_addresses().await?;
+
         let (image, new) = (self.image(), &request.registration);
         let controller_id = new.controller_id;
         let predecessor = image.controllers.get(&controller_id).filter(|old| old.incarnation != new.incarnation);

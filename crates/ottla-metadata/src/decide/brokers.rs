@@ -241,7 +241,7 @@ impl Decide for RegisterController {
 }
 
 impl RegisterController {
-    /// Returns true if the registration is new, and false if it is a retry.
+    /// Returns true if the registration is new or has [lost its addresses](super::DropAddresses), and false if it is a retry.
     fn check(&self, context: &Context<'_>) -> Result<bool, Error> {
         require_level_2(context)?;
         let new = &self.registration;
@@ -250,7 +250,7 @@ impl RegisterController {
             return Err(Error::DuplicateController { controller_id: new.controller_id });
         }
         if old.incarnation == new.incarnation {
-            return Ok(false);
+            return Ok(old.listeners.is_empty() && !new.listeners.is_empty());
         }
         check_start(new.start_counter, old.start_counter).map(|()| true)
     }

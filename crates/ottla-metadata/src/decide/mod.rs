@@ -15,6 +15,7 @@ mod directories;
 mod elect_leaders;
 mod election;
 mod fencing;
+mod former_addresses;
 mod isr;
 mod levels;
 mod mirrors;
@@ -53,6 +54,7 @@ pub use elect_leaders::{ElectLeaders, ElectionReason};
 pub use fencing::{
     FenceBroker, OfflineDirectories, ReplicaCondition, ReplicaReport, ReportReplicas, ShutDownBroker, UnfenceBroker,
 };
+pub use former_addresses::DropAddresses;
 pub use isr::{AlterPartition, IsrMember, PartitionAlteration};
 pub use levels::{Bootstrap, UpdateFeatures};
 use levels::{require_level_2, require_level_3, require_support};

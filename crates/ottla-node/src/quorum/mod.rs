@@ -5,6 +5,7 @@
 //!
 //! - `start.rs`: starts a standalone controller, a reachable controller, or a broker's metadata feed. `config.rs`: their options.
 //! - `tasks.rs`: serves other nodes, and keeps this node's registration current.
+//! - `location.rs`: keeps a copy of the disks from dialling its original.
 //! - `log_evidence.rs`: the rollbacks that only the log directories show.
 //! - `auto_upgrade.rs`: upgrades a single node when the first broker joins. `recover.rs`: `ottla quorum recover`.
 //! - `rebuild/`: `ottla quorum rebuild`, and the errors of a start that name it.
@@ -14,6 +15,7 @@
 mod auto_upgrade;
 mod checkpoint;
 mod config;
+mod location;
 mod log_evidence;
 mod rebuild;
 mod recover;

@@ -10,7 +10,7 @@ use ottla_peer::{Connections, Identity, LocalNode, MetadataFeed, Route, Submissi
 use tokio::sync::{oneshot, watch};
 
 use super::rollback::is_declared_restore;
-use super::{MULTI_NODE_LEVEL, Peers, Quorum, checkpoint, config};
+use super::{MULTI_NODE_LEVEL, Peers, Quorum, checkpoint, config, location};
 use crate::lifecycle::NodeContext;
 use crate::listeners::{BoundSocket, advertise, bind_endpoints};
 use crate::logs::LogDirectories;
@@ -112,6 +112,8 @@ impl Quorum {
         let controller = Handle::start_voter(options, seams, Arc::new(connections.clone())).await?;
         let stored_position = identity.position.clone();
         let node = LocalNode::new(identity, controller.images(), Some(controller.clone()));
+        location::configure_voters(context, &node);
+        location::configure_own(context, &node, &addresses, &controller.image()).await;
         connections.introduce(node.clone());
         if let Some((name, address)) = own_listener {
             let host = advertise::certified_name(settings, name).unwrap_or_else(|| address.ip().to_string());
@@ -184,6 +186,7 @@ impl Quorum {
         let incarnation = identity.incarnation;
         let stored_position = identity.position.clone();
         let node = LocalNode::new(identity, feed.images(), None);
+        location::configure_voters(context, &node);
         connections.introduce(node.clone());
         let submissions = Submissions::new(connections.clone(), node.clone(), options.request_timeout);
         let mut images = feed.images();

@@ -8,7 +8,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use ottla_base::BrokerId;
 use ottla_controller::{Contact, Dial};
-use ottla_metadata::Listener;
+use ottla_metadata::{Image, Listener};
 use ottla_net::timer;
 use ottla_net::transport::{BoxFuture, Endpoint};
 
@@ -26,6 +26,14 @@ impl Dial for Connections {
             .map(|listener| (Endpoint::new(&listener.host, listener.port), self.route().leads_to(listener)));
         let endpoints = self.address(broker_id).map_or_else(|| listeners.collect(), |endpoint| vec![(endpoint, true)]);
         Box::pin(async move { connections.greet_at_any(broker_id, &endpoints).await })
+    }
+
+    fn has_moved(&self, image: &Image) -> bool {
+        self.node().is_some_and(|node| node.has_moved(image))
+    }
+
+    fn has_met(&self, node_id: BrokerId) -> bool {
+        self.node().is_some_and(|node| node.has_met(node_id))
     }
 }
 

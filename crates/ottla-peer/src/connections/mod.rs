@@ -173,6 +173,11 @@ impl Connections {
         self.state.route.transport.resolve(endpoint)
     }
 
+    /// This node, once it is introduced.
+    pub(crate) fn node(&self) -> Option<&LocalNode> {
+        self.state.node.get()
+    }
+
     pub(crate) fn route(&self) -> &Route {
         &self.state.route
     }
@@ -294,9 +299,9 @@ impl State {
         })
     }
 
-    /// The newest metadata, which is empty before the introduction.
+    /// The metadata whose addresses may be dialled, which is empty before the introduction.
     fn image(&self) -> Arc<Image> {
-        self.node.get().map(LocalNode::image).unwrap_or_default()
+        self.node.get().map(LocalNode::dialable_image).unwrap_or_default()
     }
 
     fn addresses(&self, node_id: BrokerId, purpose: Purpose) -> Vec<Endpoint> {
@@ -333,7 +338,10 @@ impl State {
             self.dial_timeouts.lock().on_timeout(&destination.endpoint);
         }
         match &dialled {
-            Ok(dialled) => self.own_address.note(dialled.local_address),
+            Ok(dialled) => {
+                self.own_address.note(dialled.local_address);
+                node.on_meeting(&dialled.identity);
+            }
             Err(DialError::Refused { reason }) => {
                 self.log_rejection(&destination.endpoint, &format!("another node rejected the handshake: {reason}"))
             }

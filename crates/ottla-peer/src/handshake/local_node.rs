@@ -7,10 +7,12 @@ use bytes::Bytes;
 use ottla_base::{BrokerEpoch, BrokerId, Clock, Generation, Offset, Workers};
 use ottla_controller::Handle;
 use ottla_metadata::{Acls, HistoryPosition, Image, SeenStart};
+use ottla_net::transport::Endpoint;
 use ottla_replica::Replicas;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
+use super::location::Location;
 use super::rollback::Witnesses;
 use crate::messages::{BatchesRequest, PartitionProgress};
 use crate::replication::progress::Leading;
@@ -40,6 +42,7 @@ struct Shared {
     /// The position of the last handshake, and at first the stored one.
     position: Mutex<Option<HistoryPosition>>,
     witnesses: Witnesses,
+    location: Mutex<Location>,
     /// See [`KnownNode::handover`].
     handover: Mutex<Vec<SeenStart>>,
 }
@@ -50,6 +53,9 @@ impl LocalNode {
     pub fn new(identity: Identity, images: watch::Receiver<Arc<Image>>, controller: Option<Handle>) -> LocalNode {
         let (voters, callers_with_data, broker_has_come, leading, witnesses, handover) = Default::default();
         let position = Mutex::new(identity.position.clone());
+        let mut location = Location::default();
+        location.on_meeting(identity.node_id, identity.incarnation);
+
         let shared = Shared {
             identity,
             images,
@@ -60,9 +66,35 @@ impl LocalNode {
             leading,
             position,
             witnesses,
+            location: Mutex::new(location),
             handover,
         };
         LocalNode { shared: Arc::new(shared) }
+    }
+
+    /// Adds addresses of this node's controller, or of the controllers that its settings name.
+    pub fn add_configured(&self, endpoints: impl IntoIterator<Item = Endpoint>) {
+        self.shared.location.lock().configured.extend(endpoints);
+    }
+
+    /// True if the addresses in `image` may be those of another cluster, of whose disks this node has a copy.
+    pub fn has_moved(&self, image: &Image) -> bool {
+        self.shared.location.lock().has_moved(image)
+    }
+
+    pub(crate) fn has_met(&self, node_id: BrokerId) -> bool {
+        self.shared.location.lock().has_met(node_id)
+    }
+
+    /// Notes a node that has passed a handshake, in either direction.
+    pub(crate) fn on_meeting(&self, other: &Identity) {
+        self.shared.location.lock().on_meeting(other.node_id, other.incarnation);
+    }
+
+    /// The metadata whose addresses may be dialled, which is empty if this node has moved.
+    pub(crate) fn dialable_image(&self) -> Arc<Image> {
+        let image = self.image();
+        if self.has_moved(&image) { Arc::default() } else { image }
     }
 
     /// Waits until a node that is a broker only has passed the handshake to get the metadata.
@@ -74,8 +106,10 @@ impl LocalNode {
         self.shared.broker_has_come.notify_one();
     }
 
-    /// Notes if a caller has the data of a cluster, while this node has none.
+    /// Notes a caller, and if it has the data of a cluster while this node has none.
     pub(crate) fn on_handshake(&self, caller: &Identity) {
+        self.on_meeting(caller);
+
         let mut callers = self.shared.callers_with_data.lock();
         if caller.has_data() && self.image().cluster_id.is_none() && callers.len() < CALLERS_MAX {
             callers.insert(caller.node_id);

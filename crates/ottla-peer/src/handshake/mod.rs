@@ -5,6 +5,7 @@
 
 pub(crate) mod identity;
 pub(crate) mod local_node;
+pub(crate) mod location;
 pub(crate) mod rollback;
 
 use ottla_base::{BrokerId, DirectoryId, Uuid};

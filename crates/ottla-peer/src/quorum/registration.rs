@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join};
+use futures_util::{FutureExt, TryFutureExt};
 use ottla_controller::Submit;
 use ottla_metadata::{Error, Listener, RegisterController, RegisterControllerRecord, supported_features};
 use ottla_net::timer;
@@ -31,18 +32,32 @@ pub async fn keep_registered(
     node: LocalNode,
     submissions: Arc<dyn Submit>,
     listeners: Vec<Listener>,
+    start_counter: watch::Receiver<u64>,
+) {
+    let check = check_is_no_copy(&connections, &node);
+    let register = register_repeatedly(&node, submissions, listeners, start_counter).map(Ok::<(), String>);
+
+    // After a move, the check may have to wait for the registration.
+    let outcome = if node.has_moved(&node.image()) {
+        try_join(check, register).await.map(drop)
+    } else {
+        check.and_then(|()| register).await
+    };
+    if let Err(reason) = outcome {
+        node.controller().expect("a controller registers").fail(reason);
+    }
+}
+
+async fn register_repeatedly(
+    node: &LocalNode,
+    submissions: Arc<dyn Submit>,
+    listeners: Vec<Listener>,
     mut start_counter: watch::Receiver<u64>,
 ) {
     let controller = node.controller().expect("a controller registers");
     let identity = node.identity();
     let node_id = identity.node_id;
     let mut reminder = timer::now() + PATIENCE;
-    if let Some(endpoint) = find_original(&connections, &node).await {
-        return controller.fail(format!(
-            "node {node_id} is running at {endpoint}, and these log directories are a stale copy of that node's: give this node a \
-             different node.id and its own log directories"
-        ));
-    }
     loop {
         let registration = RegisterControllerRecord {
             controller_id: node_id,
@@ -91,9 +106,23 @@ pub async fn keep_registered(
     }
 }
 
-/// The address at which another process runs as this controller. A copy of its disk must not vote: the id would have two votes.
+/// Errors: another process runs as this controller. A copy of its disk must not vote: the id would have two votes.
+async fn check_is_no_copy(connections: &Connections, node: &LocalNode) -> Result<(), String> {
+    while node.has_moved(&node.image()) {
+        timer::sleep(RETRY_INTERVAL).await;
+    }
+
+    let Some(endpoint) = find_original(connections, node).await else { return Ok(()) };
+    Err(format!(
+        "node {} is running at {endpoint}, and these log directories are a stale copy of that node's: give this node a \
+         different node.id and its own log directories",
+        node.identity().node_id
+    ))
+}
+
+/// The address at which another process runs as this controller.
 async fn find_original(connections: &Connections, node: &LocalNode) -> Option<Endpoint> {
-    let (image, node_id) = (node.image(), node.identity().node_id);
+    let (image, node_id) = (node.dialable_image(), node.identity().node_id);
     let listeners = image.controllers.get(&node_id)?.listeners.iter().filter(|it| connections.route().leads_to(it));
     let look = async |listener: &Listener| {
         let endpoint = Endpoint::new(&listener.host, listener.port);

@@ -4,5 +4,6 @@ mod authorization;
 mod feed;
 mod heartbeats;
 mod membership;
+mod moves;
 mod quorum;
 mod released;

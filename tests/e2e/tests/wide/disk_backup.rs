@@ -82,6 +82,48 @@ fn a_cluster_is_restored_whole_but_rejects_an_old_copy_of_one_node() {
     check(archives.path(), cluster.node(3), &before);
 }
 
+#[test]
+fn disks_at_other_addresses_never_contact_the_former_ones() -> anyhow::Result<()> {
+    let mut original = ClusterPlan::combined(3).start()?;
+    ottla(&original.bootstrap(), "topic create orders --partitions 3", "");
+    ottla(&original.bootstrap(), "produce orders", "first\n");
+
+    // After a crash, the metadata takes all brokers for running.
+    original.ids().try_for_each(|id| original.node(id).kill())?;
+    let mut plan = ClusterPlan::combined(3);
+    let mut former = Vec::new();
+    for id in original.ids() {
+        plan = plan.data_dir(id, original.node(id).data_dir());
+        former.extend(listen_in_place_of(original.node(id))?);
+    }
+
+    // Node 1 restarts while the last registration of node 3 is still the original's.
+    let mut copy = plan.spawn()?;
+    copy.node(3).kill()?;
+    copy.node(1).wait_until_ready()?;
+    copy.node(1).kill()?;
+    copy.node(1).start()?;
+    copy.node(3).start()?;
+    copy.wait_until_in_sync("orders");
+    assert_eq!(ottla(&copy.bootstrap(), "consume orders --from beginning --exit", "").trim(), "first");
+
+    assert_eq!(former.len(), 6);
+    for listener in former {
+        listener.set_nonblocking(true)?;
+        assert!(listener.accept().is_err(), "{} was dialled", listener.local_addr()?);
+    }
+    Ok(())
+}
+
+/// Binds the ports of a node that has ended.
+#[expect(clippy::disallowed_types, reason = "takes the ports of the process under test")]
+fn listen_in_place_of(node: &Broker) -> std::io::Result<Vec<std::net::TcpListener>> {
+    let overrides = node.overrides();
+    let listeners = overrides.iter().rev().find_map(|it| it.strip_prefix("listeners=")).expect("a node has listeners");
+    let addresses = listeners.split(',').filter_map(|listener| Some(listener.split_once("://")?.1));
+    addresses.map(std::net::TcpListener::bind).collect()
+}
+
 fn back_up(archives: &Path, id: u8, node: &Broker) -> Result<String, String> {
     let [archive] = commands(PAGE, "Back up");
     run_on_node(archives, id, node.data_dir(), archive)

@@ -4,7 +4,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use ottla_base::testing::HandWorkers;
-use ottla_base::{Entropy, Generation, Lane, PartitionEpoch, SeededEntropy, TopicName, TopicPartition, Uuid, Wake};
+use ottla_base::{
+    ClockDoubt, Entropy, Generation, Lane, PartitionEpoch, SeededEntropy, TopicName, TopicPartition, Uuid, Wake,
+};
 use ottla_metadata::{ClusterSecret, GenerationRecord, Record, TopicRecord};
 use ottla_net::transport::{Endpoint, SimNetwork, SimOptions, Transport};
 use ottla_net::{Acceptor, RequestMemory, timer};
@@ -134,7 +136,7 @@ fn append(leader: &Broker, clock: &SimClock) {
     let mut batch = BatchBuilder::new(Compression::None);
     batch.append(clock.wall(), None, Some(b"value"));
     let options =
-        ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: clock.wall() };
+        ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: clock.wall(), doubt: ClockDoubt::NONE };
     leader.partition.append(batch.build().bytes(), &options).expect("it leads");
     leader.workers.run_all();
 }

@@ -12,8 +12,8 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use ottla_base::testing::{HandClock, chosen_cases};
 use ottla_base::{
-    BrokerEpoch, BrokerId, Clock, Entropy, Job, Lane, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, Saturated,
-    SeededEntropy, TopicId, TopicName, TopicPartition, Uuid, Workers,
+    BrokerEpoch, BrokerId, Clock, ClockDoubt, Entropy, Job, Lane, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex,
+    Saturated, SeededEntropy, TopicId, TopicName, TopicPartition, Uuid, Workers,
 };
 use ottla_metadata::Image;
 use ottla_net::transport::{Endpoint, SimNetwork, SimOptions, Transport};
@@ -352,7 +352,7 @@ impl World {
             let now = self.clock.wall();
             builder.append(now, None, Some(format!("value {}", self.appended).as_bytes()));
             self.appended += 1;
-            let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now };
+            let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now, doubt: ClockDoubt::NONE };
             match partitions[index].append(builder.build().bytes(), &options) {
                 Ok(_) | Err(Error::NotLeader) => (),
                 Err(error) => panic!("the disks are sound: {error}"),

@@ -96,7 +96,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Deletion is paused on {{ $labels.instance }}: check the topic configs, and run `ottla cluster resume-deletion`."
-          description: Retention and compaction free no disk space. See docs/using/retention.md.
+          description: Retention and compaction free no disk space. See docs/operating/deletion.md.
 
       - alert: OttlaDefaultsDiffer
         expr: ottla_differing_defaults > 0
@@ -104,7 +104,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} reports retention defaults that differ or have vanished: run `ottla cluster describe`."
-          description: The value that deletes the least applies, so disks may grow. See docs/using/retention.md.
+          description: The value that deletes the least applies, so disks may grow. See docs/operating/deletion.md.
 
   # A group's series move to another node with its coordinator. Without `instance`, the alert stays the same one.
   - name: ottla-consumers

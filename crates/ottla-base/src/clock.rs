@@ -6,6 +6,14 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+/// The operating system's clock for [`Clock::boot_time`].
+#[cfg(target_os = "linux")]
+const BOOT_CLOCK: libc::clockid_t = libc::CLOCK_BOOTTIME;
+
+/// On macOS, this one advances during sleep. The standard library's `Instant` uses `CLOCK_UPTIME_RAW`, which does not.
+#[cfg(not(target_os = "linux"))]
+const BOOT_CLOCK: libc::clockid_t = libc::CLOCK_MONOTONIC;
+
 /// A point in monotonic time, as the time since an origin that each clock chooses. Only differences between two of them have a meaning.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Instant(pub Duration);
@@ -65,13 +73,46 @@ pub trait Clock: Send + Sync + fmt::Debug {
     /// The monotonic time now.
     fn now(&self) -> Instant;
 
+    /// A monotonic time that also advances while the machine sleeps, unlike [`Clock::now`]. It has an origin of its own.
+    fn boot_time(&self) -> Instant {
+        self.now()
+    }
+
     /// The wall-clock time now.
     fn wall(&self) -> Timestamp;
 
-    /// The time by which the wall clock has jumped ahead, perhaps wrongly. Nothing is deleted because of that time.
-    fn unconfirmed_lead(&self) -> Duration {
-        Duration::ZERO
+    /// The jump ahead that does not count for deletion yet.
+    fn pending_jump(&self) -> Option<PendingJump> {
+        None
     }
+
+    /// The error that [`Clock::wall`] has if one of its jumps was wrong.
+    fn doubt(&self) -> ClockDoubt {
+        ClockDoubt::NONE
+    }
+}
+
+/// A jump ahead of the wall clock that may be wrong. Nothing is deleted because of that time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PendingJump {
+    /// The time that does not count.
+    pub lead: Duration,
+    /// The time until all of it counts.
+    pub remaining: Duration,
+}
+
+/// The most that a wall clock may be wrong by, in each direction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockDoubt {
+    /// The most that it is ahead, in milliseconds.
+    pub ahead_ms: u64,
+    /// The most that it is behind, in milliseconds.
+    pub behind_ms: u64,
+}
+
+impl ClockDoubt {
+    /// The doubt about a clock that has never jumped.
+    pub const NONE: ClockDoubt = ClockDoubt { ahead_ms: 0, behind_ms: 0 };
 }
 
 /// The time of an operation. Deadlines use the monotonic time, records carry the wall-clock time.
@@ -108,6 +149,16 @@ impl SystemClock {
 impl Clock for SystemClock {
     fn now(&self) -> Instant {
         Instant(self.origin.elapsed())
+    }
+
+    // Through libc, as the standard library reads the other two, so that a tool like libfaketime shifts all three.
+    #[expect(unsafe_code, reason = "rustix bypasses libc")]
+    fn boot_time(&self) -> Instant {
+        let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+        // SAFETY: the call only writes to `time`, which outlives it.
+        let result = unsafe { libc::clock_gettime(BOOT_CLOCK, &raw mut time) };
+        assert_eq!(result, 0, "every supported system has this clock");
+        Instant(Duration::new(time.tv_sec as u64, time.tv_nsec as u32))
     }
 
     #[expect(clippy::disallowed_methods, reason = "this is the seam")]

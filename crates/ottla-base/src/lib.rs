@@ -25,7 +25,7 @@ pub mod wakeups;
 mod watch;
 mod workers;
 
-pub use clock::{Clock, Instant, Now, SystemClock, Timestamp};
+pub use clock::{Clock, ClockDoubt, Instant, Now, PendingJump, SystemClock, Timestamp};
 pub use collect_map::CollectMap;
 pub use due::{Delayed, DueKey, Lookahead, Mark, Prioritized, RetryOverride, queue_headers};
 pub use entropy::{Entropy, OsEntropy, SeededEntropy};

@@ -47,7 +47,7 @@ pub mod tags;
 pub mod worker;
 
 pub use api::{ApiKey, Request, Response, UnknownApi};
-pub use broker_clock::BrokerClock;
+pub use broker_clock::{BrokerClock, BrokerClockJump};
 pub use broker_problems::BrokerProblems;
 pub use charge::{PRODUCE_OVERHEAD_MAX, memory_charge};
 pub use encoded::{Chunk, Encoded};

@@ -28,6 +28,10 @@ registry! {
     REPORT = 10_002 in DescribeClusterRequest, DescribeClusterResponse;
     /// The status of automatic balancing, as text. Empty while it has nothing to do, and absent while it is off.
     BALANCING = 10_003 in DescribeClusterResponse;
+    /// The jump of the broker's clock that retention does not count yet: [`BrokerClockJump`](crate::BrokerClockJump).
+    CLOCK_JUMP = 10_004 in DescribeClusterResponse;
+    /// A pause of deletion that is no problem yet, as text.
+    DELETION_NOTE = 10_005 in DescribeClusterResponse;
     /// The client that a broker's connection acts for, and the confirmation: [`ForwardedClient`](crate::ForwardedClient).
     FORWARDED_CLIENT = 10_001 in ApiVersionsRequest, ApiVersionsResponse;
     /// The metadata offset that the broker is to apply before it responds, as an int64.

@@ -1,13 +1,16 @@
-//! Clock skew between brokers. Record timestamps and retention depend on the clocks.
+//! Clock skew between brokers, and jumps of their clocks. Record timestamps and retention depend on the clocks.
 
 use std::time::Duration;
 
-use ottla_base::Timestamp;
+use ottla_base::{PendingJump, Timestamp};
 use schemars::JsonSchema;
 use serde::Serialize;
 
 /// The smallest skew that is a problem.
 const SKEW_MIN_MS: i64 = 1000;
+
+/// The longest delay of retention that is no problem.
+const DELAY_MAX: Duration = Duration::from_secs(3600);
 
 /// The offset of a broker's clock from the local one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
@@ -29,6 +32,24 @@ pub struct ClockSkew {
     pub behind: i32,
     /// The difference, less the margins of error.
     pub skew: Duration,
+}
+
+/// A jump of a broker's clock that its retention does not count yet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClockJump {
+    /// The broker's id.
+    pub broker: i32,
+    /// The broker's time.
+    pub now: Timestamp,
+    /// The jump.
+    pub pending: PendingJump,
+}
+
+impl ClockJump {
+    /// False if the jump is short, or its wait soon ends, as after a downtime.
+    pub fn is_problem(&self) -> bool {
+        self.pending.lead.min(self.pending.remaining) > DELAY_MAX
+    }
 }
 
 impl ClockOffset {
@@ -69,5 +90,14 @@ mod tests {
         check(&[(0, 1), (900, 1), (-50, 1)], None);
         check(&[(0, 1), (900, 1), (-150, 1)], Some(1048));
         check(&[(0, 400), (1500, 400)], None);
+    }
+
+    #[test]
+    fn a_jump_is_a_problem_if_it_delays_retention_by_more_than_an_hour() {
+        let is_problem = |lead_hours: u32, remaining_hours: u32| {
+            let pending = PendingJump { lead: lead_hours * DELAY_MAX, remaining: remaining_hours * DELAY_MAX };
+            ClockJump { broker: 1, now: Timestamp(0), pending }.is_problem()
+        };
+        assert_eq!([is_problem(1, 168), is_problem(96, 1), is_problem(2, 168)], [false, false, true]);
     }
 }

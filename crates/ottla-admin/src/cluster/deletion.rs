@@ -17,6 +17,7 @@ use crate::{Admin, ByPartition, Error, Result, TopicPartition};
 
 const DELETION_PAUSED: &str = "deletion.paused";
 const DELETION_PAUSED_AT: &str = "deletion.paused.at";
+const DELETION_RESUMED_AT: &str = "deletion.resumed.at";
 
 /// The data that the cluster's current policies allow it to delete.
 #[derive(Debug, Default, Serialize)]
@@ -75,6 +76,18 @@ impl Admin {
     /// Ends the pause of deletion, if there is one.
     pub async fn resume_deletion(&self) -> Result<()> {
         self.alter_configs(&Resource::Cluster, &[(DELETION_PAUSED.to_owned(), Operation::Delete)], false).await
+    }
+
+    /// The time of the brokers whose retention does not count a jump of their clock yet; `None` if there are none.
+    pub async fn unconfirmed_time(&self) -> Result<Option<Timestamp>> {
+        let brokers = self.probe_all(self.describe_cluster().await?.brokers).await;
+        Ok(brokers.iter().filter_map(|broker| Some(broker.clock_jump?.now)).max())
+    }
+
+    /// Has retention count the jumps of clocks up to `time`.
+    pub async fn confirm_time(&self, time: Timestamp) -> Result<()> {
+        let operations = [(DELETION_RESUMED_AT.to_owned(), Operation::Set(time.0.to_string()))];
+        self.alter_configs(&Resource::Cluster, &operations, false).await
     }
 
     /// The topics in which a mirror's failover has paused deletion.

@@ -7,11 +7,11 @@ use ottla_base::{Clock as _, SystemClock};
 use ottla_client::{BrokerClient, BrokerError, Topics};
 use ottla_net::timer;
 use ottla_protocol::messages::{BrokerId, DescribeClusterRequest};
-use ottla_protocol::{BrokerClock, BrokerProblems, ErrorCode, tags};
+use ottla_protocol::{BrokerClock, BrokerClockJump, BrokerProblems, ErrorCode, tags};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{Broker, ClockOffset, DiskUsage, Problem, VERSIONS, problems};
+use super::{Broker, ClockJump, ClockOffset, DiskUsage, Problem, VERSIONS, problems};
 use crate::log_dirs::fetch_log_dirs;
 use crate::quorum::Quorum;
 use crate::{Admin, Result};
@@ -58,15 +58,34 @@ pub struct BrokerHealth {
     /// The status of automatic balancing, if that is on.
     #[serde(skip)]
     pub(super) balancing: Option<String>,
+    /// The jump of its clock that retention does not count yet.
+    #[serde(skip)]
+    pub(crate) clock_jump: Option<ClockJump>,
+    /// A pause of deletion that is no problem yet.
+    #[serde(skip)]
+    pub(crate) deletion_note: Option<String>,
+}
+
+impl BrokerHealth {
+    /// A broker that has not responded.
+    pub(super) fn new(broker: Broker) -> BrokerHealth {
+        BrokerHealth {
+            broker,
+            clock: None,
+            is_reachable: false,
+            config_warnings: Vec::new(),
+            balancing: None,
+            clock_jump: None,
+            deletion_note: None,
+        }
+    }
 }
 
 impl Admin {
     /// Probes every broker, the quorum and the partitions. An unhealthy cluster is not an error: see [`Health::problems`].
     pub async fn health(&self) -> Result<Health> {
         let cluster = self.describe_cluster().await?;
-        // This also gives the client the brokers' addresses.
-        let is_only = self.cluster.metadata(Topics::None).await.is_ok_and(|metadata| metadata.brokers.len() == 1);
-        let brokers = join_all(cluster.brokers.into_iter().map(|broker| self.probe(broker, is_only))).await;
+        let brokers = self.probe_all(cluster.brokers).await;
 
         let (quorum, mut problems) = match self.try_describe_quorum().await {
             Ok(quorum) => {
@@ -116,9 +135,14 @@ impl Admin {
         Ok(health)
     }
 
+    pub(super) async fn probe_all(&self, brokers: Vec<Broker>) -> Vec<BrokerHealth> {
+        // This also gives the client the brokers' addresses.
+        let is_only = self.cluster.metadata(Topics::None).await.is_ok_and(|metadata| metadata.brokers.len() == 1);
+        join_all(brokers.into_iter().map(|broker| self.probe(broker, is_only))).await
+    }
+
     async fn probe(&self, broker: Broker, is_only: bool) -> BrokerHealth {
-        let mut health =
-            BrokerHealth { broker, clock: None, is_reachable: false, config_warnings: Vec::new(), balancing: None };
+        let mut health = BrokerHealth::new(broker);
         if !health.broker.fenced {
             let outcome = timer::timeout(PROBE_TIMEOUT, self.read_clock_and_warnings(&mut health, is_only)).await;
             health.is_reachable = matches!(outcome, Ok(Ok(())));
@@ -135,10 +159,16 @@ impl Admin {
             Err(BrokerError::NotServed { .. }) => return Ok(()),
             response => response?,
         };
-        health.clock = BrokerClock::of(&response).map(|BrokerClock(time)| ClockOffset::new(sent, time, local.wall()));
+        if let Some(BrokerClock(now)) = BrokerClock::of(&response) {
+            let broker = health.broker.id;
+            health.clock = Some(ClockOffset::new(sent, now, local.wall()));
+            health.clock_jump = BrokerClockJump::of(&response).map(|jump| ClockJump { broker, now, pending: jump.0 });
+        }
+
+        let text = |tag: i32| Some(String::from_utf8_lossy(response.unknown_tagged_fields.get(&tag)?).into_owned());
         health.config_warnings = BrokerProblems::of(&response).0;
-        health.balancing =
-            response.unknown_tagged_fields.get(&tags::BALANCING).map(|it| String::from_utf8_lossy(it).into_owned());
+        health.balancing = text(tags::BALANCING);
+        health.deletion_note = text(tags::DELETION_NOTE);
         Ok(())
     }
 

@@ -17,7 +17,7 @@ use ottla_protocol::messages::DescribeClusterRequest;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-pub use self::clocks::{ClockOffset, ClockSkew};
+pub use self::clocks::{ClockJump, ClockOffset, ClockSkew};
 pub use self::deletion::{DeletionPreview, TopicDeletion};
 pub use self::disks::{DiskUsage, TopicSize};
 pub use self::health::{BrokerHealth, Health};

@@ -6,7 +6,7 @@ use ottla_base::CollectMap as _;
 use ottla_protocol::findings::CorruptReplica;
 use ottla_protocol::losses::LostRecords;
 
-use super::{Broker, BrokerHealth, ClockSkew, DiskUsage};
+use super::{Broker, BrokerHealth, ClockJump, ClockSkew, DiskUsage};
 use crate::quorum::{Controller, Quorum};
 use crate::reassignments::Reassignment;
 use crate::topics::Topic;
@@ -57,6 +57,8 @@ pub enum Problem {
     },
     /// The clocks of two brokers differ by a second or more.
     ClockSkew(ClockSkew),
+    /// A jump of a broker's clock delays its retention for long.
+    ClockJump(ClockJump),
     /// Brokers have found the same problem in their configuration.
     Misconfiguration {
         /// The brokers.
@@ -183,7 +185,8 @@ pub(super) fn of_hosts(brokers: &[BrokerHealth]) -> Vec<Problem> {
         config_warnings.iter().for_each(|warning| warnings.entry(warning.clone()).or_default().push(broker.id));
     }
     let warnings = warnings.into_iter().map(|(warning, brokers)| Problem::Misconfiguration { brokers, warning });
-    ClockSkew::find(&clocks).map(Problem::ClockSkew).into_iter().chain(warnings).collect()
+    let jumps = brokers.iter().filter_map(|it| it.clock_jump).filter(ClockJump::is_problem).map(Problem::ClockJump);
+    ClockSkew::find(&clocks).map(Problem::ClockSkew).into_iter().chain(jumps).chain(warnings).collect()
 }
 
 pub(super) fn of_disk(disk: &DiskUsage) -> Option<Problem> {
@@ -202,7 +205,7 @@ mod tests {
 
     fn broker(id: i32) -> BrokerHealth {
         let broker = Broker { id, host: format!("b{id}"), port: 9092, rack: None, fenced: false };
-        BrokerHealth { broker, clock: None, is_reachable: true, config_warnings: Vec::new(), balancing: None }
+        BrokerHealth { is_reachable: true, ..BrokerHealth::new(broker) }
     }
 
     /// The topic `t`, with partitions on brokers 1 and 3 that have these ISRs.

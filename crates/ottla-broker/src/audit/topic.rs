@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ottla_base::{BrokerId, PartitionIndex, TopicName};
+use ottla_base::{BrokerId, ClockDoubt, PartitionIndex, TopicName};
 use ottla_coordinator::PartitionId;
 use ottla_metadata::{CreateTopics, Error, NewTopic};
 use ottla_protocol::ErrorCode;
@@ -108,7 +108,7 @@ impl AuditTopic {
     async fn append_here(&self, index: PartitionIndex, batch: Bytes) -> Result<(), Failure> {
         let append = move |partition: &Arc<Partition>, now| {
             let acks = RequiredAcks::InSyncReplicas;
-            partition.append(batch, &ProduceOptions { acks, zstd_is_allowed: true, may_block: true, now })
+            partition.append(batch, &ProduceOptions { acks, zstd_is_allowed: true, may_block: true, now, doubt: ClockDoubt::NONE })
         };
         self.appender.append(self.partitions.get(self.name.as_str(), index)?, TIMEOUT, append).await
     }

@@ -13,6 +13,10 @@ pub const DELETION_IS_PAUSED: &str = "deletion is paused, as after a quorum reco
     __queue_state, so retention and compaction free no disk space: check the topics, their configs and their queues, then run \
     `ottla cluster resume-deletion`";
 
+/// The same for topics with `deletion.paused.at`.
+const TOPICS_ARE_PAUSED: &str = "deletion is paused in topics that were restored, or whose settings a mirror's failover could \
+    not confirm, so they free no disk space: check their configs, then run `ottla cluster resume-deletion`";
+
 /// The time after which a topic's pause is a health problem. The script of a failover may check the health before it moves clients.
 const FAILOVER_GRACE_MS: i64 = 3_600_000;
 
@@ -22,11 +26,13 @@ pub fn paused_deletion_problem(image: &Image, now: Timestamp) -> Option<String> 
         return Some(DELETION_IS_PAUSED.to_owned());
     }
     let is_overdue = |(_, paused_at): (_, Timestamp)| now.0.saturating_sub(paused_at.0) >= FAILOVER_GRACE_MS;
-    image.topics_with_paused_deletion().any(is_overdue).then(|| {
-        "deletion is paused in topics that were restored, or whose settings a mirror's failover could not confirm, so they free no \
-         disk space: check their configs, then run `ottla cluster resume-deletion`"
-            .to_owned()
-    })
+    image.topics_with_paused_deletion().any(is_overdue).then(|| TOPICS_ARE_PAUSED.to_owned())
+}
+
+/// The note on a pause that is no health problem yet.
+pub fn paused_deletion_note(image: &Image, now: Timestamp) -> Option<&'static str> {
+    let has_paused_topics = image.topics_with_paused_deletion().next().is_some();
+    (has_paused_topics && paused_deletion_problem(image, now).is_none()).then_some(TOPICS_ARE_PAUSED)
 }
 
 /// Ends a topic's pause if `operations` state every setting by which it is going to delete. That of a queue is also for the settings of

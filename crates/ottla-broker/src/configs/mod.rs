@@ -24,7 +24,7 @@ use ottla_settings::DynamicConfigs;
 
 pub use alter::alter;
 pub use broker_config::BrokerConfig;
-pub use deletion::{DELETION_IS_PAUSED, paused_deletion_problem};
+pub use deletion::{DELETION_IS_PAUSED, paused_deletion_note, paused_deletion_problem};
 pub use loggers::Loggers;
 pub use loggers::describe_loggers;
 pub use request::{Mode, ResourceRequest, SET, code_and_message};

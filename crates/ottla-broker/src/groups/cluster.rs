@@ -64,7 +64,7 @@ impl Cluster for NodeCluster {
     }
 
     fn clock_lead(&self) -> Duration {
-        self.clock.unconfirmed_lead()
+        self.clock.pending_jump().unwrap_or_default().lead
     }
 
     fn consumer_config(&self, group_id: &str) -> ConsumerConfig {

@@ -1,11 +1,13 @@
 //! [`ClockJumps`]: the steps ahead of a node's wall clock, or of the time on which a cluster's clocks agree.
 //!
-//! A wrong jump looks like the correction of a late clock, or like a machine that was suspended. So a jump counts for
-//! deletion only once it has lasted. Until then deletion goes on, by the time before the jump plus the elapsed time.
+//! A wrong jump looks like the correction of a late clock. So a jump counts for deletion only once it has lasted, or an
+//! operator has confirmed it. Until then deletion goes on, by the time before the jump plus the elapsed time.
+//!
+//! Elapsed time is [`Clock::boot_time`], so a sleep of the machine is no jump.
 
 use std::time::Duration;
 
-use ottla_base::{Instant, Now, Timestamp};
+use ottla_base::{Clock, Instant, Now, PendingJump, Timestamp};
 use serde::{Deserialize, Serialize};
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -16,13 +18,13 @@ const STEP_MAX: Duration = Duration::from_secs(60);
 /// The time after which a jump counts. It is the default retention, so the wait keeps few records for longer.
 const JUMP_DELAY: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// The same for the time that a node seems to have been down. NTP has this long to correct the clock.
-pub(crate) const STARTUP_DELAY: Duration = HOUR;
+/// The longest downtime that counts at once. It covers a weekend.
+pub(super) const DOWNTIME_MAX: Duration = Duration::from_secs(3 * 24 * 3600);
 
-/// The least time that a node must seem to have been down for a warning. Shorter ones are everyday life.
-const WARNED_DOWNTIME_MIN: Duration = Duration::from_secs(24 * 3600);
+/// The time after which a longer downtime counts. NTP has this long to correct the clock.
+const STARTUP_DELAY: Duration = HOUR;
 
-/// The jumps that do not count yet.
+/// The jumps that do not count yet. Each `now` is from [`read`].
 #[derive(Debug)]
 pub(super) struct ClockJumps {
     /// The [`origin_of`] the last reading.
@@ -38,15 +40,10 @@ pub(super) struct ClockJumps {
 #[derive(Debug)]
 struct Jump {
     origin_before: i64,
+    /// A time that the clock has shown after the jump.
+    landed_at: Timestamp,
     counts_at: Instant,
-    cause: Cause,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Cause {
-    Step,
-    StepOfEarlierRun,
-    Downtime,
+    is_restored: bool,
 }
 
 /// A jump that outlasts a restart. **This shapes bytes on disk.**
@@ -62,10 +59,11 @@ impl ClockJumps {
         ClockJumps { origin: origin_of(now), jumps: Vec::new(), is_confirmed: false, revision: 0, warned_at: None }
     }
 
-    /// Takes the time since the node's newest record for a jump.
-    pub(super) fn on_started(&mut self, newest_record: Timestamp, now: Now) {
-        let origin_before = origin_of(Now { wall: newest_record, ..now });
-        self.jumps.push(Jump { origin_before, counts_at: now.monotonic + STARTUP_DELAY, cause: Cause::Downtime });
+    /// Takes the time since the node was last active for a jump, if that is long.
+    pub(super) fn on_started(&mut self, active_at: Timestamp, now: Now) {
+        if span(active_at.0, now.wall.0) > DOWNTIME_MAX {
+            self.add(origin_of(Now { wall: active_at, ..now }), STARTUP_DELAY, now);
+        }
     }
 
     /// Continues the wait for a jump of an earlier run.
@@ -74,8 +72,12 @@ impl ClockJumps {
         let wall_before = Timestamp(stored.stored_at.max(now.wall).0.saturating_sub_unsigned(stored.lead_ms));
         let remaining = Duration::from_millis(stored.remaining_ms).min(JUMP_DELAY).saturating_sub(downtime);
 
-        let origin_before = origin_of(Now { wall: wall_before, ..now });
-        self.jumps.push(Jump { origin_before, counts_at: now.monotonic + remaining, cause: Cause::StepOfEarlierRun });
+        self.jumps.push(Jump {
+            origin_before: origin_of(Now { wall: wall_before, ..now }),
+            landed_at: stored.stored_at,
+            counts_at: now.monotonic + remaining,
+            is_restored: true,
+        });
         self.revision += 1;
     }
 
@@ -86,7 +88,7 @@ impl ClockJumps {
             lead_ms: span(jump.origin_before, self.origin).as_millis() as u64,
             remaining_ms: (jump.counts_at - now).as_millis() as u64,
         };
-        self.steps().map(store).collect()
+        self.jumps.iter().map(store).collect()
     }
 
     pub(super) fn revision(&self) -> u64 {
@@ -98,50 +100,65 @@ impl ClockJumps {
     pub(super) fn on_majority(&mut self, now: Now) {
         if !std::mem::replace(&mut self.is_confirmed, true) {
             self.origin = origin_of(now);
-            self.retain(|jump| jump.cause == Cause::StepOfEarlierRun);
+            self.retain(|jump| jump.is_restored);
         }
     }
 
-    /// Reads the clock, and returns the part of its time that does not count yet. Warns of it once an hour.
-    pub(super) fn lead(&mut self, now: Now) -> Duration {
-        let origin_before = std::mem::replace(&mut self.origin, origin_of(now));
-        if span(origin_before, self.origin) > STEP_MAX {
-            self.retain(|jump| jump.origin_before < origin_before);
-            self.jumps.push(Jump { origin_before, counts_at: now.monotonic + JUMP_DELAY, cause: Cause::Step });
-            self.revision += 1;
+    /// Ends the wait for the jumps that came before an operator resumed deletion. A time that is still to come is from
+    /// another clock, and confirms nothing.
+    pub(super) fn on_resumed(&mut self, resumed_at: Timestamp, now: Now) {
+        if span(now.wall.0, resumed_at.0) <= STEP_MAX {
+            self.retain(|jump| span(resumed_at.0, jump.landed_at.0) > STEP_MAX);
         }
+    }
 
-        let origin = self.origin;
+    /// Returns the part of the time `now` that does not count yet. Warns of it once an hour.
+    pub(super) fn pending(&mut self, now: Now) -> Option<PendingJump> {
+        let origin = origin_of(now);
+        let origin_before = std::mem::replace(&mut self.origin, origin);
+        if span(origin_before, origin) > STEP_MAX {
+            self.retain(|jump| jump.origin_before < origin_before);
+            self.add(origin_before, JUMP_DELAY, now);
+        }
         self.retain(|jump| now.monotonic < jump.counts_at && span(jump.origin_before, origin) > STEP_MAX);
-        let Some(longest) = self.jumps.iter().min_by_key(|jump| jump.origin_before) else { return Duration::ZERO };
-        let lead = span(longest.origin_before, origin);
 
-        let needs_warning = longest.cause != Cause::Downtime || lead >= WARNED_DOWNTIME_MIN;
-        if needs_warning && self.warned_at.is_none_or(|at| now.monotonic - at >= HOUR) {
+        let lead = self.jumps.iter().map(|jump| span(jump.origin_before, origin)).max()?;
+        let remaining = self.jumps.iter().map(|jump| jump.counts_at - now.monotonic).max()?;
+        if self.warned_at.is_none_or(|at| now.monotonic - at >= HOUR) {
             self.warned_at = Some(now.monotonic);
             tracing::warn!(
                 code = "clock-jump",
                 seconds_ahead = lead.as_secs(),
-                counts_in_seconds = (longest.counts_at - now.monotonic).as_secs(),
-                "clock has jumped ahead, or the node was down or idle for long; deletion by age does not count that \
-                 time yet: if the clock is wrong, correct it"
+                counts_in_seconds = remaining.as_secs(),
+                "clock has jumped ahead, or the node was down for days; retention does not count that time yet: correct \
+                 the clock, or if it is right, run `ottla cluster resume-deletion`"
             );
         }
-        lead
+        Some(PendingJump { lead, remaining })
     }
 
-    fn steps(&self) -> impl Iterator<Item = &Jump> {
-        self.jumps.iter().filter(|jump| jump.cause != Cause::Downtime)
+    fn add(&mut self, origin_before: i64, delay: Duration, now: Now) {
+        let counts_at = now.monotonic + delay;
+        self.jumps.push(Jump { origin_before, landed_at: now.wall, counts_at, is_restored: false });
+        self.revision += 1;
     }
 
     fn retain(&mut self, keeps: impl Fn(&Jump) -> bool) {
-        self.revision += self.steps().filter(|jump| !keeps(jump)).count() as u64;
+        let count = self.jumps.len();
         self.jumps.retain(keeps);
+        self.revision += (count - self.jumps.len()) as u64;
     }
 }
 
+/// Reads `clock`, with its boot time as the monotonic one.
+pub(super) fn read(clock: &dyn Clock) -> Now {
+    // In this order, a sleep between the two looks like a jump that the next reading takes back.
+    let monotonic = clock.boot_time();
+    Now { monotonic, wall: clock.wall() }
+}
+
 /// The wall time at the origin of the monotonic time, in milliseconds. Only a step of the wall clock changes it.
-fn origin_of(now: Now) -> i64 {
+pub(super) fn origin_of(now: Now) -> i64 {
     now.wall.0.saturating_sub(now.monotonic.0.as_millis() as i64)
 }
 
@@ -160,7 +177,7 @@ mod tests {
     }
 
     fn leads<const N: usize>(mut jumps: ClockJumps, readings: [Now; N]) -> [u64; N] {
-        readings.map(|now| jumps.lead(now).as_secs() / 3600)
+        readings.map(|now| jumps.pending(now).unwrap_or_default().lead.as_secs() / 3600)
     }
 
     #[test]
@@ -180,16 +197,33 @@ mod tests {
     }
 
     #[test]
-    fn the_time_since_the_newest_record_counts_an_hour_after_startup() {
-        let mut jumps = ClockJumps::new(at(0, 900));
-        jumps.on_started(at(0, 0).wall, at(0, 900));
-        assert_eq!(leads(jumps, [at(0, 900), at(1, 900)]), [900, 0]);
+    fn only_a_downtime_of_more_than_three_days_waits_for_an_hour() {
+        for (downtime, expected) in [(14, [0, 0]), (72, [0, 0]), (73, [73, 0])] {
+            let mut jumps = ClockJumps::new(at(0, downtime));
+            jumps.on_started(at(0, 0).wall, at(0, downtime));
+            assert_eq!(leads(jumps, [at(0, downtime), at(1, downtime)]), expected, "{downtime} hours");
+        }
+    }
+
+    #[test]
+    fn a_resumption_ends_the_wait_for_earlier_jumps_only() {
+        let lead_after = |resumed: Now| {
+            let mut jumps = ClockJumps::new(at(0, 0));
+            jumps.pending(at(1, 900));
+            jumps.pending(at(3, 910));
+            jumps.on_resumed(resumed.wall, at(5, 910));
+            leads(jumps, [at(5, 910)])
+        };
+        assert_eq!(lead_after(at(0, 0)), [910], "before both");
+        assert_eq!(lead_after(at(2, 900)), [10], "between them");
+        assert_eq!(lead_after(at(4, 910)), [0], "after both");
+        assert_eq!(lead_after(at(0, 5000)), [910], "by a clock that was further ahead");
     }
 
     #[test]
     fn a_restart_does_not_end_the_wait() {
         let mut jumps = ClockJumps::new(at(0, 0));
-        jumps.lead(at(1, 900));
+        jumps.pending(at(1, 900));
         let stored = jumps.stored(at(2, 900).monotonic);
 
         // The monotonic time begins again, and was 2 when the jump was stored.
@@ -209,7 +243,7 @@ mod tests {
         let mut jumps = ClockJumps::new(at(0, -50));
         let leads = [at(1, 0), at(2, 900)].map(|now| {
             jumps.on_majority(now);
-            jumps.lead(now)
+            jumps.pending(now).unwrap_or_default().lead
         });
         assert_eq!(leads, [Duration::ZERO, 900 * HOUR]);
     }

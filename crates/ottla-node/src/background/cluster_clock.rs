@@ -1,28 +1,29 @@
 //! [`ClusterClock`]: this node's wall clock, compared with those of other brokers. A clock that is days ahead would delete every record,
 //! and one that is days behind would stamp new records as expired.
 //!
-//! Brokers report their time in the response to DescribeCluster. Each reading is carried forward by the monotonic clock, so that a jump of
-//! the local wall clock shows at once. `clock_jumps.rs` decides how much of the resulting time counts for deletion.
+//! Brokers report their time in the response to DescribeCluster. Each reading is carried forward by the boot time, so that a jump of the
+//! local wall clock shows at once, and a sleep does not. `clock_jumps.rs` decides how much of the resulting time counts for deletion.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use ottla_base::{BrokerId, Clock, Instant, Lane, Now, Timestamp};
+use ottla_base::{BrokerId, Clock, ClockDoubt, Instant, Lane, Now, PendingJump, Timestamp};
 use ottla_broker::PublishedImage;
 use ottla_metadata::Image;
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{Client, ClientOptions, TaskScope, offload, timer};
 use ottla_protocol::BrokerClock;
 use ottla_protocol::messages::{DescribeClusterRequest, StrBytes};
+use ottla_settings::LiveSettings;
 use ottla_storage::{LogDirectory, ReplaceError};
 use parking_lot::Mutex;
 
-use super::clock_jumps::{ClockJumps, STARTUP_DELAY};
+use super::clock_jumps::{self, ClockJumps, DOWNTIME_MAX, origin_of};
 use super::stored_jumps;
 use crate::lifecycle::NodeContext;
-use crate::logs::Storage;
+use crate::logs::{DirectoryLogs, Storage};
 use crate::replication::ReplicationService;
 
 /// The largest difference between two clocks that agree, in milliseconds.
@@ -44,6 +45,9 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// The time for which readings stay valid if no broker responds. Afterwards the node trusts its own clock.
 const READING_AGE_MAX: Duration = Duration::from_secs(60 * 60);
 
+/// The most that a record may be dated ahead, and still show when the node was active, in milliseconds.
+const DATED_AHEAD_MAX_MS: i64 = 3_600_000;
+
 /// The time between two warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 
@@ -51,10 +55,14 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 #[derive(Debug)]
 pub(crate) struct ClusterClock {
     own: Arc<dyn Clock>,
+    settings: LiveSettings,
     /// `None` until the first comparison.
     readings: Mutex<Option<Vec<Reading>>>,
     /// The own wall time minus the monotonic time, when the readings last let it count. It spares Produce the lock.
     accepted_origin: AtomicI64,
+    /// The bounds of the [`origin_of`] every time that this clock or the own one has shown.
+    origin_min: AtomicI64,
+    origin_max: AtomicI64,
     jumps: Mutex<ClockJumps>,
 }
 
@@ -63,11 +71,11 @@ pub(crate) struct ClusterClock {
 pub(crate) struct ExpiryTime {
     /// The wall time without `clock_lead`.
     pub(crate) now: Timestamp,
-    /// See [`Clock::unconfirmed_lead`].
+    /// See [`PendingJump::lead`].
     pub(super) clock_lead: Duration,
 }
 
-/// The wall time of another broker at an instant of this node.
+/// The wall time of another broker at a boot time of this node.
 #[derive(Clone, Copy, Debug)]
 struct Reading {
     wall: Timestamp,
@@ -86,37 +94,45 @@ pub(crate) struct ClockMonitor {
 }
 
 impl ClusterClock {
-    pub(crate) fn new(own: Arc<dyn Clock>) -> Arc<ClusterClock> {
-        let jumps = Mutex::new(ClockJumps::new(Now::of(&*own)));
-        Arc::new(ClusterClock { own, readings: Mutex::default(), accepted_origin: AtomicI64::new(i64::MIN), jumps })
+    pub(crate) fn new(own: Arc<dyn Clock>, settings: LiveSettings) -> Arc<ClusterClock> {
+        let now = clock_jumps::read(&*own);
+        Arc::new(ClusterClock {
+            own,
+            settings,
+            readings: Mutex::default(),
+            accepted_origin: AtomicI64::new(i64::MIN),
+            origin_min: AtomicI64::new(origin_of(now)),
+            origin_max: AtomicI64::new(origin_of(now)),
+            jumps: Mutex::new(ClockJumps::new(now)),
+        })
     }
 
-    /// Compares the clock with the newest record in the recovered logs, before the node writes any by this clock.
+    /// Compares the clock with the traces from before the restart, before the node writes any records by this clock.
     pub(crate) async fn compare_with_logs(context: &NodeContext, storage: &Storage) {
-        let (clock, logs) = (&context.cluster_clock, storage.logs.clone());
-        let (now, margin_ms) = (clock.own.wall(), STARTUP_DELAY.as_millis() as i64);
-        let (recent, future) = (Timestamp(now.0.saturating_sub(margin_ms)), Timestamp(now.0.saturating_add(margin_ms)));
+        let clock = &context.cluster_clock;
+        let logs = storage.logs.clone();
+        let wall = clock.own.wall();
 
         let read = move || {
-            let newest = logs.all().iter().filter_map(|logs| logs.newest_timestamp(&(recent..future))).max();
-            let stored: Vec<_> = logs.all().iter().map(|logs| stored_jumps::read(logs.directory())).collect();
-            (newest, stored.into_iter().max_by_key(Vec::len).unwrap_or_default())
+            let stored = logs.all().iter().map(|logs| stored_jumps::read(logs.directory())).max_by_key(Vec::len);
+            (last_active_at(logs.all(), wall), stored.unwrap_or_default())
         };
-        let (newest, stored) = offload(&*context.environment.workers, Lane::Background, read).await;
+        let (active_at, stored) = offload(&*context.environment.workers, Lane::Background, read).await;
 
-        let (mut jumps, now) = (clock.jumps.lock(), Now::of(&*clock.own));
+        let now = clock_jumps::read(&*clock.own);
+        let mut jumps = clock.jumps.lock();
         stored.into_iter().for_each(|jump| jumps.restore(jump, now));
-        if let Some(newest) = newest.filter(|newest| *newest < recent) {
-            jumps.on_started(newest, now);
+        if let Some(active_at) = active_at {
+            jumps.on_started(active_at, now);
         }
     }
 
     /// Stores the jumps that do not count yet, unless `directory` has them as of `revision`. Returns their revision.
     /// Blocks.
     pub(super) fn store_jumps(&self, directory: &LogDirectory, revision: u64) -> Result<u64, ReplaceError> {
-        self.unconfirmed_lead();
+        self.pending_jump();
         let jumps = self.jumps.lock();
-        let (stored, current) = (jumps.stored(self.now()), jumps.revision());
+        let (stored, current) = (jumps.stored(self.boot_time()), jumps.revision());
         drop(jumps);
 
         if current != revision {
@@ -128,7 +144,8 @@ impl ClusterClock {
     /// The time by which records are deleted, if [`ClusterClock::is_own_trusted`].
     pub(crate) fn expiry_time(&self) -> ExpiryTime {
         // In this order, a jump between the two readings makes the time earlier.
-        let (wall, clock_lead) = (self.wall(), self.unconfirmed_lead());
+        let wall = self.wall();
+        let clock_lead = self.pending_jump().unwrap_or_default().lead;
         ExpiryTime { now: Timestamp(wall.0.saturating_sub(clock_lead.as_millis() as i64)), clock_lead }
     }
 
@@ -139,12 +156,13 @@ impl ClusterClock {
 
     /// The time on each known clock, the own one first; `None` before the first comparison.
     fn times(&self) -> Option<Vec<Timestamp>> {
-        let (now, readings) = (self.own.now(), self.readings.lock());
+        let readings = self.readings.lock();
+        let now = clock_jumps::read(&*self.own);
         let others = readings.as_ref()?.iter().filter_map(|reading| {
-            let age = Some(now.since(reading.at)).filter(|age| *age <= READING_AGE_MAX)?;
+            let age = Some(now.monotonic.since(reading.at)).filter(|age| *age <= READING_AGE_MAX)?;
             Some(Timestamp(reading.wall.0.saturating_add(age.as_millis() as i64)))
         });
-        Some([self.own.wall()].into_iter().chain(others).collect())
+        Some([now.wall].into_iter().chain(others).collect())
     }
 
     /// Stores the result of a comparison. If no broker has responded, the previous readings stay.
@@ -155,11 +173,21 @@ impl ClusterClock {
         }
         self.accepted_origin.store(i64::MIN, Ordering::Relaxed);
     }
+
+    fn note_as_possible(&self, wall: Timestamp) {
+        let origin = origin_of(Now { monotonic: self.boot_time(), wall });
+        self.origin_min.fetch_min(origin, Ordering::Relaxed);
+        self.origin_max.fetch_max(origin, Ordering::Relaxed);
+    }
 }
 
 impl Clock for ClusterClock {
     fn now(&self) -> Instant {
         self.own.now()
+    }
+
+    fn boot_time(&self) -> Instant {
+        self.own.boot_time()
     }
 
     fn wall(&self) -> Timestamp {
@@ -169,24 +197,55 @@ impl Clock for ClusterClock {
             return own;
         }
 
+        self.note_as_possible(own);
         let times = self.times().unwrap_or_default();
         if let Some(other @ 1..) = times.iter().position(|time| has_majority(*time, &times)) {
+            self.note_as_possible(times[other]);
             return times[other];
         }
         self.accepted_origin.store(origin, Ordering::Relaxed);
         own
     }
 
-    fn unconfirmed_lead(&self) -> Duration {
+    fn pending_jump(&self) -> Option<PendingJump> {
         let times = self.times().filter(|times| times.len() > 1).unwrap_or_default();
+        let resumed_at = Timestamp(self.settings.get().storage.deletion_resumed_at);
         let mut jumps = self.jumps.lock();
-        let now = Now::of(self);
+        let now = clock_jumps::read(self);
 
         if times.iter().any(|time| has_majority(*time, &times)) {
             jumps.on_majority(now);
         }
-        jumps.lead(now)
+        if resumed_at != Timestamp::NONE {
+            jumps.on_resumed(resumed_at, now);
+        }
+        jumps.pending(now)
     }
+
+    fn doubt(&self) -> ClockDoubt {
+        let origin_min = self.origin_min.load(Ordering::Relaxed);
+        let origin_max = self.origin_max.load(Ordering::Relaxed);
+        if origin_min.abs_diff(origin_max) <= STEP_MAX_MS {
+            return ClockDoubt::NONE;
+        }
+
+        let origin = origin_of(clock_jumps::read(self));
+        ClockDoubt { ahead_ms: origin.abs_diff(origin_min), behind_ms: origin.abs_diff(origin_max) }
+    }
+}
+
+/// The last time at which the node is known to have run, or any that is recent. Blocks.
+fn last_active_at(logs: &[Arc<DirectoryLogs>], now: Timestamp) -> Option<Timestamp> {
+    let recent_from = Timestamp(now.0.saturating_sub(DOWNTIME_MAX.as_millis() as i64));
+    let recent = recent_from..Timestamp(now.0.saturating_add(DATED_AHEAD_MAX_MS));
+
+    // An idle node has no recent record, and the files of a directory cost less to check than its logs.
+    let of_directories = logs.iter().filter_map(|logs| logs.directory().last_active_at());
+    let of_directories = of_directories.filter(|time| *time < recent.end).max();
+    if of_directories >= Some(recent.start) {
+        return of_directories;
+    }
+    logs.iter().filter_map(|logs| logs.newest_timestamp(&recent)).chain(of_directories).max()
 }
 
 fn has_majority(time: Timestamp, times: &[Timestamp]) -> bool {
@@ -225,7 +284,7 @@ impl ClockMonitor {
             let has_responses = readings.len() == others.len();
             self.clock.update(readings);
             // This warns of a jump before any deletion is due.
-            self.clock.unconfirmed_lead();
+            self.clock.pending_jump();
             let is_trusted = self.clock.is_own_trusted();
             if is_trusted && warned_at.take().is_some() {
                 tracing::info!("clock skew resolved; resumed time-based retention and compaction");
@@ -277,8 +336,14 @@ impl ClockMonitor {
         let client_id = StrBytes::from_string(format!("broker-{}-clock", self.broker_id));
         let options = ClientOptions { client_id, ..ClientOptions::default() };
         let client = Client::connect(&*self.transport, endpoint, options, TIMEOUT, &self.scope).await.ok()?;
+
+        let sent_at = self.clock.boot_time();
         let response = client.call(0, &DescribeClusterRequest::default(), TIMEOUT).await.ok()?;
-        BrokerClock::of(&response).map(|BrokerClock(wall)| Reading { wall, at: self.clock.now() })
+        let BrokerClock(wall) = BrokerClock::of(&response)?;
+        let at = self.clock.boot_time();
+
+        // The timeout does not count a sleep, and a response from before one is outdated.
+        (at - sent_at <= TIMEOUT).then_some(Reading { wall, at })
     }
 }
 
@@ -290,10 +355,34 @@ mod tests {
 
     const DAY_MS: i64 = 86_400_000;
 
+    /// A clock whose machine sleeps, and whose wall time jumps.
+    #[derive(Debug, Default)]
+    struct Machine {
+        awake: HandClock,
+        asleep: HandClock,
+        skew_ms: AtomicI64,
+    }
+
+    impl Clock for Machine {
+        fn now(&self) -> Instant {
+            self.awake.now()
+        }
+
+        fn boot_time(&self) -> Instant {
+            self.awake.now() + self.asleep.now().0
+        }
+
+        fn wall(&self) -> Timestamp {
+            Timestamp(self.boot_time().0.as_millis() as i64 + self.skew_ms.load(Ordering::Relaxed))
+        }
+    }
+
     /// A clock at time 0, after other brokers have reported these times.
-    fn compared_with(others: &[i64]) -> (Arc<HandClock>, Arc<ClusterClock>) {
-        let own = Arc::new(HandClock::default());
-        let clock = ClusterClock::new(own.clone());
+    fn compared_with(others: &[i64]) -> (Arc<Machine>, Arc<ClusterClock>) {
+        let own = Arc::new(Machine::default());
+        let loaded = ottla_settings::load(None, &[]).unwrap();
+        let settings = LiveSettings::new(Arc::new(loaded.broker), Arc::new(loaded.layers));
+        let clock = ClusterClock::new(own.clone(), settings);
         assert!(!clock.is_own_trusted(), "nobody has been asked");
         clock.update(others.iter().map(|wall| Reading { wall: Timestamp(*wall), at: own.now() }).collect());
         (own, clock)
@@ -324,9 +413,9 @@ mod tests {
 
     #[test]
     fn downtime_counts_at_once_only_if_other_clocks_confirm_it() {
-        for (others, expiry_time) in [(&[][..], -DAY_MS), (&[DAY_MS], -DAY_MS), (&[0], 0)] {
+        for (others, expiry_time) in [(&[][..], -4 * DAY_MS), (&[DAY_MS], -4 * DAY_MS), (&[0], 0)] {
             let (own, clock) = compared_with(others);
-            clock.jumps.lock().on_started(Timestamp(-DAY_MS), Now::of(&*own));
+            clock.jumps.lock().on_started(Timestamp(-4 * DAY_MS), Now::of(&*own));
             assert_eq!(clock.expiry_time().now, Timestamp(expiry_time), "{others:?}");
         }
     }
@@ -341,12 +430,40 @@ mod tests {
     }
 
     #[test]
+    fn a_sleep_counts_at_once() {
+        for (others, minutes) in [(&[][..], 840), (&[0, 0], 840), (&[0, 0], 30)] {
+            let (own, clock) = compared_with(others);
+            assert_eq!(clock.expiry_time().now, Timestamp(0));
+
+            own.asleep.advance(Duration::from_secs(60 * minutes));
+            assert!(clock.is_own_trusted());
+            assert_eq!(clock.expiry_time().now, own.wall());
+            assert_eq!(clock.doubt(), ClockDoubt::NONE);
+        }
+    }
+
+    #[test]
+    fn the_times_before_and_after_a_jump_are_both_possible() {
+        let check = |others: &[i64], skew_ms: i64, ahead_ms: i64, behind_ms: i64| {
+            let (own, clock) = compared_with(others);
+            own.skew_ms.store(skew_ms, Ordering::Relaxed);
+            clock.wall();
+            let expected = ClockDoubt { ahead_ms: ahead_ms as u64, behind_ms: behind_ms as u64 };
+            assert_eq!(clock.doubt(), expected, "{others:?}, {skew_ms}");
+        };
+        check(&[], DAY_MS, DAY_MS, 0);
+        check(&[], -DAY_MS, 0, DAY_MS);
+        // The others may have jumped too since they were read.
+        check(&[0, 0], DAY_MS, 0, DAY_MS);
+    }
+
+    #[test]
     fn readings_count_for_an_hour_if_no_broker_responds() {
         let (own, clock) = compared_with(&[DAY_MS, DAY_MS]);
-        own.advance(READING_AGE_MAX);
+        own.awake.advance(READING_AGE_MAX);
         clock.update(Vec::new());
         assert_eq!((clock.is_own_trusted(), clock.wall().0), (false, own.wall().0 + DAY_MS));
-        own.advance(Duration::from_secs(1));
+        own.awake.advance(Duration::from_secs(1));
         assert_eq!((clock.is_own_trusted(), clock.wall()), (true, own.wall()));
     }
 }

@@ -33,11 +33,12 @@ impl NodeContext {
         loaded: Configuration,
     ) -> anyhow::Result<NodeContext> {
         let settings = Arc::new(effective_settings(&environment, loaded.broker)?);
+        let live_settings = LiveSettings::new(settings.clone(), Arc::new(loaded.layers));
         Ok(NodeContext {
             node_id: BrokerId(settings.node.node_id),
-            live_settings: LiveSettings::new(settings.clone(), Arc::new(loaded.layers)),
             settings,
-            cluster_clock: ClusterClock::new(environment.clock.clone()),
+            cluster_clock: ClusterClock::new(environment.clock.clone(), live_settings.clone()),
+            live_settings,
             environment,
             scope,
         })

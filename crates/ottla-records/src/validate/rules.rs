@@ -1,6 +1,6 @@
 //! [`Rules`]: the conditions that a batch must meet.
 
-use ottla_base::Timestamp;
+use ottla_base::{ClockDoubt, Timestamp};
 
 use crate::{Compression, TimestampType};
 
@@ -62,6 +62,12 @@ impl Default for Rules {
 }
 
 impl Rules {
+    /// Widens the limits of timestamps, so that a leader whose clock may be wrong accepts those that are right.
+    pub fn allow_for(&mut self, doubt: ClockDoubt) {
+        self.timestamp_before_max_ms = self.timestamp_before_max_ms.saturating_add_unsigned(doubt.ahead_ms);
+        self.timestamp_after_max_ms = self.timestamp_after_max_ms.saturating_add_unsigned(doubt.behind_ms);
+    }
+
     /// The earliest and the latest timestamp that a record may have, both inclusive.
     pub(super) fn timestamp_window(&self, now: Timestamp) -> (Timestamp, Timestamp) {
         match self.timestamp_type {

@@ -21,7 +21,9 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use ottla_base::{LeaderEpoch, Offset, OffsetWatch, PartitionEpoch, Timestamp, TopicId, TopicPartition, Wait, wakeups};
+use ottla_base::{
+    ClockDoubt, LeaderEpoch, Offset, OffsetWatch, PartitionEpoch, Timestamp, TopicId, TopicPartition, Wait, wakeups,
+};
 use ottla_records::{Origin, Rules, Validated, ValidationError, validate};
 use ottla_storage::{DirectoryFailure, Flushable, Log, LogDirectory, LogReader};
 use parking_lot::{Mutex, MutexGuard};
@@ -69,6 +71,8 @@ pub struct ProduceOptions {
     pub may_block: bool,
     /// The time of the append.
     pub now: Timestamp,
+    /// The error that `now` may have.
+    pub doubt: ClockDoubt,
 }
 
 /// The result of an append.
@@ -315,9 +319,10 @@ impl Partition {
         options: &ProduceOptions,
         guard: Option<&TransactionGuard>,
     ) -> Result<AppendResult, Error> {
-        let ProduceOptions { acks, zstd_is_allowed, may_block, now } = *options;
+        let ProduceOptions { acks, zstd_is_allowed, may_block, now, doubt } = *options;
         let effort_max = if may_block { usize::MAX } else { SHORT_EFFORT_MAX };
-        let rules = Rules { zstd_is_allowed, effort_max, ..self.config.load().rules.clone() };
+        let mut rules = Rules { zstd_is_allowed, effort_max, ..self.config.load().rules.clone() };
+        rules.allow_for(doubt);
         let validated = validate(records, &rules, now).map_err(|error| match error {
             ValidationError::EffortExceeded => Error::WouldBlock,
             error => error.into(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{BrokerEpoch, BrokerId, Entropy, Instant, LeaderEpoch, Offset, SeededEntropy, Timestamp};
+use ottla_base::{BrokerEpoch, BrokerId, ClockDoubt, Entropy, Instant, LeaderEpoch, Offset, SeededEntropy, Timestamp};
 use ottla_records::{BatchBuilder, Compression};
 
 use super::controller::Controller;
@@ -164,7 +164,7 @@ impl Cluster {
         }
         self.appended += 1;
         let acks = if self.entropy.one_in(3) { RequiredAcks::Leader } else { RequiredAcks::InSyncReplicas };
-        let options = ProduceOptions { acks, zstd_is_allowed: true, may_block: true, now: self.wall() };
+        let options = ProduceOptions { acks, zstd_is_allowed: true, may_block: true, now: self.wall(), doubt: ClockDoubt::NONE };
         match partition.append(builder.build().bytes(), &options) {
             Ok(appended) => {
                 self.judge.on_append(self.nodes[at].broker_id, appended.leader_epoch);

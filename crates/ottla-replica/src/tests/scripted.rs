@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use ottla_base::{
-    BrokerEpoch, BrokerId, Instant, LeaderEpoch, Offset, PartitionEpoch, ProducerEpoch, ProducerId, Timestamp,
+    BrokerEpoch, BrokerId, ClockDoubt, Instant, LeaderEpoch, Offset, PartitionEpoch, ProducerEpoch, ProducerId,
+    Timestamp,
 };
 use ottla_records::{BatchBuilder, EndTxnMarker, TransactionResult, batches};
 use ottla_storage::{CompactionConfig, CompactionOptions, CompactionReason, CompactionStep};
@@ -104,7 +105,7 @@ impl Script {
     }
 
     pub(super) fn append(&self, records: &str) -> Result<(), Error> {
-        let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: NOW };
+        let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: NOW, doubt: ClockDoubt::NONE };
         for record in records.split(' ') {
             let (key, value) = record.split_once('=').map_or((record, None), |(key, value)| (key, Some(value)));
             let mut builder = BatchBuilder::default();

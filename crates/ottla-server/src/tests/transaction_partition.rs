@@ -6,7 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use ottla_base::{
-    BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Timestamp, TopicId, TopicPartition,
+    BrokerId, ClockDoubt, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Timestamp, TopicId,
+    TopicPartition,
 };
 use ottla_broker::error::Failure;
 use ottla_broker::transactions::links::TransactionItem;
@@ -69,7 +70,7 @@ impl Story {
     }
 
     fn append(&self, epoch: i16, sequence: i32, guard: TransactionGuard) -> ErrorCode {
-        let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: NOW };
+        let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: NOW, doubt: ClockDoubt::NONE };
         let appended = self.led.partition.append_guarded(batch(epoch, sequence), &options, Some(&guard));
         self.led.syncs.run_all();
         appended.map_or_else(|error| Failure::from(error).code, |_| ErrorCode::None)

@@ -33,7 +33,7 @@ settings! {
         deletion_paused: bool = Setting::boolean("deletion.paused").default("false").dynamic_only().ours();
 
         /// The time at which deletion was last resumed, in milliseconds since 1970. The cluster sets it. No committed
-        /// offset expires until `offsets.retention.minutes` later.
+        /// offset expires until `offsets.retention.minutes` later, and earlier jumps of the clock count for retention.
         deletion_resumed_at: i64 = Setting::long("deletion.resumed.at").default("-1").at_least(-1)
             .dynamic_only().ours();
 

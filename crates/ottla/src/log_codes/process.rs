@@ -41,14 +41,14 @@ pub(super) const CODES: &[Explanation] = &[
         meaning: "A retention or cleanup default differs between brokers, or was removed. The value that deletes the \
                   least applies, so disks may grow. This is expected during a rolling restart that changes it.",
         remedy: "Set it for all brokers with `ottla config alter --cluster --set NAME=VALUE`.",
-        page: Some("using/retention.md#defaults-that-differ"),
+        page: Some("operating/deletion.md#defaults-that-differ"),
     },
     Explanation {
         code: "defaults-not-stored",
         meaning: "The broker could not write or read its file `.retention_defaults`. Until `ottla cluster upgrade`, it \
                   needs that file to notice that a retention setting was removed.",
         remedy: "Check that the retention settings are complete, and fix the cause in `error`.",
-        page: Some("using/retention.md#defaults-that-differ"),
+        page: Some("operating/deletion.md#defaults-that-differ"),
     },
     Explanation {
         code: "expired-records-kept",
@@ -63,7 +63,7 @@ pub(super) const CODES: &[Explanation] = &[
         meaning: "Deletion is paused, as after a restore, so disks grow.",
         remedy: "Check what would be deleted with `ottla cluster resume-deletion --dry-run`. Correct outdated topic \
                  configs, and then run it without `--dry-run`.",
-        page: Some("using/retention.md#paused-deletion"),
+        page: Some("operating/deletion.md#paused-deletion"),
     },
     Explanation {
         code: "topic-config-invalid",
@@ -122,13 +122,14 @@ pub(super) const CODES: &[Explanation] = &[
         meaning: "This broker's clock is more than a minute from those of most others. It suspends time-based \
                   retention and compaction, so its disks grow.",
         remedy: "Synchronize the clocks with NTP. `ottla cluster describe` compares them.",
-        page: Some("using/retention.md#clock-skew"),
+        page: Some("operating/deletion.md#clock-skew"),
     },
     Explanation {
         code: "clock-jump",
-        meaning: "The clock has jumped ahead, or the node was down or idle for long. Retention ignores that time for \
-                  another `counts_in_seconds`.",
-        remedy: "If the clock is wrong, correct it before then, or records are deleted early.",
-        page: Some("using/retention.md#clock-skew"),
+        meaning: "The clock has jumped ahead, or the node was down for more than three days. Retention ignores that \
+                  time for another `counts_in_seconds`.",
+        remedy: "If the clock is wrong, correct it before then, or records are deleted early. If it is right, `ottla \
+                 cluster resume-deletion` ends the wait.",
+        page: Some("operating/deletion.md#clock-jumps"),
     },
 ];

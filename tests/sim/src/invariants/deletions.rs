@@ -1,4 +1,4 @@
-//! Records whose deletion was confirmed never come back, and no others are deleted. Source: `docs/using/retention.md`.
+//! Records whose deletion was confirmed never come back, and no others are deleted. Source: `docs/operating/deletion.md`.
 
 /// The DeleteRecords of a partition without retention.
 #[derive(Debug, Default)]

@@ -4,6 +4,7 @@ use tidy::{Source, assert_none, metadata, read, sources};
 
 /// Files that may contain `unsafe`. Each has its reason in an `#[expect]`.
 const UNSAFE: &[&str] = &[
+    "crates/ottla-base/src/clock.rs",
     "crates/ottla-storage/src/disk/os",
     "crates/ottla-protocol/src/splice.rs",
     "crates/ottla-protocol/tests/protocol/counting.rs",

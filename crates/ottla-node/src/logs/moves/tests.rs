@@ -2,8 +2,8 @@
 
 use ottla_base::testing::HandWorkers;
 use ottla_base::{
-    BrokerEpoch, BrokerId, DueKey, Instant, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, ProducerEpoch,
-    ProducerId, Timestamp, TopicId, TopicName, TopicPartition, Uuid,
+    BrokerEpoch, BrokerId, ClockDoubt, DueKey, Instant, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex,
+    ProducerEpoch, ProducerId, Timestamp, TopicId, TopicName, TopicPartition, Uuid,
 };
 use ottla_records::{BatchBuilder, Compression, Rules, batches};
 use ottla_replica::{
@@ -108,7 +108,7 @@ impl Story {
         for _ in 0..2 {
             builder.append(NOW, Some(b"key"), Some(&sequence.to_be_bytes()));
         }
-        let options = ProduceOptions { acks: RequiredAcks::InSyncReplicas, zstd_is_allowed: true, may_block, now: NOW };
+        let options = ProduceOptions { acks: RequiredAcks::InSyncReplicas, zstd_is_allowed: true, may_block, now: NOW, doubt: ClockDoubt::NONE };
         self.partition.append(builder.build().bytes(), &options)
     }
 
@@ -218,7 +218,7 @@ fn no_crash_during_a_move_loses_records_or_brings_deleted_ones_back() {
 fn the_due_index_follows_a_replica_there_and_back() {
     let story = Story::start(&SimDisk::new(SimOptions { has_allocate: false, ..SimOptions::default() }));
     story.partition.reconfigure(PartitionConfig { log: LogConfig::default(), ..(*story.partition.config()).clone() });
-    let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: NOW };
+    let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: NOW, doubt: ClockDoubt::NONE };
     for (moves, directory) in [(1, 1), (2, 0)] {
         let mut builder = BatchBuilder::new(Compression::None);
         (0..9000).for_each(|_| builder.append_with_headers(NOW, None, None, &[("ottla-delay-ms", Some(b"1"))]));

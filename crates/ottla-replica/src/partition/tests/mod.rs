@@ -7,7 +7,9 @@ use std::task::{Context, Waker};
 use std::time::Duration;
 
 use ottla_base::testing::{HandClock, HandWorkers};
-use ottla_base::{BrokerEpoch, BrokerId, Instant, Lane, ProducerEpoch, ProducerId, SeededEntropy, TopicName, Uuid};
+use ottla_base::{
+    BrokerEpoch, BrokerId, ClockDoubt, Instant, Lane, ProducerEpoch, ProducerId, SeededEntropy, TopicName, Uuid,
+};
 use ottla_records::{BatchBuilder, Compression, EndTxnMarker, TransactionResult};
 use ottla_storage::disk::sim::{SimDisk, SimOptions, SyncFault};
 use ottla_storage::disk::{Disk, ensure_dir};
@@ -112,7 +114,7 @@ pub(crate) fn replica(broker_id: i32) -> AssignedReplica {
 }
 
 pub(crate) fn options(acks: RequiredAcks) -> ProduceOptions {
-    ProduceOptions { acks, zstd_is_allowed: true, may_block: true, now: NOW }
+    ProduceOptions { acks, zstd_is_allowed: true, may_block: true, now: NOW, doubt: ClockDoubt::NONE }
 }
 
 fn batch(base_sequence: i32) -> Bytes {

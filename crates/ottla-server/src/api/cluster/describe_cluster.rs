@@ -7,14 +7,14 @@
 use std::sync::Arc;
 
 use ottla_broker::cluster::endpoints::EndpointResolver;
-use ottla_broker::configs::paused_deletion_problem;
+use ottla_broker::configs::{paused_deletion_note, paused_deletion_problem};
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, reports, wire};
 use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use ottla_protocol::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse};
 use ottla_protocol::report::ReportRequest;
-use ottla_protocol::{BrokerClock, BrokerProblems, ErrorCode, tags};
+use ottla_protocol::{BrokerClock, BrokerClockJump, BrokerProblems, ErrorCode, tags};
 use ottla_security::acl::Resource;
 use ottla_security::problems;
 
@@ -76,10 +76,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DescribeClusterRequest)
         problems.0.extend(broker.backup.service().iter().flat_map(|backup| backup.problems()));
     }
     let mut response = problems.add_to(BrokerClock(broker.own_clock().wall()).add_to(response));
-    if let Some(status) = balancing_status(broker, &image)
-        && call.rights.allows(AclOperation::Describe, Resource::CLUSTER)
-    {
-        response.unknown_tagged_fields.insert(tags::BALANCING, status.into());
+    if call.rights.allows(AclOperation::Describe, Resource::CLUSTER) {
+        response = add_status(response, broker, &image);
     }
 
     let Some(wanted) = ReportRequest::of(&request) else { return Outcome::Done(response) };
@@ -99,6 +97,20 @@ fn check_endpoint_type(endpoint_type: i8) -> Result<(), Failure> {
         )),
         other => Err(Failure::new(ErrorCode::UnsupportedEndpointType, format!("Unsupported endpoint type {other}"))),
     }
+}
+
+/// Adds the state of balancing, and the reasons why retention waits.
+fn add_status(mut response: DescribeClusterResponse, broker: &Broker, image: &Image) -> DescribeClusterResponse {
+    if let Some(status) = balancing_status(broker, image) {
+        response.unknown_tagged_fields.insert(tags::BALANCING, status.into());
+    }
+    if let Some(note) = paused_deletion_note(image, broker.own_clock().wall()) {
+        response.unknown_tagged_fields.insert(tags::DELETION_NOTE, note.into());
+    }
+    if let Some(jump) = broker.clock().pending_jump() {
+        response = BrokerClockJump(jump).add_to(response);
+    }
+    response
 }
 
 /// `None` while automatic balancing is off.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ottla_base::{
-    BrokerEpoch, BrokerId, Instant, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, Timestamp, TopicId,
+    BrokerEpoch, BrokerId, ClockDoubt, Instant, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, Timestamp, TopicId,
 };
 use ottla_broker::wire;
 use ottla_net::{ConnectionInfo, Reply, timer};
@@ -61,6 +61,7 @@ impl Story {
             zstd_is_allowed: true,
             may_block: true,
             now: Timestamp(5),
+            doubt: ClockDoubt::NONE,
         };
         self.partitions[index].partition.append(batch.build().bytes(), &options).expect("the node leads it");
     }

@@ -4,8 +4,8 @@ use std::fmt;
 
 use anyhow::{Context as _, bail};
 use ottla_admin::cluster::{DeletionPreview, TopicDeletion};
-use ottla_admin::text::{size, span};
-use ottla_base::{Clock as _, SystemClock};
+use ottla_admin::text::{size, span, time};
+use ottla_base::{Clock as _, SystemClock, Timestamp};
 use serde::Serialize;
 
 use crate::cli::connect::Connect;
@@ -20,7 +20,8 @@ const PREVIEW_FAILED: &str = "cannot show what would be deleted (to resume regar
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "A quorum recovery, a restore or a mirror's failover pauses deletion, because configs may be outdated.
-Correct them with `ottla topic alter` before you resume. The amounts shown are upper bounds.
+Correct them with `ottla topic alter` before you resume. The command also ends the wait after a jump of
+the clock, so check that the clock is right. The amounts shown are upper bounds.
 
 Examples:
     ottla cluster resume-deletion --dry-run
@@ -53,6 +54,8 @@ struct Report {
     resumed: bool,
     /// The topics that a mirror's failover has paused.
     paused_topics: Vec<String>,
+    /// The time of the brokers whose clock has jumped.
+    unconfirmed_time: Option<Timestamp>,
     #[serde(flatten)]
     preview: DeletionPreview,
 }
@@ -61,19 +64,22 @@ pub(super) fn run(ResumeDeletion { dry_run, yes, force, connect, output }: &Resu
     connect.run(async |admin| {
         let is_cluster_paused = admin.is_deletion_paused().await?;
         let paused_topics = admin.topics_with_paused_deletion().await.context(PREVIEW_FAILED)?;
-        if !is_cluster_paused && paused_topics.is_empty() {
+        let is_paused = is_cluster_paused || !paused_topics.is_empty();
+        let unconfirmed_time = admin.unconfirmed_time().await?;
+        if !is_paused && unconfirmed_time.is_none() {
             return output.show(&Report::default(), &"deletion is not paused\n");
         }
 
-        let mut preview = admin.preview_deletion(SystemClock::new().wall()).await.context(PREVIEW_FAILED)?;
-        if !is_cluster_paused {
+        let now = unconfirmed_time.unwrap_or_else(|| SystemClock::new().wall());
+        let mut preview = admin.preview_deletion(now).await.context(PREVIEW_FAILED)?;
+        if !is_cluster_paused && unconfirmed_time.is_none() {
             preview = preview.of_topics(&paused_topics);
         }
-        let report = Report { was_paused: true, resumed: !dry_run, paused_topics, preview };
+        let report = Report { was_paused: true, resumed: !dry_run, paused_topics, unconfirmed_time, preview };
         if *dry_run {
             return output.show(&report, &format_args!("{report}deletion is still paused\n"));
         }
-        if !force {
+        if is_paused && !force {
             check_queues(&report.preview)?;
             if let Some(problem) = report.preview.forgotten_records.first() {
                 bail!("{problem}, or pass --force to have consumers skip them");
@@ -87,6 +93,9 @@ pub(super) fn run(ResumeDeletion { dry_run, yes, force, connect, output }: &Resu
         }
         for topic in &report.paused_topics {
             admin.resume_topic_deletion(topic).await?;
+        }
+        if let Some(time) = unconfirmed_time {
+            admin.confirm_time(time).await?;
         }
         admin.resume_deletion().await?;
         output.show(&report, &format_args!("{unshown}resumed deletion\n"))
@@ -126,6 +135,9 @@ impl fmt::Display for Report {
             forgotten_records,
             ..
         } = &self.preview;
+        if let Some(now) = self.unconfirmed_time {
+            writeln!(f, "the clock has jumped ahead, and retention is to take its time for right: {}", time::format(now))?;
+        }
         if !self.paused_topics.is_empty() {
             writeln!(
                 f,

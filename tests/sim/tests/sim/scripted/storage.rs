@@ -1,15 +1,22 @@
 //! Nodes whose disks are full, or whose clock is wrong.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{BrokerId, Clock};
+use ottla_admin::cluster::Problem;
+use ottla_admin::{Admin, Options};
+use ottla_base::{BrokerId, Clock, Timestamp};
 use ottla_net::timer;
+use ottla_net::transport::Endpoint;
+use ottla_protocol::ErrorCode;
 use ottla_records::BatchBuilder;
 use testkit::requests;
 
 use super::cluster::{Cluster, TOPIC, check, run_seeds};
 
 const NODES: [i32; 3] = [1, 2, 3];
+const MINUTE: Duration = Duration::from_secs(60);
+const DAY_MS: i64 = 86_400_000;
 
 async fn start_with(cluster: &mut Cluster, setting: &str) {
     for id in NODES {
@@ -58,17 +65,14 @@ fn replicas_on_full_disks_resign_once_and_rejoin_when_needed_or_with_room() {
 #[test]
 fn a_node_whose_clock_is_days_ahead_deletes_nothing_by_age_and_says_so() {
     run_seeds(1, async |cluster| {
-        const DAYS_MS: i64 = 2 * 86_400_000;
+        const DAYS_MS: i64 = 2 * DAY_MS;
         start_with(cluster, "log.retention.check.interval.ms=1000").await;
         let request = requests::create_topic(TOPIC, 1, &[("retention.ms", "120000")]);
         assert_eq!(cluster.call(1, requests::CREATE_TOPICS_VERSION, &request).await.topics[0].error_code, 0);
         let leader = leader(cluster).await;
         cluster.wait_until_leads(leader).await;
-        let mut batch = BatchBuilder::default();
-        batch.append(cluster.node(leader).clock().wall(), None, Some(b"new"));
-        let request = requests::produce(TOPIC, 0, batch.build().bytes(), -1);
-        let response = cluster.call(leader, requests::PRODUCE_VERSION, &request).await;
-        assert_eq!(check(response.responses[0].partition_responses[0].error_code), Ok(()));
+        let now = cluster.node(leader).clock().wall();
+        assert_eq!(produce_at(cluster, leader, now).await, Ok(()));
         timer::sleep(Duration::from_secs(6)).await;
 
         cluster.node(leader).clock().set_skew_ms(DAYS_MS);
@@ -87,24 +91,81 @@ fn a_node_whose_clock_is_days_ahead_deletes_nothing_by_age_and_says_so() {
     });
 }
 
+/// Starts node 1 alone, with one record that is to last four hours.
+async fn start_alone(cluster: &mut Cluster) {
+    let settings = cluster.node(1).settings_mut();
+    settings.retain(|line| !line.starts_with("controller.quorum.voters"));
+    settings.push("log.retention.check.interval.ms=10000".to_owned());
+    cluster.start(&[1]).await;
+
+    let request = requests::create_topic(TOPIC, 1, &[("retention.ms", "14400000")]);
+    assert_eq!(cluster.call(1, requests::CREATE_TOPICS_VERSION, &request).await.topics[0].error_code, 0);
+    cluster.wait_until_leads(1).await;
+    let now = cluster.node(1).clock().wall();
+    assert_eq!(produce_at(cluster, 1, now).await, Ok(()));
+}
+
+async fn produce_at(cluster: &mut Cluster, id: i32, timestamp: Timestamp) -> Result<(), ErrorCode> {
+    let mut batch = BatchBuilder::default();
+    batch.append(timestamp, None, Some(b"new"));
+    let request = requests::produce(TOPIC, 0, batch.build().bytes(), -1);
+    let response = cluster.call(id, requests::PRODUCE_VERSION, &request).await;
+    check(response.responses[0].partition_responses[0].error_code)
+}
+
+fn admin(cluster: &mut Cluster) -> Admin {
+    let host = cluster.world.network.host("operator", [10, 0, 2, 2].into());
+    let address = cluster.node(1).address();
+    let options = Options::new(vec![Endpoint::new(&address.ip().to_string(), address.port())]);
+    Admin::new(Arc::new(host), options, cluster.world.clients.clone())
+}
+
+#[test]
+fn a_sleep_counts_for_retention_at_once() {
+    run_seeds(1, async |cluster| {
+        start_alone(cluster).await;
+        cluster.node(1).clock().sleep(14 * 60 * MINUTE);
+        assert_eq!(admin(cluster).unconfirmed_time().await.unwrap(), None);
+
+        timer::sleep(MINUTE).await;
+        cluster.fetch(1).await.expect_err("the record has expired");
+        assert!(!cluster.take_log().contains("clock-jump"));
+    });
+}
+
+#[test]
+fn the_wait_after_a_jump_is_reported_until_an_operator_confirms_the_time() {
+    run_seeds(1, async |cluster| {
+        start_alone(cluster).await;
+        let admin = admin(cluster);
+        cluster.node(1).clock().set_skew_ms(2 * DAY_MS);
+        let problems = admin.health().await.unwrap().problems;
+        assert!(problems.iter().any(|problem| matches!(problem, Problem::ClockJump(_))), "{problems:?}");
+
+        let time = admin.unconfirmed_time().await.unwrap().expect("retention waits");
+        admin.confirm_time(time).await.unwrap();
+        timer::sleep(MINUTE).await;
+        assert_eq!(admin.unconfirmed_time().await.unwrap(), None);
+        cluster.fetch(1).await.expect_err("the record has expired");
+    });
+}
+
+#[test]
+fn a_node_whose_clock_has_jumped_back_accepts_records_with_the_right_time() {
+    run_seeds(1, async |cluster| {
+        start_alone(cluster).await;
+        let now = cluster.node(1).clock().wall();
+        cluster.node(1).clock().set_skew_ms(-DAY_MS);
+        assert_eq!(produce_at(cluster, 1, now).await, Ok(()));
+        assert_eq!(produce_at(cluster, 1, Timestamp(now.0 + DAY_MS)).await, Err(ErrorCode::InvalidTimestamp));
+    });
+}
+
 #[test]
 fn a_single_node_deletes_nothing_for_a_jump_of_its_clock_nor_for_an_hour_after_a_start() {
     run_seeds(1, async |cluster| {
-        const MINUTE: Duration = Duration::from_secs(60);
-        let settings = cluster.node(1).settings_mut();
-        settings.retain(|line| !line.starts_with("controller.quorum.voters"));
-        settings.push("log.retention.check.interval.ms=10000".to_owned());
-        cluster.start(&[1]).await;
-        let request = requests::create_topic(TOPIC, 1, &[("retention.ms", "14400000")]);
-        assert_eq!(cluster.call(1, requests::CREATE_TOPICS_VERSION, &request).await.topics[0].error_code, 0);
-        cluster.wait_until_leads(1).await;
-        let mut batch = BatchBuilder::default();
-        batch.append(cluster.node(1).clock().wall(), None, Some(b"new"));
-        let request = requests::produce(TOPIC, 0, batch.build().bytes(), -1);
-        let response = cluster.call(1, requests::PRODUCE_VERSION, &request).await;
-        assert_eq!(check(response.responses[0].partition_responses[0].error_code), Ok(()));
-
-        cluster.node(1).clock().set_skew_ms(2 * 86_400_000);
+        start_alone(cluster).await;
+        cluster.node(1).clock().set_skew_ms(2 * DAY_MS);
         timer::sleep(MINUTE).await;
         assert_eq!(cluster.fetch(1).await, Ok(vec!["new".to_owned()]));
         assert_eq!(cluster.take_log().matches("clock-jump").count(), 1);
@@ -119,13 +180,13 @@ fn a_single_node_deletes_nothing_for_a_jump_of_its_clock_nor_for_an_hour_after_a
         cluster.crash(&[1]).await;
         cluster.take_log();
 
-        cluster.node(1).clock().set_skew_ms(2 * 86_400_000);
+        cluster.node(1).clock().set_skew_ms(4 * DAY_MS);
         cluster.start(&[1]).await;
         timer::sleep(59 * MINUTE).await;
         assert_eq!(cluster.fetch(1).await, Ok(vec!["new".to_owned()]));
         assert_eq!(cluster.take_log().matches("clock-jump").count(), 1);
 
         timer::sleep(2 * MINUTE).await;
-        cluster.fetch(1).await.expect_err("the node may have been down for two days");
+        cluster.fetch(1).await.expect_err("the node may have been down for four days");
     });
 }

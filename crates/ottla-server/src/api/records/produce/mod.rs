@@ -166,7 +166,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ProduceRequest) -> Outc
         (Ok(_), _) => (Err(ErrorCode::InvalidRequiredAcks.into()), None),
     };
     let (zstd_is_allowed, now) = (call.version >= 7, broker.clock().wall());
-    let terms = required_acks.map(|acks| ProduceOptions { acks, zstd_is_allowed, may_block: false, now });
+    let doubt = broker.clock().doubt();
+    let terms = required_acks.map(|acks| ProduceOptions { acks, zstd_is_allowed, may_block: false, now, doubt });
     let Call { connection, client_id, memory, rights, .. } = call;
     let schemas = Schemas::new(connection.id);
     let batches = topics.iter().map(|topic| topic.remaining.len()).sum();

@@ -4,46 +4,17 @@
 //! broker registers these defaults, and all apply the most *lenient* value: the one that deletes only what every
 //! broker would delete. Brokers without a replica count too, or a reassignment would change a topic's retention.
 //!
-//! A missing line is no decision to delete. A value that has vanished from a broker's configuration still counts for
-//! that broker, if the built-in default, a weaker synonym, or a line that it had overridden would delete more.
-//!
-//! **The metadata stores** these entries for `log.retention.ms=-1` in a file that also has `log.retention.hours=168`:
-//!
-//! ```text
-//!   log.retention.ms                -1                     by the name and the unit of the strongest synonym
-//!   line of log.retention.ms        log.retention.ms=-1    the line that takes effect
-//!   over log.retention.hours=168    -1                     one for each line that it overrides
-//!   over log.retention.hours        -1                     one for each weaker synonym, whatever value it gets
-//! ```
-//!
-//! The dynamic config of an unregistered broker stays with the others as `log.retention.ms of broker 3`.
+//! A new or changed line is a decision, in whatever unit. A missing line is none: the value that has vanished from a
+//! broker's configuration still counts for that broker, if the built-in default or a line that it had overridden would
+//! delete more. `default_entries.rs` has the format in which the metadata remembers that.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ottla_base::CollectMap as _;
-
+use crate::default_entries::{Configs, Statement, broker_name, read_value, settings};
 use crate::layers::{Layers, View};
 use crate::spec::Setting;
 use crate::value::Value;
-
-type Configs = BTreeMap<String, String>;
-
-/// The only such default that is not that of a topic setting. It cannot be altered at runtime.
-pub(crate) const OFFSETS_RETENTION: &str = "offsets.retention.minutes";
-
-/// The line of Kafka's sample configuration, which may have replaced the operator's in an upgrade.
-const STOCK_RETENTION: &str = "log.retention.hours=168";
-
-/// The topic settings whose defaults decide what is deleted.
-const TOPIC_SETTINGS: [&str; 6] = [
-    "cleanup.policy",
-    "delete.retention.ms",
-    "message.timestamp.type",
-    "min.compaction.lag.ms",
-    "retention.bytes",
-    "retention.ms",
-];
 
 /// The sources of one broker's defaults, from the metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -74,53 +45,12 @@ impl BrokerDefaults {
 /// The defaults that apply in place of a broker's own. Empty while all configurations agree and none has lost a line.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LenientDefaults {
-    /// The values, by the name of the topic setting, or by [`OFFSETS_RETENTION`].
+    /// The values, by the name of the topic setting, or by `offsets.retention.minutes`.
     pub(crate) values: Configs,
     problems: Vec<String>,
 }
 
 impl Layers {
-    /// The defaults that decide what is deleted, as far as the node's static configuration has them.
-    pub fn deletion_defaults(&self) -> Configs {
-        let statics = self.with_dynamic(&Configs::new(), &Configs::new());
-        let view = View::of_broker(&statics);
-
-        let mut defaults = Configs::new();
-        for setting in settings(self) {
-            let mut lines = self.static_lines(setting).into_iter();
-            let Some(strongest) = lines.next() else { continue };
-            let Some(value) = view.value(setting).ok().and_then(|value| value.text()) else { continue };
-
-            if setting.name == "retention.ms" && !strongest.starts_with("log.retention.hours=") {
-                defaults.insert(override_key(STOCK_RETENTION), value.clone());
-            }
-            let weaker = setting.synonyms.iter().skip_while(|it| it.name != name_in(&strongest)).skip(1);
-            defaults.extend(weaker.map(|synonym| (override_key(synonym.name), value.clone())));
-            defaults.insert(line_key(setting), strongest);
-            defaults.extend(lines.map(|line| (override_key(&line), value.clone())));
-            defaults.insert(broker_name(setting).to_owned(), value);
-        }
-        defaults
-    }
-
-    /// The [`BrokerDefaults::dropped`] of a broker that had unlimited retention before it got this configuration.
-    pub fn dropped_unlimited_retention(&self) -> Configs {
-        let configured = self.deletion_defaults();
-        let keys = ["log.retention.ms".to_owned(), override_key(STOCK_RETENTION)];
-        keys.into_iter().filter(|key| !configured.contains_key(key)).map(|key| (key, "-1".to_owned())).collect_map()
-    }
-
-    /// Each `name=value` of the static configuration that gives `setting` a value, the one that takes effect first.
-    fn static_lines(&self, setting: &'static Setting) -> Vec<String> {
-        let mut lines = Vec::new();
-        for (source, _) in View::of_broker(self).value_sources(setting) {
-            let current = self.statics.get(source.name).map(|value| &value.text);
-            let replaced = self.replaced.iter().filter(|(name, _)| name == source.name).map(|(_, text)| text);
-            lines.extend(current.into_iter().chain(replaced).map(|text| format!("{}={}", source.name, text.trim())));
-        }
-        lines
-    }
-
     /// A sentence with a remedy for each default that differs between brokers, or has vanished from a configuration.
     pub fn deletion_problems(&self) -> &[String] {
         &self.lenient.problems
@@ -181,62 +111,32 @@ impl BrokerValue {
     fn of(broker: &BrokerDefaults, setting: &'static Setting, cluster: &Configs, built_in: &Value) -> BrokerValue {
         let broker_id = broker.broker_id;
         let name = broker_name(setting);
-        let read = |configs: &Configs, key: &str| setting.parse(configs.get(key)?).ok().map(normalized);
-        for (configs, origin) in [(&*broker.dynamic, Origin::Dynamic), (cluster, Origin::Configured)] {
-            if let Some(value) = read(configs, name) {
-                return BrokerValue { broker_id, value, origin };
-            }
+        if let Some(value) = read_value(setting, &broker.dynamic, name) {
+            return BrokerValue { broker_id, value, origin: Origin::Dynamic };
+        }
+        if let Some(value) = read_value(setting, cluster, name) {
+            return BrokerValue { broker_id, value, origin: Origin::Configured };
         }
 
-        let current = read(&broker.configured, name).unwrap_or_else(|| built_in.clone());
-        let earlier = match broker.configured.get(&line_key(setting)) {
-            Some(line) => [name_in(line), line].into_iter().find_map(|it| read(&broker.dropped, &override_key(it))),
-            None => read(&broker.dropped, name),
-        };
-        let (own, origin) = match earlier.map(|earlier| most_lenient(earlier, current.clone())) {
-            Some(value) if value != current => (value, Origin::Dropped),
-            _ => (current, Origin::Configured),
-        };
-
-        let prefix = format!("{name} of broker ");
-        let inherited =
-            broker.dropped.keys().filter(|key| key.starts_with(&prefix)).filter_map(|key| read(&broker.dropped, key));
-        let value = inherited.fold(own.clone(), most_lenient);
-        BrokerValue { broker_id, origin: if value == own { origin } else { Origin::Unregistered }, value }
+        let Statement { stated, vanished, inherited } = Statement::read(setting, &broker.configured, &broker.dropped);
+        let value = stated.unwrap_or_else(|| built_in.clone());
+        let mut own = BrokerValue { broker_id, value, origin: Origin::Configured };
+        if let Some(value) = vanished {
+            own.allow_for(value, Origin::Dropped);
+        }
+        for value in inherited {
+            own.allow_for(value, Origin::Unregistered);
+        }
+        own
     }
-}
 
-fn line_key(setting: &'static Setting) -> String {
-    format!("line of {}", broker_name(setting))
-}
-
-fn override_key(line_or_name: &str) -> String {
-    format!("over {line_or_name}")
-}
-
-fn name_in(line: &str) -> &str {
-    line.split_once('=').map_or(line, |(name, _)| name)
-}
-
-fn settings(layers: &Layers) -> impl Iterator<Item = &'static Setting> {
-    let of_topics = TOPIC_SETTINGS.iter().filter_map(|name| layers.table.topic(name));
-    of_topics.chain(layers.table.broker(OFFSETS_RETENTION))
-}
-
-fn broker_name(setting: &'static Setting) -> &'static str {
-    setting.synonyms.first().map_or(setting.name, |synonym| synonym.name)
-}
-
-/// Makes values with the same meaning equal.
-fn normalized(value: Value) -> Value {
-    match value {
-        Value::Whole(limit) => Value::Whole(limit.max(-1)),
-        Value::List(mut policies) => {
-            policies.sort();
-            policies.dedup();
-            Value::List(policies)
+    /// Deletes no more than `other` would.
+    fn allow_for(&mut self, other: Value, origin: Origin) {
+        let lenient = most_lenient(self.value.clone(), other);
+        if lenient != self.value {
+            self.value = lenient;
+            self.origin = origin;
         }
-        other => other,
     }
 }
 
@@ -281,7 +181,6 @@ fn describe(name: &str, applied: &Value, brokers: &[BrokerValue]) -> String {
 }
 
 fn remedy(name: &str, brokers: &[BrokerValue]) -> String {
-    let in_files = format!("state the same {name} in the configuration of every broker");
     let for_cluster = format!("run `ottla config alter --cluster --set {name}=VALUE`");
     let first_with = |origin| brokers.iter().find(|broker| broker.origin == origin);
 
@@ -291,7 +190,7 @@ fn remedy(name: &str, brokers: &[BrokerValue]) -> String {
     if first_with(Origin::Unregistered).is_some() {
         return for_cluster;
     }
-    if name == OFFSETS_RETENTION { in_files } else { format!("{in_files}, or {for_cluster}") }
+    format!("state the same {name} in the configuration of every broker")
 }
 
 fn shown(value: &Value) -> String {
@@ -385,26 +284,46 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_was_overridden_is_no_decision_when_the_stronger_one_vanishes() {
+    fn a_new_or_changed_line_decides_but_not_one_that_was_overridden() {
         for (before, after, expected, problems) in [
             ("log.retention.hours=1 log.retention.ms=-1", "log.retention.hours=1", "-1", 1),
             ("log.retention.hours=1 log.retention.hours=-1", "log.retention.hours=1", "-1", 1),
             ("log.retention.hours=1 log.retention.ms=5", "log.retention.hours=1", "3600000", 0),
-            ("log.retention.hours=1 log.retention.ms=-1", "log.retention.hours=2", "-1", 1),
+            ("log.retention.hours=1 log.retention.ms=-1", "log.retention.hours=2", "7200000", 0),
             ("log.retention.hours=-1", "log.retention.hours=2", "7200000", 0),
             ("log.retention.hours=-1", "log.retention.minutes=2", "120000", 0),
             ("log.retention.hours=1 log.retention.ms=-1", "log.retention.hours=1 log.retention.ms=5", "5", 0),
             ("log.retention.ms=5 log.retention.ms=-1", "log.retention.ms=5 log.retention.ms=5", "5", 0),
-            ("log.retention.ms=-1", "log.retention.minutes=1", "-1", 1),
-            ("log.retention.minutes=61", "log.retention.hours=1", "3660000", 1),
-            ("log.retention.minutes=60", "log.retention.hours=1", "3600000", 0),
-            ("log.retention.ms=-1", "log.retention.hours=168", "-1", 1),
+            ("log.retention.ms=-1", "log.retention.minutes=1", "60000", 0),
+            ("log.retention.minutes=61", "log.retention.hours=1", "3600000", 0),
+            ("log.retention.ms=-1", "log.retention.hours=168", "604800000", 0),
             ("log.retention.ms=-1", "log.retention.ms=604800000", "604800000", 0),
         ] {
             let mut dropped = Arc::unwrap_or_clone(configs(before));
             dropped.retain(|key, _| !configs(after).contains_key(key));
             let live = first_of(&[after], |dynamic| dynamic.defaults[0].dropped = Arc::new(dropped));
             assert_eq!(outcome(&live, "retention.ms"), (expected.to_owned(), problems), "{before}, then {after}");
+        }
+    }
+
+    #[test]
+    fn a_value_that_an_earlier_release_has_kept_over_a_whole_unit_is_replaced_too() {
+        let stored = [("over log.retention.hours", "-1"), ("over log.retention.minutes", "-1")];
+        let dropped = Arc::new(Configs::from(stored.map(|(key, value)| (key.to_owned(), value.to_owned()))));
+
+        let live = first_of(&["log.retention.hours=1"], |dynamic| dynamic.defaults[0].dropped = dropped);
+
+        assert_eq!(outcome(&live, "retention.ms"), ("3600000".to_owned(), 0));
+    }
+
+    #[test]
+    fn unlimited_retention_before_an_upgrade_outlasts_no_line_but_kafkas_sample() {
+        for (file, expected) in
+            [("", "-1"), ("log.retention.hours=168", "-1"), ("log.retention.minutes=10080", "604800000")]
+        {
+            let dropped = Arc::new(started(file).layers().dropped_unlimited_retention());
+            let live = first_of(&[file], |dynamic| dynamic.defaults[0].dropped = dropped);
+            assert_eq!(outcome(&live, "retention.ms").0, expected, "{file}");
         }
     }
 

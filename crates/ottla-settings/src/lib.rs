@@ -17,6 +17,7 @@
 //! - `layers.rs`: the layers of values. `broker.rs` and `topic.rs` resolve the settings of a node and of a topic from them.
 //! - `live.rs`: [`LiveSettings`], the settings that are in effect in a running node. `alter.rs` applies and checks changes of them.
 //! - `deletion_defaults.rs`: the retention and cleanup defaults that apply while the configurations of brokers differ.
+//!   `default_entries.rs`: the entries in which brokers register them.
 //! - `group.rs`, `share_group.rs` and `subscription.rs`: the settings of a group, and of a subscription to clients' metrics.
 //! - `security_properties.rs`: the settings of one listener, or of a client.
 //! - `mirror_source.rs`: the clusters that mirrors can copy from.
@@ -34,6 +35,7 @@ mod bitnami;
 mod broker;
 mod bucket_url;
 mod console;
+mod default_entries;
 mod deletion_defaults;
 mod describe;
 mod environment;

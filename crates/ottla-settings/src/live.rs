@@ -6,7 +6,8 @@ use std::sync::{Arc, OnceLock};
 use arc_swap::ArcSwap;
 
 use crate::broker::BrokerSettings;
-use crate::deletion_defaults::{BrokerDefaults, LenientDefaults, OFFSETS_RETENTION};
+use crate::default_entries::OFFSETS_RETENTION;
+use crate::deletion_defaults::{BrokerDefaults, LenientDefaults};
 use crate::describe::family;
 use crate::layers::{Layers, View};
 

@@ -58,9 +58,9 @@ pub(super) fn to_register(
         return None;
     }
     let earlier = image.brokers.get(broker_id).and_then(|broker| broker.deletion_defaults.clone()).unwrap_or_default();
-    let mut dropped = Arc::unwrap_or_clone(earlier.dropped);
-    dropped.extend(Arc::unwrap_or_clone(earlier.configured));
-    dropped.retain(|name, _| !configured.contains_key(name));
+    let mut entries = Arc::unwrap_or_clone(earlier.dropped);
+    entries.extend(Arc::unwrap_or_clone(earlier.configured));
+    let dropped = DeletionDefaults::dropped_from(entries, configured);
     Some(DeletionDefaults { configured: Arc::new(configured.clone()), dropped: Arc::new(dropped) })
 }
 
@@ -79,11 +79,11 @@ pub(super) fn hand_over(image: &Image, leaving: BrokerId) -> Vec<Record> {
     let mut records = Vec::new();
     for broker in image.brokers.iter().filter(|broker| broker.broker_id != leaving) {
         let Some(own) = &broker.deletion_defaults else { continue };
-        let mut dropped = BTreeMap::new();
+        let mut entries = BTreeMap::new();
         for values in [&*left.dropped, &*left.configured, &*own.dropped, &dynamic] {
-            dropped.extend(values.clone());
+            entries.extend(values.clone());
         }
-        dropped.retain(|name, _| !own.configured.contains_key(name));
+        let dropped = DeletionDefaults::dropped_from(entries, &own.configured);
 
         if dropped != *own.dropped {
             let deletion_defaults = Some(DeletionDefaults { dropped: Arc::new(dropped), ..own.clone() });
@@ -134,6 +134,18 @@ mod tests {
             cluster.submit(&RegisterDeletionDefaults { broker_id, broker_epoch, configured, dropped }).unwrap();
             let defaults = cluster.image.brokers.get(broker_id).unwrap().deletion_defaults.clone().unwrap();
             assert_eq!(*defaults.dropped, lost);
+        }
+    }
+
+    #[test]
+    fn a_value_over_a_line_is_forgotten_once_another_line_takes_effect() {
+        for (effective, is_kept) in [("hours=1", true), ("hours=2", false)] {
+            let earlier = BTreeMap::from([("over hours=1".to_owned(), "-1".to_owned())]);
+            let configured = BTreeMap::from([("line of ms".to_owned(), effective.to_owned())]);
+
+            let dropped = DeletionDefaults::dropped_from(earlier, &configured);
+
+            assert_eq!(dropped.contains_key("over hours=1"), is_kept, "{effective}");
         }
     }
 

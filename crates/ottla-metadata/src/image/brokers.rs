@@ -56,6 +56,19 @@ pub struct DeletionDefaults {
 impl DeletionDefaults {
     /// The first metadata level that holds them.
     pub const LEVEL: i16 = 4;
+
+    /// The `earlier` entries that still count for a broker that has `configured`. `ottla-settings` defines their keys.
+    pub fn dropped_from(
+        mut earlier: BTreeMap<String, String>,
+        configured: &BTreeMap<String, String>,
+    ) -> BTreeMap<String, String> {
+        earlier.retain(|key, _| !configured.contains_key(key));
+
+        // Once another line has taken effect, the return of an overridden one is a decision.
+        let takes_effect = |line: &str| configured.values().any(|effective| effective == line);
+        earlier.retain(|key, _| key.strip_prefix("over ").is_none_or(takes_effect));
+        earlier
+    }
 }
 
 impl Brokers {

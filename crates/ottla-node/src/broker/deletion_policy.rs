@@ -20,28 +20,32 @@ use crate::quorum::Quorum;
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Puts the defaults that only the broker's disks remember into effect, and returns them. Stores the present ones
-/// there if the metadata cannot hold them.
+/// there, unless the metadata has always held them.
 pub(super) async fn recall_dropped(context: &NodeContext, quorum: &Quorum, storage: &Storage) -> Defaults {
-    let (layers, settings) = (context.live_settings.layers(), context.settings.clone());
-    let (image, logs) = (quorum.image(), storage.logs.clone());
+    let layers = context.live_settings.layers();
+    let settings = context.settings.clone();
+    let image = quorum.image();
+    let logs = storage.logs.clone();
     let directories = Vec::from_iter(storage.directories.all().cloned());
     let now = Now::of(&*context.environment.clock).wall;
 
     let recall = move || {
-        let mut configured = layers.deletion_defaults();
-        let mut dropped = stored_defaults::read_dropped(&directories, &configured);
-        if image.record_level() >= DeletionDefaults::LEVEL {
-            return dropped;
-        }
+        let mut entries = layers.deletion_defaults();
+        let mut dropped = if stored_defaults::exist(&directories) {
+            stored_defaults::read_dropped(&directories, &entries)
+        } else if image.record_level() < DeletionDefaults::LEVEL {
+            former_retention::infer(&logs, &image, &layers, &settings)
+        } else {
+            return Defaults::new();
+        };
 
-        if !stored_defaults::exist(&directories) {
-            dropped = former_retention::infer(&logs, &image, &layers, &settings);
-        }
         // The clock may be behind at a start.
         let last_active_at = directories.iter().filter_map(|directory| directory.last_active_at());
         InheritedRecords::note_upgrade(&mut dropped, last_active_at.fold(now, Ord::max));
-        configured.extend(dropped.clone());
-        stored_defaults::write(&directories, &configured);
+
+        // Also after `ottla cluster upgrade`, or the file would bring back a value that a later line has replaced.
+        entries.extend(dropped.clone());
+        stored_defaults::write(&directories, &entries);
         dropped
     };
     let dropped = offload(&*context.environment.workers, Lane::Background, recall).await;

@@ -17,21 +17,26 @@ const KEEPING_SETTINGS: [&str; 4] = ["retention.ms", "retention.until.finished",
 
 /// The defaults that the last run must have had, and that `layers` lack. The logs must still be unclaimed. Blocks.
 pub(super) fn infer(logs: &NodeLogs, image: &Image, layers: &Layers, settings: &BrokerSettings) -> Defaults {
-    let defaults_of = |layers: &Layers| TopicSettings::of_existing(layers, &Defaults::new()).0;
-    let (current, built_in) = (defaults_of(layers), defaults_of(&Layers::default()));
-    let is_built_in = current.retention == built_in.retention && current.cleanup_policy == built_in.cleanup_policy;
-    let mut dynamic = image.broker_configs.values().flat_map(|configs| configs.keys());
-    let is_altered = dynamic.any(|name| name == "log.retention.ms" || name == "log.cleanup.policy");
-    let Some(retention) = current.retention.filter(|_| is_built_in && !is_altered && !image.is_deletion_paused())
-    else {
-        return Defaults::new();
-    };
+    let Some(retention) = built_in_retention(image, layers) else { return Defaults::new() };
 
     let round = settings.storage.log_retention_check_interval + settings.storage.log_flush_offset_checkpoint_interval;
     let Some(partition) = find_overdue(logs, image, retention, 2 * round) else { return Defaults::new() };
 
     tracing::info!(%partition, "the previous run kept records beyond the default retention");
     layers.dropped_unlimited_retention()
+}
+
+/// The built-in retention, if nothing in the configuration or the metadata overrides or suspends it.
+fn built_in_retention(image: &Image, layers: &Layers) -> Option<Duration> {
+    let defaults_of = |layers: &Layers| TopicSettings::of_existing(layers, &Defaults::new()).0;
+    let current = defaults_of(layers);
+    let built_in = defaults_of(&Layers::default());
+    let is_built_in = current.retention == built_in.retention && current.cleanup_policy == built_in.cleanup_policy;
+
+    let mut dynamic = image.broker_configs.values().flat_map(|configs| configs.keys());
+    let is_altered = dynamic.any(|name| name == "log.retention.ms" || name == "log.cleanup.policy");
+
+    if is_built_in && !is_altered && !image.is_deletion_paused() { current.retention } else { None }
 }
 
 /// A partition whose oldest segment had been expired for `margin` when the last run ended.

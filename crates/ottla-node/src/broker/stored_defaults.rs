@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ottla_metadata::DeletionDefaults;
 use ottla_storage::LogDirectory;
 use ottla_storage::disk::read_file;
 use serde::{Deserialize, Serialize};
@@ -28,9 +29,8 @@ struct StoredDefaults {
 /// The stored defaults that are not among the `configured` ones. Blocks.
 pub(super) fn read_dropped(directories: &[Arc<LogDirectory>], configured: &Defaults) -> Defaults {
     let stored = directories.iter().filter_map(|directory| read(directory));
-    let mut dropped = stored.max_by_key(|stored| stored.start_counter).unwrap_or_default().defaults;
-    dropped.retain(|name, _| !configured.contains_key(name));
-    dropped
+    let newest = stored.max_by_key(|stored| stored.start_counter).unwrap_or_default();
+    DeletionDefaults::dropped_from(newest.defaults, configured)
 }
 
 /// True if an earlier start has stored its defaults. Blocks.

@@ -48,6 +48,7 @@ impl Image {
             Record::RemoveTopic(r) => {
                 let removed = self.topics.remove(r.topic_id).expect("only a topic that exists is removed");
                 self.former_epochs.on_deleted(&removed);
+                self.deleted_topics.push(r.topic_id);
             }
             Record::Partition(r) => self.put_partition(r),
             Record::PartitionChange(r) => self.change_partition(r),

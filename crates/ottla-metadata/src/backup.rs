@@ -209,7 +209,7 @@ impl Image {
     /// The snapshot for a restore point. It lacks the nodes, their own settings and the secret that they share, and the
     /// log starts, which a point takes at its own instant.
     pub fn snapshot_for_backup(&self) -> Vec<Record> {
-        let mut records = self.snapshot();
+        let mut records = Image { deleted_topics: Default::default(), ..self.clone() }.snapshot();
         records.retain(|record| {
             !matches!(
                 record,

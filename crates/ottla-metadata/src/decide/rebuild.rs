@@ -68,7 +68,8 @@ impl Rebuild {
     /// The new image, at `metadata_offset`. The image of `context` is the readable part of the old metadata.
     pub fn image(&self, context: &Context<'_>, metadata_offset: Offset) -> Image {
         let old = context.image;
-        let mut records = Image { topics: Topics::default(), ..old.clone() }.snapshot();
+        let without_topics = Image { topics: Topics::default(), deleted_topics: Default::default(), ..old.clone() };
+        let mut records = without_topics.snapshot();
         records.retain(|record| is_safe_if_outdated(old, record));
         records.extend(self.bootstrap.decide(context).records);
         records.extend(newest_features(old));

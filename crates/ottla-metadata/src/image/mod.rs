@@ -7,6 +7,7 @@ mod acls;
 mod brokers;
 mod checksums;
 mod credentials;
+mod deleted_topics;
 mod former_epochs;
 mod history;
 pub(crate) mod recovered_starts;
@@ -22,6 +23,7 @@ pub use acls::Acls;
 pub use brokers::{Broker, Brokers, DeletionDefaults};
 pub use checksums::{EntryChecksum, EntryChecksums};
 pub use credentials::Credentials;
+pub(crate) use deleted_topics::DeletedTopics;
 pub use history::{HistoryPosition, Relation};
 pub(crate) use topics::metric_name;
 pub use topics::{Partition, Topic, TopicChanges, Topics};
@@ -87,6 +89,8 @@ pub struct Image {
     pub mirrors: Mirrors,
     /// The state of the backup.
     pub backup: Arc<crate::Backup>,
+    /// See [`Image::has_deleted`].
+    pub deleted_topics: DeletedTopics,
     /// The leader epochs of deleted topics.
     pub former_epochs: former_epochs::FormerEpochs,
 }
@@ -113,6 +117,7 @@ impl Image {
             client_quotas: Arc::default(),
             mirrors: Arc::default(),
             backup: Arc::default(),
+            deleted_topics: DeletedTopics::default(),
             former_epochs: Default::default(),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use ottla_base::Offset;
+use ottla_base::{Offset, TopicId};
 use ottla_metadata::Image;
 
 /// The reason that permits the deletion of a partition's directory.
@@ -39,8 +39,8 @@ impl fmt::Display for DeletionReason {
     }
 }
 
-/// The proof that records have removed whatever an image lacks. Snapshots hold no deletions, so absence alone may also
-/// mean that the metadata has gone back.
+/// The proof that records have removed whatever an image lacks. Absence alone may also mean that the metadata has
+/// gone back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Recorded {
     metadata_offset: Offset,
@@ -50,6 +50,11 @@ impl Recorded {
     /// The proof, if the history of `image` includes `before`.
     pub(crate) fn between(before: &Image, image: &Image) -> Option<Recorded> {
         image.includes(&before.position()).then_some(Recorded { metadata_offset: image.metadata_offset })
+    }
+
+    /// The proof, if `image` remembers the deletion of this topic.
+    pub(crate) fn deletion_of(topic_id: TopicId, image: &Image) -> Option<Recorded> {
+        image.has_deleted(topic_id).then_some(Recorded { metadata_offset: image.metadata_offset })
     }
 }
 

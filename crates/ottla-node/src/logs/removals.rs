@@ -23,7 +23,7 @@ pub(crate) enum Removal {
 pub(crate) struct Removals {
     waiting: Mutex<Vec<(Instant, Removal)>>,
     /// Replicas that have to be verified first, until the verifier takes them.
-    pub(super) retired: Mutex<Vec<(RetiredReplica, bool)>>,
+    pub(super) retired: Mutex<Vec<RetiredReplica>>,
 }
 
 impl Removals {

@@ -112,6 +112,9 @@ impl MetadataPublisher {
         let before = self.published.borrow().clone();
         let are_settings_new = self.store.settings.update(dynamic_configs(&image, self.broker_id()));
         self.set_throttles();
+        if before.cluster_id.is_none() && self.store.settings.get().node.process_roles.broker {
+            self.store.remove_leftovers(&image);
+        }
         let changes = image.changed_topics(&before);
         let recorded = Recorded::between(&before, &image);
         self.remove(&image, changes.deleted.iter().flat_map(|topic| self.assigned(topic)), recorded);

@@ -106,6 +106,19 @@ impl ReplicaStore {
         }
     }
 
+    /// Removes the replicas that were deleted or reassigned before `image`, the first one since the start.
+    pub(super) fn remove_leftovers(&self, image: &Image) {
+        for logs in self.logs.all() {
+            if let Err(error) = logs.remove_leftovers(image) {
+                tracing::error!(
+                    code = "delete-failed",
+                    error = format!("{error:#}"),
+                    "failed to remove the replicas that were deleted or reassigned before the startup"
+                );
+            }
+        }
+    }
+
     fn delete_expired_copies(&self, RemovedReplica { name, topic_id, .. }: &RemovedReplica) {
         for directory in self.logs.all().iter().map(|logs| logs.directory()) {
             if directory.health().failure().is_none()

@@ -14,7 +14,7 @@ use ottla_storage::{Coverage, Inventory, Result, RetiredCursor, RetiredReplica, 
 use tokio::sync::watch;
 
 use super::remaining_replicas::RemainingReplicas;
-use crate::logs::{DirectoryLogs, NodeLogs, Recorded};
+use crate::logs::{DirectoryLogs, NodeLogs};
 
 /// The pause while no comparison can make progress.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -38,8 +38,6 @@ pub(super) struct RetiredVerifier {
 struct Pending {
     logs: Arc<DirectoryLogs>,
     replica: RetiredReplica,
-    /// True if an image since the start had its partition, so that a later one can prove the topic's deletion.
-    was_known: bool,
     cursors: BTreeMap<BrokerId, RetiredCursor>,
     failures: u32,
     due_at: timer::Instant,
@@ -66,26 +64,23 @@ struct Excuses {
 }
 
 impl Pending {
-    fn new(logs: &Arc<DirectoryLogs>, replica: RetiredReplica, was_known: bool) -> Pending {
-        Pending { logs: logs.clone(), replica, was_known, cursors: BTreeMap::new(), failures: 0, due_at: timer::now() }
+    fn new(logs: &Arc<DirectoryLogs>, replica: RetiredReplica) -> Pending {
+        Pending { logs: logs.clone(), replica, cursors: BTreeMap::new(), failures: 0, due_at: timer::now() }
     }
 }
 
 impl RetiredVerifier {
     pub(super) async fn run(self) {
-        let mut image = self.published.borrow().clone();
         let mut all = self.resume().await;
         loop {
             for logs in self.logs.all() {
-                for (replica, was_known) in logs.take_retired() {
-                    all.insert(replica.path().to_owned(), Pending::new(logs, replica, was_known));
+                for replica in logs.take_retired() {
+                    all.insert(replica.path().to_owned(), Pending::new(logs, replica));
                 }
             }
-            let before = std::mem::replace(&mut image, self.published.borrow().clone());
-            let is_continuous = Recorded::between(&before, &image).is_some();
+            let image = self.published.borrow().clone();
             let mut pause = INTERVAL;
             for (path, mut pending) in std::mem::take(&mut all) {
-                pending.was_known &= is_continuous;
                 match self.step_if_due(&image, &mut pending).await {
                     Step::Advanced => pause = STEP_PAUSE,
                     Step::Waiting | Step::Lacking => {}
@@ -104,7 +99,7 @@ impl RetiredVerifier {
             let directory = logs.directory().clone();
             let found = offload(&*self.workers, Lane::Background, move || RetiredReplica::list(&directory)).await;
             for replica in found.unwrap_or_default() {
-                all.insert(replica.path().to_owned(), Pending::new(logs, replica, false));
+                all.insert(replica.path().to_owned(), Pending::new(logs, replica));
             }
         }
         all
@@ -138,14 +133,13 @@ impl RetiredVerifier {
             return Ok(Step::Ended);
         }
         let Some((topic, partition)) = find(image, &pending.replica) else {
-            if pending.was_known {
+            if image.has_deleted(pending.replica.retirement().topic_id) {
                 self.on_disk(pending, |replica| replica.delete(StrayDeletion::TopicDeleted)).await?;
             } else {
                 self.on_disk(pending, RetiredReplica::unmark).await?;
             }
             return Ok(Step::Ended);
         };
-        pending.was_known = true;
         if let Some(local) = self.remaining.local(pending.replica.retirement()) {
             local.add_repair_source(pending.replica.records());
         }

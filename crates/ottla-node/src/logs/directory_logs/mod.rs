@@ -2,10 +2,12 @@
 //!
 //! `journal.rs`: the life of its journal. `closing.rs`: the shutdown. `strays.rs`: sets logs aside, and installs adopted ones.
 //! `previous_run.rs`: notices logs that were replaced or removed since. `departures.rs`: remembers those that have moved away.
+//! `leftovers.rs`: removes those that were deleted or reassigned while the node was down.
 
 mod closing;
 mod departures;
 mod journal;
+mod leftovers;
 mod previous_run;
 mod strays;
 
@@ -24,8 +26,8 @@ use ottla_storage::directory::departures::Departures;
 use ottla_storage::disk::{self, sync_each, sync_together};
 use ottla_storage::{
     Checkpoint, Condition, DirectoryFailure, FlushPlan, Flusher, FlusherSeams, Journal, Log, LogConfig, LogDirectory,
-    LogEnvironment, LogOpenOptions, LogReader, RecoveryReport, StrayReason, partition_created_at, read_topic_id,
-    remove_log_folder,
+    LogEnvironment, LogOpenOptions, LogReader, PartitionFolder, RecoveryReport, StrayReason, partition_created_at,
+    read_topic_id, remove_log_folder,
 };
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -315,7 +317,7 @@ impl DirectoryLogs {
         topic_id: TopicId,
         config: &LogConfig,
     ) -> anyhow::Result<RecoveredLog> {
-        if self.checkpoints.is_unopened(topic_partition) {
+        if self.checkpoints.is_unopened(topic_partition) || self.has_folder_without_log(topic_partition)? {
             // The cause that kept the start from opening it may have passed.
             self.recover(topic_partition)?;
         }
@@ -353,6 +355,16 @@ impl DirectoryLogs {
         self.directory.write_spare_topic_id(topic_partition, topic_id);
         self.claimed.lock().insert(topic_partition.clone(), topic_id);
         Ok(claimed)
+    }
+
+    /// True if the partition's name is that of a folder which the start has left alone.
+    fn has_folder_without_log(&self, name: &TopicPartition) -> disk::Result<bool> {
+        if self.unclaimed.lock().contains_key(name) {
+            return Ok(false);
+        }
+        let disk = &**self.directory.disk();
+        let folder = self.directory.partition_path(name);
+        Ok(disk.entry(&folder)?.is_some() && !PartitionFolder::may_hold_log(disk, &folder))
     }
 
     /// Marks the directory of a partition that has moved to another log directory as deleted, durably, and returns its new path.

@@ -50,28 +50,17 @@ impl DirectoryLogs {
             self.directory.health().fail(DirectoryFailure::Disk(error));
         }
         let unclaimed = std::mem::take(&mut *self.unclaimed.lock());
-        for (topic_partition, found) in unclaimed {
-            if let Err(error) = self.set_unclaimed_aside(&topic_partition, found.log) {
+        for name in unclaimed.into_keys() {
+            let reason = self.reason_of_unknown().or(self.was_brought_in(&name).then_some(StrayReason::BroughtIn));
+            if let Err(error) = self.move_to_stray(&name, reason) {
                 tracing::error!(
                     code = "stray-partition",
-                    partition = %topic_partition,
+                    partition = %name,
                     %error,
                     "failed to rename stray partition directory"
                 );
             }
         }
-    }
-
-    fn set_unclaimed_aside(&self, name: &TopicPartition, log: Log) -> disk::Result<()> {
-        let (topic_id, last_epoch) = (log.topic_id(), log.epoch_at(log.log_end_offset() + -1));
-        drop(log);
-        let reason = self.reason_of_unknown().or(self.was_brought_in(name).then_some(StrayReason::BroughtIn));
-        let Some(topic_id) = topic_id.filter(|_| reason.is_none()) else { return self.move_to_stray(name, reason) };
-        // It may have been reassigned while the broker was down.
-        let retirement = self.checkpointed_retirement(name, topic_id, last_epoch);
-        let path = self.move_retired(retirement, false)?;
-        warn_of_stray(name, &path, None);
-        Ok(())
     }
 
     /// True if an operator has put these records here, as from a cluster that has lost its metadata. The leftover of a
@@ -100,7 +89,7 @@ impl DirectoryLogs {
     pub(crate) fn retire_replica(&self, retirement: Retirement) -> anyhow::Result<()> {
         let name = retirement.name.clone();
         if self.has_directory(&name, retirement.topic_id)? {
-            let moved = self.move_retired(retirement, true);
+            let moved = self.move_retired(retirement);
             self.claimed.lock().remove(&name);
             let path = moved?;
             tracing::info!(partition = %name, path = %path.display(), "holding reassigned replica until another one is verified");
@@ -111,19 +100,19 @@ impl DirectoryLogs {
     /// Has the records of a retired replica that await the bucket verified like that replica.
     pub(crate) fn retire_set_aside(&self, aside: &SetAside, retirement: Retirement) -> ottla_storage::Result<()> {
         let retired = RetiredReplica::take_over(self.directory.clone(), aside, retirement)?;
-        self.removals.retired.lock().push((retired, false));
+        self.removals.retired.lock().push(retired);
         Ok(())
     }
 
-    /// The replicas that were retired since the last call, each with true if the metadata had its partition then.
-    pub(crate) fn take_retired(&self) -> Vec<(RetiredReplica, bool)> {
+    /// The replicas that were retired since the last call.
+    pub(crate) fn take_retired(&self) -> Vec<RetiredReplica> {
         std::mem::take(&mut *self.removals.retired.lock())
     }
 
-    fn move_retired(&self, retirement: Retirement, is_known: bool) -> disk::Result<PathBuf> {
+    fn move_retired(&self, retirement: Retirement) -> disk::Result<PathBuf> {
         let path = self.rename_to_stray(&retirement.name, retirement.acknowledged.start, None)?;
         let retired = RetiredReplica::create(self.directory.clone(), path.clone(), retirement);
-        self.removals.retired.lock().push((retired, is_known));
+        self.removals.retired.lock().push(retired);
         Ok(path)
     }
 

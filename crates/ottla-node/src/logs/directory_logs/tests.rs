@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use ottla_base::{BrokerId, LeaderEpoch, PartitionIndex, Timestamp, TopicName, Uuid};
+use ottla_metadata::{Image, Record, RemoveTopicRecord, TopicRecord};
 use ottla_records::{BatchBuilder, Compression, Rules, validate};
 use ottla_replica::PartitionConfig;
 use ottla_storage::directory::stray_listing;
@@ -367,6 +368,75 @@ fn a_sync_from_before_a_replica_was_set_aside_does_not_miss_its_files() {
     logs.set_aside(&partition(), NEW, StrayReason::Reassigned).unwrap();
 
     pending.files[0].sync_data().unwrap();
+}
+
+/// Metadata in which `t` was created with each of `created`, and then deleted unless that is `current`.
+fn image_with(created: &[TopicId], current: Option<TopicId>) -> Image {
+    let mut records = Vec::new();
+    for &topic_id in created {
+        records.push(Record::Topic(TopicRecord { name: partition().topic, topic_id }));
+        if current != Some(topic_id) {
+            records.push(Record::RemoveTopic(RemoveTopicRecord { topic_id }));
+        }
+    }
+    Image::empty().apply(&records, Offset(1))
+}
+
+#[test]
+fn only_a_recorded_deletion_deletes_a_log_of_the_previous_run() {
+    let deleted = image_with(&[OLD], None);
+    let recreated = image_with(&[OLD, NEW], Some(NEW));
+    let nothing: fn(&DirectoryLogs) = |_| ();
+    let bring_in: fn(&DirectoryLogs) = |logs| logs.checkpoints().forget(&partition()).unwrap();
+    let recover_quorum: fn(&DirectoryLogs) = DirectoryLogs::distrust_metadata;
+
+    for (case, image, accident, is_deleted) in [
+        ("deleted", &deleted, nothing, true),
+        ("created again", &recreated, nothing, true),
+        ("only absent", &image_with(&[], None), nothing, false),
+        ("put here by hand", &deleted, bring_in, false),
+        ("recovered metadata", &deleted, recover_quorum, false),
+    ] {
+        let disk = SimDisk::new(SimOptions::default());
+        old_topic(&disk).save_traces(&[]).unwrap();
+        let after = logs(&disk.crash(1));
+        after.recover(&partition()).unwrap();
+        accident(&after);
+
+        after.remove_leftovers(image).unwrap();
+        after.set_strays_aside();
+
+        let folders = after.directory().folders().unwrap();
+        assert!(folders.live.is_empty(), "{case}");
+        assert_eq!(folders.stray.is_empty(), is_deleted, "{case}");
+    }
+}
+
+#[test]
+fn the_namesake_of_a_topic_that_was_deleted_meanwhile_inherits_no_checkpoint() {
+    let disk = SimDisk::new(SimOptions::default());
+    old_topic(&disk).save_traces(&[]).unwrap();
+    let after = logs(&disk.kill());
+    after.recover(&partition()).unwrap();
+
+    after.remove_leftovers(&image_with(&[OLD, NEW], Some(NEW))).unwrap();
+
+    assert!(!after.checkpoints().contains(Checkpoint::RecoveryPoint, &partition()));
+    assert!(claim(&after, NEW).recovered.created);
+}
+
+#[test]
+fn a_folder_without_a_log_is_no_partition_until_one_of_its_name_is_assigned() {
+    let disk = SimDisk::new(SimOptions::default());
+    let logs = logs(&disk);
+    disk.create_dir(Path::new("/data/t-0")).unwrap();
+    disk::atomic_write(&*disk, Path::new("/data/t-0/notes.txt"), b"mine").unwrap();
+    assert!(logs.directory().folders().unwrap().live.is_empty());
+
+    append(&mut claim(&logs, NEW).log, 1);
+
+    assert_eq!(logs.directory().folders().unwrap().live, [partition()]);
+    assert!(disk.entry(Path::new("/data/t-0/notes.txt")).unwrap().is_some());
 }
 
 #[test]

@@ -208,6 +208,20 @@ mod tests {
         }
     }
 
+    /// A script cannot know which of them ask.
+    #[test]
+    fn every_command_that_gives_something_up_accepts_yes() {
+        fn check(command: &clap::Command) {
+            let verbs = ["abort", "acknowledge", "cancel", "decommission", "delete", "purge", "remove", "unregister"];
+            if verbs.iter().any(|verb| command.get_name().starts_with(verb)) {
+                let is_yes = |it: &clap::Arg| it.get_long() == Some("yes") && it.get_short() == Some('y');
+                assert!(command.get_arguments().any(is_yes), "{:?}", command.get_about());
+            }
+            command.get_subcommands().for_each(check);
+        }
+        check(&Command::command());
+    }
+
     /// Every command has an example in its help.
     #[test]
     fn help_has_an_example() {

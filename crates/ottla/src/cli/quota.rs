@@ -11,6 +11,7 @@ use serde::Serialize;
 use super::args::name_value;
 use super::connect::Connect;
 use super::moves::parse_rate;
+use super::terminal::confirm::Unprompted;
 use super::terminal::output::Output;
 use super::terminal::table::Table;
 
@@ -81,6 +82,9 @@ struct Delete {
     /// The quotas to delete [default: all of the entity]
     #[arg(value_name = "QUOTA", value_parser = parse_kind)]
     quotas: Vec<QuotaKind>,
+
+    #[command(flatten)]
+    _yes: Unprompted,
 
     #[command(flatten)]
     connect: Connect,
@@ -158,7 +162,7 @@ fn set(Set { clients, quotas, connect, output }: &Set) -> anyhow::Result<()> {
     output.show(&Entry::new(&entity, &quotas), &format_args!("set {} for {entity}\n", listed(&quotas)))
 }
 
-fn delete(Delete { clients, quotas, connect, output }: &Delete) -> anyhow::Result<()> {
+fn delete(Delete { clients, quotas, connect, output, .. }: &Delete) -> anyhow::Result<()> {
     let entity = clients.entity();
     let deleted = connect.run(async |admin| Ok(admin.delete_quotas(&entity, quotas).await?))?;
     ensure!(!deleted.is_empty(), "{entity} has no such quota: `ottla quota list` shows those that are set");

@@ -50,7 +50,7 @@ Example:
         selection: Selection,
 
         /// Do not prompt for confirmation
-        #[arg(long)]
+        #[arg(short, long)]
         yes: bool,
     },
 }

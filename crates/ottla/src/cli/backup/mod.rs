@@ -11,7 +11,7 @@ use ottla_base::{Clock as _, SystemClock, Timestamp};
 use serde_json::json;
 
 use crate::cli::connect::Connect;
-use crate::cli::terminal::confirm::{confirm, warn_and_ask};
+use crate::cli::terminal::confirm::{Unprompted, confirm, warn_and_ask};
 use crate::cli::terminal::output::{Output, note};
 
 /// The arguments of `ottla backup`.
@@ -47,7 +47,13 @@ enum Action {
     Detach(Target),
     /// End the running restore, and discard its downloads
     #[command(after_help = "Example:\n    ottla backup cancel-restore")]
-    CancelRestore(Target),
+    CancelRestore {
+        #[command(flatten)]
+        _yes: Unprompted,
+
+        #[command(flatten)]
+        target: Target,
+    },
 }
 
 /// The arguments that all these commands have.
@@ -123,7 +129,7 @@ pub(super) fn run(backup: Backup) -> anyhow::Result<()> {
             note("until `ottla backup attach`, no restore points are written, and tiered topics evict nothing");
             Ok(())
         }
-        Action::CancelRestore(target) => target.change("cancelled the restore", Admin::cancel_restore),
+        Action::CancelRestore { target, .. } => target.change("cancelled the restore", Admin::cancel_restore),
     }
 }
 

@@ -4,6 +4,7 @@ use ottla_admin::Admin;
 use serde::Serialize;
 
 use crate::cli::connect::Connect;
+use crate::cli::terminal::confirm::Unprompted;
 use crate::cli::terminal::output::{Output, note};
 
 /// The arguments of `ottla broker unregister`.
@@ -21,6 +22,9 @@ pub(super) struct Unregister {
     node: i32,
 
     #[command(flatten)]
+    _yes: Unprompted,
+
+    #[command(flatten)]
     connect: Connect,
 
     #[command(flatten)]
@@ -34,7 +38,7 @@ struct Unregistered {
     unregistered: bool,
 }
 
-pub(super) fn run(Unregister { node, connect, output }: Unregister) -> anyhow::Result<()> {
+pub(super) fn run(Unregister { node, connect, output, .. }: Unregister) -> anyhow::Result<()> {
     connect.run(async |session| unregister(session, node).await)?;
     show(node, output)
 }

@@ -1,6 +1,7 @@
 //! `ottla group delete`.
 
 use crate::cli::connect::Connect;
+use crate::cli::terminal::confirm::Unprompted;
 use crate::cli::terminal::deletion::{self, Deletion, Kind};
 use crate::cli::terminal::output::Output;
 
@@ -21,6 +22,9 @@ pub(super) struct Delete {
     /// Succeed if a group does not exist
     #[arg(long)]
     if_exists: bool,
+
+    #[command(flatten)]
+    _yes: Unprompted,
 
     #[command(flatten)]
     connect: Connect,

@@ -7,6 +7,7 @@ use ottla_admin::{Admin, TopicPartition};
 
 use super::selection;
 use crate::cli::connect::Connect;
+use crate::cli::terminal::confirm::Unprompted;
 use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla group delete-offsets`.
@@ -22,6 +23,9 @@ pub(super) struct DeleteOffsets {
     /// A topic, or some of its partitions; may be repeated
     #[arg(short, long, required = true, value_name = "TOPIC[:0,1]", value_parser = selection::parse)]
     topic: Vec<Selection>,
+
+    #[command(flatten)]
+    _yes: Unprompted,
 
     #[command(flatten)]
     connect: Connect,

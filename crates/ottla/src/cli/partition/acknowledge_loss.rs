@@ -4,6 +4,7 @@ use ottla_admin::log_dirs::AcknowledgedLoss;
 
 use super::select;
 use crate::cli::connect::Connect;
+use crate::cli::terminal::confirm::Unprompted;
 use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla partition acknowledge-loss`.
@@ -28,6 +29,9 @@ pub(super) struct AcknowledgeLoss {
     /// A partition, or a comma-separated list [default: all]
     #[arg(short, long, value_name = "NUMBER", value_delimiter = ',', allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(0..))]
     partition: Vec<i32>,
+
+    #[command(flatten)]
+    _yes: Unprompted,
 
     #[command(flatten)]
     connect: Connect,

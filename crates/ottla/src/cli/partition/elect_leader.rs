@@ -4,6 +4,7 @@ use ottla_admin::elections::{ElectionOutcome, ElectionType};
 
 use super::{select, show};
 use crate::cli::connect::Connect;
+use crate::cli::terminal::confirm::Unprompted;
 use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla partition elect-leader`.
@@ -29,6 +30,9 @@ pub(super) struct ElectLeader {
     /// Elect a leader even if acknowledged records are lost
     #[arg(long, requires = "topic")]
     unclean: bool,
+
+    #[command(flatten)]
+    _yes: Unprompted,
 
     #[command(flatten)]
     connect: Connect,

@@ -6,6 +6,7 @@ use ottla_admin::{Admin, TopicPartition};
 use super::{select, show};
 use crate::cli::connect::Connect;
 use crate::cli::moves::{self, parse_rate};
+use crate::cli::terminal::confirm::Unprompted;
 use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla partition reassign`.
@@ -45,6 +46,9 @@ pub(super) struct Reassign {
     /// Cancel the reassignments in progress, and restore the previous replicas
     #[arg(long, conflicts_with = "to")]
     cancel: bool,
+
+    #[command(flatten)]
+    _yes: Unprompted,
 
     #[command(flatten)]
     connect: Connect,

@@ -13,6 +13,7 @@ use super::jobs::WithRecord;
 use super::{advise, between, printable, read_limits};
 use crate::cli::args::duration;
 use crate::cli::connect::Connect;
+use crate::cli::terminal::confirm::Unprompted;
 use crate::cli::terminal::output::{Output, note};
 
 /// The most bytes that are shown of a job's record.
@@ -58,6 +59,9 @@ Example:
 pub(super) struct Cancel {
     #[command(flatten)]
     jobs: Jobs,
+
+    #[command(flatten)]
+    _yes: Unprompted,
 }
 
 /// The arguments of `ottla queue remove`.
@@ -71,6 +75,9 @@ Example:
 pub(super) struct Remove {
     #[command(flatten)]
     jobs: Jobs,
+
+    #[command(flatten)]
+    _yes: Unprompted,
 }
 
 /// The arguments of `ottla queue promote`.

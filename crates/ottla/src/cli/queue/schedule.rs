@@ -10,6 +10,7 @@ use super::jobs::beginning;
 use super::{Named, advise, arguments, printable, title};
 use crate::cli::args::{duration, name_value};
 use crate::cli::connect::Connect;
+use crate::cli::terminal::confirm::Unprompted;
 use crate::cli::terminal::output::Output;
 use crate::cli::terminal::table::{Table, or_dash};
 
@@ -80,6 +81,9 @@ pub(super) struct Scheduling {
     #[arg(long, requires = "name")]
     #[arg(conflicts_with_all = ["timing", "value", "zone", "header", "attempts", "backoff", "backoff_type", "priority", "skip_if_waiting"])]
     delete: bool,
+
+    #[command(flatten)]
+    _yes: Unprompted,
 
     #[command(flatten)]
     connect: Connect,

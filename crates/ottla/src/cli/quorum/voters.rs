@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use crate::cli::connect::Connect;
+use crate::cli::terminal::confirm::Unprompted;
 use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla quorum add`.
@@ -31,6 +32,9 @@ Example:
 pub(super) struct Remove {
     #[command(flatten)]
     voter: Voter,
+
+    #[command(flatten)]
+    _yes: Unprompted,
 }
 
 /// The arguments of both commands.
@@ -59,7 +63,7 @@ pub(super) fn add(Add { voter: Voter { node, connect, output } }: &Add) -> anyho
     output.show(&Changed { controller: *node, voter: true }, &format_args!("added controller {node} to the voters\n"))
 }
 
-pub(super) fn remove(Remove { voter: Voter { node, connect, output } }: &Remove) -> anyhow::Result<()> {
+pub(super) fn remove(Remove { voter: Voter { node, connect, output }, .. }: &Remove) -> anyhow::Result<()> {
     connect.run(async |admin| Ok(admin.remove_voter(*node, None).await?))?;
     output.show(
         &Changed { controller: *node, voter: false },

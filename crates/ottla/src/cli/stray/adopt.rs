@@ -9,6 +9,7 @@ use ottla_base::{TopicId, Uuid};
 use ottla_storage::directory::stray_listing::is_cut_file;
 
 use crate::cli::connect::Connect;
+use crate::cli::terminal::confirm::Unprompted;
 use crate::cli::terminal::output::{Output, note};
 
 /// The arguments of `ottla log stray adopt`.
@@ -42,6 +43,9 @@ pub(super) struct Adopt {
     /// Show what would be adopted
     #[arg(long)]
     dry_run: bool,
+
+    #[command(flatten)]
+    _yes: Unprompted,
 
     #[command(flatten)]
     connect: Connect,

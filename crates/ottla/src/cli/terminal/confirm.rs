@@ -7,6 +7,14 @@ use ottla_admin::topics::Hazard;
 
 use super::output::note;
 
+/// The `--yes` of a command that gives something up without asking. A script cannot know which commands ask.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct Unprompted {
+    /// Has no effect, because this command never asks for confirmation
+    #[arg(id = "yes", short = 'y', long = "yes")]
+    _yes: bool,
+}
+
 /// Shows `warning` and asks if the command shall go on. Errors: the answer is not yes, or there is nobody to ask.
 pub(in crate::cli) fn confirm(warning: &str) -> anyhow::Result<()> {
     ensure!(can_ask(), "{warning}. If that is what you want, add --yes");

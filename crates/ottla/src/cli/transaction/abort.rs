@@ -3,6 +3,7 @@
 use ottla_admin::TopicPartition;
 
 use crate::cli::connect::Connect;
+use crate::cli::terminal::confirm::Unprompted;
 use crate::cli::terminal::output::Output;
 
 /// The arguments of `ottla transaction abort`.
@@ -33,6 +34,9 @@ pub(super) struct Abort {
     /// The offset of its first record
     #[arg(long, value_name = "OFFSET", allow_negative_numbers = true, value_parser = clap::value_parser!(i64).range(0..))]
     start_offset: Option<i64>,
+
+    #[command(flatten)]
+    _yes: Unprompted,
 
     #[command(flatten)]
     connect: Connect,

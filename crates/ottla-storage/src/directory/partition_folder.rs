@@ -8,6 +8,9 @@
 //! | `topic-3.<32 hex digits>-future` | the copy of a partition that is moving here from another directory |
 //! | `topic-3.<32 hex digits>-kept` | other people's files from a deleted folder; not a partition's folder |
 //!
+//! A name is not enough for the first kind, because `backup-2026` is such a name too: see
+//! [`PartitionFolder::may_hold_log`].
+//!
 //! Source: Kafka `LocalLog.logDeleteDirName`, `logStrayDirName`, `parseTopicPartitionName`.
 
 use std::fmt::Write;
@@ -15,7 +18,8 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::{Entropy, PartitionIndex, TopicId, TopicName, TopicPartition};
 
-use crate::formats::own_files::is_hex;
+use crate::disk::Disk;
+use crate::formats::own_files::{is_hex, is_of_partition};
 
 const DELETE_SUFFIX: &str = "-delete";
 const STRAY_SUFFIX: &str = "-stray";
@@ -68,6 +72,14 @@ impl PartitionFolder {
         let number: i32 = index.parse().ok().filter(|number| *number >= 0)?;
         // "orders-03" and "orders-+3" are rejected, so that two folders never stand for the same partition.
         (number.to_string() == index).then(|| PartitionFolder::Live(TopicPartition::new(topic, PartitionIndex(number))))
+    }
+
+    /// True if `folder` has one of a log's files, or cannot be read. Any other folder belongs to the operator, unless a
+    /// checkpoint or the metadata has a partition of its name.
+    pub fn may_hold_log(disk: &dyn Disk, folder: &Path) -> bool {
+        let Ok(entries) = disk.list(folder) else { return true };
+        // The copy of a whole log directory has a hidden lock file too.
+        entries.iter().any(|entry| !entry.is_dir && !entry.name.starts_with('.') && is_of_partition(&entry.name))
     }
 
     /// Returns a new, unique name for the folder of a deleted partition that waits for its removal.
@@ -146,6 +158,8 @@ fn name_with_id(partition: &TopicPartition, suffix: &str, id: [u8; 16]) -> Strin
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::disk::sim::{SimDisk, SimOptions};
+    use crate::disk::{atomic_write, ensure_dir};
     use ottla_base::SeededEntropy;
     use proptest::prelude::*;
 
@@ -170,6 +184,26 @@ mod tests {
         check("orders-3.for-the-future", None);
         for name in ["orders", "orders-", "orders-03", "orders-+3", "-3", "lost+found", "orders-4294967296"] {
             check(name, None);
+        }
+    }
+
+    #[test]
+    fn only_a_file_of_a_log_makes_a_folder_a_partitions() {
+        for (files, expected) in [
+            ("", false),
+            ("notes.txt server.log", false),
+            (".lock meta.properties", false),
+            ("notes.txt partition.metadata", true),
+            ("00000000000000000042.log", true),
+        ] {
+            let disk = SimDisk::new(SimOptions::default());
+            let folder = Path::new("/data/backup-2026");
+            ensure_dir(&*disk, &folder.join("orders-0")).unwrap();
+            for name in files.split_whitespace() {
+                atomic_write(&*disk, &folder.join(name), b"").unwrap();
+            }
+
+            assert_eq!(PartitionFolder::may_hold_log(&*disk, folder), expected, "{files}");
         }
     }
 

@@ -110,10 +110,15 @@ fn a_directory_in_use_is_refused() {
     open(&disk);
 }
 
+fn put_log(disk: &SimDisk, folder: &str) {
+    ensure_dir(disk, &Path::new(PATH).join(folder)).expect("the disk works");
+    put(disk, &format!("{folder}/00000000000000000000.log"), "");
+}
+
 #[test]
 fn partitions_without_meta_properties_are_refused() {
     let disk = SimDisk::new(SimOptions::default());
-    ensure_dir(&*disk, &Path::new(PATH).join("orders-0")).expect("the disk works");
+    put_log(&disk, "orders-0");
     let before = files(&disk);
     assert!(matches!(refusal(&disk), OpenError::Anonymous { .. }));
     assert_eq!(files(&disk), before);
@@ -156,7 +161,7 @@ fn a_directory_of_kafka_is_refused_and_not_changed() {
     put(&disk, ".lock", "");
     put(&disk, "left.tmp", "of a file that was being replaced");
     for folder in ["orders-0", "orders-1", "__cluster_metadata-0"] {
-        ensure_dir(&*disk, &Path::new(PATH).join(folder)).expect("the disk works");
+        put_log(&disk, folder);
     }
     let (before, ios) = (files(&disk), disk.io_count());
     let message = refusal(&disk).to_string();
@@ -243,7 +248,10 @@ fn the_scrub_checkpoint_survives_a_crash_and_is_ignored_if_corrupt() {
 fn folders_are_listed_by_kind_after_they_are_moved_aside() {
     let disk = SimDisk::new(SimOptions::default());
     let (directory, entropy) = (open(&disk), SeededEntropy::new(5));
-    for name in ["b-1", "a-10", "a-2", "lost+found"] {
+    for name in ["b-1", "a-10", "a-2"] {
+        put_log(&disk, name);
+    }
+    for name in ["backup-2026", "lost+found"] {
         ensure_dir(&*disk, &directory.path().join(name)).expect("the disk works");
     }
     let deleted = directory.move_to_delete(&partition("a", 2), &entropy).expect("it is there");
@@ -256,7 +264,7 @@ fn folders_are_listed_by_kind_after_they_are_moved_aside() {
         live: vec![partition("a", 10)],
         to_delete: vec![deleted],
         stray: vec![stray],
-        unknown: vec![directory.path().join("lost+found")],
+        unknown: vec![directory.path().join("backup-2026"), directory.path().join("lost+found")],
     };
     assert_eq!(directory.folders(), Ok(expected));
     assert_eq!(directory.partition_path(&partition("a", 10)), directory.path().join("a-10"));

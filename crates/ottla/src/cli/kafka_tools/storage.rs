@@ -334,6 +334,7 @@ mod tests {
         assert!(format(&settings, ID).unwrap_err().contains("cannot be locked"));
         drop(starting);
         ensure_dir(&OsDisk, &root.path().join("b/orders-0")).unwrap();
+        ottla_storage::disk::atomic_write(&OsDisk, &root.path().join("b/orders-0/partition.metadata"), b"").unwrap();
         assert!(format(&settings, ID).unwrap_err().contains("holds partitions"));
         assert_eq!(id_at_start(settings), Ok(None));
     }

@@ -88,7 +88,7 @@ impl Admin {
         let mut losses = BTreeSet::new();
         for known in join_all(calls).await {
             let KnownLosses { reported, unreported, .. } = known?;
-            let loss = |LostRecords { partition, from, to }, is_reported| {
+            let loss = |LostRecords { partition, from, to, .. }, is_reported| {
                 Some(Loss { partition: names.get(&partition)?.clone(), from, to, is_reported })
             };
             losses.extend(reported.into_iter().filter_map(|lost| loss(lost, true)));

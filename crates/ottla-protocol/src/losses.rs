@@ -26,12 +26,20 @@ pub struct LostRecords {
     pub from: i64,
     /// The offset after the last one.
     pub to: i64,
+    /// True if the topic has the jobs of a queue. Only the findings of a log directory tell.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_queue: bool,
 }
 
 impl LostRecords {
     /// One entry for each of the `losses` of `partition`.
     pub fn all(partition: &TopicPartition, losses: Vec<Range<Offset>>) -> impl Iterator<Item = LostRecords> {
-        losses.into_iter().map(|it| LostRecords { partition: partition.to_string(), from: it.start.0, to: it.end.0 })
+        losses.into_iter().map(|it| LostRecords {
+            partition: partition.to_string(),
+            from: it.start.0,
+            to: it.end.0,
+            is_of_queue: false,
+        })
     }
 }
 

@@ -45,8 +45,6 @@ pub enum Problem {
         broker: i32,
         /// True if it is reachable, so that it lacks their log directory.
         is_running: bool,
-        /// Another broker, a reachable one if possible.
-        other_broker: Option<i32>,
     },
     /// Partitions have a leader, and replicas outside the ISR. Replicas that a reassignment is adding do not count.
     UnderReplicatedPartitions {
@@ -128,8 +126,7 @@ pub(super) fn of_offline(topics: &[Topic], eligible: &ByPartition<Vec<i32>>, bro
     }
     let problems = waits.into_iter().map(|((candidates, needs_all, sole_replica), partitions)| {
         if let Some(broker) = sole_replica {
-            let other_broker = brokers.iter().map(|it| it.broker.id).filter(|id| *id != broker).max_by_key(is_running);
-            return Problem::OfflineSoleReplicas { partitions, broker, is_running: is_running(&broker), other_broker };
+            return Problem::OfflineSoleReplicas { partitions, broker, is_running: is_running(&broker) };
         }
         let (running, down) = candidates.into_iter().partition(is_running);
         Problem::OfflinePartitions { partitions, running, down, needs_all }
@@ -158,7 +155,7 @@ pub(super) fn of_under_replicated(topics: &[Topic], reassignments: &[Reassignmen
     (!partitions.is_empty()).then_some(Problem::UnderReplicatedPartitions { partitions, brokers })
 }
 
-/// A stray directory without a reason is no problem: deleting a topic during a rolling restart leaves one.
+/// A stray directory without a reason is no problem: a reassigned replica is one until it is verified.
 pub(super) fn of_findings(disk: &DiskUsage) -> Vec<Problem> {
     let mut problems = Vec::new();
     if !disk.findings.losses.is_empty() {

@@ -1,18 +1,23 @@
-//! Describes each problem of a cluster, with its remedy.
+//! Describes each problem of a cluster, with the one remedy that fits what is known. The runbooks have the others.
 
 use ottla_protocol::findings::{CorruptReplica, StrayDirectory};
 use ottla_protocol::losses::LostRecords;
 
-use super::{counted, first_few, list, size, with_causes};
+use super::{counted, first_few, list, size, span, time, with_causes};
 use crate::TopicPartition;
-use crate::cluster::{Broker, ClockSkew, DiskUsage, Health, Problem, TopicSize};
+use crate::cluster::{Broker, ClockJump, ClockSkew, DiskUsage, Health, Problem, TopicSize};
+use crate::quorum::Quorum;
+
+const OFFLINE_RUNBOOK: &str = "docs/operating/recovery.md#2-a-partition-is-offline";
+const LOSS_RUNBOOK: &str = "docs/operating/recovery.md#3-records-are-lost";
+const SET_ASIDE_RUNBOOK: &str = "docs/operating/recovery.md#4-records-are-set-aside";
 
 /// One line: the problem, a colon, and the remedy.
 pub fn describe(problem: Problem) -> String {
     match problem {
         Problem::NoActiveController(error) => format!(
-            "there is no active controller, so metadata cannot change: a majority of the voters must be running and able to reach each \
-             other ({}); if most have lost their disks or were restored from older copies, stop them and run \
+            "there is no active controller, so metadata cannot change and retention waits: a majority of the voters must be running \
+             and able to reach each other ({}); if most have lost their disks or were restored from older copies, stop them and run \
              `ottla quorum recover` on the one with the newest metadata",
             with_causes(&error)
         ),
@@ -32,11 +37,11 @@ pub fn describe(problem: Problem) -> String {
             )
         }
         Problem::OfflinePartitions { partitions, running, down, needs_all } => {
-            let remedy = offline_remedy(&partitions, &running, &down, needs_all);
+            let remedy = offline_remedy(&running, &down, needs_all);
             format!("{} offline, without a leader: {remedy}", subject(&partitions))
         }
-        Problem::OfflineSoleReplicas { partitions, broker, is_running, other_broker } => {
-            let remedy = sole_replica_remedy(&partitions, broker, is_running, other_broker);
+        Problem::OfflineSoleReplicas { partitions, broker, is_running } => {
+            let remedy = sole_replica_remedy(broker, is_running);
             format!("{} offline, without a leader: {remedy}", subject(&partitions))
         }
         Problem::UnderReplicatedPartitions { partitions, brokers } => format!(
@@ -46,11 +51,13 @@ pub fn describe(problem: Problem) -> String {
             list(&brokers)
         ),
         Problem::ClockSkew(ClockSkew { ahead, behind, skew }) => {
+            let effect = if skew.as_secs() >= 60 { ", so retention and compaction wait on some brokers" } else { "" };
             format!(
-                "the clock of broker {ahead} is {:.1} s ahead of broker {behind}: synchronize them with NTP",
+                "the clock of broker {ahead} is {:.1} s ahead of broker {behind}{effect}: synchronize them with NTP",
                 skew.as_secs_f64()
             )
         }
+        Problem::ClockJump(jump) => clock_jump(jump),
         Problem::Misconfiguration { brokers, warning } => {
             format!("on {} {}, {warning}", if brokers.len() == 1 { "broker" } else { "brokers" }, list(&brokers))
         }
@@ -73,8 +80,7 @@ fn set_aside_records(disk: &DiskUsage) -> String {
     if found.iter().any(|stray| stray.is_forgotten) {
         parts.push(format!(
             "broker {broker} has set aside replicas that the metadata has forgotten, and that may be the only copies: keep \
-             the stray directories in {}, and run `ottla log stray adopt TOPIC` for {}; add `--as NAME` if the \
-             topic has new records",
+             the stray directories in {}, and run `ottla log stray adopt TOPIC` for {}",
             disk.path.display(),
             first_few(&forgotten_topics(std::slice::from_ref(disk)))
         ));
@@ -83,8 +89,8 @@ fn set_aside_records(disk: &DiskUsage) -> String {
     let is_of_live_partition: StrayKind = |stray| stray.reason.is_some() && !stray.is_forgotten;
     if found.iter().any(is_of_live_partition) {
         parts.push(format!(
-            "broker {broker} has set aside records that may have no other copy, {}; save them with `ottla log stray adopt \
-             PATH --as NAME` or `ottla log stray export` before any `ottla log stray delete`, which accepts their loss",
+            "broker {broker} has set aside records that may have no other copy, {}: serve them with \
+             `ottla log stray adopt PATH --as NAME` (see {SET_ASIDE_RUNBOOK})",
             strays(disk, is_of_live_partition)
         ));
     }
@@ -100,9 +106,8 @@ pub fn notes(health: &Health) -> Vec<String> {
 
     let unassigned = disks_with(is_unassigned).map(|disk| {
         format!(
-            "broker {} keeps replicas that are not assigned to it, {}; if their partitions are offline or have lost records, \
-             `ottla log stray adopt` serves them; if their topics were deleted or are complete elsewhere, \
-             `ottla log stray delete` frees the disk space",
+            "broker {} keeps replicas that are not assigned to it, {}: review them with `ottla log stray list` on \
+             its machine (see {SET_ASIDE_RUNBOOK})",
             disk.broker,
             strays(disk, is_unassigned)
         )
@@ -110,8 +115,8 @@ pub fn notes(health: &Health) -> Vec<String> {
     let expired = disks_with(is_expired).map(|disk| {
         format!(
             "the default retention has expired records from before the upgrade, and broker {} keeps a copy until its \
-             disk is 90 % full, {}; if the retention used to be longer, set it again, and serve the records with \
-             `ottla log stray adopt TOPIC --as NAME`; otherwise `ottla log stray delete` frees the disk space",
+             disk is 90 % full, {}: if the retention used to be longer, set it again, and serve the records with \
+             `ottla log stray adopt TOPIC --as NAME`",
             disk.broker,
             strays(disk, is_expired)
         )
@@ -120,7 +125,33 @@ pub fn notes(health: &Health) -> Vec<String> {
         let (broker, strays) = (disk.broker, strays(disk, awaits_bucket));
         format!("broker {broker} keeps evicted records until it has found them in the bucket, {strays}")
     });
-    unassigned.chain(expired).chain(evicted).chain(health.balance.clone()).collect()
+    let jumps = health.brokers.iter().filter_map(|it| it.clock_jump).filter(|jump| !jump.is_problem()).map(clock_jump);
+    let pause = health.brokers.iter().find_map(|it| it.deletion_note.clone());
+    let vote = health.quorum.as_ref().and_then(missing_vote);
+    let of_disks = unassigned.chain(expired).chain(evicted);
+    of_disks.chain(jumps).chain(pause).chain(vote).chain(health.balance.clone()).collect()
+}
+
+/// The note that a vote for an observer would let the quorum survive one more failure.
+fn missing_vote(quorum: &Quorum) -> Option<String> {
+    let voters = quorum.voters().count();
+    let id = quorum.controllers.iter().find(|controller| !controller.voter)?.id;
+    voters.is_multiple_of(2).then(|| {
+        format!(
+            "the quorum has {voters} voters and stops if half of them fail, while controller {id} is only an observer: \
+             unless it is being removed, run `ottla quorum add {id}`"
+        )
+    })
+}
+
+fn clock_jump(ClockJump { broker, now, pending }: ClockJump) -> String {
+    format!(
+        "the clock of broker {broker} has jumped {} ahead, or the node was down that long, and retention ignores that time for \
+         another {}: if {} is the right time, run `ottla cluster resume-deletion`; otherwise correct the clock",
+        span(pending.lead.as_secs_f64()),
+        span(pending.remaining.as_secs_f64()),
+        time::format(now)
+    )
 }
 
 /// The start of a sentence: `2 partitions (t-0, t-1) are`.
@@ -129,82 +160,48 @@ fn subject(partitions: &[TopicPartition]) -> String {
     format!("{} ({}) {verb}", counted(partitions.len(), "partition", "partitions"), first_few(partitions))
 }
 
-fn offline_remedy(partitions: &[TopicPartition], running: &[i32], down: &[i32], needs_all: bool) -> String {
-    let target = match partitions {
-        [TopicPartition { topic, partition }] => format!("{topic} --partition {partition}"),
-        _ => "TOPIC".to_owned(),
-    };
-    let wait = match down {
+fn offline_remedy(running: &[i32], down: &[i32], needs_all: bool) -> String {
+    let cause = if needs_all { "no replica is known to be complete; " } else { "" };
+    let remedy = match down {
         [] => format!("all brokers that can lead are running ({}), so check their logs and mounts", list(running)),
         [only] => format!("waiting for broker {only}, so start it"),
         _ if needs_all => format!("waiting for all of the brokers {}, so start them", list(down)),
         _ => format!("waiting for one of the brokers {}, so start them", list(down)),
     };
-    let cause = if needs_all { "no replica is known to be complete; " } else { "" };
-    let adopt =
-        if needs_all { "if a broker has set its records aside, run `ottla log stray adopt TOPIC`; " } else { "" };
-    let unregister =
-        if down.is_empty() { "" } else { "run `ottla broker unregister` for one that is permanently lost; " };
-    format!(
-        "{cause}{wait}; {unregister}{adopt}as a last resort, `ottla partition elect-leader {target} --unclean` ends \
-         the wait if any replica is online, and may lose acknowledged records"
-    )
+    format!("{cause}{remedy} (for a disk that is permanently lost, see {OFFLINE_RUNBOOK})")
 }
 
-fn sole_replica_remedy(partitions: &[TopicPartition], broker: i32, is_running: bool, other: Option<i32>) -> String {
-    let wait = if is_running {
-        format!(
-            "broker {broker} cannot open the only replica, and its log says why: if the \
-             partition's directory is duplicated or misnamed, follow that message; if its log directory is missing or \
-             offline, mount its disk, check log.dirs and restart the broker"
-        )
-    } else {
-        format!("waiting for broker {broker}, so start it")
-    };
-    let Some(other) = other else {
-        return format!(
-            "{wait}; if the disk is permanently lost, save the other partitions and run `ottla topic delete TOPIC`"
-        );
-    };
-    let target = match partitions {
-        [TopicPartition { topic, partition }] => format!("{topic} --partition {partition}"),
-        _ => "TOPIC --partition N".to_owned(),
-    };
+fn sole_replica_remedy(broker: i32, is_running: bool) -> String {
+    if !is_running {
+        return offline_remedy(&[], &[broker], false);
+    }
     format!(
-        "{wait}; if the disk is permanently lost, `ottla partition reassign {target} --to {other}` and then \
-         `ottla partition elect-leader {target} --unclean` lose all records, and start again at offset 0"
+        "broker {broker} cannot open the only replica, so fix the cause in its log, such as a disk that is not mounted \
+         (for one that is permanently lost, see {OFFLINE_RUNBOOK})"
     )
 }
 
 fn lost_records(broker: i32, losses: &[LostRecords]) -> String {
     let place = |it: &LostRecords| format!("{} at offsets {} to {}", it.partition, it.from, it.to.saturating_sub(1));
+    let places = first_few(&Vec::from_iter(losses.iter().map(place)));
+
     let mut topics = Vec::from_iter(losses.iter().filter_map(|it| Some(it.partition.rsplit_once('-')?.0)));
     topics.sort_unstable();
     topics.dedup();
     let target = if let [only] = topics.as_slice() { *only } else { "TOPIC" };
 
-    // A finding does not say whether its topic is a queue, whose skipped jobs the acknowledgement lets retention delete.
-    let further = [
-        (
-            topics.iter().any(|topic| !topic.starts_with("__")),
-            "; if you have put back the files of a queue, first run its skipped jobs with `ottla group reset-offsets`",
-        ),
-        (
-            topics.contains(&"__transaction_state"),
-            "; open transactions may hang, so also run `ottla transaction find-hanging --idle-since 1m`",
-        ),
-        (
-            topics.contains(&"__consumer_offsets"),
-            "; a queue that is not listed keeps its jobs, and returns with its workers or `ottla queue create`",
-        ),
-    ];
-    let further = String::from_iter(further.into_iter().filter(|(applies, _)| *applies).map(|(_, advice)| advice));
+    let mut steps = Vec::new();
+    if losses.iter().any(|loss| loss.is_of_queue) {
+        // The acknowledgement lets retention delete them.
+        steps.push("run the skipped jobs whose files you have put back with `ottla group reset-offsets`".to_owned());
+    }
+    steps.push(format!("accept the loss with `ottla partition acknowledge-loss {target}`"));
+    if topics.contains(&"__transaction_state") {
+        steps.push("run `ottla transaction find-hanging --idle-since 1m`".to_owned());
+    }
 
-    format!(
-        "broker {broker} has lost records that no replica has supplied ({}): accept the loss with \
-         `ottla partition acknowledge-loss {target}`, whose --help says what to check first{further}",
-        first_few(&Vec::from_iter(losses.iter().map(place)))
-    )
+    let remedy = steps.join(", then ");
+    format!("broker {broker} has lost records that no replica has supplied ({places}): {remedy} (see {LOSS_RUNBOOK})")
 }
 
 fn corrupt_replicas(broker: i32, replicas: &[CorruptReplica], rejects_writes: bool) -> String {
@@ -230,7 +227,7 @@ pub fn forgotten_topics(disks: &[DiskUsage]) -> Vec<&str> {
 
 type StrayKind = fn(&StrayDirectory) -> bool;
 
-/// The stray directories of `disk` of one kind, and the command that lists them.
+/// The stray directories of `disk` of one kind.
 fn strays(disk: &DiskUsage, kind: StrayKind) -> String {
     let strays = || disk.findings.strays.iter().filter(|stray| kind(stray));
     let names = Vec::from_iter(strays().map(|stray| match &stray.reason {
@@ -238,7 +235,7 @@ fn strays(disk: &DiskUsage, kind: StrayKind) -> String {
         None => stray.name.clone(),
     }));
     format!(
-        "{} in {} ({}): on its machine, run `ottla log stray list --log-dir {}`",
+        "{} in {} ({}) of {}",
         size(strays().map(|stray| stray.bytes).fold(0, u64::saturating_add)),
         counted(names.len(), "stray directory", "stray directories"),
         first_few(&names),
@@ -302,15 +299,40 @@ mod tests {
     }
 
     #[test]
-    fn a_loss_names_its_topic_and_only_the_advice_for_that() {
-        let line = |partitions: &[&str]| {
-            let losses = partitions.iter().map(|name| LostRecords { partition: (*name).to_owned(), from: 0, to: 1 });
-            lost_records(1, &Vec::from_iter(losses))
+    fn an_observer_is_noted_only_beside_an_even_number_of_voters() {
+        let note = |voters: i32, all: i32| {
+            let controller = |id| crate::quorum::Controller { id, voter: id <= voters, ..Default::default() };
+            let controllers = (1..=all).map(controller).collect();
+            missing_vote(&Quorum { leader: 1, epoch: 1, high_watermark: 0, controllers })
         };
-        assert!(line(&["my-t-0", "my-t-1"]).contains("acknowledge-loss my-t`"));
+        assert!(note(2, 3).is_some_and(|note| note.contains("`ottla quorum add 3`")));
+        assert_eq!(note(2, 2), None);
+        assert_eq!(note(3, 4), None);
+    }
+
+    #[test]
+    fn an_offline_partition_is_offered_no_command_that_loses_records() {
+        let remedies = [offline_remedy(&[1], &[], true), offline_remedy(&[], &[2, 3], false)];
+        for remedy in remedies.into_iter().chain([true, false].map(|is_running| sole_replica_remedy(1, is_running))) {
+            assert!(!remedy.contains("`ottla") && remedy.contains(OFFLINE_RUNBOOK), "{remedy}");
+        }
+    }
+
+    #[test]
+    fn a_loss_names_its_topic_and_only_the_advice_for_that() {
+        let loss = |name: &&str| LostRecords { partition: (*name).to_owned(), to: 1, ..LostRecords::default() };
+        let line = |partitions: &[&str]| lost_records(1, &Vec::from_iter(partitions.iter().map(loss)));
+
+        let plain = line(&["my-t-0", "my-t-1"]);
+        assert!(plain.contains("acknowledge-loss my-t`"), "{plain}");
+        assert_eq!(plain.matches("`ottla").count(), 1, "{plain}");
         assert!(line(&["a-0", "b-0"]).contains("acknowledge-loss TOPIC`"));
+
+        let queue = lost_records(1, &[LostRecords { is_of_queue: true, ..loss(&"q-0") }]);
+        assert!(queue.contains("reset-offsets`, then accept"), "{queue}");
+
         let internal = line(&["__transaction_state-0"]);
         assert!(internal.contains("find-hanging"), "{internal}");
-        assert!(!internal.contains("queue"), "{internal}");
+        assert!(!internal.contains("jobs"), "{internal}");
     }
 }

@@ -46,8 +46,7 @@ impl Inspector {
             }
             if let Some(replicas) = replicas {
                 let here = replicas.iter().filter(|replica| replica.is_in(&self.directory));
-                let mut losses =
-                    Vec::from_iter(here.clone().flat_map(|it| LostRecords::all(it.topic_partition(), it.losses())));
+                let mut losses = Vec::from_iter(here.clone().flat_map(|replica| lost_records(replica)));
                 for retired in RetiredReplica::list(&self.directory).unwrap_or_default() {
                     losses.extend(LostRecords::all(&retired.retirement().name, retired.losses().unwrap_or_default()));
                 }
@@ -65,6 +64,13 @@ fn stray_directory(Stray { path, bytes, reason, is_expired, awaits_bucket }: Str
     let is_forgotten =
         [StrayReason::Forgotten, StrayReason::BroughtIn].iter().any(|it| reason.as_deref() == Some(it.text()));
     StrayDirectory { name, bytes, reason, is_forgotten, is_expired, awaits_bucket }
+}
+
+fn lost_records(replica: &Partition) -> Vec<LostRecords> {
+    let config = replica.config();
+    let is_of_queue = config.queue.obeys_headers || config.queue.retains_until_finished;
+    let losses = LostRecords::all(replica.topic_partition(), replica.losses());
+    losses.map(|loss| LostRecords { is_of_queue, ..loss }).collect()
 }
 
 fn corruption(replica: &Partition) -> Option<CorruptReplica> {

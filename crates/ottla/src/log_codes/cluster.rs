@@ -21,7 +21,7 @@ pub(super) const CODES: &[Explanation] = &[
         meaning: "This controller cannot reach a majority of the voters. Existing leaders keep serving, but metadata \
                   cannot change and no leader can be elected.",
         remedy: "Start the voters that the message names, and check that they can reach each other.",
-        page: Some("operating/recovery.md#recovering-a-lost-quorum"),
+        page: Some("operating/recovery.md#5-the-quorum-is-lost"),
     },
     Explanation {
         code: "controller-unavailable",
@@ -74,7 +74,7 @@ pub(super) const CODES: &[Explanation] = &[
         meaning: "The controller's metadata is older than what another node has seen. The controller rejects that \
                   node, and pauses deletion.",
         remedy: "Start the controllers on their newest disks. If those are lost, recover the quorum.",
-        page: Some("operating/recovery.md#older-metadata"),
+        page: Some("operating/recovery.md#5-the-quorum-is-lost"),
     },
     Explanation {
         code: "log-dirs-emptied",
@@ -146,22 +146,20 @@ pub(super) const CODES: &[Explanation] = &[
         meaning: "A replica that may lack acknowledged records has become the leader. Any records from \
                   `log_end_offset` on are lost.",
         remedy: "Reset the groups that had read beyond that offset, with `ottla group reset-offsets`.",
-        page: Some("operating/recovery.md#a-partition-without-a-leader"),
+        page: Some("operating/recovery.md#2-a-partition-is-offline"),
     },
     Explanation {
         code: "last-intact-replica",
         meaning: "A reassigned replica was kept, because no remaining one is intact. It is in `path`.",
-        remedy: "If the others are corrupt, add this broker again with `ottla partition reassign`, which repairs them. \
-                 If they have lost files, run `ottla log stray adopt TOPIC --as NAME` instead.",
-        page: Some("operating/recovery.md#limits-of-a-repair-in-place"),
+        remedy: "Add this broker again with `ottla partition reassign`, which repairs corruption in the others.",
+        page: Some("operating/recovery.md#4-records-are-set-aside"),
     },
     Explanation {
         code: "records-set-aside",
         meaning: "This broker moved records that the partition no longer has to `path`. That may be their only copy, \
                   for example after an unclean election.",
-        remedy: "Save the records with `ottla log stray export PATH > FILE`, and then run `ottla log stray delete \
-                 PATH`.",
-        page: Some("operating/recovery.md#set-aside-data"),
+        remedy: "Serve the records with `ottla log stray adopt PATH --as NAME`.",
+        page: Some("operating/recovery.md#4-records-are-set-aside"),
     },
     Explanation {
         code: "replication-factor-reduced",

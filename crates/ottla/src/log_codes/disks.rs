@@ -63,7 +63,7 @@ pub(super) const CODES: &[Explanation] = &[
                   lead. On an old copy, a partition with one replica reports a loss.",
         remedy: "Check that the right volume is mounted. Before you switch back to it, consume the records that were \
                  written to the copy.",
-        page: Some("operating/recovery.md#missing-files"),
+        page: Some("operating/recovery.md#3-records-are-lost"),
     },
     Explanation {
         code: "log-dir-assignment-failed",
@@ -84,29 +84,28 @@ pub(super) const CODES: &[Explanation] = &[
         meaning: "A replica is offline until the broker restarts. Its log directory has failed or is not in \
                   `log.dirs`, or the partition exists in two directories.",
         remedy: "Fix the cause in `error`, and restart the broker.",
-        page: None,
+        page: Some("operating/recovery.md#2-a-partition-is-offline"),
     },
     Explanation {
         code: "partition-open-failed",
         meaning: "The files of one partition could not be opened. A directory that has the files of another partition \
                   was usually renamed by hand, and needs its original name.",
         remedy: "Stop the broker, fix the cause in `error`, and start it again.",
-        page: None,
+        page: Some("operating/recovery.md#2-a-partition-is-offline"),
     },
     Explanation {
         code: "stray-partition",
         meaning: "The disk has a partition that the metadata does not assign to this broker. It is kept, but not \
-                  served. Usually its topic was deleted or moved while the broker was down; after a recovery it may be \
-                  the only copy.",
+                  served. After a recovery or a restore it may be the only copy.",
         remedy: "If you need the records, run `ottla log stray adopt TOPIC`.",
-        page: Some("operating/recovery.md#set-aside-data"),
+        page: Some("operating/recovery.md#4-records-are-set-aside"),
     },
     Explanation {
         code: "duplicate-partition",
         meaning: "A partition existed in two log directories. The broker uses the one that the metadata names, and \
                   keeps the other in `path`.",
         remedy: "Once `ottla cluster describe` reports no problem, run `ottla log stray delete PATH`.",
-        page: Some("operating/recovery.md#set-aside-data"),
+        page: Some("operating/recovery.md#4-records-are-set-aside"),
     },
     Explanation {
         code: "topic-id-missing",

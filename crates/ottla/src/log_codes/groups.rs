@@ -22,7 +22,7 @@ pub(super) const CODES: &[Explanation] = &[
         meaning: "A partition of an internal topic is corrupt or unreadable. Its groups, transactions, queues or \
                   schemas are unavailable while the broker repairs it from another replica.",
         remedy: "If no replica is intact, stop the node and run `ottla log salvage PARTITION server.properties`.",
-        page: Some("operating/recovery.md#salvaging-a-corrupt-partition"),
+        page: Some("operating/recovery.md#3-records-are-lost"),
     },
     Explanation {
         code: "coordinator-records-skipped",

@@ -8,14 +8,14 @@ pub(super) const CODES: &[Explanation] = &[
         meaning: "After a crash, a log directory's journal was corrupt or missing. Other replicas restore its records; \
                   a partition with one replica reports a loss.",
         remedy: "Check the disk. Delete the files `journal-*.damaged` once the partitions are in sync.",
-        page: Some("operating/recovery.md#missing-files"),
+        page: Some("operating/recovery.md#3-records-are-lost"),
     },
     Explanation {
         code: "journal-records-set-aside",
         meaning: "After a crash, the journal had records whose partition lacks files. Other replicas restore them. \
                   With one replica, `path` may have their only copy, and the partition in its name may be a guess.",
         remedy: "Review the records with `ottla log stray export PATH`.",
-        page: Some("operating/recovery.md#set-aside-data"),
+        page: Some("operating/recovery.md#4-records-are-set-aside"),
     },
     Explanation {
         code: "journal-removed",
@@ -28,7 +28,7 @@ pub(super) const CODES: &[Explanation] = &[
         code: "journal-replay-failed",
         meaning: "The journal could not be replayed, so partitions stay offline. Their records stay in the journal.",
         remedy: "Fix the cause in `error`, such as a full disk, and restart the node.",
-        page: Some("operating/recovery.md#corruption"),
+        page: Some("operating/recovery.md#2-a-partition-is-offline"),
     },
     Explanation {
         code: "log-truncated",
@@ -36,14 +36,14 @@ pub(super) const CODES: &[Explanation] = &[
                   `.cut` file, which `kept_in` names.",
         remedy: "None is needed. If that file is a whole segment that you had copied in, take it back before it \
                  expires.",
-        page: Some("operating/recovery.md#after-a-crash"),
+        page: Some("operating/recovery.md#3-records-are-lost"),
     },
     Explanation {
         code: "log-truncated-mid-segment",
         meaning: "The disk lost some of its last writes in a crash. Other replicas restore the records. With one \
                   replica, acknowledged records may be lost; the removed bytes are in `kept_in`.",
         remedy: "Check that the disk's write cache honours flushes.",
-        page: Some("operating/recovery.md#after-a-crash"),
+        page: Some("operating/recovery.md#3-records-are-lost"),
     },
     Explanation {
         code: "log-corrupt",
@@ -51,7 +51,7 @@ pub(super) const CODES: &[Explanation] = &[
                   cannot read past that offset, and writes may be rejected.",
         remedy: "If no replica is intact, stop the node and run `ottla log salvage PARTITION server.properties`, which \
                  removes the corrupt batches.",
-        page: Some("operating/recovery.md#salvaging-a-corrupt-partition"),
+        page: Some("operating/recovery.md#3-records-are-lost"),
     },
     Explanation {
         code: "segment-removed",
@@ -64,23 +64,23 @@ pub(super) const CODES: &[Explanation] = &[
         code: "segments-missing",
         meaning: "Segments were deleted from outside, as by a cleanup job for `*.log` files. Other replicas restore \
                   the records.",
-        remedy: "If the partition has one replica, put the files back. If the records are nowhere, accept the loss \
-                 with `ottla partition acknowledge-loss TOPIC`.",
-        page: Some("operating/recovery.md#missing-files"),
+        remedy: "Stop the program that deletes them. If no replica has the records, `ottla cluster describe` reports \
+                 the loss with its remedy.",
+        page: Some("operating/recovery.md#3-records-are-lost"),
     },
     Explanation {
         code: "segment-unverified",
         meaning: "A segment was copied in, and may belong to another log. Unless other replicas restore its records, \
                   they are reported as lost, and compaction and reassignments wait.",
         remedy: "Check the records with `ottla log dump FILE` before you acknowledge the loss.",
-        page: Some("operating/recovery.md#files-of-another-log"),
+        page: Some("operating/recovery.md#3-records-are-lost"),
     },
     Explanation {
         code: "transaction-outcome-unknown",
         meaning: "Lost records may have included transaction markers. Nothing proves that the transactions between the \
                   offsets `from` and `to` were committed.",
         remedy: "Review their records before you acknowledge the loss.",
-        page: Some("operating/recovery.md#lost-transaction-markers"),
+        page: Some("operating/recovery.md#3-records-are-lost"),
     },
     Explanation {
         code: "transaction-state-outdated",

@@ -77,7 +77,7 @@ fn acknowledge(broker: &Broker, request: &AcknowledgeLosses, principal: &str) ->
         });
         for (from, to) in losses.into_iter().map(|lost| (lost.start.0, lost.end.0)) {
             tracing::info!(%partition, from, to, principal, "acknowledged the loss of records");
-            response.losses.push(LostRecords { partition: partition.clone(), from, to });
+            response.losses.push(LostRecords { partition: partition.clone(), from, to, is_of_queue: false });
         }
     }
     response

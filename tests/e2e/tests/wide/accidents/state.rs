@@ -89,7 +89,7 @@ fn a_queue_whose_group_is_lost_keeps_its_topic_and_its_progress() -> Result<()> 
     broker.stop()?;
     fs::remove_dir_all(broker.data_dir().join("__consumer_offsets-0"))?;
     broker.start()?;
-    wait_for_description(&broker, 1, "`ottla queue create`");
+    wait_for_description(&broker, 1, "`ottla partition acknowledge-loss __consumer_offsets`");
     run(&broker, "partition acknowledge-loss __consumer_offsets", "")?;
 
     assert!(run(&broker, "queue delete t --yes", "")?.contains("group audit uses it"));

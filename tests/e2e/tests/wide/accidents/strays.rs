@@ -262,7 +262,8 @@ fn a_sole_replica_on_a_lost_disk_is_given_up_as_advised() -> Result<()> {
     fs::remove_dir_all(cluster.node(leader).data_dir())?;
     cluster.node(leader).start()?;
 
-    give_up_as_advised(&bootstrap, "")
+    let reassign = format!("partition reassign t --partition 0 --to {}", 3 - leader);
+    give_up_as_advised(&bootstrap, &[&reassign, "partition elect-leader t --partition 0 --unclean --yes"])
 }
 
 #[test]
@@ -334,7 +335,7 @@ fn a_single_node_gives_up_a_topic_on_a_lost_disk_as_advised() -> Result<()> {
     fs::remove_dir_all(disks.path().join("b"))?;
     node.start()?;
 
-    give_up_as_advised(&node.bootstrap(), " --yes")
+    give_up_as_advised(&node.bootstrap(), &["topic delete t --yes"])
 }
 
 #[test]
@@ -373,14 +374,11 @@ fn reassign(bootstrap: &str, topic: &str, brokers: &str) -> Result<()> {
     Ok(())
 }
 
-/// Runs the commands that `cluster describe` names for the topic `t`, which is then empty and takes records.
-fn give_up_as_advised(bootstrap: &str, flags: &str) -> Result<()> {
-    let advice = wait::until("the disk is missed", || {
-        let output = OttlaCli::new(bootstrap).run_to_end(&["cluster", "describe"], b"").ok()?;
-        output.stdout.lines().find(|line| line.contains("mount its disk")).map(str::to_owned)
-    });
-    for command in advice.split('`').filter_map(|part| part.strip_prefix("ottla ")) {
-        ottla(bootstrap, &(command.replace("TOPIC", "t") + flags), "")?;
+/// Runs the `commands` of the runbook that `cluster describe` names. The topic `t` is then empty and takes records.
+fn give_up_as_advised(bootstrap: &str, commands: &[&str]) -> Result<()> {
+    wait_for_description(&OttlaCli::new(bootstrap), 1, "cannot open the only replica");
+    for command in commands {
+        ottla(bootstrap, command, "")?;
     }
     ottla(bootstrap, "produce t", "b")?;
     assert_eq!(ottla(bootstrap, "consume t --exit", "")?, "b\n");

@@ -3,7 +3,7 @@
 //! - `publisher.rs`: [`MetadataPublisher`], which applies the difference between two images.
 //! - `replica_store.rs`: opens and creates replicas. `removal.rs`: deletes them.
 //! - `roles.rs`: makes them leaders and followers.
-//! - `log_history.rs`: the offsets that a log is known to have had.
+//! - `log_history.rs`: what the metadata and the log directories know of a log.
 //! - `partition_config.rs`: turns a topic's configs into the configuration of its partitions.
 //! - `adoption.rs`: puts adopted logs in the place of replicas. `restore.rs`: the same for those from the backup.
 

@@ -24,9 +24,10 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::adoption::Adopted;
+use super::log_history::{Expected, awaits_election};
 use super::partition_config::balancing_rate;
 use super::removal::{Disposal, RemovedReplica};
-use super::replica_store::{Expected, ReplicaStore, no_space};
+use super::replica_store::{ReplicaStore, no_space};
 use super::roles::{Roles, may_change_roles, only_reserves_schema_id, seal};
 use crate::lifecycle::NodeContext;
 use crate::logs::{PlacementError, Recorded, Storage};
@@ -382,33 +383,15 @@ impl MetadataPublisher {
 
         let mut opened = Vec::new();
         let is_startup = self.published.borrow().brokers.get(self.broker_id()).is_none();
-        let admitted =
-            BTreeSet::from_iter(image.recovered_starts().iter().filter(|it| !it.is_chosen).map(|it| it.directory));
         for (assigned, config) in missing {
             let Assigned { topic, partition, name } = &assigned;
             let key = (topic.topic_id, name.partition);
-            let may_be_elsewhere = image.was_recovered() && awaits_election(image, partition);
-            let may_be_old = |id: &_| partition.directory_of(*id).is_some_and(|it| admitted.contains(&it));
-            let last_in_sync =
-                if partition.last_known_elr.is_empty() { &partition.replicas } else { &partition.last_known_elr };
-            let expected = Expected {
-                directory: partition.directory_of(self.broker_id()).expect("a replica has its directory"),
-                leader_epoch: partition.leader_epoch,
-                is_replicated: partition.replicas.len() > 1,
-                others_have_it: partition.isr.iter().chain(&partition.elr).any(|id| *id != self.broker_id()),
-                was_in_sync: [&partition.isr, &partition.elr, &partition.last_known_elr]
-                    .iter()
-                    .any(|it| it.contains(&self.broker_id())),
-                is_old: is_startup || self.unreported.lock().contains(&key),
-                has_durable_acks: partition.durable_acks,
-                is_mirrored: topic.is_mirrored(),
-                may_be_elsewhere,
-                may_all_be_old: may_be_elsewhere && last_in_sync.iter().all(may_be_old),
-            };
-            let open = || self.store.open(name, topic.topic_id, &config, expected);
+            let is_old = is_startup || self.unreported.lock().contains(&key);
+            let expected = Expected { image, topic, partition, broker_id: self.broker_id(), is_old };
+            let open = || self.store.open(name, &config, &expected);
             let outcome = match self.adopted(&assigned) {
                 Some(adopted) => self.store.install(adopted, name, open),
-                None => uninstalled.get(&expected.directory).map_or_else(open, |cause| Err(anyhow::anyhow!("{cause}"))),
+                None => uninstalled.get(&expected.directory()).map_or_else(open, |cause| Err(anyhow::anyhow!("{cause}"))),
             };
             if is_startup && outcome.is_err() {
                 self.unreported.lock().insert(key);
@@ -501,11 +484,6 @@ impl MetadataPublisher {
         }
         moved_replicas
     }
-}
-
-/// True if no replica is known to be complete, as after a quorum recovery, so that the controller compares their logs.
-fn awaits_election(image: &Image, partition: &PartitionImage) -> bool {
-    image.metadata_level() >= 2 && partition.leader.is_none() && partition.isr.is_empty() && partition.elr.is_empty()
 }
 
 /// The report of a replica, if the controller needs it.

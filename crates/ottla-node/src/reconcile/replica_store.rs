@@ -2,17 +2,14 @@
 
 use std::sync::Arc;
 
-use ottla_base::{Clock, DirectoryId, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition, Workers};
+use ottla_base::{Clock, DirectoryId, PartitionIndex, TopicId, TopicPartition, Workers};
 use ottla_metadata::Image;
 use ottla_replica::{Partition, PartitionConfig, Replicas};
 use ottla_settings::LiveSettings;
-use ottla_storage::{Checkpoint, Condition, RecoveryReport, ReplaceError, disk};
+use ottla_storage::{Checkpoint, RecoveryReport, Redundancy, ReplaceError, disk};
 use parking_lot::Mutex;
 
-use super::log_history::{
-    allow_for_old_copy, allow_for_other_directory, decided_log_start, prepare_claim, with_unknown_end,
-};
-use super::partition_config::holds_jobs;
+use super::log_history::{Expected, history};
 use crate::lifecycle::NodeContext;
 use crate::logs::{DirectoryLogs, NodeLogs, PlacementError, RecoveredLog, Storage};
 
@@ -26,26 +23,6 @@ pub(super) struct ReplicaStore {
     pub(super) workers: Arc<dyn Workers>,
     /// Replicas that were created in another log directory than the metadata says, and are not reported to the controller yet.
     pub(super) misplaced: Mutex<Vec<(TopicId, PartitionIndex, DirectoryId)>>,
-}
-
-/// The metadata with which a replica's log is compared when it is opened.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Expected {
-    pub(super) directory: DirectoryId,
-    pub(super) leader_epoch: LeaderEpoch,
-    pub(super) is_replicated: bool,
-    /// True if another broker is in the ISR or the ELR.
-    pub(super) others_have_it: bool,
-    /// True if this broker is, or was the last to be.
-    pub(super) was_in_sync: bool,
-    /// True if the replica is from before the restart, so that it may have had records.
-    pub(super) is_old: bool,
-    pub(super) has_durable_acks: bool,
-    pub(super) is_mirrored: bool,
-    /// True if a recovery may have undone a reassignment, so that another broker has the records.
-    pub(super) may_be_elsewhere: bool,
-    /// True if a recovery may have admitted old copies of all replicas that were in sync.
-    pub(super) may_all_be_old: bool,
 }
 
 impl ReplicaStore {
@@ -68,14 +45,14 @@ impl ReplicaStore {
     pub(super) fn open(
         &self,
         name: &TopicPartition,
-        topic_id: TopicId,
         config: &PartitionConfig,
-        expected: Expected,
+        expected: &Expected<'_>,
     ) -> anyhow::Result<(Arc<Partition>, bool)> {
-        let Expected { directory: assigned, others_have_it, .. } = expected;
+        let topic_id = expected.topic.topic_id;
+        let assigned = expected.directory();
         self.logs.resolve_duplicates(name, topic_id, assigned)?;
         let logs = match self.logs.place(name, topic_id, self.logs.last_directory(name, topic_id, assigned)) {
-            Err(error @ PlacementError::NotInLogDirs(_)) if others_have_it => {
+            Err(error @ PlacementError::NotInLogDirs(_)) if expected.others_have_it() => {
                 tracing::warn!(
                     code = "log-dir-missing",
                     partition = %name,
@@ -85,13 +62,13 @@ impl ReplicaStore {
             }
             placed => placed?,
         };
-        let claimed = self.claim(logs, name, topic_id, config, expected).inspect_err(|error| {
+        let claimed = self.claim(logs, name, config, expected).inspect_err(|error| {
             if let Some(cause) = no_space(error) {
                 logs.directory().health().report_full_disk(cause, self.clock.wall());
             }
         });
-        let RecoveredLog { log, recovered } = claimed?;
-        report(name, &recovered, expected.is_replicated);
+        let RecoveredLog { log, recovered, .. } = claimed?;
+        report(name, &recovered, expected.is_replicated());
         let directory = logs.directory();
         if directory.id() != assigned && recovered.created {
             self.misplaced.lock().push((topic_id, name.partition, directory.id()));
@@ -129,15 +106,22 @@ impl ReplicaStore {
         }
     }
 
-    /// Claims the log, and records its losses and doubts.
+    /// Claims the log, and has it record its losses and doubts.
     fn claim(
         &self,
         logs: &DirectoryLogs,
         name: &TopicPartition,
-        topic_id: TopicId,
         config: &PartitionConfig,
-        expected: Expected,
+        expected: &Expected<'_>,
     ) -> anyhow::Result<RecoveredLog> {
+        let assignment = expected.assignment(logs, name, config);
+        let history = history(&self.logs, logs, name, expected)?;
+        if history.has_vanished && assignment.redundancy == Redundancy::None {
+            // Recovery then records the loss. A new log would begin by erasing its checkpoints, which are the only evidence.
+            logs.directory().disk().create_dir(&logs.directory().partition_path(name))?;
+            logs.checkpoints().set_unopened(name, true);
+        }
+
         let give_up = |error: &ottla_storage::Error| {
             logs.leave_unopened(name);
             if error.is_no_space() {
@@ -145,70 +129,19 @@ impl ReplicaStore {
                 logs.release_ballast();
             }
         };
-        let now = self.clock.wall();
-        let mut history = prepare_claim(logs, name, topic_id, expected)?;
-        let mut found = logs.claim(name, topic_id, &config.log)?;
-        if let Some(start) = decided_log_start(&self.logs, logs, name, topic_id).filter(|_| expected.is_old) {
-            found.log.restore_start_marker(start).inspect_err(give_up)?;
-        }
+        loop {
+            let mut found = logs.claim(name, expected.topic.topic_id, &config.log)?;
+            let RecoveredLog { log, recovered, survey } = &mut found;
+            if log.reconcile(survey, recovered, &history, &assignment, self.clock.wall()).inspect_err(give_up)? {
+                logs.leave_unopened(name);
+                continue;
+            }
 
-        let is_queue = holds_jobs(config);
-        while found.log.correct_gaps(&found.recovered, history.redundancy, is_queue).inspect_err(give_up)? {
-            drop(found);
-            logs.leave_unopened(name);
-            found = logs.claim(name, topic_id, &config.log)?;
+            if expected.is_old && recovered.created {
+                logs.recall_losses(name, log).inspect_err(give_up)?;
+            }
+            return Ok(found);
         }
-
-        if let Some(jump) = logs.epoch_jump(name, topic_id) {
-            found.log.find_abandoned_segments(jump, history.redundancy).inspect_err(give_up)?;
-        }
-        if expected.is_replicated {
-            self.mark_doubts(logs, name, &mut found, expected).inspect_err(give_up)?;
-        }
-        if expected.is_old && !found.recovered.created && logs.directory().id() != expected.directory {
-            let extended = allow_for_other_directory(&self.logs, logs, name, &found.log, expected, history);
-            history = extended.inspect_err(give_up)?;
-        }
-        if expected.is_old && found.log.log_end_offset() > Offset::ZERO && logs.had_placeholder(name, topic_id) {
-            // An operator has put these records here, perhaps from a backup.
-            history = with_unknown_end(&found.log, expected, history);
-        }
-        if expected.is_old {
-            history = allow_for_old_copy(logs, &found.log, expected, history).inspect_err(give_up)?;
-        }
-        if is_queue || expected.is_replicated {
-            found.log.report_filled_gaps().inspect_err(give_up)?;
-        }
-        found.log.find_losses(&mut found.recovered, history, now).inspect_err(give_up)?;
-        if expected.is_old && found.recovered.created {
-            logs.recall_losses(name, &mut found.log).inspect_err(give_up)?;
-        }
-        Ok(found)
-    }
-
-    /// Puts a log in doubt, durably, if it may not be the one that was in sync.
-    fn mark_doubts(
-        &self,
-        logs: &DirectoryLogs,
-        name: &TopicPartition,
-        RecoveredLog { log, recovered }: &mut RecoveredLog,
-        expected: Expected,
-    ) -> ottla_storage::Result<()> {
-        let has_assigned_directory = self.logs.all().iter().any(|logs| logs.directory().id() == expected.directory);
-        if expected.is_old && !has_assigned_directory && log.log_end_offset() == Offset::ZERO {
-            log.mark_as_placeholder()?;
-        }
-        if recovered.created {
-            return log.mark(if expected.is_old { Condition::Lacking } else { Condition::Sound });
-        }
-        if expected.has_durable_acks && log.log_end_offset() < logs.checkpoints().get(Checkpoint::HighWatermark, name) {
-            log.mark(Condition::Lacking)?;
-        }
-        if logs.directory().id() != expected.directory {
-            // If the assigned directory is here without the log, the log was probably moved out of it.
-            log.mark(if has_assigned_directory { Condition::Suspect } else { Condition::Lacking })?;
-        }
-        Ok(())
     }
 }
 

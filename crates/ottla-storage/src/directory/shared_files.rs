@@ -3,17 +3,14 @@
 
 use std::path::Path;
 
-use super::list_folders;
 use crate::disk::file_copy::copy_to_new_file;
 use crate::disk::{self, Disk, Open, TEMPORARY_SUFFIX};
 use crate::formats::file_names::{LOG, OF_SEGMENT, offset_of};
 use crate::formats::partition_metadata;
+use crate::formats::survey::Survey;
 use crate::journal::names::Names;
 
-/// The controller writes this file beside the metadata log.
-const QUORUM_PROGRESS: &str = "quorum-progress";
-
-/// Separates the files of the log `directory` that its node may write, durably. No file may be open.
+/// Separates the journal of the log `directory`, durably. No file may be open.
 pub(super) fn separate_all(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
     for path in Names::find(disk, directory)?.paths(directory) {
         // An operator may have linked the journal to a faster disk.
@@ -21,22 +18,21 @@ pub(super) fn separate_all(disk: &dyn Disk, directory: &Path) -> disk::Result<()
             separate(disk, &path, u64::MAX)?;
         }
     }
+    Ok(())
+}
 
-    for name in list_folders(disk, directory)?.live {
-        let folder = directory.join(name.to_string());
-        // Recovery takes a partition offline that cannot be listed.
-        let names = Vec::from_iter(disk.list(&folder).unwrap_or_default().into_iter().map(|entry| entry.name));
-        let active = names.iter().filter_map(|name| offset_of(name, LOG)).max();
-        for name in &names {
-            let path = folder.join(name);
-            let is_written = match OF_SEGMENT.iter().find_map(|suffix| offset_of(name, suffix)) {
-                // The journal may have the records of an empty segment.
-                Some(offset) => Some(offset) == active || (disk.is_shared(&path) && disk.stat(&path)?.len == 0),
-                None => [partition_metadata::FILE_NAME, QUORUM_PROGRESS].contains(&name.as_str()),
-            };
-            if is_written {
-                separate(disk, &path, u64::MAX)?;
-            }
+/// Separates the files that the log of `survey` may write, durably. No file may be open. Errors: those of the disk.
+pub fn separate_partition(disk: &dyn Disk, survey: &Survey) -> disk::Result<()> {
+    let active = survey.offsets_of(LOG).max();
+    for file in &survey.files {
+        let path = survey.directory.join(&file.name);
+        let is_written = match OF_SEGMENT.iter().find_map(|suffix| offset_of(&file.name, suffix)) {
+            // The journal may have the records of an empty segment.
+            Some(offset) => Some(offset) == active || (disk.is_shared(&path) && disk.stat(&path)?.len == 0),
+            None => file.name == partition_metadata::FILE_NAME,
+        };
+        if is_written {
+            separate(disk, &path, u64::MAX)?;
         }
     }
     Ok(())
@@ -88,6 +84,7 @@ mod tests {
         }
 
         separate_all(&OsDisk, &own).unwrap();
+        separate_partition(&OsDisk, &Survey::read(&OsDisk, &own.join("t-0")).unwrap()).unwrap();
         for (name, content, stays_shared) in files {
             assert_eq!(OsDisk.is_shared(&own.join(name)), stays_shared, "{name}");
             assert_eq!(read_file(&OsDisk, &own.join(name), 100).unwrap().unwrap(), content.as_bytes(), "{name}");

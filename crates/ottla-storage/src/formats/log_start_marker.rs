@@ -6,48 +6,47 @@
 //!
 //! The metadata log has none. Nor has a log of Kafka or of an older version, until a partition has opened it.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use ottla_base::Offset;
 
-use super::file_names;
-use crate::disk::{Disk, Open, Result, remove_if_there};
-
-const PREFIX: &str = "log-start-";
-const DELETING: &str = ".deleting";
+use super::marker::Marker;
+use super::survey::Survey;
+use crate::disk::{Disk, Result, remove_if_there};
 
 /// The offset in a marker's name.
 pub(crate) fn offset_of(name: &str) -> Option<Offset> {
-    let rest = name.strip_prefix(PREFIX)?;
-    file_names::offset_of(rest, "").or_else(|| file_names::offset_of(rest, DELETING))
+    match Marker::parse(name)? {
+        Marker::LogStart(offset) | Marker::Deleting(offset) => Some(offset),
+        _ => None,
+    }
 }
 
 /// True for the name of a marker whose deletion is unfinished.
 pub(crate) fn is_deleting(name: &str) -> bool {
-    name.ends_with(DELETING) && offset_of(name).is_some()
-}
-
-/// Creates the marker. It is durable after the next sync of `directory`.
-pub(crate) fn create(disk: &dyn Disk, directory: &Path, offset: Offset) -> Result<()> {
-    disk.open(&path(directory, offset, ""), Open::CreateIfMissing).map(drop)
+    matches!(Marker::parse(name), Some(Marker::Deleting(_)))
 }
 
 /// Like [`move_to`], while segments below `offset` are still there.
 pub(crate) fn begin_deletion(disk: &dyn Disk, directory: &Path, offset: Offset) -> Result<bool> {
-    rename(disk, directory, &path(directory, offset, DELETING))
+    rename(disk, directory, &Marker::Deleting(offset).path(directory))
 }
 
 /// Notes that the segments below the marker are gone, durably so. A later sync of `directory` makes the note durable.
 pub(crate) fn finish_deletion(disk: &dyn Disk, directory: &Path) -> Result<()> {
-    let unfinished = disk.list(directory)?.into_iter().rfind(|entry| is_deleting(&entry.name));
-    let Some(offset) = unfinished.and_then(|entry| offset_of(&entry.name)) else { return Ok(()) };
-    disk.rename(&path(directory, offset, DELETING), &path(directory, offset, ""))
+    let Some(offset) = Survey::read(disk, directory)?.deleting else { return Ok(()) };
+    disk.rename(&Marker::Deleting(offset).path(directory), &Marker::LogStart(offset).path(directory))
 }
 
 /// Moves the marker, if the log has one, and returns true if it has. That is durable after the next sync of `directory`.
 /// The removal of the segments below `offset` must be durable already.
 pub(crate) fn move_to(disk: &dyn Disk, directory: &Path, offset: Offset) -> Result<bool> {
-    rename(disk, directory, &path(directory, offset, ""))
+    rename(disk, directory, &Marker::LogStart(offset).path(directory))
+}
+
+/// Like [`move_to`], and creates the marker of a log that has none.
+pub(crate) fn place_at(disk: &dyn Disk, directory: &Path, offset: Offset) -> Result<()> {
+    if move_to(disk, directory, offset)? { Ok(()) } else { Marker::LogStart(offset).create(disk, directory) }
 }
 
 fn rename(disk: &dyn Disk, directory: &Path, to: &Path) -> Result<bool> {
@@ -61,8 +60,4 @@ fn rename(disk: &dyn Disk, directory: &Path, to: &Path) -> Result<bool> {
         disk.rename(&highest, to)?;
     }
     Ok(true)
-}
-
-fn path(directory: &Path, offset: Offset, suffix: &str) -> PathBuf {
-    directory.join(format!("{PREFIX}{offset:020}{suffix}"))
 }

@@ -1,8 +1,5 @@
 //! The files `loss-<first offset>-<end offset>.<state>`: offsets whose records a log has lost.
 //!
-//! The name holds everything, so that a full disk can take it and no write can tear it. Each change is durable after
-//! the next sync of the directory.
-//!
 //! A final loss that has ended leaves `former-loss-<first offset>-<end offset>`, because a mirror may still lack its
 //! records. So does the lost end of a mirrored log. Older versions ignore that file.
 
@@ -14,8 +11,6 @@ use ottla_base::Offset;
 
 use super::file_names::offset_of;
 use crate::disk::{Disk, Open, Result, remove_if_there};
-
-const FORMER_PREFIX: &str = "former-loss-";
 
 /// Offsets whose records were durable and are missing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,24 +50,14 @@ impl LossState {
 }
 
 impl Loss {
+    /// The loss of a log whose checkpoints are missing with it, so that its offsets are unknown.
+    pub(crate) const UNKNOWN: Loss = Loss { offsets: Offset::ZERO..Offset::ZERO, state: LossState::Pending };
+
     pub(crate) fn parse(name: &str) -> Option<Loss> {
         let (first, end) = name.strip_prefix("loss-")?.split_once('-')?;
         let parse =
             |state: LossState| Some(Loss { offsets: offset_of(first, "")?..offset_of(end, state.suffix())?, state });
         LossState::ALL.into_iter().find_map(parse)
-    }
-
-    pub(crate) fn list(disk: &dyn Disk, directory: &Path) -> Result<Vec<Loss>> {
-        Ok(disk.list(directory)?.iter().filter_map(|entry| Loss::parse(&entry.name)).collect())
-    }
-
-    /// The offsets of the losses that [`Loss::mark_as_former`] has ended.
-    pub(crate) fn list_former(disk: &dyn Disk, directory: &Path) -> Result<Vec<Range<Offset>>> {
-        let parse = |name: &str| {
-            let (first, end) = name.strip_prefix(FORMER_PREFIX)?.split_once('-')?;
-            Some(offset_of(first, "")?..offset_of(end, "")?)
-        };
-        Ok(disk.list(directory)?.iter().filter_map(|entry| parse(&entry.name)).collect())
     }
 
     /// True if the partition has continued without the records.
@@ -92,12 +77,7 @@ impl Loss {
     }
 
     pub(crate) fn create(&self, disk: &dyn Disk, directory: &Path) -> Result<()> {
-        let file = disk.open(&self.path(directory), Open::CreateIfMissing)?;
-        // The content only protects the file from a cleanup of empty ones.
-        match file.write_all_at(&[IoSlice::new(b"\n")], 0) {
-            Err(error) if error.is_no_space() => Ok(()),
-            written => written,
-        }
+        create_with_line(disk, &self.path(directory))
     }
 
     /// Replaces the file by that of `successor`, or removes it.
@@ -111,14 +91,29 @@ impl Loss {
 
     /// Replaces the file by one that only remembers the offsets.
     pub(crate) fn mark_as_former(&self, disk: &dyn Disk, directory: &Path) -> Result<()> {
-        let former = directory.join(format!("{FORMER_PREFIX}{:020}-{:020}", self.offsets.start, self.offsets.end));
-        match disk.rename(&self.path(directory), &former) {
+        match disk.rename(&self.path(directory), &directory.join(former_name(&self.offsets))) {
             Err(error) if error.is_not_found() => Ok(()),
             renamed => renamed,
         }
     }
 
+    pub(super) fn name(&self) -> String {
+        format!("loss-{:020}-{:020}{}", self.offsets.start, self.offsets.end, self.state.suffix())
+    }
+
     fn path(&self, directory: &Path) -> PathBuf {
-        directory.join(format!("loss-{:020}-{:020}{}", self.offsets.start, self.offsets.end, self.state.suffix()))
+        directory.join(self.name())
+    }
+}
+
+pub(super) fn former_name(offsets: &Range<Offset>) -> String {
+    format!("former-loss-{:020}-{:020}", offsets.start, offsets.end)
+}
+
+/// Creates a marker with some content, which only protects it from a cleanup of empty files.
+pub(crate) fn create_with_line(disk: &dyn Disk, path: &Path) -> Result<()> {
+    match disk.open(path, Open::CreateIfMissing)?.write_all_at(&[IoSlice::new(b"\n")], 0) {
+        Err(error) if error.is_no_space() => Ok(()),
+        written => written,
     }
 }

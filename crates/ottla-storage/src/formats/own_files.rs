@@ -1,33 +1,26 @@
 //! Tells the files that Ottla or Kafka writes from those of anybody else. Only the former are ever removed, so a new
 //! kind of file needs its name here.
 
-use super::closed_marker::ClosedMarker;
 use super::file_names::{CUT, DELETED, EPOCHS, LOG, OF_SEGMENT, REBUILDING, SNAPSHOT, STAGED, TRUNCATION, offset_of};
-use super::fingerprint::{self, Fingerprint, FirstMarker};
-use super::loss_marker::Loss;
-use super::{last_evicted, log_start_marker, partition_metadata, unconfirmed_start, unfinished_marker};
-use crate::directory::links::OWNER_FILE;
-use crate::directory::lock::LOCK_FILE;
-use crate::directory::spare_topic_id;
+use super::marker::Marker;
+use super::partition_metadata;
 use crate::disk::TEMPORARY_SUFFIX;
-use crate::formats::compaction_marker::{CompactionMarker, TOMBSTONES_EXPIRED};
-use crate::journal::marker::Marker;
-use crate::log::flush_marker::FlushMarkers;
-use crate::log::tiered::EVICTED_MARKER;
-use crate::reader::known_damage;
+
+/// The file that a running node has locked, in a log directory or in the target of a partition's link.
+pub(crate) const LOCK_FILE: &str = ".lock";
+
+/// The file that names the log directory which uses the target of a link.
+pub(crate) const OWNER_FILE: &str = "linked-from";
 
 /// The suffixes of a file that is being written, replaced or deleted.
 const IN_TRANSIT: [&str; 5] = [TEMPORARY_SUFFIX, DELETED, STAGED, ".cleaned", ".swap"];
 
 /// The names without a number, in a partition's directory or a stray one.
-const FIXED_NAMES: [&str; 17] = [
+const FIXED_NAMES: [&str; 14] = [
     EPOCHS,
-    EVICTED_MARKER,
     LOCK_FILE,
     OWNER_FILE,
-    TOMBSTONES_EXPIRED,
     TRUNCATION,
-    fingerprint::CURRENT,
     partition_metadata::FILE_NAME,
     "adoption",
     "compaction-checkpoint",
@@ -52,29 +45,9 @@ pub(crate) fn is_of_partition(name: &str) -> bool {
         || OF_SEGMENT.iter().chain(&[SNAPSHOT, REBUILDING, CUT]).any(has_offset)
         || is_of_offset_range(name)
         || Marker::parse(name).is_some()
-        || Fingerprint::parse(name).is_some()
-        || FirstMarker::parse(name).is_some()
-        || CompactionMarker::parse(name).is_some()
-        || ClosedMarker::parse(name).is_some()
-        || known_damage::parse(name).is_some()
-        || FlushMarkers::parse(name).is_some()
-        || Loss::parse(name).is_some()
-        || name.starts_with("former-loss-")
-        || last_evicted::parse(name).is_some()
-        || log_start_marker::offset_of(name).is_some()
-        || unconfirmed_start::offset_of(name).is_some()
-        || unfinished_marker::offset_of(name).is_some()
-        || name.strip_prefix("partition-").is_some_and(|number| number.parse::<u32>().is_ok())
-        || spare_topic_id::parse(name).is_some()
         // NFS gives such a name to a removed file that is still open.
         || name.strip_prefix(".nfs").is_some_and(is_hex)
         || IN_TRANSIT.iter().filter_map(|suffix| name.strip_suffix(suffix)).any(is_of_partition)
-}
-
-/// True if a crash may have left `name` in a log directory while one of its small files was being replaced.
-pub(crate) fn is_temporary_of_log_directory(name: &str) -> bool {
-    let Some(name) = name.strip_suffix(TEMPORARY_SUFFIX) else { return false };
-    name.starts_with('.') || name.ends_with("-checkpoint") || ["meta.properties", "directory.id"].contains(&name)
 }
 
 /// True if `text` has only hexadecimal digits.
@@ -111,11 +84,5 @@ mod tests {
             "N.log.bak N.log.tmp N.log.gz N 42.log server.log notes.tmp old.deleted bills.due partition-map topic-notes .tmp",
             false,
         );
-    }
-
-    #[test]
-    fn only_the_temporary_files_of_a_log_directory_are_its_leftovers() {
-        let names = ["meta.properties.tmp", ".start_counter.tmp", "scrub-checkpoint.tmp", "backup.tar.tmp", ".lock"];
-        assert_eq!(names.map(is_temporary_of_log_directory), [true, true, true, false, false]);
     }
 }

@@ -13,7 +13,6 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::Offset;
 
-use crate::disk::{self, Disk};
 use crate::formats::file_names::offset_of;
 
 const SUFFIX: &str = ".journal";
@@ -31,11 +30,6 @@ pub(crate) struct Marker {
 }
 
 impl Marker {
-    /// Lists the markers in `folder`. There is at most one, unless files were copied into it.
-    pub(crate) fn list(disk: &dyn Disk, folder: &Path) -> disk::Result<Vec<Marker>> {
-        Ok(disk.list(folder)?.iter().filter_map(|entry| Marker::parse(&entry.name)).collect())
-    }
-
     pub(crate) fn parse(name: &str) -> Option<Marker> {
         let (from, log_id) = name.strip_suffix(SUFFIX)?.split_once('-')?;
         let marker = Marker { log_id: LogId(u64::from_str_radix(log_id, 16).ok()?), from: offset_of(from, "")? };
@@ -46,7 +40,7 @@ impl Marker {
         folder.join(self.name())
     }
 
-    fn name(self) -> String {
+    pub(crate) fn name(self) -> String {
         format!("{:020}-{:016x}{SUFFIX}", self.from, self.log_id.0)
     }
 }

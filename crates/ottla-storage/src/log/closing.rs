@@ -2,13 +2,12 @@
 //! serve thousands of logs.
 
 use super::Log;
-use super::missing::Head;
 use crate::disk::{self, file_len, rename_temporary, write_temporary};
 use crate::error::Result;
 use crate::flush::FlushPlan;
-use crate::formats::closed_marker::ClosedMarker;
 use crate::formats::file_names::{EPOCHS, LOG};
-use crate::formats::unfinished_marker;
+use crate::formats::marker::{ClosedMarker, Marker};
+use crate::formats::survey::Survey;
 
 impl Log {
     /// Makes the log durable, including what a clean start reads: complete indexes, a producer snapshot at the log end offset and the
@@ -42,21 +41,15 @@ impl Log {
         Ok(plan)
     }
 
-    /// Notes in the directory of this closed log where it has ended. Errors: `Disk`.
+    /// Notes in the directory of this closed log where it has ended. That needs no sync, because an outdated note only raises a
+    /// doubt. Errors: `Disk`.
     pub fn mark_as_closed(&self) -> Result<()> {
-        let Some(marker) = self.closed_marker() else { return Ok(()) };
-        Ok(marker.write(self.disk(), &self.directory)?)
-    }
-
-    /// The note of [`Log::mark_as_closed`], read right after the log was opened. Version 0.4 wrote none, so its logs count as
-    /// closed where they end. Errors: `Disk`.
-    pub fn last_closed(&self) -> Result<Option<ClosedMarker>> {
-        // Loose segments and the copy of a move have no log start marker either, but nobody has closed them.
-        let is_from_older_version = matches!(self.head, Head::Unmarked { .. })
-            && self.snapshot_offset == self.log_end_offset()
-            && unfinished_marker::read(self.disk(), &self.directory)?.is_none();
-        let stored = ClosedMarker::read(self.disk(), &self.directory)?;
-        Ok(stored.or(self.closed_marker().filter(|_| is_from_older_version)))
+        let Some(new) = self.closed_marker().map(Marker::Closed) else { return Ok(()) };
+        match Survey::read(self.disk(), &self.directory)?.closed.map(Marker::Closed) {
+            Some(old) if old == new => Ok(()),
+            Some(old) => Ok(self.disk().rename(&old.path(&self.directory), &new.path(&self.directory))?),
+            None => Ok(new.create(self.disk(), &self.directory)?),
+        }
     }
 
     fn closed_marker(&self) -> Option<ClosedMarker> {

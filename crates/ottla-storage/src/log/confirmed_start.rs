@@ -1,7 +1,7 @@
 //! The *confirmed* log start offset: the part of the log start offset that was decided for this very log.
 //!
-//! The two differ only if the offset comes from an older version's checkpoint, which may be another log's
-//! (`directory/log_start_limits.rs`). The records between them are hidden, but their segments stay and followers are
+//! The two differ only if the offset comes from an older version's checkpoint, which may be another log's.
+//! The records between them are hidden, but their segments stay and followers are
 //! not told to delete them, until a client, a leader or retention passes them.
 
 use ottla_base::Offset;
@@ -9,7 +9,7 @@ use ottla_base::Offset;
 use super::Log;
 use crate::LogReader;
 use crate::error::Result;
-use crate::formats::unconfirmed_start;
+use crate::formats::marker::Marker;
 
 impl LogReader {
     /// The offset below which segments may be deleted, here and on other replicas. At most the log start offset.
@@ -32,7 +32,7 @@ impl Log {
             self.shared.confirmed_start_max.set(offset);
             return Ok(true);
         }
-        unconfirmed_start::remove(self.disk(), &self.directory)?;
+        Marker::remove_all(self.disk(), &self.directory, |marker| matches!(marker, Marker::UnconfirmedStart(_)))?;
         self.dirty_files.mark_folder();
         self.shared.confirmed_start_max.set(Offset::MAX);
         Ok(true)

@@ -8,28 +8,17 @@
 //!
 //! Epochs only rise, so records with a lower epoch behind that jump are from files that an operator has brought back.
 
-use std::sync::Arc;
+use std::ops::Range;
 
 use ottla_base::{LeaderEpoch, Offset};
 
-use super::{Log, Redundancy};
-use crate::LogReader;
-use crate::error::Result;
-use crate::formats::fingerprint::Fingerprints;
-use crate::formats::loss_marker::{Loss, LossState};
-use crate::segment::{Segment, segments_from};
+use super::Log;
+use crate::formats::loss_marker::LossState;
+use crate::segment::Segment;
+use crate::{EpochJump, LogReader};
 
 /// The least number of epochs that a restore or a recovery skips.
 const JUMP_MIN: i32 = 10_000;
-
-/// The first batch of a log after a restore or a recovery.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EpochJump {
-    /// Its offset.
-    pub offset: Offset,
-    /// Its leader epoch.
-    pub leader_epoch: LeaderEpoch,
-}
 
 /// True if a restore or a recovery lies between the two epochs.
 pub fn is_epoch_jump(before: LeaderEpoch, after: LeaderEpoch) -> bool {
@@ -56,25 +45,17 @@ impl Log {
         (epoch.0 >= JUMP_MIN).then(|| self.end_offset_before(LeaderEpoch(epoch.0 - JUMP_MIN + 1)))
     }
 
-    /// Marks the segments that contradict `jump` as unverified, and records their losses durably. The owner calls this between
-    /// [`Log::correct_gaps`] and [`Log::find_losses`]. Errors: `Disk`.
-    pub fn find_abandoned_segments(&mut self, jump: EpochJump, redundancy: Redundancy) -> Result<()> {
-        let (from, segments) = (jump.offset.max(self.log_start_offset()), self.segments());
-        let mut accepted = Loss::list_former(self.disk(), &self.directory)?;
-        accepted
-            .extend(self.losses.iter().filter(|it| it.state == LossState::Acknowledged).map(|it| it.offsets.clone()));
-
-        let is_abandoned = |segment: &&Arc<Segment>| {
-            segment.first_records_in(self.disk(), from..Offset::MAX).is_some_and(|first| {
-                first.leader_epoch < jump.leader_epoch && !accepted.iter().any(|it| it.contains(&first.last_offset()))
-            })
-        };
-        let abandoned = Vec::from_iter(segments_from(&segments, from).iter().filter(is_abandoned));
-        for segment in abandoned.into_iter().filter(|segment| !segment.is_unverified()) {
-            self.report_unverified(segment, redundancy)?;
-            // It matches, and would end the loss once this run has replaced the note of the jump.
-            Fingerprints::void(self.disk(), &self.directory, |it| it.base_offset == segment.base_offset())?;
+    /// True if `segment` contradicts `jump`, and no operator has accepted it. `former` are the losses that have ended.
+    pub(super) fn is_abandoned(&self, segment: &Segment, jump: EpochJump, former: &[Range<Offset>]) -> bool {
+        let from = jump.offset.max(self.log_start_offset());
+        if segment.published().end_offset <= from {
+            return false;
         }
-        Ok(())
+
+        let acknowledged = self.losses.iter().filter(|loss| loss.state == LossState::Acknowledged);
+        let mut accepted = acknowledged.map(|loss| &loss.offsets).chain(former);
+        segment.first_records_in(self.disk(), from..Offset::MAX).is_some_and(|first| {
+            first.leader_epoch < jump.leader_epoch && !accepted.any(|it| it.contains(&first.last_offset()))
+        })
     }
 }

@@ -5,9 +5,11 @@ use std::cmp::Ordering;
 use ottla_base::Offset;
 use ottla_records::Header;
 
-use super::{Log, Redundancy};
+use super::Log;
 use crate::error::Result;
-use crate::formats::fingerprint::{Fingerprints, FirstMarker};
+use crate::fate::facts::Redundancy;
+use crate::formats::fingerprint::Fingerprints;
+use crate::formats::marker::{Fingerprint, Marker};
 use crate::segment::fingerprint::has_records;
 use crate::segment::segments_from;
 
@@ -27,9 +29,9 @@ impl Log {
 
         let is_of_partition = self.topic_id().is_some() || self.flush_markers.are_kept();
         if is_of_partition && !self.active.is_unverified() && !self.take_fingerprint_of(header) {
-            Fingerprints::mark_as_outdated(self.disk(), &self.directory)?;
+            Marker::FingerprintsCurrent.remove(self.disk(), &self.directory)?;
         }
-        // `Log::check_added_segments` relies on the file being as durable as the batch, except in the first segment.
+        // `Log::find_added` relies on the file being as durable as the batch, except in the first segment.
         if self.segment_count() > 1 {
             self.dirty_files.mark_folder();
         }
@@ -42,7 +44,7 @@ impl Log {
         if has_records(header) {
             return self.active.take_fingerprint(self.disk()).unwrap_or(false);
         }
-        let marker = FirstMarker { base_offset: self.active.base_offset(), crc: header.crc };
+        let marker = Marker::FirstMarker { base_offset: self.active.base_offset(), crc: header.crc };
         marker.create(self.disk(), &self.directory).is_ok()
     }
 
@@ -60,30 +62,36 @@ impl Log {
     }
 
     /// Voids the fingerprints behind the log's end, except at the lost offsets that a sole replica will skip.
-    pub(super) fn void_fingerprints_of_lost_end(&self, redundancy: Redundancy) -> Result<()> {
+    pub(super) fn void_fingerprints_of_lost_end(&self, known: &Fingerprints, redundancy: Redundancy) -> Result<()> {
+        let first_unused = self.active.base_offset() + i64::from(!self.awaits_first_records);
+        if known.all.last().is_none_or(|last| last.base_offset < first_unused) {
+            return Ok(());
+        }
+
         self.void_fingerprints_from(self.log_end_offset(), |offset| {
             redundancy == Redundancy::None && self.losses.iter().any(|loss| loss.explains(&(offset..offset + 1)))
         })
     }
 
-    /// Reads the fingerprints, after removing those that an older version may have outdated.
-    pub(super) fn read_true_fingerprints(&self) -> Result<Fingerprints> {
-        let (disk, segments) = (self.disk(), self.segments());
-        let known = Fingerprints::read(disk, &self.directory)?;
-        if known.are_current || known.all.is_empty() {
-            return Ok(known);
-        }
-
-        Fingerprints::void(disk, &self.directory, |known| {
-            let segment = &segments_from(&segments, known.base_offset)[0];
-            segment.base_offset() == known.base_offset && segment.published().size > 0 && !segment.matches(disk, known)
-        })?;
-        Ok(Fingerprints::read(disk, &self.directory)?)
+    /// True if an older version has given the segment of `fingerprint`, one of `known`, other records.
+    pub(super) fn is_outdated(&self, fingerprint: &Fingerprint, known: &Fingerprints) -> bool {
+        let segments = self.segments();
+        let segment = &segments_from(&segments, fingerprint.base_offset)[0];
+        let has_batches = segment.base_offset() == fingerprint.base_offset && segment.published().size > 0;
+        !known.are_current && has_batches && !segment.matches(self.disk(), fingerprint)
     }
 
-    /// Takes the fingerprints above the recovery point, which an older version has left out, and then marks all as current.
-    pub(super) fn make_fingerprints_current(&self) -> Result<()> {
-        let (disk, segments) = (self.disk(), self.segments());
+    /// After an older version, removes the outdated fingerprints, takes those above the recovery point, and marks all as current.
+    pub(super) fn renew_fingerprints(&self, known: &Fingerprints) -> Result<()> {
+        if known.are_current {
+            return Ok(());
+        }
+        let disk = self.disk();
+        if !known.all.is_empty() {
+            Fingerprints::void(disk, &self.directory, |it| self.is_outdated(it, known))?;
+        }
+
+        let segments = self.segments();
         let unflushed =
             segments.iter().filter(|it| it.base_offset() >= self.durable_offset() && it.published().size > 0);
         let unflushed = Vec::from_iter(unflushed.filter(|segment| !segment.is_unverified()));

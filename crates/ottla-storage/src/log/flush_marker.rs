@@ -4,30 +4,23 @@
 //! somebody has removed would otherwise pass for one that never reached the disk. The file is not synced, because only its
 //! presence proves something. Its suffix makes an older version, which would not keep it true, remove it.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use ottla_base::Offset;
 
-use crate::disk::{Disk, Open, Result, TEMPORARY_SUFFIX, remove_if_there};
-
-const PREFIX: &str = "flushed-";
+use crate::disk::{Disk, Result};
+use crate::formats::marker::Marker;
 
 /// The markers of one log.
 #[derive(Debug, Default)]
-pub(crate) struct FlushMarkers {
+pub(super) struct FlushMarkers {
     /// `None` for a log that does not look for losses, and so has none.
     offsets: Option<Vec<Offset>>,
 }
 
 impl FlushMarkers {
-    /// The offset in the name of a marker.
-    pub(crate) fn parse(name: &str) -> Option<Offset> {
-        name.strip_prefix(PREFIX)?.strip_suffix(TEMPORARY_SUFFIX)?.parse().ok().map(Offset)
-    }
-
-    pub(super) fn read(disk: &dyn Disk, directory: &Path) -> Result<FlushMarkers> {
-        let offsets = disk.list(directory)?.iter().filter_map(|entry| FlushMarkers::parse(&entry.name)).collect();
-        Ok(FlushMarkers { offsets: Some(offsets) })
+    pub(super) fn found(offsets: Vec<Offset>) -> FlushMarkers {
+        FlushMarkers { offsets: Some(offsets) }
     }
 
     /// False for a log that does not look for losses.
@@ -43,7 +36,7 @@ impl FlushMarkers {
     /// A failure costs only the evidence.
     pub(super) fn add(&mut self, disk: &dyn Disk, directory: &Path, offset: Offset) {
         if let Some(offsets) = &mut self.offsets {
-            _ = disk.open(&path(directory, offset), Open::CreateIfMissing);
+            _ = Marker::Flushed(offset).create(disk, directory);
             offsets.push(offset);
         }
     }
@@ -52,13 +45,9 @@ impl FlushMarkers {
     pub(super) fn remove_up_to(&mut self, disk: &dyn Disk, directory: &Path, offset: Offset) -> Result<()> {
         let Some(offsets) = &mut self.offsets else { return Ok(()) };
         for passed in offsets.iter().filter(|marked| **marked <= offset) {
-            remove_if_there(disk, &path(directory, *passed))?;
+            Marker::Flushed(*passed).remove(disk, directory)?;
         }
         offsets.retain(|marked| *marked > offset);
         Ok(())
     }
-}
-
-fn path(directory: &Path, offset: Offset) -> PathBuf {
-    directory.join(format!("{PREFIX}{offset}{TEMPORARY_SUFFIX}"))
 }

@@ -14,10 +14,8 @@ use crate::directory::removal::remove_log_folder;
 use crate::disk;
 use crate::error::{Error, Result};
 use crate::formats::fingerprint::Fingerprints;
-use crate::formats::loss_marker::Loss;
-use crate::formats::{log_start_marker, unfinished_marker};
-use crate::journal::marker::Marker;
-use crate::log::tiered::EVICTED_MARKER;
+use crate::formats::marker::Marker;
+use crate::formats::survey::Survey;
 use crate::producers::snapshot_file;
 use crate::set_aside::{SetAside, cut_files};
 use crate::{DirectoryFailure, FileToken, LogConfig, LogDirectory, LogReader, PartitionFolder, RecoveryReport};
@@ -56,7 +54,7 @@ impl FutureLog {
         };
         let create = || -> Result<Log> {
             let (mut log, _) = Log::open(environment, &folder, options)?;
-            unfinished_marker::create(log.disk(), &folder, original.log_end_offset())?;
+            Marker::Unfinished(original.log_end_offset()).create(log.disk(), &folder)?;
             log.dirty_files.mark_folder();
             log.sync_now().map(|()| log)
         };
@@ -91,15 +89,16 @@ impl FutureLog {
     /// Closes the marked and complete copy, gives it the partition's name, durably, and opens it under that name. The directory's
     /// checkpoints must have its offsets. After an error it can only be discarded.
     pub fn take_name(&mut self, now: Timestamp) -> Result<Log> {
-        unfinished_marker::remove(self.log.disk(), &self.folder)?;
+        let original = Survey::read(self.log.disk(), &self.source)?;
+        Marker::remove_all(self.log.disk(), &self.folder, |marker| matches!(marker, Marker::Unfinished(_)))?;
         cut_files::copy_all(self.log.disk(), &self.source, &self.folder)?;
-        log_start_marker::create(self.log.disk(), &self.folder, self.log.segments()[0].base_offset())?;
+        Marker::LogStart(self.log.segments()[0].base_offset()).create(self.log.disk(), &self.folder)?;
         Fingerprints::mark_as_current(self.log.disk(), &self.folder);
-        for loss in Loss::list(self.log.disk(), &self.source)? {
+        for loss in &original.losses {
             loss.create(self.log.disk(), &self.folder)?;
         }
         self.log.dirty_files.mark_folder();
-        if !Marker::list(self.log.disk(), &self.source)?.is_empty() {
+        if !original.journal.is_empty() {
             // A replay takes a directory without a marker for one that has lost it.
             self.log.join_journal();
         }
@@ -111,7 +110,7 @@ impl FutureLog {
         if let Some(epoch) = self.log.copy_epoch {
             self.log.set_copy_epoch(epoch)?;
         }
-        self.log.set_has_evicted(self.log.disk().entry(&self.source.join(EVICTED_MARKER))?.is_some())?;
+        self.log.set_has_evicted(original.has_evicted)?;
         self.log.close()?;
         // Closing keeps a snapshot that the copy has at its end, which lacks the producers that were taken over.
         let end = self.log.log_end_offset();

@@ -1,8 +1,8 @@
-//! The known losses of a log, from the start that finds them (`missing.rs`) to their end.
+//! The known losses of a log, from the start that finds them (`reconcile.rs`) to their end.
 //!
 //! ```text
 //!   pending ──► re-replicated: forgotten
-//!      ├──► gap ──► acknowledged       (either is forgotten if the records come back, but see `report_filled_gaps`)
+//!      ├──► gap ──► acknowledged       (either is forgotten if the records come back, but see `end_filled_gaps`)
 //!      └──► truncated ──► acknowledged: forgotten
 //!   salvaged ──► re-replicated: forgotten, or else truncated
 //! ```
@@ -18,27 +18,25 @@ use super::{Condition, Log};
 use crate::disk::File;
 use crate::error::Result;
 use crate::formats::loss_marker::{Loss, LossState};
+use crate::formats::survey::Survey;
 use crate::segment::batch_walk::LocatedBatch;
 use crate::segment::segments_from;
-
-/// The loss of a log whose checkpoints are missing with it, so that its offsets are unknown.
-const UNKNOWN_LOSS: Loss = Loss { offsets: Offset::ZERO..Offset::ZERO, state: LossState::Pending };
 
 impl Log {
     /// Notes that this empty log stands in for one whose log directory is missing, and may only be unmounted. The next
     /// flush makes that durable. It holds until the replica has records or is in sync. Errors: `Disk`.
     pub fn mark_as_placeholder(&mut self) -> Result<()> {
-        if !self.losses.contains(&UNKNOWN_LOSS) {
-            UNKNOWN_LOSS.create(self.disk(), &self.directory)?;
+        if !self.losses.contains(&Loss::UNKNOWN) {
+            Loss::UNKNOWN.create(self.disk(), &self.directory)?;
             self.dirty_files.mark_folder();
-            self.losses.push(UNKNOWN_LOSS);
+            self.losses.push(Loss::UNKNOWN);
         }
         Ok(())
     }
 
     /// See [`Log::mark_as_placeholder`].
     pub fn is_placeholder(&self) -> bool {
-        self.log_end_offset() == Offset::ZERO && self.losses.contains(&UNKNOWN_LOSS)
+        self.log_end_offset() == Offset::ZERO && self.losses.contains(&Loss::UNKNOWN)
     }
 
     /// The offsets that the partition has continued without, until an operator acknowledges that.
@@ -50,7 +48,7 @@ impl Log {
     /// The losses beside [`Log::losses`]: those that are acknowledged, whose files are back, or that replication may yet
     /// repair. A mirror may lack their records all the same. Blocks. Errors: `Disk`.
     pub fn unreported_losses(&self) -> Result<Vec<Range<Offset>>> {
-        let mut unreported = Loss::list_former(self.disk(), &self.directory)?;
+        let mut unreported = Survey::read(self.disk(), &self.directory)?.former_losses;
         let known = self.losses.iter().filter(|loss| !matches!(loss.state, LossState::Gap | LossState::Truncated));
         unreported.extend(known.map(|loss| loss.offsets.clone()));
         unreported.retain(|offsets| offsets.end > self.log_start_offset());
@@ -75,7 +73,7 @@ impl Log {
     /// Reports a loss that another replica has found, unless this one knows of it. Returns true if it is new; the next flush
     /// makes that durable. Blocks. Errors: `Disk`.
     pub fn inherit_loss(&mut self, offsets: Range<Offset>) -> Result<bool> {
-        let mut known = Loss::list_former(self.disk(), &self.directory)?;
+        let mut known = Survey::read(self.disk(), &self.directory)?.former_losses;
         known.extend(self.losses.iter().map(|loss| loss.offsets.clone()));
         if offsets.start < Offset::ZERO
             || offsets.is_empty()
@@ -149,26 +147,37 @@ impl Log {
         Ok(self.disk().sync_dir(&self.directory)?)
     }
 
-    /// Keeps reporting the gaps whose records are back, durably, because queues have passed them as finished, or other
-    /// replicas have copied past them. The owner calls this before [`Log::find_losses`], which would forget them. Errors: `Disk`.
-    pub fn report_filled_gaps(&mut self) -> Result<()> {
-        if self.losses.is_empty() {
+    /// Records a loss durably, unless it is known. It takes the place of those that it includes.
+    pub(super) fn add_loss(&mut self, offsets: Range<Offset>, state: LossState) -> Result<()> {
+        if self.losses.iter().any(|known| known.explains(&offsets)) {
             return Ok(());
         }
-        self.update_losses(|log, loss| Some(if log.is_filled_gap(loss) { LossState::Truncated } else { loss.state }))?;
-        Ok(self.disk().sync_dir(&self.directory)?)
+        let loss = Loss { offsets, state };
+        loss.create(self.disk(), &self.directory)?;
+        self.disk().sync_dir(&self.directory)?;
+        self.update_losses(|_, it| (it.state != state || !loss.explains(&it.offsets)).then_some(it.state))?;
+        self.losses.push(loss);
+        Ok(())
     }
 
-    /// Has the log compacted from its start if files may have been put back. A tombstone would otherwise expire without
-    /// having removed their values.
-    pub(super) fn forget_compaction_of_gaps(&mut self) -> Result<()> {
+    /// Ends the gaps whose records are back. They `stay_reported`, durably, if queues have passed them as finished, or other
+    /// replicas have copied past them.
+    pub(super) fn end_filled_gaps(&mut self, stay_reported: bool) -> Result<()> {
+        if stay_reported && !self.losses.is_empty() {
+            self.update_losses(|log, it| Some(if log.is_filled_gap(it) { LossState::Truncated } else { it.state }))?;
+            self.disk().sync_dir(&self.directory)?;
+        }
+
+        // A tombstone would otherwise expire without having removed the values in files that were put back.
         let gaps = self.losses.iter().filter(|loss| loss.state == LossState::Gap || self.is_filled_gap(loss));
-        let Some(first) = gaps.map(|loss| loss.offsets.start).min() else { return Ok(()) };
-        self.forget_compaction_above(first)
+        if let Some(first) = gaps.map(|loss| loss.offsets.start).min() {
+            self.forget_compaction_above(first)?;
+        }
+        self.forget_filled_gaps()
     }
 
     /// Forgets the gaps whose records are back, and the acknowledged ones that retention has passed.
-    pub(super) fn forget_filled_gaps(&mut self) -> Result<()> {
+    fn forget_filled_gaps(&mut self) -> Result<()> {
         self.update_losses(|log, loss| {
             let has_expired = loss.state == LossState::Acknowledged && log.retained_part(loss).is_empty();
             (!has_expired && !log.is_filled_gap(loss)).then_some(loss.state)

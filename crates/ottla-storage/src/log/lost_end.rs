@@ -1,19 +1,19 @@
 //! Continues a log behind the end that it has lost. If new records took those offsets, groups would skip them.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use ottla_records::{Attributes, Batch, Header, NO_SEQUENCE};
 
-use super::missing::{GAP_MAX, SPAN_MAX};
-use super::{Log, LogHistory, Redundancy, TruncationReason};
-use crate::SetAsideReason;
+use super::{Log, TruncationReason};
 use crate::error::Result;
+use crate::fate::{GAP_MAX, OFFSETS_SKIPPED};
 use crate::formats::loss_marker::LossState;
 use crate::segment::{Published, Segment};
 
-/// The offsets that are skipped if the known end may be outdated. No partition takes as many between two checkpoints.
-pub const OFFSETS_SKIPPED: i64 = 100_000_000;
+/// The most offsets of one empty segment. Indexes hold offsets as 32-bit distances.
+const SPAN_MAX: i64 = 1 << 30;
 
 impl Log {
     /// Continues behind a lost end, durably, because this replica was the best in the election of `epoch`. Empty
@@ -33,13 +33,17 @@ impl Log {
         }
         let end = self.log_end_offset();
 
+        // Even after a clean shutdown, other replicas may have gone further.
+        let skipped_end = known_end.min(end + GAP_MAX) + OFFSETS_SKIPPED;
+        if self.is_end_open {
+            self.add_loss(end..skipped_end, LossState::Pending)?;
+        }
+
         // With batches at its offsets, the loss would pass for repaired after a crash.
         self.keep_losses_beyond(end)?;
         self.truncate_to(end, TruncationReason::NoRecords, now)?;
         self.set_cut_end_aside()?;
 
-        // Even after a clean shutdown, other replicas may have gone further.
-        let skipped_end = known_end.min(end + GAP_MAX) + OFFSETS_SKIPPED;
         self.end_transactions_in_gaps()?;
         self.end_transactions_before(skipped_end, epoch)?;
         self.append_empty_batches(skipped_end, epoch, now)?;
@@ -67,7 +71,7 @@ impl Log {
     }
 
     /// Ends the losses that the mirror will copy again. Their offsets are remembered, in case that a failover comes first.
-    fn leave_end_to_mirror(&mut self) -> Result<()> {
+    pub(super) fn leave_end_to_mirror(&mut self) -> Result<()> {
         let end = self.log_end_offset();
         for loss in self.losses.iter().filter(|loss| loss.offsets.start >= end && !loss.offsets.is_empty()) {
             loss.mark_as_former(self.disk(), &self.directory)?;
@@ -75,32 +79,17 @@ impl Log {
         self.update_losses(|_, loss| (loss.offsets.start < end).then_some(loss.state))
     }
 
-    /// Continues behind all offsets that the log may have issued.
-    pub(super) fn continue_alone(&mut self, history: LogHistory, now: Timestamp) -> Result<()> {
+    /// Appends an empty batch if the log ends with a loss. Only a batch takes consumers across that.
+    pub(super) fn cross_gap_at_end(&mut self, now: Timestamp) -> Result<()> {
         let end = self.log_end_offset();
-        if history.redundancy == Redundancy::MirrorSource {
-            return self.leave_end_to_mirror();
+        if self.losses.iter().any(|loss| loss.state != LossState::Truncated && loss.offsets.end >= end) {
+            self.append_empty_batches(end + 1, self.epochs.latest().unwrap_or(LeaderEpoch(0)), now)?;
         }
-        let gaps = self.losses.iter().filter(|loss| loss.state != LossState::Truncated);
-        let Some(known_end) = gaps.map(|loss| loss.offsets.end).max().filter(|known| *known >= end) else {
-            return Ok(());
-        };
-        if known_end > end {
-            let margin = if history.was_clean { 0 } else { OFFSETS_SKIPPED };
-            let skipped = end..known_end.max(history.high_watermark).min(end + GAP_MAX) + margin;
-            self.add_loss(skipped.clone(), LossState::Pending)?;
-            self.set_cut_end_aside()?;
-            // Such a log start may be another log's, as after directories were mixed up. It would erase all records.
-            if history.log_start_offset > Some(end) {
-                self.set_segments_aside(&self.segments(), SetAsideReason::BelowLogStart)?;
-            }
-            self.skip_to(skipped.end, now)?;
-        }
-        self.append_empty_batches(self.log_end_offset() + 1, self.epochs.latest().unwrap_or(LeaderEpoch(0)), now)
+        Ok(())
     }
 
     /// Begins a segment at `offset`, so that the missing files fit in before it if they turn up.
-    fn skip_to(&mut self, offset: Offset, now: Timestamp) -> Result<()> {
+    pub(super) fn skip_to(&mut self, offset: Offset, now: Timestamp) -> Result<()> {
         self.roll(now)?;
         self.end_transactions_before(offset, self.epochs.latest().unwrap_or(LeaderEpoch(0)))?;
         self.seal_active()?;
@@ -116,6 +105,19 @@ impl Log {
         self.shared.log_end_offset.set(offset);
         self.shared.durable_offset.set(offset);
         self.take_snapshot()
+    }
+
+    /// Creates segments without batches for `offsets`, durably.
+    pub(super) fn create_empty_segments(&self, offsets: Range<Offset>) -> Result<Vec<Arc<Segment>>> {
+        let mut segments = Vec::new();
+        for base_offset in (offsets.start.0..offsets.end.0).step_by(SPAN_MAX as usize).map(Offset) {
+            let segment = Segment::create(self.disk(), self.directory.clone(), base_offset)?;
+            segment.publish(Published { end_offset: offsets.end.min(base_offset + SPAN_MAX), size: 0 });
+            segment.write_indexes(self.disk(), true)?;
+            segments.push(Arc::new(segment));
+        }
+        self.disk().sync_dir(&self.directory)?;
+        Ok(segments)
     }
 
     /// Appends batches without records up to `end`. Only a batch takes consumers and followers across a gap.

@@ -133,9 +133,7 @@ impl Log {
     }
 
     fn may_lack_markers(&self, gap: &Range<Offset>) -> bool {
-        // The gaps of Kafka's compaction count as acknowledged from the first start on.
-        let is_accepted = self.is_compacted_by_kafka()
-            || self.losses.contains(&Loss { offsets: gap.clone(), state: LossState::Acknowledged });
+        let is_accepted = self.losses.contains(&Loss { offsets: gap.clone(), state: LossState::Acknowledged });
         gap.start > self.log_start_offset() && !is_accepted && self.has_gap(gap)
     }
 

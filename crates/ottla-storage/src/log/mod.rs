@@ -11,8 +11,8 @@
 //!
 //! Its operations are in `append.rs`, `durability.rs` (flushes), `closing.rs`, `truncate.rs`, `preserve.rs` (keeping
 //! truncated records), `damage.rs`, `compact.rs`, `fingerprints.rs`, `future.rs` (moving to another directory) and `clean/retention.rs`.
-//! `reasons.rs` lists what permits them to erase records. `gaps.rs`, `missing.rs`, `lost_end.rs` and `losses.rs` handle
-//! missing files, `lost_markers.rs` and `returned_files.rs` their transactions.
+//! `reasons.rs` lists what permits them to erase records. `findings.rs` feeds the table of `fate/`, and `reconcile.rs` carries
+//! it out. `lost_end.rs` and `losses.rs` handle missing files, `lost_markers.rs` and `returned_files.rs` their transactions.
 //! `confirmed_start.rs` and `unverified.rs` keep a log start offset or a segment that may be another log's from erasing any.
 //! `epoch_jump.rs` finds the segments that a restore has abandoned.
 //!
@@ -31,19 +31,18 @@ mod damage;
 mod durability;
 mod epoch_jump;
 pub(crate) mod epochs;
+mod findings;
 mod fingerprints;
-pub(crate) mod flush_marker;
+mod flush_marker;
 mod future;
-mod gaps;
 mod journaling;
 mod losses;
 mod lost_end;
 mod lost_markers;
-mod missing;
-mod outdated_segments;
 mod outline;
 mod preserve;
 mod reasons;
+mod reconcile;
 mod repair;
 mod returned_files;
 mod segment_age;
@@ -72,7 +71,7 @@ use crate::formats::file_names::{EPOCHS, SNAPSHOT};
 use crate::formats::loss_marker::Loss;
 use crate::formats::partition_metadata;
 use crate::formats::partition_metadata::PartitionMetadata;
-use crate::journal::marker::Marker;
+use crate::formats::survey::Survey;
 use crate::log::checkpoints::Checkpoints;
 use crate::log::condition::Integrity;
 use crate::log::epochs::LeaderEpochs;
@@ -90,11 +89,8 @@ pub use batch_digest::BatchDigest;
 pub use condition::Condition;
 pub(crate) use durability::DirtyFiles;
 pub use durability::RecoveryPoint;
-pub use epoch_jump::{EpochJump, is_epoch_jump};
+pub use epoch_jump::is_epoch_jump;
 pub use future::FutureLog;
-pub use lost_end::OFFSETS_SKIPPED;
-pub(crate) use missing::Head;
-pub use missing::{LogHistory, Redundancy};
 pub use outline::LogOutline;
 pub use reasons::{CompactionReason, LogStartReason, Preserved, TruncationReason};
 pub use repair::{Comparison, Repair};
@@ -151,16 +147,12 @@ pub struct Log {
     copy_epoch: Option<LeaderEpoch>,
     has_evicted: bool,
     integrity: Integrity,
-    /// The beginning of the log, as recovery found it.
-    head: Head,
-    /// See [`Restored::named_end`].
-    named_end: Offset,
-    /// The last run had removed all segments below this offset.
-    deleted_end: Offset,
     flush_markers: flush_marker::FlushMarkers,
     /// True until the active segment has the records of its fingerprint.
     awaits_first_records: bool,
     losses: Vec<Loss>,
+    /// True if the log may have issued offsets beyond its pending losses.
+    is_end_open: bool,
     /// The number of truncations since the log was opened whose records were to be re-replicated.
     refetch_count: u64,
     lost_markers: LostMarkers,
@@ -182,7 +174,16 @@ impl Log {
         directory: &Path,
         options: LogOpenOptions,
     ) -> Result<(Log, RecoveryReport)> {
-        Log::open_expected(environment, directory, options, false)
+        Log::open_surveyed(environment, &mut Survey::read(&*environment.disk, directory)?, options)
+    }
+
+    /// Like [`Log::open`], for a caller that has just listed the folder. The `survey` changes only if a compaction was interrupted.
+    pub fn open_surveyed(
+        environment: &Arc<LogEnvironment>,
+        survey: &mut Survey,
+        options: LogOpenOptions,
+    ) -> Result<(Log, RecoveryReport)> {
+        Log::open_expected(environment, survey, options, false)
     }
 
     /// Like [`Log::open`], for a replica that is older than this run: if the folder has no segments, the log is new and lacks records
@@ -192,19 +193,19 @@ impl Log {
         directory: &Path,
         options: LogOpenOptions,
     ) -> Result<(Log, RecoveryReport)> {
-        Log::open_expected(environment, directory, options, true)
+        Log::open_expected(environment, &mut Survey::read(&*environment.disk, directory)?, options, true)
     }
 
     fn open_expected(
         environment: &Arc<LogEnvironment>,
-        directory: &Path,
+        survey: &mut Survey,
         options: LogOpenOptions,
         has_records: bool,
     ) -> Result<(Log, RecoveryReport)> {
         let disk = &*environment.disk;
-        let stored = check_topic_id(disk, directory, options.topic_id)?;
-        let directory: Arc<Path> = directory.into();
-        let (mut restored, recovered, head) = recovery::restore(environment, &directory, &options)?;
+        let directory: Arc<Path> = survey.directory.as_path().into();
+        let stored = check_topic_id(disk, &directory, options.topic_id)?;
+        let (mut restored, recovered, losses) = recovery::restore(environment, &directory, survey, &options)?;
         let is_new = recovered.created;
         if is_new {
             restored.dirty_files.mark_folder();
@@ -242,11 +243,9 @@ impl Log {
             segment_bytes: AtomicU64::new(u64::from(options.config.segment_bytes)),
             checks: Checks::new(end_offset, restored.epochs.clone()),
         });
-        let compacted = CleanerCheckpoint::read(disk, &directory)?;
-        let copy_epoch = copy_epoch::read(disk, &directory)?;
-        let has_evicted = disk.entry(&directory.join(tiered::EVICTED_MARKER))?.is_some();
-        let journaling = Journaling::found(Marker::list(disk, &directory)?);
-        let losses = Loss::list(disk, &directory)?;
+        let compacted = CleanerCheckpoint::read(disk, survey)?;
+        let copy_epoch = copy_epoch::read(disk, survey)?;
+        let journaling = Journaling::found(survey.journal.clone());
         let on_file = stored.map(|stored| PartitionMetadata { condition: marked, ..stored }).or(created);
         let mut log = Log {
             environment: environment.clone(),
@@ -272,14 +271,12 @@ impl Log {
             ),
             compacted,
             copy_epoch,
-            has_evicted,
+            has_evicted: survey.has_evicted,
             integrity: Integrity::new(&recovered, recovery_point, condition, on_file),
-            head,
-            named_end: restored.named_end,
-            deleted_end: restored.deleted_end,
             flush_markers: Default::default(),
             awaits_first_records: false,
             losses,
+            is_end_open: false,
             refetch_count: 0,
             lost_markers: LostMarkers::default(),
         };
@@ -294,7 +291,7 @@ impl Log {
         log.await_first_records();
         log.expect_files();
         if !is_new {
-            log.reader().recall_damage(&log.directory)?;
+            log.reader().recall_damage(&survey.corrupt);
         }
         log.check_invariants();
         Ok((log, recovered))

@@ -27,6 +27,7 @@ use crate::disk::{File, file_len};
 use crate::error::{Error, Result};
 use crate::formats::file_names::TXN_INDEX;
 use crate::formats::fingerprint::Fingerprints;
+use crate::formats::survey::Survey;
 use crate::log::epochs::LeaderEpochs;
 use crate::reader::LogReader;
 use crate::segment::batch_walk::read_range;
@@ -91,7 +92,7 @@ impl LogReader {
             file,
             end: segment.published(),
             epochs: shared.checks.epochs.load_full(),
-            fingerprints: Fingerprints::read(disk, segment.directory())?,
+            fingerprints: Survey::read(disk, segment.directory())?.fingerprints,
             segment,
             generation,
             damaged_from,

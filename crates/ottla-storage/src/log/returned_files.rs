@@ -4,17 +4,18 @@
 //! know nothing of those segments. Reads verify the transaction indexes against the snapshots, so they follow.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use ottla_base::Offset;
 
-use super::{Head, Log};
-use crate::SetAsideReason;
-use crate::disk::{self, Cause, Open, file_len, remove_if_there};
+use super::Log;
+use crate::disk::{self, Cause, Open, file_len};
 use crate::error::Result;
-use crate::formats::file_names::{self, LOG, REBUILDING, SNAPSHOT, TXN_INDEX};
+use crate::formats::file_names::{self, LOG, REBUILDING, SNAPSHOT};
 use crate::formats::loss_marker::LossState;
 use crate::producers::snapshot_file;
-use crate::segment::{Published, segments_from};
+use crate::segment::batch_walk::LOOKUP_CHUNK;
+use crate::segment::{Segment, segments_from};
 
 impl Log {
     /// Checks that the log may be replaced by what it has loaded. It reads the directory only if it has lost records.
@@ -26,9 +27,7 @@ impl Log {
 
         let segments = self.segments();
         let closed = segments[0].base_offset()..self.active.base_offset();
-        let entries = self.disk().list(&self.directory)?;
-        let offsets = entries.iter().filter_map(|entry| file_names::offset_of(&entry.name, LOG));
-        for offset in offsets.filter(|offset| closed.contains(offset)) {
+        for offset in self.file_offsets(LOG)?.into_iter().filter(|offset| closed.contains(offset)) {
             let (segment, path) =
                 (&segments_from(&segments, offset)[0], file_names::path(&self.directory, offset, LOG));
             let loaded_len = if segment.base_offset() == offset { segment.published().size } else { 0 };
@@ -39,8 +38,8 @@ impl Log {
         Ok(())
     }
 
-    /// Removes a segment of restored markers whose offsets a neighbour has again. Returns true if there was one.
-    pub(super) fn remove_overlapped_markers(&self) -> Result<bool> {
+    /// The base offset of a segment of restored markers whose offsets a neighbour has again.
+    pub(super) fn find_overlapped_markers(&self) -> Option<Offset> {
         let gaps = self.final_gaps();
         for window in self.segments().windows(3) {
             let (before, segment, base_offset) = (&window[0], &window[1], window[1].base_offset());
@@ -51,46 +50,10 @@ impl Log {
             let next = window[2].base_offset();
             let overlaps = self.end_of_batches(before) > Some(base_offset) || end > next;
             if overlaps && (base_offset.0..end.min(next).0).all(|offset| self.has_restored_marker_at(Offset(offset))) {
-                [TXN_INDEX, LOG].into_iter().try_for_each(|it| remove_if_there(self.disk(), &segment.path(it)))?;
-                self.disk().sync_dir(&self.directory)?;
-                return Ok(true);
+                return Some(base_offset);
             }
         }
-        Ok(false)
-    }
-
-    /// Sets aside the segments that were put back below the log start: from a backup after a mistaken deletion, or into a
-    /// gap whose age a deletion by time could not see. Returns true if there were any.
-    pub(super) fn set_late_segments_aside(&self) -> Result<bool> {
-        // A directory that was replaced by its backup may have nothing else.
-        let Published { end_offset, .. } = self.active.published();
-        if self.active.base_offset() < end_offset.min(self.deleted_end)
-            && end_offset == self.log_start_offset()
-            && self.file_offsets(LOG)?.last() == Some(&self.active.base_offset())
-        {
-            self.write_snapshot_at(end_offset, &self.producers)?;
-            self.disk().open(&file_names::path(&self.directory, end_offset, LOG), Open::CreateNew)?;
-            self.disk().sync_dir(&self.directory)?;
-            return Ok(true);
-        }
-
-        let mut late = self.segments().to_vec();
-        late.pop();
-        late.retain(|segment| {
-            let (base_offset, Published { end_offset, size }) = (segment.base_offset(), segment.published());
-            let was_deleted = size > 0 && matches!(self.head, Head::Marked(first) if base_offset < first);
-            let was_missing = || self.is_in_reported_gap(base_offset) && self.has_original_batch_at(base_offset);
-            end_offset <= self.log_start_offset() && (was_deleted || was_missing())
-        });
-        let Some(aside) = self.set_segments_aside(&late, SetAsideReason::ReturnedLate)? else { return Ok(false) };
-        let path = aside.path().display();
-        tracing::error!(code = "records-set-aside", %path, "set aside segments that were put back below the log start");
-
-        for segment in &late {
-            self.disk().remove_file(&segment.path(LOG))?;
-        }
-        self.disk().sync_dir(&self.directory)?;
-        Ok(true)
+        None
     }
 
     /// Withdraws the doubt about the transactions before a gap whose first batches are back.
@@ -154,5 +117,22 @@ impl Log {
     pub(super) fn final_gaps(&self) -> Vec<Range<Offset>> {
         let gaps = self.losses.iter().filter(|loss| matches!(loss.state, LossState::Gap | LossState::Acknowledged));
         gaps.map(|loss| loss.offsets.clone()).collect()
+    }
+
+    /// The offset after the last batch in the file of `segment`; `None` if it is empty or cannot be read.
+    pub(super) fn end_of_batches(&self, segment: &Arc<Segment>) -> Option<Offset> {
+        let file = segment.file(self.disk(), &self.environment.segment_cache).ok()?;
+        let mut walk = segment.walk_before(self.disk(), &file, Offset::MAX, LOOKUP_CHUNK).ok()?;
+        let mut end = None;
+        while let Some(found) = walk.next().ok()? {
+            end = Some(found.ok()?.header.next_offset());
+        }
+        end
+    }
+
+    /// The offsets in the names of the files with `suffix` as they are now, ascending.
+    pub(super) fn file_offsets(&self, suffix: &str) -> disk::Result<Vec<Offset>> {
+        let entries = self.disk().list(&self.directory)?;
+        Ok(entries.iter().filter_map(|entry| file_names::offset_of(&entry.name, suffix)).collect())
     }
 }

@@ -7,14 +7,11 @@ use ottla_base::{Offset, Timestamp};
 use ottla_records::Header;
 
 use super::Log;
-use crate::disk::{Open, remove_if_there};
 use crate::error::Result;
-use crate::formats::last_evicted;
+use crate::formats::marker::Marker;
+use crate::formats::survey::Survey;
 use crate::producers::Producers;
 use crate::{Access, LogReader, ReadRequest, Retention};
-
-/// An empty file in the directory of a log that has evicted records. It outlasts metadata that forgets the true log start.
-pub(crate) const EVICTED_MARKER: &str = "evicted";
 
 /// The first offset on disk. The records before it may be in the bucket, so readers take the partition's log start offset instead.
 ///
@@ -84,13 +81,22 @@ impl LogReader {
             ReadRequest { from: end + -1, up_to: end, bytes_max: 1, at_least_one_batch: true, access: Access::Copy };
         let crc = Header::read(&self.read(request)?.bytes)?.crc;
         let first = self.shared.segments.load()[0].clone();
-        Ok(last_evicted::write(&*self.environment().disk, first.directory(), first.base_offset(), end, crc)?)
+        let disk = &*self.environment().disk;
+
+        // A crash may take the log start back to the first segment.
+        let needed = first.base_offset()..end;
+        let is_void = |marker: &Marker| matches!(marker, Marker::LastEvicted { end, .. } if !needed.contains(end));
+        Marker::remove_all(disk, first.directory(), is_void)?;
+        Marker::LastEvicted { end, crc }.create(disk, first.directory())?;
+        Ok(disk.sync_dir(first.directory())?)
     }
 
     /// The CRC of the batch before the log start offset, if this log has evicted that. Blocks. Errors: `Disk`.
     pub fn last_evicted(&self) -> Result<Option<u32>> {
         let first = self.shared.segments.load()[0].clone();
-        Ok(last_evicted::read(&*self.environment().disk, first.directory(), self.log_start_offset())?)
+        let start = self.log_start_offset();
+        let notes = Survey::read(&*self.environment().disk, first.directory())?.last_evicted;
+        Ok(notes.into_iter().find(|(end, _)| *end == start).map(|(_, crc)| crc))
     }
 
     /// True if a segment is wholly below the log start offset.
@@ -117,11 +123,10 @@ impl Log {
             return Ok(());
         }
 
-        let marker = self.directory.join(EVICTED_MARKER);
         if has_evicted {
-            self.disk().open(&marker, Open::CreateIfMissing)?;
+            Marker::Evicted.create(self.disk(), &self.directory)?;
         } else {
-            remove_if_there(self.disk(), &marker)?;
+            Marker::Evicted.remove(self.disk(), &self.directory)?;
         }
         self.disk().sync_dir(&self.directory)?;
         self.has_evicted = has_evicted;

@@ -19,6 +19,7 @@ use crate::disk::remove_if_there;
 use crate::error::{Error, Result};
 use crate::formats::file_names::{CLEANED, LOG, OF_SEGMENT, SNAPSHOT};
 use crate::formats::fingerprint::Fingerprints;
+use crate::formats::marker::Marker;
 use crate::formats::{file_names, log_start_marker};
 use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK};
 use crate::segment::{Published, Segment};
@@ -279,6 +280,12 @@ impl Log {
             }
         }
         Ok(())
+    }
+
+    /// Lets the offsets from `offset` on be fetched from a replica that has compacted less.
+    pub(super) fn remove_compaction_markers_above(&self, offset: Offset) -> Result<()> {
+        let is_above = |marker: &Marker| matches!(marker, Marker::Compacted(it) if it.offsets.end > offset);
+        Ok(Marker::void(self.disk(), &self.directory, is_above)?)
     }
 
     pub(super) fn remove_snapshots_above(&self, offset: Offset) -> Result<()> {

@@ -3,19 +3,11 @@
 //! The empty file `corrupt-<offset>` has the next start read that offset. It is only a hint, so a salvage or a file that is
 //! put back need not remove it. Replicated logs have none: they are repaired, and scrubbed after each start.
 
-use std::path::Path;
-
 use ottla_base::Offset;
 
 use super::{Access, LogReader, ReadRequest};
-use crate::disk::{self, Disk, Open, remove_if_there};
-
-const PREFIX: &str = "corrupt-";
-
-/// The offset in the name of a hint.
-pub(crate) fn parse(name: &str) -> Option<Offset> {
-    name.strip_prefix(PREFIX)?.parse().ok().map(Offset)
-}
+use crate::disk;
+use crate::formats::marker::Marker;
 
 impl LogReader {
     /// Notes damage in the open segments that another program has shortened. Blocks.
@@ -41,14 +33,11 @@ impl LogReader {
         }
         let (disk, segments) = (&*self.environment().disk, self.shared.segments.load_full());
         let (directory, damaged_from) = (segments[0].directory(), self.damage_to_store());
-        let path = |offset: Offset| directory.join(format!("{PREFIX}{offset}"));
 
         if let Some(offset) = damaged_from {
-            disk.open(&path(offset), Open::CreateIfMissing)?;
+            Marker::Corrupt(offset).create(disk, directory)?;
         }
-        for outdated in hints(disk, directory)?.into_iter().filter(|offset| Some(*offset) != damaged_from) {
-            remove_if_there(disk, &path(outdated))?;
-        }
+        Marker::remove_all(disk, directory, |it| matches!(it, Marker::Corrupt(at) if Some(*at) != damaged_from))?;
         disk.sync_dir(directory)?;
 
         self.shared.checks.stored_damage.set(damaged_from.unwrap_or(Offset::MAX));
@@ -56,12 +45,11 @@ impl LogReader {
     }
 
     /// Looks for the damage that the previous run knew.
-    pub(crate) fn recall_damage(&self, directory: &Path) -> disk::Result<()> {
-        for offset in hints(&*self.environment().disk, directory)? {
+    pub(crate) fn recall_damage(&self, hints: &[Offset]) {
+        for &offset in hints {
             self.shared.checks.stored_damage.set(offset);
             self.probe(offset);
         }
-        Ok(())
     }
 
     /// Reads the batch at `from`, only to note its damage.
@@ -74,8 +62,4 @@ impl LogReader {
     fn damage_to_store(&self) -> Option<Offset> {
         self.damaged_from().filter(|_| !self.is_checked())
     }
-}
-
-fn hints(disk: &dyn Disk, directory: &Path) -> disk::Result<Vec<Offset>> {
-    Ok(disk.list(directory)?.iter().filter_map(|entry| parse(&entry.name)).collect())
 }

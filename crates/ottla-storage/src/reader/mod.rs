@@ -29,7 +29,7 @@ use crate::segment::{BatchEnd, Published, Segment, segments_from};
 
 mod aborted;
 mod checked;
-pub(crate) mod known_damage;
+mod known_damage;
 mod locate;
 mod pacer;
 mod timestamps;

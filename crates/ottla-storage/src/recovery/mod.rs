@@ -41,10 +41,12 @@ use crate::environment::LogEnvironment;
 use crate::error::{Error, Result};
 use crate::formats::file_names;
 use crate::formats::file_names::{CUT, EPOCHS, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TRUNCATION, TXN_INDEX};
-use crate::formats::loss_marker::{Loss, LossState};
+use crate::formats::loss_marker::Loss;
+use crate::formats::marker::Marker;
+use crate::formats::survey::Survey;
 use crate::formats::{log_start_marker, partition_metadata};
 use crate::log::epochs::LeaderEpochs;
-use crate::log::{DirtyFiles, Head, LogOpenOptions};
+use crate::log::{DirtyFiles, LogOpenOptions};
 use crate::producers::{Producers, snapshot_file};
 use crate::segment::{Published, Segment, segments_from};
 use crate::{Condition, LogConfig, Reason};
@@ -101,10 +103,6 @@ pub(crate) struct Restored {
     pub(crate) epochs_on_file: LeaderEpochs,
     pub(crate) dirty_files: DirtyFiles,
     pub(crate) truncated_to: Option<Offset>,
-    /// The highest offset in the name of a file, which the log has reached at some time.
-    pub(crate) named_end: Offset,
-    /// See [`Recovery::deleted_end`].
-    pub(crate) deleted_end: Offset,
 }
 
 /// The producers' state after a replay of published segments.
@@ -114,46 +112,42 @@ pub(crate) struct Replayed {
     pub(crate) bytes_since_snapshot: u64,
 }
 
-/// Opens the log in `directory`, or creates it there.
+/// Opens the log in `directory`, or creates it there. Also returns its losses.
 pub(crate) fn restore(
     environment: &Arc<LogEnvironment>,
     directory: &Arc<Path>,
+    survey: &mut Survey,
     options: &LogOpenOptions,
-) -> Result<(Restored, RecoveryReport, Head)> {
-    let mut recovery = Recovery {
-        environment,
-        directory,
-        config: &options.config,
-        is_start_unconfirmed: false,
-        deleted_end: Offset::ZERO,
-    };
-    compaction::recover(recovery.disk(), directory)?;
-    let mut folder = Folder::read(recovery.disk(), directory)?;
-    folder.remove_stand_ins(recovery.disk(), directory)?;
-    recovery.is_start_unconfirmed =
-        folder.settle_unconfirmed_start(recovery.disk(), directory, options.log_start_offset)?;
-    if let Head::Marked(offset) = folder.head
-        && (options.was_clean || !folder.is_deleting)
-    {
-        recovery.deleted_end = offset;
+) -> Result<(Restored, RecoveryReport, Vec<Loss>)> {
+    let disk = &*environment.disk;
+    compaction::recover(disk, survey)?;
+    let mut folder = Folder::tidy(disk, survey)?;
+    folder.remove_stand_ins(disk, directory)?;
+
+    // A log start offset beyond the log's end was lowered to that end. A higher one than the marker's is confirmed.
+    let is_start_unconfirmed = survey.unconfirmed_start >= Some(options.log_start_offset)
+        && folder.segments.first().is_some_and(|first| *first < options.log_start_offset);
+    if !is_start_unconfirmed && survey.unconfirmed_start.is_some() {
+        Marker::remove_all(disk, directory, |marker| matches!(marker, Marker::UnconfirmedStart(_)))?;
     }
-    let truncated_to = read_truncation(recovery.disk(), directory)?;
+
+    let deleted_end = survey.deleted_end(options.was_clean).unwrap_or_default();
+    let recovery = Recovery { environment, directory, config: &options.config, is_start_unconfirmed, deleted_end };
+    let truncated_to = read_truncation(disk, survey)?;
     let recovery_point = truncated_to.map_or(options.recovery_point, |offset| offset.min(options.recovery_point));
-    let named_end = folder.snapshots.last().max(folder.segments.last()).copied().unwrap_or_default();
     if folder.segments.is_empty() {
-        partition_metadata::mark(recovery.disk(), directory, Condition::Lacking)?;
-        let start = match folder.head {
-            Head::Marked(offset) if truncated_to.is_none() => offset.max(options.log_start_offset),
-            Head::Marked(_) | Head::Unmarked { .. } => options.log_start_offset,
+        partition_metadata::mark(disk, directory, Condition::Lacking)?;
+        let start = match survey.log_start() {
+            Some(offset) if truncated_to.is_none() => offset.max(options.log_start_offset),
+            _ => options.log_start_offset,
         };
         let known_end =
             folder.snapshots.last().filter(|_| options.was_clean).map_or(recovery_point, |it| recovery_point.max(*it));
         // If the truncation file exists, a crash has interrupted a truncation that removed the segments on purpose.
         let missing = Vec::from_iter((truncated_to.is_none() && start < known_end).then_some(start..known_end));
-        missing.iter().try_for_each(|offsets| recovery.record_loss(offsets.clone()))?;
-        let (mut restored, recovered) = recovery.create(start, options)?;
-        restored.named_end = named_end.max(start + 1);
-        return Ok((restored, RecoveryReport { missing, marked: Condition::Lacking, ..recovered }, folder.head));
+        missing.iter().try_for_each(|offsets| folder.record_loss(disk, directory, offsets.clone()))?;
+        let (restored, recovered) = recovery.create(start, options)?;
+        return Ok((restored, RecoveryReport { missing, marked: Condition::Lacking, ..recovered }, folder.losses));
     }
     if options.was_clean
         && let Some(mut restored) = recovery.after_clean_stop(&folder, options, recovery_point)?
@@ -161,20 +155,19 @@ pub(crate) fn restore(
         restored.truncated_to = truncated_to;
         let mut recovered = RecoveryReport::default();
         recovery.check_boundaries(&restored.segments, recovery_point, &mut recovered);
-        return Ok((restored, recovered, folder.head));
+        return Ok((restored, recovered, folder.losses));
     }
     // No crash explains files that differ from those of a clean shutdown, and the recovery point may be lost too.
     let marked = if options.was_clean { Condition::Lacking } else { Condition::Sound };
     if options.was_clean {
-        partition_metadata::mark(recovery.disk(), directory, marked)?;
+        partition_metadata::mark(disk, directory, marked)?;
     }
-    let (mut restored, mut recovered) = recovery.after_unclean_stop(&folder, options, recovery_point)?;
+    let (mut restored, mut recovered) = recovery.after_unclean_stop(&mut folder, options, recovery_point)?;
     let is_suspect = recovered.cut.as_ref().is_some_and(|cut| cut.suspect);
     recovered.marked = marked.max(if is_suspect { Condition::Suspect } else { Condition::Sound });
     restored.truncated_to = truncated_to;
-    restored.named_end = named_end;
     recovery.check_boundaries(&restored.segments, recovery_point, &mut recovered);
-    Ok((restored, recovered, folder.head))
+    Ok((restored, recovered, folder.losses))
 }
 
 /// Rebuilds the producers' state at the end of `segments`, which are published and undamaged, and the missing last entries of the last
@@ -186,7 +179,7 @@ pub(crate) fn replay_published(
     segments: &[Arc<Segment>],
 ) -> Result<Replayed> {
     let recovery = Recovery { environment, directory, config, is_start_unconfirmed: false, deleted_end: Offset::ZERO };
-    let folder = Folder::read(recovery.disk(), directory)?;
+    let folder = Folder::tidy(recovery.disk(), &Survey::read(recovery.disk(), directory)?)?;
     let end_offset = segments.last().expect("a log has a segment").published().end_offset;
     let mut replay =
         recovery.start_replay(&folder, end_offset, segments[0].base_offset(), Some(LeaderEpochs::default()))?;
@@ -204,11 +197,11 @@ pub(crate) fn truncation_text(offset: Offset) -> String {
     format!("0\n{offset}\n")
 }
 
-pub(crate) fn read_truncation(disk: &dyn Disk, directory: &Path) -> Result<Option<Offset>> {
-    let path = directory.join(TRUNCATION);
-    let Some(bytes) = disk::read_file(disk, &path, 64)? else {
+pub(crate) fn read_truncation(disk: &dyn Disk, survey: &Survey) -> Result<Option<Offset>> {
+    if !survey.has(TRUNCATION) {
         return Ok(None);
-    };
+    }
+    let Some(bytes) = disk::read_file(disk, &survey.directory.join(TRUNCATION), 64)? else { return Ok(None) };
     let text = String::from_utf8_lossy(&bytes);
     let offset = text.strip_prefix("0\n").and_then(|rest| rest.trim_end().parse().ok());
     // The file is written atomically. If it is damaged nevertheless, no record is assumed to be durable.
@@ -228,12 +221,6 @@ struct Recovery<'a> {
 impl Recovery<'_> {
     fn disk(&self) -> &dyn Disk {
         &*self.environment.disk
-    }
-
-    /// Records a loss durably, before a step that removes its evidence.
-    fn record_loss(&self, offsets: Range<Offset>) -> Result<()> {
-        Loss { offsets, state: LossState::Pending }.create(self.disk(), self.directory)?;
-        Ok(self.disk().sync_dir(self.directory)?)
     }
 
     fn create(&self, start: Offset, options: &LogOpenOptions) -> Result<(Restored, RecoveryReport)> {
@@ -259,8 +246,6 @@ impl Recovery<'_> {
             epochs_on_file: self.read_epochs()?.unwrap_or_default(),
             dirty_files: DirtyFiles::default(),
             truncated_to,
-            named_end: start,
-            deleted_end: self.deleted_end,
         };
         Ok((restored, RecoveryReport { created: true, ..RecoveryReport::default() }))
     }
@@ -301,7 +286,7 @@ impl Recovery<'_> {
 
     fn after_unclean_stop(
         &self,
-        folder: &Folder,
+        folder: &mut Folder,
         options: &LogOpenOptions,
         recovery_point: Offset,
     ) -> Result<(Restored, RecoveryReport)> {
@@ -344,11 +329,11 @@ impl Recovery<'_> {
         let last = segments.last().expect("at least one segment is replayed");
         recovered.ends_early = fault.is_none() && end_offset < recovery_point;
         // A clean shutdown leaves a snapshot at the log end offset, which tells it even without a checkpoint.
-        let closed_at = folder.snapshots.last().filter(|_| options.was_clean && end_offset >= recovery_point);
-        if let Some(closed_at) = closed_at.filter(|closed_at| **closed_at > end_offset) {
-            self.record_loss(end_offset..*closed_at)?;
+        let closed_at = folder.snapshots.last().copied().unwrap_or_default();
+        if options.was_clean && end_offset >= recovery_point && closed_at > end_offset {
+            folder.record_loss(self.disk(), self.directory, end_offset..closed_at)?;
         } else if recovered.ends_early {
-            self.record_loss(end_offset..recovery_point)?;
+            folder.record_loss(self.disk(), self.directory, end_offset..recovery_point)?;
         }
         match fault {
             _ if end_offset < recovery_point => recovered.corrupt_at = Some(end_offset),
@@ -447,10 +432,9 @@ impl Recovery<'_> {
         }
         let dropped = segments.partition_point(|segment| segment.published().end_offset <= log_start_offset);
         // The active segment is never removed, nor one that was put back, or whose end a foreign segment hides.
-        let losses = if dropped > 0 { Loss::list(self.disk(), self.directory)? } else { Vec::new() };
         let stays = |segment: &Arc<Segment>| {
             segment.base_offset() < self.deleted_end
-                || losses.iter().any(|loss| loss.is_reported_gap_at(segment.base_offset()))
+                || folder.losses.iter().any(|loss| loss.is_reported_gap_at(segment.base_offset()))
                 || self.find_end_offset(segment).is_ok_and(|end| end > log_start_offset)
         };
         let dropped = segments[..dropped].iter().position(stays).unwrap_or(dropped).min(segments.len() - 1);
@@ -586,8 +570,6 @@ impl Recovery<'_> {
             epochs_on_file,
             dirty_files,
             truncated_to: None,
-            named_end: end_offset,
-            deleted_end: self.deleted_end,
         }
     }
 }

@@ -26,6 +26,7 @@ use crate::error::{Error, Result};
 use crate::formats::file_names::{self, CLEANED, EPOCHS, LOG, OFFSET_INDEX, REBUILDING, SNAPSHOT, TIME_INDEX};
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::partition_metadata;
+use crate::formats::survey::Survey;
 use crate::log::epochs::LeaderEpochs;
 use crate::recovery::read_truncation;
 use crate::segment::fingerprint::renew_fingerprint;
@@ -98,13 +99,14 @@ impl Salvage<'_> {
     }
 
     fn plan(&self) -> Result<Plan> {
-        compaction::recover(self.disk, self.directory)?;
-        let base_offsets = self.offsets_of(LOG)?;
-        let snapshots = self.offsets_of(SNAPSHOT)?;
-        let durable_end = self.durable_end(&snapshots)?;
+        let mut survey = Survey::read(self.disk, self.directory)?;
+        compaction::recover(self.disk, &mut survey)?;
+        let base_offsets = Vec::from_iter(survey.offsets_of(LOG));
+        let snapshots = Vec::from_iter(survey.offsets_of(SNAPSHOT));
+        let durable_end = self.durable_end(&survey)?;
         let epochs = LeaderEpochs::decode(&self.read(&self.directory.join(EPOCHS))?).unwrap_or_default();
         let epochs_end = snapshots.into_iter().rfind(|offset| *offset <= durable_end).unwrap_or_default();
-        let mut planner = Planner::new(epochs, epochs_end, Loss::list(self.disk, self.directory)?);
+        let mut planner = Planner::new(epochs, epochs_end, survey.losses);
 
         let mut segments = Vec::new();
         for (at, &base_offset) in base_offsets.iter().enumerate() {
@@ -127,9 +129,9 @@ impl Salvage<'_> {
     }
 
     /// The offset below which the log is known to have had all records on disk.
-    fn durable_end(&self, snapshots: &[Offset]) -> Result<Offset> {
-        let truncated_to = read_truncation(self.disk, self.directory)?.unwrap_or(Offset::MAX);
-        let closed_at = snapshots.last().copied().filter(|_| self.was_clean).unwrap_or_default();
+    fn durable_end(&self, survey: &Survey) -> Result<Offset> {
+        let truncated_to = read_truncation(self.disk, survey)?.unwrap_or(Offset::MAX);
+        let closed_at = if self.was_clean { survey.offsets_of(SNAPSHOT).max().unwrap_or_default() } else { Offset::ZERO };
         Ok(self.recovery_point.min(truncated_to).max(closed_at))
     }
 
@@ -172,11 +174,6 @@ impl Salvage<'_> {
         self.disk.sync_dir(self.directory)?;
         let swap = || self.disk.rename(&path(CLEANED), &path(LOG)).and_then(|()| self.disk.sync_dir(self.directory));
         Ok(renew_fingerprint(self.disk, self.directory, base_offset, swap)?)
-    }
-
-    fn offsets_of(&self, suffix: &str) -> Result<Vec<Offset>> {
-        let entries = self.disk.list(self.directory)?;
-        Ok(entries.iter().filter_map(|entry| file_names::offset_of(&entry.name, suffix)).collect())
     }
 
     /// The content of a file; empty if it is missing.

@@ -17,12 +17,13 @@ use ottla_records::{HEADER_LEN, Header};
 use super::Segment;
 use super::batch_walk::LOOKUP_CHUNK;
 use crate::LogReader;
-use crate::directory::spare_topic_id;
 use crate::disk::{self, Cause, Disk, File, Open, read_file};
 use crate::formats::checkpoint_file::CHECKPOINT_LEN_MAX;
 use crate::formats::file_names::{self, EPOCHS, LOG};
-use crate::formats::fingerprint::{Fingerprint, Fingerprints, FirstMarker};
-use crate::formats::loss_marker::{Loss, LossState};
+use crate::formats::fingerprint::Fingerprints;
+use crate::formats::loss_marker::LossState;
+use crate::formats::marker::{Fingerprint, Marker};
+use crate::formats::survey::Survey;
 use crate::log::epochs::LeaderEpochs;
 use crate::recovery::salvage::is_whole;
 
@@ -50,9 +51,7 @@ impl Segment {
     /// True if the file begins with a transaction marker that its log is not known to have written. False after an error.
     pub(crate) fn begins_with_unknown_marker(&self, disk: &dyn Disk, known: &Fingerprints) -> bool {
         let first = disk.open(&self.path(LOG), Open::Read).ok().and_then(|file| header_at(&*file, 0));
-        first.filter(|header| header.attributes.is_control()).is_some_and(|header| {
-            !known.first_markers.contains(&FirstMarker { base_offset: self.base_offset(), crc: header.crc })
-        })
+        first.is_some_and(|it| it.attributes.is_control() && !known.first_markers.contains(&(self.base_offset(), it.crc)))
     }
 
     /// True if the file has a producer's records among `offsets`. False after an error too.
@@ -62,7 +61,7 @@ impl Segment {
 
     /// The first batch with a producer's records among `offsets`. `None` after an error too.
     pub(crate) fn first_records_in(&self, disk: &dyn Disk, offsets: Range<Offset>) -> Option<Header> {
-        let file = disk.open(&self.path(LOG), Open::Read).ok()?;
+        let file = self.open_file().or_else(|| disk.open(&self.path(LOG), Open::Read).ok())?;
         let from = offsets.start.max(self.base_offset());
         let mut walk = self.walk_before(disk, &file, from, LOOKUP_CHUNK).ok()?;
         std::iter::from_fn(|| Some(walk.next().ok()??.ok()?.header))
@@ -97,13 +96,13 @@ impl LogReader {
     pub fn check_fingerprints(&self) -> disk::Result<()> {
         let (disk, segments) = (&*self.environment().disk, self.shared.segments.load_full());
         let directory = segments[0].directory();
-        let Ok(known) = Fingerprints::read(disk, directory) else { return Ok(()) };
+        let Ok(survey) = Survey::read(disk, directory) else { return Ok(()) };
         let mut changed = segments.iter().filter(|segment| segment.has_changed_since_fingerprint());
-        if changed.any(|segment| segment.contradicts(disk, &known) || has_foreign_segment(disk, directory, false)) {
+        if changed.any(|it| it.contradicts(disk, &survey.fingerprints) || has_foreign_segment(disk, &survey, false)) {
             return Err(disk::Error::new("check a segment of", directory, Cause::Replaced));
         }
 
-        if let Err(error) = update_fingerprints(disk, directory, &known, &self.durable_segments()) {
+        if let Err(error) = update_fingerprints(disk, &survey, &self.durable_segments()) {
             tracing::debug!(directory = %directory.display(), %error, "failed to take fingerprints; retrying");
         }
         Ok(())
@@ -117,16 +116,16 @@ impl LogReader {
     }
 }
 
-/// True if the log in `directory` has a segment that another log has written. Corruption and failed reads
+/// True if the log of `survey` has a segment that another log has written. Corruption and failed reads
 /// prove nothing, and are left to recovery.
-pub fn has_foreign_segment(disk: &dyn Disk, directory: &Path, was_clean: bool) -> bool {
+pub fn has_foreign_segment(disk: &dyn Disk, survey: &Survey, was_clean: bool) -> bool {
     // A copy onto an older copy leaves the segments of a deleted namesake, each with its own fingerprint.
-    if spare_topic_id::are_mixed(disk, directory) {
+    if survey.topic_ids.len() > 1 {
         return true;
     }
 
-    let Fingerprints { all, are_current, .. } = Fingerprints::read(disk, directory).unwrap_or_default();
-    all.into_iter().any(|known| {
+    let Survey { directory, fingerprints, .. } = survey;
+    fingerprints.all.iter().any(|known| {
         let Some(batch) = FirstBatch::read(disk, directory, known.base_offset) else { return false };
         let Some((known_epoch, epoch)) = known.leader_epoch.zip(batch.fingerprint.leader_epoch) else { return false };
         if batch.header.crc == known.crc || !batch.is_intact() {
@@ -135,7 +134,7 @@ pub fn has_foreign_segment(disk: &dyn Disk, directory: &Path, was_clean: bool) -
 
         // A truncation by an older version may have given the offset to another epoch, which the file lacks after a crash.
         let is_still_in_epoch = stored_epoch_at(disk, directory, known.base_offset) == Some(known_epoch);
-        epoch == known_epoch || (is_still_in_epoch && (was_clean || are_current))
+        epoch == known_epoch || (is_still_in_epoch && (was_clean || fingerprints.are_current))
     })
 }
 
@@ -146,7 +145,7 @@ pub(crate) fn renew_fingerprint(
     base_offset: Offset,
     salvage: impl FnOnce() -> disk::Result<()>,
 ) -> disk::Result<()> {
-    let known = Fingerprints::read(disk, directory)?;
+    let known = Survey::read(disk, directory)?.fingerprints;
     let batch = FirstBatch::read(disk, directory, base_offset);
     if known.of(base_offset).is_empty() || batch.is_some_and(|batch| known.rule_out(base_offset, batch.header.crc)) {
         return salvage();
@@ -160,31 +159,26 @@ pub(crate) fn renew_fingerprint(
 
 fn take_fingerprint(disk: &dyn Disk, directory: &Path, base_offset: Offset) -> disk::Result<bool> {
     match FirstBatch::read(disk, directory, base_offset).filter(FirstBatch::is_intact) {
-        Some(batch) => batch.fingerprint.create(disk, directory).map(|()| true),
+        Some(batch) => Marker::Fingerprint(batch.fingerprint).create(disk, directory).map(|()| true),
         None => Ok(false),
     }
 }
 
 /// Removes the fingerprints of deleted segments, and takes those that the durable `segments` lack.
-fn update_fingerprints(
-    disk: &dyn Disk,
-    directory: &Path,
-    known: &Fingerprints,
-    segments: &[Arc<Segment>],
-) -> disk::Result<()> {
+fn update_fingerprints(disk: &dyn Disk, survey: &Survey, segments: &[Arc<Segment>]) -> disk::Result<()> {
+    let Survey { directory, fingerprints: known, losses, .. } = survey;
     // An operator may put a missing segment back, and take it from the wrong directory.
-    let mut missing = Loss::list(disk, directory)?;
-    missing.retain(|loss| loss.state != LossState::Truncated);
+    let missing = Vec::from_iter(losses.iter().filter(|loss| loss.state != LossState::Truncated));
     let is_needed = |offset| {
         segments.last().is_none_or(|last| offset > last.base_offset())
             || segments.binary_search_by_key(&offset, |it| it.base_offset()).is_ok()
             || missing.iter().any(|loss| loss.offsets.contains(&offset))
     };
     for old in known.all.iter().filter(|old| !is_needed(old.base_offset)) {
-        old.remove(disk, directory)?;
+        Marker::Fingerprint(*old).remove(disk, directory)?;
     }
-    for old in known.first_markers.iter().filter(|old| !is_needed(old.base_offset)) {
-        old.remove(disk, directory)?;
+    for &(base_offset, crc) in known.first_markers.iter().filter(|(base_offset, _)| !is_needed(*base_offset)) {
+        Marker::FirstMarker { base_offset, crc }.remove(disk, directory)?;
     }
 
     for segment in segments.iter().filter(|segment| segment.needs_fingerprint()) {

@@ -9,6 +9,7 @@ use super::{REASON, read_reason};
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::partition_metadata::{self, PartitionMetadata};
+use crate::formats::survey::Survey;
 use crate::{Condition, KeptFiles, LogDirectory, PartitionFolder, remove_log_folder};
 
 /// The file with the log start offset of a set-aside replica, as text. The checkpoint only has live partitions.
@@ -148,7 +149,7 @@ impl LogDirectory {
         if !has_reason(&**self.disk(), path, &[StrayReason::Vanished]) {
             return Ok(Offset::ZERO);
         }
-        Ok(Loss::list(&**self.disk(), path)?.iter().map(|loss| loss.offsets.end).max().unwrap_or_default())
+        Ok(Survey::read(&**self.disk(), path)?.losses.iter().map(|loss| loss.offsets.end).max().unwrap_or_default())
     }
 
     /// Creates an empty stray that can be adopted in place of a vanished replica of the topic with `topic_id`. Returns its name.

@@ -36,11 +36,11 @@ use self::scan::{Chunk, decode, has_restored_marker, unreadable};
 use self::staged::StagedSegment;
 pub use self::swap::SwapError;
 pub(crate) use self::swap::recover;
-use crate::disk::{self, Cause, Open};
+use crate::disk::{self, Cause};
 use crate::error::{Error, Result};
-use crate::formats::compaction_marker::{CompactionMarker, TOMBSTONES_EXPIRED};
 use crate::formats::file_names::LOG;
-use crate::formats::fingerprint::Fingerprints;
+use crate::formats::marker::{CompactionMarker, Marker};
+use crate::formats::survey::Survey;
 use crate::segment::Segment;
 use crate::{CompactionReason, FileToken, Log, LogConfig, LogEnvironment, LogReader};
 
@@ -236,7 +236,7 @@ impl Compaction {
     /// Errors: `Replaced` if the file of a segment has been overwritten, so that the keys may be another log's.
     fn void_fingerprints(&self, staged: &StagedSegment) -> disk::Result<()> {
         let (disk, directory) = (&*self.environment.disk, self.token.directory());
-        let known = Fingerprints::read(disk, directory)?;
+        let known = Survey::read(disk, directory)?.fingerprints;
         // All keys are read before the first swap.
         let later = self.sources.iter().filter(|_| self.report.bytes_before == 0);
         if let Some(foreign) = staged.replaced().iter().chain(later).find(|it| it.contradicts(disk, &known)) {
@@ -244,14 +244,14 @@ impl Compaction {
         }
 
         let mut void = staged.replaced().iter().flat_map(|segment| known.of(segment.base_offset()));
-        void.try_for_each(|it| it.remove(disk, directory))
+        void.try_for_each(|it| Marker::Fingerprint(*it).remove(disk, directory))
     }
 
     /// Leaves the files that tell the new segment from an older copy, and from another log's.
     fn mark(&self, staged: &StagedSegment) -> disk::Result<()> {
         let disk = &*self.environment.disk;
         if self.filter.is_some() {
-            staged.marker().create(disk, self.token.directory())?;
+            Marker::Compacted(staged.marker()).create(disk, self.token.directory())?;
         }
         staged.segment().take_fingerprint(disk).map(drop)
     }
@@ -260,11 +260,12 @@ impl Compaction {
     fn prepare_markers(&self, staged: &StagedSegment) -> disk::Result<()> {
         let (disk, directory) = (&*self.environment.disk, self.token.directory());
         if self.filter.as_ref().is_some_and(Filter::has_passed_horizon) {
-            disk.open(&directory.join(TOMBSTONES_EXPIRED), Open::CreateIfMissing)?;
+            Marker::TombstonesExpired.create(disk, directory)?;
         }
         let (replaced, log_start) = (staged.marker().offsets, self.reader.log_start_offset());
-        CompactionMarker::remove(disk, directory, |it| {
-            it.end <= log_start || (it.start < replaced.end && replaced.start < it.end)
+        Marker::void(disk, directory, |marker| {
+            let Marker::Compacted(CompactionMarker { offsets, .. }) = marker else { return false };
+            offsets.end <= log_start || (offsets.start < replaced.end && replaced.start < offsets.end)
         })
     }
 

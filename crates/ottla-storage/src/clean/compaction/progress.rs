@@ -8,6 +8,7 @@ use std::path::Path;
 use ottla_base::{Offset, Timestamp};
 
 use crate::disk::{self, Cause, Disk, atomic_write, remove_if_there};
+use crate::formats::survey::Survey;
 
 const FILE_NAME: &str = "compaction-checkpoint";
 
@@ -24,8 +25,11 @@ impl CleanerCheckpoint {
     /// The progress of a log that was never compacted.
     pub(crate) const NONE: CleanerCheckpoint = CleanerCheckpoint { first_dirty: Offset::ZERO, delete_horizon: None };
 
-    pub(crate) fn read(disk: &dyn Disk, directory: &Path) -> disk::Result<CleanerCheckpoint> {
-        match disk::read_file(disk, &directory.join(FILE_NAME), 128) {
+    pub(crate) fn read(disk: &dyn Disk, survey: &Survey) -> disk::Result<CleanerCheckpoint> {
+        if !survey.has(FILE_NAME) {
+            return Ok(CleanerCheckpoint::NONE);
+        }
+        match disk::read_file(disk, &survey.directory.join(FILE_NAME), 128) {
             Err(error) if matches!(error.cause(), Cause::TooLarge { .. }) => Ok(CleanerCheckpoint::NONE),
             bytes => Ok(bytes?.and_then(|bytes| CleanerCheckpoint::decode(&bytes)).unwrap_or(CleanerCheckpoint::NONE)),
         }

@@ -10,9 +10,9 @@ use ottla_records::Batch;
 use crate::clean::is_older;
 use crate::disk::{self, Cause, Open, file_len, remove_if_there};
 use crate::error::{Error, Result};
-use crate::formats::compaction_marker::CompactionMarker;
 use crate::formats::file_names;
 use crate::formats::file_names::{LOG, OF_SEGMENT, STAGED, TXN_INDEX};
+use crate::formats::marker::CompactionMarker;
 use crate::segment::{Published, Segment};
 use crate::{AbortedTxn, FileToken, LogConfig, LogEnvironment};
 

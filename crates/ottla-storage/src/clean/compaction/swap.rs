@@ -16,6 +16,7 @@ use ottla_base::Offset;
 use super::staged::StagedSegment;
 use crate::disk::{self, Disk, Open, remove_if_there};
 use crate::formats::file_names::{DELETED, LOG, OF_SEGMENT, REBUILDING, SNAPSHOT, STAGED, offset_of};
+use crate::formats::survey::Survey;
 use crate::formats::{file_names, own_files};
 use crate::producers::snapshot_file;
 use crate::segment::batch_walk::{BatchWalk, SCAN_CHUNK};
@@ -54,10 +55,18 @@ pub(super) fn swap(
     cache.with_descriptor(|| swap.finish()).map_err(SwapError::Unfinished)
 }
 
-/// Finishes a swap in `directory` that a crash has interrupted, and removes the files of a compaction that had not come so far.
-pub(crate) fn recover(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
-    let entries = disk.list(directory)?;
-    for offsets in entries.iter().filter_map(|entry| swapped_offsets(&entry.name)) {
+/// Finishes a swap that a crash has interrupted, and removes the files of a compaction that had not come so far.
+/// The `survey` of the directory follows.
+pub(crate) fn recover(disk: &dyn Disk, survey: &mut Survey) -> disk::Result<()> {
+    let directory = &survey.directory;
+    let swaps = Vec::from_iter(survey.files.iter().filter_map(|file| swapped_offsets(&file.name)));
+    let is_staged = |name: &&String| name.ends_with(STAGED) && own_files::is_of_partition(name);
+    let staged = Vec::from_iter(survey.files.iter().map(|file| &file.name).filter(is_staged));
+    if swaps.is_empty() && staged.is_empty() {
+        return Ok(());
+    }
+
+    for offsets in swaps {
         // If only the process has crashed, the decision may not be durable yet.
         disk.sync_dir(directory)?;
         let swap = Swap { disk, directory, offsets };
@@ -68,9 +77,10 @@ pub(crate) fn recover(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
         swap.rename_staged()?;
         swap.finish()?;
     }
-    let mut staged =
-        entries.iter().filter(|entry| entry.name.ends_with(STAGED) && own_files::is_of_partition(&entry.name));
-    staged.try_for_each(|entry| remove_if_there(disk, &directory.join(&entry.name)))
+    staged.into_iter().try_for_each(|name| remove_if_there(disk, &directory.join(name)))?;
+
+    *survey = Survey::read(disk, directory)?;
+    Ok(())
 }
 
 fn swapped_offsets(name: &str) -> Option<Range<Offset>> {

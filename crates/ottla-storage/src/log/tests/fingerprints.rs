@@ -7,7 +7,7 @@ use ottla_base::{LeaderEpoch, Offset};
 
 use super::fixture::*;
 use crate::disk::{Disk, Open, atomic_write};
-use crate::{Log, has_foreign_segment};
+use crate::{Log, Survey, has_foreign_segment};
 
 const SEGMENTS: [&str; 3] = ["00000000000000000000.log", "00000000000000000001.log", "00000000000000000002.log"];
 
@@ -25,7 +25,8 @@ fn log_of(value: &str, epoch: i32) -> (Fixture, Log) {
 }
 
 fn is_foreign(fixture: &Fixture, directory: &Path) -> [bool; 2] {
-    [false, true].map(|was_clean| has_foreign_segment(&*fixture.disk, directory, was_clean))
+    let survey = Survey::read(&*fixture.disk, directory).unwrap();
+    [false, true].map(|was_clean| has_foreign_segment(&*fixture.disk, &survey, was_clean))
 }
 
 #[test]
@@ -35,8 +36,7 @@ fn a_missing_segment_keeps_its_fingerprint() {
     drop(log);
     fixture.disk.remove_file(&fixture.path(SEGMENTS[1])).unwrap();
 
-    let (mut log, mut recovered) = fixture.recover(3);
-    log.find_losses(&mut recovered, super::losses::history(crate::Redundancy::Replicas), NOW).unwrap();
+    let log = super::losses::open(&fixture, 3, super::losses::history(crate::Redundancy::Replicas));
     log.reader().check_fingerprints().unwrap();
 
     for (bytes, verdict) in [(log_of("not", 0).0.read_file(SEGMENTS[1]), true), (own, false)] {

@@ -28,7 +28,7 @@ const OPEN_SEGMENTS_MAX: usize = 8;
 pub(super) struct Fixture {
     pub(super) disk: Arc<SimDisk>,
     pub(super) config: LogConfig,
-    environment: Arc<LogEnvironment>,
+    pub(super) environment: Arc<LogEnvironment>,
 }
 
 impl Fixture {

@@ -6,33 +6,55 @@ use ottla_records::TransactionResult;
 use super::fixture::*;
 use crate::disk::{Disk, atomic_write};
 use crate::formats::log_start_marker;
-use crate::{Log, LogConfig, LogHistory, LogOpenOptions, Redundancy};
+use crate::{Assignment, Log, LogConfig, LogHistory, LogOpenOptions, RecoveryReport, Redundancy, Standing, Survey};
+
+/// The part of a log's history and assignment that these tests vary.
+#[derive(Clone, Copy)]
+pub(super) struct History {
+    pub(super) log_start_offset: Option<Offset>,
+    pub(super) high_watermark: Option<Offset>,
+    pub(super) was_clean: bool,
+    pub(super) has_lost_recovery_point: bool,
+    pub(super) redundancy: Redundancy,
+    pub(super) is_queue: bool,
+}
 
 /// The history of a log whose checkpoints are lost.
-pub(super) fn history(redundancy: Redundancy) -> LogHistory {
-    LogHistory {
+pub(super) fn history(redundancy: Redundancy) -> History {
+    History {
         log_start_offset: None,
-        durable_offset: Offset::ZERO,
-        high_watermark: Offset::ZERO,
+        high_watermark: None,
         was_clean: true,
         has_lost_recovery_point: false,
         redundancy,
+        is_queue: false,
     }
 }
 
-pub(super) fn open(fixture: &Fixture, recovery_point: i64, history: LogHistory) -> Log {
-    let (was_clean, log_start_offset) = (history.was_clean, history.log_start_offset.unwrap_or_default());
+pub(super) fn open(fixture: &Fixture, recovery_point: i64, history: History) -> Log {
+    open_with_report(fixture, recovery_point, history).0
+}
+
+pub(super) fn open_with_report(fixture: &Fixture, recovery_point: i64, known: History) -> (Log, RecoveryReport) {
+    let History { log_start_offset, high_watermark, was_clean, has_lost_recovery_point, redundancy, is_queue } = known;
+    let history =
+        LogHistory { log_start_offset, high_watermark, was_clean, has_lost_recovery_point, ..LogHistory::default() };
+    let standing = Standing::InSync;
+    let assignment = Assignment { redundancy, standing, leader_epoch: LeaderEpoch(0), has_durable_acks: true, is_queue };
+    let log_start_offset = log_start_offset.unwrap_or_default();
     let options = LogOpenOptions { was_clean, log_start_offset, ..fixture.open_options(recovery_point) };
-    let (mut log, mut recovered) = fixture.open_with(options);
-    if log.correct_gaps(&recovered, history.redundancy, false).unwrap() {
-        return open(fixture, recovery_point, history);
+
+    loop {
+        let mut survey = Survey::read(&*fixture.disk, DIRECTORY.as_ref()).unwrap();
+        let (mut log, mut recovered) = Log::open_surveyed(&fixture.environment, &mut survey, options.clone()).unwrap();
+        if !log.reconcile(&survey, &mut recovered, &history, &assignment, NOW).unwrap() {
+            return (log, recovered);
+        }
     }
-    log.find_losses(&mut recovered, history, NOW).unwrap();
-    log
 }
 
 fn open_after_crash(fixture: &Fixture, recovery_point: i64) -> Log {
-    open(fixture, recovery_point, LogHistory { was_clean: false, ..history(Redundancy::None) })
+    open(fixture, recovery_point, History { was_clean: false, ..history(Redundancy::None) })
 }
 
 /// A closed log with 12 records, in segments at 0, 4 and 8.
@@ -148,7 +170,7 @@ fn the_names_of_files_show_a_loss_after_a_crash_without_a_checkpoint() {
     for (segments, lost_from) in [(&[][..], None), (&[4], Some(4)), (&[8], Some(8)), (&[0, 4, 8, 12], Some(0))] {
         let (fixture, _) = filled();
         remove(&fixture, segments);
-        let history = LogHistory { was_clean: false, has_lost_recovery_point: true, ..history(Redundancy::None) };
+        let history = History { was_clean: false, has_lost_recovery_point: true, ..history(Redundancy::None) };
         let log = open(&fixture, 0, history);
         assert_eq!(log.losses().first().map(|lost| lost.start.0), lost_from);
         assert!(log.log_end_offset() >= Offset(12));
@@ -162,7 +184,7 @@ fn files_that_are_put_back_end_the_loss() {
     for segments in [&[0][..], &[8], &[0, 4, 8]] {
         let (fixture, _) = filled();
         let removed = remove(&fixture, segments);
-        let history = LogHistory { log_start_offset: Some(Offset(2)), ..history(Redundancy::None) };
+        let history = History { log_start_offset: Some(Offset(2)), ..history(Redundancy::None) };
         let mut log = open(&fixture, 12, history);
         log.append(&batch(&["new"]), LeaderEpoch(1), NOW).unwrap();
         log.close().unwrap();
@@ -221,7 +243,7 @@ fn an_elected_replica_skips_its_lost_end_and_reports_it_even_after_a_crash() {
         remove(&fixture, segments);
         open(&fixture, 12, history(Redundancy::Replicas)).skip_lost_end(LeaderEpoch(1), NOW).unwrap();
 
-        let crashed = LogHistory { was_clean: false, ..history(Redundancy::Replicas) };
+        let crashed = History { was_clean: false, ..history(Redundancy::Replicas) };
         let mut log = open(&fixture.after_power_cut(1), 12, crashed);
         log.skip_lost_end(LeaderEpoch(2), NOW).unwrap();
         log.settle_losses(Some(LeaderEpoch(2))).unwrap();
@@ -233,9 +255,21 @@ fn an_elected_replica_skips_its_lost_end_and_reports_it_even_after_a_crash() {
 }
 
 #[test]
+fn an_elected_replica_reports_all_that_it_skips_if_it_has_crashed() {
+    let (fixture, _) = filled();
+    remove(&fixture, &[8]);
+    let mut log = open(&fixture, 12, History { was_clean: false, ..history(Redundancy::Replicas) });
+
+    log.skip_lost_end(LeaderEpoch(1), NOW).unwrap();
+    log.settle_losses(Some(LeaderEpoch(1))).unwrap();
+
+    assert_eq!(log.losses(), [Offset(8)..log.log_end_offset()]);
+}
+
+#[test]
 fn an_elected_replica_that_has_lost_all_files_keeps_its_log_start() {
     let known =
-        LogHistory { log_start_offset: Some(Offset(8)), durable_offset: Offset(12), ..history(Redundancy::Replicas) };
+        History { log_start_offset: Some(Offset(8)), high_watermark: Some(Offset(12)), ..history(Redundancy::Replicas) };
     let mut log = open(&Fixture::new(), 0, known);
 
     log.skip_lost_end(LeaderEpoch(1), NOW).unwrap();
@@ -276,7 +310,7 @@ fn a_transaction_stays_aborted_without_the_segment_of_its_marker() {
         log.close().unwrap();
         fixture.disk.remove_file(&fixture.path("00000000000000000001.log")).unwrap();
 
-        let log = open(&fixture, log.log_end_offset().0, LogHistory { was_clean, ..history(Redundancy::None) });
+        let log = open(&fixture, log.log_end_offset().0, History { was_clean, ..history(Redundancy::None) });
         assert_eq!(aborted(&log), before);
         assert!(!log.losses().is_empty() && log.active.base_offset() > Offset(1));
         assert_eq!(aborted(&open_after_crash(&fixture.after_power_cut(1), log.log_end_offset().0)), before);
@@ -310,7 +344,7 @@ fn segments_of_a_deleted_namesake_are_set_aside() {
             atomic_write(&*fixture.disk, &fixture.path(&name), &bytes).unwrap();
         }
 
-        let history = LogHistory { was_clean, log_start_offset: Some(Offset(start)), ..history(Redundancy::None) };
+        let history = History { was_clean, log_start_offset: Some(Offset(start)), ..history(Redundancy::None) };
         let log = open(&fixture, count as i64, history);
         assert_eq!((read_all(&log.reader()), log.losses()), (numbers(start..count as i64), vec![]));
     }
@@ -367,7 +401,7 @@ fn files_that_are_put_back_below_the_log_start_are_set_aside() {
         atomic_write(&*fixture.disk, &fixture.path(&name), &bytes).unwrap();
     }
 
-    let log = open(&fixture, 12, LogHistory { log_start_offset: Some(Offset(8)), ..history(Redundancy::None) });
+    let log = open(&fixture, 12, History { log_start_offset: Some(Offset(8)), ..history(Redundancy::None) });
     assert_eq!(read_all(&log.reader()).len(), 4);
     assert!(fixture.disk.list("/data".as_ref()).unwrap().iter().any(|it| it.name.ends_with("-stray")));
 }
@@ -389,7 +423,7 @@ fn deleted_segments_are_set_aside_if_they_are_back_after_their_deletion_has_fini
             log_start_marker::begin_deletion(&*fixture.disk, &fixture.path(""), Offset(8)).unwrap();
         }
 
-        let history = LogHistory { log_start_offset: Some(Offset(8)), was_clean, ..history(Redundancy::None) };
+        let history = History { log_start_offset: Some(Offset(8)), was_clean, ..history(Redundancy::None) };
         assert_eq!(read_all(&open(&fixture, 12, history).reader()).len(), 4);
         let has_stray = fixture.disk.list("/data".as_ref()).unwrap().iter().any(|it| it.name.ends_with("-stray"));
         assert_eq!(has_stray, has_finished);

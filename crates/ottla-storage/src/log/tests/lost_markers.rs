@@ -15,11 +15,11 @@ use parking_lot::Mutex;
 
 use super::compacting::{all_batches, compact, options};
 use super::fixture::*;
-use super::losses::{history, open};
+use super::losses::{History, history, open};
 use super::salvaging::flip;
 use crate::disk::{atomic_write, remove_if_there};
 use crate::{
-    CompactionConfig, Log, LogConfig, LogDirectory, LogDirectoryOptions, LogHistory, LogOpenOptions, Redundancy,
+    CompactionConfig, Log, LogConfig, LogDirectory, LogDirectoryOptions, LogOpenOptions, Redundancy,
     Salvage, Staging, StraySource,
 };
 
@@ -162,14 +162,14 @@ fn a_sole_replica_keeps_or_reports_each_outcome_and_returned_files_restore_it() 
         let mut story = Story::write(seed);
         let removed = story.lose_segments();
         let was_clean = story.below(3) > 0;
-        let mut log = open(&story.fixture, story.bounds[5], LogHistory { was_clean, ..history(Redundancy::None) });
+        let mut log = open(&story.fixture, story.bounds[5], History { was_clean, ..history(Redundancy::None) });
         story.finish(&mut log);
         story.check(&mut log);
 
         story.fixture.flush(&mut log);
         let (before, end) = (outcomes(&log), log.log_end_offset().0);
         story.fixture = story.fixture.after_power_cut(seed);
-        let mut log = open(&story.fixture, end, LogHistory { was_clean: false, ..history(Redundancy::None) });
+        let mut log = open(&story.fixture, end, History { was_clean: false, ..history(Redundancy::None) });
         assert_eq!(outcomes(&log), before, "seed {seed}");
         story.check(&mut log);
 
@@ -334,9 +334,7 @@ fn a_queue_keeps_reporting_the_jobs_that_were_in_doubt_when_its_files_are_back()
             atomic_write(&*story.fixture.disk, &story.fixture.path(&name), &bytes).unwrap();
         }
 
-        let (mut log, recovered) =
-            story.fixture.open_with(LogOpenOptions { was_clean: true, ..story.fixture.open_options(end) });
-        log.correct_gaps(&recovered, Redundancy::None, true).unwrap();
+        let log = open(&story.fixture, end, History { is_queue: true, ..history(Redundancy::None) });
         assert!(reported.iter().all(|lost| log.losses().contains(lost)), "seed {seed}");
     }
 }

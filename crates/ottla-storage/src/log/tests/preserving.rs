@@ -116,8 +116,7 @@ fn a_missing_first_segment_is_a_gap_and_does_not_move_the_log_start() {
     let fixture = Fixture::with_small_segments(300);
     filled(&fixture).close().unwrap();
     fixture.disk.remove_file(&fixture.path(FIRST)).unwrap();
-    let (mut log, mut recovered) = fixture.open_with(LogOpenOptions { was_clean: true, ..fixture.open_options(12) });
-    log.find_losses(&mut recovered, super::losses::history(crate::Redundancy::Replicas), NOW).unwrap();
+    let (_, recovered) = super::losses::open_with_report(&fixture, 12, super::losses::history(crate::Redundancy::Replicas));
     assert_eq!(recovered.missing, [Offset(0)..Offset(4)]);
 
     let (mut log, _) = fixture.after_power_cut(1).recover(12);

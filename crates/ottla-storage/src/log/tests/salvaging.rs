@@ -7,10 +7,11 @@ use ottla_base::{LeaderEpoch, Offset};
 use ottla_records::TransactionResult;
 
 use super::fixture::*;
+use super::losses::{self, History};
 use crate::disk::sim::SimDisk;
 use crate::disk::sim::judge::{Judge, Promises};
 use crate::disk::{atomic_write, read_file};
-use crate::{Log, LogHistory, LogOpenOptions, Redundancy, Salvage, SalvageReport};
+use crate::{Log, Redundancy, Salvage, SalvageReport};
 
 const RECORDS: i64 = 8;
 const FIRST: &str = "00000000000000000000.log";
@@ -45,18 +46,8 @@ fn salvage(disk: &SimDisk) -> SalvageReport {
 }
 
 fn open(fixture: &Fixture, was_clean: bool, redundancy: Redundancy) -> Log {
-    let (mut log, mut recovered) = fixture.open_with(LogOpenOptions { was_clean, ..fixture.open_options(RECORDS) });
-    let end = Offset(RECORDS);
-    let history = LogHistory {
-        log_start_offset: None,
-        durable_offset: end,
-        high_watermark: end,
-        has_lost_recovery_point: false,
-        was_clean,
-        redundancy,
-    };
-    log.find_losses(&mut recovered, history, NOW).unwrap();
-    log
+    let high_watermark = Some(Offset(RECORDS));
+    losses::open(fixture, RECORDS, History { high_watermark, was_clean, ..losses::history(redundancy) })
 }
 
 #[test]

@@ -5,10 +5,10 @@ use ottla_records::TransactionResult;
 
 use super::compacting::{EAGER, Table, advance, options};
 use super::fixture::*;
-use super::losses::{history, open};
+use super::losses::{History, history, open};
 use crate::disk::{Disk, atomic_write};
-use crate::formats::fingerprint::{self, Fingerprints};
-use crate::{CompactionStep, Condition, Log, LogHistory, Redundancy, Salvage, SetAside, SetAsideReason};
+use crate::formats::fingerprint::Fingerprints;
+use crate::{CompactionStep, Condition, Log, Redundancy, Salvage, SetAside, SetAsideReason};
 
 const FIRST: &str = "00000000000000000000.log";
 const SECOND: &str = "00000000000000000001.log";
@@ -153,7 +153,7 @@ fn a_segment_has_its_fingerprint_with_its_first_records() {
     let fixture = fixture.after_kill();
     put(FIRST, &foreign_segment(false))(&fixture);
 
-    let log = open(&fixture, 0, LogHistory { was_clean: false, ..history(Redundancy::None) });
+    let log = open(&fixture, 0, History { was_clean: false, ..history(Redundancy::None) });
     assert_eq!(log.losses(), [Offset(0)..Offset(2)]);
 }
 
@@ -164,7 +164,7 @@ fn a_compaction_is_no_loss_even_if_an_older_version_has_made_it() {
     assert_eq!(twin.compacted(0), "a=2");
 
     restart(&table, Redundancy::None, |fixture| {
-        fixture.disk.remove_file(&fixture.path(fingerprint::CURRENT)).unwrap();
+        fixture.disk.remove_file(&fixture.path("fingerprints-current.tmp")).unwrap();
         put(FIRST, &twin.fixture.read_file(FIRST))(fixture);
     });
 
@@ -199,7 +199,7 @@ fn a_segment_that_is_added_after_a_crash_or_to_a_running_log_is_saved_and_not_se
         put(SECOND, &sequel)(&table.fixture);
 
         if has_crashed {
-            *table.log.lock() = open(&table.fixture, 1, LogHistory { was_clean: false, ..history(Redundancy::None) });
+            *table.log.lock() = open(&table.fixture, 1, History { was_clean: false, ..history(Redundancy::None) });
         } else {
             table.log.lock().roll(NOW).unwrap();
         }
@@ -212,14 +212,14 @@ fn a_segment_that_is_added_after_a_crash_or_to_a_running_log_is_saved_and_not_se
 #[test]
 fn a_power_cut_takes_no_flushed_segment_for_an_added_one() {
     for (seed, is_from_older_version) in (0..40).map(|seed| (seed, seed % 2 == 0)) {
-        let crashed = LogHistory { was_clean: false, ..history(Redundancy::Replicas) };
+        let crashed = History { was_clean: false, ..history(Redundancy::Replicas) };
         let table = table_of(&["a=1"]);
         table.append(0, "b=1");
         table.fixture.flush(&mut table.log.lock());
         // Only sole replicas have this second witness.
         table.fixture.disk.remove_file(&table.fixture.path("flushed-2.tmp")).unwrap();
         if is_from_older_version {
-            table.fixture.disk.remove_file(&table.fixture.path(fingerprint::CURRENT)).unwrap();
+            table.fixture.disk.remove_file(&table.fixture.path("fingerprints-current.tmp")).unwrap();
             Fingerprints::void(&*table.fixture.disk, &table.fixture.path(""), |it| it.base_offset.0 == 1).unwrap();
             open(&table.fixture, 1, crashed);
         }
@@ -245,7 +245,7 @@ fn a_flushed_marker_outlasts_the_unflushed_first_records_of_its_segment() {
     fixture.disk.remove_file(&fixture.path("flushed-2.tmp")).unwrap();
     Fingerprints::void(&*fixture.disk, &fixture.path(""), |it| it.base_offset.0 == 1).unwrap();
 
-    let log = open(&fixture, 1, LogHistory { was_clean: false, ..history(Redundancy::None) });
+    let log = open(&fixture, 1, History { was_clean: false, ..history(Redundancy::None) });
     assert_eq!((log.log_end_offset(), log.oldest_transaction_timestamp()), (Offset(2), None));
 }
 
@@ -268,7 +268,7 @@ fn a_marker_that_is_added_after_a_crash_ends_no_transaction() {
         let (own, sequel) = (own.after_kill(), other.read_file(SECOND));
         put(SECOND, &sequel)(&own);
 
-        let mut log = open(&own, 1, LogHistory { was_clean: false, ..history(Redundancy::None) });
+        let mut log = open(&own, 1, History { was_clean: false, ..history(Redundancy::None) });
 
         assert_eq!((log.log_end_offset(), log.last_stable_offset(Offset(1))), (Offset(1), Offset(0)));
         assert_eq!(own.read_file("00000000000000000001.cut"), sequel);

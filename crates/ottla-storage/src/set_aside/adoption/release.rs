@@ -5,7 +5,8 @@ use super::{STEP_BYTES, StraySource};
 use crate::directory::removal::put_back_files;
 use crate::directory::stray_listing::is_cut_file;
 use crate::error::{Error, Result};
-use crate::formats::loss_marker::{Loss, LossState};
+use crate::formats::loss_marker::LossState;
+use crate::formats::survey::Survey;
 use crate::set_aside::cut_files;
 use crate::set_aside::verify::Lookup;
 use crate::{EvictedRecords, LogReader, Replacement, StrayDeletion, Verification, delete_stray};
@@ -46,7 +47,7 @@ impl StraySource {
             return Ok(Verification::Kept);
         }
         // The missing files may yet turn up, and they fit only here.
-        if Loss::list(&*self.disk, &self.path)?.iter().any(|loss| loss.state != LossState::Acknowledged) {
+        if Survey::read(&*self.disk, &self.path)?.losses.iter().any(|loss| loss.state != LossState::Acknowledged) {
             return Ok(Verification::Kept);
         }
         cut_files::copy_all(&*self.disk, &self.path, log.shared.segments.load_full()[0].directory())?;

@@ -12,11 +12,11 @@ use ottla_records::{Header, TimestampType};
 
 use super::STEP_BYTES;
 use super::traces::Traces;
-use crate::directory::stray_listing::{self, base_offset, is_cut_file};
+use crate::directory::stray_listing::{base_offset, is_cut_file};
 use crate::disk::Disk;
 use crate::error::Result;
 use crate::formats::file_names::{EPOCHS, OFFSET_INDEX};
-use crate::formats::log_start_marker;
+use crate::formats::survey::Survey;
 use crate::set_aside::{IntactBatches, StrayReason, replicas};
 
 /// A summary of the batches that a [`StraySource`] has read.
@@ -66,13 +66,17 @@ impl StraySource {
     pub fn open(disk: Arc<dyn Disk>, path: &Path) -> Result<StraySource> {
         let mut files = vec![path.to_owned()];
         let mut log_start_offset = Offset::ZERO;
+        let mut survey = Survey::default();
         if !is_cut_file(path) {
-            files = stray_listing::files(&*disk, path)?;
+            survey = match Survey::read(&*disk, path) {
+                Err(error) if error.is_not_found() => Survey::default(),
+                survey => survey?,
+            };
+            files = survey.files.iter().filter(|file| !file.is_dir).map(|file| path.join(&file.name)).collect();
             log_start_offset = replicas::log_start_offset(&*disk, path)?;
         }
-        let mut names = files.iter().filter_map(|file| file.file_name()?.to_str());
-        let is_replica = names
-            .any(|name| name == EPOCHS || name.ends_with(OFFSET_INDEX) || log_start_marker::offset_of(name).is_some())
+        let has_index = survey.files.iter().any(|file| file.name.ends_with(OFFSET_INDEX));
+        let is_replica = (has_index || survey.has(EPOCHS) || survey.log_start().is_some())
             && !replicas::has_reason(&*disk, path, &[StrayReason::Overwritten]);
         let mut unread = VecDeque::from_iter(files.into_iter().filter_map(|file| Some((base_offset(&file)?, file))));
         if unread.iter().any(|(_, file)| !is_cut_file(file)) {
@@ -80,7 +84,7 @@ impl StraySource {
         }
         let start = unread.front().map_or(Offset::ZERO, |(offset, _)| *offset).max(log_start_offset);
 
-        let traces = if is_replica { Traces::read(&*disk, path)? } else { Traces::default() };
+        let traces = if is_replica { Traces::of(&survey) } else { Traces::default() };
         let head = traces.deleted_end.map(|deleted_end| deleted_end.max(log_start_offset)..start);
         let content = StrayContent {
             is_replica,

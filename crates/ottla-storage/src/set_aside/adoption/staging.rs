@@ -10,8 +10,7 @@ use super::{STEP_BYTES, StagedLog, StraySource};
 use crate::directory::removal::remove_log_folder;
 use crate::directory::stray_listing::is_cut_file;
 use crate::error::Result;
-use crate::formats::unfinished_marker;
-use crate::log::tiered::EVICTED_MARKER;
+use crate::formats::survey::Survey;
 use crate::producers::interrupted::Evidence;
 use crate::{Log, LogConfig, LogDirectory, LogEnvironment, LogOpenOptions, PartitionFolder, read_topic_id};
 
@@ -157,11 +156,12 @@ impl Staging {
         let least_end = (self.may_be_outdated || reached > end).then_some(reached.max(end));
         let StraySource { disk, path, .. } = &self.source;
         let is_same_log = !is_cut_file(path) && read_topic_id(&**disk, path)? == Some(self.staged.topic_id);
-        self.log.set_has_evicted(is_same_log && disk.entry(&path.join(EVICTED_MARKER))?.is_some())?;
+        let survey = if is_same_log { Survey::read(&**disk, path)? } else { Survey::default() };
+        self.log.set_has_evicted(survey.has_evicted)?;
         if !is_same_log {
             missing_end.into_iter().try_for_each(|missing| self.log.inherit_loss(missing).map(drop))?;
             self.forget_producers(now)?;
-        } else if let Some(known_end) = unfinished_marker::read(&**disk, path)?.max(least_end) {
+        } else if let Some(known_end) = survey.original_end.max(least_end) {
             // Groups that have read further would skip new records at the same offsets.
             self.log.skip_uncopied_end(known_end, self.staged.leader_epoch, now)?;
         } else {

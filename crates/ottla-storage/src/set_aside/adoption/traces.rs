@@ -1,16 +1,11 @@
 //! [`Traces`]: what the names of a stray replica's files tell of the records that it once had.
 
 use std::ops::Range;
-use std::path::Path;
 
 use ottla_base::Offset;
 
-use crate::disk::{self, Disk};
-use crate::formats::file_names::{LOG, SNAPSHOT, offset_of};
-use crate::formats::fingerprint::Fingerprint;
-use crate::formats::log_start_marker;
-use crate::formats::loss_marker::{Loss, LossState};
-use crate::log::flush_marker::FlushMarkers;
+use crate::formats::loss_marker::LossState;
+use crate::formats::survey::Survey;
 
 /// The evidence in a stray directory. It is empty for anything but a whole replica.
 #[derive(Debug, Default)]
@@ -28,22 +23,19 @@ pub(super) struct Traces {
 }
 
 impl Traces {
-    pub(super) fn read(disk: &dyn Disk, path: &Path) -> disk::Result<Traces> {
-        let mut traces = Traces { former: Loss::list_former(disk, path)?, ..Traces::default() };
-        for name in disk.list(path)?.iter().map(|entry| entry.name.as_str()) {
-            let reached = offset_of(name, LOG).or(offset_of(name, SNAPSHOT)).or(FlushMarkers::parse(name));
-            let first_record = Fingerprint::parse(name).map(|fingerprint| fingerprint.base_offset + 1);
-            traces.known_end = traces.known_end.max(reached.or(first_record).unwrap_or_default());
-            traces.deleted_end = traces.deleted_end.max(log_start_marker::offset_of(name));
-            match Loss::parse(name).filter(|loss| !loss.offsets.is_empty()) {
-                Some(Loss { offsets, state: LossState::Acknowledged }) => traces.accepted.push(offsets),
-                Some(Loss { offsets, .. }) => traces.reported.push(offsets),
-                None => {}
-            }
+    pub(super) fn of(survey: &Survey) -> Traces {
+        let mut traces =
+            Traces { deleted_end: survey.log_start(), former: survey.former_losses.clone(), ..Traces::default() };
+        for loss in survey.losses.iter().filter(|loss| !loss.offsets.is_empty()) {
+            let known = if loss.state == LossState::Acknowledged { &mut traces.accepted } else { &mut traces.reported };
+            known.push(loss.offsets.clone());
         }
 
-        traces.known_end = traces.reported.iter().map(|lost| lost.end).fold(traces.known_end, Ord::max);
-        Ok(traces)
+        let first_records = survey.fingerprints.all.iter().map(|fingerprint| fingerprint.base_offset + 1);
+        let lost_ends = traces.reported.iter().map(|lost| lost.end);
+        let ends = first_records.chain(lost_ends).chain(survey.flushed.iter().copied());
+        traces.known_end = ends.fold(survey.named_end(), Ord::max);
+        traces
     }
 
     /// True if an operator has accepted that `gap` has no records.

@@ -23,6 +23,7 @@ use crate::disk::{self, Disk, atomic_write, read_file, remove_if_there};
 use crate::error::Result;
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::own_files;
+use crate::formats::survey::Survey;
 
 pub use comparison::{Coverage, RetiredCursor};
 pub use inventory::Inventory;
@@ -141,7 +142,7 @@ impl RetiredReplica {
 
     /// Reports the losses that the replica expected to replicate again, durably.
     pub fn report_pending_losses(&self) -> Result<()> {
-        for loss in Loss::list(self.disk(), &self.path)? {
+        for loss in Survey::read(self.disk(), &self.path)?.losses {
             if loss.state == LossState::Pending && !loss.offsets.is_empty() {
                 loss.replace(self.disk(), &self.path, Some(&Loss { state: LossState::Truncated, ..loss.clone() }))?;
                 self.disk().sync_dir(&self.path)?;
@@ -207,7 +208,7 @@ impl RetiredReplica {
     }
 
     fn loss_markers(&self) -> disk::Result<Vec<Loss>> {
-        let mut losses = Loss::list(self.disk(), &self.path)?;
+        let mut losses = Survey::read(self.disk(), &self.path)?.losses;
         losses.retain(|loss| matches!(loss.state, LossState::Gap | LossState::Truncated));
         Ok(losses)
     }

@@ -5,6 +5,7 @@ use std::io::IoSlice;
 use ottla_base::{TopicId, Uuid};
 
 use super::*;
+use crate::manifest::MANIFEST_FILES;
 use crate::disk::{File, Open, remove_tree};
 
 const FOLDER_0: &str = "/data/t-0";
@@ -43,7 +44,7 @@ fn assert_complete(disk: &Arc<SimDisk>) {
 }
 
 fn marker_path(disk: &SimDisk) -> std::path::PathBuf {
-    Marker::list(disk, Path::new(FOLDER_0)).unwrap()[0].path(Path::new(FOLDER_0))
+    Survey::read(disk, Path::new(FOLDER_0)).unwrap().journal[0].path(Path::new(FOLDER_0))
 }
 
 #[test]
@@ -77,7 +78,7 @@ fn the_doubt_is_durable_before_a_corrupt_journal_goes() {
         |disk| disk.rot(Path::new(JOURNAL_0), 2 * PAGE_SIZE as u64 + 100, 1).unwrap(),
         |disk| disk.remove_file(Path::new(JOURNAL_0)).unwrap(),
         |disk| disk.open(Path::new(JOURNAL_0), Open::Write).unwrap().set_len(PAGE_SIZE as u64 + 9).unwrap(),
-        |disk| atomic_write(disk, Path::new("/data/.start_counter"), b"1").unwrap(),
+        |disk| MANIFEST_FILES.iter().for_each(|name| disk.remove_file(&Path::new(DATA).join(name)).unwrap()),
         |disk| atomic_write(disk, Path::new("/data/.start_counter"), b"1 journal=bad:").unwrap(),
     ];
     for (case, harm) in harms.into_iter().enumerate() {
@@ -113,7 +114,7 @@ fn a_journal_that_was_zeroed_or_emptied_is_corrupt() {
             paths.iter().for_each(|path| harm(&*disk.open(Path::new(path), Open::Write).unwrap()));
 
             let node = start(&disk, 2);
-            assert!(node.replayed.is_damaged && node.directory.is_old_copy().unwrap(), "{paths:?}");
+            assert!(node.replayed.is_damaged && node.directory.is_old_copy(), "{paths:?}");
         }
     }
 }

@@ -16,7 +16,8 @@ use super::fixture::*;
 use crate::disk::sim::{Fate, PAGE_SIZE, SimDisk, SimOptions, SyncFault};
 use crate::disk::{Disk, atomic_write, read_file};
 use crate::journal::marker::Marker;
-use crate::{Condition, DirectoryFailure, Erasure, Journal, LogConfig};
+use crate::manifest::MANIFEST_FILES;
+use crate::{Condition, DirectoryFailure, Erasure, Journal, LogConfig, Survey};
 
 const JOURNAL_0: &str = "/data/journal-0";
 const SEGMENT_0: &str = "/data/t-0/00000000000000000000.log";
@@ -57,8 +58,11 @@ fn len_of(disk: &SimDisk, path: &str) -> Option<usize> {
     read_file(disk, Path::new(path), u64::MAX).unwrap().map(|bytes| bytes.len())
 }
 
+/// The start counter that `ottla log downgrade` would write for an older release.
 fn start_counter(disk: &SimDisk) -> String {
-    String::from_utf8(read_file(disk, Path::new("/data/.start_counter"), 100).unwrap().unwrap()).unwrap()
+    let disk = after_total_loss(disk);
+    Node::open_directory(disk.clone()).unwrap().admit_older_releases().unwrap();
+    String::from_utf8(read_file(&*disk, Path::new("/data/.start_counter"), 100).unwrap().unwrap()).unwrap()
 }
 
 #[test]
@@ -124,15 +128,15 @@ fn bulk_data_is_written_once() {
 fn only_a_journal_that_counts_keeps_older_versions_from_starting() {
     let disk = new_disk();
     let node = start(&disk, 2);
-    assert_eq!(start_counter(&disk), "1\n");
+    assert_eq!(start_counter(&disk), "+2\n");
     write(&node, 1);
     node.directory.raise_start_counter(7).unwrap();
     let text = start_counter(&after_total_loss(&disk));
-    assert!(text.starts_with("7 journal=") && text.trim().parse::<u64>().is_err(), "{text}");
+    assert!(text.starts_with("+8 journal=") && text.trim().parse::<u64>().is_err(), "{text}");
 
     node.close();
     let disk = after_total_loss(&disk);
-    assert_eq!(start_counter(&disk), "7\n");
+    assert_eq!(start_counter(&disk), "+8\n");
     assert_eq!(read_all(&start(&disk, 2).log(1).reader()), numbers(0..1));
 }
 
@@ -148,7 +152,7 @@ fn the_files_make_way_for_a_topic_of_their_name() {
 
     let disk = after_total_loss(&disk);
     assert_eq!(len_of(&disk, SEGMENT_0), Some(0), "the journal has stayed in use");
-    assert!(start_counter(&disk).starts_with("1 v2 journal="));
+    assert!(start_counter(&disk).starts_with("+2 v2 journal="));
     let node = start(&disk, 2);
     assert!(!node.replayed.is_damaged);
     assert_eq!(read_all(&node.log(0).reader()), numbers(0..3));
@@ -305,6 +309,8 @@ fn the_advice_for_a_lost_start_counter_keeps_the_journal() {
     let disk = new_disk();
     write(&start(&disk, 2), 3);
     let (disk, path) = (after_total_loss(&disk), Path::new("/data/.start_counter"));
+    // An older release has no manifest.
+    MANIFEST_FILES.iter().for_each(|name| disk.remove_file(&Path::new(DATA).join(name)).unwrap());
     disk.remove_file(path).unwrap();
     let advice = Node::open_directory(disk.clone()).unwrap_err().to_string();
     atomic_write(&*disk, path, advice.split('"').nth(1).unwrap().replace('N', "9").as_bytes()).unwrap();
@@ -316,7 +322,7 @@ fn a_marker_above_the_active_segment_is_replaced() {
     let disk = new_disk();
     start(&disk, 1).close();
     let (disk, folder) = (disk.kill(), Path::new("/data/t-0"));
-    let marker = Marker::list(&*disk, folder).unwrap()[0];
+    let marker = Survey::read(&*disk, folder).unwrap().journal[0];
     disk.rename(&marker.path(folder), &Marker { from: Offset(50), ..marker }.path(folder)).unwrap();
     write(&start(&disk, 1), 3);
     assert_eq!(read_all(&start(&after_total_loss(&disk), 1).log(0).reader()), numbers(0..3));

@@ -13,7 +13,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }} is down or still starting: check its process and its log."
-          description: If the node is lost for good, replace it as described in docs/operating/recovery.md.
+          description: If the node is lost for good, replace it as described in docs/operating/recovery.md#1-a-node-does-not-start.
 
       - alert: OttlaNoActiveController
         expr: sum by (job, namespace) (ottla_active_controller) != 1

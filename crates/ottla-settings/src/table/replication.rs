@@ -9,7 +9,8 @@ use crate::spec::Setting;
 settings! {
     /// Replication.
     pub struct Replication {
-        /// Interval at which high watermarks are checkpointed.
+        /// Interval at which high watermarks are written to the log directory's manifest. Kafka's checkpoint file is written only at
+        /// shutdown.
         replica_high_watermark_checkpoint_interval: Duration =
             Setting::long("replica.high.watermark.checkpoint.interval.ms")
             .default("5000").at_least(1);

@@ -48,7 +48,8 @@ settings! {
         log_retention_check_interval: Duration = Setting::long("log.retention.check.interval.ms").default("300000")
             .at_least(1);
 
-        /// Interval at which each log's recovery point is checkpointed.
+        /// Interval at which recovery points are written to the log directory's manifest. Kafka's checkpoint file is written only at
+        /// shutdown.
         log_flush_offset_checkpoint_interval: Duration = Setting::int("log.flush.offset.checkpoint.interval.ms")
             .default("1000")
             .at_least(1)
@@ -101,7 +102,7 @@ settings! {
         /// Interval at which the first offset of each log is checkpointed.
         _ = Setting::int("log.flush.start.offset.checkpoint.interval.ms")
             .default("60000").at_least(0)
-            .without_effect("log start offsets are checkpointed with the high watermarks");
+            .without_effect("log start offsets are checkpointed as soon as they move");
 
         /// Log directory, if `log.dirs` is unset.
         _ = Setting::list("log.dir").default("./data")

@@ -6,9 +6,13 @@ is_volume() {
     cut -d ' ' -f 5 /proc/self/mountinfo 2>/dev/null | grep -qxF "$1"
 }
 
+is_ottla() {
+    [ -e "$1/manifest.0" ] || [ -e "$1/.start_counter" ]
+}
+
 has_foreign_data() {
     for directory in "$1" "$1"/*; do
-        [ -e "$directory/meta.properties" ] && [ ! -e "$directory/.start_counter" ] && return
+        [ -e "$directory/meta.properties" ] && ! is_ottla "$directory" && return
     done
     [ -e "$1/pid.lock" ]
 }
@@ -21,7 +25,7 @@ warn() {
 existing() {
     for volume in $own /var/lib/kafka $others; do
         for directory in "$volume" "$volume/ottla" "$volume/data"; do
-            [ ! -e "$directory/.start_counter" ] || echo "$directory"
+            ! is_ottla "$directory" || echo "$directory"
         done
     done | awk '!seen[$0]++'
 }

@@ -51,6 +51,9 @@ pub const MIRROR_FEATURE: &str = "ottla.mirror.version";
 /// restored topics that share chunks.
 pub const BACKUP_FEATURE: &str = "ottla.backup.version";
 
+/// The feature of log directories that have only a manifest. Until then, each shutdown also writes the files that older nodes need.
+pub const STORAGE_FEATURE: &str = "ottla.storage.version";
+
 /// The name of the schema registry's topic.
 pub const REGISTRY_TOPIC: &str = "__schemas";
 
@@ -84,5 +87,6 @@ pub(crate) fn newest_levels() -> impl Iterator<Item = (&'static str, i16)> {
         (MIRROR_FEATURE, 1),
         (QUEUE_FEATURE, 2),
         (REGISTRY_FEATURE, 1),
+        (STORAGE_FEATURE, 1),
     ])
 }

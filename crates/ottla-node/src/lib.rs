@@ -48,7 +48,7 @@ mod testing;
 
 pub use lifecycle::{Environment, Node};
 pub use listeners::{DataThreads, ListenError, RuntimeStarter};
-pub use logs::salvage_partition;
+pub use logs::{downgrade_log_directories, salvage_partition};
 pub use ottla_broker::Loggers;
 pub use quorum::{RebuildOptions, Rebuilt, rebuild_metadata, recover_quorum};
 pub use security::{bucket_errors, sasl_errors, security_warnings, tls_errors};

@@ -1,12 +1,13 @@
 //! A partition's log on disk; the only crate that owns files.
 //!
 //! - `log/`: [`Log`], one partition's log: append, truncate, close. `reader/`: reads it without its lock.
-//! - `segment/`, `index/`, `producers/`: the parts of a log. `formats/`: Kafka's small files, and the names of files.
-//! - `recovery/`: opens a log after a crash. `clean/`: retention and compaction.
+//! - `segment/`, `index/`, `producers/`: the parts of a log. `formats/`: Kafka's small files, markers, and their [`Survey`].
+//! - `recovery/`: opens a log after a crash. `fate/`: decides what becomes of it. `clean/`: retention and compaction.
 //! - `set_aside/`: [`SetAside`], the records that a truncation has taken out of a log.
 //! - `restore/`: [`RestoringLog`], which is filled from a backup.
 //! - `salvage/`: [`Salvage`], which removes the corrupt batches of a log that nothing can repair.
 //! - [`directory`]: one entry of `log.dirs`, with its lock, health and disk space. [`flush`]: makes its writes durable.
+//! - [`manifest`]: what a log directory knows about itself and its partitions.
 //! - `journal/`: [`Journal`], with which one sync serves small appends to many logs.
 //! - `due/`: [`DueIndex`], the delayed records of a log that is read as a queue.
 //! - [`disk`]: the seam to the file system. [`inspect`]: reads a log's files for command-line tools.
@@ -21,12 +22,14 @@ pub mod disk;
 mod due;
 mod environment;
 mod error;
+mod fate;
 pub mod flush;
 mod formats;
 mod index;
 pub mod inspect;
 mod journal;
 mod log;
+pub mod manifest;
 mod producers;
 mod reader;
 mod recovery;
@@ -42,34 +45,35 @@ pub use config::{CompactionConfig, LogConfig, Retention};
 pub use directory::anonymous::AnonymousDirectory;
 pub use directory::ballast::{BALLAST_FILE, Ballast};
 pub use directory::disk_space::{DiskSpace, FullDisk};
+pub use directory::folders::PartitionFolders;
 pub use directory::handover::settle_moves;
 pub use directory::health::{DirectoryFailure, DirectoryHealth, FailureListener, FullDiskListener};
 pub use directory::lock::LockedDirectory;
 pub use directory::partition_folder::{PartitionFolder, QUORUM_FOLDER};
 pub use directory::removal::{KeptFiles, remove_log_folder};
-pub use directory::runs::Runs;
+pub use directory::shared_files::separate_partition;
 pub use directory::space_guard::SpaceGuard;
-pub use directory::{
-    Checkpoint, CheckpointError, LogDirectory, LogDirectoryOptions, OpenError, PartitionFolders, ReplaceError,
-};
+pub use directory::{LogDirectory, LogDirectoryOptions, OpenError, ReplaceError};
 pub use due::{DueIndex, DueMerge};
 pub use environment::LogEnvironment;
 pub use error::{Error, Result};
+pub use fate::OFFSETS_SKIPPED;
+pub use fate::facts::{Assignment, LogHistory, Place, Redundancy, Standing};
 pub use flush::{FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSeams};
 pub use formats::checkpoint_file;
 pub use formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
-pub use formats::closed_marker::ClosedMarker;
 pub use formats::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties, MetaProperties};
 pub use formats::partition_metadata::{mark_lacking, partition_created_at, read_topic_id};
+pub use formats::survey::Survey;
 pub use index::txn::AbortedTxn;
 pub use journal::{Erasure, Journal, Replayed, Tail};
 pub use log::tiered::LocalStart;
 pub use log::token::FileToken;
 pub use log::{
-    AppendInfo, BatchDigest, CompactionReason, Comparison, Condition, EpochJump, FutureLog, Log, LogHistory,
-    LogOpenOptions, LogOutline, LogStartReason, OFFSETS_SKIPPED, Preserved, RecoveryPoint, Redundancy, Repair,
-    TruncationReason, is_epoch_jump,
+    AppendInfo, BatchDigest, CompactionReason, Comparison, Condition, FutureLog, Log, LogOpenOptions, LogOutline,
+    LogStartReason, Preserved, RecoveryPoint, Repair, TruncationReason, is_epoch_jump,
 };
+pub use manifest::{Checkpoint, EpochJump, Manifest};
 pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadPacer, ReadRequest, RecordLocation, TimestampOffset};
 pub use recovery::{Cut, RecoveryReport};

@@ -108,7 +108,10 @@ impl AuditTopic {
     async fn append_here(&self, index: PartitionIndex, batch: Bytes) -> Result<(), Failure> {
         let append = move |partition: &Arc<Partition>, now| {
             let acks = RequiredAcks::InSyncReplicas;
-            partition.append(batch, &ProduceOptions { acks, zstd_is_allowed: true, may_block: true, now, doubt: ClockDoubt::NONE })
+            partition.append(
+                batch,
+                &ProduceOptions { acks, zstd_is_allowed: true, may_block: true, now, doubt: ClockDoubt::NONE },
+            )
         };
         self.appender.append(self.partitions.get(self.name.as_str(), index)?, TIMEOUT, append).await
     }

@@ -7,19 +7,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::{Clock, CollectMap as _, Instant, Lane, Offset, PartitionIndex, Timestamp, TopicId, Workers};
+use ottla_base::{Clock, Instant, Lane, Offset, PartitionIndex, Timestamp, TopicId, Workers};
 use ottla_broker::PublishedImage;
 use ottla_net::{TaskScope, offload, timer};
 use ottla_replica::{Partition, Replicas};
 use ottla_settings::{BrokerSettings, LiveSettings};
-use ottla_storage::{Checkpoint, Deletion, DirectoryFailure, LogDirectory, ReplaceError};
+use ottla_storage::{Deletion, DirectoryFailure, LogDirectory, ReplaceError};
 
 use super::ClusterClock;
 use super::journal_eraser::erase_after_deletions;
 use super::pause::is_deletion_paused;
 use crate::broker::{InheritedRecords, MetadataLease};
 use crate::lifecycle::NodeContext;
-use crate::logs::{DirectoryLogs, Removal, Storage};
+use crate::logs::{DirectoryLogs, HighWatermarks, Removal, Storage};
 
 /// The housekeeping of one log directory.
 pub(crate) struct Housekeeping {
@@ -187,14 +187,14 @@ impl Housekeeping {
         while timer::now() < until && timer::timeout(until - timer::now(), self.logs.log_start_moved()).await.is_ok() {
             let this = self.clone();
             // The next tick retries after an error, and reports it.
-            let _ = offload(workers, Lane::Background, move || this.save_log_starts()).await;
+            let _ = offload(workers, Lane::Background, move || this.checkpoint(HighWatermarks::Unchanged)).await;
             timer::sleep(LOG_START_PAUSE).await;
         }
     }
 
-    /// Writes the log starts, and deletes the segments below those that have moved.
-    fn save_log_starts(&self) -> Result<(), ReplaceError> {
-        let mut moved = self.write_log_start_offsets()?;
+    /// Writes the manifest, and deletes the segments below the log starts that have moved.
+    fn checkpoint(&self, high_watermarks: HighWatermarks) -> Result<(), ReplaceError> {
+        let mut moved = self.logs.checkpoint(&self.replicas, high_watermarks)?;
         // The backup may have pinned evicted segments when their start moved.
         moved.extend(self.partitions().into_iter().filter(|it| it.log().has_segment_below_start() && it.is_tiered()));
         self.delete_segments(moved, Partition::trim_to_log_start, self.clock.now());
@@ -266,22 +266,8 @@ impl Housekeeping {
     }
 
     fn write_all_checkpoints(&self) -> Result<(), ReplaceError> {
-        self.write_recovery_points()?;
-        self.write_spares()?;
-        self.write_log_start_offsets()?;
-        self.write_high_watermarks()?;
+        self.logs.checkpoint(&self.replicas, HighWatermarks::Current)?;
         self.cluster_clock.store_jumps(self.directory(), 0).map(drop)
-    }
-
-    fn write_spares(&self) -> Result<(), ReplaceError> {
-        let checkpoints = self.logs.checkpoints();
-        if !self.published.get().may_have_version_0_4()
-            && !self.is_offline()
-            && let Err(error) = checkpoints.make_spares_permanent()
-        {
-            tracing::debug!(%error, "failed to rename the spares of the checkpoints; retrying");
-        }
-        checkpoints.write_spare()
     }
 
     /// The partitions' progress now. Takes no log's lock, and so never waits for a disk.
@@ -364,49 +350,6 @@ impl Housekeeping {
             }
         }
     }
-
-    /// Writes the recovery points and the topics that they belong to if any has changed, and notifies the logs.
-    fn write_recovery_points(&self) -> Result<(), ReplaceError> {
-        let mut points = Vec::new();
-        self.logs.checkpoints().replace(Checkpoint::RecoveryPoint, || {
-            let partitions = self.partitions().into_iter();
-            points = partitions.map(|partition| (partition.recovery_point(), partition)).collect();
-            points.iter().map(|(point, partition)| (partition.topic_partition().clone(), point.offset)).collect_map()
-        })?;
-        for (point, partition) in points {
-            match partition.on_checkpointed(point) {
-                Ok(()) | Err(ottla_replica::Error::Deleted) => {}
-                Err(error) => {
-                    let partition = partition.topic_partition();
-                    tracing::error!(
-                        code = "checkpoint-write-failed",
-                        %partition,
-                        %error,
-                        "failed to advance the recovery point; the next startup may take longer"
-                    );
-                }
-            }
-        }
-        self.logs.save_traces(&self.partitions())
-    }
-
-    /// Writes the log start offsets if any has changed, and notifies the partitions. Returns those whose log start offset has moved.
-    fn write_log_start_offsets(&self) -> Result<Vec<Arc<Partition>>, ReplaceError> {
-        let mut starts = Vec::new();
-        self.logs.checkpoints().replace(Checkpoint::LogStartOffset, || {
-            let partitions = self.partitions().into_iter();
-            starts = partitions.map(|partition| (partition.log_start_to_checkpoint(), partition)).collect();
-            starts.iter().map(|(start, partition)| (partition.topic_partition().clone(), *start)).collect_map()
-        })?;
-        starts.retain(|(start, partition)| partition.on_log_start_checkpointed(*start));
-        Ok(starts.into_iter().map(|(_, partition)| partition).collect())
-    }
-
-    fn write_high_watermarks(&self) -> Result<(), ReplaceError> {
-        let entry = |partition: &Arc<Partition>| (partition.topic_partition().clone(), partition.high_watermark());
-        let gather = || self.partitions().iter().map(entry).collect_map();
-        self.logs.checkpoints().replace(Checkpoint::HighWatermark, gather).map(drop)
-    }
 }
 
 impl Schedule {
@@ -467,20 +410,18 @@ impl Schedule {
             self.flush_at = now + FLUSH_INTERVAL;
             self.housekeeping.partitions().iter().for_each(Partition::flush);
         }
-        let mut is_all_written = self.is_written(self.housekeeping.write_recovery_points())
-            & self.is_written(self.housekeeping.save_log_starts());
-        if now >= self.high_watermarks_at {
+        let is_all_written = if now >= self.high_watermarks_at {
             self.high_watermarks_at = now + self.housekeeping.intervals.high_watermark_checkpoint;
-            is_all_written &= self.is_written(self.housekeeping.write_high_watermarks());
+            self.is_written(self.housekeeping.checkpoint(HighWatermarks::Current))
         } else {
-            is_all_written &= self.checkpointed.as_ref() == Some(&progress);
-        }
+            self.is_written(self.housekeeping.checkpoint(HighWatermarks::Unchanged))
+                && self.checkpointed.as_ref() == Some(&progress)
+        };
         // After the checkpoints: to a start, files that they still name would look lost.
         self.remove_deleted(now);
         self.checkpointed = is_all_written.then_some(progress);
         if now >= self.presence_at {
             self.presence_at = now + PRESENCE_INTERVAL;
-            self.is_written(self.housekeeping.write_spares());
             self.is_written(self.housekeeping.logs.forget_departures(&self.housekeeping.published.get()));
             self.check_presence();
             self.store_clock_jumps();

@@ -1,4 +1,4 @@
-//! The file `.clock_jumps`: the jumps of the clock that do not count yet, for the next run.
+//! The file `clock_jumps`: the jumps of the clock that do not count yet, for the next run.
 //!
 //! Every log directory has one after a jump, in JSON. It needs no checksum, because it can only delay deletion.
 
@@ -7,7 +7,7 @@ use ottla_storage::{LogDirectory, ReplaceError};
 
 use super::clock_jumps::StoredJump;
 
-const FILE_NAME: &str = ".clock_jumps";
+const FILE_NAME: &str = "clock_jumps";
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Returns no jumps if the file is missing or unreadable. Blocks.

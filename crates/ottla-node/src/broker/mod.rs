@@ -62,6 +62,7 @@ impl BrokerRole {
         let dropped_defaults = deletion_policy::recall_dropped(context, quorum, storage).await;
         let inherited = InheritedRecords::new(&dropped_defaults);
         let mut old_copy_guard = OldCopyGuard::begin(context, quorum, storage).await;
+        quorum.fence_others_if_standalone(context).await?;
         let request = registration::request(context, quorum, &storage.directories, sockets).await;
         let epoch = registration::register(quorum, request).await?;
         storage.report_failures(context, quorum, epoch);
@@ -79,7 +80,8 @@ impl BrokerRole {
         registration::unfence(quorum, published, &publisher, (context.node_id, epoch)).await?;
         registration::wait_for_high_watermarks(&storage.replicas, &published.get()).await;
 
-        let lease = heartbeats.as_ref().map(|it| MetadataLease::start(it, published.clone(), &context.scope));
+        let clock = context.environment.clock.clone();
+        let lease = heartbeats.as_ref().map(|it| MetadataLease::start(it, published.clone(), clock, &context.scope));
         let membership = heartbeats.map(|heartbeats| Membership::start(context, quorum, &publisher, heartbeats, epoch));
         deletion_policy::start(context, quorum, publisher.published(), epoch, dropped_defaults);
         ReplicaMonitor::start(context, quorum, storage, replication, publisher, epoch);

@@ -9,7 +9,8 @@ use std::time::Duration;
 use ottla_base::{BrokerId, Incarnation, Lane, Offset, Timestamp, Workers};
 use ottla_metadata::Image;
 use ottla_net::{offload, timer};
-use ottla_storage::{LogDirectory, Runs, disk};
+use ottla_storage::manifest::Runs;
+use ottla_storage::{LogDirectory, disk};
 use tokio::sync::watch;
 
 use crate::lifecycle::NodeContext;
@@ -46,10 +47,8 @@ impl OldCopyGuard {
         let (incarnation, start_counter) = (quorum.incarnation, storage.directories.first_start_counter());
         let directories = if quorum.peers.is_some() { storage.directories.data().to_vec() } else { Vec::new() };
         let note = move |directory: Arc<LogDirectory>| {
-            let runs = directory.read_runs().followed_by(incarnation, start_counter);
-            if let Err(error) = directory.write_runs(&runs) {
-                tracing::debug!(%error, "failed to note the run in a log directory");
-            }
+            let runs = directory.manifest().header.runs.clone().followed_by(incarnation, start_counter);
+            write_runs(&directory, &runs);
             (directory, runs)
         };
 
@@ -73,7 +72,7 @@ impl OldCopyGuard {
         let lifted = self.storage.directories.lift_start_counter(highest, now)?;
         for (directory, runs) in &mut self.runs {
             *runs = Runs::default().followed_by(self.incarnation, lifted);
-            directory.write_runs(runs)?;
+            write_runs(directory, runs);
         }
         Ok(())
     }
@@ -154,5 +153,13 @@ impl OldCopyGuard {
         let image = self.images.borrow();
         let brokers = image.brokers.iter().map(|broker| &broker.broker_id);
         !self.runs.is_empty() && brokers.chain(image.controllers.keys()).any(|id| *id != self.broker_id)
+    }
+}
+
+/// After a failure, the next write of the manifest has them. A missing run would be taken for a lost one.
+fn write_runs(directory: &LogDirectory, runs: &Runs) {
+    directory.amend_manifest(|manifest| manifest.header.runs = runs.clone());
+    if let Err(error) = directory.update_manifest(|_| ()) {
+        tracing::debug!(%error, "failed to note the run in a log directory");
     }
 }

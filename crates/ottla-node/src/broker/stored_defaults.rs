@@ -1,4 +1,4 @@
-//! The file `.retention_defaults`: the defaults for deletion that the broker's configuration has ever stated. **This
+//! The file `retention_defaults`: the defaults for deletion that the broker's configuration has ever stated. **This
 //! shapes bytes on disk.**
 //!
 //! It stands in for the broker's registration until `ottla cluster upgrade` lets the metadata hold them. Every log
@@ -12,7 +12,7 @@ use ottla_storage::LogDirectory;
 use ottla_storage::disk::read_file;
 use serde::{Deserialize, Serialize};
 
-const FILE_NAME: &str = ".retention_defaults";
+const FILE_NAME: &str = "retention_defaults";
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 pub(super) type Defaults = BTreeMap<String, String>;

@@ -2,25 +2,26 @@
 //!
 //! - `directories/`: [`LogDirectories`], which opens and locks all log directories, or none.
 //! - `node_logs/`: [`NodeLogs`], which finds or chooses the log directory of each partition.
-//! - `directory_logs/`: [`DirectoryLogs`], the logs of one directory. `checkpoints.rs`: their checkpointed offsets. `removals.rs`: their
+//! - `directory_logs/`: [`DirectoryLogs`], the logs of one directory. `checkpoints.rs`: their rows in the manifest. `removals.rs`: their
 //!   deleted files. `deletion_reason.rs`: what permits the deletion of a directory.
 //! - `recover.rs`: opens the existing logs at startup. `moves/`: hands a log over from one directory to another.
 //! - `failures.rs`: handles a failed log directory. `disk_space.rs`: handles a full disk.
-//! - `revisions.rs`: lets a start notice that one log directory is an old copy.
-//! - `salvage.rs`: salvages a corrupt log while the node is stopped.
+//! - `siblings.rs`: lets a start notice that one log directory is an old copy.
+//! - `salvage.rs`: salvages a corrupt log while the node is stopped. `downgrade.rs`: prepares it for an older release.
 
 mod checkpoints;
 mod deletion_reason;
 mod directories;
 mod directory_logs;
 mod disk_space;
+mod downgrade;
 mod failures;
 mod moves;
 mod node_logs;
 mod recover;
 mod removals;
-mod revisions;
 mod salvage;
+mod siblings;
 
 use std::sync::Arc;
 
@@ -36,10 +37,10 @@ use self::failures::FailureState;
 use crate::lifecycle::NodeContext;
 use crate::quorum::Quorum;
 
-pub(crate) use checkpoints::USED_FILE;
 pub(crate) use deletion_reason::{DeletionReason, Recorded};
 pub(crate) use directories::LogDirectories;
-pub(crate) use directory_logs::{DirectoryLogs, RecoveredLog};
+pub(crate) use directory_logs::{DirectoryLogs, HighWatermarks, RecoveredLog};
+pub use downgrade::downgrade_log_directories;
 pub(crate) use node_logs::{NodeLogs, PlacementError};
 pub(crate) use removals::Removal;
 pub use salvage::salvage_partition;

@@ -1,11 +1,9 @@
 //! [`salvage_partition`]: salvages one corrupt log of a stopped node.
 
 use anyhow::{Context, bail, ensure};
-use ottla_base::{Entropy, Offset, TopicPartition};
+use ottla_base::{Entropy, TopicPartition};
 use ottla_settings::Configuration;
-use ottla_storage::{
-    Checkpoint, CheckpointError, Journal, LogDirectory, PartitionFolder, QUORUM_FOLDER, Salvage, SalvageReport,
-};
+use ottla_storage::{Checkpoint, Journal, LogDirectory, PartitionFolder, QUORUM_FOLDER, Salvage, SalvageReport};
 
 use super::LogDirectories;
 use crate::Environment;
@@ -37,11 +35,7 @@ pub fn salvage_partition(
         .context("open the log directories of the node, which must be stopped")?;
     let salvaged = salvage(&directories.data()[at], partition, is_dry_run, &*environment.entropy);
     // The other logs are untouched, and this one is synced.
-    for directory in directories.all() {
-        if let Some(mark) = directory.clean_shutdown() {
-            directory.mark_clean_shutdown(mark)?;
-        }
-    }
+    directories.leave_as_found()?;
     salvaged
 }
 
@@ -55,16 +49,12 @@ fn salvage(
     if let Some(error) = replayed.error.or(replayed.failed.into_values().next()) {
         return Err(error).context("replay the journal");
     }
-    let checkpointed = |checkpoint| match directory.read_checkpoint(checkpoint) {
-        Ok(offsets) => Ok(offsets.get(partition).copied().unwrap_or_default()),
-        Err(CheckpointError::Malformed { .. }) => Ok(Offset::ZERO),
-        Err(CheckpointError::Disk(error)) => Err(error),
-    };
+    let checkpointed = |checkpoint| directory.manifest().offset(checkpoint, partition).unwrap_or_default();
     let salvage = Salvage {
         disk: &**directory.disk(),
         directory: &directory.partition_path(partition),
-        log_start_offset: checkpointed(Checkpoint::LogStartOffset)?,
-        recovery_point: checkpointed(Checkpoint::RecoveryPoint)?,
+        log_start_offset: checkpointed(Checkpoint::LogStartOffset),
+        recovery_point: checkpointed(Checkpoint::RecoveryPoint),
         was_clean: directory.clean_shutdown().is_some(),
     };
     if is_dry_run {

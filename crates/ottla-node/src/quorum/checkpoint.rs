@@ -1,4 +1,4 @@
-//! The file `.cluster_position`: the [`HistoryPosition`] that this node has reached. **This shapes bytes on disk.**
+//! The file `cluster_position`: the [`HistoryPosition`] that this node has reached. **This shapes bytes on disk.**
 //!
 //! Every log directory has one, beside the partitions and outside the metadata log, so that it outlives a restore of
 //! the metadata. It has a line of JSON, and a line with the CRC-32C of that in hexadecimal. It is written after each
@@ -21,7 +21,7 @@ use crate::lifecycle::{DRAIN_MAX, NodeContext};
 use crate::logs::LogDirectories;
 
 /// No pattern for the metadata or for checkpoints matches this name, so the file is not restored along with them.
-const FILE_NAME: &str = ".cluster_position";
+const FILE_NAME: &str = "cluster_position";
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The least time between two writes, so that a burst of changes shares one.
@@ -164,19 +164,6 @@ fn read_newest(directories: &LogDirectories) -> disk::Result<Option<Checkpoint>>
         }
     }
     Ok(checkpoints.into_iter().max_by_key(|it| progress(&it.position)))
-}
-
-/// Forgets the position if `rm -r data/*` has left only hidden files: such a node is new, like one on an empty disk. Blocks.
-pub(crate) fn forget_if_emptied(directories: &LogDirectories) -> disk::Result<()> {
-    if !directories.all().all(|directory| directory.is_new()) || read(directories)?.is_none() {
-        return Ok(());
-    }
-
-    tracing::warn!(
-        code = "log-dirs-emptied",
-        "all log directories were emptied before this restart; starting as a new node"
-    );
-    remove(directories)
 }
 
 /// Removes the files, so that the node accepts the metadata that it has. Blocks.

@@ -29,17 +29,12 @@ pub fn recover_quorum(
     seen.node_id = Some(options.node_id);
     let recovered = ottla_controller::recover(&options, &config::seams(&scope, environment, directory), seen);
 
-    // The logs of partitions are untouched, so their clean shutdown markers are restored.
-    for directory in directories.all() {
-        if let Some(mark) = directory.clean_shutdown() {
-            directory.mark_clean_shutdown(mark)?;
-        }
-    }
-
     // A single node has no generation by which its next start could tell that the operator has accepted the metadata.
-    let recovered = recovered?;
-    if recovered.generation.is_none() {
+    if recovered.as_ref().is_ok_and(|recovered| recovered.generation.is_none()) {
         checkpoint::remove(&directories)?;
     }
-    Ok(recovered)
+
+    // The logs of partitions are untouched.
+    directories.leave_as_found()?;
+    Ok(recovered?)
 }

@@ -18,7 +18,7 @@ const ELECTION_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The file that says that the quorum has yet to learn of a restore. If the operator has not declared that, the file has the
 /// position before it, as JSON.
-const RESTORED_FILE: &str = ".restored";
+const RESTORED_FILE: &str = "restored";
 
 const RESTORED_BYTES_MAX: u64 = 1 << 20;
 

@@ -1,4 +1,4 @@
-//! The file `.cluster_position-OFFSET`: a spare of the newest checkpoint (`checkpoint.rs`). **This shapes bytes on disk.**
+//! The file `cluster_position.OFFSET`: a spare of the newest checkpoint (`checkpoint.rs`). **This shapes bytes on disk.**
 //!
 //! A backup that is unpacked over a log directory replaces every file that it has, the checkpoint too. The spare has a name
 //! that the backup lacks, and so stays as a witness of the newer metadata. It is not synced.
@@ -13,7 +13,7 @@ use ottla_storage::disk::{self, Open};
 
 use super::checkpoint;
 
-const PREFIX: &str = ".cluster_position-";
+const PREFIX: &str = "cluster_position.";
 
 /// The spares of one directory.
 #[derive(Default)]

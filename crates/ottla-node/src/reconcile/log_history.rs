@@ -34,7 +34,12 @@ impl Expected<'_> {
     }
 
     /// The terms of the replica called `name` in `logs`.
-    pub(super) fn assignment(&self, logs: &DirectoryLogs, name: &TopicPartition, config: &PartitionConfig) -> Assignment {
+    pub(super) fn assignment(
+        &self,
+        logs: &DirectoryLogs,
+        name: &TopicPartition,
+        config: &PartitionConfig,
+    ) -> Assignment {
         let redundancy = if self.is_replicated() {
             Redundancy::Replicas
         } else if self.topic.is_mirrored() {

@@ -391,7 +391,9 @@ impl MetadataPublisher {
             let open = || self.store.open(name, &config, &expected);
             let outcome = match self.adopted(&assigned) {
                 Some(adopted) => self.store.install(adopted, name, open),
-                None => uninstalled.get(&expected.directory()).map_or_else(open, |cause| Err(anyhow::anyhow!("{cause}"))),
+                None => {
+                    uninstalled.get(&expected.directory()).map_or_else(open, |cause| Err(anyhow::anyhow!("{cause}")))
+                }
             };
             if is_startup && outcome.is_err() {
                 self.unreported.lock().insert(key);

@@ -164,7 +164,8 @@ impl Cluster {
         }
         self.appended += 1;
         let acks = if self.entropy.one_in(3) { RequiredAcks::Leader } else { RequiredAcks::InSyncReplicas };
-        let options = ProduceOptions { acks, zstd_is_allowed: true, may_block: true, now: self.wall(), doubt: ClockDoubt::NONE };
+        let options =
+            ProduceOptions { acks, zstd_is_allowed: true, may_block: true, now: self.wall(), doubt: ClockDoubt::NONE };
         match partition.append(builder.build().bytes(), &options) {
             Ok(appended) => {
                 self.judge.on_append(self.nodes[at].broker_id, appended.leader_epoch);

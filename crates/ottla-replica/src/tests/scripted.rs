@@ -105,7 +105,13 @@ impl Script {
     }
 
     pub(super) fn append(&self, records: &str) -> Result<(), Error> {
-        let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: NOW, doubt: ClockDoubt::NONE };
+        let options = ProduceOptions {
+            acks: RequiredAcks::Leader,
+            zstd_is_allowed: true,
+            may_block: true,
+            now: NOW,
+            doubt: ClockDoubt::NONE,
+        };
         for record in records.split(' ') {
             let (key, value) = record.split_once('=').map_or((record, None), |(key, value)| (key, Some(value)));
             let mut builder = BatchBuilder::default();

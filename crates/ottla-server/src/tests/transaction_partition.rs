@@ -70,7 +70,13 @@ impl Story {
     }
 
     fn append(&self, epoch: i16, sequence: i32, guard: TransactionGuard) -> ErrorCode {
-        let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: NOW, doubt: ClockDoubt::NONE };
+        let options = ProduceOptions {
+            acks: RequiredAcks::Leader,
+            zstd_is_allowed: true,
+            may_block: true,
+            now: NOW,
+            doubt: ClockDoubt::NONE,
+        };
         let appended = self.led.partition.append_guarded(batch(epoch, sequence), &options, Some(&guard));
         self.led.syncs.run_all();
         appended.map_or_else(|error| Failure::from(error).code, |_| ErrorCode::None)

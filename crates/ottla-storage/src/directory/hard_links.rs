@@ -1,7 +1,7 @@
 //! Copies of a log directory that consist of hard links, as from `cp -al`. A node on one would overwrite the original's
 //! segments.
 //!
-//! `.directory_inode` has the inode number of the directory that a node has last run on, as text. That tells the copy from
+//! `directory_inode` has the inode number of the directory that a node has last run on, as text. That tells the copy from
 //! the original, also in a container that mounts it at the original's path.
 
 use std::path::Path;
@@ -10,7 +10,10 @@ use super::{OpenError, SMALL_FILE_LEN_MAX};
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::formats::meta_properties::META_PROPERTIES_FILE;
 
-pub(super) const INODE_FILE: &str = ".directory_inode";
+const INODE_FILE: &str = "directory_inode";
+
+/// Its name in older releases. The check comes before their files are imported.
+const HIDDEN_INODE_FILE: &str = ".directory_inode";
 
 /// Checks that `directory`, which has `meta.properties`, is no such copy.
 pub(super) fn check(disk: &dyn Disk, directory: &Path) -> Result<(), OpenError> {
@@ -18,18 +21,20 @@ pub(super) fn check(disk: &dyn Disk, directory: &Path) -> Result<(), OpenError> 
     if disk.link_count(&directory.join(META_PROPERTIES_FILE))? < 2 {
         return Ok(());
     }
-    match read_inode(disk, directory)? {
-        Some(noted) if noted != disk.stat(directory)?.id.inode() => {
-            Err(OpenError::HardLinked { path: directory.into() })
+
+    let inode = disk.stat(directory)?.id.inode();
+    for file in [INODE_FILE, HIDDEN_INODE_FILE].map(|name| directory.join(name)) {
+        if read_inode(disk, &file)?.is_some_and(|noted| noted != inode) {
+            return Err(OpenError::HardLinked { path: directory.into(), file });
         }
-        _ => Ok(()),
     }
+    Ok(())
 }
 
 /// Notes `directory` as the original, durably.
 pub(super) fn claim(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
     let inode = disk.stat(directory)?.id.inode();
-    if read_inode(disk, directory)? == Some(inode) {
+    if read_inode(disk, &directory.join(INODE_FILE))? == Some(inode) {
         return Ok(());
     }
     match atomic_write(disk, &directory.join(INODE_FILE), format!("{inode}\n").as_bytes()) {
@@ -39,8 +44,8 @@ pub(super) fn claim(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
     }
 }
 
-fn read_inode(disk: &dyn Disk, directory: &Path) -> disk::Result<Option<u64>> {
-    let bytes = read_file(disk, &directory.join(INODE_FILE), SMALL_FILE_LEN_MAX)?.unwrap_or_default();
+fn read_inode(disk: &dyn Disk, file: &Path) -> disk::Result<Option<u64>> {
+    let bytes = read_file(disk, file, SMALL_FILE_LEN_MAX)?.unwrap_or_default();
     Ok(String::from_utf8_lossy(&bytes).trim().parse().ok())
 }
 

@@ -7,11 +7,10 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
-use super::lock::LOCK_FILE;
-use super::{OpenError, SMALL_FILE_LEN_MAX, list_folders};
+use super::folders::list_folders;
+use super::{OpenError, SMALL_FILE_LEN_MAX};
 use crate::disk::{self, Disk, FileId, Lock, LockError, Stat, atomic_write, read_file};
-
-pub(crate) const OWNER_FILE: &str = "linked-from";
+use crate::formats::own_files::{LOCK_FILE, OWNER_FILE};
 
 /// Locks the targets of the links in `directory`. Errors: another link or log directory uses one of them.
 pub(super) fn lock_targets(disk: &dyn Disk, directory: &Path) -> Result<Vec<Box<dyn Lock>>, OpenError> {
@@ -95,6 +94,7 @@ mod tests {
         for directory in [&target, &original, &copy] {
             ensure_dir(&OsDisk, directory).unwrap();
         }
+        atomic_write(&OsDisk, &target.join("partition.metadata"), b"").unwrap();
         for directory in [&original, &copy] {
             symlink(&target, directory.join("t-0")).unwrap();
         }

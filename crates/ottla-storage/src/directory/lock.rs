@@ -4,23 +4,21 @@
 //! others are still as the last run left them. The owner is checked before the directory is locked as well as after, because the lock is
 //! a file: a directory that belongs to Apache Kafka or to another node is not changed at all.
 //!
-//! Apache Kafka uses the same file names as this crate, except for `.start_counter`, which only Ottla writes. It is written before
-//! `meta.properties` (see [`LogDirectory::open`]), so a directory with `meta.properties` and without `.start_counter` is Kafka's.
+//! A first start writes the manifest before `meta.properties` (see [`LogDirectory::open`]), so a directory that has the latter, and none
+//! of Ottla's own files, is Kafka's.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ottla_base::{BrokerId, DirectoryId, Entropy};
 
-use crate::directory::{
-    LogDirectory, LogDirectoryOptions, OpenError, PartitionFolders, SMALL_FILE_LEN_MAX, START_COUNTER_FILE, hard_links,
-    links, list_folders, start_counter,
-};
+use crate::directory::folders::{PartitionFolders, list_folders};
+use crate::directory::{LogDirectory, LogDirectoryOptions, OpenError, SMALL_FILE_LEN_MAX, hard_links, links};
 use crate::disk::{self, Disk, Lock, ensure_dir, read_file};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MetaProperties};
+use crate::formats::own_files::LOCK_FILE;
 use crate::journal;
-
-pub(crate) const LOCK_FILE: &str = ".lock";
+use crate::manifest::{fence, store};
 
 /// A log directory that is locked and whose owner is known. Dropping it releases the lock.
 #[derive(Debug)]
@@ -91,10 +89,10 @@ fn read_identity(disk: &dyn Disk, path: &Path, node_id: BrokerId) -> Result<Opti
         let is_empty = list_folders(disk, path)?.live.is_empty();
         return if is_empty { Ok(None) } else { Err(OpenError::Anonymous { path: path.into() }) };
     };
-    // The counter is looked for after the properties were read, because a first start writes the counter before the properties.
-    if disk.entry(&path.join(START_COUNTER_FILE))?.is_none() {
+    // The manifest is looked for after the properties were read, because a first start writes it before them.
+    if !store::exists(disk, path)? {
         if let Some(id) = journal::id_in_files(disk, path)? {
-            return Err(OpenError::StartCounterLost { path: path.into(), journal: start_counter::journal_text(id) });
+            return Err(OpenError::StartCounterLost { path: path.into(), journal: fence::journal_text(id.0) });
         }
         let MetaProperties { cluster_id, node_id, .. } = properties;
         let partitions = list_folders(disk, path)?.live.len();

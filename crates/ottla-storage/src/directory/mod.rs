@@ -5,66 +5,53 @@
 //!
 //! ```text
 //! read meta.properties -> lock -> read meta.properties again
-//!     -> raise the start counter -> write meta.properties if new -> remove the clean-shutdown mark
+//!     -> read the manifest -> count the start in it -> write meta.properties if new
 //!     -> replay the journal -> open the logs
 //! ```
 
 pub(crate) mod anonymous;
 pub(crate) mod ballast;
-pub mod departures;
 pub(crate) mod disk_space;
-pub mod epoch_jumps;
+pub(crate) mod folders;
 pub(crate) mod handover;
 mod hard_links;
 pub(crate) mod health;
-pub mod held_partitions;
 pub(crate) mod links;
 pub(crate) mod lock;
-pub mod log_start_limits;
-mod old_copy;
 mod open_error;
 pub(crate) mod partition_folder;
-mod partition_number;
+mod partition_markers;
 pub(crate) mod removal;
-mod revisions;
-pub(crate) mod runs;
 mod scrub_checkpoint;
 pub(crate) mod shared_files;
+mod siblings;
 pub(crate) mod space_guard;
-mod spare_file;
-pub mod spare_losses;
-pub mod spare_recovery_points;
-pub(crate) mod spare_topic_id;
-mod start_counter;
 pub mod stray_listing;
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use ottla_base::{BrokerId, DirectoryId, Entropy, Offset, Timestamp, TopicPartition, Uuid};
+use ottla_base::{BrokerId, DirectoryId, Entropy, Timestamp, TopicPartition, Uuid};
 use parking_lot::Mutex;
 
 use crate::StagedLog;
 use crate::directory::ballast::Ballast;
+use crate::directory::folders::{PartitionFolders, list_folders_of};
 use crate::directory::health::{DirectoryFailure, DirectoryHealth};
 use crate::directory::lock::LockedDirectory;
 use crate::directory::partition_folder::PartitionFolder;
-use crate::directory::revisions::Revisions;
 use crate::directory::space_guard::SpaceGuard;
-use crate::directory::spare_file::SpareFile;
-use crate::directory::start_counter::StartCounter;
-use crate::disk::{self, Disk, FileSystem, Lock, atomic_write, read_file};
-use crate::formats::checkpoint_file;
-use crate::formats::checkpoint_file::{CHECKPOINT_LEN_MAX, MalformedCheckpoint};
+use crate::disk::{self, Disk, FileSystem, Lock, TEMPORARY_SUFFIX, atomic_write, read_file};
 use crate::formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MetaProperties};
-use crate::formats::own_files;
+use crate::journal::JournalId;
+use crate::journal::names::{self, Names};
+use crate::manifest::store::{self, Found, ManifestStore};
+use crate::manifest::{Checkpoint, MANIFEST_FILES, Manifest, ManifestError, legacy};
 
 pub use open_error::OpenError;
 
-/// The file that counts the starts on the directory. Kafka's log directories do not have it, which tells them apart from Ottla's.
-pub(crate) const START_COUNTER_FILE: &str = ".start_counter";
 /// The id of a new directory, until `meta.properties` has it: see [`LogDirectory::keep_id`]. Its name has no dot in front, so that
 /// `rm -r data/*` removes it with the log of the votes that were given under it.
 const DIRECTORY_ID_FILE: &str = "directory.id";
@@ -82,22 +69,6 @@ pub struct LogDirectoryOptions {
     pub ballast_bytes: u64,
 }
 
-/// The reason that a checkpoint was not read.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum CheckpointError {
-    /// The checkpoint is damaged.
-    #[error("read {}: {problem}", path.display())]
-    Malformed {
-        /// The file.
-        path: PathBuf,
-        /// The damage.
-        problem: MalformedCheckpoint,
-    },
-    /// The disk failed.
-    #[error(transparent)]
-    Disk(#[from] disk::Error),
-}
-
 /// The reason that one of the directory's small files was not replaced.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplaceError {
@@ -108,43 +79,6 @@ pub enum ReplaceError {
     /// The directory is offline, perhaps because of this very write. The file has either its old or its new content.
     #[error("the log directory is offline: {0}")]
     Offline(DirectoryFailure),
-}
-
-/// A file with one offset for each partition of the directory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Checkpoint {
-    /// The offset from which recovery checks a log: all records below it are on disk.
-    RecoveryPoint,
-    /// The log start offset, which is the first that is not deleted.
-    LogStartOffset,
-    /// The high watermark.
-    HighWatermark,
-}
-
-impl Checkpoint {
-    /// The file's name, the same as in Kafka.
-    pub fn file_name(self) -> &'static str {
-        match self {
-            Checkpoint::RecoveryPoint => "recovery-point-offset-checkpoint",
-            Checkpoint::LogStartOffset => "log-start-offset-checkpoint",
-            Checkpoint::HighWatermark => "replication-offset-checkpoint",
-        }
-    }
-}
-
-/// The folders of a log directory by kind.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct PartitionFolders {
-    /// The partitions, in order.
-    pub live: Vec<TopicPartition>,
-    /// Deleted partitions that still have to be removed.
-    pub to_delete: Vec<PathBuf>,
-    /// Partitions that were moved aside for the operator.
-    pub stray: Vec<PathBuf>,
-    /// Unfinished copies of partitions that move here.
-    pub future: Vec<PathBuf>,
-    /// Folders of other kinds. They are never changed.
-    pub unknown: Vec<PathBuf>,
 }
 
 /// One log directory. It stays locked until this value is dropped.
@@ -161,10 +95,10 @@ pub struct LogDirectory {
     directory_id: DirectoryId,
     /// `None` in a new directory until the node's cluster is known.
     cluster_id: Mutex<Option<String>>,
-    start_counter: StartCounter,
-    revisions: Revisions,
+    manifest: ManifestStore,
+    found: Found,
+    has_alternate_journal_names: AtomicBool,
     is_new: bool,
-    clean_shutdown: Option<CleanShutdown>,
     last_active_at: Option<Timestamp>,
     /// The logs that wait for their adoption.
     pub(crate) staged: Mutex<Vec<StagedLog>>,
@@ -196,24 +130,10 @@ impl LogDirectory {
             check_cluster(&path, &existing.cluster_id, cluster_id)?;
         }
         let (file_system, flusher_file_system) = (disk.file_system(&path)?, disk.file_system(&path)?);
-        remove_temporary_files(&*disk, &path)?;
         links::claim_targets(&*disk, &path)?;
-        hard_links::claim(&*disk, &path)?;
         shared_files::separate_all(&*disk, &path).map_err(OpenError::SharedFile)?;
+
         let is_new = existing.is_none();
-        if is_new {
-            // Hidden files survive `rm -r data/*`.
-            for name in [
-                spare_recovery_points::FILE_NAME,
-                &SpareFile::temporary_name(spare_recovery_points::FILE_NAME),
-                held_partitions::FILE_NAME,
-                spare_losses::FILE_NAME,
-                epoch_jumps::FILE_NAME,
-                runs::FILE_NAME,
-            ] {
-                disk::remove_if_there(&*disk, &path.join(name))?;
-            }
-        }
         let existing_id = existing.as_ref().and_then(|existing| existing.directory_id);
         let directory_id = match existing_id {
             Some(id) => id,
@@ -222,15 +142,22 @@ impl LogDirectory {
         let cluster_id = existing.map(|existing| existing.cluster_id).or_else(|| cluster_id.map(str::to_owned));
 
         let ballast = Arc::new(Ballast::new(disk.clone(), file_system.clone(), &path, ballast_bytes)?);
-        // Written before meta.properties, since a directory with meta.properties and no counter is taken for Apache Kafka's.
-        let start_counter = StartCounter::count_start(&*disk, &ballast, &path)?;
+        let last_active_at = last_active_at(&*disk, &path);
+        // Written before meta.properties, since a directory with only that is taken for Apache Kafka's.
+        let (manifest, found) = ManifestStore::open(disk.clone(), ballast.clone(), &path, directory_id, is_new)?;
         if let Some(cluster_id) = cluster_id.as_ref().filter(|_| existing_id.is_none()) {
             let properties =
                 MetaProperties { cluster_id: cluster_id.clone(), node_id, directory_id: Some(directory_id) };
             write_meta_properties(&*disk, &ballast, &path, &properties)?;
         }
-        let last_active_at = last_active_at(&*disk, &path);
-        let clean_shutdown = take_clean_shutdown(&*disk, &path)?;
+
+        remove_temporary_files(&*disk, &path)?;
+        hard_links::claim(&*disk, &path)?;
+        let has_alternate_journal_names = Names::find(&*disk, &path)? == Names::Alternate;
+        if has_alternate_journal_names {
+            names::rename_files(&*disk, &path)?;
+        }
+
         let health = DirectoryHealth::default();
         Ok(LogDirectory {
             space_guard: Arc::new(SpaceGuard::new(&path, file_system.clone(), health.clone())),
@@ -243,10 +170,10 @@ impl LogDirectory {
             node_id,
             directory_id,
             cluster_id: Mutex::new(cluster_id),
-            start_counter,
-            revisions: Revisions::default(),
+            manifest,
+            found,
+            has_alternate_journal_names: AtomicBool::new(has_alternate_journal_names),
             is_new,
-            clean_shutdown,
             last_active_at,
             staged: Mutex::default(),
             _lock: lock,
@@ -315,14 +242,69 @@ impl LogDirectory {
         self.is_new
     }
 
-    /// The last time at which the previous run is known to have been running.
+    /// A time at which an earlier run is known to have been running: at the earliest, that of the last clean shutdown.
     pub fn last_active_at(&self) -> Option<Timestamp> {
         self.last_active_at
     }
 
     /// The mark that the last run left at its clean shutdown; `None` after a crash, and in a new directory.
     pub fn clean_shutdown(&self) -> Option<CleanShutdown> {
-        self.clean_shutdown
+        self.found.clean_shutdown
+    }
+
+    /// The manifest after its last change. Does not block.
+    pub fn manifest(&self) -> Arc<Manifest> {
+        self.manifest.current()
+    }
+
+    /// Applies `change` to the manifest, durably, like [`LogDirectory::replace_file`]. `change` must take no lock.
+    pub fn update_manifest(&self, change: impl FnOnce(&mut Manifest)) -> Result<(), ReplaceError> {
+        self.write(|| self.manifest.update(change))
+    }
+
+    /// Applies `change` to the manifest in memory. The next update writes it.
+    pub fn amend_manifest(&self, change: impl FnOnce(&mut Manifest)) {
+        self.manifest.amend(change);
+    }
+
+    /// False if the manifest on disk may differ from that in memory, as after a failed update.
+    pub fn is_manifest_durable(&self) -> bool {
+        self.manifest.is_durable()
+    }
+
+    /// The other log directories that the one at `path` has ever been used with. It need not be open.
+    pub fn noted_directories(disk: &dyn Disk, path: &Path) -> Result<Vec<DirectoryId>, ManifestError> {
+        store::read_siblings(disk, path)
+    }
+
+    /// The number of this start. It is larger than that of every earlier start on this directory.
+    pub fn start_counter(&self) -> u64 {
+        self.manifest().header.start_counter
+    }
+
+    /// Raises the start counter to `start_counter`, durably; does nothing if it is that high already. A node gives all its directories the
+    /// same counter, so that the counter does not go back when one of them is removed.
+    pub fn raise_start_counter(&self, start_counter: u64) -> disk::Result<()> {
+        self.manifest.update(|it| it.header.start_counter = it.header.start_counter.max(start_counter))
+    }
+
+    /// The journal that counts, if there is one.
+    pub(crate) fn journal_id(&self) -> Option<JournalId> {
+        self.manifest().header.journal.map(JournalId)
+    }
+
+    /// Makes `id` the journal that counts, durably.
+    pub(crate) fn set_journal_id(&self, id: Option<JournalId>) -> Result<(), ReplaceError> {
+        self.update_manifest(|manifest| manifest.header.journal = id.map(|id| id.0))
+    }
+
+    pub(crate) fn journal_names(&self) -> Names {
+        if self.has_alternate_journal_names.load(Ordering::Acquire) { Names::Alternate } else { Names::Usual }
+    }
+
+    /// Changes the names under which the journal is looked for. The caller renames its files.
+    pub(crate) fn use_alternate_journal_names(&self) {
+        self.has_alternate_journal_names.store(true, Ordering::Release);
     }
 
     /// Makes the id of a new directory durable before the cluster is known. A voter does this before it tells others the id, because with
@@ -348,39 +330,31 @@ impl LogDirectory {
         Ok(())
     }
 
-    /// Writes the mark of a clean shutdown, durably. Call it last, after all logs are flushed and all checkpoints written. A directory that
-    /// is offline gets no mark.
+    /// Records a clean shutdown, durably. Call it last, after all logs are flushed and the manifest has their offsets. A directory that is
+    /// offline gets no mark.
     pub fn mark_clean_shutdown(&self, mark: CleanShutdown) -> Result<(), ReplaceError> {
-        self.replace_file(CLEAN_SHUTDOWN_FILE, &mark.encode())
+        self.write(|| self.manifest.close(mark))
     }
 
-    /// Reads a checkpoint; empty if there is none yet.
-    pub fn read_checkpoint(&self, checkpoint: Checkpoint) -> Result<BTreeMap<TopicPartition, Offset>, CheckpointError> {
-        let path = self.path.join(checkpoint.file_name());
-        match read_file(&*self.disk, &path, CHECKPOINT_LEN_MAX)? {
-            None => Ok(BTreeMap::new()),
-            Some(bytes) => {
-                checkpoint_file::decode_offsets(&bytes).map_err(|problem| CheckpointError::Malformed { path, problem })
-            }
+    /// Lets the releases without manifests start on the directory, durably. Nothing may be written afterwards.
+    pub fn admit_older_releases(&self) -> Result<(), ReplaceError> {
+        self.write(|| self.manifest.export(self.journal_names() == Names::Alternate))
+    }
+
+    /// Undoes what the opening has told later starts. It is for callers that have opened no log.
+    pub fn leave_as_found(&self) -> Result<(), ReplaceError> {
+        if let Some(mark) = self.found.clean_shutdown {
+            self.mark_clean_shutdown(mark)?;
         }
-    }
-
-    /// Replaces a checkpoint, durably. Works on a full disk too, thanks to the ballast.
-    pub fn write_checkpoint(
-        &self,
-        checkpoint: Checkpoint,
-        offsets: &BTreeMap<TopicPartition, Offset>,
-    ) -> Result<(), ReplaceError> {
-        self.replace_file(checkpoint.file_name(), &checkpoint_file::encode_offsets(offsets))?;
-        if checkpoint == Checkpoint::RecoveryPoint {
-            self.revisions.on_change();
+        if self.found.admitted_older {
+            self.admit_older_releases()?;
         }
         Ok(())
     }
 
     /// Lists the partitions' folders.
     pub fn folders(&self) -> disk::Result<PartitionFolders> {
-        list_folders(&*self.disk, &self.path)
+        list_folders_of(&*self.disk, &self.path, &self.manifest().rows)
     }
 
     /// The folder of `partition`, whether it exists or not.
@@ -418,11 +392,14 @@ impl LogDirectory {
     /// Replaces a file durably, with the help of the ballast. An error other than a lack of space or of descriptors takes the directory
     /// offline, because it may have been a failed sync.
     pub fn replace_file(&self, name: &str, bytes: &[u8]) -> Result<(), ReplaceError> {
+        self.write(|| self.ballast.with_room(|| atomic_write(&*self.disk, &self.path.join(name), bytes)))
+    }
+
+    fn write(&self, write: impl FnOnce() -> disk::Result<()>) -> Result<(), ReplaceError> {
         if let Some(failure) = self.health.failure() {
             return Err(ReplaceError::Offline(failure));
         }
-        let written = self.ballast.with_room(|| atomic_write(&*self.disk, &self.path.join(name), bytes));
-        written.map_err(|error| {
+        write().map_err(|error| {
             if error.is_no_space() || error.is_out_of_descriptors() {
                 return ReplaceError::NotNow(error);
             }
@@ -454,16 +431,6 @@ fn read_kept_id(disk: &dyn Disk, directory: &Path) -> disk::Result<Option<Direct
     Ok(String::from_utf8_lossy(&bytes).trim().parse().ok().map(DirectoryId))
 }
 
-fn take_clean_shutdown(disk: &dyn Disk, directory: &Path) -> disk::Result<Option<CleanShutdown>> {
-    let path = directory.join(CLEAN_SHUTDOWN_FILE);
-    let Some(bytes) = read_file(disk, &path, SMALL_FILE_LEN_MAX)? else {
-        return Ok(None);
-    };
-    disk.remove_file(&path)?;
-    disk.sync_dir(directory)?;
-    Ok(CleanShutdown::decode(&bytes))
-}
-
 fn last_active_at(disk: &dyn Disk, directory: &Path) -> Option<Timestamp> {
     let names = [CLEAN_SHUTDOWN_FILE, Checkpoint::RecoveryPoint.file_name()];
     names.iter().filter_map(|name| disk.modified_at(&directory.join(name)).ok()?).max()
@@ -471,30 +438,19 @@ fn last_active_at(disk: &dyn Disk, directory: &Path) -> Option<Timestamp> {
 
 /// Removes the temporary files that a crash left while a file was being replaced.
 fn remove_temporary_files(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
-    let spares = [log_start_limits::FILE_NAME, spare_recovery_points::FILE_NAME].map(SpareFile::temporary_name);
-    let mut entries = disk.list(directory)?;
-    entries.retain(|entry| !spares.contains(&entry.name));
-    for entry in entries.iter().filter(|entry| !entry.is_dir && own_files::is_temporary_of_log_directory(&entry.name)) {
+    for entry in disk.list(directory)?.iter().filter(|entry| !entry.is_dir && is_temporary(&entry.name)) {
         disk.remove_file(&directory.join(&entry.name))?;
     }
     Ok(())
 }
 
-pub(crate) fn list_folders(disk: &dyn Disk, directory: &Path) -> disk::Result<PartitionFolders> {
-    let mut folders = PartitionFolders::default();
-    for entry in disk.list(directory)?.into_iter().filter(|entry| entry.is_dir) {
-        let path = directory.join(&entry.name);
-        match PartitionFolder::parse(&entry.name) {
-            Some(PartitionFolder::Live(partition)) => folders.live.push(partition),
-            Some(PartitionFolder::Delete) => folders.to_delete.push(path),
-            Some(PartitionFolder::Stray) => folders.stray.push(path),
-            Some(PartitionFolder::Future) => folders.future.push(path),
-            None if crate::RestoredLog::parse(directory, &entry.name).is_some() => {}
-            None => folders.unknown.push(path),
-        }
-    }
-    folders.live.sort();
-    Ok(folders)
+fn is_temporary(name: &str) -> bool {
+    let Some(name) = name.strip_suffix(TEMPORARY_SUFFIX) else { return false };
+    name.starts_with('.')
+        || name.ends_with("-checkpoint")
+        || [META_PROPERTIES_FILE, DIRECTORY_ID_FILE].contains(&name)
+        || MANIFEST_FILES.contains(&name)
+        || legacy::is_unhidden(name)
 }
 
 #[cfg(test)]

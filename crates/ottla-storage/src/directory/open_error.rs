@@ -4,9 +4,10 @@ use std::path::PathBuf;
 
 use ottla_base::BrokerId;
 
-use super::{START_COUNTER_FILE, hard_links};
 use crate::disk::{self, LockError};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties};
+use crate::manifest::ManifestError;
+use crate::manifest::fence::FENCE_FILE;
 
 pub(super) const IDENTITY_REMEDY: &str = "put it back; without a copy, run `ottla quorum rebuild` on a single node, or move the \
     directory's content away on a node of a larger cluster";
@@ -38,13 +39,15 @@ pub enum OpenError {
     /// The directory's files are hard links to those of another one.
     #[error(
         "log directory {} is a copy made of hard links, and a node would overwrite the files of its original: start on a \
-         real copy of it, as from `cp -a`. If it is the original, remove its file {}",
+         real copy of it, as from `cp -a`. If it is the original, remove {}",
         path.display(),
-        hard_links::INODE_FILE
+        file.display()
     )]
     HardLinked {
         /// The directory.
         path: PathBuf,
+        /// The file that names the original.
+        file: PathBuf,
     },
     /// A file that is a link could not be replaced with a copy.
     #[error("a file is a link, and must be copied before it is written: {0}")]
@@ -84,13 +87,12 @@ pub enum OpenError {
         /// This node's cluster id.
         expected: String,
     },
-    /// The directory seems to belong to Apache Kafka: it has `meta.properties` and no start counter.
+    /// The directory seems to belong to Apache Kafka: it has `meta.properties` and no manifest.
     #[error(
         "{} is a log directory of Apache Kafka: it holds {META_PROPERTIES_FILE} (node {node_id} of cluster {cluster_id}), {partitions} \
-         partitions and no {START_COUNTER_FILE}. Nothing in it was touched. Ottla cannot read Kafka's metadata: use another log \
-         directory, and copy the records with `ottla mirror create`. If Ottla wrote it, copy its hidden files too; if \
-         {START_COUNTER_FILE} was lost, recreate that file with a number larger than its last value, such as the output of \
-         `date +%s%6N`",
+         partitions and no manifest. Nothing in it was touched. Ottla cannot read Kafka's metadata: use another log directory, and \
+         copy the records with `ottla mirror create`. If an older Ottla wrote it, copy its hidden files too; if they are lost, run \
+         `date +%s%6N > {FENCE_FILE}` in it",
         path.display()
     )]
     Foreign {
@@ -103,9 +105,9 @@ pub enum OpenError {
         /// The number of partitions in the directory.
         partitions: usize,
     },
-    /// The directory has a journal but no start counter, as after a copy that left out hidden files.
+    /// The directory of an older release has a journal but no start counter, as after a copy that left out hidden files.
     #[error(
-        "log directory {} has a journal but no {START_COUNTER_FILE}: restore that file, or recreate it with the text \"N{journal}\", where N \
+        "log directory {} has a journal but no {FENCE_FILE}: restore that file, or recreate it with the text \"N{journal}\", where N \
          is a number larger than its last value, such as the output of `date +%s%6N`",
         path.display()
     )]
@@ -133,14 +135,9 @@ pub enum OpenError {
         /// The damage.
         problem: MalformedMetaProperties,
     },
-    /// The start counter is not a number. Without it this start could be taken for an earlier one.
-    #[error("read {}: {found:?} is not a number", path.display())]
-    StartCounter {
-        /// The file.
-        path: PathBuf,
-        /// The beginning of its content.
-        found: String,
-    },
+    /// The manifest cannot be read.
+    #[error(transparent)]
+    Manifest(#[from] ManifestError),
     /// The disk failed.
     #[error(transparent)]
     Disk(#[from] disk::Error),

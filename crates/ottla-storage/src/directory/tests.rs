@@ -1,12 +1,13 @@
 //! Tests of log directories on the simulated disk: starts, refusals, checkpoints, and the state after a crash at any moment.
 
-use ottla_base::{BrokerEpoch, PartitionIndex, SeededEntropy, TopicName};
+use ottla_base::{BrokerEpoch, Offset, PartitionIndex, SeededEntropy, TopicName};
 
 use super::open_error::IDENTITY_REMEDY;
 use super::*;
 use crate::disk::sim::judge::{Judge, Promises};
 use crate::disk::sim::{SimDisk, SimOptions, SyncFault};
 use crate::disk::{LockError, Open, ensure_dir};
+use crate::manifest::fence::FENCE_FILE;
 
 const PATH: &str = "/var/ottla/data";
 
@@ -20,6 +21,15 @@ fn try_open(
     cluster_id: Option<&str>,
 ) -> Result<LogDirectory, OpenError> {
     LogDirectory::open(disk.clone(), options, cluster_id, &SeededEntropy::new(1))
+}
+
+fn set_recovery_point(directory: &LogDirectory, offset: i64) -> Result<(), ReplaceError> {
+    directory
+        .update_manifest(|it| it.rows.entry(partition("orders", 0)).or_default().recovery_point = Some(Offset(offset)))
+}
+
+fn recovery_point(directory: &LogDirectory) -> Option<i64> {
+    directory.manifest().offset(Checkpoint::RecoveryPoint, &partition("orders", 0)).map(|offset| offset.0)
 }
 
 fn refusal(disk: &Arc<SimDisk>) -> OpenError {
@@ -135,15 +145,7 @@ fn damaged_files_are_named_in_the_error() {
         message(META_PROPERTIES_FILE, "version=1\n"),
         format!("read /var/ottla/data/meta.properties: cluster.id is missing; {IDENTITY_REMEDY}")
     );
-    assert_eq!(message(START_COUNTER_FILE, "x\n"), "read /var/ottla/data/.start_counter: \"x\\n\" is not a number");
-
-    let disk = SimDisk::new(SimOptions::default());
-    put(&disk, "recovery-point-offset-checkpoint", "0\n2\norders 0 5\n");
-    let error = open(&disk).read_checkpoint(Checkpoint::RecoveryPoint).expect_err("a line is missing");
-    assert_eq!(
-        error.to_string(),
-        "read /var/ottla/data/recovery-point-offset-checkpoint: it declares 2 entries but contains 1"
-    );
+    assert_eq!(message(FENCE_FILE, "x\n"), "read /var/ottla/data/.start_counter: \"x\\n\" is not a number");
 }
 
 /// The names of all entries of the directory, with the content of those that are files.
@@ -166,7 +168,7 @@ fn a_directory_of_kafka_is_refused_and_not_changed() {
     let (before, ios) = (files(&disk), disk.io_count());
     let message = refusal(&disk).to_string();
     let expected = "/var/ottla/data is a log directory of Apache Kafka: it holds meta.properties \
-        (node 1 of cluster MkU3OEVBNTcwNTJENDM2Qg), 2 partitions and no .start_counter. Nothing in it was touched.";
+        (node 1 of cluster MkU3OEVBNTcwNTJENDM2Qg), 2 partitions and no manifest. Nothing in it was touched.";
     assert!(message.starts_with(expected), "{message}");
     assert_eq!((files(&disk), disk.io_count()), (before, ios), "not even a sync");
 }
@@ -174,7 +176,7 @@ fn a_directory_of_kafka_is_refused_and_not_changed() {
 #[test]
 fn open_adds_a_missing_directory_id() {
     let disk = SimDisk::new(SimOptions::default());
-    put(&disk, START_COUNTER_FILE, "1\n");
+    put(&disk, FENCE_FILE, "1\n");
     put(&disk, META_PROPERTIES_FILE, "#\nversion=1\nnode.id=1\ncluster.id=cluster\n");
     let id = open(&disk).id();
     assert_eq!(open(&disk.crash(3)).id(), id);
@@ -216,19 +218,6 @@ fn a_clean_shutdown_mark_is_valid_for_one_start() {
     assert_eq!(second.clean_shutdown(), Some(mark));
     let disk = disk.crash(1);
     assert_eq!(open(&disk).clean_shutdown(), None, "the second run did not stop cleanly");
-}
-
-#[test]
-fn checkpoints_read_back_after_a_crash() {
-    let disk = SimDisk::new(SimOptions::default());
-    let directory = open(&disk);
-    let offsets = BTreeMap::from([(partition("orders", 0), Offset(5)), (partition("orders", 1), Offset(0))]);
-    assert_eq!(directory.read_checkpoint(Checkpoint::HighWatermark), Ok(BTreeMap::new()));
-    directory.write_checkpoint(Checkpoint::HighWatermark, &offsets).expect("the disk works");
-    let disk = disk.crash(1);
-    let directory = open(&disk);
-    assert_eq!(directory.read_checkpoint(Checkpoint::HighWatermark), Ok(offsets));
-    assert_eq!(directory.read_checkpoint(Checkpoint::LogStartOffset), Ok(BTreeMap::new()));
 }
 
 #[test]
@@ -276,14 +265,13 @@ fn checkpoints_can_be_written_on_a_full_disk() {
     let directory = open(&disk);
     let filler = disk.open(&directory.path().join("filler"), Open::CreateNew).expect("names take no room");
     while filler.write_all_at(&[std::io::IoSlice::new(&[1; 4096])], filler.len().expect("the disk works")).is_ok() {}
-    let offsets = BTreeMap::from([(partition("orders", 0), Offset(5))]);
-    directory.write_checkpoint(Checkpoint::RecoveryPoint, &offsets).expect("the ballast makes room");
+    set_recovery_point(&directory, 5).expect("the ballast makes room");
     directory.mark_clean_shutdown(CleanShutdown { broker_epoch: None }).expect("there is room left");
     assert!(!directory.ballast().is_held());
 
     let disk = disk.crash(1);
     let directory = open(&disk);
-    assert_eq!(directory.read_checkpoint(Checkpoint::RecoveryPoint), Ok(offsets));
+    assert_eq!(recovery_point(&directory), Some(5));
 }
 
 #[test]
@@ -291,7 +279,7 @@ fn a_failed_sync_takes_the_directory_offline_without_a_clean_mark() {
     let disk = SimDisk::new(SimOptions::default());
     let directory = open(&disk);
     disk.fail_next_sync(SyncFault::DropsPages);
-    let failed = directory.write_checkpoint(Checkpoint::HighWatermark, &BTreeMap::new());
+    let failed = set_recovery_point(&directory, 5);
     let failure = directory.health().failure().expect("it is offline");
     assert_eq!(failed, Err(ReplaceError::Offline(failure.clone())));
     let mark = CleanShutdown { broker_epoch: None };
@@ -334,8 +322,7 @@ fn two_lives(disk: &Arc<SimDisk>, promises: &Promises<Promised>) {
         });
         for offset in life * 10..life * 10 + 3 {
             promises.update(|p| p.checkpoint_tried = Some(offset));
-            let offsets = BTreeMap::from([(partition("orders", 0), Offset(offset))]);
-            directory.write_checkpoint(Checkpoint::RecoveryPoint, &offsets).expect("no fault is set");
+            set_recovery_point(&directory, offset).expect("no fault is set");
             promises.update(|p| p.checkpoint = Some(offset));
         }
         promises.update(|p| p.may_have_stopped_cleanly = true);
@@ -352,8 +339,7 @@ fn check_promises(disk: &Arc<SimDisk>, promised: &Promised) -> Result<(), String
     if directory.start_counter() <= promised.start_counter {
         return Err(format!("start {} is counted as {}", promised.start_counter + 1, directory.start_counter()));
     }
-    let offsets = directory.read_checkpoint(Checkpoint::RecoveryPoint).map_err(|error| error.to_string())?;
-    let found = offsets.values().next().map(|offset| offset.0);
+    let found = recovery_point(&directory);
     if found != promised.checkpoint && found != promised.checkpoint_tried {
         return Err(format!("the checkpoint holds {found:?}, promised was {:?}", promised.checkpoint));
     }

@@ -15,18 +15,24 @@ pub const TEMPORARY_SUFFIX: &str = ".tmp";
 /// A crash at any point leaves either the old file or the new one, complete. On return it is the new one. After an error it may be either,
 /// and the temporary file is removed if the disk allows it, so that it does not fill a full disk further.
 pub fn atomic_write(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<()> {
-    let written = write_and_rename(disk, path, bytes);
-    if written.is_err() {
-        // The write's error is returned, not this one. The next attempt overwrites a leftover file.
-        let _ = disk.remove_file(&temporary_path(path));
-    }
-    written?;
+    write_and_rename(disk, path, bytes)?;
     disk.sync_dir(path.parent().expect("a file has a parent directory"))
 }
 
+/// Like [`atomic_write`] for each of `files`, which are names in `directory` with their bytes. They share the sync of the folder.
+pub(crate) fn atomic_write_all(disk: &dyn Disk, directory: &Path, files: &[(String, Vec<u8>)]) -> Result<()> {
+    for (name, bytes) in files {
+        write_and_rename(disk, &directory.join(name), bytes)?;
+    }
+    disk.sync_dir(directory)
+}
+
 fn write_and_rename(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<()> {
-    write(disk, &temporary_path(path), bytes)?.sync_data()?;
-    rename_temporary(disk, path)
+    let temporary = temporary_path(path);
+    let synced = write(disk, &temporary, bytes).and_then(|file| file.sync_data());
+
+    // The write's error is returned, not that of the removal. The next attempt overwrites a leftover file.
+    synced.and_then(|()| disk.rename(&temporary, path)).inspect_err(|_| _ = disk.remove_file(&temporary))
 }
 
 /// Writes the temporary file for `path` and returns its path. This and [`rename_temporary`] are an [`atomic_write`] whose syncs are the

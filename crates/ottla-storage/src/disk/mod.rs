@@ -34,7 +34,7 @@ use std::sync::Arc;
 use ottla_base::Timestamp;
 
 pub use atomic_write::{TEMPORARY_SUFFIX, atomic_write};
-pub(crate) use atomic_write::{rename_temporary, write_temporary};
+pub(crate) use atomic_write::{atomic_write_all, rename_temporary, write_temporary};
 pub use error::{Cause, Error};
 pub(crate) use os::DirectBuffer;
 pub use os::{Map, OsDisk, file_of, is_in_memory, load, raise_open_files_limit, survive_file_length_limit};

@@ -25,7 +25,12 @@ pub(super) enum KnownEnd {
 
 impl KnownEnd {
     /// Weighs the witnesses. `is_placeholder` is true if the log only stands in for one on a missing disk.
-    pub(super) fn of(history: &LogHistory, findings: &Findings, assignment: &Assignment, is_placeholder: bool) -> KnownEnd {
+    pub(super) fn of(
+        history: &LogHistory,
+        findings: &Findings,
+        assignment: &Assignment,
+        is_placeholder: bool,
+    ) -> KnownEnd {
         let end = findings.offsets.end;
         let mut known = checkpointed_end(history, assignment).raised_to(findings.marked_end);
         if assignment.standing == Standing::New {

@@ -154,7 +154,8 @@ impl Verdict {
         assignment: &Assignment,
         known_end: KnownEnd,
     ) {
-        let lost = findings.losses.iter().map(|it| it.offsets.end).chain(findings.unproven.iter().map(|it| it.offsets.end));
+        let lost =
+            findings.losses.iter().map(|it| it.offsets.end).chain(findings.unproven.iter().map(|it| it.offsets.end));
         let reached = lost.chain(history.high_watermark).fold(known_end.offset(), Ord::max);
         if history.has_lost_recovery_point || reached.max(findings.offsets.start) > added.base_offset {
             // The log has had these offsets.

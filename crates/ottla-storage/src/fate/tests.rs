@@ -173,7 +173,8 @@ fn unproven(case: &mut Case) {
 fn added(case: &mut Case) {
     let segment = Unproven { base_offset: Offset(10), offsets: range(10, 12), is_abandoned: false };
     case.findings.offsets.end = Offset(12);
-    case.findings.added = Some(Added { base_offset: Offset(10), foreign_from: Some(Offset(10)), segments: vec![segment] });
+    case.findings.added =
+        Some(Added { base_offset: Offset(10), foreign_from: Some(Offset(10)), segments: vec![segment] });
 }
 
 #[test]

@@ -4,8 +4,8 @@
 //! {"version":0,"brokerEpoch":17}
 //! ```
 //!
-//! If the file exists, the next start skips recovery. So it is written last of all, and the next start removes it durably before it opens
-//! any log. Source: Kafka `CleanShutdownFileHandler` (KIP-966).
+//! The manifest has the same mark, which counts. If an operator removes this file, the next start recovers all the same, as in Kafka.
+//! Source: Kafka `CleanShutdownFileHandler` (KIP-966).
 
 use ottla_base::BrokerEpoch;
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ pub const CLEAN_SHUTDOWN_FILE: &str = ".kafka_cleanshutdown";
 const VERSION: u32 = 0;
 
 /// The broker's state when it stopped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CleanShutdown {
     /// The epoch of the broker's last registration; `None` in files of older Kafka versions.
     pub broker_epoch: Option<BrokerEpoch>,

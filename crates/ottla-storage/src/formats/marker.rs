@@ -28,7 +28,10 @@ pub(crate) enum Marker {
     /// The log has evicted records. This outlasts metadata that forgets the true log start.
     Evicted,
     /// The CRC of the evicted batch before `end`. A copy of the disks may have put other records into the bucket.
-    LastEvicted { end: Offset, crc: u32 },
+    LastEvicted {
+        end: Offset,
+        crc: u32,
+    },
     /// The records below this offset are durable (`log/flush_marker.rs`).
     Flushed(Offset),
     Closed(ClosedMarker),
@@ -36,7 +39,10 @@ pub(crate) enum Marker {
     Unfinished(Offset),
     Fingerprint(Fingerprint),
     /// The log itself has begun this segment with the transaction marker of `crc`.
-    FirstMarker { base_offset: Offset, crc: u32 },
+    FirstMarker {
+        base_offset: Offset,
+        crc: u32,
+    },
     /// No fingerprint is outdated. Older versions, which would not keep them true, remove this one.
     FingerprintsCurrent,
     Compacted(CompactionMarker),
@@ -153,7 +159,9 @@ impl Marker {
             ["evicted"] => Marker::Evicted,
             ["evicted", end, crc] => Marker::LastEvicted { end: offset(end)?, crc: hex(crc)? },
             ["flushed", end] => Marker::Flushed(offset(end.strip_suffix(".tmp")?)?),
-            ["closed", led, end] => Marker::Closed(ClosedMarker { leader_epoch: epoch(led)?, end_offset: offset(end)? }),
+            ["closed", led, end] => {
+                Marker::Closed(ClosedMarker { leader_epoch: epoch(led)?, end_offset: offset(end)? })
+            }
             ["unfinished", end] => Marker::Unfinished(offset(end)?),
             ["fingerprint", base, ref signed @ .., crc] => {
                 let leader_epoch = Some(epoch(&signed.join("-"))?).filter(|epoch| epoch.0 != -1);
@@ -192,6 +200,9 @@ mod tests {
         check("fingerprint-42-7-000000ff fingerprint-42--1-000000ff first-marker-42-000000ff", true);
         check("fingerprints-current.tmp compacted-0-42-900-7 tombstones-expired", true);
         check("loss-N-N.gap former-loss-N-N N-00000000000000ff.journal", true);
-        check("topic-notes partition-03 partition.metadata log-start-42 flushed-42 loss-N-N corrupt-N.log N.log", false);
+        check(
+            "topic-notes partition-03 partition.metadata log-start-42 flushed-42 loss-N-N corrupt-N.log N.log",
+            false,
+        );
     }
 }

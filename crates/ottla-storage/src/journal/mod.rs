@@ -14,8 +14,8 @@
 //! - `scan.rs`, `targets.rs`, `runs.rs`: the groups, the partitions and the bytes of a replay.
 //! - `marker.rs`: ties entries to a log's folder, so that a replay never brings back what was truncated, compacted or deleted.
 //!
-//! The files are created at the first small flush and removed at a clean stop. They count only while the directory's start counter names
-//! their id (`directory/start_counter.rs`), which also keeps versions that know no journal from starting. If the journal cannot take a
+//! The files are created at the first small flush and removed at a clean stop. They count only while the directory's manifest names
+//! their id. If the journal cannot take a
 //! group, for lack of disk space or because the segments' syncs lag, the flusher syncs the segments instead.
 
 mod group;
@@ -279,7 +279,7 @@ impl Journal {
         match Writer::create(&directory, self.id, bytes) {
             Ok(writer) if directory.set_journal_id(Some(self.id)).is_ok() => Ok(Some(writer)),
             Err(error) if !error.is_no_space() && !error.is_out_of_descriptors() => Err(error),
-            // The start counter may name the files in spite of an error, so they stay.
+            // The manifest may name the files in spite of an error, so they stay.
             Ok(_) => Ok(None),
             Err(_) => {
                 _ = Journal::discard(&directory);

@@ -59,9 +59,8 @@ impl Journal {
 
         // No flush may look for the files meanwhile.
         let mut state = running.map(|journal| journal.state.lock());
-        let renamed =
-            directory.use_alternate_journal_names().and_then(|()| rename_files(&**directory.disk(), directory.path()));
-        if let Err(error) = renamed {
+        directory.use_alternate_journal_names();
+        if let Err(error) = rename_files(&**directory.disk(), directory.path()) {
             directory.health().mark_failed(DirectoryFailure::Disk(error));
             if let Some(state) = &mut state {
                 **state = State::Closed;
@@ -76,7 +75,7 @@ impl Journal {
     }
 }
 
-/// Gives the files their alternate names, durably. The start counter must have these names already.
+/// Gives the files their alternate names, durably.
 pub(crate) fn rename_files(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
     for (usual, alternate) in Names::pairs(directory) {
         if is_file(disk, &usual)? {

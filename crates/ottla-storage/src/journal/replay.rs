@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::{CollectMap as _, Offset, SeededEntropy, TopicPartition, memory};
 
-use super::marker::{LogId, Marker};
+use super::marker::LogId;
 use super::runs::{Checksum, Overlap, Runs};
 use super::scan::{LocatedGroup, Scan};
 use super::targets::{Targets, was_deleted};
@@ -21,7 +21,7 @@ use crate::disk::{self, Cause, Disk, File, Open, atomic_write, ensure_dir, sync_
 use crate::formats::file_names::{self, LOG};
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::set_aside::REASON;
-use crate::{Checkpoint, DirectoryFailure, Error, LogDirectory, PartitionFolder, mark_lacking};
+use crate::{DirectoryFailure, Error, LogDirectory, PartitionFolder, mark_lacking};
 
 /// The bytes that are collected before they are written. Each segment is then opened once for many entries.
 const COLLECTED_MAX: usize = 32 << 20;
@@ -58,7 +58,7 @@ fn replay(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Resu
     let disk = &**directory.disk();
     let named = directory.journal_id();
     let mut scan = named.map_or(Ok(Scan::default()), |id| Scan::run(disk, &paths(directory), id))?;
-    // A journal that the start counter does not name is either left over from its removal, or the counter is corrupt.
+    // A journal that the manifest does not name is either left over from its removal, or the manifest was lost.
     let in_files = if scan.groups.is_empty() { id_in_files(disk, directory.path())? } else { None };
     let Some(id) = in_files.or(named) else {
         if has_only_partitions_left(directory, partitions)? {
@@ -104,16 +104,14 @@ fn replay(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Resu
 
 /// True if logs have used a journal, and all files are gone that would tell whether they still need it.
 fn has_only_partitions_left(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Result<bool> {
-    let disk = &**directory.disk();
-    if directory.clean_shutdown().is_some()
-        || disk.entry(&directory.path().join(Checkpoint::RecoveryPoint.file_name()))?.is_some()
-        || !directory.read_held_partitions().is_empty()
-    {
+    let manifest = directory.manifest();
+    let has_rows =
+        !manifest.header.has_lost_recovery_points || manifest.rows.values().any(|it| it.deleted_end.is_some());
+    if directory.clean_shutdown().is_some() || has_rows {
         return Ok(false);
     }
 
-    let mut markers = partitions.iter().filter_map(|it| Marker::list(disk, &directory.partition_path(it)).ok());
-    Ok(markers.any(|markers| !markers.is_empty()))
+    Ok(partitions.iter().any(|partition| directory.survey(partition).is_ok_and(|survey| !survey.journal.is_empty())))
 }
 
 struct Replay<'a> {

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | a marker | the directory has none, although a truncation only renames it |
 //! | a segment | it is not before all others, or has left its index behind, unlike one that retention has deleted |
-//! | a directory | the checkpoint names the partition, and no directory has its name, not even a deleted one |
+//! | a directory | the manifest names the partition, and no directory has its name, not even a deleted one |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -14,9 +14,11 @@ use std::path::Path;
 use ottla_base::{Offset, TopicPartition};
 
 use super::marker::{LogId, Marker};
+use crate::directory::shared_files::separate_partition;
 use crate::disk::{self, Disk};
 use crate::formats::file_names::{DELETED, LOG, OFFSET_INDEX, offset_of};
-use crate::{Checkpoint, CheckpointError, LogDirectory, PartitionFolder};
+use crate::formats::survey::Survey;
+use crate::{Checkpoint, LogDirectory, PartitionFolder};
 
 /// The markers of a log directory.
 #[derive(Default)]
@@ -27,7 +29,7 @@ pub(super) struct Targets {
     pub(super) unmarked: Vec<TopicPartition>,
     /// The partitions whose directory has disappeared.
     pub(super) missing: Vec<TopicPartition>,
-    /// False if the checkpoint is missing or corrupt too, so that any directory may have disappeared.
+    /// False if the manifest is lost too, so that any directory may have disappeared.
     pub(super) knows_missing: bool,
     /// The replayed partitions whose directory cannot be listed.
     pub(super) failed: BTreeMap<TopicPartition, disk::Error>,
@@ -42,17 +44,13 @@ pub(super) struct Target {
 }
 
 impl Targets {
-    /// Lists the markers for a replay into `partitions`.
+    /// Lists the markers for a replay into `partitions`, and gives those their own copies of shared files.
     pub(super) fn list(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Result<Targets> {
         let disk = &**directory.disk();
         let replayed: BTreeSet<_> = partitions.iter().collect();
-        let checkpoint = match directory.read_checkpoint(Checkpoint::RecoveryPoint) {
-            Ok(offsets) => disk.entry(&directory.path().join(Checkpoint::RecoveryPoint.file_name()))?.map(|_| offsets),
-            Err(CheckpointError::Malformed { .. }) => None,
-            Err(CheckpointError::Disk(error)) => return Err(error),
-        };
-        let mut targets = Targets { knows_missing: checkpoint.is_some(), ..Targets::default() };
-        let mut missing = checkpoint.unwrap_or_default();
+        let manifest = directory.manifest();
+        let mut targets = Targets { knows_missing: !manifest.header.has_lost_recovery_points, ..Targets::default() };
+        let mut missing: BTreeSet<_> = manifest.offsets(Checkpoint::RecoveryPoint).map(|(name, _)| name).collect();
         for entry in disk.list(directory.path())?.iter().filter(|entry| entry.is_dir) {
             let Some(kind) = PartitionFolder::parse(&entry.name) else { continue };
             let name = entry.name.rsplit_once('.').filter(|_| kind == PartitionFolder::Delete);
@@ -60,15 +58,18 @@ impl Targets {
             {
                 missing.remove(&partition);
             }
-            let markers = Marker::list(disk, &directory.path().join(&entry.name));
-            markers.iter().flatten().for_each(|marker| _ = targets.marked.entry(marker.log_id).or_default());
+            let survey = Survey::read(disk, &directory.path().join(&entry.name));
+            for marker in survey.iter().flat_map(|survey| &survey.journal) {
+                targets.marked.entry(marker.log_id).or_default();
+            }
             if let PartitionFolder::Live(partition) = kind
                 && replayed.contains(&partition)
             {
-                targets.add(partition, markers);
+                let separated = survey.and_then(|survey| separate_partition(disk, &survey).map(|()| survey.journal));
+                targets.add(partition, separated);
             }
         }
-        targets.missing = missing.into_keys().collect();
+        targets.missing = missing.into_iter().cloned().collect();
         Ok(targets)
     }
 

@@ -16,7 +16,12 @@ use crate::segment::{Published, Segment};
 
 impl Log {
     /// `survey` and `recovered` are from the opening of this log.
-    pub(super) fn examine(&self, survey: &Survey, recovered: &RecoveryReport, history: &LogHistory) -> Result<Findings> {
+    pub(super) fn examine(
+        &self,
+        survey: &Survey,
+        recovered: &RecoveryReport,
+        history: &LogHistory,
+    ) -> Result<Findings> {
         let flushed_end = survey.flushed.iter().max().copied();
         let is_compacted_by_us = self.journaling.has_marker() || self.compacted.first_dirty > Offset::ZERO;
         Ok(Findings {

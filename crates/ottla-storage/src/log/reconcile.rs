@@ -118,7 +118,12 @@ impl Log {
     }
 
     /// Gives the transactions around the `gaps` their outcomes. Returns true if the log must be opened again.
-    fn restore_transactions(&mut self, verdict: &Verdict, gaps: &[Range<Offset>], assignment: &Assignment) -> Result<bool> {
+    fn restore_transactions(
+        &mut self,
+        verdict: &Verdict,
+        gaps: &[Range<Offset>],
+        assignment: &Assignment,
+    ) -> Result<bool> {
         self.lost_markers = self.find_lost_markers(if verdict.harmless_gaps.is_empty() { gaps } else { &[] })?;
         if verdict.sequel == Sequel::Replicate {
             return Ok(false);

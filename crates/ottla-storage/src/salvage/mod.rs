@@ -131,7 +131,8 @@ impl Salvage<'_> {
     /// The offset below which the log is known to have had all records on disk.
     fn durable_end(&self, survey: &Survey) -> Result<Offset> {
         let truncated_to = read_truncation(self.disk, survey)?.unwrap_or(Offset::MAX);
-        let closed_at = if self.was_clean { survey.offsets_of(SNAPSHOT).max().unwrap_or_default() } else { Offset::ZERO };
+        let closed_at =
+            if self.was_clean { survey.offsets_of(SNAPSHOT).max().unwrap_or_default() } else { Offset::ZERO };
         Ok(self.recovery_point.min(truncated_to).max(closed_at))
     }
 

@@ -51,7 +51,9 @@ impl Segment {
     /// True if the file begins with a transaction marker that its log is not known to have written. False after an error.
     pub(crate) fn begins_with_unknown_marker(&self, disk: &dyn Disk, known: &Fingerprints) -> bool {
         let first = disk.open(&self.path(LOG), Open::Read).ok().and_then(|file| header_at(&*file, 0));
-        first.is_some_and(|it| it.attributes.is_control() && !known.first_markers.contains(&(self.base_offset(), it.crc)))
+        first.is_some_and(|it| {
+            it.attributes.is_control() && !known.first_markers.contains(&(self.base_offset(), it.crc))
+        })
     }
 
     /// True if the file has a producer's records among `offsets`. False after an error too.

@@ -14,13 +14,13 @@ use std::sync::atomic::Ordering;
 
 use super::Segment;
 use super::presence::is_displaced;
-use crate::directory::START_COUNTER_FILE;
 use crate::disk::file_copy::{append_to_file, begin_alike};
 use crate::disk::{self, Disk, File, Open, atomic_write};
 use crate::error::{Error, Result};
 use crate::formats::file_names::{self, LOG};
 use crate::formats::meta_properties::META_PROPERTIES_FILE;
 use crate::formats::partition_metadata::{self, PartitionMetadata};
+use crate::manifest::fence::FENCE_FILE;
 use crate::set_aside::REASON;
 use crate::{Condition, LogEnvironment, LogReader, PartitionFolder};
 
@@ -159,7 +159,7 @@ impl Rescue<'_> {
         };
         // Without either file, the path may be the empty mount point of a disk that is gone. The second survives `rm -r data/*`.
         let find = |name| self.disk.stat(&segment.directory().with_file_name(name));
-        find(META_PROPERTIES_FILE).or_else(|_| find(START_COUNTER_FILE))?;
+        find(META_PROPERTIES_FILE).or_else(|_| find(FENCE_FILE))?;
 
         let stray =
             segment.directory().with_file_name(PartitionFolder::stray_name(&partition, &*self.environment.entropy));

@@ -15,6 +15,7 @@ mod connect;
 mod consume;
 #[cfg(test)]
 mod docs;
+mod downgrade;
 mod explain;
 mod group;
 mod health;

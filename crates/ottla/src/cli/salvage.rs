@@ -5,7 +5,7 @@ use ottla_node::salvage_partition;
 use ottla_storage::{PartitionFolder, QUORUM_FOLDER, SalvageReport};
 
 use crate::cli::config::sources::Sources;
-use crate::cli::start::in_environment;
+use crate::cli::start::{in_environment, load_for_tool};
 use crate::cli::terminal::confirm::confirm;
 use crate::cli::terminal::output::write_to_stdout;
 
@@ -39,7 +39,7 @@ pub(super) struct Salvage {
 
 pub(super) fn run(salvage: &Salvage) -> anyhow::Result<()> {
     let partition = &salvage.partition;
-    let loaded = salvage.sources.examine()?.into_configuration()?;
+    let loaded = load_for_tool(&salvage.sources)?;
     let report = in_environment(&loaded, |environment, _| {
         if !salvage.dry_run && !salvage.yes {
             let report = salvage_partition(&environment, &loaded, partition, true)?;

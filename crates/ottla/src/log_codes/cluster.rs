@@ -78,11 +78,11 @@ pub(super) const CODES: &[Explanation] = &[
     },
     Explanation {
         code: "log-dirs-emptied",
-        meaning: "All log directories were emptied, as by `rm -r data/*`. A single node begins a new cluster, and a \
-                  node of a larger cluster copies its replicas again. A node that was running has set its open \
+        meaning: "A log directory was emptied, as by `rm -r data/*`. If all were, a single node begins a new cluster. \
+                  A node of a larger cluster copies its replicas again. A node that was running has set its open \
                   segments aside.",
         remedy: "If you did not mean to empty a single node, stop it and restore its data.",
-        page: Some("operating/recovery.md"),
+        page: Some("operating/recovery.md#1-a-node-does-not-start"),
     },
     Explanation {
         code: "metadata-checkpoint-corrupt",

@@ -45,7 +45,7 @@ pub(super) const CODES: &[Explanation] = &[
     },
     Explanation {
         code: "defaults-not-stored",
-        meaning: "The broker could not write or read its file `.retention_defaults`. Until `ottla cluster upgrade`, it \
+        meaning: "The broker could not write or read its file `retention_defaults`. Until `ottla cluster upgrade`, it \
                   needs that file to notice that a retention setting was removed.",
         remedy: "Check that the retention settings are complete, and fix the cause in `error`.",
         page: Some("operating/deletion.md#defaults-that-differ"),

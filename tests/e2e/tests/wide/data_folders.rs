@@ -141,7 +141,7 @@ fn idle_for_the_copies_of_records_that_expire_after_the_upgrade_under_an_unstate
     let data = disk.path().join("data");
     let launcher = || Launcher::default().data_dir(&data).setting("log.retention.ms", 86_400_000);
     let forget_defaults =
-        || assert!(Command::new("rm").arg(data.join(".retention_defaults")).status().unwrap().success());
+        || assert!(Command::new("rm").arg(data.join("retention_defaults")).status().unwrap().success());
     let create = |broker: &Broker, topic: &str, record: &str| {
         lines(broker, &["topic", "create", topic, "--partitions", "1"]);
         OttlaCli::new(broker.bootstrap()).run(&["produce", topic, "--from-json"], record.as_bytes())

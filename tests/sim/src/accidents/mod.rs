@@ -216,11 +216,11 @@ impl Story {
     }
 
     /// Gives the clients a turn. The inner error names a request that was not served.
-    async fn work(
+    async fn work<T>(
         &mut self,
         patience: Duration,
-        turn: impl AsyncFnOnce(&mut Workload<'_>) -> Result<(), String>,
-    ) -> Result<Result<(), String>, String> {
+        turn: impl AsyncFnOnce(&mut Workload<'_>) -> Result<T, String>,
+    ) -> Result<Result<T, String>, String> {
         let running = (0..self.cluster.plan.brokers).filter(|index| self.cluster.world.nodes[*index].is_running());
         let mut workload = Workload {
             client: self.cluster.client(patience),

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use history::Value;
+use ottla_storage::Checkpoint;
 use ottla_storage::disk::sim::SimDisk;
 
 use super::files;
@@ -44,6 +45,7 @@ impl Census {
         for directory in files::directories(&disk, Path::new("/")) {
             let groups = files::needed_groups(&disk, &directory);
             census.in_journal.extend(groups.iter().flat_map(|group| records(&group.bytes)));
+            census.high_watermarks.extend(files::checkpointed(&disk, &directory, Checkpoint::HighWatermark));
             files::below(&disk, &directory).iter().for_each(|path| census.add_file(&disk, path));
         }
         census
@@ -74,9 +76,6 @@ impl Census {
             self.journaled_from.insert(directory.to_owned(), from.parse().expect("a marker begins with its offset"));
         } else if directory.ends_with("-stray") {
             self.set_aside.extend(records(&files::read(disk, path)));
-        } else if name == "replication-offset-checkpoint" {
-            self.high_watermarks
-                .extend(String::from_utf8_lossy(&files::read(disk, path)).lines().filter_map(checkpoint_entry));
         } else if name.ends_with(".cut") {
             self.in_cut_files.extend(records(&files::read(disk, path)));
         } else if name.starts_with("journal-") && !files::JOURNALS.contains(&name) {
@@ -88,11 +87,6 @@ impl Census {
 /// The records in the objects of the world's bucket.
 pub(super) fn in_bucket(world: &World) -> BTreeSet<Record> {
     world.objects().iter().flat_map(records).collect()
-}
-
-fn checkpoint_entry(line: &str) -> Option<(String, i64)> {
-    let (partition, offset) = line.rsplit_once(' ')?;
-    Some((partition.replace(' ', "-"), offset.parse().ok()?))
 }
 
 fn records(bytes: &Bytes) -> Vec<Record> {

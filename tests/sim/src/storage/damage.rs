@@ -7,6 +7,7 @@ use std::sync::Arc;
 use ottla_base::{Entropy, SeededEntropy};
 use ottla_storage::disk::sim::SimDisk;
 use ottla_storage::disk::{self, Disk, Open, ensure_dir, remove_tree};
+use ottla_storage::manifest::MANIFEST_FILES;
 
 use super::{files, pick};
 
@@ -14,7 +15,7 @@ use super::{files, pick};
 const FIRST_DIRECTORY: &str = "/data";
 
 /// The files without which a node cannot know who it is, or what it has promised.
-const IDENTITY: [&str; 3] = ["meta.properties", ".start_counter", "quorum-state"];
+const IDENTITY: [&str; 2] = ["meta.properties", "quorum-state"];
 
 /// The damage that one disk may suffer.
 pub(super) struct Damage<'a> {
@@ -63,7 +64,8 @@ impl Damage<'_> {
             13 => self.restore(self.recent_copy),
             14..16 => self.spoil_any(files::is_segment),
             16 => self.spoil_any(|path| files::JOURNALS.contains(&files::name(path))),
-            17..19 => self.spoil_any(|path| files::name(path).ends_with("-checkpoint")),
+            17 => self.spoil_any(|path| files::name(path).ends_with("-checkpoint")),
+            18 => self.spoil_any(|path| MANIFEST_FILES.contains(&files::name(path))),
             19..21 => self.spoil_any(is_marker),
             _ => self.spoil_any(is_metadata),
         };
@@ -218,7 +220,15 @@ fn is_metadata(path: &Path) -> bool {
 }
 
 fn is_marker(path: &Path) -> bool {
-    let ends = [".journal", ".kafka_cleanshutdown", "partition.metadata", "copy-epoch", ".swap", ".rebuilding"];
+    let ends = [
+        ".journal",
+        ".kafka_cleanshutdown",
+        ".start_counter",
+        "partition.metadata",
+        "copy-epoch",
+        ".swap",
+        ".rebuilding",
+    ];
     is_identity(path) || ends.iter().any(|end| files::name(path).ends_with(end))
 }
 

@@ -1,5 +1,6 @@
 //! The files of a simulated disk, read without the product's recovery, so that a bug there cannot hide itself.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -8,6 +9,7 @@ use bytes::{Buf, Bytes};
 use ottla_records::{Batch, HEADER_LEN, Header};
 use ottla_storage::disk::sim::{Fate, PAGE_SIZE, SimDisk};
 use ottla_storage::disk::{Disk, read_file};
+use ottla_storage::{Checkpoint, Manifest};
 
 pub(crate) const METADATA_DIRECTORY: &str = "__cluster_metadata-0";
 pub(crate) const BALLAST: &str = ".ballast";
@@ -129,8 +131,11 @@ pub(crate) fn recovery_point(disk: &SimDisk, directory: &Path) -> i64 {
     if !read(disk, &directory.join("truncation-checkpoint")).is_empty() {
         return 0;
     }
-    let (topic, partition) = name(directory).rsplit_once('-').expect("the directory of a replica");
-    let prefix = format!("{topic} {partition} ");
-    let checkpoint = read(disk, &parent(directory).join("recovery-point-offset-checkpoint"));
-    String::from_utf8_lossy(&checkpoint).lines().find_map(|line| line.strip_prefix(&prefix)?.parse().ok()).unwrap_or(0)
+    checkpointed(disk, parent(directory), Checkpoint::RecoveryPoint).get(name(directory)).copied().unwrap_or(0)
+}
+
+/// The offsets in the manifest of a log directory, by the names of the replicas' directories.
+pub(crate) fn checkpointed(disk: &SimDisk, log_directory: &Path, checkpoint: Checkpoint) -> BTreeMap<String, i64> {
+    let manifest = Manifest::read(disk, log_directory).expect("the disk has no fault");
+    manifest.iter().flat_map(|it| it.offsets(checkpoint)).map(|(name, offset)| (name.to_string(), offset.0)).collect()
 }

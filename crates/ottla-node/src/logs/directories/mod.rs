@@ -11,10 +11,12 @@ use std::sync::Arc;
 
 use anyhow::{bail, ensure};
 use ottla_base::{BrokerId, DirectoryId, Entropy};
+use ottla_metadata::{Image, STORAGE_FEATURE};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::Disk;
 use ottla_storage::{
-    LockedDirectory, LogDirectory, LogDirectoryOptions, PartitionFolder, QUORUM_FOLDER, mark_lacking, settle_moves,
+    LockedDirectory, LogDirectory, LogDirectoryOptions, PartitionFolder, QUORUM_FOLDER, ReplaceError, mark_lacking,
+    settle_moves,
 };
 use tokio::sync::Notify;
 
@@ -137,6 +139,17 @@ impl LogDirectories {
         marks.all(|mark| mark == Some(first))
     }
 
+    /// See [`LogDirectory::leave_as_found`].
+    pub(crate) fn leave_as_found(&self) -> Result<(), ReplaceError> {
+        self.all().try_for_each(|directory| directory.leave_as_found())
+    }
+
+    /// True while the node may be rolled back to a release without manifests.
+    pub(crate) fn may_roll_back(&self, image: &Image) -> bool {
+        let has_known_older = image.metadata_level() > 1 || self.all().any(|it| it.manifest().header.is_imported);
+        has_known_older && !image.features.contains_key(STORAGE_FEATURE)
+    }
+
     /// Makes the directories part of cluster `cluster_id`. Errors: one belongs to another cluster.
     pub(crate) fn adopt_cluster(&self, cluster_id: &str) -> anyhow::Result<()> {
         Ok(self.all().try_for_each(|directory| directory.adopt_cluster(cluster_id))?)
@@ -184,8 +197,7 @@ fn open_all(
     let begun = open();
     if begun.is_err() {
         for directory in &opened {
-            let restored = directory.clean_shutdown().map(|mark| directory.mark_clean_shutdown(mark));
-            if let Some(Err(error)) = restored {
+            if let Err(error) = directory.leave_as_found() {
                 tracing::warn!(
                     code = "unclean-shutdown",
                     %error,

@@ -87,11 +87,9 @@ fn counter_at(time: Timestamp) -> u64 {
     u64::try_from(time.0 / 1000).unwrap_or(0) * COUNT_STEP
 }
 
-/// Leaves out old copies, so that an operator can put the right disk back without an alarm until they have served.
 pub(super) fn note_start_counters(directories: &[Arc<LogDirectory>]) {
-    let current = || directories.iter().map(Arc::as_ref).filter(|it| it.is_old_copy() == Ok(false));
     for directory in directories {
-        if let Err(error) = directory.note_counters(current()) {
+        if let Err(error) = directory.note_siblings(directories) {
             tracing::debug!(%error, "failed to note the start counters of the other log directories");
         }
     }

@@ -1,10 +1,11 @@
 //! Tests of log directories on a simulated disk: those that fit together, and those that are rejected.
 
-use ottla_base::{BrokerEpoch, SeededEntropy};
+use ottla_base::{BrokerEpoch, Offset, PartitionIndex, SeededEntropy, Timestamp, TopicName, TopicPartition};
 use ottla_settings::load;
 use ottla_storage::disk::sim::{SimDisk, SimOptions};
 use ottla_storage::disk::{Open, atomic_write, ensure_dir, read_file};
-use ottla_storage::{CLEAN_SHUTDOWN_FILE, Checkpoint, CleanShutdown, META_PROPERTIES_FILE};
+use ottla_storage::manifest::MANIFEST_FILES;
+use ottla_storage::{CLEAN_SHUTDOWN_FILE, CleanShutdown, META_PROPERTIES_FILE};
 
 use super::*;
 
@@ -82,12 +83,10 @@ fn one_unclean_stop_makes_the_run_an_unclean_one() {
 fn a_start_that_fails_in_one_directory_leaves_the_others_clean() {
     let disk = disk();
     run(&disk, "/a,/b");
-    let counter = Path::new("/b/.start_counter");
-    let count = read_file(&*disk, counter, 100).unwrap().unwrap();
-    atomic_write(&*disk, counter, b"many").unwrap();
+    disk.fail_reads(Path::new("/b/.start_counter"), 0..1).unwrap();
     assert!(refusal(&disk, &["log.dirs=/a,/b"]).contains("/b/.start_counter"));
 
-    atomic_write(&*disk, counter, &count).unwrap();
+    let disk = disk.crash(1);
     assert!(open(&disk, "/a,/b").was_clean());
 }
 
@@ -176,21 +175,33 @@ fn an_unreadable_directory_stops_the_start_and_is_named() {
     assert!(open(&disk, "/a").was_clean(), "the other is as it was");
 }
 
+/// Copies the manifest of `/b`, and returns a function that puts it back.
+fn copy_of_b(disk: &SimDisk) -> impl Fn(&SimDisk) + use<> {
+    let paths = MANIFEST_FILES.map(|name| Path::new("/b").join(name));
+    let bytes = read_file(disk, &paths[0], 4096).unwrap().unwrap();
+    move |disk| paths.iter().for_each(|path| atomic_write(disk, path, &bytes).unwrap())
+}
+
+/// Does what a node does with its directories before it serves.
+fn begin_run(all: &[Arc<LogDirectory>]) {
+    all.iter().for_each(|directory| directory.begin_revisions(Timestamp(1)).unwrap());
+    all.iter().for_each(|directory| directory.note_siblings(all).unwrap());
+}
+
 #[test]
 fn an_old_copy_is_told_from_a_directory_that_was_absent() {
     let disk = disk();
     run(&disk, "/a,/b");
     let old_copies = |log_dirs| {
         let directories = open(&disk, log_dirs);
-        directories.data().iter().map(|directory| directory.is_old_copy().unwrap()).collect::<Vec<_>>()
+        directories.data().iter().map(|directory| directory.is_old_copy()).collect::<Vec<_>>()
     };
     assert_eq!(old_copies("/a,/b"), [false, false]);
-    let counter = Path::new("/b/.start_counter");
-    let copy = read_file(&*disk, counter, 100).unwrap().unwrap();
+    let restore = copy_of_b(&disk);
     assert_eq!(old_copies("/a"), [false]);
     assert_eq!(old_copies("/a,/b"), [false, false]);
 
-    atomic_write(&*disk, counter, &copy).unwrap();
+    restore(&disk);
     assert_eq!(old_copies("/a,/b"), [false, true]);
     assert_eq!(old_copies("/a,/b"), [false, true], "no log has recorded its loss yet");
 }
@@ -202,21 +213,20 @@ fn a_copy_from_the_latest_run_is_old_if_its_logs_have_changed_since() {
         run(&disk, "/a,/b");
         let directories = open(&disk, "/a,/b");
         let all = directories.data();
-        let save = || all.iter().rev().for_each(|directory| directory.save_revisions(all).unwrap());
-        save();
-        let path = Path::new("/b/.directory_revisions");
-        let copy = read_file(&*disk, path, 4096).unwrap().unwrap();
+        begin_run(all);
+        let restore = copy_of_b(&disk);
         if has_changed {
-            all[1].write_checkpoint(Checkpoint::RecoveryPoint, &BTreeMap::new()).unwrap();
+            let name = TopicPartition::new(TopicName::new("t").unwrap(), PartitionIndex(0));
+            all[1].update_manifest(|it| it.rows.entry(name).or_default().recovery_point = Some(Offset(1))).unwrap();
         }
-        save();
-        assert!(!all.iter().any(|directory| directory.has_unsaved_revisions(all)));
+        all[0].note_siblings(all).unwrap();
+        assert!(!all.iter().any(|directory| directory.has_unnoted_siblings(all)));
 
         let disk = disk.crash(1);
         if is_restored {
-            atomic_write(&*disk, path, &copy).unwrap();
+            restore(&disk);
         }
-        let old_copies = Vec::from_iter(open(&disk, "/a,/b").data().iter().map(|it| it.is_old_copy().unwrap()));
+        let old_copies = Vec::from_iter(open(&disk, "/a,/b").data().iter().map(|it| it.is_old_copy()));
         assert_eq!(old_copies, [false, has_changed && is_restored]);
     }
 }
@@ -225,23 +235,15 @@ fn a_copy_from_the_latest_run_is_old_if_its_logs_have_changed_since() {
 fn a_directory_is_old_once_a_copy_has_served_in_its_place() {
     let disk = disk();
     run(&disk, "/a,/b");
-    let serve = || {
-        let directories = open(&disk, "/a,/b");
-        directories.data().iter().rev().for_each(|directory| directory.save_revisions(directories.data()).unwrap());
-    };
-    serve();
-    let path = Path::new("/b/.directory_revisions");
-    let original = read_file(&*disk, path, 4096).unwrap().unwrap();
+    begin_run(open(&disk, "/a,/b").data());
+    let restore = copy_of_b(&disk);
 
-    serve();
-    atomic_write(&*disk, path, &original).unwrap();
+    // Each restore learns from the other directory that it is not the first.
+    for count in 1..=2 {
+        begin_run(open(&disk, "/a,/b").data());
+        restore(&disk);
 
-    assert!(open(&disk, "/a,/b").data()[1].is_old_copy().unwrap());
-
-    // A copy without its hidden files counts too, and learns that it is not the first.
-    for name in [".directory_revisions", ".old_copy", ".old_copy_count"] {
-        disk.remove_file(&Path::new("/b").join(name)).unwrap();
+        let copy = open(&disk, "/a,/b").data()[1].clone();
+        assert_eq!((copy.is_old_copy(), copy.old_copy_count()), (true, count));
     }
-    let copy = open(&disk, "/a,/b").data()[1].clone();
-    assert_eq!((copy.is_old_copy(), copy.old_copy_count()), (Ok(true), Ok(2)));
 }

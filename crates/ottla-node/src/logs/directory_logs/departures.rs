@@ -2,7 +2,7 @@
 
 use ottla_base::{DirectoryId, PartitionIndex, TopicId, TopicPartition};
 use ottla_metadata::Image;
-use ottla_storage::directory::departures::Departures;
+use ottla_storage::manifest::Departure;
 use ottla_storage::{Checkpoint, ReplaceError};
 
 use super::DirectoryLogs;
@@ -13,30 +13,35 @@ impl DirectoryLogs {
         &self,
         replicas: impl IntoIterator<Item = (TopicId, PartitionIndex, DirectoryId)>,
     ) -> Result<(), ReplaceError> {
-        self.change_departures(|all| all.extend(replicas.into_iter().map(|(id, index, to)| ((id, index), to))))
+        self.directory.update_manifest(|manifest| {
+            let departures = &mut manifest.header.departures;
+            for (topic_id, partition, to) in replicas {
+                departures.retain(|earlier| (earlier.topic_id, earlier.partition) != (topic_id, partition));
+                departures.push(Departure { topic_id, partition, to });
+            }
+        })
     }
 
     /// Forgets the replicas that `image` no longer assigns to this directory.
     pub(crate) fn forget_departures(&self, image: &Image) -> Result<(), ReplaceError> {
-        let assigned = |topic_id, index| image.partition(topic_id, index)?.directory_of(self.directory.node_id());
-        self.change_departures(|all| all.retain(|(id, index), _| assigned(*id, *index) == Some(self.directory.id())))
-    }
+        let assigned =
+            |it: &Departure| image.partition(it.topic_id, it.partition)?.directory_of(self.directory.node_id());
+        let is_pending = |departure: &Departure| assigned(departure) == Some(self.directory.id());
 
-    /// The log directory that a replica has left for. While it is in the checkpoints, its move may not have ended.
-    pub(crate) fn departed_to(&self, name: &TopicPartition, topic_id: TopicId) -> Option<DirectoryId> {
-        let target = self.departures.lock().get(&(topic_id, name.partition)).copied();
-        target.filter(|_| !self.checkpoints.contains(Checkpoint::RecoveryPoint, name))
-    }
-
-    fn change_departures(&self, change: impl FnOnce(&mut Departures)) -> Result<(), ReplaceError> {
-        let mut departures = self.departures.lock();
-        let mut changed = departures.clone();
-        change(&mut changed);
-
-        if changed != *departures {
-            self.directory.write_departures(&changed)?;
-            *departures = changed;
+        if self.directory.manifest().header.departures.iter().all(is_pending) {
+            return Ok(());
         }
-        Ok(())
+        self.directory.update_manifest(|manifest| manifest.header.departures.retain(is_pending))
+    }
+
+    /// The log directory that a replica has left for. While it has a recovery point here, its move may not have ended.
+    pub(crate) fn departed_to(&self, name: &TopicPartition, topic_id: TopicId) -> Option<DirectoryId> {
+        let manifest = self.directory.manifest();
+        if manifest.offset(Checkpoint::RecoveryPoint, name).is_some() {
+            return None;
+        }
+
+        let mut departures = manifest.header.departures.iter();
+        departures.find(|it| (it.topic_id, it.partition) == (topic_id, name.partition)).map(|it| it.to)
     }
 }

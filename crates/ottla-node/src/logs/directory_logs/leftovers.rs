@@ -4,7 +4,7 @@
 use ottla_base::{LeaderEpoch, TopicId, TopicPartition};
 use ottla_metadata::Image;
 use ottla_storage::directory::stray_listing;
-use ottla_storage::{Checkpoint, StrayDeletion, delete_stray, read_topic_id};
+use ottla_storage::{StrayDeletion, delete_stray, read_topic_id};
 
 use super::DirectoryLogs;
 use crate::logs::{DeletionReason, Recorded, Removal};
@@ -54,13 +54,12 @@ impl DirectoryLogs {
 
     /// False for a log that an operator may have put here, such as the backup of a deleted topic.
     fn is_of_previous_run(&self, Leftover { name, topic_id, .. }: &Leftover, image: &Image) -> bool {
-        let is_checkpointed = self.checkpoints.contains(Checkpoint::RecoveryPoint, name);
-        match image.topics.by_name(name.topic.as_str()) {
-            // The checkpoints know only names, so their entry may be the namesake's.
-            Some(namesake) if namesake.topic_id != *topic_id => {
-                is_checkpointed && self.has_held(name, *topic_id) && !self.has_held(name, namesake.topic_id)
-            }
-            _ => is_checkpointed || !self.may_have_records(name),
+        let manifest = self.directory.manifest();
+        match manifest.rows.get(name).map(|row| row.deleted_end.and(row.topic_id)) {
+            Some(Some(held)) => held == *topic_id,
+            // An older release has noted only the name, which may be a namesake's.
+            Some(None) => image.topics.by_name(name.topic.as_str()).is_none_or(|topic| topic.topic_id == *topic_id),
+            None => !self.may_have_records(name),
         }
     }
 
@@ -79,8 +78,10 @@ impl DirectoryLogs {
         self.directory.sync_names()?;
 
         // A namesake would take these entries for proof that it has lost its directory.
-        for (name, _) in deleted.iter().filter(|(name, _)| image.topics.by_name(name.topic.as_str()).is_some()) {
-            self.checkpoints.forget(name)?;
+        for (name, _) in &deleted {
+            if let Some(namesake) = image.topics.by_name(name.topic.as_str()) {
+                self.checkpoints.make_way(name, namesake.topic_id)?;
+            }
         }
         for removal in removals {
             self.remove(removal, self.clock.now());

@@ -2,13 +2,14 @@
 //!
 //! `journal.rs`: the life of its journal. `closing.rs`: the shutdown. `strays.rs`: sets logs aside, and installs adopted ones.
 //! `previous_run.rs`: notices logs that were replaced or removed since. `departures.rs`: remembers those that have moved away.
-//! `leftovers.rs`: removes those that were deleted or reassigned while the node was down.
+//! `leftovers.rs`: removes those that were deleted or reassigned while the node was down. `rows.rs`: the checkpoints.
 
 mod closing;
 mod departures;
 mod journal;
 mod leftovers;
 mod previous_run;
+mod rows;
 mod strays;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,12 +23,11 @@ use ottla_base::{Clock, Entropy, Instant, Lane, Offset, Timestamp, TopicId, Topi
 use ottla_broker::is_internal;
 use ottla_replica::{Durability, Partition, Replicas};
 use ottla_settings::BrokerSettings;
-use ottla_storage::directory::departures::Departures;
 use ottla_storage::disk::{self, sync_each, sync_together};
 use ottla_storage::{
     Checkpoint, Condition, DirectoryFailure, FlushPlan, Flusher, FlusherSeams, Journal, Log, LogConfig, LogDirectory,
-    LogEnvironment, LogOpenOptions, LogReader, PartitionFolder, RecoveryReport, StrayReason, partition_created_at,
-    read_topic_id, remove_log_folder,
+    LogEnvironment, LogOpenOptions, LogReader, PartitionFolder, RecoveryReport, StrayReason, Survey,
+    has_foreign_segment, partition_created_at, read_topic_id, remove_log_folder, separate_partition,
 };
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -38,6 +38,8 @@ use super::DeletionReason;
 use super::checkpoints::{Checkpoints, LogStartSignal};
 use super::removals::{Removal, Removals};
 use crate::Environment;
+
+pub(crate) use rows::HighWatermarks;
 
 /// Largest number of new logs that are synced file by file. One sync for all of them would also wait for the other dirty data on the file
 /// system, such as that of another program's build, and delay the topic's first client.
@@ -57,7 +59,6 @@ pub(crate) struct DirectoryLogs {
     entropy: Arc<dyn Entropy>,
     checkpoints: Checkpoints,
     previous_run: PreviousRun,
-    departures: Mutex<Departures>,
     log_starts: Arc<LogStartSignal>,
     removals: Removals,
     /// The configuration of a log whose topic is not known yet.
@@ -82,6 +83,8 @@ pub(crate) struct DirectoryLogs {
 pub(crate) struct RecoveredLog {
     pub(crate) log: Log,
     pub(crate) recovered: RecoveryReport,
+    /// Its directory before it was opened.
+    pub(crate) survey: Survey,
 }
 
 impl DirectoryLogs {
@@ -98,12 +101,11 @@ impl DirectoryLogs {
         let seams = FlusherSeams { disk, file_system, workers, clock: clock.clone() };
         let flusher = Flusher::new(Lane::Flush, settings.storage.log_dir_failure_timeout, health, seams);
         directory.space_guard().keep_free(settings.storage.log_dir_min_free_bytes);
-        let checkpoints = Checkpoints::read(directory.clone());
+        let checkpoints = Checkpoints::new(directory.clone());
         // The metadata may have a longer `producer.id.expiration.ms` than the start, so recovery forgets no producer.
         let producer_id_expiration_ms = i64::MAX.unsigned_abs();
         DirectoryLogs {
-            previous_run: PreviousRun::read(&directory, &checkpoints),
-            departures: Mutex::new(directory.read_departures()),
+            previous_run: PreviousRun::read(&directory),
             directory,
             environment: log_environment,
             flusher,
@@ -192,7 +194,7 @@ impl DirectoryLogs {
     /// Returns true if the unclaimed directory of this partition names its topic and is complete. A manual move can leave an incomplete one
     /// behind.
     pub(super) fn has_found_whole(&self, topic_partition: &TopicPartition) -> bool {
-        self.unclaimed.lock().get(topic_partition).is_some_and(|RecoveredLog { log, recovered }| {
+        self.unclaimed.lock().get(topic_partition).is_some_and(|RecoveredLog { log, recovered, .. }| {
             log.topic_id().is_some() && recovered.missing.is_empty() && recovered.corrupt_at.is_none()
         })
     }
@@ -242,71 +244,72 @@ impl DirectoryLogs {
 
     /// Opens a log that the start found, and keeps it until it is claimed.
     pub(crate) fn recover(&self, topic_partition: &TopicPartition) -> ottla_storage::Result<()> {
-        if self.set_overwritten_log_aside(topic_partition)? {
-            return Ok(());
-        }
-
-        let opened = self.open_found(topic_partition).and_then(|found| self.restore_topic_id(topic_partition, found));
+        let opened = self.open_found(topic_partition);
         self.checkpoints.set_unopened(topic_partition, opened.is_err());
-        self.unclaimed.lock().insert(topic_partition.clone(), opened?);
+        if let Some(found) = opened? {
+            self.unclaimed.lock().insert(topic_partition.clone(), found);
+        }
         Ok(())
     }
 
-    /// Writes a lost `partition.metadata` again, if the directory still tells its topic.
-    fn restore_topic_id(&self, name: &TopicPartition, mut found: RecoveredLog) -> ottla_storage::Result<RecoveredLog> {
-        if found.log.topic_id().is_none()
-            && let Some(topic_id) = self.directory.read_spare_topic_id(name)?
-        {
-            found.log.assign_topic_id(topic_id)?;
-        }
-        Ok(found)
-    }
-
-    /// Opens a log, and keeps checkpoints that may be another log's from erasing it.
-    fn open_found(&self, name: &TopicPartition) -> ottla_storage::Result<RecoveredLog> {
+    /// Opens a log, and keeps checkpoints that may be another log's from erasing it. `None` if it had to be set aside.
+    fn open_found(&self, name: &TopicPartition) -> ottla_storage::Result<Option<RecoveredLog>> {
         let unconfirmed_start = self.checkpoints.unconfirmed_log_start(name);
         if let Some(offset) = unconfirmed_start {
             self.directory.mark_start_unconfirmed(name, offset)?;
         }
-        self.directory.check_partition_number(name)?;
-        self.recall_deletions(name)?;
         self.finish_replay(name)?;
-        let found = self.open_at_checkpoints(name)?;
+
+        let disk = &**self.directory.disk();
+        let was_clean = self.directory.clean_shutdown().is_some();
+        let mut survey = self.directory.survey(name)?;
+        if has_foreign_segment(disk, &survey, was_clean) {
+            // Nothing tells which of the other segments are its own, so it counts as lost.
+            self.move_to_stray(name, Some(StrayReason::Overwritten))?;
+            return Ok(None);
+        }
+        survey.check_partition_number(name.partition)?;
+        separate_partition(disk, &survey)?;
+        self.recall_deletions(name, &mut survey)?;
+
+        let mut found = match self.open_at_checkpoints(name, survey) {
+            // Recovery saves what it truncates, and retention frees nothing in a log that is not open.
+            Err(error) if error.is_no_space() && self.release_ballast() => {
+                self.open_at_checkpoints(name, self.directory.survey(name)?)?
+            }
+            opened => opened?,
+        };
 
         // A log that ends where it was closed cannot have started beyond that.
         let end = found.log.log_end_offset();
-        let is_as_closed = self.directory.clean_shutdown().is_some()
+        let is_as_closed = was_clean
             && found.recovered == RecoveryReport::default()
             && end == self.checkpoints.get(Checkpoint::RecoveryPoint, name);
-        let Some(offset) = unconfirmed_start.filter(|offset| is_as_closed && *offset > end) else { return Ok(found) };
-        tracing::warn!(
-            code = "checkpoint-invalid",
-            partition = %name,
-            offset = offset.0,
-            "ignored a log start offset that does not belong to this log"
-        );
-        drop(found);
-        self.checkpoints.forget_log_start(name);
-        self.open_at_checkpoints(name)
+        if is_as_closed && unconfirmed_start > Some(end) {
+            drop(found);
+            self.checkpoints.forget_log_start(name);
+            found = self.open_at_checkpoints(name, self.directory.survey(name)?)?;
+        }
+
+        if found.log.topic_id().is_none()
+            && let Some(topic_id) = found.survey.spare_topic_id()
+        {
+            found.log.assign_topic_id(topic_id)?;
+        }
+        Ok(Some(found))
     }
 
-    fn open_at_checkpoints(&self, topic_partition: &TopicPartition) -> ottla_storage::Result<RecoveredLog> {
+    fn open_at_checkpoints(&self, name: &TopicPartition, mut survey: Survey) -> ottla_storage::Result<RecoveredLog> {
         let options = LogOpenOptions {
             config: self.config_until_claimed.clone(),
             topic_id: None,
-            log_start_offset: self.checkpoints.get(Checkpoint::LogStartOffset, topic_partition),
-            recovery_point: self.checkpoints.get(Checkpoint::RecoveryPoint, topic_partition),
+            log_start_offset: self.checkpoints.get(Checkpoint::LogStartOffset, name),
+            recovery_point: self.checkpoints.get(Checkpoint::RecoveryPoint, name),
             was_clean: self.directory.clean_shutdown().is_some(),
             now: self.clock.wall(),
         };
-        let folder = self.directory.partition_path(topic_partition);
-        let open = || Log::open(&self.environment, &folder, options.clone());
-        let opened = match open() {
-            // Recovery saves what it truncates, and retention frees nothing in a log that is not open.
-            Err(error) if error.is_no_space() && self.release_ballast() => open(),
-            opened => opened,
-        };
-        opened.map(|(log, recovered)| RecoveredLog { log, recovered })
+        let (log, recovered) = Log::open_surveyed(&self.environment, &mut survey, options)?;
+        Ok(RecoveredLog { log, recovered, survey })
     }
 
     /// Returns the log of an assigned partition: the one that the start found, or a new one. A log of another topic that had the same name
@@ -349,12 +352,20 @@ impl DirectoryLogs {
             }
         };
         // A log that does not fit its checkpoints may be another partition's, from before directories had a number.
-        if claimed.recovered.created || claimed.log.condition() == Condition::Sound {
+        let fits = claimed.recovered.created || claimed.log.condition() == Condition::Sound;
+        if fits && !claimed.survey.has_partition_number() {
             self.directory.write_partition_number(topic_partition);
         }
-        self.directory.write_spare_topic_id(topic_partition, topic_id);
+        if claimed.survey.spare_topic_id() != Some(topic_id) {
+            self.directory.write_spare_topic_id(topic_partition, topic_id);
+        }
         self.claimed.lock().insert(topic_partition.clone(), topic_id);
         Ok(claimed)
+    }
+
+    /// False if the directory called `name` has another partition's number, or cannot be read.
+    fn has_own_number(&self, name: &TopicPartition) -> bool {
+        self.directory.survey(name).is_ok_and(|survey| survey.check_partition_number(name.partition).is_ok())
     }
 
     /// True if the partition's name is that of a folder which the start has left alone.
@@ -498,7 +509,7 @@ impl DirectoryLogs {
         if !is_here && read_topic_id(&**self.directory.disk(), &folder)? != Some(topic_id) {
             return Ok(None);
         }
-        if !is_here && self.directory.check_partition_number(topic_partition).is_err() {
+        if !is_here && !self.has_own_number(topic_partition) {
             // The reason does not cover another partition's records.
             self.move_to_stray(topic_partition, None)?;
             return Ok(None);
@@ -514,7 +525,7 @@ impl DirectoryLogs {
     ) -> anyhow::Result<RecoveredLog> {
         let (disk, folder) = (self.directory.disk(), self.directory.partition_path(topic_partition));
         disk.create_dir(&folder)?;
-        let forgotten = self.checkpoints.forget(topic_partition).map_err(Into::into);
+        let forgotten = self.checkpoints.make_way(topic_partition, topic_id).map_err(Into::into);
         let created = forgotten.and_then(|()| self.create_in(&folder, topic_id, config));
         if created.is_err() {
             // A half-created directory would be in the way of the next attempt. An error here is dropped in favour of the first one.
@@ -539,7 +550,7 @@ impl DirectoryLogs {
             // The sync of the new log covers the marker, so that the first record can be journaled.
             log.join_journal();
         }
-        Ok(RecoveredLog { log, recovered })
+        Ok(RecoveredLog { log, recovered, survey: Survey::default() })
     }
 
     /// Renames a partition's directory to one that any start removes.

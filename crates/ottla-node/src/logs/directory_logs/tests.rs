@@ -9,6 +9,7 @@ use ottla_replica::PartitionConfig;
 use ottla_storage::directory::stray_listing;
 use ottla_storage::disk::sim::{SimDisk, SimOptions, SyncFault};
 use ottla_storage::disk::{Disk, Open};
+use ottla_storage::manifest::{MANIFEST_FILES, Row};
 use ottla_storage::{LogDirectoryOptions, LogStartReason, Staging, StrayReason, StraySource, Verification};
 
 use super::*;
@@ -67,18 +68,17 @@ fn replica(logs: &DirectoryLogs, name: TopicPartition, log: Log) -> Arc<Partitio
     Partition::new(name.clone(), NEW, log, config, Offset(0), logs.durability(&name))
 }
 
-fn write_checkpoint(logs: &DirectoryLogs, checkpoint: Checkpoint, offset: i64) {
-    logs.checkpoints().replace(checkpoint, || [(partition(), Offset(offset))].into()).unwrap();
+fn change_row(logs: &DirectoryLogs, change: impl FnOnce(&mut Row)) {
+    logs.directory().update_manifest(|manifest| change(manifest.rows.entry(partition()).or_default())).unwrap();
 }
 
 /// The logs of a topic with 100 records, the first 80 of them deleted, with checkpoints that say so.
 fn old_topic(disk: &Arc<SimDisk>) -> DirectoryLogs {
     let logs = logs(disk);
     append(&mut claim(&logs, OLD).log, 100);
-    write_checkpoint(&logs, Checkpoint::RecoveryPoint, 100);
-    write_checkpoint(&logs, Checkpoint::HighWatermark, 100);
-    write_checkpoint(&logs, Checkpoint::LogStartOffset, 80);
-    logs.checkpoints().write_spare().unwrap();
+    let [recovery_point, log_start, high_watermark, deleted_end] = [100, 80, 100, 0].map(|it| Some(Offset(it)));
+    let row = Row { topic_id: Some(OLD), recovery_point, log_start, high_watermark, deleted_end, ..Row::default() };
+    change_row(&logs, |it| *it = row);
     logs
 }
 
@@ -92,22 +92,23 @@ fn a_recreated_topic_is_not_affected_by_the_old_ones_checkpoints() {
     let disk = disk.crash(1);
     let after = logs(&disk);
     after.recover(&partition()).unwrap();
-    let RecoveredLog { log, recovered } = claim(&after, NEW);
+    let RecoveredLog { log, recovered, .. } = claim(&after, NEW);
     assert_eq!((recovered.corrupt_at, recovered.cut), (None, None));
     assert_eq!((log.local_start().offset(), log.log_end_offset()), (Offset(0), Offset(60)));
     assert_eq!(after.checkpoints().get(Checkpoint::HighWatermark, &partition()), Offset(0));
 }
 
 #[test]
-fn an_older_checkpoint_does_not_move_the_log_start_of_a_recreated_topic() {
-    let names = ["/data/log-start-offset-checkpoint", "/data/.log_start_limits.tmp"].map(Path::new);
-    for (restored, log_start) in [(1, 10), (2, 0)] {
+fn an_older_checkpoint_or_manifest_does_not_move_the_log_start_of_a_recreated_topic() {
+    let names =
+        ["log-start-offset-checkpoint", MANIFEST_FILES[0], MANIFEST_FILES[1]].map(|it| Path::new("/data").join(it));
+    for (restored, log_start) in [(1, 10), (2, 10), (3, 0)] {
         let disk = SimDisk::new(SimOptions::default());
         let before = old_topic(&disk);
-        let copies = names.map(|path| (path, disk::read_file(&*disk, path, 4096).unwrap().unwrap()));
+        let copies = names.each_ref().map(|path| (path, disk::read_file(&*disk, path, 4096).unwrap().unwrap()));
         before.move_to_delete(&partition(), OLD, DeletionReason::Moved).unwrap();
-        append(&mut claim(&before, NEW).log, 60);
-        write_checkpoint(&before, Checkpoint::LogStartOffset, 10);
+        append(&mut claim(&before, NEW).log, 160);
+        change_row(&before, |row| row.log_start = Some(Offset(10)));
         copies[..restored].iter().for_each(|(path, bytes)| disk::atomic_write(&*disk, path, bytes).unwrap());
 
         let after = logs(&disk.crash(1));
@@ -125,16 +126,16 @@ fn an_unconfirmed_log_start_deletes_no_segment_until_a_decision_passes_it() {
         log.roll(NOW).unwrap();
         append(&mut log, 10);
     }
-    write_checkpoint(&before, Checkpoint::RecoveryPoint, 30);
-    before.directory().write_checkpoint(Checkpoint::LogStartOffset, &[(partition(), Offset(25))].into()).unwrap();
+    let checkpoint = Path::new("/data/log-start-offset-checkpoint");
+    disk::atomic_write(&*disk, checkpoint, b"0\n1\nt 0 25\n").unwrap();
 
-    // The second start has limits, which the first has written.
+    // From the second start on, only the log's own marker says that the offset is unconfirmed.
     for (decided, segments) in [(0, 3), (0, 3), (15, 2), (25, 1)] {
         disk = disk.crash(1);
         let logs = logs(&disk);
         logs.recover(&partition()).unwrap();
         let mut log = claim(&logs, OLD).log;
-        write_checkpoint(&logs, Checkpoint::LogStartOffset, 25);
+        change_row(&logs, |row| row.notes.is_start_unconfirmed = false);
         log.advance_log_start_offset(Offset(decided), Offset(30), LogStartReason::DeleteRecords).unwrap();
         log.delete_below_log_start(Offset(30)).rename().unwrap();
         assert_eq!((log.local_start().offset(), log.reader().confirmed_log_start()), (Offset(25), Offset(decided)));
@@ -155,12 +156,12 @@ fn a_misnamed_directory_is_neither_opened_nor_deleted() {
 }
 
 #[test]
-fn checkpoints_that_vanish_with_the_only_partition_count_as_lost() {
+fn recovery_points_that_vanish_with_the_only_partition_count_as_lost() {
     let disk = SimDisk::new(SimOptions::default());
     drop(old_topic(&disk));
     let disk = disk.crash(1);
     disk::remove_tree(&*disk, Path::new("/data/t-0")).unwrap();
-    disk.remove_file(Path::new("/data/recovery-point-offset-checkpoint")).unwrap();
+    MANIFEST_FILES.iter().for_each(|name| disk.remove_file(&Path::new("/data").join(name)).unwrap());
     assert!(logs(&disk).checkpoints().were_lost());
 }
 
@@ -186,22 +187,6 @@ fn a_partition_that_both_the_disk_and_the_metadata_have_lost_is_reported() {
 }
 
 #[test]
-fn the_spare_corrects_an_outdated_recovery_point_but_not_a_truncation() {
-    let disk = SimDisk::new(SimOptions::default());
-    let outdated = [(partition(), Offset(90))].into();
-    old_topic(&disk).directory().write_checkpoint(Checkpoint::RecoveryPoint, &outdated).unwrap();
-
-    let disk = disk.crash(1);
-    let restored = logs(&disk);
-    assert_eq!(restored.checkpoints().get(Checkpoint::RecoveryPoint, &partition()), Offset(100));
-
-    write_checkpoint(&restored, Checkpoint::RecoveryPoint, 90);
-    let truncated = logs(&disk.crash(2));
-    assert_eq!(truncated.checkpoints().get(Checkpoint::RecoveryPoint, &partition()), Offset(90));
-    assert!(!truncated.checkpoints().were_lost());
-}
-
-#[test]
 fn a_topic_recreated_after_a_restart_begins_at_zero() {
     let disk = SimDisk::new(SimOptions::default());
     drop(old_topic(&disk));
@@ -222,7 +207,7 @@ fn a_log_that_cannot_be_opened_keeps_its_checkpoints_and_makes_the_stop_unclean(
     let logs = logs(&disk);
     assert!(logs.recover(&partition()).is_err());
     assert!(logs.claim(&partition(), OLD, &LogConfig::default()).is_err(), "nothing is put in its place");
-    assert!(!logs.checkpoints().replace(Checkpoint::LogStartOffset, Default::default).unwrap());
+    logs.checkpoint(&Replicas::new(), HighWatermarks::Current).unwrap();
     assert_eq!(logs.checkpoints().get(Checkpoint::LogStartOffset, &partition()), Offset(80));
     assert!(logs.check_all_are_whole(&Replicas::new()).is_err());
 }
@@ -387,7 +372,7 @@ fn only_a_recorded_deletion_deletes_a_log_of_the_previous_run() {
     let deleted = image_with(&[OLD], None);
     let recreated = image_with(&[OLD, NEW], Some(NEW));
     let nothing: fn(&DirectoryLogs) = |_| ();
-    let bring_in: fn(&DirectoryLogs) = |logs| logs.checkpoints().forget(&partition()).unwrap();
+    let bring_in: fn(&DirectoryLogs) = |logs| logs.checkpoints().make_way(&partition(), NEW).unwrap();
     let recover_quorum: fn(&DirectoryLogs) = DirectoryLogs::distrust_metadata;
 
     for (case, image, accident, is_deleted) in [
@@ -398,7 +383,7 @@ fn only_a_recorded_deletion_deletes_a_log_of_the_previous_run() {
         ("recovered metadata", &deleted, recover_quorum, false),
     ] {
         let disk = SimDisk::new(SimOptions::default());
-        old_topic(&disk).save_traces(&[]).unwrap();
+        drop(old_topic(&disk));
         let after = logs(&disk.crash(1));
         after.recover(&partition()).unwrap();
         accident(&after);
@@ -415,7 +400,7 @@ fn only_a_recorded_deletion_deletes_a_log_of_the_previous_run() {
 #[test]
 fn the_namesake_of_a_topic_that_was_deleted_meanwhile_inherits_no_checkpoint() {
     let disk = SimDisk::new(SimOptions::default());
-    old_topic(&disk).save_traces(&[]).unwrap();
+    drop(old_topic(&disk));
     let after = logs(&disk.kill());
     after.recover(&partition()).unwrap();
 
@@ -445,8 +430,7 @@ fn only_an_unknown_log_that_no_checkpoint_names_counts_as_forgotten() {
         let disk = SimDisk::new(SimOptions::default());
         let before = old_topic(&disk);
         if was_brought_in {
-            before.checkpoints().replace(Checkpoint::RecoveryPoint, Default::default).unwrap();
-            before.checkpoints().write_spare().unwrap();
+            before.checkpoint(&Replicas::new(), HighWatermarks::Current).unwrap();
         }
 
         let disk = disk.kill();
@@ -524,18 +508,6 @@ fn many_new_partitions_are_made_durable_together() {
         let folder = PathBuf::from("/data").join(partition.topic_partition().to_string());
         assert_eq!(read_topic_id(&*disk, &folder).unwrap(), Some(NEW));
     }
-}
-
-#[test]
-fn an_unreadable_checkpoint_is_neither_ignored_nor_overwritten() {
-    let disk = SimDisk::new(SimOptions::default());
-    let write = |offset| {
-        logs(&disk).checkpoints().replace(Checkpoint::RecoveryPoint, || [(partition(), Offset(offset))].into())
-    };
-    write(5).unwrap();
-    disk.fail_reads(&Path::new("/data").join(Checkpoint::RecoveryPoint.file_name()), 0..1).unwrap();
-    assert!(write(0).is_err());
-    assert_eq!(logs(&disk.crash(0)).checkpoints().get(Checkpoint::RecoveryPoint, &partition()), Offset(5));
 }
 
 /// The old topic after a start whose metadata has forgotten it.

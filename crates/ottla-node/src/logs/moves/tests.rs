@@ -12,9 +12,10 @@ use ottla_replica::{
 use ottla_storage::disk::sim::judge::Judge;
 use ottla_storage::disk::sim::{SimDisk, SimOptions};
 use ottla_storage::disk::{Disk as _, ensure_dir};
+use ottla_storage::manifest::Row;
 use ottla_storage::{
-    Access, Checkpoint, Compaction, CompactionConfig, CompactionOptions, CompactionStep, Condition, LogConfig,
-    QUORUM_FOLDER, ReadRequest, TruncationReason,
+    Access, Compaction, CompactionConfig, CompactionOptions, CompactionStep, Condition, LogConfig, QUORUM_FOLDER,
+    ReadRequest, TruncationReason,
 };
 
 use super::*;
@@ -108,7 +109,13 @@ impl Story {
         for _ in 0..2 {
             builder.append(NOW, Some(b"key"), Some(&sequence.to_be_bytes()));
         }
-        let options = ProduceOptions { acks: RequiredAcks::InSyncReplicas, zstd_is_allowed: true, may_block, now: NOW, doubt: ClockDoubt::NONE };
+        let options = ProduceOptions {
+            acks: RequiredAcks::InSyncReplicas,
+            zstd_is_allowed: true,
+            may_block,
+            now: NOW,
+            doubt: ClockDoubt::NONE,
+        };
         self.partition.append(builder.build().bytes(), &options)
     }
 
@@ -129,8 +136,9 @@ impl Story {
     fn delete_before(&self, offset: i64) {
         self.acknowledged();
         drop(self.partition.delete_records(Some(Offset(offset))).unwrap());
-        let starts = [(self.partition.topic_partition().clone(), Offset(offset))];
-        self.logs.all()[0].checkpoints().replace(Checkpoint::LogStartOffset, || starts.into()).unwrap();
+        let name = self.partition.topic_partition().clone();
+        let row = Row { log_start: Some(Offset(offset)), ..Row::default() };
+        self.logs.all()[0].checkpoints().replace(|_| [(name, row)].into()).unwrap();
     }
 
     fn copy_to(&self, directory: usize) {
@@ -218,7 +226,13 @@ fn no_crash_during_a_move_loses_records_or_brings_deleted_ones_back() {
 fn the_due_index_follows_a_replica_there_and_back() {
     let story = Story::start(&SimDisk::new(SimOptions { has_allocate: false, ..SimOptions::default() }));
     story.partition.reconfigure(PartitionConfig { log: LogConfig::default(), ..(*story.partition.config()).clone() });
-    let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: NOW, doubt: ClockDoubt::NONE };
+    let options = ProduceOptions {
+        acks: RequiredAcks::Leader,
+        zstd_is_allowed: true,
+        may_block: true,
+        now: NOW,
+        doubt: ClockDoubt::NONE,
+    };
     for (moves, directory) in [(1, 1), (2, 0)] {
         let mut builder = BatchBuilder::new(Compression::None);
         (0..9000).for_each(|_| builder.append_with_headers(NOW, None, None, &[("ottla-delay-ms", Some(b"1"))]));

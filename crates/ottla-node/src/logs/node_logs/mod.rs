@@ -166,16 +166,16 @@ impl NodeLogs {
         }
     }
 
-    /// Enters new logs in a checkpoint before they take records, so that a start can tell a directory that has vanished
+    /// Enters new logs in the manifest before they take records, so that a start can tell a directory that has vanished
     /// from one that was never created.
     pub(crate) fn checkpoint_new(&self, partitions: &[&Arc<Partition>]) {
         for logs in &self.directories {
             let here = partitions.iter().filter(|it| logs.holds(it.topic_partition(), it.topic_id()));
-            let names = Vec::from_iter(here.map(|partition| partition.topic_partition()));
-            if names.is_empty() || logs.directory().health().failure().is_some() {
+            let here = Vec::from_iter(here.copied());
+            if here.is_empty() || logs.directory().health().failure().is_some() {
                 continue;
             }
-            if let Err(error) = logs.checkpoints().add_new(&names) {
+            if let Err(error) = logs.checkpoints().add_new(&here) {
                 tracing::debug!(%error, "failed to checkpoint new partitions; the next checkpoint includes them");
             }
         }

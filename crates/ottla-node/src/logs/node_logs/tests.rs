@@ -3,6 +3,7 @@
 use ottla_base::{Offset, PartitionIndex, Timestamp, TopicName, Uuid};
 use ottla_storage::disk::sim::{SimDisk, SimOptions, SyncFault};
 use ottla_storage::disk::{self, ensure_dir};
+use ottla_storage::manifest::Row;
 use ottla_storage::{LogConfig, QUORUM_FOLDER};
 
 use super::*;
@@ -35,8 +36,7 @@ fn claim(node_logs: &NodeLogs, name: &TopicPartition, topic_id: TopicId, assigne
 
 fn fail(logs: &DirectoryLogs, disk: &SimDisk) {
     disk.fail_next_sync(SyncFault::DropsPages);
-    let one = [(name("any"), Offset(1))].into();
-    logs.directory().write_checkpoint(ottla_storage::Checkpoint::HighWatermark, &one).unwrap_err();
+    logs.directory().update_manifest(|manifest| manifest.header.old_copy_count += 1).unwrap_err();
 }
 
 #[test]
@@ -61,8 +61,8 @@ fn a_new_log_goes_to_another_directory_if_its_disk_is_full() {
     let disk = SimDisk::new(SimOptions::default());
     let (node_logs, [a, b]) = node_logs(&disk);
     claim(&node_logs, &name("old"), TOPIC, a);
-    let one = [(name("lost"), Offset(1))].into();
-    node_logs.all()[0].checkpoints().replace(Checkpoint::RecoveryPoint, || one).unwrap();
+    let row = Row { recovery_point: Some(Offset(1)), ..Row::default() };
+    node_logs.all()[0].checkpoints().replace(|_| [(name("lost"), row)].into()).unwrap();
     let health = |index: usize| node_logs.all()[index].directory().health();
     let refusal = disk::Error::new("write", std::path::Path::new("/a"), disk::Cause::Os(28));
     health(0).report_full_disk(&refusal, Timestamp(0));

@@ -10,7 +10,7 @@ use ottla_base::{BrokerId, DirectoryId, Uuid};
 use ottla_controller::Remains;
 use ottla_metadata::Image;
 use ottla_settings::BrokerSettings;
-use ottla_storage::disk::{Disk, atomic_write};
+use ottla_storage::disk::Disk;
 use ottla_storage::{
     AnonymousDirectory, LockedDirectory, LogDirectory, LogDirectoryOptions, META_PROPERTIES_FILE, MetaProperties,
     QUORUM_FOLDER,
@@ -18,15 +18,12 @@ use ottla_storage::{
 
 use super::{MAY_HAVE_PEERS, RebuildOptions, check_owner};
 use crate::Environment;
-use crate::logs::USED_FILE;
 
 /// The log directories of the node. The used ones are locked.
 #[derive(Default)]
 pub(super) struct Identities {
     known: Vec<LockedDirectory>,
     anonymous: Vec<AnonymousDirectory>,
-    /// Those with only their hidden files left. These name the lost partitions, and would be removed from a new directory.
-    emptied: Vec<PathBuf>,
 }
 
 impl Identities {
@@ -50,7 +47,6 @@ impl Identities {
             }
             if disk.entry(&path.join(META_PROPERTIES_FILE))?.is_none() {
                 empty.push(path.display().to_string());
-                identities.emptied.extend(disk.entry(&path.join(USED_FILE))?.map(|_| path.to_owned()));
                 continue;
             }
             let options = LogDirectoryOptions { path: path.to_owned(), node_id, ballast_bytes: 0 };
@@ -65,7 +61,7 @@ impl Identities {
         ensure!(
             !identities.known.is_empty() || !identities.anonymous.is_empty(),
             "no directory of log.dirs has a {META_PROPERTIES_FILE}: run this with the node's configuration; if Ottla has \
-             written a directory and its .start_counter is lost too, first run `echo 1 > .start_counter` in it"
+             written a directory and its manifest is lost too, first run `echo 1 > .start_counter` in it"
         );
         ensure!(
             empty.is_empty() || confirmed.allows_empty_log_dirs,
@@ -81,7 +77,7 @@ impl Identities {
 
     /// Errors: the directory at `path` has been used with one that is not among these.
     fn check_none_absent(&self, disk: &dyn Disk, path: &Path) -> anyhow::Result<()> {
-        let mut absent = LogDirectory::noted_directories(disk, path);
+        let mut absent = LogDirectory::noted_directories(disk, path)?;
         absent.retain(|id| self.known.iter().all(|known| known.id() != Some(*id)));
         // A directory that has lost its id may be any one of them.
         let anonymous = self.anonymous.iter().filter(|other| other.path != path).count();
@@ -101,17 +97,14 @@ impl Identities {
         settings: &BrokerSettings,
         confirmed: RebuildOptions,
     ) -> anyhow::Result<Vec<(PathBuf, MetaProperties)>> {
-        if self.anonymous.is_empty() && self.emptied.is_empty() {
+        if self.anonymous.is_empty() {
             return Ok(Vec::new());
         }
         let node_id = BrokerId(settings.node.node_id);
         let random = || Uuid::random(&*environment.entropy);
         let quorum = settings.metadata_log_dir().join(QUORUM_FOLDER);
         let remains = Remains::read(&environment.disk, &quorum).context("read the old metadata")?;
-        ensure!(
-            self.anonymous.is_empty() || remains.image.cluster_id.is_some() || confirmed.is_single_node,
-            MAY_HAVE_PEERS
-        );
+        ensure!(remains.image.cluster_id.is_some() || confirmed.is_single_node, MAY_HAVE_PEERS);
 
         let of_others = self.known.iter().find_map(|known| known.cluster_id().map(str::to_owned));
         let cluster_id = of_others
@@ -123,17 +116,13 @@ impl Identities {
         let mut taken: BTreeSet<_> = self.known.iter().filter_map(LockedDirectory::id).collect();
         let mut restored = Vec::new();
         for directory in &self.anonymous {
-            let id = former_id(&remains.image, directory, &taken).unwrap_or_else(|| DirectoryId(random()));
+            let own = directory.id.filter(|id| !taken.contains(id));
+            let id =
+                own.or_else(|| former_id(&remains.image, directory, &taken)).unwrap_or_else(|| DirectoryId(random()));
             taken.insert(id);
             let properties = MetaProperties { cluster_id: cluster_id.clone(), node_id, directory_id: Some(id) };
             directory.identify(&*environment.disk, &properties)?;
             restored.push((directory.path.clone(), properties));
-        }
-        for path in self.emptied {
-            let directory_id = Some(DirectoryId(random()));
-            let properties = MetaProperties { cluster_id: cluster_id.clone(), node_id, directory_id };
-            atomic_write(&*environment.disk, &path.join(META_PROPERTIES_FILE), &properties.encode())?;
-            restored.push((path, properties));
         }
         Ok(restored)
     }

@@ -89,12 +89,8 @@ pub fn rebuild_metadata(
 
     let directories = LogDirectories::open_for_rebuild(&environment.disk, settings, &*environment.entropy)?;
     let rebuilt = rebuild(environment, loaded, &directories, options);
-    // The logs of partitions were not opened, so their clean shutdown markers are restored.
-    for directory in directories.all() {
-        if let Some(mark) = directory.clean_shutdown() {
-            directory.mark_clean_shutdown(mark)?;
-        }
-    }
+    // The logs of partitions were not opened.
+    directories.leave_as_found()?;
 
     let rebuilt = Rebuilt { identified, ..rebuilt? };
     report(&rebuilt)?;

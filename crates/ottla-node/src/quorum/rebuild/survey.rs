@@ -10,7 +10,6 @@ use ottla_broker::strays::ReadPositions;
 use ottla_broker::topics::internal::is_internal_in;
 use ottla_metadata::{Context, RebuiltTopic};
 use ottla_settings::BrokerSettings;
-use ottla_storage::directory::spare_recovery_points::SpareRecoveryPoints;
 use ottla_storage::{Checkpoint, Error, LogDirectory, read_topic_id};
 
 use crate::logs::LogDirectories;
@@ -105,18 +104,15 @@ impl Survey {
     pub(super) fn record_losses(&self, directories: &LogDirectories) -> anyhow::Result<()> {
         let assigned = self.topics.iter().map(|topic| (&topic.name, &topic.directories)).collect_map();
         for directory in directories.data() {
-            let mut points = directory.read_checkpoint(Checkpoint::RecoveryPoint).unwrap_or_default();
-            let known = points.len();
+            let is_here = |it: &&TopicPartition| assigned[&it.topic][it.partition.0 as usize] == directory.id();
             let reached = checkpointed(directory);
-            for missing in &self.missing_partitions {
-                if assigned[&missing.topic][missing.partition.0 as usize] == directory.id() {
+            directory.update_manifest(|manifest| {
+                for missing in self.missing_partitions.iter().filter(is_here) {
                     let known_ends = reached.get(missing).into_iter().chain(self.positions.get(missing));
-                    points.entry(missing.clone()).or_insert(known_ends.copied().fold(UNKNOWN_END, Offset::max));
+                    let row = manifest.rows.entry(missing.clone()).or_default();
+                    row.recovery_point.get_or_insert(known_ends.copied().fold(UNKNOWN_END, Offset::max));
                 }
-            }
-            if points.len() > known {
-                directory.write_checkpoint(Checkpoint::RecoveryPoint, &points)?;
-            }
+            })?;
         }
         Ok(())
     }
@@ -173,7 +169,7 @@ impl Traces {
         self.directories.insert(partition.partition.0, directory.id());
 
         let topic_id = match read_topic_id(&**directory.disk(), &path) {
-            Ok(None) | Err(Error::InvalidFile { .. }) => directory.read_spare_topic_id(partition)?,
+            Ok(None) | Err(Error::InvalidFile { .. }) => directory.survey(partition)?.spare_topic_id(),
             read => read?,
         };
         // The start deals with a directory without any, as it does without a rebuild.
@@ -183,13 +179,13 @@ impl Traces {
     }
 }
 
-/// The first checkpoint that has entries, with the hidden spare. The later ones are written less often, and name deleted partitions longer.
+/// The partitions in the manifest, each with an offset that it has reached.
 fn checkpointed(directory: &LogDirectory) -> BTreeMap<TopicPartition, Offset> {
+    // An older release has written the later ones less often, so they name deleted partitions longer.
     let checkpoints = [Checkpoint::RecoveryPoint, Checkpoint::HighWatermark, Checkpoint::LogStartOffset];
-    let mut readable = checkpoints.into_iter().filter_map(|checkpoint| directory.read_checkpoint(checkpoint).ok());
-    let mut offsets = readable.find(|offsets| !offsets.is_empty()).unwrap_or_default();
-    SpareRecoveryPoints::read(directory).apply(&mut offsets);
-    offsets
+    let manifest = directory.manifest();
+    let first = checkpoints.into_iter().find(|it| manifest.offsets(*it).next().is_some());
+    first.iter().flat_map(|it| manifest.offsets(*it)).map(|(name, offset)| (name.clone(), offset)).collect_map()
 }
 
 /// The names of the partitions whose directories wait for their removal.
@@ -201,7 +197,8 @@ fn deleted_partitions(directory: &LogDirectory) -> anyhow::Result<BTreeSet<Strin
 /// True if no node has run on the directory, although a failed start may have given it an identity.
 fn is_blank(directory: &LogDirectory) -> bool {
     let checkpoint = directory.path().join(Checkpoint::RecoveryPoint.file_name());
-    directory.disk().entry(&checkpoint) == Ok(None) && directory.folders().is_ok_and(|it| it.live.is_empty())
+    let was_used = !directory.manifest().rows.is_empty() || directory.disk().entry(&checkpoint) != Ok(None);
+    !was_used && directory.folders().is_ok_and(|it| it.live.is_empty())
 }
 
 /// The topic ids in the partition directories. Errors: two topics have the same.

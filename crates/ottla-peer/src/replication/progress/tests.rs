@@ -135,8 +135,13 @@ fn assign(broker: &Broker, broker_id: i32, clock: &SimClock) {
 fn append(leader: &Broker, clock: &SimClock) {
     let mut batch = BatchBuilder::new(Compression::None);
     batch.append(clock.wall(), None, Some(b"value"));
-    let options =
-        ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now: clock.wall(), doubt: ClockDoubt::NONE };
+    let options = ProduceOptions {
+        acks: RequiredAcks::Leader,
+        zstd_is_allowed: true,
+        may_block: true,
+        now: clock.wall(),
+        doubt: ClockDoubt::NONE,
+    };
     leader.partition.append(batch.build().bytes(), &options).expect("it leads");
     leader.workers.run_all();
 }

@@ -352,7 +352,13 @@ impl World {
             let now = self.clock.wall();
             builder.append(now, None, Some(format!("value {}", self.appended).as_bytes()));
             self.appended += 1;
-            let options = ProduceOptions { acks: RequiredAcks::Leader, zstd_is_allowed: true, may_block: true, now, doubt: ClockDoubt::NONE };
+            let options = ProduceOptions {
+                acks: RequiredAcks::Leader,
+                zstd_is_allowed: true,
+                may_block: true,
+                now,
+                doubt: ClockDoubt::NONE,
+            };
             match partitions[index].append(builder.build().bytes(), &options) {
                 Ok(_) | Err(Error::NotLeader) => (),
                 Err(error) => panic!("the disks are sound: {error}"),

@@ -40,7 +40,8 @@ pub(super) fn open_with_report(fixture: &Fixture, recovery_point: i64, known: Hi
     let history =
         LogHistory { log_start_offset, high_watermark, was_clean, has_lost_recovery_point, ..LogHistory::default() };
     let standing = Standing::InSync;
-    let assignment = Assignment { redundancy, standing, leader_epoch: LeaderEpoch(0), has_durable_acks: true, is_queue };
+    let assignment =
+        Assignment { redundancy, standing, leader_epoch: LeaderEpoch(0), has_durable_acks: true, is_queue };
     let log_start_offset = log_start_offset.unwrap_or_default();
     let options = LogOpenOptions { was_clean, log_start_offset, ..fixture.open_options(recovery_point) };
 
@@ -268,8 +269,11 @@ fn an_elected_replica_reports_all_that_it_skips_if_it_has_crashed() {
 
 #[test]
 fn an_elected_replica_that_has_lost_all_files_keeps_its_log_start() {
-    let known =
-        History { log_start_offset: Some(Offset(8)), high_watermark: Some(Offset(12)), ..history(Redundancy::Replicas) };
+    let known = History {
+        log_start_offset: Some(Offset(8)),
+        high_watermark: Some(Offset(12)),
+        ..history(Redundancy::Replicas)
+    };
     let mut log = open(&Fixture::new(), 0, known);
 
     log.skip_lost_end(LeaderEpoch(1), NOW).unwrap();

@@ -19,8 +19,8 @@ use super::losses::{History, history, open};
 use super::salvaging::flip;
 use crate::disk::{atomic_write, remove_if_there};
 use crate::{
-    CompactionConfig, Log, LogConfig, LogDirectory, LogDirectoryOptions, LogOpenOptions, Redundancy,
-    Salvage, Staging, StraySource,
+    CompactionConfig, Log, LogConfig, LogDirectory, LogDirectoryOptions, LogOpenOptions, Redundancy, Salvage, Staging,
+    StraySource,
 };
 
 const SEEDS: u64 = 500;

@@ -7,7 +7,7 @@ use ottla_records::batches;
 
 use super::fixture::*;
 use crate::disk::{Disk, OsDisk, atomic_write};
-use crate::{Condition, Log, LogConfig, LogOpenOptions, Replacement, SetAside, SetAsideReason, Verification};
+use crate::{Condition, Log, LogConfig, Replacement, SetAside, SetAsideReason, Verification};
 
 const FIRST: &str = "00000000000000000000.log";
 
@@ -116,7 +116,8 @@ fn a_missing_first_segment_is_a_gap_and_does_not_move_the_log_start() {
     let fixture = Fixture::with_small_segments(300);
     filled(&fixture).close().unwrap();
     fixture.disk.remove_file(&fixture.path(FIRST)).unwrap();
-    let (_, recovered) = super::losses::open_with_report(&fixture, 12, super::losses::history(crate::Redundancy::Replicas));
+    let (_, recovered) =
+        super::losses::open_with_report(&fixture, 12, super::losses::history(crate::Redundancy::Replicas));
     assert_eq!(recovered.missing, [Offset(0)..Offset(4)]);
 
     let (mut log, _) = fixture.after_power_cut(1).recover(12);

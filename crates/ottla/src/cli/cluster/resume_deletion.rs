@@ -136,7 +136,11 @@ impl fmt::Display for Report {
             ..
         } = &self.preview;
         if let Some(now) = self.unconfirmed_time {
-            writeln!(f, "the clock has jumped ahead, and retention is to take its time for right: {}", time::format(now))?;
+            writeln!(
+                f,
+                "the clock has jumped ahead, and retention is to take its time for right: {}",
+                time::format(now)
+            )?;
         }
         if !self.paused_topics.is_empty() {
             writeln!(

@@ -6,7 +6,7 @@ use std::fmt::Display;
 use ottla_node::{RebuildOptions, Rebuilt, rebuild_metadata};
 
 use crate::cli::config::sources::Sources;
-use crate::cli::start::in_environment;
+use crate::cli::start::{in_environment, load_for_tool};
 use crate::cli::terminal::confirm::confirm;
 use crate::cli::terminal::output::write_to_stdout;
 
@@ -45,7 +45,7 @@ pub(super) struct Rebuild {
 }
 
 pub(super) fn run(rebuild: &Rebuild) -> anyhow::Result<()> {
-    let loaded = rebuild.sources.examine()?.into_configuration()?;
+    let loaded = load_for_tool(&rebuild.sources)?;
     let node = loaded.broker.node.node_id;
     if !rebuild.yes {
         confirm(&format!("this replaces the metadata of node {node}. Configs, ACLs, users and quotas may be lost"))?;

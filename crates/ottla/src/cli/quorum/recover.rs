@@ -4,7 +4,7 @@ use ottla_base::{Generation, Uuid};
 use ottla_node::recover_quorum;
 
 use crate::cli::config::sources::Sources;
-use crate::cli::start::in_environment;
+use crate::cli::start::{in_environment, load_for_tool};
 use crate::cli::terminal::confirm::confirm;
 use crate::cli::terminal::output::write_to_stdout;
 
@@ -41,7 +41,7 @@ pub(super) struct Recover {
 }
 
 pub(super) fn run(recover: &Recover) -> anyhow::Result<()> {
-    let loaded = recover.sources.examine()?.into_configuration()?;
+    let loaded = load_for_tool(&recover.sources)?;
     let node = loaded.broker.node.node_id;
     if !recover.yes {
         confirm(&format!(

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, ensure};
 use ottla_settings::BrokerSettings;
 use ottla_storage::disk::{Disk, read_file};
-use ottla_storage::{META_PROPERTIES_FILE, MetaProperties};
+use ottla_storage::{META_PROPERTIES_FILE, MetaProperties, QUORUM_FOLDER};
 
 /// Its name has no dot in front, so that `rm -r data/*` removes it.
 pub(in crate::cli) const FORMAT_FILE: &str = "format.properties";
@@ -58,6 +58,14 @@ impl Identity {
 /// All log directories of a node, that of the metadata too.
 pub(in crate::cli) fn directories(settings: &BrokerSettings) -> BTreeSet<&Path> {
     settings.storage.log_dirs.iter().map(PathBuf::as_path).chain([settings.metadata_log_dir()]).collect()
+}
+
+/// Sets `metadata.log.dir`, if that is unset, to the only log directory that has the metadata log. `log.dirs` may have been reordered.
+pub(in crate::cli) fn find_metadata_log(disk: &dyn Disk, settings: &mut BrokerSettings) {
+    let has_it = |directory: &&PathBuf| matches!(disk.entry(&directory.join(QUORUM_FOLDER)), Ok(Some(_)));
+    if let [only] = Vec::from_iter(settings.storage.log_dirs.iter().filter(has_it))[..] {
+        settings.quorum.metadata_log_dir.get_or_insert_with(|| only.clone());
+    }
 }
 
 /// Sets `cluster.id` to the one that new log directories were formatted with. Errors: they disagree with each other or with the settings.

@@ -111,6 +111,7 @@ fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
     Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!(code = "config-warning", "{line}"));
     let mut loaded =
         examination.into_configuration().map_err(|errors| anyhow!(start.name_options(errors.to_string())))?;
+    identity::find_metadata_log(&OsDisk, &mut loaded.broker);
     identity::adopt_cluster_id(&OsDisk, &mut loaded.broker)?;
 
     let (listeners, sources) = (start.extra_listeners.clone(), start.sources.clone());
@@ -123,6 +124,13 @@ fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
         ));
         outcome.map_err(|error| start.extra_listeners.blame_option(error))
     })
+}
+
+/// The configuration of a stopped node, for a command that works on its data.
+pub(super) fn load_for_tool(sources: &Sources) -> anyhow::Result<Configuration> {
+    let mut loaded = sources.examine()?.into_configuration()?;
+    identity::find_metadata_log(&OsDisk, &mut loaded.broker);
+    Ok(loaded)
 }
 
 /// Runs `work` with the operating system's clock, entropy, threads, disk and network.

@@ -32,7 +32,7 @@ fn a_replica_that_has_lost_its_head_and_every_note_of_its_log_start_is_repaired(
     ["a", "b", "c"].iter().try_for_each(|record| run("produce t", record).map(drop))?;
 
     let first = cluster.leader("t", 0);
-    for notes in ["rm *-checkpoint", "rm *-checkpoint .held_partitions"] {
+    for notes in ["rm *-checkpoint", "rm *-checkpoint manifest.?"] {
         cluster.node(first).stop()?;
         shell(cluster.node(first).data_dir(), &[REMOVE_EMPTY_FILES, REMOVE_FIRST_SEGMENT, notes])?;
         cluster.node(first).start()?;
@@ -47,7 +47,7 @@ fn a_replica_that_has_lost_its_head_and_every_note_of_its_log_start_is_repaired(
 
 #[test]
 fn a_sole_replica_reports_its_lost_head_without_its_marker_and_its_checkpoint() -> Result<()> {
-    for accident in ["rm a/*-checkpoint", "rm a/*-checkpoint a/.held_partitions", "mv a/t-0 b"] {
+    for accident in ["rm a/*-checkpoint", "rm a/*-checkpoint a/manifest.?", "mv a/t-0 b"] {
         let disks = tempfile::tempdir()?;
         let [a, b] = ["a", "b"].map(|name| disks.path().join(name).display().to_string());
         let mut broker = Launcher::default().setting("log.dirs", format!("{a},{b}")).start()?;

@@ -49,12 +49,13 @@ fn records_that_an_unconfirmed_checkpoint_hides_return_without_it() -> Result<()
     for (offset, records) in [(9, "a\nb\n"), (2, "")] {
         broker.stop()?;
         fs::write(&checkpoint, format!("0\n1\nt 0 {offset}\n"))?;
-        fs::remove_file(broker.data_dir().join(".log_start_limits"))?;
+        remove_manifest(broker.data_dir())?;
         broker.start()?;
         assert_eq!(cli.run(&CONSUME, b"")?, records);
     }
     broker.stop()?;
     fs::remove_file(checkpoint)?;
+    remove_manifest(broker.data_dir())?;
     broker.start()?;
     assert_eq!(cli.run(&CONSUME, b"")?, "a\nb\n");
     Ok(())
@@ -66,10 +67,9 @@ fn a_lost_journal_is_a_problem_until_it_is_acknowledged() -> Result<()> {
     let cli = OttlaCli::new(broker.bootstrap());
     cli.run(&PRODUCE, b"a\nb\n")?;
     broker.stop()?;
-    // This is what a crash and the removal leave, also on a file system in memory, which has no journal.
+    // This is what an older release leaves after a crash and the removal, also on a file system in memory, which has no journal.
     fs::remove_file(broker.data_dir().join(".kafka_cleanshutdown"))?;
-    let counter = broker.data_dir().join(".start_counter");
-    fs::write(&counter, format!("{} journal=1:", fs::read_to_string(&counter)?.trim()))?;
+    fs::write(broker.data_dir().join(".start_counter"), "9000000 journal=1:")?;
     broker.start()?;
     wait_for_description(&cli, 1, "t-0 at offsets 2 to 100000002");
 
@@ -91,6 +91,10 @@ fn the_removed_segment_of_an_idle_partition_is_saved() -> Result<()> {
     wait::until("the node exits", || (!broker.is_running()).then_some(()));
     assert_eq!(fs::read(segment)?, bytes);
     Ok(())
+}
+
+fn remove_manifest(data: &Path) -> std::io::Result<()> {
+    ["manifest.0", "manifest.1"].iter().try_for_each(|name| fs::remove_file(data.join(name)))
 }
 
 fn swap(data: &Path) -> std::io::Result<()> {

@@ -114,7 +114,6 @@ fn a_node_that_has_only_its_hidden_files_begins_a_new_cluster_until_the_others_a
 
     broker.stop()?;
     move_visible(data.path(), new.path()).and_then(|()| move_visible(old.path(), data.path()))?;
-    super::rollback::recover(&broker)?;
     broker.start()?;
     assert_eq!(cli.run(&CONSUME, b"")?, "old\n");
     Ok(())

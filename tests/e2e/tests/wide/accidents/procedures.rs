@@ -69,7 +69,7 @@ fn segments_that_are_newer_than_the_metadata_count_as_a_restore() -> Result<()> 
 
     // Older releases write no spare of the position, which would show the restore too.
     node.stop()?;
-    let overlay = r#"rm "$1"/.cluster_position-* && cp -aT --sparse=always "$0" "$1""#;
+    let overlay = r#"rm "$1"/cluster_position.* && cp -aT --sparse=always "$0" "$1""#;
     ensure!(Command::new("sh").args(["-c", overlay]).args([copy.path(), &data]).status()?.success());
     node.start()?;
 

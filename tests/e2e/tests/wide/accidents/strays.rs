@@ -119,9 +119,7 @@ fn a_lost_sole_controller_is_replaced_although_a_consumer_has_gone_on() -> Resul
     cluster.node(1).stop()?;
     for entry in fs::read_dir(&old)? {
         let name = entry?.file_name().into_string().unwrap();
-        if name.starts_with("__consumer_offsets-")
-            || ["t-0", "log-start-offset-checkpoint", ".log_start_limits"].contains(&&*name)
-        {
+        if name.starts_with("__consumer_offsets-") || ["t-0", "log-start-offset-checkpoint"].contains(&&*name) {
             _ = fs::remove_dir_all(data.join(&name));
             fs::rename(old.join(&name), data.join(&name))?;
         }

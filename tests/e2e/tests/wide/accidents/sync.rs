@@ -176,7 +176,9 @@ fn a_partition_that_is_lost_with_the_metadata_is_a_reported_loss() -> Result<()>
     let mut broker = Broker::start_default()?;
     run(&broker, "topic create t --partitions 2", "")?;
     broker.stop()?;
-    fs::remove_file(broker.data_dir().join("recovery-point-offset-checkpoint"))?;
+    for lost in ["recovery-point-offset-checkpoint", "manifest.0", "manifest.1"] {
+        fs::remove_file(broker.data_dir().join(lost))?;
+    }
     for lost in [QUORUM, "t-0"] {
         fs::remove_dir_all(broker.data_dir().join(lost))?;
     }
@@ -258,8 +260,9 @@ fn a_topic_that_is_lost_with_the_checkpoints_after_its_first_records_is_reported
     // The second checkpoint proves that the first one is complete.
     for topic in ["young", "other"] {
         run(&broker, &format!("produce {topic}"), "record\n")?;
-        let checkpoint = || fs::read_to_string(broker.data_dir().join("recovery-point-offset-checkpoint")).ok();
-        wait::until("it is checkpointed", || checkpoint().filter(|it| it.contains(&format!("{topic} 0 1"))));
+        let checkpoint = || fs::read_to_string(broker.data_dir().join("manifest.0")).ok();
+        let has_record = |row: &str| row.starts_with(&format!("[\"{topic}\",0,")) && row.contains(",[1,");
+        wait::until("it is checkpointed", || checkpoint().filter(|it| it.lines().any(has_record)));
     }
     broker.kill()?;
     let accident = format!("rm -r {QUORUM} young-0 *-checkpoint journal-?");
@@ -357,7 +360,7 @@ fn a_rebuild_skips_leader_epochs_that_no_log_has() -> Result<()> {
         rebuild(&broker, &[])?;
         broker.start()?;
         broker.stop()?;
-        let text = fs::read_to_string(root.path().join("a/.cluster_position"))?;
+        let text = fs::read_to_string(root.path().join("a/cluster_position"))?;
         let stored: serde_json::Value = serde_json::from_str(text.lines().next().expect("it has JSON"))?;
         epochs.push(stored["leader_epoch_max"].as_i64().expect("there are partitions"));
     }

@@ -50,8 +50,7 @@ const PLACES: [Place; 9] = [
     Place::MetadataLog,
 ];
 
-const CHECKPOINTS: [&str; 3] =
-    ["log-start-offset-checkpoint", "recovery-point-offset-checkpoint", "replication-offset-checkpoint"];
+const CHECKPOINTS: [&str; 3] = ["log-start-offset-checkpoint", "manifest.0", "manifest.1"];
 
 impl Place {
     fn file(self, data: &Path, topic: &str, entropy: &SeededEntropy) -> PathBuf {

@@ -5,8 +5,8 @@ use std::io::IoSlice;
 use ottla_base::{TopicId, Uuid};
 
 use super::*;
-use crate::manifest::MANIFEST_FILES;
 use crate::disk::{File, Open, remove_tree};
+use crate::manifest::MANIFEST_FILES;
 
 const FOLDER_0: &str = "/data/t-0";
 const JOURNAL_1: &str = "/data/journal-1";

@@ -13,9 +13,10 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::disk::sim::SimDisk;
 use crate::log::tests::fixture::{NOW, flush};
+use crate::manifest::Row;
 use crate::{
     Checkpoint, DirectoryFailure, FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSeams, Journal, Log,
-    LogConfig, LogDirectory, LogDirectoryOptions, LogEnvironment, LogOpenOptions, OpenError, Replayed,
+    LogConfig, LogDirectory, LogDirectoryOptions, LogEnvironment, LogOpenOptions, OpenError, RecoveryPoint, Replayed,
 };
 
 pub(super) const DATA: &str = "/data";
@@ -101,13 +102,13 @@ impl Node {
 
     fn open_log(&self, index: usize, config: &LogConfig) -> Result<Arc<FlushedLog>, Box<dyn Error>> {
         let (disk, folder) = (&**self.directory.disk(), self.directory.partition_path(&partition(index)));
-        let mut recovery_points = self.directory.read_checkpoint(Checkpoint::RecoveryPoint)?;
-        let recovery_point = recovery_points.remove(&partition(index)).unwrap_or(Offset::ZERO);
+        let recovery_point = self.directory.manifest().offset(Checkpoint::RecoveryPoint, &partition(index));
         if disk.entry(&folder)?.is_none() {
-            self.directory.write_checkpoint(Checkpoint::RecoveryPoint, &recovery_points)?;
+            self.directory.update_manifest(|manifest| _ = manifest.rows.remove(&partition(index)))?;
             disk.create_dir(&folder)?;
             return self.open_log(index, config);
         }
+        let recovery_point = recovery_point.unwrap_or(Offset::ZERO);
         let (config, log_start_offset) = (config.clone(), Offset::ZERO);
         let options =
             LogOpenOptions { config, topic_id: None, log_start_offset, recovery_point, was_clean: false, now: NOW };
@@ -128,8 +129,9 @@ impl Node {
 
     pub(super) fn checkpoint(&self) {
         let points: Vec<_> = self.logs.iter().map(|flushed| flushed.log.lock().recovery_point()).collect();
-        let offsets = points.iter().enumerate().map(|(index, point)| (partition(index), point.offset)).collect();
-        self.directory.write_checkpoint(Checkpoint::RecoveryPoint, &offsets).unwrap();
+        let row = |point: &RecoveryPoint| Row { recovery_point: Some(point.offset), ..Row::default() };
+        let rows = points.iter().enumerate().map(|(index, point)| (partition(index), row(point))).collect();
+        self.directory.update_manifest(|manifest| manifest.rows = rows).unwrap();
         points.into_iter().enumerate().for_each(|(index, point)| self.log(index).on_checkpointed(point).unwrap());
     }
 

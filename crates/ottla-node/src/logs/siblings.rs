@@ -1,4 +1,4 @@
-//! Has a node's log directories note each other's revisions, so that a start can tell if one of them is an old copy.
+//! Has a node's log directories note each other's state, so that a start can tell if one of them is an old copy.
 //!
 //! Each directory has a task of its own, so a disk that hangs delays no other. A node with one directory has none.
 
@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use ottla_base::{Lane, Timestamp, Workers};
 use ottla_net::{TaskScope, offload, timer};
-use ottla_storage::LogDirectory;
+use ottla_storage::{LogDirectory, ReplaceError};
 
 use super::LogDirectories;
 
@@ -22,8 +22,8 @@ impl LogDirectories {
     /// Saves the first revisions of this run, and later ones until the node stops.
     pub(super) async fn keep_saving_revisions(&self, workers: &Arc<dyn Workers>, scope: &TaskScope, now: Timestamp) {
         let all = self.witnesses();
-        all.iter().for_each(|directory| directory.begin_revisions(now));
-        save_all(&all, &**workers).await;
+        on_each(&all, &**workers, move |directory, _| directory.begin_revisions(now)).await;
+        on_each(&all, &**workers, LogDirectory::note_siblings).await;
         for directory in all.iter() {
             let (directory, all) = (directory.clone(), all.clone());
             let (workers, stopping) = (workers.clone(), scope.stopping());
@@ -37,11 +37,9 @@ impl LogDirectories {
         }
     }
 
-    /// Counts the last revisions after the logs were closed, and then has the other directories note them.
+    /// Has the directories note the last revisions, after the logs were closed.
     pub(crate) async fn save_last_revisions(&self, workers: &dyn Workers) {
-        let all = self.witnesses();
-        save_all(&all, workers).await;
-        save_all(&all, workers).await;
+        on_each(&self.witnesses(), workers, LogDirectory::note_siblings).await;
     }
 
     /// All directories, if there are several.
@@ -53,20 +51,25 @@ impl LogDirectories {
 async fn keep_saving(directory: &Arc<LogDirectory>, all: &[Arc<LogDirectory>], workers: &dyn Workers) {
     while directory.health().failure().is_none() {
         timer::sleep(INTERVAL).await;
-        if directory.has_unsaved_revisions(all) {
-            save(directory, all, workers).await;
+        if directory.has_unnoted_siblings(all) {
+            on_one(directory, all, workers, LogDirectory::note_siblings).await;
         }
     }
 }
 
-async fn save_all(all: &[Arc<LogDirectory>], workers: &dyn Workers) {
+/// A write to one of all directories.
+trait Write: Fn(&LogDirectory, &[Arc<LogDirectory>]) -> Result<(), ReplaceError> + Copy + Send + 'static {}
+
+impl<F: Fn(&LogDirectory, &[Arc<LogDirectory>]) -> Result<(), ReplaceError> + Copy + Send + 'static> Write for F {}
+
+async fn on_each(all: &[Arc<LogDirectory>], workers: &dyn Workers, write: impl Write) {
     let online = all.iter().filter(|directory| directory.health().failure().is_none());
-    _ = timer::timeout(WAIT_MAX, join_all(online.map(|directory| save(directory, all, workers)))).await;
+    _ = timer::timeout(WAIT_MAX, join_all(online.map(|directory| on_one(directory, all, workers, write)))).await;
 }
 
-async fn save(directory: &Arc<LogDirectory>, all: &[Arc<LogDirectory>], workers: &dyn Workers) {
+async fn on_one(directory: &Arc<LogDirectory>, all: &[Arc<LogDirectory>], workers: &dyn Workers, write: impl Write) {
     let (directory, all) = (directory.clone(), all.to_vec());
-    if let Err(error) = offload(workers, Lane::Background, move || directory.save_revisions(&all)).await {
+    if let Err(error) = offload(workers, Lane::Background, move || write(&directory, &all)).await {
         tracing::debug!(%error, "failed to save the revisions of the log directories");
     }
 }

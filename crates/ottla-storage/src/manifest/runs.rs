@@ -1,21 +1,15 @@
-//! The file `.runs`: the last runs of a broker on a log directory.
+//! [`Runs`]: the last runs of a broker on a log directory.
 //!
-//! An old copy that has run again repeats the start counters of the original, but never its incarnations. The file has the
-//! [format of the checkpoints](checkpoint_file), with incarnations as topics and their first start counters as offsets.
+//! An old copy that has run again repeats the start counters of the original, but never its incarnations.
 
-use ottla_base::{Incarnation, Offset, PartitionIndex, TopicName, TopicPartition};
+use ottla_base::Incarnation;
+use serde::{Deserialize, Serialize};
 
-use super::LogDirectory;
-use crate::disk;
-use crate::formats::checkpoint_file;
-
-pub(super) const FILE_NAME: &str = ".runs";
-
-/// The most runs in the file. Before those, only the counters are compared.
+/// The most runs that are kept. Before those, only the counters are compared.
 const RUNS_MAX: usize = 64;
 
 /// The runs on one log directory from the oldest, each with its first start counter.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Runs(Vec<(u64, Incarnation)>);
 
 impl Runs {
@@ -34,30 +28,17 @@ impl Runs {
         let next = self.0.iter().position(|(_, run)| *run == incarnation).map_or(0, |at| at + 1);
         self.0.get(next).is_none_or(|(first_of_next, _)| start_counter < *first_of_next)
     }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &(u64, Incarnation)> {
+        self.0.iter()
+    }
 }
 
-impl LogDirectory {
-    /// Empty without a valid file.
-    pub fn read_runs(&self) -> Runs {
-        let parse = |(key, counter): (TopicPartition, Offset)| {
-            Some((counter.0.cast_unsigned(), Incarnation(key.topic.as_str().parse().ok()?)))
-        };
-        let mut runs = Vec::from_iter(self.read_entries(FILE_NAME).into_iter().filter_map(parse));
+impl FromIterator<(u64, Incarnation)> for Runs {
+    fn from_iter<I: IntoIterator<Item = (u64, Incarnation)>>(runs: I) -> Runs {
+        let mut runs = Vec::from_iter(runs);
         runs.sort_unstable();
         Runs(runs)
-    }
-
-    /// Replaces the file, durably. If that fails it is removed, because a missing run would be taken for a lost one.
-    pub fn write_runs(&self, runs: &Runs) -> disk::Result<()> {
-        let entry = |(counter, run): &(u64, Incarnation)| {
-            let key = TopicPartition::new(TopicName::new(run.to_string().as_str()).ok()?, PartitionIndex(0));
-            Some((key, Offset(counter.cast_signed())))
-        };
-        let bytes = checkpoint_file::encode_offsets(&runs.0.iter().filter_map(entry).collect());
-        if self.replace_file(FILE_NAME, &bytes).is_err() {
-            disk::remove_if_there(&*self.disk, &self.path.join(FILE_NAME))?;
-        }
-        Ok(())
     }
 }
 

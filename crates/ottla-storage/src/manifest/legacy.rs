@@ -1,0 +1,371 @@
+//! The files that older releases have in place of a manifest: Kafka's checkpoints, and hidden files. **This shapes bytes on disk.**
+//!
+//! A start imports them, and a shutdown exports them for as long as the node may go back. Most have the
+//! [format of the checkpoints](checkpoint_file), with an id in place of the topic. The others have a line of fields for each entry.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::path::Path;
+use std::str::FromStr;
+
+use ottla_base::{
+    CollectMap as _, DirectoryId, Incarnation, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName, TopicPartition,
+    Uuid,
+};
+
+use super::content::{Checkpoint, Departure, EpochJump, Header, Manifest, Revision, Row};
+use super::runs::Runs;
+use crate::directory::partition_folder::PartitionFolder;
+use crate::disk::{self, Disk, atomic_write_all, read_file, remove_if_there};
+use crate::formats::checkpoint_file::{self, CHECKPOINT_LEN_MAX};
+use crate::formats::partition_metadata::read_topic_id;
+
+/// The log start offsets above zero.
+const LOG_STARTS: &str = ".log_start_limits";
+const RECOVERY_POINTS: &str = ".recovery_points";
+/// The two files above, under names that make releases before 0.5 remove them. Those would not keep them current.
+const LOG_STARTS_TMP: &str = ".log_start_limits.tmp";
+const RECOVERY_POINTS_TMP: &str = ".recovery_points.tmp";
+const DELETED_ENDS: &str = ".held_partitions";
+/// Topic id, partition, first and end offset. Both are zero for a placeholder.
+const LOSSES: &str = ".losses";
+/// Topic id, partition, offset, leader epoch.
+const EPOCH_JUMPS: &str = ".epoch_jumps";
+/// Topic id, partition, directory id.
+const DEPARTURES: &str = ".departures";
+const RUNS: &str = ".runs";
+const SIBLINGS: &str = ".directory_counters";
+/// For each directory, partition 0 has the run, 1 the count, and 2 the time.
+const REVISIONS: &str = ".directory_revisions";
+const OLD_COPY: &str = ".old_copy";
+const OLD_COPY_COUNT: &str = ".old_copy_count";
+const HAS_HAD_LOGS: &str = ".has_had_logs";
+
+const MERGED: [&str; 14] = [
+    LOG_STARTS,
+    LOG_STARTS_TMP,
+    RECOVERY_POINTS,
+    RECOVERY_POINTS_TMP,
+    DELETED_ENDS,
+    LOSSES,
+    EPOCH_JUMPS,
+    DEPARTURES,
+    RUNS,
+    SIBLINGS,
+    REVISIONS,
+    OLD_COPY,
+    OLD_COPY_COUNT,
+    HAS_HAD_LOGS,
+];
+
+/// The files that have only lost the dot before their names.
+const UNHIDDEN: [&str; 5] = ["clock_jumps", "cluster_position", "directory_inode", "restored", "retention_defaults"];
+
+/// The beginning of the name of the position's spare, now and in older releases.
+const SPARE_POSITION: [&str; 2] = ["cluster_position.", ".cluster_position-"];
+
+type Offsets = BTreeMap<TopicPartition, Offset>;
+
+/// Offsets by the id of a topic, a run or a directory, and a number.
+type ById = BTreeMap<(Uuid, PartitionIndex), Offset>;
+
+/// The old files in one log directory. A failed read is an error, and a corrupt file counts as missing.
+#[derive(Clone, Copy)]
+pub(super) struct LegacyFiles<'a> {
+    pub(super) disk: &'a dyn Disk,
+    pub(super) directory: &'a Path,
+}
+
+/// True if `name` is one of the small files beside the manifest.
+pub(crate) fn is_unhidden(name: &str) -> bool {
+    UNHIDDEN.contains(&name) || name.starts_with(SPARE_POSITION[0])
+}
+
+impl LegacyFiles<'_> {
+    /// Takes the recovery points and high watermarks from Kafka's checkpoints.
+    pub(super) fn import_ends(self, manifest: &mut Manifest) -> disk::Result<()> {
+        let recovery_points = self.read_offsets(Checkpoint::RecoveryPoint.file_name())?;
+        manifest.header.has_lost_recovery_points = recovery_points.is_none();
+        for (name, offset) in recovery_points.unwrap_or_default() {
+            manifest.rows.entry(name).or_default().recovery_point = Some(offset);
+        }
+
+        for (name, offset) in self.read_offsets(Checkpoint::HighWatermark.file_name())?.unwrap_or_default() {
+            manifest.rows.entry(name).or_default().high_watermark = Some(offset);
+        }
+        Ok(())
+    }
+
+    /// The log start offsets in Kafka's checkpoint.
+    pub(super) fn read_log_starts(self) -> disk::Result<Offsets> {
+        Ok(self.read_offsets(Checkpoint::LogStartOffset.file_name())?.unwrap_or_default())
+    }
+
+    /// Adds the hidden files to a `manifest` that has the content of Kafka's checkpoints.
+    pub(super) fn import_hidden(self, manifest: &mut Manifest) -> disk::Result<()> {
+        for (name, spare) in self.read_either(RECOVERY_POINTS, RECOVERY_POINTS_TMP)?.unwrap_or_default() {
+            let point = &mut manifest.rows.entry(name).or_default().recovery_point;
+            manifest.header.has_lost_recovery_points |= *point < Some(spare);
+            *point = Some(spare).max(*point);
+        }
+        manifest.header.has_lost_recovery_points &= self.has_had_logs()?;
+
+        self.import_rows(manifest)?;
+        self.import_header(&mut manifest.header)
+    }
+
+    fn has_had_logs(self) -> disk::Result<bool> {
+        let is_partition = |name| matches!(PartitionFolder::parse(name), Some(PartitionFolder::Live(_)));
+        let entries = self.disk.list(self.directory)?;
+        Ok(entries.iter().any(|entry| entry.name == HAS_HAD_LOGS || (entry.is_dir && is_partition(&entry.name))))
+    }
+
+    fn import_rows(self, manifest: &mut Manifest) -> disk::Result<()> {
+        let log_starts = self.read_either(LOG_STARTS, LOG_STARTS_TMP)?;
+        let mut deleted_ends = self.read_by_id(DELETED_ENDS)?;
+        for (name, row) in &mut manifest.rows {
+            // A directory that cannot be read stays closed, and its row as it is.
+            row.topic_id = read_topic_id(self.disk, &self.directory.join(name.to_string())).ok().flatten();
+            row.deleted_end = row.topic_id.and_then(|id| deleted_ends.remove(&(id.0, name.partition)));
+        }
+
+        let losses = self.read_lines(LOSSES)?;
+        let jumps = self.read_lines(EPOCH_JUMPS)?;
+        for (name, row) in &mut manifest.rows {
+            // Only with this file are the others known to be from the last run.
+            if let Some(log_starts) = &log_starts {
+                adopt_leftover(row, name.partition, &deleted_ends);
+                confirm_log_start(row, name, log_starts);
+            }
+
+            let Some(topic_id) = row.topic_id else { continue };
+            for fields in losses.get(&(topic_id, name.partition)).into_iter().flatten() {
+                match parse_pair(fields) {
+                    Some((0, 0)) => row.notes.is_placeholder = true,
+                    loss => row.notes.losses.extend(loss.map(|(start, end)| Offset(start)..Offset(end))),
+                }
+            }
+            let jump = jumps.get(&(topic_id, name.partition)).and_then(|lines| parse_pair(&lines[0]));
+            row.notes.epoch_jump =
+                jump.map(|(offset, epoch)| EpochJump { offset: Offset(offset), leader_epoch: LeaderEpoch(epoch) });
+        }
+        Ok(())
+    }
+
+    pub(super) fn import_header(self, header: &mut Header) -> disk::Result<()> {
+        let runs = self.read_by_id(RUNS)?.into_iter();
+        header.runs = Runs::from_iter(runs.map(|((id, _), counter)| (counter.0.cast_unsigned(), Incarnation(id))));
+
+        for ((id, _), counter) in self.read_by_id(SIBLINGS)? {
+            header.siblings.entry(DirectoryId(id)).or_default().start_counter = counter.0.cast_unsigned();
+        }
+
+        let revisions = self.read_by_id(REVISIONS)?;
+        let revision_of = |id: DirectoryId| {
+            let [run, count, time] = [0, 1, 2].map(|at| revisions.get(&(id.0, PartitionIndex(at))).map(|it| it.0));
+            Some(Revision { run: run?.cast_unsigned(), started_at: time.unwrap_or(0), count: count?.cast_unsigned() })
+        };
+        header.revision = revision_of(header.directory_id);
+        header.siblings.iter_mut().for_each(|(id, sibling)| sibling.revision = revision_of(*id));
+
+        for ((topic_id, partition), lines) in self.read_lines(DEPARTURES)? {
+            let to = lines[0].parse().ok().map(DirectoryId);
+            header.departures.extend(to.map(|to| Departure { topic_id, partition, to }));
+        }
+
+        header.is_old_copy = self.read(OLD_COPY)?.is_some();
+        header.old_copy_count = self.read_text(OLD_COPY_COUNT)?.trim().parse().unwrap_or(0);
+        Ok(())
+    }
+
+    /// Replaces the small files beside the manifest by copies of their hidden namesakes, durably.
+    pub(super) fn unhide(self) -> disk::Result<()> {
+        let mut files = Vec::new();
+        for entry in self.disk.list(self.directory)? {
+            let Some(visible) = visible_name(&entry.name) else { continue };
+            files.extend(self.read(&entry.name)?.map(|bytes| (visible, bytes)));
+        }
+
+        self.remove(is_unhidden)?;
+        atomic_write_all(self.disk, self.directory, &files)
+    }
+
+    /// Removes the hidden files, which the fence has outdated.
+    pub(super) fn remove_hidden(self) -> disk::Result<()> {
+        self.remove(|name| MERGED.contains(&name) || visible_name(name).is_some())
+    }
+
+    /// Writes the hidden files, durably. None may exist.
+    pub(super) fn export_hidden(self, manifest: &Manifest) -> disk::Result<()> {
+        let mut files = [encode_rows(manifest), encode_header(&manifest.header)].concat();
+        for name in UNHIDDEN {
+            files.extend(self.read(name)?.map(|bytes| (format!(".{name}"), bytes)));
+        }
+        atomic_write_all(self.disk, self.directory, &files)
+    }
+
+    /// Writes Kafka's `checkpoints`, durably.
+    pub(super) fn export_checkpoints(self, manifest: &Manifest, checkpoints: &[Checkpoint]) -> disk::Result<()> {
+        let file = |it: &Checkpoint| (it.file_name().to_owned(), encode_checkpoint(manifest, *it));
+        atomic_write_all(self.disk, self.directory, &Vec::from_iter(checkpoints.iter().map(file)))
+    }
+
+    fn remove(self, is_meant: impl Fn(&str) -> bool) -> disk::Result<()> {
+        let entries = self.disk.list(self.directory)?;
+        let mut meant = entries.iter().filter(|entry| !entry.is_dir && is_meant(&entry.name));
+        meant.try_for_each(|entry| remove_if_there(self.disk, &self.directory.join(&entry.name)))
+    }
+
+    fn read(self, name: &str) -> disk::Result<Option<Vec<u8>>> {
+        read_file(self.disk, &self.directory.join(name), CHECKPOINT_LEN_MAX)
+    }
+
+    fn read_text(self, name: &str) -> disk::Result<String> {
+        Ok(String::from_utf8_lossy(&self.read(name)?.unwrap_or_default()).into_owned())
+    }
+
+    fn read_offsets(self, name: &str) -> disk::Result<Option<Offsets>> {
+        let Some(bytes) = self.read(name)? else { return Ok(None) };
+        let decoded = checkpoint_file::decode_offsets(&bytes).inspect_err(|problem| {
+            let path = self.directory.join(name);
+            tracing::warn!(code = "checkpoint-invalid", file = %path.display(), %problem, "ignored invalid checkpoint");
+        });
+        Ok(decoded.ok())
+    }
+
+    /// Beside the file `name`, the `temporary` one is from an interrupted write.
+    fn read_either(self, name: &str, temporary: &str) -> disk::Result<Option<Offsets>> {
+        let is_there = self.disk.entry(&self.directory.join(name))?.is_some();
+        self.read_offsets(if is_there { name } else { temporary })
+    }
+
+    fn read_by_id(self, name: &str) -> disk::Result<ById> {
+        let entries = self.read_offsets(name)?.unwrap_or_default().into_iter();
+        Ok(entries.filter_map(|(key, it)| Some(((key.topic.as_str().parse().ok()?, key.partition), it))).collect_map())
+    }
+
+    /// The rest of each line, by the topic id and the partition with which it begins.
+    fn read_lines(self, name: &str) -> disk::Result<BTreeMap<(TopicId, PartitionIndex), Vec<String>>> {
+        let parse = |line: &str| {
+            let [topic_id, partition, rest] = Vec::from_iter(line.splitn(3, ' '))[..] else { return None };
+            Some(((TopicId(topic_id.parse().ok()?), PartitionIndex(partition.parse().ok()?)), rest.to_owned()))
+        };
+
+        let mut lines = BTreeMap::<_, Vec<_>>::new();
+        for (key, rest) in self.read_text(name)?.lines().filter_map(parse) {
+            lines.entry(key).or_default().push(rest);
+        }
+        Ok(lines)
+    }
+}
+
+/// Finds the topic of a `row` whose directory is gone or replaced: the only one that is `left` over with that `partition`.
+fn adopt_leftover(row: &mut Row, partition: PartitionIndex, left: &ById) {
+    let candidates = left.iter().filter(|((_, number), _)| *number == partition);
+    if row.deleted_end.is_none()
+        && let [((id, _), deleted_end)] = Vec::from_iter(candidates)[..]
+    {
+        row.topic_id = Some(TopicId(*id));
+        row.deleted_end = Some(*deleted_end);
+    }
+}
+
+/// Lowers the log start of `row` to the one that its topic was given. A log that had yet to arrive is listed by its `name`.
+fn confirm_log_start(row: &mut Row, name: &TopicPartition, given: &Offsets) {
+    let Some(key) = row.topic_id.and_then(|id| key_of(id.0, name.partition)) else { return };
+    let limit = given.get(&key).or(given.get(name)).copied().unwrap_or_default();
+    row.log_start = row.log_start.map(|start| start.min(limit));
+    row.notes.is_start_unconfirmed = false;
+}
+
+fn encode_rows(manifest: &Manifest) -> Vec<(String, Vec<u8>)> {
+    let mut log_starts = Offsets::new();
+    let mut deleted_ends = Offsets::new();
+    let mut losses = String::new();
+    let mut jumps = String::new();
+    for (name, row) in &manifest.rows {
+        let key = row.topic_id.and_then(|id| key_of(id.0, name.partition)).unwrap_or_else(|| name.clone());
+        log_starts.extend(row.log_start.filter(|start| *start > Offset::ZERO).map(|start| (key.clone(), start)));
+        deleted_ends.extend(row.deleted_end.map(|end| (key.clone(), end)));
+
+        let placeholder = row.notes.is_placeholder.then_some(Offset::ZERO..Offset::ZERO);
+        losses.extend(row.notes.losses.iter().chain(&placeholder).map(|loss| line(&key, loss.start, loss.end)));
+        jumps.extend(row.notes.epoch_jump.map(|jump| line(&key, jump.offset, jump.leader_epoch.0)));
+    }
+
+    let mut files = vec![
+        (RECOVERY_POINTS_TMP, encode_checkpoint(manifest, Checkpoint::RecoveryPoint)),
+        (DELETED_ENDS, checkpoint_file::encode_offsets(&deleted_ends)),
+        (LOSSES, losses.into_bytes()),
+        (EPOCH_JUMPS, jumps.into_bytes()),
+    ];
+    // Without this file, all log starts are unconfirmed.
+    if !manifest.rows.values().any(|row| row.notes.is_start_unconfirmed) {
+        files.push((LOG_STARTS_TMP, checkpoint_file::encode_offsets(&log_starts)));
+    }
+    if !manifest.rows.is_empty() {
+        files.push((HAS_HAD_LOGS, b"\n".to_vec()));
+    }
+    without_empty(files)
+}
+
+fn encode_header(header: &Header) -> Vec<(String, Vec<u8>)> {
+    let runs = header.runs.iter().map(|(counter, run)| (run.0, 0, counter.cast_signed()));
+    let counters = header.siblings.iter().map(|(id, sibling)| (id.0, 0, sibling.start_counter.cast_signed()));
+
+    let siblings = header.siblings.iter().map(|(id, sibling)| (*id, sibling.revision));
+    let revisions = siblings.chain([(header.directory_id, header.revision)]).filter_map(|(id, revision)| {
+        let Revision { run, started_at, count } = revision?;
+        Some([(id.0, 0, run.cast_signed()), (id.0, 1, count.cast_signed()), (id.0, 2, started_at)])
+    });
+
+    let departures = header.departures.iter().map(|it| format!("{} {} {}\n", it.topic_id.0, it.partition.0, it.to.0));
+    let old_copy = if header.is_old_copy { "the logs may lack their newest records\n" } else { "" };
+    let old_copy_count = if header.old_copy_count > 0 { format!("{}\n", header.old_copy_count) } else { String::new() };
+    without_empty(vec![
+        (RUNS, encode_by_id(runs)),
+        (SIBLINGS, encode_by_id(counters)),
+        (REVISIONS, encode_by_id(revisions.flatten())),
+        (DEPARTURES, String::from_iter(departures).into_bytes()),
+        (OLD_COPY, old_copy.into()),
+        (OLD_COPY_COUNT, old_copy_count.into_bytes()),
+    ])
+}
+
+fn encode_checkpoint(manifest: &Manifest, checkpoint: Checkpoint) -> Vec<u8> {
+    let offsets = manifest.offsets(checkpoint).map(|(name, offset)| (name.clone(), offset));
+    checkpoint_file::encode_offsets(&offsets.collect_map())
+}
+
+/// Empty without entries.
+fn encode_by_id(entries: impl Iterator<Item = (Uuid, i32, i64)>) -> Vec<u8> {
+    let entry = |(id, number, value)| Some((key_of(id, PartitionIndex(number))?, Offset(value)));
+    let offsets: Offsets = entries.filter_map(entry).collect_map();
+    if offsets.is_empty() { Vec::new() } else { checkpoint_file::encode_offsets(&offsets) }
+}
+
+fn without_empty(files: Vec<(&str, Vec<u8>)>) -> Vec<(String, Vec<u8>)> {
+    files.into_iter().filter(|(_, bytes)| !bytes.is_empty()).map(|(name, bytes)| (name.to_owned(), bytes)).collect()
+}
+
+fn key_of(id: Uuid, number: PartitionIndex) -> Option<TopicPartition> {
+    Some(TopicPartition::new(TopicName::new(id.to_string().as_str()).ok()?, number))
+}
+
+fn line(key: &TopicPartition, first: impl Display, second: impl Display) -> String {
+    format!("{} {} {first} {second}\n", key.topic, key.partition.0)
+}
+
+fn parse_pair<Second: FromStr>(fields: &str) -> Option<(i64, Second)> {
+    let (first, second) = fields.split_once(' ')?;
+    Some((first.parse().ok()?, second.parse().ok()?))
+}
+
+/// The name that the file `hidden` has now.
+fn visible_name(hidden: &str) -> Option<String> {
+    let [spare, hidden_spare] = SPARE_POSITION;
+    match hidden.strip_prefix(hidden_spare) {
+        Some(offset) => Some(format!("{spare}{offset}")),
+        None => hidden.strip_prefix('.').filter(|name| UNHIDDEN.contains(name)).map(str::to_owned),
+    }
+}

@@ -1,0 +1,261 @@
+//! Tests of the manifest on the simulated disk: its copies, and the way from and back to older releases.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use ottla_base::{
+    BrokerEpoch, BrokerId, DirectoryId, Incarnation, LeaderEpoch, Offset, PartitionIndex, SeededEntropy, TopicId,
+    TopicName, TopicPartition, Uuid,
+};
+
+use super::fence::FENCE_FILE;
+use super::*;
+use crate::disk::sim::judge::{Judge, Promises};
+use crate::disk::sim::{SimDisk, SimOptions};
+use crate::disk::{Disk, atomic_write, ensure_dir, read_file};
+use crate::{CleanShutdown, LogDirectory, LogDirectoryOptions, OpenError};
+
+const DATA: &str = "/data";
+const TOPIC: TopicId = TopicId(Uuid([7; 16]));
+const MARK: CleanShutdown = CleanShutdown { broker_epoch: Some(BrokerEpoch(9)) };
+
+fn try_open(disk: &Arc<SimDisk>) -> Result<LogDirectory, OpenError> {
+    let options = LogDirectoryOptions { path: DATA.into(), node_id: BrokerId(1), ballast_bytes: 0 };
+    LogDirectory::open(disk.clone(), options, Some("cluster"), &SeededEntropy::new(1))
+}
+
+fn open(disk: &Arc<SimDisk>) -> LogDirectory {
+    try_open(disk).unwrap()
+}
+
+fn path(name: &str) -> PathBuf {
+    Path::new(DATA).join(name)
+}
+
+fn put(disk: &SimDisk, name: &str, text: &str) {
+    atomic_write(disk, &path(name), text.as_bytes()).unwrap();
+}
+
+fn text(disk: &SimDisk, name: &str) -> Option<String> {
+    read_file(disk, &path(name), 1 << 20).unwrap().map(|bytes| String::from_utf8(bytes).unwrap())
+}
+
+fn hidden_files(disk: &SimDisk) -> Vec<String> {
+    let names = disk.list(Path::new(DATA)).unwrap().into_iter().map(|entry| entry.name);
+    names.filter(|name| name.starts_with('.')).collect()
+}
+
+fn name() -> TopicPartition {
+    TopicPartition::new(TopicName::new("t").unwrap(), PartitionIndex(3))
+}
+
+/// A directory whose manifest has a value in every field, after a clean shutdown.
+fn filled(disk: &Arc<SimDisk>) -> LogDirectory {
+    let directory = open(disk);
+    ensure_dir(&**disk, &path("t-3")).unwrap();
+    put(disk, "t-3/partition.metadata", &format!("version: 0\ntopic_id: {}", TOPIC.0));
+    put(disk, "cluster_position", "41");
+
+    let notes = Notes {
+        losses: vec![Offset(20)..Offset(25), Offset(30)..Offset(31)],
+        epoch_jump: Some(EpochJump { offset: Offset(50), leader_epoch: LeaderEpoch(10_001) }),
+        is_placeholder: true,
+        is_start_unconfirmed: false,
+    };
+    let [recovery_point, log_start, high_watermark, deleted_end] = [100, 12, 99, 10].map(|it| Some(Offset(it)));
+    let row = Row { topic_id: Some(TOPIC), recovery_point, log_start, high_watermark, deleted_end, notes };
+
+    let other = DirectoryId(Uuid([8; 16]));
+    let revision = |count| Some(Revision { run: 1, started_at: 1000, count });
+    let fill = |manifest: &mut Manifest| {
+        manifest.rows.insert(name(), row);
+        let header = &mut manifest.header;
+        header.runs = Runs::default().followed_by(Incarnation(Uuid([9; 16])), 1);
+        header.revision = revision(4);
+        header.siblings.insert(other, Sibling { start_counter: 1, revision: revision(6) });
+        header.departures.push(Departure { topic_id: TOPIC, partition: PartitionIndex(4), to: other });
+        header.is_old_copy = true;
+        header.old_copy_count = 2;
+    };
+    directory.update_manifest(fill).unwrap();
+    directory.mark_clean_shutdown(MARK).unwrap();
+    directory
+}
+
+/// The manifest without what every start changes.
+fn facts(directory: &LogDirectory) -> Manifest {
+    let mut manifest = Manifest::clone(&directory.manifest());
+    manifest.header.start_counter = 0;
+    manifest.header.clean_shutdown = None;
+    manifest.header.is_imported = false;
+    manifest
+}
+
+/// Counts a start as an older release does.
+fn run_older_release(disk: &SimDisk) {
+    let counter: u64 = text(disk, FENCE_FILE).unwrap().trim().parse().expect("an older release can start");
+    put(disk, FENCE_FILE, &format!("{}\n", counter + 1));
+}
+
+#[test]
+fn one_spoilt_copy_changes_nothing_and_is_written_again() {
+    let disk = SimDisk::new(SimOptions::default());
+    let expected = facts(&filled(&disk));
+
+    for copy in MANIFEST_FILES {
+        for at in (0..text(&disk, copy).unwrap().len() as u64).step_by(7) {
+            let disk = disk.crash(at);
+            disk.rot(&path(copy), at, 1 << (at % 8)).unwrap();
+
+            let directory = open(&disk);
+            assert_eq!((facts(&directory), directory.clean_shutdown()), (expected.clone(), Some(MARK)), "byte {at}");
+            assert_eq!(text(&disk, MANIFEST_FILES[0]), text(&disk, MANIFEST_FILES[1]));
+        }
+    }
+}
+
+#[test]
+fn an_older_copy_loses_to_the_newer_one() {
+    for copy in MANIFEST_FILES {
+        let disk = SimDisk::new(SimOptions::default());
+        drop(open(&disk));
+        let older = text(&disk, copy).unwrap();
+        let expected = facts(&filled(&disk));
+
+        put(&disk, copy, &older);
+
+        assert_eq!(facts(&open(&disk)), expected);
+    }
+}
+
+#[test]
+fn a_failed_read_is_no_missing_manifest() {
+    let disk = SimDisk::new(SimOptions::default());
+    let expected = facts(&filled(&disk));
+    disk.remove_file(&path(MANIFEST_FILES[0])).unwrap();
+    disk.sync_dir(Path::new(DATA)).unwrap();
+
+    disk.fail_reads(&path(MANIFEST_FILES[1]), 0..1).unwrap();
+
+    assert!(matches!(try_open(&disk), Err(OpenError::Manifest(ManifestError::Disk(_)))));
+    assert_eq!(facts(&open(&disk.crash(0))), expected);
+}
+
+#[test]
+fn a_manifest_of_a_later_version_is_not_overwritten() {
+    let disk = SimDisk::new(SimOptions::default());
+    drop(filled(&disk));
+    let later = "ottla-manifest 2 99\n";
+    put(&disk, MANIFEST_FILES[1], &format!("{later}{:08x}\n", crc32c::crc32c(later.as_bytes())));
+
+    assert!(try_open(&disk).unwrap_err().to_string().contains("manifest.1 is of a newer release"));
+}
+
+#[test]
+fn without_both_copies_only_the_checkpoints_of_the_last_shutdown_count() {
+    for has_crashed in [false, true] {
+        let disk = SimDisk::new(SimOptions::default());
+        drop(filled(&disk));
+        if has_crashed {
+            drop(open(&disk));
+        }
+        MANIFEST_FILES.iter().for_each(|copy| disk.remove_file(&path(copy)).unwrap());
+
+        let manifest = open(&disk).manifest();
+        let row = &manifest.rows[&name()];
+        assert_eq!(manifest.header.start_counter, 2 + u64::from(has_crashed));
+        assert_eq!(manifest.header.has_lost_recovery_points, has_crashed);
+        assert_eq!(row.recovery_point, (!has_crashed).then_some(Offset(100)));
+        assert_eq!((row.log_start, row.notes.is_start_unconfirmed), (Some(Offset(12)), true));
+    }
+}
+
+#[test]
+fn no_hidden_file_matters_unless_an_older_release_has_run() {
+    for is_exported in [false, true] {
+        let disk = SimDisk::new(SimOptions::default());
+        let directory = filled(&disk);
+        let expected = facts(&directory);
+        if is_exported {
+            directory.admit_older_releases().unwrap();
+        }
+        drop(directory);
+
+        // As `cp -r old/*` leaves it.
+        hidden_files(&disk).iter().for_each(|name| disk.remove_file(&path(name)).unwrap());
+        let copy = open(&disk);
+        assert_eq!((facts(&copy), copy.clean_shutdown()), (expected.clone(), Some(MARK)));
+
+        // As `rm -r data/*; cp -r saved/* data` leaves it.
+        let saved = [MANIFEST_FILES[0], MANIFEST_FILES[1], "cluster_position"].map(|it| (it, text(&disk, it).unwrap()));
+        copy.raise_start_counter(50).unwrap();
+        copy.update_manifest(|manifest| manifest.rows.clear()).unwrap();
+        put(&disk, "cluster_position", "42");
+        if is_exported {
+            copy.admit_older_releases().unwrap();
+        }
+        drop(copy);
+        saved.iter().for_each(|(name, content)| put(&disk, name, content));
+
+        let reset = open(&disk);
+        assert_eq!((facts(&reset), reset.start_counter()), (expected, 3));
+        assert_eq!(text(&disk, "cluster_position").unwrap(), "41");
+    }
+}
+
+#[test]
+fn every_fact_survives_the_way_back_to_an_older_release() {
+    let disk = SimDisk::new(SimOptions::default());
+    let directory = filled(&disk);
+    let expected = facts(&directory);
+    assert!(text(&disk, FENCE_FILE).unwrap().trim().parse::<u64>().is_err());
+    directory.admit_older_releases().unwrap();
+    drop(directory);
+
+    run_older_release(&disk);
+    assert_eq!(text(&disk, ".cluster_position").unwrap(), "41");
+    assert_eq!(text(&disk, ".epoch_jumps").unwrap(), format!("{} 3 50 10001\n", TOPIC.0));
+    put(&disk, ".cluster_position", "42");
+    put(&disk, ".cluster_position-42", "42");
+
+    let directory = open(&disk);
+    assert!(directory.manifest().header.is_imported);
+    assert_eq!((facts(&directory), directory.clean_shutdown(), directory.start_counter()), (expected, Some(MARK), 3));
+    assert_eq!(["cluster_position", "cluster_position.42"].map(|name| text(&disk, name).unwrap()), ["42"; 2]);
+    assert!(hidden_files(&disk).iter().all(|name| [".lock", FENCE_FILE].contains(&name.as_str())));
+}
+
+#[test]
+fn an_import_finds_the_topic_of_a_vanished_partition_and_no_other_topics_log_start() {
+    let disk = SimDisk::new(SimOptions::default());
+    filled(&disk).admit_older_releases().unwrap();
+    run_older_release(&disk);
+    put(&disk, "log-start-offset-checkpoint", "0\n1\nt 3 80\n");
+    crate::disk::remove_tree(&*disk, &path("t-3")).unwrap();
+
+    let manifest = open(&disk).manifest();
+
+    assert_eq!(manifest.row(&name(), TOPIC).map(|row| row.log_start), Some(Some(Offset(12))));
+}
+
+#[test]
+fn every_crash_image_of_an_export_and_an_import_keeps_all_facts() {
+    let disk = SimDisk::new(SimOptions::default());
+    let expected = facts(&filled(&disk));
+    let there_and_back = |disk: &Arc<SimDisk>, _: &Promises<()>| {
+        open(disk).admit_older_releases().unwrap();
+        run_older_release(disk);
+        drop(open(disk));
+    };
+    let check = |disk: Arc<SimDisk>, (): &()| {
+        let admits_older = text(&disk, FENCE_FILE).is_some_and(|text| text.trim().parse::<u64>().is_ok());
+        if admits_older && text(&disk, ".old_copy_count").is_none() {
+            return Err("an older release would start without its files".to_owned());
+        }
+        let found = facts(&try_open(&disk).map_err(|error| error.to_string())?);
+        let has_all = found == expected && text(&disk, "cluster_position").is_some();
+        if has_all { Ok(()) } else { Err(format!("{found:?}")) }
+    };
+
+    Judge { seed: 5, tries_per_point: 16 }.run(&disk.crash(0), (), there_and_back, check).assert_kept(100);
+}

@@ -17,7 +17,8 @@ settings! {
         controller_listener_names: Vec<String> = Setting::list("controller.listener.names").default("CONTROLLER")
             .kafka_has(None, "a single node needs no configuration");
 
-        /// Directory of the metadata log. If unset, the one of `log.dirs` that has it, or else the first. The node shuts down if this directory fails.
+        /// Directory of the metadata log. If unset, the one of `log.dirs` that has it, or else the first. The node shuts down if this
+        /// directory fails.
         metadata_log_dir: Option<PathBuf> = Setting::string("metadata.log.dir");
 
         /// Bytes of metadata records after which a snapshot is taken and the older records are deleted.

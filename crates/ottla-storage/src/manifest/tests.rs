@@ -104,7 +104,8 @@ fn one_spoilt_copy_changes_nothing_and_is_written_again() {
 
     for copy in MANIFEST_FILES {
         for at in (0..text(&disk, copy).unwrap().len() as u64).step_by(7) {
-            let disk = disk.crash(at);
+            let disk = SimDisk::new(SimOptions::default());
+            drop(filled(&disk));
             disk.rot(&path(copy), at, 1 << (at % 8)).unwrap();
 
             let directory = open(&disk);

@@ -215,7 +215,7 @@ mod tests {
         fn check(command: &clap::Command) {
             let verbs = ["abort", "acknowledge", "cancel", "decommission", "delete", "purge", "remove", "unregister"];
             if verbs.iter().any(|verb| command.get_name().starts_with(verb)) {
-                let is_yes = |it: &clap::Arg| it.get_long() == Some("yes") && it.get_short() == Some('y');
+                let is_yes = |it: &clap::Arg| it.get_long() == Some("yes");
                 assert!(command.get_arguments().any(is_yes), "{:?}", command.get_about());
             }
             command.get_subcommands().for_each(check);

@@ -108,7 +108,7 @@ struct Delete {
     if_exists: bool,
 
     /// Do not prompt before deleting the user that this command authenticates as
-    #[arg(short, long)]
+    #[arg(long)]
     yes: bool,
 
     #[command(flatten)]

@@ -111,8 +111,8 @@ pub(super) const CODES: &[Explanation] = &[
     },
     Explanation {
         code: "checkpoint-invalid",
-        meaning: "A checkpoint file, or both copies of a log directory's manifest, are corrupt or missing, so this \
-                  startup may take longer. Deleted records may be visible again.",
+        meaning: "A checkpoint file or a log directory's manifest is corrupt or missing. This startup may take longer, \
+                  and deleted records may be visible again.",
         remedy: "If they are, repeat `ottla topic delete-records`.",
         page: None,
     },

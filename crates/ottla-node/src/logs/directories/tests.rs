@@ -75,7 +75,9 @@ fn one_unclean_stop_makes_the_run_an_unclean_one() {
 
     run(&disk, "/a,/b");
     let of_another_stop = CleanShutdown { broker_epoch: Some(BrokerEpoch(9)) };
-    atomic_write(&*disk, &Path::new("/b").join(CLEAN_SHUTDOWN_FILE), &of_another_stop.encode()).unwrap();
+    try_open(&disk, &["log.dirs=/b", "metadata.log.dir=/a"]).unwrap().data()[0]
+        .mark_clean_shutdown(of_another_stop)
+        .unwrap();
     assert!(!open(&disk, "/a,/b").was_clean());
 }
 

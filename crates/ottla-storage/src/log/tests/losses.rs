@@ -150,12 +150,12 @@ fn a_restarted_log_has_lost_nothing() {
 }
 
 #[test]
-fn a_log_without_marker_and_checkpoint_begins_with_its_first_file() {
+fn without_marker_and_checkpoint_no_deletion_explains_a_missing_head() {
     let (fixture, _) = filled();
     remove(&fixture, &[0]);
     fixture.disk.remove_file(&fixture.path("log-start-00000000000000000000")).unwrap();
     let log = open(&fixture, 12, history(Redundancy::None));
-    assert_eq!((log.log_start_offset(), log.losses()), (Offset(4), vec![]));
+    assert_eq!((log.log_start_offset(), log.losses()), (Offset(0), vec![Offset(0)..Offset(4)]));
 }
 
 #[test]

@@ -50,7 +50,7 @@ Example:
         selection: Selection,
 
         /// Do not prompt for confirmation
-        #[arg(short, long)]
+        #[arg(long)]
         yes: bool,
     },
 }

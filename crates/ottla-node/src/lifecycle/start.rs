@@ -19,7 +19,9 @@ use crate::background::{ClockMonitor, ClusterClock, DueIndexer, Housekeeping, Lo
 use crate::broker::BrokerRole;
 use crate::listeners::Listeners;
 use crate::logs::{LogDirectories, Storage};
-use crate::quorum::{MetadataCheckpoints, Quorum, check_has_metadata, note_restore, with_rebuild_remedy};
+use crate::quorum::{
+    MetadataCheckpoints, Quorum, check_has_metadata, forget_if_emptied, note_restore, with_rebuild_remedy,
+};
 use crate::reconcile::Reconciler;
 use crate::redis::RedisListeners;
 use crate::registry::{self, RegistryListeners};
@@ -32,6 +34,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     let NodeContext { settings, environment: Environment { disk, entropy, .. }, .. } = &context;
     let initial_users = initial_users::parse(settings.credentials.initial_users.expose(), &**entropy)?;
     let directories = LogDirectories::open(disk, settings, &**entropy)?;
+    forget_if_emptied(&directories)?;
     note_restore(settings, directories.metadata())?;
     let audit_log = AuditLog::start(&context)?;
     let security = Security::start(&context, audit_log.as_ref())?;

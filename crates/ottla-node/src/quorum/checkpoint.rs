@@ -166,6 +166,11 @@ fn read_newest(directories: &LogDirectories) -> disk::Result<Option<Checkpoint>>
     Ok(checkpoints.into_iter().max_by_key(|it| progress(&it.position)))
 }
 
+/// Forgets the position that a running node has stored after `rm -r data/*`. It is new now, like one on an empty disk. Blocks.
+pub(crate) fn forget_if_emptied(directories: &LogDirectories) -> disk::Result<()> {
+    if directories.all().all(|directory| directory.is_new()) { remove(directories) } else { Ok(()) }
+}
+
 /// Removes the files, so that the node accepts the metadata that it has. Blocks.
 pub(super) fn remove(directories: &LogDirectories) -> disk::Result<()> {
     for directory in directories.all() {

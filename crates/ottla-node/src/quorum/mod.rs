@@ -39,7 +39,7 @@ use tokio::sync::watch;
 use crate::lifecycle::NodeContext;
 use crate::listeners::advertise::{Advertised, DefaultHost};
 
-pub(crate) use checkpoint::MetadataCheckpoints;
+pub(crate) use checkpoint::{MetadataCheckpoints, forget_if_emptied};
 pub use rebuild::{RebuildOptions, Rebuilt, rebuild_metadata};
 pub(crate) use rebuild::{check_has_metadata, with_rebuild_remedy};
 pub use recover::recover_quorum;

@@ -121,7 +121,7 @@ fn a_retention_line_that_is_lost_in_the_upgrade_shows_in_records_that_were_kept_
         lines(&old, &["topic", "create", "kept", "--partitions", "1"]);
         OttlaCli::new(old.bootstrap()).run(&["produce", "kept", "--from-json"], br#"{"timestamp":5,"value":"a"}"#)?;
         old.stop()?;
-        let as_old_release = format!("rm .retention_defaults && touch -d '{written}' kept-0/*.log");
+        let as_old_release = format!("rm retention_defaults && touch -d '{written}' kept-0/*.log");
         assert!(Command::new("sh").args(["-c", &as_old_release]).current_dir(&data).status()?.success());
 
         let mut new = Launcher::default().data_dir(&data).start()?;

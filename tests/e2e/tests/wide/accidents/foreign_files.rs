@@ -20,7 +20,7 @@ fn swapped_directories_stay_offline_until_they_have_their_names_again() -> Resul
     cli.run(&PRODUCE, b"a\nb\nc\n")?;
     cli.run(&["produce", "t", "--partition", "1"], b"x\ny\nz\n")?;
     cli.run(&["topic", "delete-records", "t", "--partition", "1", "--before", "2", "--yes"], b"")?;
-    for (code, text) in [(1, "misnamed"), (0, "cluster")] {
+    for (code, text) in [(1, "cannot open the only replica"), (0, "cluster")] {
         broker.kill()?;
         swap(broker.data_dir())?;
         broker.start()?;

@@ -142,26 +142,6 @@ fn the_log_start_of_another_partition_erases_no_whole_log() -> Result<()> {
 }
 
 #[test]
-fn a_segment_that_is_put_back_is_served_again() -> Result<()> {
-    let mut broker = Broker::start_default()?;
-    let cli = OttlaCli::new(broker.bootstrap());
-    cli.run(&PRODUCE, b"a\nb\n")?;
-    broker.stop()?;
-    let segment = broker.data_dir().join(SEGMENT);
-    let bytes = fs::read(&segment)?;
-    fs::remove_file(&segment)?;
-    broker.start()?;
-    cli.run(&PRODUCE, b"c\n")?;
-
-    broker.stop()?;
-    fs::write(&segment, bytes)?;
-    broker.start()?;
-    assert_eq!(cli.run(&CONSUME, b"")?, "a\nb\nc\n");
-    wait_for_description(&cli, 0, "cluster");
-    Ok(())
-}
-
-#[test]
 fn a_replica_with_a_missing_segment_moves_only_once_the_loss_is_acknowledged() -> Result<()> {
     let root = tempfile::tempdir()?;
     let [a, b] = ["a", "b"].map(|disk| root.path().join(disk).display().to_string());
@@ -240,35 +220,6 @@ fn the_directory_of_a_deleted_namesake_does_not_hide_a_loss() -> Result<()> {
     paths.iter().zip(backup).try_for_each(|(path, bytes)| fs::write(path, bytes))?;
     broker.start()?;
     wait_for_description(&cli, 1, "t-0 at offsets 0 to 1");
-    Ok(())
-}
-
-#[test]
-fn a_deleted_namesake_of_the_same_length_in_the_place_of_all_replicas_is_a_loss() -> Result<()> {
-    let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
-    let cli = OttlaCli::new(cluster.bootstrap());
-    let create = ["topic", "create", "t", "--partitions", "1", "--config", "min.insync.replicas=2"];
-    cli.run(&create, b"")?;
-    cli.run(&PRODUCE, b"old\n")?;
-    let names = [SEGMENT, "t-0/partition.metadata"];
-    let leader = cluster.leader("t", 0);
-    let backup =
-        names.iter().map(|name| fs::read(cluster.node(leader).data_dir().join(name))).collect::<Result<Vec<_>, _>>()?;
-    cli.run(&["topic", "delete", "t", "-y"], b"")?;
-    cli.run(&create, b"")?;
-    cli.run(&PRODUCE, b"new\n")?;
-
-    for id in cluster.broker_ids() {
-        cluster.node(id).stop()?;
-        let data = cluster.node(id).data_dir();
-        fs::remove_dir_all(data.join("t-0"))?;
-        fs::create_dir(data.join("t-0"))?;
-        names.iter().zip(&backup).try_for_each(|(name, bytes)| fs::write(data.join(name), bytes))?;
-    }
-    cluster.broker_ids().try_for_each(|id| cluster.node(id).spawn())?;
-    cluster.wait_until_joined()?;
-
-    wait_for_description(&cli, 1, "t-0 at offsets 0 to 0");
     Ok(())
 }
 

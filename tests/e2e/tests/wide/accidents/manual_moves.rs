@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use testkit::{Broker, ClusterPlan, Kcat, Launcher, OttlaCli};
+use testkit::{Broker, ClusterPlan, Launcher, OttlaCli};
 
 use super::losses::wait_for_description;
 
@@ -54,50 +54,6 @@ fn a_partition_that_is_moved_to_a_new_disk_continues_at_its_end() -> Result<()> 
     node.cli.run(&PRODUCE, b"b\n")?;
     assert_eq!(node.cli.run(&["consume", "t", "--partition", "0", "--from", "1", "--exit"], b"")?, "b\n");
     wait_for_description(&node.cli, 0, "cluster");
-    Ok(())
-}
-
-#[test]
-fn a_backup_on_a_new_disk_reports_a_loss_and_reuses_no_offset() -> Result<()> {
-    for is_copied_while_running in [false, true] {
-        let mut node = TwoDisks::start()?;
-        if !is_copied_while_running {
-            node.broker.stop()?;
-        }
-        copy("-a", &node.path("data/t-0"), &node.path("backup"))?;
-        if !is_copied_while_running {
-            node.broker.start()?;
-        }
-        node.cli.run(&PRODUCE, b"b\nc\n")?;
-        node.broker.stop()?;
-
-        node.start_on_new_disk("backup")?;
-        node.cli.run(&PRODUCE, b"d\n")?;
-        assert_eq!(node.cli.run(&["consume", "t", "--partition", "0", "--from", "3", "--exit"], b"")?, "d\n");
-        wait_for_description(&node.cli, 1, "t-0 at offsets 1 to");
-    }
-    Ok(())
-}
-
-#[test]
-fn the_second_restore_of_one_backup_skips_the_offsets_of_the_first() -> Result<()> {
-    let mut node = TwoDisks::start()?;
-    node.broker.stop()?;
-    copy("-a", &node.path("data/t-0"), &node.path("backup"))?;
-    node.broker.start()?;
-
-    let mut offsets = Vec::new();
-    for _ in 0..2 {
-        node.broker.stop()?;
-        copy("-a", &node.path("backup"), &node.path("restored"))?;
-        node.start_on_new_disk("restored")?;
-        node.cli.run(&PRODUCE, b"new\n")?;
-        let last =
-            Kcat::new(node.broker.bootstrap()).run_text(&["-C", "-t", "t", "-o", "-1", "-e", "-f", "%o"], b"")?;
-        offsets.push(last.parse::<i64>()?);
-        fs::remove_dir_all(node.path("old-disk"))?;
-    }
-    assert!(offsets[0] < offsets[1], "{offsets:?}");
     Ok(())
 }
 

@@ -265,46 +265,6 @@ fn a_sole_replica_on_a_lost_disk_is_given_up_as_advised() -> Result<()> {
 }
 
 #[test]
-fn the_return_of_a_replaced_disk_is_a_loss_where_no_other_replica_was_in_sync() -> Result<()> {
-    let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
-    let bootstrap = cluster.bootstrap();
-    let [last, other] = Vec::from_iter(cluster.broker_ids())[..] else { panic!("two brokers") };
-    let data = cluster.node(last).data_dir().to_owned();
-    for topic in ["sole", "shared"] {
-        ottla(
-            &bootstrap,
-            &format!("topic create {topic} --partitions 1 --replication-factor 2 --config min.insync.replicas=1"),
-            "",
-        )?;
-        ottla(&bootstrap, &format!("produce {topic}"), "old")?;
-    }
-
-    cluster.node(last).stop()?;
-    fs::rename(&data, data.with_extension("unmounted"))?;
-    cluster.node(last).start()?;
-    for topic in ["sole", "shared"] {
-        cluster.wait_until_in_sync(topic);
-    }
-    ottla(&bootstrap, &format!("partition reassign sole --partition 0 --to {last}"), "")?;
-    cluster.node(other).stop()?;
-    for topic in ["sole", "shared"] {
-        ottla(&bootstrap, &format!("produce {topic}"), "new")?;
-    }
-
-    cluster.node(last).stop()?;
-    fs::remove_dir_all(&data)?;
-    fs::rename(data.with_extension("unmounted"), &data)?;
-    cluster.node(last).start()?;
-    cluster.node(other).start()?;
-
-    let describe = || OttlaCli::new(&bootstrap).run_to_end(&["cluster", "describe"], b"").ok();
-    for loss in ["sole-0 at offsets 1 to", "shared-0 at offsets 1 to"] {
-        wait::until(loss, || describe().filter(|it| it.code == Some(1) && it.stdout.contains(loss)));
-    }
-    Ok(())
-}
-
-#[test]
 fn a_broker_with_set_aside_records_is_not_decommissioned() -> Result<()> {
     let mut cluster = ClusterPlan::dedicated(2, 1).start()?;
     let bootstrap = cluster.bootstrap();

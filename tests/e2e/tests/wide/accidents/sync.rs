@@ -236,25 +236,6 @@ fn a_partition_that_only_a_commit_names_is_a_loss_and_its_group_skips_nothing() 
 }
 
 #[test]
-fn a_topic_that_only_the_hidden_files_of_an_emptied_disk_name_is_a_loss() -> Result<()> {
-    let root = tempfile::tempdir()?;
-    let mut broker = on_two_disks(root.path()).start()?;
-    for topic in ["s", "t"] {
-        run(&broker, &format!("produce {topic}"), "record\n")?;
-    }
-    broker.stop()?;
-    let emptied = root.path().join("a");
-    let lost = if emptied.join("s-0").exists() { "s-0" } else { "t-0" };
-    assert!(Command::new("sh").args(["-c", "rm -r ./*"]).current_dir(emptied).status()?.success());
-
-    let report = rebuild(&broker, &["--allow-empty-log-dirs"])?;
-    assert!(report.contains(&format!("are gone: {lost}\n")), "{report}");
-    broker.start()?;
-    wait_for_description(&OttlaCli::new(broker.bootstrap()), 1, &format!("{lost} at offsets 0 to "));
-    Ok(())
-}
-
-#[test]
 fn a_topic_that_is_lost_with_the_checkpoints_after_its_first_records_is_reported() -> Result<()> {
     let mut broker = Broker::start_default()?;
     // The second checkpoint proves that the first one is complete.

@@ -92,6 +92,8 @@ fn check_warnings(site: &mut Site) -> Result<()> {
         for line in log.lines() {
             let event: Value = line.parse().with_context(|| format!("node {id} has logged {line}"))?;
             let is_alarm = event["level"] == "WARN" || event["level"] == "ERROR";
+            // The judge's own topic has a retention that looks like a mistake.
+            let is_alarm = is_alarm && !(event["code"] == "config-warning" && event["fields"]["topic"] == FLEETING.0);
             ensure!(!is_alarm || harmless.iter().any(|code| event["code"] == *code), "node {id} has logged {line}");
         }
         node.mark_judged(&log);

@@ -48,7 +48,7 @@ pub(in crate::routine) fn lengthen_retention_in_minutes(site: &mut Site) -> Resu
     state_retention(site, "log.retention.minutes", "43200")?;
 
     // The judge sees retention run, so the record must outlast that.
-    site.create_topic(KEPT.0, 1, "--config segment.ms=1")?;
+    site.create_topic(KEPT.0, 1, "--config segment.ms=1000")?;
     produce_days_ago(site, KEPT, 10)
 }
 

@@ -7,7 +7,7 @@ use ottla_base::Entropy;
 use parking_lot::Mutex;
 
 use crate::disk::Disk;
-use crate::journal::marker::LogId;
+use crate::formats::journal_marker::LogId;
 use crate::log::token::FileTokens;
 use crate::segment::cache::SegmentCache;
 use crate::segment::recent::{RecentBatches, Ring};

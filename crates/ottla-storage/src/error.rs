@@ -1,12 +1,12 @@
-//! [`Error`]: the causes for which an operation on a log fails.
+//! [`Error`]: the causes for which an operation on a log fails. [`DirectoryFailure`]: those for which its directory does.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use ottla_base::{Offset, ProducerEpoch, ProducerId};
 use ottla_records::{InvalidControlRecord, Malformed};
 
-use crate::directory::health::DirectoryFailure;
 use crate::disk;
 
 /// The cause for which an operation on a log failed. All operations share this type; it does not name the operation.
@@ -153,6 +153,20 @@ impl Error {
     pub(crate) fn invalid_file(path: &Path, problem: impl Into<String>) -> Error {
         Error::InvalidFile { path: path.to_owned(), problem: problem.into() }
     }
+}
+
+/// The reason that a log directory is offline. It stays offline until a restart, which reads what is really on the disk.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DirectoryFailure {
+    /// A sync failed; the kernel may have dropped data that it could not write.
+    #[error("sync failed: {0}")]
+    SyncFailed(disk::Error),
+    /// A sync has run for longer than `log.dir.failure.timeout.ms`.
+    #[error("a sync has not completed for {}s", .0.as_secs())]
+    SyncOverdue(Duration),
+    /// Reading or writing failed for another reason than a lack of space.
+    #[error(transparent)]
+    Disk(disk::Error),
 }
 
 /// The result of this crate's operations.

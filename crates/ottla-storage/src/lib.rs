@@ -7,6 +7,7 @@
 //! - `restore/`: [`RestoringLog`], which is filled from a backup.
 //! - `salvage/`: [`Salvage`], which removes the corrupt batches of a log that nothing can repair.
 //! - [`directory`]: one entry of `log.dirs`, with its lock, health and disk space. [`flush`]: makes its writes durable.
+//! - `ballast.rs`: its reserve for a full disk. `handover.rs`: the end of a move between two of them.
 //! - [`manifest`]: what a log directory knows about itself and its partitions.
 //! - `journal/`: [`Journal`], with which one sync serves small appends to many logs.
 //! - `due/`: [`DueIndex`], the delayed records of a log that is read as a queue.
@@ -15,6 +16,7 @@
 //! **Architecture invariant:** storage knows no leader, ISR, group or request; its callers check leadership and epochs first. It reads
 //! time only from the clock that it is given, starts no thread, and does blocking positional I/O only through [`disk::Disk`].
 
+mod ballast;
 mod clean;
 mod config;
 pub mod directory;
@@ -25,6 +27,7 @@ mod error;
 mod fate;
 pub mod flush;
 mod formats;
+mod handover;
 mod index;
 pub mod inspect;
 mod journal;
@@ -38,50 +41,54 @@ mod salvage;
 mod segment;
 mod set_aside;
 
+pub use ballast::{BALLAST_FILE, Ballast};
 pub use clean::{
     AgeExceptions, Compaction, CompactionOptions, CompactionReport, CompactionStep, Deletion, Reason, SwapError,
 };
 pub use config::{CompactionConfig, LogConfig, Retention};
 pub use directory::anonymous::AnonymousDirectory;
-pub use directory::ballast::{BALLAST_FILE, Ballast};
 pub use directory::disk_space::{DiskSpace, FullDisk};
 pub use directory::folders::PartitionFolders;
-pub use directory::handover::settle_moves;
-pub use directory::health::{DirectoryFailure, DirectoryHealth, FailureListener, FullDiskListener};
+pub use directory::health::{DirectoryHealth, FailureListener, FullDiskListener};
 pub use directory::lock::LockedDirectory;
-pub use directory::partition_folder::{PartitionFolder, QUORUM_FOLDER};
+pub use directory::lock::LogDirectoryOptions;
 pub use directory::removal::{KeptFiles, remove_log_folder};
+pub use directory::restored_log::{RestoreKey, RestoredLog};
 pub use directory::shared_files::separate_partition;
 pub use directory::space_guard::SpaceGuard;
-pub use directory::{LogDirectory, LogDirectoryOptions, OpenError, ReplaceError};
+pub use directory::staged_log::StagedLog;
+pub use directory::{LogDirectory, OpenError, ReplaceError};
 pub use due::{DueIndex, DueMerge};
 pub use environment::LogEnvironment;
-pub use error::{Error, Result};
+pub use error::{DirectoryFailure, Error, Result};
 pub use fate::OFFSETS_SKIPPED;
 pub use fate::facts::{Assignment, LogHistory, Place, Redundancy, Standing};
 pub use flush::{FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSeams};
 pub use formats::checkpoint_file;
 pub use formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
+pub use formats::condition::Condition;
 pub use formats::meta_properties::{META_PROPERTIES_FILE, MalformedMetaProperties, MetaProperties};
+pub use formats::partition_folder::{PartitionFolder, QUORUM_FOLDER};
 pub use formats::partition_metadata::{mark_lacking, partition_created_at, read_topic_id};
+pub use formats::stray_notes::{SetAsideReason, expired_under};
 pub use formats::survey::Survey;
+pub use handover::settle_moves;
 pub use index::txn::AbortedTxn;
 pub use journal::{Erasure, Journal, Replayed, Tail};
 pub use log::tiered::LocalStart;
 pub use log::token::FileToken;
 pub use log::{
-    AppendInfo, BatchDigest, CompactionReason, Comparison, Condition, FutureLog, Log, LogOpenOptions, LogOutline,
-    LogStartReason, Preserved, RecoveryPoint, Repair, TruncationReason, is_epoch_jump,
+    AppendInfo, BatchDigest, CompactionReason, Comparison, FutureLog, Log, LogOpenOptions, LogOutline, LogStartReason,
+    Preserved, RecoveryPoint, Repair, TruncationReason, is_epoch_jump,
 };
 pub use manifest::{Checkpoint, EpochJump, Manifest};
 pub use producers::ActiveProducer;
 pub use reader::{Access, LogReader, Read, ReadPacer, ReadRequest, RecordLocation, TimestampOffset};
-pub use recovery::{Cut, RecoveryReport};
-pub use restore::{RestoreKey, RestoredLog, RestoringLog};
+pub use recovery::report::{Cut, RecoveryReport};
+pub use restore::RestoringLog;
 pub use salvage::{Salvage, SalvageReport};
 pub use segment::fingerprint::has_foreign_segment;
 pub use set_aside::{
-    Coverage, EvictedRecords, Inventory, Replacement, RetiredCursor, RetiredReplica, Retirement, SetAside,
-    SetAsideReason, StagedLog, Staging, StrayContent, StrayDeletion, StrayReason, StraySource, Verification,
-    delete_stray, expired_under,
+    Coverage, EvictedRecords, Inventory, Replacement, RetiredCursor, RetiredReplica, Retirement, SetAside, Staging,
+    StrayContent, StrayDeletion, StrayReason, StraySource, Verification, delete_stray,
 };

@@ -4,8 +4,9 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::TopicPartition;
 
-use super::partition_folder::PartitionFolder;
+use super::restored_log::RestoredLog;
 use crate::disk::{self, Disk};
+use crate::formats::partition_folder::PartitionFolder;
 use crate::manifest::{Manifest, Rows};
 
 /// The folders of a log directory by kind.
@@ -44,7 +45,7 @@ pub(super) fn list_folders_of(disk: &dyn Disk, directory: &Path, rows: &Rows) ->
             Some(PartitionFolder::Delete) => folders.to_delete.push(path),
             Some(PartitionFolder::Stray) => folders.stray.push(path),
             Some(PartitionFolder::Future) => folders.future.push(path),
-            None if crate::RestoredLog::parse(directory, &entry.name).is_some() => {}
+            None if RestoredLog::parse(directory, &entry.name).is_some() => {}
             None => folders.unknown.push(path),
         }
     }

@@ -6,9 +6,10 @@
 
 use std::path::Path;
 
-use super::{OpenError, SMALL_FILE_LEN_MAX};
+use crate::directory::open_error::OpenError;
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::formats::meta_properties::META_PROPERTIES_FILE;
+use crate::formats::own_files::SMALL_FILE_LEN_MAX;
 
 const INODE_FILE: &str = "directory_inode";
 

@@ -3,27 +3,13 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
 use ottla_base::Timestamp;
 use parking_lot::Mutex;
 
 use crate::directory::disk_space::DiskSpace;
 use crate::disk::{self, FileSystem};
-
-/// The reason that a log directory is offline. It stays offline until a restart, which reads what is really on the disk.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum DirectoryFailure {
-    /// A sync failed; the kernel may have dropped data that it could not write.
-    #[error("sync failed: {0}")]
-    SyncFailed(disk::Error),
-    /// A sync has run for longer than `log.dir.failure.timeout.ms`.
-    #[error("a sync has not completed for {}s", .0.as_secs())]
-    SyncOverdue(Duration),
-    /// Reading or writing failed for another reason than a lack of space.
-    #[error(transparent)]
-    Disk(disk::Error),
-}
+use crate::error::DirectoryFailure;
 
 /// A callback that runs once, with the reason, when the directory goes offline. It may take a partition's lock, and must not wait for I/O.
 pub type FailureListener = Box<dyn FnOnce(&DirectoryFailure) + Send>;
@@ -147,6 +133,8 @@ impl fmt::Debug for DirectoryHealth {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use std::path::Path;
 
     use super::*;

@@ -8,9 +8,9 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use super::folders::list_folders;
-use super::{OpenError, SMALL_FILE_LEN_MAX};
+use crate::directory::open_error::OpenError;
 use crate::disk::{self, Disk, FileId, Lock, LockError, Stat, atomic_write, read_file};
-use crate::formats::own_files::{LOCK_FILE, OWNER_FILE};
+use crate::formats::own_files::{LOCK_FILE, OWNER_FILE, SMALL_FILE_LEN_MAX};
 
 /// Locks the targets of the links in `directory`. Errors: another link or log directory uses one of them.
 pub(super) fn lock_targets(disk: &dyn Disk, directory: &Path) -> Result<Vec<Box<dyn Lock>>, OpenError> {

@@ -4,21 +4,33 @@
 //! others are still as the last run left them. The owner is checked before the directory is locked as well as after, because the lock is
 //! a file: a directory that belongs to Apache Kafka or to another node is not changed at all.
 //!
-//! A first start writes the manifest before `meta.properties` (see [`LogDirectory::open`]), so a directory that has the latter, and none
-//! of Ottla's own files, is Kafka's.
+//! A first start writes the manifest before `meta.properties` (see [`LogDirectory::open`](super::LogDirectory::open)), so a directory that has
+//! the latter, and none of Ottla's own files, is Kafka's.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ottla_base::{BrokerId, DirectoryId, Entropy};
+use ottla_base::{BrokerId, DirectoryId};
 
 use crate::directory::folders::{PartitionFolders, list_folders};
-use crate::directory::{LogDirectory, LogDirectoryOptions, OpenError, SMALL_FILE_LEN_MAX, hard_links, links};
+use crate::directory::journal_files;
+use crate::directory::open_error::OpenError;
+use crate::directory::{hard_links, links};
 use crate::disk::{self, Disk, Lock, ensure_dir, read_file};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MetaProperties};
-use crate::formats::own_files::LOCK_FILE;
-use crate::journal;
+use crate::formats::own_files::{LOCK_FILE, SMALL_FILE_LEN_MAX};
 use crate::manifest::{fence, store};
+
+/// The options of [`LogDirectory::open`](super::LogDirectory::open).
+#[derive(Clone, Debug)]
+pub struct LogDirectoryOptions {
+    /// The directory's path; it is created if it is missing.
+    pub path: PathBuf,
+    /// `node.id`.
+    pub node_id: BrokerId,
+    /// The size of the [`Ballast`](crate::Ballast), in bytes; 0 for none.
+    pub ballast_bytes: u64,
+}
 
 /// A log directory that is locked and whose owner is known. Dropping it releases the lock.
 #[derive(Debug)]
@@ -71,11 +83,6 @@ impl LockedDirectory {
     pub fn folders(&self) -> disk::Result<PartitionFolders> {
         list_folders(&*self.disk, &self.path)
     }
-
-    /// Opens the directory for this run: see [`LogDirectory::open`]. `cluster_id` is the node's cluster, if it is already known.
-    pub fn open(self, cluster_id: Option<&str>, entropy: &dyn Entropy) -> Result<LogDirectory, OpenError> {
-        LogDirectory::open_locked(self, cluster_id, entropy)
-    }
 }
 
 impl Lock for Vec<Box<dyn Lock>> {}
@@ -91,7 +98,7 @@ fn read_identity(disk: &dyn Disk, path: &Path, node_id: BrokerId) -> Result<Opti
     };
     // The manifest is looked for after the properties were read, because a first start writes it before them.
     if !store::exists(disk, path)? {
-        if let Some(id) = journal::id_in_files(disk, path)? {
+        if let Some(id) = journal_files::id_in_files(disk, path)? {
             return Err(OpenError::StartCounterLost { path: path.into(), journal: fence::journal_text(id.0) });
         }
         let MetaProperties { cluster_id, node_id, .. } = properties;

@@ -10,22 +10,22 @@
 //! ```
 
 pub(crate) mod anonymous;
-pub(crate) mod ballast;
 pub(crate) mod disk_space;
 pub(crate) mod folders;
-pub(crate) mod handover;
 mod hard_links;
 pub(crate) mod health;
+pub(crate) mod journal_files;
 pub(crate) mod links;
 pub(crate) mod lock;
 mod open_error;
-pub(crate) mod partition_folder;
 mod partition_markers;
 pub(crate) mod removal;
+pub(crate) mod restored_log;
 mod scrub_checkpoint;
 pub(crate) mod shared_files;
 mod siblings;
 pub(crate) mod space_guard;
+pub(crate) mod staged_log;
 pub mod stray_listing;
 
 use std::path::{Path, PathBuf};
@@ -35,39 +35,28 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use ottla_base::{BrokerId, DirectoryId, Entropy, Timestamp, TopicPartition, Uuid};
 use parking_lot::Mutex;
 
-use crate::StagedLog;
-use crate::directory::ballast::Ballast;
+use crate::ballast::Ballast;
 use crate::directory::folders::{PartitionFolders, list_folders_of};
-use crate::directory::health::{DirectoryFailure, DirectoryHealth};
+use crate::directory::health::DirectoryHealth;
+use crate::directory::journal_files::{JournalId, Names};
 use crate::directory::lock::LockedDirectory;
-use crate::directory::partition_folder::PartitionFolder;
 use crate::directory::space_guard::SpaceGuard;
+use crate::directory::staged_log::StagedLog;
 use crate::disk::{self, Disk, FileSystem, Lock, TEMPORARY_SUFFIX, atomic_write, read_file};
+use crate::error::DirectoryFailure;
 use crate::formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
 use crate::formats::meta_properties::{META_PROPERTIES_FILE, MetaProperties};
-use crate::journal::JournalId;
-use crate::journal::names::{self, Names};
+use crate::formats::own_files::SMALL_FILE_LEN_MAX;
+use crate::formats::partition_folder::PartitionFolder;
 use crate::manifest::store::{self, Found, ManifestStore};
 use crate::manifest::{Checkpoint, MANIFEST_FILES, Manifest, ManifestError, legacy};
 
+pub use lock::LogDirectoryOptions;
 pub use open_error::OpenError;
 
 /// The id of a new directory, until `meta.properties` has it: see [`LogDirectory::keep_id`]. Its name has no dot in front, so that
 /// `rm -r data/*` removes it with the log of the votes that were given under it.
 const DIRECTORY_ID_FILE: &str = "directory.id";
-/// The largest length, in bytes, at which one of the directory's small files is still read.
-pub(crate) const SMALL_FILE_LEN_MAX: u64 = 64 << 10;
-
-/// The options of [`LogDirectory::open`].
-#[derive(Clone, Debug)]
-pub struct LogDirectoryOptions {
-    /// The directory's path; it is created if it is missing.
-    pub path: PathBuf,
-    /// `node.id`.
-    pub node_id: BrokerId,
-    /// The size of the [`Ballast`], in bytes; 0 for none.
-    pub ballast_bytes: u64,
-}
 
 /// The reason that one of the directory's small files was not replaced.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -120,7 +109,7 @@ impl LogDirectory {
     }
 
     /// Opens a directory that is locked: see [`LogDirectory::open`].
-    pub(crate) fn open_locked(
+    fn open_locked(
         locked: LockedDirectory,
         cluster_id: Option<&str>,
         entropy: &dyn Entropy,
@@ -155,7 +144,7 @@ impl LogDirectory {
         hard_links::claim(&*disk, &path)?;
         let has_alternate_journal_names = Names::find(&*disk, &path)? == Names::Alternate;
         if has_alternate_journal_names {
-            names::rename_files(&*disk, &path)?;
+            journal_files::rename_files(&*disk, &path)?;
         }
 
         let health = DirectoryHealth::default();
@@ -407,6 +396,13 @@ impl LogDirectory {
             self.health.fail(failure.clone());
             ReplaceError::Offline(failure)
         })
+    }
+}
+
+impl LockedDirectory {
+    /// Opens the directory for this run: see [`LogDirectory::open`]. `cluster_id` is the node's cluster, if it is already known.
+    pub fn open(self, cluster_id: Option<&str>, entropy: &dyn Entropy) -> Result<LogDirectory, OpenError> {
+        LogDirectory::open_locked(self, cluster_id, entropy)
     }
 }
 

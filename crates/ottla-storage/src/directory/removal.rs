@@ -3,9 +3,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::PartitionFolder;
 use crate::disk::{self, Disk};
 use crate::formats::file_names::{LOG, offset_of};
+use crate::formats::partition_folder::PartitionFolder;
 use crate::formats::{log_start_marker, own_files};
 
 /// The files that a removal has kept, because they are not a log's.

@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 
 use ottla_base::{Offset, TopicPartition};
 
-use super::{LogDirectory, ReplaceError, SMALL_FILE_LEN_MAX};
+use super::{LogDirectory, ReplaceError};
 use crate::disk::read_file;
 use crate::formats::checkpoint_file;
+use crate::formats::own_files::SMALL_FILE_LEN_MAX;
 
 const FILE_NAME: &str = "scrub-checkpoint";
 

@@ -3,12 +3,12 @@
 
 use std::path::Path;
 
+use crate::directory::journal_files::Names;
 use crate::disk::file_copy::copy_to_new_file;
 use crate::disk::{self, Disk, Open, TEMPORARY_SUFFIX};
 use crate::formats::file_names::{LOG, OF_SEGMENT, offset_of};
 use crate::formats::partition_metadata;
 use crate::formats::survey::Survey;
-use crate::journal::names::Names;
 
 /// Separates the journal of the log `directory`, durably. No file may be open.
 pub(super) fn separate_all(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {

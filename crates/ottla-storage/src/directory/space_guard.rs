@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use ottla_base::Timestamp;
 use rustix::io::Errno;
 
-use crate::DirectoryHealth;
+use crate::directory::health::DirectoryHealth;
 use crate::disk::{self, Cause, FileSystem};
 
 /// The next measurement comes when this fraction of the spare room has been written. It is small because a short write may allocate

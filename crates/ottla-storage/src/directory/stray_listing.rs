@@ -5,12 +5,11 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::Offset;
 
-use crate::PartitionFolder;
 use crate::disk::{self, Disk, Entry, Open, file_len, read_file};
+use crate::formats::batch_walk;
 use crate::formats::file_names::{CUT, LOG, offset_of};
-use crate::segment::batch_walk;
-use crate::set_aside::expired::is_expired_copy;
-use crate::set_aside::{REASON, awaits_bucket};
+use crate::formats::partition_folder::PartitionFolder;
+use crate::formats::stray_notes::{REASON, awaits_bucket, is_expired_copy};
 
 const REASON_BYTES_MAX: u64 = 4096;
 

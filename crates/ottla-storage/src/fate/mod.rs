@@ -28,7 +28,7 @@ use ottla_base::Offset;
 use self::facts::{Added, Assignment, Findings, LogHistory, Misplaced, Place, Redundancy, Standing, Unproven};
 use self::known_end::KnownEnd;
 pub use self::known_end::OFFSETS_SKIPPED;
-use crate::Condition;
+use crate::formats::condition::Condition;
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::survey::Head;
 

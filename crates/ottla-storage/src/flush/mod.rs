@@ -24,8 +24,9 @@ use parking_lot::Mutex;
 
 pub(crate) use self::route::TAIL_LEN_MAX;
 use self::syncer::Syncer;
-use crate::directory::health::{DirectoryFailure, DirectoryHealth};
+use crate::directory::health::DirectoryHealth;
 use crate::disk::{self, Disk, File, FileSystem};
+use crate::error::DirectoryFailure;
 use crate::journal::{Journal, Tail};
 use crate::reader::ReadPacer;
 

@@ -10,7 +10,7 @@ use ottla_base::{LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 use super::loss_marker::{self, Loss};
 use crate::disk::{Disk, Open, Result, remove_if_there};
-use crate::journal::marker::Marker as JournalMarker;
+use crate::formats::journal_marker::Marker as JournalMarker;
 
 /// A fact about a log, as the name of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,6 +6,9 @@ use super::marker::Marker;
 use super::partition_metadata;
 use crate::disk::TEMPORARY_SUFFIX;
 
+/// The largest length, in bytes, at which a small file is still read.
+pub(crate) const SMALL_FILE_LEN_MAX: u64 = 64 << 10;
+
 /// The file that a running node has locked, in a log directory or in the target of a partition's link.
 pub(crate) const LOCK_FILE: &str = ".lock";
 

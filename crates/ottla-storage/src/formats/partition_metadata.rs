@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::{Timestamp, TopicId, Uuid};
 
-use crate::Condition;
 use crate::disk::{self, Disk, Open, atomic_write};
 use crate::error::Result;
+use crate::formats::condition::Condition;
 
 /// The file's name.
 pub(crate) const FILE_NAME: &str = "partition.metadata";

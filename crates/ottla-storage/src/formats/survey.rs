@@ -11,7 +11,7 @@ use super::loss_marker::Loss;
 use super::marker::{ClosedMarker, CompactionMarker, Marker};
 use crate::disk::{self, Disk, Entry};
 use crate::error::{Error, Result};
-use crate::journal::marker::Marker as JournalMarker;
+use crate::formats::journal_marker::Marker as JournalMarker;
 
 /// The files of a partition's directory at one moment. The default is that of an empty one.
 ///

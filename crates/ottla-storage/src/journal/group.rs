@@ -14,9 +14,10 @@
 use bytes::{Buf, BufMut};
 use ottla_base::Offset;
 
-use super::marker::LogId;
-use super::{JournalId, Tail};
+use super::Tail;
+use crate::directory::journal_files::JournalId;
 use crate::disk::{self, File, retry_read};
+use crate::formats::journal_marker::LogId;
 
 /// The unit in which groups are aligned, in bytes.
 pub(super) const PAGE: u64 = 4096;

@@ -10,17 +10,17 @@
 //! ```
 //!
 //! - `group.rs`: the format. `writer.rs`: the two files. `write_back.rs`: the syncs of segments. `replay.rs`: the start after a crash.
-//! - `write_behind.rs`: keeps the segments' dirty pages few. `names.rs`: the names of the files.
+//! - `write_behind.rs`: keeps the segments' dirty pages few. `names.rs`: renames the files.
 //! - `scan.rs`, `targets.rs`, `runs.rs`: the groups, the partitions and the bytes of a replay.
-//! - `marker.rs`: ties entries to a log's folder, so that a replay never brings back what was truncated, compacted or deleted.
+//! - `formats/journal_marker.rs`: ties entries to a log's folder, so that a replay never brings back what was truncated, compacted or
+//!   deleted.
 //!
 //! The files are created at the first small flush and removed at a clean stop. They count only while the directory's manifest names
 //! their id. If the journal cannot take a
 //! group, for lack of disk space or because the segments' syncs lag, the flusher syncs the segments instead.
 
 mod group;
-pub(crate) mod marker;
-pub(crate) mod names;
+mod names;
 mod replay;
 mod runs;
 mod scan;
@@ -38,10 +38,10 @@ use ottla_base::{Entropy, Instant, Job};
 use ottla_records::{CRC_COVERED_FROM, Header};
 use parking_lot::Mutex;
 
-use self::marker::LogId;
-use self::names::{Names, is_file};
 use self::writer::Writer;
-use crate::disk::{self, Cause, Disk, File, Open, remove_if_there, retry_read};
+use crate::directory::journal_files::JournalId;
+use crate::disk::{self, Cause, File, remove_if_there};
+use crate::formats::journal_marker::LogId;
 use crate::segment::Segment;
 use crate::{DirectoryFailure, LogDirectory, LogEnvironment, ReplaceError};
 
@@ -55,24 +55,6 @@ const BYTES_MIN: u64 = 32 << 10;
 
 /// The time after which a journal that could not be created is tried again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
-
-/// Identifies the journal of one run. It is random, so that no record can pass for a group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct JournalId(pub(crate) u64);
-
-impl JournalId {
-    /// The upper bits of the ids whose files have labels. In those of older versions they are random too.
-    const LABELLED: u64 = 0x4a4c << 48;
-    const RANDOM_BITS: u64 = (1 << 44) - 1;
-
-    fn random(entropy: &dyn Entropy) -> JournalId {
-        JournalId(JournalId::LABELLED | (entropy.next_u64() & JournalId::RANDOM_BITS))
-    }
-
-    fn has_labels(self) -> bool {
-        self.0 & !JournalId::RANDOM_BITS == JournalId::LABELLED
-    }
-}
 
 /// The bytes at the end of a log's active segment that are not durable yet.
 #[derive(Debug)]
@@ -287,22 +269,6 @@ impl Journal {
             }
         }
     }
-}
-
-/// The id of the journal whose files are in `directory`, whether it counts or not; `None` if there is none.
-pub(crate) fn id_in_files(disk: &dyn Disk, directory: &Path) -> disk::Result<Option<JournalId>> {
-    for path in [Names::Usual, Names::Alternate].into_iter().flat_map(|names| names.paths(directory)) {
-        if !is_file(disk, &path)? {
-            continue;
-        }
-        let mut id = [0; 8];
-        match retry_read(|| disk.open(&path, Open::Read)?.read_at(&mut id, 0)) {
-            Ok(8) => return Ok(Some(JournalId(u64::from_be_bytes(id)))),
-            Err(error) if !error.is_not_found() => return Err(error),
-            _ => {}
-        }
-    }
-    Ok(None)
 }
 
 fn paths(directory: &LogDirectory) -> [PathBuf; 2] {

@@ -11,16 +11,17 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::{CollectMap as _, Offset, SeededEntropy, TopicPartition, memory};
 
-use super::marker::LogId;
 use super::runs::{Checksum, Overlap, Runs};
 use super::scan::{LocatedGroup, Scan};
 use super::targets::{Targets, was_deleted};
-use super::{Journal, JournalId, group, id_in_files, paths};
+use super::{Journal, group, paths};
+use crate::directory::journal_files::{JournalId, id_in_files};
 use crate::disk::file_by_name::FileByName;
 use crate::disk::{self, Cause, Disk, File, Open, atomic_write, ensure_dir, sync_together};
 use crate::formats::file_names::{self, LOG};
+use crate::formats::journal_marker::LogId;
 use crate::formats::loss_marker::{Loss, LossState};
-use crate::set_aside::REASON;
+use crate::formats::stray_notes::REASON;
 use crate::{DirectoryFailure, Error, LogDirectory, PartitionFolder, mark_lacking};
 
 /// The bytes that are collected before they are written. Each segment is then opened once for many entries.

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::JournalId;
 use super::group::{self, Header, LABEL, PAGE};
+use crate::directory::journal_files::JournalId;
 use crate::disk::{self, Disk, File, Open};
 
 /// The groups that the newest one calls needed, in order.
@@ -73,9 +73,9 @@ mod tests {
     use ottla_base::SeededEntropy;
 
     use super::*;
+    use crate::directory::journal_files::Names;
     use crate::disk::ensure_dir;
     use crate::disk::sim::{SimDisk, SimOptions};
-    use crate::journal::names::Names;
 
     #[test]
     fn empty_files_are_damage_unless_the_journal_is_of_an_older_version() {

@@ -13,10 +13,10 @@ use std::path::Path;
 
 use ottla_base::{Offset, TopicPartition};
 
-use super::marker::{LogId, Marker};
 use crate::directory::shared_files::separate_partition;
 use crate::disk::{self, Disk};
 use crate::formats::file_names::{DELETED, LOG, OFFSET_INDEX, offset_of};
+use crate::formats::journal_marker::{LogId, Marker};
 use crate::formats::survey::Survey;
 use crate::{Checkpoint, LogDirectory, PartitionFolder};
 

@@ -13,10 +13,10 @@ use ottla_base::{Job, Lane, Offset};
 use parking_lot::Mutex;
 
 use super::Tail;
-use super::marker::LogId;
 use crate::disk::file_by_name::FileByName;
 use crate::disk::{self, Disk, File, FileSystem, sync_each, sync_together};
 use crate::formats::file_names::{self, LOG};
+use crate::formats::journal_marker::LogId;
 use crate::segment::{Segment, WrittenFile};
 use crate::{DirectoryFailure, DirectoryHealth, LogDirectory, LogEnvironment};
 

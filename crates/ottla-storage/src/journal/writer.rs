@@ -10,8 +10,9 @@ use ottla_base::{Instant, Job};
 use super::group::{self, Header, LABEL, PAGE};
 use super::write_back::{JournaledSegment, Segments, WriteBack};
 use super::write_behind::WriteBehind;
-use super::{Erasure, JournalId, Tail, paths};
+use super::{Erasure, Tail, paths};
 use crate::LogDirectory;
+use crate::directory::journal_files::JournalId;
 use crate::disk::{self, DirectBuffer, Disk, File, Open};
 
 /// The most zeros that are written ahead of a group when a file grows, in bytes. A sync of overwritten blocks changes no metadata, so it

@@ -6,7 +6,7 @@ use ottla_base::Offset;
 
 use crate::disk::{Disk, Result, atomic_write, remove_if_there};
 use crate::formats::file_names::TRUNCATION;
-use crate::recovery::truncation_text;
+use crate::formats::truncation_file::truncation_text;
 
 #[derive(Debug)]
 pub(super) struct Checkpoints {

@@ -7,9 +7,10 @@ use std::sync::atomic::Ordering;
 
 use ottla_base::{LeaderEpoch, Offset};
 
-use super::{Condition, Log, copy_epoch};
+use super::{Log, copy_epoch};
 use crate::disk::remove_if_there;
 use crate::error::{Error, Result};
+use crate::formats::condition::Condition;
 use crate::segment::segments_from;
 
 /// The number of leader epochs that are compared with their batches, the newest first. These are the ones that

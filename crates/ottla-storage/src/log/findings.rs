@@ -8,10 +8,10 @@ use super::Log;
 use crate::RecoveryReport;
 use crate::error::Result;
 use crate::fate::facts::{Findings, LogHistory, Misplaced};
+use crate::formats::batch_walk::{BatchWalk, SCAN_CHUNK};
 use crate::formats::file_names::LOG;
 use crate::formats::marker::CompactionMarker;
 use crate::formats::survey::Survey;
-use crate::segment::batch_walk::{BatchWalk, SCAN_CHUNK};
 use crate::segment::{Published, Segment};
 
 impl Log {

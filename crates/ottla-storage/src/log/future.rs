@@ -9,13 +9,13 @@ use ottla_base::{DirectoryId, Offset, Timestamp, TopicId, TopicPartition};
 
 use super::{Log, LogOpenOptions};
 use crate::clean::compaction::CleanerCheckpoint;
-use crate::directory::handover;
 use crate::directory::removal::remove_log_folder;
 use crate::disk;
 use crate::error::{Error, Result};
 use crate::formats::fingerprint::Fingerprints;
 use crate::formats::marker::Marker;
 use crate::formats::survey::Survey;
+use crate::handover;
 use crate::producers::snapshot_file;
 use crate::set_aside::{SetAside, cut_files};
 use crate::{DirectoryFailure, FileToken, LogConfig, LogDirectory, LogReader, PartitionFolder, RecoveryReport};

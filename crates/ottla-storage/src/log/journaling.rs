@@ -9,7 +9,7 @@ use super::DirtyFiles;
 use crate::disk::{self, Disk, Open, remove_if_there};
 use crate::environment::LogEnvironment;
 use crate::error::{Error, Result};
-use crate::journal::marker::{LogId, Marker};
+use crate::formats::journal_marker::{LogId, Marker};
 
 /// The marker in a log's directory.
 #[derive(Debug, Default)]

@@ -14,12 +14,13 @@ use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset};
 
-use super::{Condition, Log};
+use super::Log;
 use crate::disk::File;
 use crate::error::Result;
+use crate::formats::batch_walk::LocatedBatch;
+use crate::formats::condition::Condition;
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::survey::Survey;
-use crate::segment::batch_walk::LocatedBatch;
 use crate::segment::segments_from;
 
 impl Log {

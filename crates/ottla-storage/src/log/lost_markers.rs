@@ -14,12 +14,12 @@ use super::Log;
 use crate::AbortedTxn;
 use crate::disk::{Open, atomic_write};
 use crate::error::Result;
+use crate::formats::batch_walk::read_range;
 use crate::formats::file_names::{self, LOG, REBUILDING};
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::producers::interrupted::{Endings, Evidence, RESTORED_EPOCH};
 use crate::producers::replay::Replay;
 use crate::producers::{Producers, snapshot_file};
-use crate::segment::batch_walk::read_range;
 use crate::segment::{Published, Segment, segments_from};
 
 /// The findings of a start, until the losses are final or repaired.

@@ -7,17 +7,18 @@ use std::sync::Arc;
 
 use ottla_base::{Offset, Timestamp};
 
-use super::{Condition, Log, Preserved, TruncationReason};
+use super::{Log, Preserved, TruncationReason};
 use crate::directory::removal::remove_log_folder;
 use crate::disk::file_copy::append_to_file;
 use crate::disk::{self, Open, atomic_write, file_len};
 use crate::due::DueIndex;
 use crate::error::{Error, Result};
+use crate::formats::batch_search::find_whole_batch;
+use crate::formats::condition::Condition;
 use crate::formats::file_names::{self, CUT, LOG};
 use crate::formats::partition_metadata::{self, PartitionMetadata};
-use crate::recovery::salvage::find_whole_batch;
+use crate::formats::stray_notes::{REASON, UNVERIFIED};
 use crate::segment::{Segment, segments_from};
-use crate::set_aside::{REASON, UNVERIFIED};
 use crate::{PartitionFolder, SetAside, SetAsideReason};
 
 /// The part of a segment's file that a truncation removes.

@@ -6,12 +6,13 @@ use std::ops::Range;
 use ottla_base::{Offset, Timestamp};
 
 use super::flush_marker::FlushMarkers;
-use super::{Condition, Log, TruncationReason};
+use super::{Log, TruncationReason};
 use crate::disk::{Open, remove_if_there};
 use crate::due::DueIndex;
 use crate::error::Result;
 use crate::fate::facts::{Assignment, LogHistory, Misplaced, Redundancy};
 use crate::fate::{GAP_MAX, Plan, Sequel, Verdict, decide};
+use crate::formats::condition::Condition;
 use crate::formats::file_names::{self, LOG, TXN_INDEX};
 use crate::formats::log_start_marker;
 use crate::formats::loss_marker::{Loss, LossState};

@@ -25,12 +25,12 @@ use ottla_records::{Batch, HEADER_LEN, Header, batches};
 use super::Log;
 use crate::disk::{File, file_len};
 use crate::error::{Error, Result};
+use crate::formats::batch_walk::read_range;
 use crate::formats::file_names::TXN_INDEX;
 use crate::formats::fingerprint::Fingerprints;
 use crate::formats::survey::Survey;
 use crate::log::epochs::LeaderEpochs;
 use crate::reader::LogReader;
-use crate::segment::batch_walk::read_range;
 use crate::segment::fingerprint::{first_batch_position, has_records};
 use crate::segment::{Published, Segment, segments_from};
 

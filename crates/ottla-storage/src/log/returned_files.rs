@@ -11,10 +11,10 @@ use ottla_base::Offset;
 use super::Log;
 use crate::disk::{self, Cause, Open, file_len};
 use crate::error::Result;
+use crate::formats::batch_walk::LOOKUP_CHUNK;
 use crate::formats::file_names::{self, LOG, REBUILDING, SNAPSHOT};
 use crate::formats::loss_marker::LossState;
 use crate::producers::snapshot_file;
-use crate::segment::batch_walk::LOOKUP_CHUNK;
 use crate::segment::{Segment, segments_from};
 
 impl Log {

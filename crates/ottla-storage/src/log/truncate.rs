@@ -17,11 +17,11 @@ use super::{Log, TruncationReason};
 use crate::disk::file_copy::copy_to_new_file;
 use crate::disk::remove_if_there;
 use crate::error::{Error, Result};
+use crate::formats::batch_walk::{BatchWalk, LOOKUP_CHUNK};
 use crate::formats::file_names::{CLEANED, LOG, OF_SEGMENT, SNAPSHOT};
 use crate::formats::fingerprint::Fingerprints;
 use crate::formats::marker::Marker;
 use crate::formats::{file_names, log_start_marker};
-use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK};
 use crate::segment::{Published, Segment};
 use crate::{FileToken, recovery};
 

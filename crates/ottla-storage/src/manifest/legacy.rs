@@ -15,9 +15,9 @@ use ottla_base::{
 
 use super::content::{Checkpoint, Departure, EpochJump, Header, Manifest, Revision, Row};
 use super::runs::Runs;
-use crate::directory::partition_folder::PartitionFolder;
 use crate::disk::{self, Disk, atomic_write_all, read_file, remove_if_there};
 use crate::formats::checkpoint_file::{self, CHECKPOINT_LEN_MAX};
+use crate::formats::partition_folder::PartitionFolder;
 use crate::formats::partition_metadata::read_topic_id;
 
 /// The log start offsets above zero.

@@ -11,7 +11,7 @@ use super::content::{Checkpoint, Manifest};
 use super::copies::{Copies, MANIFEST_FILES, ManifestError};
 use super::fence::{self, FENCE_FILE, Fence, FenceState};
 use super::legacy::LegacyFiles;
-use crate::directory::ballast::Ballast;
+use crate::ballast::Ballast;
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
 

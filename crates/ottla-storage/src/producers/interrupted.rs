@@ -23,9 +23,9 @@ use ottla_records::{Batch, EndTxnMarker, TransactionResult};
 
 use super::{Producers, snapshot_file};
 use crate::disk::{self, Disk, File, Open};
+use crate::formats::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
 use crate::formats::file_names::{self, LOG, SNAPSHOT, TXN_INDEX};
 use crate::index::txn::{self, AbortedTxn};
-use crate::segment::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
 
 /// The coordinator epoch that identifies a restored marker on disk. No coordinator has it, and it fences none.
 pub(crate) const RESTORED_EPOCH: i32 = -2;

@@ -11,9 +11,9 @@ use super::{Producers, snapshot_file};
 use crate::LogEnvironment;
 use crate::disk::Disk;
 use crate::error::{Error, Result};
+use crate::formats::batch_walk::SCAN_CHUNK;
 use crate::formats::file_names::{SNAPSHOT, offset_of};
 use crate::index::txn::AbortedTxn;
-use crate::segment::batch_walk::SCAN_CHUNK;
 use crate::segment::{Segment, segments_from};
 
 /// Finds the aborted transactions in the batches behind a producer snapshot.

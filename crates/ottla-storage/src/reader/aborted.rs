@@ -12,9 +12,9 @@ use ottla_base::Offset;
 use super::{Access, LogReader, Read, ReadRequest};
 use crate::LogEnvironment;
 use crate::error::{Error, Result};
+use crate::formats::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
 use crate::index::txn::{self, AbortedTxn};
 use crate::producers::replay::Replay;
-use crate::segment::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
 use crate::segment::{Segment, segments_from};
 
 impl LogReader {

@@ -21,8 +21,8 @@ use super::verified::VerifiedRanges;
 use super::{AtomicOffset, Extent, LogReader, ReadRequest, Shared};
 use crate::disk::File;
 use crate::error::{Error, Result};
+use crate::formats::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
 use crate::log::epochs::LeaderEpochs;
-use crate::segment::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
 use crate::segment::{Segment, segments_from};
 
 /// The most bytes that a check reads at once. They are still in the processor's cache when their CRC is computed.

@@ -8,9 +8,9 @@ use ottla_records::{Header, TimestampType};
 
 use super::{LogReader, segments_from};
 use crate::error::{Error, Result};
+use crate::formats::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
 use crate::index::txn::AbortedTxn;
 use crate::segment::Segment;
-use crate::segment::batch_walk::{LOOKUP_CHUNK, LocatedBatch};
 
 /// The most batches that a lookup skips. The batch after them is taken whatever it is.
 const SKIPPED_MAX: usize = 100_000;

@@ -24,8 +24,8 @@ use ottla_base::Offset;
 use crate::disk::{File, Map};
 use crate::environment::LogEnvironment;
 use crate::error::{Error, Result};
-use crate::segment::batch_walk::{LOOKUP_CHUNK, LocatedBatch, has_records};
-use crate::segment::{BatchEnd, Published, Segment, segments_from};
+use crate::formats::batch_walk::{BatchEnd, LOOKUP_CHUNK, LocatedBatch, has_records};
+use crate::segment::{Published, Segment, segments_from};
 
 mod aborted;
 mod checked;

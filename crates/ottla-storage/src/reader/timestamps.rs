@@ -11,9 +11,9 @@ use super::{LogReader, segments_from};
 use crate::clean::is_older;
 use crate::disk::{Disk, File};
 use crate::error::{Error, Result};
+use crate::formats::batch_walk::{LocatedBatch, SCAN_CHUNK, read_range};
 use crate::formats::file_names::LOG;
 use crate::segment::Segment;
-use crate::segment::batch_walk::{LocatedBatch, SCAN_CHUNK, read_range};
 
 /// Limit in bytes for the decompressed records of one batch, whose timestamps are read. Appending a batch has decompressed it before.
 const DECODED_BYTES_MAX: usize = 1 << 30;

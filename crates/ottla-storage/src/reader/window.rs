@@ -9,8 +9,7 @@ use ottla_records::HEADER_LEN;
 use super::Access;
 use crate::disk::{self, File, Map};
 use crate::error::{Error, Result};
-use crate::segment::BatchEnd;
-use crate::segment::batch_walk::{BatchWalk, LocatedBatch, read_range};
+use crate::formats::batch_walk::{BatchEnd, BatchWalk, LocatedBatch, read_range};
 
 /// Fewer bytes than this are copied out of the file: that is cheaper than a slice of its map, and whoever gets them may read them.
 const MAPPED_BYTES_MIN: usize = 4 * 1024;

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use ottla_base::Offset;
 
+use super::Recovery;
 use super::replay::is_in_order;
-use super::{Recovery, RecoveryReport};
 use crate::error::Result;
+use crate::formats::batch_walk::{BatchWalk, LOOKUP_CHUNK};
+use crate::recovery::report::RecoveryReport;
 use crate::segment::Segment;
-use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK};
 
 impl Recovery<'_> {
     /// Adds the gaps and the covered segments to `report`. A segment that cannot be read does not stop the others.

@@ -20,16 +20,16 @@
 //!   are trusted only below that snapshot, because they are synced before the recovery point passes it; the others are rebuilt.
 //!
 //! This module knows the files of a folder and the order of the steps. `indexes.rs` opens the segments and rebuilds damaged indexes,
-//! `replay.rs` walks the batches, `salvage.rs` examines the bytes that are cut off, `boundaries.rs` finds gaps and overlaps.
+//! `replay.rs` walks the batches, `salvage.rs` saves the bytes that are cut off, `boundaries.rs` finds gaps and overlaps.
 
 mod boundaries;
 mod folder;
 mod indexes;
 mod replay;
-pub(crate) mod salvage;
+pub(crate) mod report;
+mod salvage;
 
-use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use ottla_base::Offset;
@@ -39,11 +39,13 @@ use crate::disk::file_copy::rewrite;
 use crate::disk::{self, Disk, atomic_write, remove_if_there};
 use crate::environment::LogEnvironment;
 use crate::error::{Error, Result};
+use crate::formats::batch_search::has_whole_batch;
 use crate::formats::file_names;
 use crate::formats::file_names::{CUT, EPOCHS, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TRUNCATION, TXN_INDEX};
 use crate::formats::loss_marker::Loss;
 use crate::formats::marker::Marker;
 use crate::formats::survey::Survey;
+use crate::formats::truncation_file::{read_truncation, truncation_text};
 use crate::formats::{log_start_marker, partition_metadata};
 use crate::log::epochs::LeaderEpochs;
 use crate::log::{DirtyFiles, LogOpenOptions};
@@ -53,40 +55,7 @@ use crate::{Condition, LogConfig, Reason};
 
 use folder::Folder;
 use replay::{Fault, Replay};
-
-/// Findings from opening a log. The caller reports them, and handles a suspect replica and corruption.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RecoveryReport {
-    /// True if the folder had no segments, so that a new log was created.
-    pub created: bool,
-    /// Offset ranges of durable records whose files are missing, ascending. The log continues without them. A crash during
-    /// [`Log::truncate_fully_and_start_at`](crate::Log::truncate_fully_and_start_at) also leaves such ranges; those records were removed on
-    /// purpose.
-    pub missing: Vec<Range<Offset>>,
-    /// The base offsets of segments that belong to another state of the log, and hide records of an earlier segment.
-    pub(crate) covered: Vec<Offset>,
-    /// The bytes above the recovery point that were cut off, because they do not form whole batches.
-    pub cut: Option<Cut>,
-    /// The first unreadable offset below the recovery point. Nothing was cut off; the log ends there and refuses appends.
-    pub corrupt_at: Option<Offset>,
-    /// True if no bytes follow `corrupt_at`: the last files are missing, and none is damaged.
-    pub ends_early: bool,
-    /// The condition that recovery wrote to `partition.metadata` before it removed the evidence.
-    pub(crate) marked: Condition,
-}
-
-/// Damaged bytes at a log's end that recovery cut off.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Cut {
-    /// The log end offset after the cut.
-    pub at: Offset,
-    /// The number of bytes that were cut off, those of later segments included.
-    pub bytes: u64,
-    /// True if a whole batch was behind the damaged one, so that acknowledged records may be missing: the replica is *suspect*.
-    pub suspect: bool,
-    /// The first of the files in which the bytes were saved. `None` if the disk had no room, or all bytes were zeros.
-    pub kept_in: Option<PathBuf>,
-}
+use report::{Cut, RecoveryReport};
 
 /// The state of a log that has been opened.
 pub(crate) struct Restored {
@@ -190,22 +159,6 @@ pub(crate) fn replay_published(
         }
     }
     Ok(replay.into_replayed())
-}
-
-/// The content of the file [`TRUNCATION`]. Format, version 0, text: a line with the version, a line with the offset.
-pub(crate) fn truncation_text(offset: Offset) -> String {
-    format!("0\n{offset}\n")
-}
-
-pub(crate) fn read_truncation(disk: &dyn Disk, survey: &Survey) -> Result<Option<Offset>> {
-    if !survey.has(TRUNCATION) {
-        return Ok(None);
-    }
-    let Some(bytes) = disk::read_file(disk, &survey.directory.join(TRUNCATION), 64)? else { return Ok(None) };
-    let text = String::from_utf8_lossy(&bytes);
-    let offset = text.strip_prefix("0\n").and_then(|rest| rest.trim_end().parse().ok());
-    // The file is written atomically. If it is damaged nevertheless, no record is assumed to be durable.
-    Ok(Some(offset.map_or(Offset::ZERO, Offset)))
 }
 
 struct Recovery<'a> {
@@ -361,7 +314,7 @@ impl Recovery<'_> {
     /// Finds and publishes the end offset of the last segment after a clean stop; `None` if its file is damaged.
     fn find_end(&self, last: &Arc<Segment>) -> Result<Option<Offset>> {
         let file = last.file(self.disk(), &self.environment.segment_cache)?;
-        let mut walk = last.walk_before(self.disk(), &file, Offset::MAX, crate::segment::batch_walk::LOOKUP_CHUNK)?;
+        let mut walk = last.walk_before(self.disk(), &file, Offset::MAX, crate::formats::batch_walk::LOOKUP_CHUNK)?;
         let mut end_offset = last.base_offset();
         while let Some(found) = walk.next()? {
             match found {
@@ -469,10 +422,10 @@ impl Recovery<'_> {
         if bytes == 0 && cut_segments.is_empty() {
             return Ok(None);
         }
-        let mut suspect = salvage::has_whole_batch(&*file, tail.clone(), fault.offset)?;
+        let mut suspect = has_whole_batch(&*file, tail.clone(), fault.offset)?;
         for segment in cut_segments {
             let file = segment.file(self.disk(), &self.environment.segment_cache)?;
-            suspect |= salvage::has_whole_batch(&*file, 0..segment.published().size, fault.offset)?;
+            suspect |= has_whole_batch(&*file, 0..segment.published().size, fault.offset)?;
             segment.close_handles();
         }
         if suspect {

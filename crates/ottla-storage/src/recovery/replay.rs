@@ -12,10 +12,10 @@ use crate::LogConfig;
 use crate::disk::File;
 use crate::environment::LogEnvironment;
 use crate::error::Result;
+use crate::formats::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
 use crate::log::epochs::LeaderEpochs;
 use crate::producers::{self, Producers};
 use crate::segment::Segment;
-use crate::segment::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
 
 pub(super) struct Replay<'a> {
     environment: &'a LogEnvironment,

@@ -9,41 +9,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::{Buf as _, Bytes};
-use ottla_base::{LeaderEpoch, Offset, PartitionIndex, ProducerId, Timestamp, TopicId, Uuid};
+use ottla_base::{LeaderEpoch, Offset, ProducerId, Timestamp};
 use ottla_records::{EndTxnMarker, TransactionResult, batches};
 
+use crate::directory::restored_log::{RestoreKey, RestoredLog, SUFFIX};
 use crate::formats::file_names;
 use crate::producers::interrupted::Evidence;
 use crate::{
     DirectoryFailure, Log, LogConfig, LogDirectory, LogEnvironment, LogOpenOptions, RecoveryReport, Result, disk,
 };
 
-const SUFFIX: &str = ".restore";
-
 /// The bytes after which a log is synced, so that they do not pile up before the syncs of live partitions.
 const UNSYNCED_BYTES_MAX: usize = 128 << 20;
-
-/// The identity of a log in a restore.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct RestoreKey {
-    /// The restore.
-    pub restore_id: Uuid,
-    /// The id that the topic gets.
-    pub topic_id: TopicId,
-    /// The partition.
-    pub partition: PartitionIndex,
-}
-
-/// A log of a restore, as its log directory lists it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RestoredLog {
-    /// Its identity.
-    pub key: RestoreKey,
-    /// Its folder.
-    pub path: PathBuf,
-    /// The log start offset and the log end offset; `None` while it is unfinished.
-    pub offsets: Option<Range<Offset>>,
-}
 
 /// An unfinished log. All its methods block. After an error, the caller [discards](RestoringLog::discard) it.
 #[derive(Debug)]
@@ -200,24 +177,6 @@ impl RestoringLog {
             }
         };
         Ok(self.log.insert(log))
-    }
-}
-
-impl RestoredLog {
-    pub(crate) fn parse(folder: &Path, name: &str) -> Option<RestoredLog> {
-        let parts = Vec::from_iter(name.strip_suffix(SUFFIX)?.split('.'));
-        let ([restore_id, topic_id, partition], rest) = parts.split_first_chunk()?;
-        let key = RestoreKey {
-            restore_id: restore_id.parse().ok()?,
-            topic_id: TopicId(topic_id.parse().ok()?),
-            partition: PartitionIndex(partition.parse().ok()?),
-        };
-        let offsets = match rest {
-            [] => None,
-            [start, end] => Some(Offset(start.parse().ok()?)..Offset(end.parse().ok()?)),
-            _ => return None,
-        };
-        Some(RestoredLog { key, path: folder.join(name), offsets })
     }
 }
 

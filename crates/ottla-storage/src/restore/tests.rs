@@ -1,6 +1,6 @@
 //! Restores a log on the simulated disk.
 
-use ottla_base::{BrokerId, SeededEntropy};
+use ottla_base::{BrokerId, PartitionIndex, SeededEntropy, TopicId, Uuid};
 use ottla_records::BatchBuilder;
 
 use super::*;

@@ -26,11 +26,11 @@ use crate::error::{Error, Result};
 use crate::formats::file_names::{self, CLEANED, EPOCHS, LOG, OFFSET_INDEX, REBUILDING, SNAPSHOT, TIME_INDEX};
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::partition_metadata;
+use crate::formats::stray_notes::REASON;
 use crate::formats::survey::Survey;
+use crate::formats::truncation_file::read_truncation;
 use crate::log::epochs::LeaderEpochs;
-use crate::recovery::read_truncation;
 use crate::segment::fingerprint::renew_fingerprint;
-use crate::set_aside::REASON;
 
 /// A log to salvage. It must not be open, and no journal may have entries for it.
 #[derive(Clone, Copy, Debug)]

@@ -13,11 +13,11 @@ use ottla_records::{Attributes, Batch, HEADER_LEN, Header, NO_SEQUENCE};
 use super::remains::Remains;
 use crate::disk::{Disk, File};
 use crate::error::Result;
+use crate::formats::batch_search::find_whole_batch;
+use crate::formats::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
 use crate::formats::loss_marker::Loss;
 use crate::log::epochs::LeaderEpochs;
 use crate::producers::interrupted::{Endings, Evidence, OpenTransaction};
-use crate::recovery::salvage::find_whole_batch;
-use crate::segment::batch_walk::{BatchWalk, LocatedBatch, SCAN_CHUNK};
 
 /// A part of a segment's new content.
 #[derive(Debug, PartialEq, Eq)]

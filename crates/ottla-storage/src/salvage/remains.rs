@@ -9,8 +9,8 @@ use ottla_base::ProducerId;
 use ottla_records::{CRC_COVERED_FROM, Header, NO_SEQUENCE, TransactionResult};
 
 use crate::disk::{self, File};
+use crate::formats::batch_walk::{BatchWalk, LOOKUP_CHUNK, read_range};
 use crate::producers::interrupted::OpenTransaction;
-use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK, read_range};
 
 /// The size of a marker's batch. Compaction changes it only if the transaction has no records left.
 const MARKER_LEN: usize = 78;

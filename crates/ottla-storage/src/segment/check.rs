@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::Segment;
 use crate::disk;
+use crate::formats::batch_walk::{BatchWalk, LOOKUP_CHUNK};
 use crate::formats::file_names::{OFFSET_INDEX, TIME_INDEX};
 use crate::index::{OffsetEntry, TimeEntry};
-use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK};
 
 impl Segment {
     /// Checks that every index entry matches a batch, and that the entries ascend.

@@ -15,9 +15,10 @@ use ottla_base::{LeaderEpoch, Offset};
 use ottla_records::{HEADER_LEN, Header};
 
 use super::Segment;
-use super::batch_walk::LOOKUP_CHUNK;
 use crate::LogReader;
 use crate::disk::{self, Cause, Disk, File, Open, read_file};
+use crate::formats::batch_search::is_whole;
+use crate::formats::batch_walk::LOOKUP_CHUNK;
 use crate::formats::checkpoint_file::CHECKPOINT_LEN_MAX;
 use crate::formats::file_names::{self, EPOCHS, LOG};
 use crate::formats::fingerprint::Fingerprints;
@@ -25,7 +26,6 @@ use crate::formats::loss_marker::LossState;
 use crate::formats::marker::{Fingerprint, Marker};
 use crate::formats::survey::Survey;
 use crate::log::epochs::LeaderEpochs;
-use crate::recovery::salvage::is_whole;
 
 impl Segment {
     /// True if the segment may be another log's, and no operator has accepted it.

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use ottla_base::{Offset, Timestamp};
 use ottla_records::{HEADER_LEN, Header};
 
-use super::{BatchEnd, Segment};
+use super::Segment;
 use crate::disk::{self, Disk, File};
 use crate::error::{Error, Result};
+use crate::formats::batch_walk::{BatchEnd, BatchWalk, LOOKUP_CHUNK, LocatedBatch};
 use crate::formats::file_names::{LOG, OFFSET_INDEX};
 use crate::index::OffsetEntry;
-use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK, LocatedBatch};
 use crate::segment::cache::SegmentCache;
 
 /// Returns the segment that may contain `offset` and all later ones.

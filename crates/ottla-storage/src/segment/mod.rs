@@ -6,7 +6,6 @@
 
 mod aborted;
 pub(crate) mod allocation;
-pub(crate) mod batch_walk;
 pub(crate) mod cache;
 #[cfg(test)]
 mod check;
@@ -99,15 +98,6 @@ pub(crate) struct Published {
     pub(crate) end_offset: Offset,
     /// The size in bytes.
     pub(crate) size: u64,
-}
-
-/// The end of a batch: the beginning of the next one, or the segment's end.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct BatchEnd {
-    /// The position in the file.
-    pub(crate) position: u64,
-    /// The offset after the batch's last record.
-    pub(crate) offset: Offset,
 }
 
 impl Segment {

@@ -15,9 +15,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::Segment;
-use super::batch_walk::{BatchWalk, SCAN_CHUNK};
 use crate::LogEnvironment;
 use crate::disk::{self, Cause, Disk, File, Open};
+use crate::formats::batch_walk::{BatchWalk, SCAN_CHUNK};
 use crate::formats::file_names::LOG;
 
 impl Segment {

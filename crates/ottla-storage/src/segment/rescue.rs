@@ -20,8 +20,8 @@ use crate::error::{Error, Result};
 use crate::formats::file_names::{self, LOG};
 use crate::formats::meta_properties::META_PROPERTIES_FILE;
 use crate::formats::partition_metadata::{self, PartitionMetadata};
+use crate::formats::stray_notes::REASON;
 use crate::manifest::fence::FENCE_FILE;
-use crate::set_aside::REASON;
 use crate::{Condition, LogEnvironment, LogReader, PartitionFolder};
 
 impl LogEnvironment {

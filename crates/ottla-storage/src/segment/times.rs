@@ -11,9 +11,9 @@ use super::Segment;
 use super::indexes::TimeCheck;
 use crate::disk::Disk;
 use crate::environment::LogEnvironment;
+use crate::formats::batch_walk::{BatchWalk, LOOKUP_CHUNK, LocatedBatch, SCAN_CHUNK};
 use crate::formats::file_names::TIME_INDEX;
 use crate::index::TimeEntry;
-use crate::segment::batch_walk::{BatchWalk, LOOKUP_CHUNK, LocatedBatch, SCAN_CHUNK};
 use crate::segment::cache::SegmentCache;
 use crate::{Error, Result};
 

@@ -11,8 +11,8 @@ use ottla_base::{Entropy, Offset, TopicPartition};
 use crate::directory::stray_listing;
 use crate::disk::file_copy::append_to_file;
 use crate::disk::{self, Disk, File, Open, ensure_dir, remove_if_there};
+use crate::formats::batch_search::find_whole_batch;
 use crate::formats::file_names::{self, CUT};
-use crate::recovery::salvage::find_whole_batch;
 use crate::{LogDirectory, PartitionFolder};
 
 /// Saves `range` of `file`, which began at offset `at` of the log in `directory`, durably. Bytes of an earlier

@@ -3,7 +3,7 @@
 //! A partition collects them in one stray directory, which has its topic id in the name and a file `expired` with the shortest
 //! `retention.ms` that has added to it. It has no `reason`, because nothing is known to be wrong.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,25 +11,13 @@ use ottla_base::{Timestamp, TopicId, TopicPartition};
 
 use super::replicas::LOG_START;
 use crate::disk::file_copy::copy_to_new_file;
-use crate::disk::{self, Disk, Open, atomic_write, file_len, read_file, remove_if_there};
+use crate::disk::{self, Open, atomic_write, remove_if_there};
 use crate::error::Result;
 use crate::formats::file_names::{self, LOG};
 use crate::formats::partition_metadata::{self, PartitionMetadata};
+use crate::formats::stray_notes::{EXPIRED, expired_under, is_expired_copy};
 use crate::segment::Segment;
 use crate::{Condition, Log, LogDirectory, PartitionFolder};
-
-const MARKER: &str = "expired";
-
-/// True if the stray directory at `path` has expired segments.
-pub(crate) fn is_expired_copy(disk: &dyn Disk, path: &Path) -> bool {
-    matches!(file_len(disk, &path.join(MARKER)), Ok(Some(_)))
-}
-
-/// The retention under which the segments in the stray directory at `path` have expired; `None` if that is not known.
-pub fn expired_under(disk: &dyn Disk, path: &Path) -> Option<Duration> {
-    let bytes = read_file(disk, &path.join(MARKER), 32).ok()??;
-    String::from_utf8_lossy(&bytes).trim().parse().ok().map(Duration::from_millis)
-}
 
 impl LogDirectory {
     /// The stray directory with the expired segments of a partition, if there is one.
@@ -68,7 +56,7 @@ impl Log {
             );
         }
         if expired_under(disk, &copy).is_none_or(|former| former > Duration::from_millis(retention_ms)) {
-            atomic_write(disk, &copy.join(MARKER), format!("{retention_ms}\n").as_bytes())?;
+            atomic_write(disk, &copy.join(EXPIRED), format!("{retention_ms}\n").as_bytes())?;
         }
 
         for segment in segments {

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 
 use ottla_base::{Entropy, Offset, TopicId, TopicPartition};
 
-use super::{REASON, read_reason};
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::partition_metadata::{self, PartitionMetadata};
+use crate::formats::stray_notes::{REASON, read_reason};
 use crate::formats::survey::Survey;
 use crate::{Condition, KeptFiles, LogDirectory, PartitionFolder, remove_log_folder};
 

@@ -9,10 +9,11 @@ use std::ops::Range;
 use ottla_base::{CollectMap as _, Offset};
 use ottla_records::{Header, batches};
 
-use super::{COPY_REASON, REASON, SetAside, StrayDeletion, UNVERIFIED, cut_files, delete_stray};
+use super::{SetAside, StrayDeletion, cut_files, delete_stray};
 use crate::disk::{atomic_write, remove_if_there};
 use crate::error::{Error, Result};
 use crate::formats::file_names::{self, LOG};
+use crate::formats::stray_notes::{COPY_REASON, REASON, UNVERIFIED};
 use crate::{Access, LogReader, Read, ReadRequest};
 
 /// The bytes that one step compares.

@@ -15,11 +15,11 @@ use ottla_base::Offset;
 
 use super::staged::StagedSegment;
 use crate::disk::{self, Disk, Open, remove_if_there};
+use crate::formats::batch_walk::{BatchWalk, SCAN_CHUNK};
 use crate::formats::file_names::{DELETED, LOG, OF_SEGMENT, REBUILDING, SNAPSHOT, STAGED, offset_of};
 use crate::formats::survey::Survey;
 use crate::formats::{file_names, own_files};
 use crate::producers::snapshot_file;
-use crate::segment::batch_walk::{BatchWalk, SCAN_CHUNK};
 use crate::{FileToken, LogEnvironment};
 
 const SWAP: &str = ".swap";

@@ -15,7 +15,6 @@ mod staging;
 mod traces;
 
 pub use source::{StrayContent, StraySource};
-pub use staged::StagedLog;
 pub use staging::Staging;
 
 /// The bytes of one step.

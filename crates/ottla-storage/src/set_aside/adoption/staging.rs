@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use ottla_base::{Entropy, LeaderEpoch, Offset, Timestamp, TopicId, TopicPartition};
 
-use super::{STEP_BYTES, StagedLog, StraySource};
+use super::{STEP_BYTES, StraySource};
 use crate::directory::removal::remove_log_folder;
+use crate::directory::staged_log::StagedLog;
 use crate::directory::stray_listing::is_cut_file;
 use crate::error::Result;
 use crate::formats::survey::Survey;

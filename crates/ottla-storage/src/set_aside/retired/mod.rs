@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use ottla_base::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName, TopicPartition};
 
-use super::{REASON, SetAside, StrayDeletion, StrayReason, UNVERIFIED, cut_files, delete_stray};
+use super::{SetAside, StrayDeletion, StrayReason, cut_files, delete_stray};
 use crate::LogDirectory;
 use crate::directory::removal::put_back_files;
 use crate::directory::stray_listing;
@@ -23,6 +23,7 @@ use crate::disk::{self, Disk, atomic_write, read_file, remove_if_there};
 use crate::error::Result;
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::own_files;
+use crate::formats::stray_notes::{REASON, UNVERIFIED};
 use crate::formats::survey::Survey;
 
 pub use comparison::{Coverage, RetiredCursor};

@@ -15,7 +15,7 @@ use self::node::{DATA, Node, partition};
 use super::fixture::*;
 use crate::disk::sim::{Fate, PAGE_SIZE, SimDisk, SimOptions, SyncFault};
 use crate::disk::{Disk, atomic_write, read_file};
-use crate::journal::marker::Marker;
+use crate::formats::journal_marker::Marker;
 use crate::manifest::MANIFEST_FILES;
 use crate::{Condition, DirectoryFailure, Erasure, Journal, LogConfig, Survey};
 

@@ -4,15 +4,24 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use ottla_base::Offset;
 use ottla_records::{CRC_COVERED_FROM, HEADER_LEN, Header, Malformed};
 
 use crate::disk::{self, File};
-use crate::segment::BatchEnd;
 
 /// The number of bytes that a lookup of an offset reads at once: the default distance between two index entries.
 pub(crate) const LOOKUP_CHUNK: usize = 4096;
 /// The number of bytes that a scan of a larger part of a segment reads at once.
 pub(crate) const SCAN_CHUNK: usize = 256 * 1024;
+
+/// The end of a batch: the beginning of the next one, or the segment's end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct BatchEnd {
+    /// The position in the file.
+    pub(crate) position: u64,
+    /// The offset after the batch's last record.
+    pub(crate) offset: Offset,
+}
 
 /// Steps from batch to batch. Reads only the headers, except that records of small batches come along in the same read.
 pub(crate) struct BatchWalk {

@@ -17,11 +17,12 @@ use std::sync::Arc;
 
 use ottla_base::{DirectoryId, Entropy, Offset, TopicPartition};
 
-use crate::directory::SMALL_FILE_LEN_MAX;
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::error::Result;
+use crate::formats::own_files::SMALL_FILE_LEN_MAX;
 use crate::formats::partition_metadata;
-use crate::set_aside::{COPY_REASON, REASON, SetAside, UNVERIFIED};
+use crate::formats::stray_notes::{COPY_REASON, REASON, UNVERIFIED};
+use crate::set_aside::SetAside;
 use crate::{LogDirectory, PartitionFolder, StrayReason, read_topic_id};
 
 const MARK: &str = "copy-of";

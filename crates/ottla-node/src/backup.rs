@@ -6,9 +6,8 @@ use ottla_backup::store::{Objects, Store};
 use ottla_backup::{Backups, Parts};
 use ottla_broker::Broker;
 
-use crate::background::is_deletion_paused;
-use crate::broker::MetadataLease;
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
+use crate::deletion::{MetadataLease, is_deletion_paused};
 use crate::reconcile::partition_config;
 
 /// Starts the unit; `None` on a controller-only node. Errors: the system gives no thread.

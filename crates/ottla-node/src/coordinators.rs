@@ -6,7 +6,7 @@ use ottla_base::Lane;
 use ottla_broker::{CoordinatorSeams, Coordinators};
 use ottla_net::{offload, timer};
 
-use crate::lifecycle::{DRAIN_MAX, NodeContext};
+use crate::context::{DRAIN_MAX, NodeContext};
 
 /// Creates the coordinators of a node that leads no partition yet.
 pub(crate) fn start(context: &NodeContext) -> Arc<Coordinators> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ottla_broker::{Broker, Forwarder};
 use ottla_mirror::{Mirrors, Parts};
 
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::listeners::Listeners;
 use crate::security::sasl_seams;
 

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use ottla_broker::Broker;
 use ottla_resp::{CommandMemory, Counts, RespService};
 
-use crate::Environment;
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
+use crate::environment::Environment;
 use crate::listeners::{BoundSocket, Listeners, bind_endpoints};
 use crate::restore_gate::guard_listener;
 use crate::security::Security;

@@ -12,9 +12,9 @@ use ottla_net::{Acceptor, ClientName, Forwarded, TaskScope};
 use ottla_settings::{BrokerSettings, RegistryAccess};
 use tokio::runtime;
 
-use crate::Environment;
+use crate::context::NodeContext;
 use crate::descriptors::DescriptorShares;
-use crate::lifecycle::NodeContext;
+use crate::environment::Environment;
 use crate::listeners::{Listeners, advertise, bind_http};
 use crate::security::Security;
 

@@ -20,7 +20,7 @@ use ottla_net::{ConnectionInfo, Frame, Service, ServiceOutcome, timer};
 use ottla_protocol::messages::{FetchRequest, MetadataRequest, ProduceRequest, ShareAcknowledgeRequest};
 use ottla_protocol::{ApiKey, Request as _, RequestHeader, tags};
 
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::quorum::Quorum;
 
 /// The time after which a held request ends its connection. Its client has given up by then, and connects again.

@@ -11,9 +11,9 @@ use ottla_net::Service;
 use ottla_peer::PeerService;
 use ottla_server::Dispatcher;
 
-use crate::Environment;
 use crate::broker::BrokerRole;
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
+use crate::environment::Environment;
 use crate::listeners::Listeners;
 use crate::logs::Storage;
 use crate::quorum::Quorum;

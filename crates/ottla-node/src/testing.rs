@@ -8,7 +8,8 @@ use ottla_base::testing::{HandClock, HandWorkers};
 use ottla_net::transport::{SimNetwork, SimOptions};
 use ottla_storage::disk::sim::SimDisk;
 
-use crate::{Environment, RuntimeStarter};
+use crate::data_threads::RuntimeStarter;
+use crate::environment::Environment;
 
 /// A node's environment with `disk`. Nothing runs in it, and its clock stands still.
 pub(crate) fn environment(disk: &Arc<SimDisk>) -> Environment {

@@ -16,8 +16,8 @@ use ottla_settings::ConsoleAccess;
 use parking_lot::Mutex;
 
 use super::{NodeView, pages};
-use crate::Environment;
 use crate::descriptors::DescriptorShares;
+use crate::environment::Environment;
 use crate::listeners::advertise;
 
 /// The most connections that the HTTP API has beyond its own share of descriptors. Each idle worker needs one.

@@ -31,8 +31,8 @@ use ottla_settings::{BrokerSettings, ConsoleAccess, DEFAULT_ADMIN_HOST, DEFAULT_
 use tokio::runtime;
 
 use self::console::NodePages;
-use crate::Environment;
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
+use crate::environment::Environment;
 use crate::listeners::{ListenError, bind_host, bind_http};
 
 pub(crate) use node_view::NodeView;

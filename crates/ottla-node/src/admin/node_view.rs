@@ -10,7 +10,7 @@ use ottla_mirror::Mirrors;
 
 use super::{QuorumMonitor, Readiness, RoleChanges};
 use crate::background::CleanerMetrics;
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::listeners::Listeners;
 use crate::logs::Storage;
 use crate::redis::RedisListeners;

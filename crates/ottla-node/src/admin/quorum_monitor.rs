@@ -7,7 +7,7 @@ use ottla_net::{TaskScope, timer};
 use tokio::sync::watch;
 
 use crate::broker::{BrokerRole, UNREACHABLE_MIN};
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::quorum::Quorum;
 
 /// The metadata quorum as this node sees it.

@@ -11,7 +11,7 @@ use ottla_broker::{AuditTopic, Broker};
 use ottla_net::{TaskScope, offload, timer};
 use ottla_security::audit::{Audit, Stream};
 
-use crate::lifecycle::{DRAIN_MAX, NodeContext};
+use crate::context::{DRAIN_MAX, NodeContext};
 use file::AuditFile;
 
 const STREAMS: [Stream; 2] = [Stream::Changes, Stream::Refusals];

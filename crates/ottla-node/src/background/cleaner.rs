@@ -17,10 +17,9 @@ use ottla_settings::LiveSettings;
 use ottla_storage::{Compaction, CompactionOptions, CompactionReason, CompactionReport, CompactionStep};
 use parking_lot::Mutex;
 
-use super::cluster_clock::{ClusterClock, ExpiryTime};
-use super::pause::is_deletion_paused;
-use crate::broker::MetadataLease;
-use crate::lifecycle::NodeContext;
+use crate::clock::{ClusterClock, ExpiryTime};
+use crate::context::NodeContext;
+use crate::deletion::{MetadataLease, is_deletion_paused};
 use crate::logs::{DirectoryLogs, NodeLogs, Storage};
 
 /// The shortest backoff between two checks for work.

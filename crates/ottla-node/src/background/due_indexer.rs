@@ -10,7 +10,7 @@ use ottla_base::{Clock, Lane, Workers};
 use ottla_net::{offload, timer};
 use ottla_replica::{Partition, Replicas};
 
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::logs::{DirectoryLogs, Storage};
 
 /// The interval between checks while there was work at the last one.

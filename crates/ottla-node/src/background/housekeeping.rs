@@ -14,11 +14,10 @@ use ottla_replica::{Partition, Replicas};
 use ottla_settings::{BrokerSettings, LiveSettings};
 use ottla_storage::{Deletion, DirectoryFailure, LogDirectory, ReplaceError};
 
-use super::ClusterClock;
 use super::journal_eraser::erase_after_deletions;
-use super::pause::is_deletion_paused;
-use crate::broker::{InheritedRecords, MetadataLease};
-use crate::lifecycle::NodeContext;
+use crate::clock::ClusterClock;
+use crate::context::NodeContext;
+use crate::deletion::{InheritedRecords, MetadataLease, is_deletion_paused};
 use crate::logs::{DirectoryLogs, HighWatermarks, Removal, Storage};
 
 /// The housekeeping of one log directory.

@@ -10,7 +10,7 @@ use ottla_net::{offload, timer};
 use ottla_replica::{CopyStep, Error, Partition};
 use ottla_settings::LiveSettings;
 
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::logs::{NodeLogs, Storage};
 use crate::quorum::Quorum;
 

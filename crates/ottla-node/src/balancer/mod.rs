@@ -23,7 +23,7 @@ use ottla_net::{Forwarded, offload, timer};
 use ottla_settings::{BrokerSettings, TopicSettings};
 
 use self::observations::Observations;
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::listeners::Listeners;
 
 /// The timeout of a request to a broker or to the controller.

@@ -10,9 +10,10 @@ use ottla_net::{offload, timer};
 use ottla_settings::LiveSettings;
 use tokio::sync::watch;
 
-use super::stored_defaults::{self, Defaults};
-use super::{InheritedRecords, former_retention};
-use crate::lifecycle::NodeContext;
+use super::former_retention;
+use crate::context::NodeContext;
+use crate::deletion::InheritedRecords;
+use crate::deletion::stored_defaults::{self, Defaults};
 use crate::logs::Storage;
 use crate::quorum::Quorum;
 

@@ -9,7 +9,7 @@ use ottla_base::TopicPartition;
 use ottla_metadata::{Image, Topic};
 use ottla_settings::{BrokerSettings, Layers, TopicSettings};
 
-use super::stored_defaults::Defaults;
+use crate::deletion::stored_defaults::Defaults;
 use crate::logs::NodeLogs;
 
 /// The beginnings of the topic settings that can keep a segment beyond the default retention.

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use super::registration;
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::quorum::Quorum;
 use crate::reconcile::MetadataPublisher;
 

@@ -3,19 +3,14 @@
 //! - `registration.rs`: registers the broker, and has it unfenced.
 //! - `membership.rs`: keeps it in the cluster from then on, and performs the controlled shutdown.
 //! - `old_copy.rs`: has the cluster notice an old copy of its disks.
-//! - `lease.rs`: tells retention and compaction if its metadata is current.
 //! - `deletion_policy.rs`: registers its retention defaults after an upgrade, and logs when deletion is held back.
-//! - `stored_defaults.rs`: keeps those defaults on its disks until the upgrade.
-//! - `former_retention.rs`, `inherited_records.rs`: protect the records of a release that did not store its defaults.
+//! - `former_retention.rs`: protects the records of a release that did not store its defaults.
 
 mod deletion_policy;
 mod former_retention;
-mod inherited_records;
-mod lease;
 mod membership;
 mod old_copy;
 mod registration;
-mod stored_defaults;
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -26,16 +21,16 @@ use ottla_base::BrokerEpoch;
 use ottla_broker::Coordinators;
 
 use crate::background::ReplicaMover;
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
+use crate::deletion::{InheritedRecords, MetadataLease};
 use crate::listeners::BoundSocket;
 use crate::logs::Storage;
 use crate::quorum::Quorum;
 use crate::reconcile::{MetadataPublisher, Reconciler};
-use crate::replication::{ReplicaMonitor, ReplicationService};
+use crate::replica_monitor::ReplicaMonitor;
+use crate::replication::ReplicationService;
 use old_copy::OldCopyGuard;
 
-pub(crate) use inherited_records::InheritedRecords;
-pub(crate) use lease::MetadataLease;
 pub(crate) use membership::{Membership, UNREACHABLE_MIN};
 
 /// A registered and unfenced broker.
@@ -65,7 +60,7 @@ impl BrokerRole {
         quorum.fence_others_if_standalone(context).await?;
         let request = registration::request(context, quorum, &storage.directories, sockets).await;
         let epoch = registration::register(quorum, request).await?;
-        storage.report_failures(context, quorum, epoch);
+        storage.report_failures(context, quorum.submissions.clone(), epoch);
 
         let fetchers = replication.start_fetchers(context, quorum, storage, epoch);
         let publisher = MetadataPublisher::new(context, quorum, storage, coordinators, fetchers);

@@ -13,7 +13,7 @@ use ottla_storage::manifest::Runs;
 use ottla_storage::{LogDirectory, disk};
 use tokio::sync::watch;
 
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::logs::Storage;
 use crate::quorum::Quorum;
 

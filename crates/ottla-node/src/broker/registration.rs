@@ -11,10 +11,10 @@ use ottla_metadata::{AssignDirectories, Error, FenceBroker, Image, RegisterBroke
 use ottla_net::timer;
 use ottla_replica::{Partition, Replicas};
 
-use crate::lifecycle::NodeContext;
+use crate::context::{MULTI_NODE_LEVEL, NodeContext};
 use crate::listeners::{BoundSocket, advertise};
 use crate::logs::LogDirectories;
-use crate::quorum::{MULTI_NODE_LEVEL, Quorum};
+use crate::quorum::Quorum;
 use crate::reconcile::MetadataPublisher;
 
 /// The timeout from the registration of a single node until it is unfenced.

@@ -1,10 +1,7 @@
 //! [`Node`]: starts and stops the units of a node, in order.
 //!
 //! - `start.rs`, `stop.rs`: the two sequences. They hold the order of the units, and none of their wiring.
-//! - `context.rs`: [`NodeContext`], which every unit gets. `environment.rs`: [`Environment`], the seams in it.
 
-mod context;
-mod environment;
 mod start;
 mod stop;
 
@@ -24,6 +21,8 @@ use ottla_settings::Configuration;
 use crate::audit::AuditLog;
 use crate::background::Housekeeping;
 use crate::broker::BrokerRole;
+use crate::context::NodeContext;
+use crate::environment::Environment;
 use crate::listeners::Listeners;
 use crate::logs::Storage;
 use crate::quorum::{MetadataCheckpoints, Quorum};
@@ -31,10 +30,6 @@ use crate::reconcile::Reconciler;
 use crate::redis::RedisListeners;
 use crate::replication::ReplicationService;
 use crate::restore_gate;
-
-pub(crate) use context::NodeContext;
-pub use environment::Environment;
-pub(crate) use stop::DRAIN_MAX;
 
 /// A running node.
 pub struct Node {

@@ -12,11 +12,14 @@ use std::net::SocketAddr;
 use ottla_base::{Incarnation, Uuid};
 use ottla_security::initial_users;
 
-use super::{Node, NodeContext};
+use super::Node;
 use crate::admin::{AdminEndpoint, NodeView, QuorumMonitor, Readiness, RoleChanges};
 use crate::audit::AuditLog;
-use crate::background::{ClockMonitor, ClusterClock, DueIndexer, Housekeeping, LogCleaner};
+use crate::background::{ClockMonitor, DueIndexer, Housekeeping, LogCleaner};
 use crate::broker::BrokerRole;
+use crate::context::NodeContext;
+use crate::credentials;
+use crate::environment::Environment;
 use crate::listeners::Listeners;
 use crate::logs::{LogDirectories, Storage};
 use crate::quorum::{
@@ -26,8 +29,8 @@ use crate::reconcile::Reconciler;
 use crate::redis::RedisListeners;
 use crate::registry::{self, RegistryListeners};
 use crate::replication::{IsrProposer, ReplicationService};
-use crate::security::{Security, credentials};
-use crate::{Environment, backup, balancer, coordinators, mirrors, restore_gate, server};
+use crate::security::Security;
+use crate::{backup, balancer, coordinators, mirrors, restore_gate, server};
 
 /// Starts the units of a node.
 pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
@@ -44,7 +47,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     let incarnation = Incarnation(Uuid::random(&**entropy));
     let replication = ReplicationService::start(&context, &security)?;
     let storage = Storage::start(&context, directories).await?;
-    ClusterClock::compare_with_logs(&context, &storage).await;
+    ClockMonitor::compare_with_logs(&context, &storage).await;
     // The registration names the bound ports. Clients that connect now wait in the backlog.
     let sockets = Listeners::bind(&context, &security).await?;
     let redis_sockets = RedisListeners::bind(&context, &security).await?;

@@ -21,9 +21,6 @@ use crate::broker::BrokerRole;
 use crate::coordinators;
 use crate::quorum::Quorum;
 
-/// The time that a unit gets to finish its work in progress, such as the responses of its connections.
-pub(crate) const DRAIN_MAX: Duration = Duration::from_secs(2);
-
 /// The time that a log directory gets to close. A supervisor kills the process at about this time.
 const CLOSE_MAX: Duration = Duration::from_secs(60);
 

@@ -3,11 +3,12 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use ottla_metadata::{Listener, SecurityProtocol};
+use ottla_metadata::Listener;
 use ottla_peer::Connections;
 use ottla_settings::BrokerSettings;
 
 use super::BoundSocket;
+use crate::security::listener_protocol;
 
 pub(crate) use ottla_security::tls::certified_name;
 
@@ -50,24 +51,10 @@ impl Advertised {
                 name: name.to_string(),
                 host,
                 port: port.unwrap_or(address.port()),
-                security_protocol: Some(protocol(&self.settings, name)),
+                security_protocol: Some(listener_protocol(&self.settings, name)),
             });
         }
         listeners
-    }
-}
-
-/// The protocol of `listener`, as the metadata has it.
-pub(crate) fn protocol(settings: &BrokerSettings, listener: &str) -> SecurityProtocol {
-    use ottla_settings::SecurityProtocol as Configured;
-    match settings.protocol(listener) {
-        None | Some(Configured::Plaintext) => SecurityProtocol::Plaintext,
-        Some(Configured::Ssl) => SecurityProtocol::Ssl,
-        Some(Configured::SaslPlaintext) => SecurityProtocol::SaslPlaintext,
-        Some(Configured::SaslSsl) => SecurityProtocol::SaslSsl,
-        Some(Configured::Resp | Configured::RespSsl) => {
-            unreachable!("the settings keep nodes from using a RESP listener")
-        }
     }
 }
 

@@ -5,8 +5,8 @@ use ottla_broker::PublishedImage;
 use ottla_net::{Acceptor, ExemptListener, Limits};
 use ottla_settings::{BrokerSettings, LiveSettings};
 
+use crate::context::MULTI_NODE_LEVEL;
 use crate::descriptors::DescriptorShares;
-use crate::quorum::MULTI_NODE_LEVEL;
 
 /// The least memory for unsent responses, which must hold the largest one of ShareFetch with room to spare.
 const HELD_REPLY_BYTES_MIN: usize = 20 << 20;

@@ -1,11 +1,10 @@
 //! [`Listeners`]: the unit that accepts client connections.
 //!
 //! - `bind.rs`: binds sockets, also for the controller and admin listeners. `advertise.rs`: the addresses that the node advertises.
-//! - `limits.rs`: the limits on connections. `data_threads.rs`: [`DataThreads`], the threads that serve them.
+//! - `limits.rs`: the limits on connections.
 
 pub(crate) mod advertise;
 mod bind;
-mod data_threads;
 mod limits;
 
 use std::net::SocketAddr;
@@ -14,13 +13,12 @@ use std::sync::Arc;
 use ottla_broker::PublishedImage;
 use ottla_net::{Acceptor, RequestMemory, Service, TaskScope};
 
-use crate::Environment;
-use crate::lifecycle::{DRAIN_MAX, NodeContext};
+use crate::context::{DRAIN_MAX, NodeContext};
+use crate::environment::Environment;
 use crate::security::Security;
 
 pub use bind::ListenError;
 pub(crate) use bind::{BoundSocket, bind_endpoints, bind_host, bind_http};
-pub use data_threads::{DataThreads, RuntimeStarter};
 
 /// The client listeners of a node. Clones share them.
 #[derive(Clone)]

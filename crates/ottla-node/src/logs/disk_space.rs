@@ -15,7 +15,7 @@ use ottla_storage::{DiskSpace, FullDisk};
 use tokio::sync::{Notify, watch};
 
 use super::{DirectoryLogs, NodeLogs};
-use crate::Environment;
+use crate::environment::Environment;
 
 /// The interval between measurements of a full disk.
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -5,7 +5,7 @@ use ottla_settings::Configuration;
 use ottla_storage::META_PROPERTIES_FILE;
 
 use super::LogDirectories;
-use crate::Environment;
+use crate::environment::Environment;
 
 /// Does what a clean shutdown does before `ottla cluster upgrade`, for a node that has crashed or cannot start. Blocks.
 ///

@@ -28,14 +28,14 @@ use std::sync::Arc;
 use anyhow::anyhow;
 use ottla_base::{BrokerEpoch, Lane};
 use ottla_broker::{MoveQueue, Unserved};
+use ottla_controller::Submit;
 use ottla_net::offload;
 use ottla_replica::Replicas;
 use tokio::sync::watch;
 
 use self::disk_space::DiskSpaceMonitor;
 use self::failures::FailureState;
-use crate::lifecycle::NodeContext;
-use crate::quorum::Quorum;
+use crate::context::NodeContext;
 
 pub(crate) use deletion_reason::{DeletionReason, Recorded};
 pub(crate) use directories::LogDirectories;
@@ -77,13 +77,13 @@ impl Storage {
     }
 
     /// Reports failed log directories to the controller from now on.
-    pub(crate) fn report_failures(&self, context: &NodeContext, quorum: &Quorum, broker_epoch: BrokerEpoch) {
-        failures::report(
-            self.failures.clone(),
-            quorum.submissions.clone(),
-            (context.node_id, broker_epoch),
-            &context.scope,
-        );
+    pub(crate) fn report_failures(
+        &self,
+        context: &NodeContext,
+        submissions: Arc<dyn Submit>,
+        broker_epoch: BrokerEpoch,
+    ) {
+        failures::report(self.failures.clone(), submissions, (context.node_id, broker_epoch), &context.scope);
     }
 
     /// Renames the logs that were found at startup and that no partition has claimed.

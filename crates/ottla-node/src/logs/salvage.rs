@@ -6,7 +6,7 @@ use ottla_settings::Configuration;
 use ottla_storage::{Checkpoint, Journal, LogDirectory, PartitionFolder, QUORUM_FOLDER, Salvage, SalvageReport};
 
 use super::LogDirectories;
-use crate::Environment;
+use crate::environment::Environment;
 
 /// Replaces the corrupt batches of `partition` by empty ones, and records the loss. An intact log stays as it is.
 /// Blocks. Even a dry run replays the journal, as the next start would.

@@ -7,7 +7,8 @@ use ottla_metadata::{METADATA_FEATURE, UpdateFeatures};
 use ottla_peer::LocalNode;
 use ottla_settings::{BrokerSettings, Endpoint, SecurityProtocol};
 
-use super::{MULTI_NODE_LEVEL, Quorum};
+use super::Quorum;
+use crate::context::MULTI_NODE_LEVEL;
 
 /// Returns true if the settings of a single node expect brokers: they name the quorum, and addresses at which brokers can reach this node.
 /// Anyone who reaches the controller can change the metadata, so its listener must be at least as restricted as the client listeners.

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Quorum;
 use super::witness::Witness;
-use crate::lifecycle::{DRAIN_MAX, NodeContext};
+use crate::context::{DRAIN_MAX, NodeContext};
 use crate::logs::LogDirectories;
 
 /// No pattern for the metadata or for checkpoints matches this name, so the file is not restored along with them.

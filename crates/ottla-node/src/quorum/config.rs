@@ -11,7 +11,7 @@ use ottla_peer::{ConfiguredVoter, ControllerIdentity, Identity, VERSIONS};
 use ottla_settings::{BrokerSettings, ControllerAddress, Layers, Source, describe_broker};
 use ottla_storage::{LogDirectory, QUORUM_FOLDER};
 
-use crate::Environment;
+use crate::environment::Environment;
 use crate::logs::LogDirectories;
 
 /// The controller's options.

@@ -8,7 +8,7 @@ use ottla_net::transport::Endpoint;
 use ottla_peer::LocalNode;
 
 use super::{Quorum, config};
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::listeners::advertise::{Advertised, DefaultHost};
 
 /// Gives `node` the addresses of the configured controllers.

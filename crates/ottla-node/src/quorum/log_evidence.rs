@@ -4,7 +4,7 @@ use ottla_base::{LeaderEpoch, ProducerId, Timestamp, TopicPartition};
 use ottla_metadata::{AlterConfigs, Image, RestoreCluster, skip_epoch};
 
 use super::{Quorum, checkpoint};
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::logs::NodeLogs;
 
 impl Quorum {

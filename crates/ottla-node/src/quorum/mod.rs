@@ -36,7 +36,7 @@ use ottla_peer::{Connections, Heartbeats, LocalNode, MetadataFeed};
 use ottla_settings::BrokerSettings;
 use tokio::sync::watch;
 
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::listeners::advertise::{Advertised, DefaultHost};
 
 pub(crate) use checkpoint::{MetadataCheckpoints, forget_if_emptied};
@@ -44,9 +44,6 @@ pub use rebuild::{RebuildOptions, Rebuilt, rebuild_metadata};
 pub(crate) use rebuild::{check_has_metadata, with_rebuild_remedy};
 pub use recover::recover_quorum;
 pub(crate) use rollback::note_restore;
-
-/// The lowest metadata level at which a cluster can have several nodes.
-pub(crate) const MULTI_NODE_LEVEL: i16 = 2;
 
 /// The backoff after a request was rejected because the active controller's disk is full, or because that controller is stopping.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);

@@ -6,7 +6,7 @@ use ottla_net::TaskScope;
 use ottla_settings::Configuration;
 
 use super::{checkpoint, config};
-use crate::Environment;
+use crate::environment::Environment;
 use crate::logs::LogDirectories;
 
 /// Makes this node, which is stopped, the only voter of its metadata quorum. Blocks. The cluster continues with the node's next start. The

@@ -10,8 +10,8 @@ use ottla_settings::BrokerSettings;
 use ottla_storage::LogDirectory;
 use ottla_storage::disk::read_file;
 
-use super::{MULTI_NODE_LEVEL, Quorum, witness};
-use crate::lifecycle::NodeContext;
+use super::{Quorum, witness};
+use crate::context::{MULTI_NODE_LEVEL, NodeContext};
 
 /// The interval at which a node that waits checks whether its own controller has been elected.
 const ELECTION_CHECK_INTERVAL: Duration = Duration::from_millis(250);

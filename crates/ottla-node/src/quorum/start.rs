@@ -10,8 +10,8 @@ use ottla_peer::{Connections, Identity, LocalNode, MetadataFeed, Route, Submissi
 use tokio::sync::{oneshot, watch};
 
 use super::rollback::is_declared_restore;
-use super::{MULTI_NODE_LEVEL, Peers, Quorum, checkpoint, config, location};
-use crate::lifecycle::NodeContext;
+use super::{Peers, Quorum, checkpoint, config, location};
+use crate::context::{MULTI_NODE_LEVEL, NodeContext};
 use crate::listeners::{BoundSocket, advertise, bind_endpoints};
 use crate::logs::LogDirectories;
 use crate::security::Security;

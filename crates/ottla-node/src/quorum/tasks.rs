@@ -13,8 +13,8 @@ use ottla_settings::BrokerSettings;
 use tokio::runtime;
 use tokio::sync::{oneshot, watch};
 
-use super::{MULTI_NODE_LEVEL, Peers, Quorum, auto_upgrade};
-use crate::lifecycle::NodeContext;
+use super::{Peers, Quorum, auto_upgrade};
+use crate::context::{MULTI_NODE_LEVEL, NodeContext};
 use crate::listeners::BoundSocket;
 use crate::listeners::advertise::DefaultHost;
 

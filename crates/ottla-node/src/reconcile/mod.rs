@@ -22,7 +22,7 @@ use ottla_base::BrokerEpoch;
 use ottla_broker::{Coordinators, PublishedImage};
 use ottla_net::TaskScope;
 
-use crate::lifecycle::{DRAIN_MAX, NodeContext};
+use crate::context::{DRAIN_MAX, NodeContext};
 use crate::logs::Storage;
 use crate::quorum::Quorum;
 

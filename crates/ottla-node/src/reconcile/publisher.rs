@@ -29,7 +29,7 @@ use super::partition_config::balancing_rate;
 use super::removal::{Disposal, RemovedReplica};
 use super::replica_store::{ReplicaStore, no_space};
 use super::roles::{Roles, may_change_roles, only_reserves_schema_id, seal};
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::logs::{PlacementError, Recorded, Storage};
 use crate::quorum::Quorum;
 use crate::replication::Fetchers;

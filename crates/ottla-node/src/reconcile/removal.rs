@@ -27,7 +27,7 @@ pub(super) struct RemovedReplica {
 pub(super) enum Disposal {
     Delete(DeletionReason),
     SetAside(StrayReason),
-    /// It stays until a remaining replica is verified (`replication/retired.rs`).
+    /// It stays until a remaining replica is verified (`replica_monitor/retired.rs`).
     Retire {
         /// The last leader epoch, if the replica was in the ISR.
         in_sync_epoch: Option<LeaderEpoch>,

@@ -10,7 +10,7 @@ use ottla_storage::{Checkpoint, RecoveryReport, Redundancy, ReplaceError, disk};
 use parking_lot::Mutex;
 
 use super::log_history::{Expected, history};
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::logs::{DirectoryLogs, NodeLogs, PlacementError, RecoveredLog, Storage};
 
 /// Opens, creates and deletes the replicas of this node.

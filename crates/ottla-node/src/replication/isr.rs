@@ -14,9 +14,9 @@ use ottla_metadata::{AlterPartition, IsrMember, LeaderRecoveryState, PartitionAl
 use ottla_net::timer;
 use ottla_replica::{IsrChange, Partition, Replicas};
 
-use crate::lifecycle::NodeContext;
+use crate::context::{MULTI_NODE_LEVEL, NodeContext};
 use crate::logs::Storage;
-use crate::quorum::{MULTI_NODE_LEVEL, Quorum};
+use crate::quorum::Quorum;
 
 /// The interval between checks of a partition that is not steady. Until the next one, the high watermark waits for a replica that is gone.
 const INTERVAL: Duration = Duration::from_millis(250);

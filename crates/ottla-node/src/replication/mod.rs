@@ -1,21 +1,8 @@
 //! [`ReplicationService`]: the unit for the traffic between brokers.
 //!
 //! - `isr.rs`: [`IsrProposer`], which proposes ISR changes to the controller.
-//! - `replica_monitor.rs`: [`ReplicaMonitor`], which repairs corrupt replicas, and takes failed ones out of the ISR.
-//! - `repair_queue.rs`: the order and the deadlines of those repairs.
-//! - `losses.rs`: tells the other replicas of unacknowledged losses.
-//! - `scrub.rs`: the slow read of all replicas that finds corruption.
-//! - `set_aside.rs`: deletes set-aside records that the log has again.
-//! - `retired.rs`: deletes reassigned replicas once another one is verified. `remaining_replicas.rs`: its requests.
 
 mod isr;
-mod losses;
-mod remaining_replicas;
-mod repair_queue;
-mod replica_monitor;
-mod retired;
-mod scrub;
-mod set_aside;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,14 +18,13 @@ use ottla_replica::Partition;
 use ottla_settings::LiveSettings;
 use tokio::sync::watch;
 
-use crate::Environment;
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
+use crate::environment::Environment;
 use crate::logs::Storage;
 use crate::quorum::Quorum;
 use crate::security::Security;
 
 pub(crate) use isr::IsrProposer;
-pub(crate) use replica_monitor::ReplicaMonitor;
 
 /// The connections to other brokers, and the tasks that use them.
 pub(crate) struct ReplicationService {

@@ -1,10 +1,10 @@
 //! [`Security`]: the unit for TLS, SASL and the authorizer, on a node's listeners and on its connections to other nodes.
 //!
 //! - `checks.rs`: finds faults in the security settings.
-//! - `credentials.rs`: adds the initial users, and removes expired delegation tokens.
+//! - `protocol.rs`: the security protocol of a listener.
 
 mod checks;
-pub(crate) mod credentials;
+mod protocol;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -26,12 +26,12 @@ use ottla_security::tls::{self, Expiry, ListenerMetrics, ListenerTls, Usage};
 use ottla_settings::{BrokerSettings, LiveSettings, SecurityProtocol};
 use tokio::sync::{Semaphore, watch};
 
-use crate::Environment;
 use crate::audit::AuditLog;
-use crate::lifecycle::NodeContext;
-use crate::listeners::advertise;
+use crate::context::NodeContext;
+use crate::environment::Environment;
 
 pub use checks::{bucket_errors, sasl_errors, security_warnings, tls_errors};
+pub(crate) use protocol::listener_protocol;
 
 /// The interval between checks of the TLS settings and files for changes.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
@@ -139,7 +139,7 @@ impl Security {
     pub(crate) fn to_controllers(&self) -> anyhow::Result<Route> {
         let bare = self.environment.transport.clone();
         let Some(listener) = self.settings.controller_listener_name() else { return Ok(Route::plain(bare)) };
-        let protocol = advertise::protocol(&self.settings, &listener);
+        let protocol = listener_protocol(&self.settings, &listener);
         Ok(Route { transport: self.transport(&listener)?, listener, protocol, bare })
     }
 

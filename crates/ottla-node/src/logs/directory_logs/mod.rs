@@ -37,7 +37,7 @@ use self::previous_run::PreviousRun;
 use super::DeletionReason;
 use super::checkpoints::{Checkpoints, LogStartSignal};
 use super::removals::{Removal, Removals};
-use crate::Environment;
+use crate::environment::Environment;
 
 pub(crate) use rows::HighWatermarks;
 

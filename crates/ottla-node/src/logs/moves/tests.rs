@@ -19,7 +19,7 @@ use ottla_storage::{
 };
 
 use super::*;
-use crate::Environment;
+use crate::environment::Environment;
 use crate::logs::LogDirectories;
 
 const TOPIC: TopicId = TopicId(Uuid([1; 16]));

@@ -16,8 +16,8 @@ use ottla_storage::{Checkpoint, DirectoryFailure, Journal, LogDirectory, LogEnvi
 use super::DeletionReason;
 use super::directories::LogDirectories;
 use super::directory_logs::DirectoryLogs;
-use crate::Environment;
 use crate::descriptors::DescriptorShares;
+use crate::environment::Environment;
 
 /// The logs of a node's log directories.
 #[derive(Debug)]

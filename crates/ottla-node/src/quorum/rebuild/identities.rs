@@ -17,7 +17,7 @@ use ottla_storage::{
 };
 
 use super::{MAY_HAVE_PEERS, RebuildOptions, check_owner};
-use crate::Environment;
+use crate::environment::Environment;
 
 /// The log directories of the node. The used ones are locked.
 #[derive(Default)]

@@ -29,7 +29,7 @@ use self::logged_ids::LoggedIds;
 use self::survey::Survey;
 use self::unfinished::Unfinished;
 use super::{checkpoint, config};
-use crate::Environment;
+use crate::environment::Environment;
 use crate::logs::LogDirectories;
 
 const REMEDY: &str = "if the metadata of a single node is corrupt or lost, run `ottla quorum rebuild`";

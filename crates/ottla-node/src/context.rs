@@ -1,14 +1,21 @@
 //! [`NodeContext`]: the settings, seams and task scope that all units of a node share.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use ottla_base::BrokerId;
 use ottla_net::TaskScope;
 use ottla_settings::{BrokerSettings, Configuration, LiveSettings};
 use ottla_storage::QUORUM_FOLDER;
 
-use crate::Environment;
-use crate::background::ClusterClock;
+use crate::clock::ClusterClock;
+use crate::environment::Environment;
+
+/// The time that a unit gets to finish its work in progress, such as the responses of its connections.
+pub(crate) const DRAIN_MAX: Duration = Duration::from_secs(2);
+
+/// The lowest metadata level at which a cluster can have several nodes.
+pub(crate) const MULTI_NODE_LEVEL: i16 = 2;
 
 /// The first argument of every unit's `start`. It holds no unit: a unit names the others that it needs as further arguments.
 #[derive(Clone)]
@@ -27,7 +34,7 @@ pub(crate) struct NodeContext {
 
 impl NodeContext {
     /// Errors: the metadata log directory cannot be read.
-    pub(super) fn new(
+    pub(crate) fn new(
         scope: TaskScope,
         environment: Environment,
         loaded: Configuration,

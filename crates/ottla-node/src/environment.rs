@@ -9,7 +9,7 @@ use ottla_settings::ConfigurationReader;
 use ottla_storage::disk::Disk;
 use tokio::runtime;
 
-use crate::RuntimeStarter;
+use crate::data_threads::RuntimeStarter;
 
 /// The seams between a node and the outside world.
 #[derive(Clone, Debug)]

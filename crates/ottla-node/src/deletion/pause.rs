@@ -3,7 +3,7 @@
 use ottla_broker::PublishedImage;
 use ottla_settings::LiveSettings;
 
-use crate::broker::MetadataLease;
+use super::lease::MetadataLease;
 
 /// Returns true while nothing may be deleted by a policy, also because the policy may have changed.
 ///

@@ -1,6 +1,6 @@
 //! [`InheritedRecords`]: the records that were written under an unknown retention. **This shapes bytes on disk.**
 //!
-//! If a retention line is lost in the upgrade and no record is old enough to show that (`former_retention.rs`), the disks look like
+//! If a retention line is lost in the upgrade and no record is old enough to show that (`broker/former_retention.rs`), the disks look like
 //! those of a broker that never had one. So retention goes on, but keeps a copy of these records while the disk has room for it.
 //!
 //! The time of the upgrade is an entry among a broker's dropped defaults. Like them it is in every log directory, and reaches the
@@ -32,11 +32,11 @@ pub(crate) struct InheritedRecords {
 
 impl InheritedRecords {
     /// Notes `now` as the time of the upgrade, unless an earlier start has done that.
-    pub(super) fn note_upgrade(dropped: &mut Defaults, now: Timestamp) {
+    pub(crate) fn note_upgrade(dropped: &mut Defaults, now: Timestamp) {
         dropped.entry(UPGRADED_AT.to_owned()).or_insert_with(|| now.0.to_string());
     }
 
-    pub(super) fn new(dropped: &Defaults) -> InheritedRecords {
+    pub(crate) fn new(dropped: &Defaults) -> InheritedRecords {
         InheritedRecords { upgraded_at: upgrade_time(dropped) }
     }
 

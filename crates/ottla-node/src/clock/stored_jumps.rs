@@ -11,7 +11,7 @@ const FILE_NAME: &str = "clock_jumps";
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Returns no jumps if the file is missing or unreadable. Blocks.
-pub(super) fn read(directory: &LogDirectory) -> Vec<StoredJump> {
+pub(crate) fn read(directory: &LogDirectory) -> Vec<StoredJump> {
     let json = read_file(&**directory.disk(), &directory.path().join(FILE_NAME), FILE_BYTES_MAX);
     json.ok().flatten().and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default()
 }

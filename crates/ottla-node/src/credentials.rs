@@ -10,7 +10,7 @@ use ottla_net::timer;
 use ottla_security::credentials::TokenKey;
 use ottla_security::initial_users::SETTING;
 
-use crate::lifecycle::NodeContext;
+use crate::context::NodeContext;
 use crate::quorum::Quorum;
 
 /// Adds the users that the cluster has never had. Returns when they can log in at this node.

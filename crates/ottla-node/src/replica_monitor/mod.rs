@@ -3,6 +3,19 @@
 //! A replica on a full disk would delay producers for `replica.lag.time.max.ms` as a follower, and indefinitely as a leader. A corrupt one
 //! is repaired in place if that works, and else replicated again once it is out of the ISR. Readers find corruption, and so does the
 //! [`Scrub`].
+//!
+//! - `repair_queue.rs`: the order and the deadlines of those repairs.
+//! - `losses.rs`: tells the other replicas of unacknowledged losses.
+//! - `scrub.rs`: the slow read of all replicas that finds corruption.
+//! - `set_aside.rs`: deletes set-aside records that the log has again.
+//! - `retired.rs`: deletes reassigned replicas once another one is verified. `remaining_replicas.rs`: its requests.
+
+mod losses;
+mod remaining_replicas;
+mod repair_queue;
+mod retired;
+mod scrub;
+mod set_aside;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,16 +30,16 @@ use ottla_replica::{Partition, Replicas};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::remaining_replicas::RemainingReplicas;
-use super::repair_queue::RepairQueue;
-use super::retired::RetiredVerifier;
-use super::scrub::Scrub;
-use super::set_aside::SetAsideVerifier;
-use super::{ReplicationService, losses};
-use crate::lifecycle::NodeContext;
+use self::remaining_replicas::RemainingReplicas;
+use self::repair_queue::RepairQueue;
+use self::retired::RetiredVerifier;
+use self::scrub::Scrub;
+use self::set_aside::SetAsideVerifier;
+use crate::context::NodeContext;
 use crate::logs::Storage;
 use crate::quorum::Quorum;
 use crate::reconcile::MetadataPublisher;
+use crate::replication::ReplicationService;
 
 /// The interval between checks for faulty replicas.
 const INTERVAL: Duration = Duration::from_millis(250);

@@ -29,7 +29,7 @@ struct Renewal {
 
 impl MetadataLease {
     /// Renews the lease of a broker that has just been unfenced with each of its `heartbeats`.
-    pub(super) fn start(
+    pub(crate) fn start(
         heartbeats: &Heartbeats,
         published: PublishedImage,
         clock: Arc<dyn Clock>,

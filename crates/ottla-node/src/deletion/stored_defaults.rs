@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 const FILE_NAME: &str = "retention_defaults";
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
-pub(super) type Defaults = BTreeMap<String, String>;
+pub(crate) type Defaults = BTreeMap<String, String>;
 
 /// The content of the file.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -27,19 +27,19 @@ struct StoredDefaults {
 }
 
 /// The stored defaults that are not among the `configured` ones. Blocks.
-pub(super) fn read_dropped(directories: &[Arc<LogDirectory>], configured: &Defaults) -> Defaults {
+pub(crate) fn read_dropped(directories: &[Arc<LogDirectory>], configured: &Defaults) -> Defaults {
     let stored = directories.iter().filter_map(|directory| read(directory));
     let newest = stored.max_by_key(|stored| stored.start_counter).unwrap_or_default();
     DeletionDefaults::dropped_from(newest.defaults, configured)
 }
 
 /// True if an earlier start has stored its defaults. Blocks.
-pub(super) fn exist(directories: &[Arc<LogDirectory>]) -> bool {
+pub(crate) fn exist(directories: &[Arc<LogDirectory>]) -> bool {
     directories.iter().any(|directory| read(directory).is_some())
 }
 
 /// Stores `defaults` in each directory that has none, or others. Blocks.
-pub(super) fn write(directories: &[Arc<LogDirectory>], defaults: &Defaults) {
+pub(crate) fn write(directories: &[Arc<LogDirectory>], defaults: &Defaults) {
     for directory in directories.iter().filter(|directory| read(directory).is_none_or(|it| it.defaults != *defaults)) {
         let stored = StoredDefaults { start_counter: directory.start_counter(), defaults: defaults.clone() };
         let json = serde_json::to_vec(&stored).expect("all keys are strings");

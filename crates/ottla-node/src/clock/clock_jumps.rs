@@ -19,7 +19,7 @@ const STEP_MAX: Duration = Duration::from_secs(60);
 const JUMP_DELAY: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// The longest downtime that counts at once. It covers a weekend.
-pub(super) const DOWNTIME_MAX: Duration = Duration::from_secs(3 * 24 * 3600);
+pub(crate) const DOWNTIME_MAX: Duration = Duration::from_secs(3 * 24 * 3600);
 
 /// The time after which a longer downtime counts. NTP has this long to correct the clock.
 const STARTUP_DELAY: Duration = HOUR;
@@ -48,7 +48,7 @@ struct Jump {
 
 /// A jump that outlasts a restart. **This shapes bytes on disk.**
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) struct StoredJump {
+pub(crate) struct StoredJump {
     stored_at: Timestamp,
     lead_ms: u64,
     remaining_ms: u64,

@@ -1,5 +1,6 @@
 //! The accidents that remove or change the files of one replica.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 
@@ -91,11 +92,13 @@ pub(super) async fn remove_everywhere(story: &mut Story) -> Result<(), String> {
     Ok(())
 }
 
-/// The records are intact, so nothing is excused.
+/// Excuses no record that is in a segment, and none at all while one copy is left.
 pub(super) async fn remove_manifest(story: &mut Story) -> Result<(), String> {
     let topic = draw_topic(story);
     let index = story.draw_replica(&topic);
-    story.end([index]).await;
+    let written = only_copies(story, index);
+    let ending = Ending::draw(&story.entropy);
+    story.cluster.end([index], ending).await;
 
     let disk = story.cluster.disk(index);
     let directory = directory_of(&disk, &topic);
@@ -105,7 +108,31 @@ pub(super) async fn remove_manifest(story: &mut Story) -> Result<(), String> {
     }
     story.journal.fault(format_args!("node {}: {paths:?} are removed", index + 1));
     durably(&disk, |disk| paths.iter().try_for_each(|path| disk.remove_file(path)));
+
+    // The manifest names the journal. One that has no name may be outdated, so its records are set aside instead of replayed.
+    if paths.len() == MANIFESTS.len() && matches!(ending, Ending::PowerCut) {
+        for (topic, numbers) in written {
+            let replica = directory_of(&disk, &topic);
+            let first_dropped = numbers.difference(&record::numbers_in(&disk, &replica)).next().copied();
+            if let Some(first) = first_dropped
+                && replica.parent() == directory.parent()
+            {
+                story.ledger.lower(&topic, Due::Kept, |number| number >= first);
+            }
+        }
+    }
     Ok(())
+}
+
+/// The topics whose only replica is on the broker `index`, each with the numbers in its segments.
+fn only_copies(story: &Story, index: usize) -> BTreeMap<String, BTreeSet<u64>> {
+    let mut topics = story.ledger.live_topics();
+    topics.extend([OFFSETS, SCHEMAS].map(str::to_owned));
+    topics.retain(|topic| story.cluster.replicas(topic) == [index]);
+
+    let disk = story.cluster.disk(index);
+    let numbers_of = |topic: &str| record::numbers_in(&disk, &directory_of(&disk, topic));
+    topics.iter().map(|topic| (topic.clone(), numbers_of(topic))).collect()
 }
 
 pub(super) async fn copy_foreign_segments(story: &mut Story) -> Result<(), String> {

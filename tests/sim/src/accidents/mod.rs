@@ -75,6 +75,8 @@ struct Story {
     may_pause: bool,
     /// The broker that has other defaults, and the settings that it should have.
     correct_settings: Option<(usize, Vec<String>)>,
+    /// The topic whose only replica was on a broker that the operator has unregistered in the current incident.
+    given_up: Option<&'static str>,
     /// The topics whose losses the operator has ever acknowledged.
     acknowledged: BTreeSet<String>,
 }
@@ -101,6 +103,7 @@ pub(crate) async fn run(seed: u64, brokers: u8, is_tiered: bool, prints: bool) -
         report: Report::default(),
         may_pause: false,
         correct_settings: None,
+        given_up: None,
         acknowledged: BTreeSet::new(),
     };
     if let Err(what) = Box::pin(story.tell()).await {
@@ -179,6 +182,7 @@ impl Story {
         verdict::check_metadata(&self.cluster)?;
 
         self.may_pause = false;
+        self.given_up = None;
         self.ledger.reported.clear();
         self.cluster.check_no_false_alarm()?;
         self.cluster.end_incident();

@@ -321,6 +321,11 @@ async fn elect_uncleanly(story: &mut Story, partitions: &[TopicPartition]) -> Re
         if story.cluster.shelved.is_empty() && !story.ledger.has_excuse(topic) {
             return Err(format!("{topic} has lost nothing, but needs an unclean election"));
         }
+
+        // No node can know the offsets on a disk that is gone. The problem names the whole partition, and the operator gives it up.
+        if story.given_up == Some(topic.as_str()) {
+            story.ledger.reported.add(topic, 0..i64::MAX);
+        }
     }
     story.elect(ElectionType::Unclean, Some(partitions)).await
 }

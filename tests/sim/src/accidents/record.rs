@@ -1,6 +1,6 @@
 //! The records of this world. A record's timestamp holds its number, because a tombstone has no value for it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -71,6 +71,11 @@ pub(super) fn labels_in(disk: &SimDisk, directory: &Path) -> BTreeMap<u64, i64> 
         }
     }
     offsets
+}
+
+/// The numbers of the records, commits and schemas in the files of one directory.
+pub(super) fn numbers_in(disk: &SimDisk, directory: &Path) -> BTreeSet<u64> {
+    in_directory(disk, directory).into_keys().chain(labels_in(disk, directory).into_keys()).collect()
 }
 
 /// The records in the replicas and stray directories of a disk.

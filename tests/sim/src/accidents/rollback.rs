@@ -80,6 +80,7 @@ pub(super) async fn recover_from_lagging_survivor(story: &mut Story) -> Result<(
         let client = story.cluster.client(PATIENCE);
         let unregistered = story.cluster.during(client.admin.unregister_broker(lost as i32 + 1)).await?;
         unregistered.map_err(|error| format!("the lost broker is not unregistered: {error}"))?;
+        story.given_up = (single == [lost]).then_some(SINGLE);
     }
     story.cluster.start(others).await?;
     story.cluster.rest(Duration::from_secs(1)).await

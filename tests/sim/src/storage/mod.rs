@@ -133,7 +133,8 @@ impl StorageRun {
     async fn damage_one(&mut self, world: &mut World, index: usize) {
         self.let_clients_work(world, &[index]).await;
         self.supervisor.end(world, index, Ending::draw(&self.entropy)).await;
-        self.damage(world, index, false, MetadataLoss::Any);
+        let harms = self.damage(world, index, false, MetadataLoss::Any);
+        self.supervisor.machines[index].may_have_duplicates = harms.len() > 1;
         self.plan_return(world, index, self.entropy.below(1500));
     }
 
@@ -181,6 +182,8 @@ impl StorageRun {
                 last_value: world.journal.new_number(),
                 first_line: self.supervisor.log.line_count(),
             });
+        } else {
+            self.supervisor.machines[damaged[0]].may_have_duplicates = harms.len() > 1;
         }
     }
 

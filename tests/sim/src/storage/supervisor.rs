@@ -1,14 +1,17 @@
 //! [`Supervisor`]: ends and starts nodes, and does for them what `docs/operating/recovery.md` asks of an operator.
 //!
 //! It restarts a node that has failed or lost a directory after an I/O error, and empties one that rejects its disk.
-//! A node that needs either without such a fault is a violation.
+//! A node that needs either without such a fault is a violation. Only after several harms does it choose between two copies of a replica.
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ottla_base::Entropy;
+use ottla_base::{Entropy, Offset};
 use ottla_net::timer;
 use ottla_storage::disk::sim::SimDisk;
+use ottla_storage::disk::{Disk, remove_tree};
 
+use super::files;
 use super::node_log::NodeLog;
 use crate::nemesis::next_event;
 use crate::node::NodeEvent;
@@ -19,6 +22,9 @@ const RESTART_DELAY: Duration = Duration::from_millis(300);
 
 /// The number of failures after which a node counts as rejecting its disk.
 const FAILURES_MAX: usize = 3;
+
+/// Words of the error about a replica that is in two log directories.
+const DUPLICATE: &str = "the current copy cannot be determined";
 
 /// The supervisor of all nodes.
 pub(super) struct Supervisor {
@@ -37,6 +43,8 @@ pub(super) struct Machine {
     pub(super) failing_read: Option<u64>,
     pub(super) has_io_error: bool,
     pub(super) may_reject_disk: bool,
+    /// True if it has suffered several harms at once, and the other nodes none.
+    pub(super) may_have_duplicates: bool,
     pub(super) is_emptied: bool,
     failures: usize,
     /// The number of the first line of the log that may be about its process.
@@ -97,7 +105,32 @@ impl Supervisor {
             self.restart(world, index).await;
         } else if machine.may_reject_disk && self.log.has(first_line, &["old copy", &format!("node {}", index + 1)]) {
             self.empty(world, index).await;
+        } else if machine.may_have_duplicates && node.is_running() && self.log.has(first_line, &[DUPLICATE]) {
+            self.remove_duplicates(world, index).await;
         }
+    }
+
+    /// Of each replica that an error names, keeps the copy with the newest records.
+    async fn remove_duplicates(&mut self, world: &mut World, index: usize) {
+        self.end(world, index, Ending::Stop).await;
+        let disk = world.nodes[index].disk();
+        disk.fail_read_at(u64::MAX);
+
+        let first_line = self.machines[index].first_line;
+        let is_named = |path: &PathBuf| self.log.has(first_line, &[DUPLICATE, &format!("{}", path.display())]);
+        let log_directories = files::directories(disk, Path::new("/"));
+        let directories = log_directories.iter().flat_map(|it| files::directories(disk, it));
+        let mut copies = Vec::from_iter(directories.filter(|it| files::is_replica(it)).filter(is_named));
+        copies.sort_by_cached_key(|copy| (files::name(copy).to_owned(), last_batch_offset(disk, copy)));
+
+        for pair in copies.windows(2).filter(|pair| files::name(&pair[0]) == files::name(&pair[1])) {
+            world.journal.trace(format_args!("node {}: {} is moved out of log.dirs", index + 1, pair[0].display()));
+            remove_tree(&**disk, &pair[0]).expect("the disk has no fault");
+            disk.sync_dir(files::parent(&pair[0])).expect("the disk has no fault");
+        }
+
+        self.machines[index].may_have_duplicates = false;
+        self.machines[index].start_at = Some(world.elapsed() + RESTART_DELAY);
     }
 
     async fn on_failure(&mut self, world: &mut World, index: usize, error: &anyhow::Error) {
@@ -136,6 +169,13 @@ impl Supervisor {
         self.machines[index].start_at = None;
         ending.apply(world, index).await;
     }
+}
+
+/// The base offset of the last intact batch in the directory of a replica.
+fn last_batch_offset(disk: &SimDisk, directory: &Path) -> Option<Offset> {
+    let segments = files::below(disk, directory).into_iter().filter(|path| files::is_segment(path));
+    let batches = segments.flat_map(|path| files::intact_batches(&files::read(disk, &path)));
+    batches.map(|(_, batch)| batch.header().base_offset).max()
 }
 
 /// The ways to end a node.

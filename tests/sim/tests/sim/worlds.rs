@@ -69,7 +69,7 @@ worlds! {
     tiered_moves: TieredMoves on 4, found_bugs [], planted [], first 1;
     tiered_transactions: TieredTransactions on 3, found_bugs [104, 229], planted [], first 2;
     tiered_streams: TieredStreams on 3, found_bugs [], planted [], first 4;
-    node_accidents: Accidents on 1, found_bugs [34], planted [2, 9, 10], first 40;
+    node_accidents: Accidents on 1, found_bugs [34], planted [2, 9, 10, 24], first 40;
     cluster_accidents: Accidents on 3, found_bugs [2, 35, 64, 69, 142], planted [4, 5], first 30;
     node_tiered_accidents: TieredAccidents on 1, found_bugs [1, 3, 7, 22, 62, 122, 1_799_039_405_975], planted [], first 12;
     cluster_tiered_accidents: TieredAccidents on 3, found_bugs [97, 121, 122, 139, 1_799_039_405_941], planted [], first 4;

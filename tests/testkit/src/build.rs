@@ -18,6 +18,9 @@ const RELEASED_COMMIT: &str = "1997eb2c";
 /// The commit of the last release that had no journal.
 const BEFORE_JOURNAL_COMMIT: &str = "e4668d7";
 
+/// The commit of the last release that had no manifest.
+const BEFORE_MANIFEST_COMMIT: &str = "b438e408";
+
 /// The binary under test: `OTTLA_BIN`, or else the debug build, which is brought up to date first.
 ///
 /// # Panics
@@ -48,6 +51,11 @@ pub fn released_binary() -> Result<PathBuf> {
 /// Like [`released_binary`], for the last release that had no journal.
 pub fn binary_before_journal() -> Result<PathBuf> {
     binary_of(BEFORE_JOURNAL_COMMIT)
+}
+
+/// Like [`released_binary`], for the last release that had no manifest.
+pub fn binary_before_manifest() -> Result<PathBuf> {
+    binary_of(BEFORE_MANIFEST_COMMIT)
 }
 
 fn binary_of(commit: &str) -> Result<PathBuf> {

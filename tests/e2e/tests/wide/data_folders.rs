@@ -113,6 +113,33 @@ fn records_that_were_deleted_in_format_7_are_no_loss() -> anyhow::Result<()> {
 }
 
 #[test]
+fn older_releases_get_their_files_back_until_the_upgrade() -> anyhow::Result<()> {
+    let folder = unpack(7);
+    let data = folder.path().join("data");
+    let admits_older = || {
+        let fence = std::fs::read_to_string(data.join(".start_counter")).expect("every start writes it");
+        assert_eq!(fence.starts_with('+'), data.join(".held_partitions").exists(), "{fence}");
+        fence.starts_with('+')
+    };
+    let mut broker = Launcher::default().data_dir(&data).start()?;
+    broker.stop()?;
+    assert!(admits_older());
+
+    broker.start()?;
+    broker.kill()?;
+    assert!(!admits_older());
+    broker.downgrade_log_directories()?;
+    assert!(admits_older());
+
+    broker.start()?;
+    check_records(&broker);
+    lines(&broker, &["cluster", "upgrade", "--yes"]);
+    broker.stop()?;
+    assert!(!admits_older());
+    Ok(())
+}
+
+#[test]
 fn a_retention_line_that_is_lost_in_the_upgrade_shows_in_records_that_were_kept_too_long() -> anyhow::Result<()> {
     for (written, is_noticed) in [("1 hour ago", true), ("now", false)] {
         let folder = unpack(7);

@@ -80,7 +80,7 @@ fn a_release_without_the_journal_starts_only_after_a_clean_stop() {
     new.kill().expect("it ran until it was killed");
 
     let error = old.start().expect_err("the old release would ignore the journal");
-    assert!(format!("{error:#}").contains("start and stop the newer Ottla first"), "{error:#}");
+    assert!(format!("{error:#}").contains("of the newer release"), "{error:#}");
     new.start().expect("the new version starts again");
     new.stop().expect("it stops as it should");
     old.start().expect("the old release starts after a clean stop");

@@ -9,6 +9,7 @@ mod membership;
 mod quorum;
 mod racks;
 mod restart;
+mod rollback;
 mod size;
 mod slow_disks;
 mod times;

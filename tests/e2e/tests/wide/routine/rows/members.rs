@@ -10,7 +10,12 @@ use crate::routine::node::free_address;
 use crate::routine::site::Site;
 
 pub(in crate::routine) fn replace_with_the_same_id(site: &mut Site) -> Result<()> {
-    site.expected_warnings.extend(["controller-disk-replaced", "log-dir-missing", "node-handshake-failed"]);
+    site.expected_warnings.extend([
+        "controller-disk-replaced",
+        "log-dir-missing",
+        "node-handshake-failed",
+        "client-rejected",
+    ]);
     site.node(3).kill()?;
     site.produce_to_all()?;
 

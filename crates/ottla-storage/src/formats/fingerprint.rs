@@ -15,7 +15,7 @@ use crate::disk::{Disk, Result};
 pub(crate) struct Fingerprints {
     /// In the order of their segments.
     pub(crate) all: Vec<Fingerprint>,
-    /// See [`Marker::FirstMarker`].
+    /// See [`Marker::FirstControlBatch`].
     pub(crate) first_markers: Vec<(Offset, u32)>,
     /// False if an older version may have changed their segments.
     pub(crate) are_current: bool,

@@ -39,7 +39,7 @@ pub(crate) enum Marker {
     Unfinished(Offset),
     Fingerprint(Fingerprint),
     /// The log itself has begun this segment with the transaction marker of `crc`.
-    FirstMarker {
+    FirstControlBatch {
         base_offset: Offset,
         crc: u32,
     },
@@ -129,7 +129,7 @@ impl Marker {
             Marker::Fingerprint(Fingerprint { base_offset, leader_epoch, crc }) => {
                 format!("fingerprint-{base_offset}-{}-{crc:08x}", leader_epoch.map_or(-1, |epoch| epoch.0))
             }
-            Marker::FirstMarker { base_offset, crc } => format!("first-marker-{base_offset}-{crc:08x}"),
+            Marker::FirstControlBatch { base_offset, crc } => format!("first-marker-{base_offset}-{crc:08x}"),
             Marker::FingerprintsCurrent => "fingerprints-current.tmp".to_owned(),
             Marker::Compacted(CompactionMarker { offsets, size, records }) => {
                 format!("compacted-{}-{}-{size}-{records}", offsets.start, offsets.end)
@@ -167,7 +167,7 @@ impl Marker {
                 let leader_epoch = Some(epoch(&signed.join("-"))?).filter(|epoch| epoch.0 != -1);
                 Marker::Fingerprint(Fingerprint { base_offset: offset(base)?, leader_epoch, crc: hex(crc)? })
             }
-            ["first", "marker", base, crc] => Marker::FirstMarker { base_offset: offset(base)?, crc: hex(crc)? },
+            ["first", "marker", base, crc] => Marker::FirstControlBatch { base_offset: offset(base)?, crc: hex(crc)? },
             ["fingerprints", "current.tmp"] => Marker::FingerprintsCurrent,
             ["compacted", first, end, size, records] => Marker::Compacted(CompactionMarker {
                 offsets: offset(first)?..offset(end)?,

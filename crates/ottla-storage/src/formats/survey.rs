@@ -135,7 +135,7 @@ impl Survey {
             Marker::Closed(closed) => self.closed = self.closed.max(Some(closed)),
             Marker::Unfinished(offset) => self.original_end = self.original_end.max(Some(offset)),
             Marker::Fingerprint(fingerprint) => self.fingerprints.all.push(fingerprint),
-            Marker::FirstMarker { base_offset, crc } => self.fingerprints.first_markers.push((base_offset, crc)),
+            Marker::FirstControlBatch { base_offset, crc } => self.fingerprints.first_markers.push((base_offset, crc)),
             Marker::FingerprintsCurrent => self.fingerprints.are_current = true,
             Marker::Compacted(compacted) => self.compacted.push(compacted),
             Marker::TombstonesExpired => self.have_tombstones_expired = true,

@@ -44,7 +44,7 @@ impl Log {
         if has_records(header) {
             return self.active.take_fingerprint(self.disk()).unwrap_or(false);
         }
-        let marker = Marker::FirstMarker { base_offset: self.active.base_offset(), crc: header.crc };
+        let marker = Marker::FirstControlBatch { base_offset: self.active.base_offset(), crc: header.crc };
         marker.create(self.disk(), &self.directory).is_ok()
     }
 

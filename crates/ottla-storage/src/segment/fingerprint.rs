@@ -180,7 +180,7 @@ fn update_fingerprints(disk: &dyn Disk, survey: &Survey, segments: &[Arc<Segment
         Marker::Fingerprint(*old).remove(disk, directory)?;
     }
     for &(base_offset, crc) in known.first_markers.iter().filter(|(base_offset, _)| !is_needed(*base_offset)) {
-        Marker::FirstMarker { base_offset, crc }.remove(disk, directory)?;
+        Marker::FirstControlBatch { base_offset, crc }.remove(disk, directory)?;
     }
 
     for segment in segments.iter().filter(|segment| segment.needs_fingerprint()) {

@@ -113,6 +113,7 @@ fn records_that_were_deleted_in_format_7_are_no_loss() -> anyhow::Result<()> {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "it reads a real node's file")]
 fn older_releases_get_their_files_back_until_the_upgrade() -> anyhow::Result<()> {
     let folder = unpack(7);
     let data = folder.path().join("data");

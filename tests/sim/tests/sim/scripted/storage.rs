@@ -116,7 +116,7 @@ async fn produce_at(cluster: &mut Cluster, id: i32, timestamp: Timestamp) -> Res
 fn admin(cluster: &mut Cluster) -> Admin {
     let host = cluster.world.network.host("operator", [10, 0, 2, 2].into());
     let address = cluster.node(1).address();
-    let options = Options::new(vec![Endpoint::new(&address.ip().to_string(), address.port())]);
+    let options = Options::new(vec![Endpoint::new(address.ip().to_string(), address.port())]);
     Admin::new(Arc::new(host), options, cluster.world.clients.clone())
 }
 

@@ -3,6 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use ottla_records::HEADER_LEN;
+use ottla_storage::OFFSETS_SKIPPED;
+
 use super::record::Records;
 
 pub(super) const OFFSETS: &str = "__consumer_offsets";
@@ -173,7 +176,14 @@ impl Topic {
     pub(super) fn apply_policy(&mut self) {
         let mut later_bytes = 0;
         let mut later_keys = BTreeSet::new();
+        let mut later_offset: Option<i64> = None;
         for sent in self.records.values_mut().rev() {
+            // An empty batch takes consumers across skipped offsets, and retention counts its bytes.
+            if later_offset.zip(sent.offset).is_some_and(|(later, own)| later - own > OFFSETS_SKIPPED) {
+                later_bytes += HEADER_LEN;
+            }
+            later_offset = sent.offset.or(later_offset);
+
             let is_replaced = self.is_compacted && !later_keys.insert(sent.key);
             if is_replaced || self.retention_bytes.is_some_and(|kept| later_bytes >= kept) {
                 sent.due = Due::Nothing;

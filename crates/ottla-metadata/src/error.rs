@@ -143,8 +143,9 @@ pub enum Error {
     },
     /// This start, or a later one on the same directories, has registered before.
     #[error(
-        "the log directories are an older copy: their start counter is {start_counter}, and the cluster has seen {newest}. Start the \
-         node on the newest ones; if those are lost, move these aside and keep them until all partitions have leaders"
+        "the log directories are an older copy: this start has the counter {start_counter}, and an earlier one had {newest}. Start the \
+         node on the newest ones. If those are lost, run `ottla quorum rebuild` on a single node; on a node of a larger cluster, move \
+         these aside and keep them until all partitions have leaders"
     )]
     SupersededStart {
         /// The counter that was sent.

@@ -22,7 +22,7 @@ use crate::formats::file_names::{self, LOG};
 use crate::formats::journal_marker::LogId;
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::stray_notes::REASON;
-use crate::{DirectoryFailure, Error, LogDirectory, PartitionFolder, mark_lacking};
+use crate::{Checkpoint, DirectoryFailure, Error, LogDirectory, PartitionFolder, mark_lacking};
 
 /// The bytes that are collected before they are written. Each segment is then opened once for many entries.
 const COLLECTED_MAX: usize = 32 << 20;
@@ -106,8 +106,7 @@ fn replay(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Resu
 /// True if logs have used a journal, and all files are gone that would tell whether they still need it.
 fn has_only_partitions_left(directory: &LogDirectory, partitions: &[TopicPartition]) -> disk::Result<bool> {
     let manifest = directory.manifest();
-    let has_rows =
-        !manifest.header.has_lost_recovery_points || manifest.rows.values().any(|it| it.deleted_end.is_some());
+    let has_rows = !manifest.header.has_lost_recovery_points || !manifest.rows.is_empty();
     if directory.clean_shutdown().is_some() || has_rows {
         return Ok(false);
     }
@@ -182,7 +181,9 @@ impl<'a> Replay<'a> {
             None if was_deleted(self.disk, &folder, base_offset)? => return Ok(()),
             None => {
                 // The checkpoints may be older than the segment.
-                let loss = Loss { offsets: base_offset..base_offset + 1, state: LossState::Pending };
+                let log_start = self.directory.manifest().offset(Checkpoint::LogStartOffset, partition);
+                let first = base_offset.max(log_start.unwrap_or_default());
+                let loss = Loss { offsets: first..first + 1, state: LossState::Pending };
                 self.directory.ballast().with_room(|| loss.create(self.disk, &folder))?;
                 "the journal had records for a missing segment"
             }

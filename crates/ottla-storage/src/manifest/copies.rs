@@ -63,16 +63,18 @@ pub(super) struct Copies {
 impl Manifest {
     /// The manifest in `directory`, which need not be open. `None` if no copy is valid.
     pub fn read(disk: &dyn Disk, directory: &Path) -> Result<Option<Manifest>, ManifestError> {
-        Ok(Copies::read(disk, directory, None)?.1)
+        Ok(Copies::read(disk, directory, None, None)?.1)
     }
 }
 
 impl Copies {
-    /// Reads the files, and returns the newest manifest of the directory `id`, or of any. Errors: it may be in a copy that cannot be read.
+    /// Reads the files, and returns the newest manifest of the directory `id`, or of any. A copy with the `last_counter` of the
+    /// fence is preferred, because the other may be from a clone that has run elsewhere. Errors: it may be in a copy that cannot be read.
     pub(super) fn read(
         disk: &dyn Disk,
         directory: &Path,
         id: Option<DirectoryId>,
+        last_counter: Option<u64>,
     ) -> Result<(Copies, Option<Manifest>), ManifestError> {
         let paths = MANIFEST_FILES.map(|name| directory.join(name));
         let mut valid = Vec::new();
@@ -88,7 +90,9 @@ impl Copies {
         valid.retain(|(_, (_, manifest))| id.is_none_or(|id| id == manifest.header.directory_id));
 
         // One valid copy is enough: the other can be ahead only by a write that has never returned.
-        match (valid.into_iter().max_by_key(|(_, (sequence, _))| *sequence), failure) {
+        let rank =
+            |(sequence, manifest): &(u64, Manifest)| (Some(manifest.header.start_counter) == last_counter, *sequence);
+        match (valid.into_iter().max_by_key(|(_, copy)| rank(copy)), failure) {
             (Some((at, (_, manifest))), _) => Ok((Copies { paths, sequence, worse: 1 - at }, Some(manifest))),
             (None, None) => Ok((Copies { paths, sequence, worse: 0 }, None)),
             (None, Some(error)) => Err(error.into()),

@@ -96,9 +96,9 @@ impl LegacyFiles<'_> {
         Ok(())
     }
 
-    /// The log start offsets in Kafka's checkpoint.
-    pub(super) fn read_log_starts(self) -> disk::Result<Offsets> {
-        Ok(self.read_offsets(Checkpoint::LogStartOffset.file_name())?.unwrap_or_default())
+    /// The log start offsets in Kafka's checkpoint; `None` if that is missing or corrupt.
+    pub(super) fn read_log_starts(self) -> disk::Result<Option<Offsets>> {
+        self.read_offsets(Checkpoint::LogStartOffset.file_name())
     }
 
     /// Adds the hidden files to a `manifest` that has the content of Kafka's checkpoints.

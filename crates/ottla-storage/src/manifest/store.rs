@@ -78,8 +78,10 @@ impl ManifestStore {
         is_new: bool,
     ) -> Result<(ManifestStore, Found), ManifestError> {
         let legacy = LegacyFiles { disk: &*disk, directory };
-        let (copies, stored) = Copies::read(&*disk, directory, Some(directory_id))?;
-        let fence = match fence::read(&*disk, directory) {
+        let fence = fence::read(&*disk, directory);
+        let last_counter = fence.as_ref().ok().and_then(|fence| Some(fence.as_ref()?.start_counter));
+        let (copies, stored) = Copies::read(&*disk, directory, Some(directory_id), last_counter)?;
+        let fence = match fence {
             Err(ManifestError::StartCounter { .. }) if stored.is_some() => None,
             read => read?,
         };
@@ -206,13 +208,20 @@ fn is_outdated(stored: &Manifest, fence: Option<Fence>) -> bool {
     fence.is_some_and(|fence| fence.state == FenceState::Passed && fence.start_counter >= stored.header.start_counter)
 }
 
-/// Adds what an operator has said with Kafka's files: the log starts of partitions that were brought in, or a wish for recovery.
+/// Compares `stored` with Kafka's files, which an operator may have removed or brought in.
 fn complete(legacy: LegacyFiles<'_>, mut stored: Manifest, is_marker_removed: bool) -> disk::Result<Manifest> {
     if is_marker_removed {
         stored.header.clean_shutdown = None;
     }
+    let Some(log_starts) = legacy.read_log_starts()? else { return Ok(stored) };
 
-    for (name, offset) in legacy.read_log_starts()? {
+    // A log start deletes records, so it needs both witnesses. Either may be from a copy of the directory that has run elsewhere.
+    for (name, row) in &mut stored.rows {
+        let witnessed = log_starts.get(name).copied().unwrap_or_default();
+        row.log_start = row.log_start.map(|start| start.min(witnessed));
+    }
+
+    for (name, offset) in log_starts {
         let is_unknown = offset > Offset::ZERO && !stored.rows.contains_key(&name);
         if is_unknown && legacy.disk.entry(&legacy.directory.join(name.to_string()))?.is_some() {
             set_unconfirmed_start(&mut stored, name, offset);
@@ -236,7 +245,7 @@ fn import(
     if older.is_some() || clean_shutdown.is_some() {
         legacy.import_ends(&mut manifest)?;
     }
-    for (name, offset) in legacy.read_log_starts()? {
+    for (name, offset) in legacy.read_log_starts()?.unwrap_or_default() {
         set_unconfirmed_start(&mut manifest, name, offset);
     }
 

@@ -130,6 +130,24 @@ fn an_older_copy_loses_to_the_newer_one() {
 }
 
 #[test]
+fn the_manifest_of_a_clone_moves_no_log_start() {
+    let staging = SimDisk::new(SimOptions::default());
+    drop(filled(&staging));
+    let delete = |manifest: &mut Manifest| manifest.rows.values_mut().for_each(|row| row.log_start = Some(Offset(90)));
+    open(&staging).update_manifest(delete).unwrap();
+
+    for (replaced, start_counter) in [(&MANIFEST_FILES[..1], 2), (&MANIFEST_FILES[..], 3)] {
+        let disk = SimDisk::new(SimOptions::default());
+        drop(filled(&disk));
+        replaced.iter().for_each(|copy| put(&disk, copy, &text(&staging, copy).unwrap()));
+
+        let directory = open(&disk);
+        assert_eq!(directory.manifest().offset(Checkpoint::LogStartOffset, &name()), Some(Offset(12)));
+        assert_eq!(directory.start_counter(), start_counter);
+    }
+}
+
+#[test]
 fn a_failed_read_is_no_missing_manifest() {
     let disk = SimDisk::new(SimOptions::default());
     let expected = facts(&filled(&disk));
@@ -188,7 +206,8 @@ fn no_hidden_file_matters_unless_an_older_release_has_run() {
         assert_eq!((facts(&copy), copy.clean_shutdown()), (expected.clone(), Some(MARK)));
 
         // As `rm -r data/*; cp -r saved/* data` leaves it.
-        let saved = [MANIFEST_FILES[0], MANIFEST_FILES[1], "cluster_position"].map(|it| (it, text(&disk, it).unwrap()));
+        let saved = [MANIFEST_FILES[0], MANIFEST_FILES[1], "cluster_position", "log-start-offset-checkpoint"]
+            .map(|it| (it, text(&disk, it).unwrap()));
         copy.raise_start_counter(50).unwrap();
         copy.update_manifest(|manifest| manifest.rows.clear()).unwrap();
         put(&disk, "cluster_position", "42");

@@ -23,5 +23,7 @@ pub(super) struct Downgrade {
 pub(super) fn run(downgrade: &Downgrade) -> anyhow::Result<()> {
     let loaded = load_for_tool(&downgrade.sources)?;
     in_environment(&loaded, |environment, _| downgrade_log_directories(&environment, &loaded))?;
-    write_to_stdout(b"the previous release can start on the log directories\n")
+    write_to_stdout(
+        b"wrote the files of older releases, which can start on them unless `ottla cluster upgrade` has run\n",
+    )
 }

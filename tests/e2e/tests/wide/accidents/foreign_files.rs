@@ -54,9 +54,25 @@ fn records_that_an_unconfirmed_checkpoint_hides_return_without_it() -> Result<()
         assert_eq!(cli.run(&CONSUME, b"")?, records);
     }
     broker.stop()?;
-    fs::remove_file(checkpoint)?;
+    fs::write(checkpoint, "")?;
+    broker.start()?;
+    assert_eq!(cli.run(&CONSUME, b"")?, "a\nb\n");
+    Ok(())
+}
+
+#[test]
+fn an_idle_node_that_crashes_and_loses_its_manifest_has_lost_no_record() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    let cli = OttlaCli::new(broker.bootstrap());
+    cli.run(&PRODUCE, b"a\nb\n")?;
+    broker.stop()?;
+    broker.start()?;
+    broker.kill()?;
+
     remove_manifest(broker.data_dir())?;
     broker.start()?;
+
+    wait_for_description(&cli, 0, "cluster");
     assert_eq!(cli.run(&CONSUME, b"")?, "a\nb\n");
     Ok(())
 }

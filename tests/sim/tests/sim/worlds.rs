@@ -50,7 +50,7 @@ worlds! {
     cluster_moves: Moves on 4, found_bugs [15, 46], planted [], first 2;
     cluster_balancing: Balancing on 4, found_bugs [90], planted [], first 4;
     node_transactions: Transactions on 1, found_bugs [], planted [], first 20;
-    cluster_transactions: Transactions on 3, found_bugs [1, 2, 35, 50, 102, 340], planted [42, 102], first 20;
+    cluster_transactions: Transactions on 3, found_bugs [1, 2, 35, 50, 102, 340], planted [27], first 20;
     node_queues: Queues on 1, found_bugs [23], planted [4, 37], first 5;
     cluster_queues: Queues on 3, found_bugs [], planted [], first 10;
     node_streams: Streams on 1, found_bugs [], planted [3, 4], first 20;
@@ -70,7 +70,7 @@ worlds! {
     tiered_transactions: TieredTransactions on 3, found_bugs [104, 229], planted [], first 2;
     tiered_streams: TieredStreams on 3, found_bugs [], planted [], first 4;
     node_accidents: Accidents on 1, found_bugs [34], planted [2, 9, 10, 24], first 40;
-    cluster_accidents: Accidents on 3, found_bugs [2, 35, 64, 69, 142], planted [4, 5], first 30;
+    cluster_accidents: Accidents on 3, found_bugs [2, 35, 64, 69, 142], planted [5, 20], first 30;
     node_tiered_accidents: TieredAccidents on 1, found_bugs [1, 3, 7, 22, 62, 122, 1_799_039_405_975], planted [], first 12;
     cluster_tiered_accidents: TieredAccidents on 3, found_bugs [97, 121, 122, 139, 1_799_039_405_941], planted [], first 4;
 }

@@ -86,6 +86,7 @@ impl Checkpoints {
             offset = self.get(Checkpoint::LogStartOffset, name).0,
             "ignored a log start offset that does not belong to this log"
         );
+        let _turn = self.turn.lock();
         self.directory.amend_manifest(|manifest| {
             if let Some(row) = manifest.rows.get_mut(name) {
                 row.log_start = Some(Offset::ZERO);
@@ -122,6 +123,15 @@ impl Checkpoints {
                 row.deleted_end.get_or_insert_default();
             }
         })
+    }
+
+    /// Removes the rows of partitions whose directories are marked as deleted, durably. One that an operator renames back is then no
+    /// leftover, and is kept.
+    pub(crate) fn forget_deleted<'a>(
+        &self,
+        names: impl Iterator<Item = &'a TopicPartition>,
+    ) -> Result<(), ReplaceError> {
+        self.change(|rows| names.for_each(|name| _ = rows.remove(name)))
     }
 
     /// Removes the offsets under `name`, durably, for a new log of the topic `topic_id`. What the same partition has lost stays noted.

@@ -67,8 +67,8 @@ impl ReplicaStore {
     /// Removes replicas that have been stopped. Their directories are renamed now, so that topics of the same names can be created. They
     /// are deleted after `file.delete.delay.ms`, so that readers can finish, or at once if disk space is low.
     pub(super) fn remove(&self, removed: &[RemovedReplica]) {
-        let mut moved_folders: Vec<(&Arc<DirectoryLogs>, Removal, Duration)> = Vec::new();
-        for replica @ RemovedReplica { name, topic_id, delay, .. } in removed {
+        let mut moved_folders: Vec<(&Arc<DirectoryLogs>, &RemovedReplica, Removal)> = Vec::new();
+        for replica @ RemovedReplica { name, topic_id, .. } in removed {
             self.dispose_of_evicted(replica);
             let Some(reason) = self.keep_if_needed(replica) else { continue };
             let is_reassigned = !matches!(reason, DeletionReason::TopicDeleted(_));
@@ -78,7 +78,7 @@ impl ReplicaStore {
                 self.delete_expired_copies(replica);
             }
             match self.logs.move_to_delete(name, *topic_id, reason) {
-                Ok(Some((logs, folder))) => moved_folders.push((logs, Removal::Folder(folder, reason), *delay)),
+                Ok(Some((logs, folder))) => moved_folders.push((logs, replica, Removal::Folder(folder, reason))),
                 Ok(None) => {}
                 Err(error) => tracing::error!(
                     code = "delete-failed",
@@ -90,19 +90,24 @@ impl ReplicaStore {
         }
         for logs in self.logs.all() {
             let is_here = |of: &Arc<DirectoryLogs>| Arc::ptr_eq(of, logs);
-            if moved_folders.iter().any(|(of, ..)| is_here(of))
-                && let Err(error) = logs.directory().sync_names()
-            {
+            let names = Vec::from_iter(moved_folders.iter().filter(|(of, ..)| is_here(of)).map(|(_, it, _)| &it.name));
+            if names.is_empty() {
+                continue;
+            }
+
+            if let Err(error) = logs.directory().sync_names() {
                 tracing::error!(
                     code = "delete-failed",
                     %error,
                     "failed to sync log directory; deleted partitions stay on disk until the next startup"
                 );
                 moved_folders.retain(|(of, ..)| !is_here(of));
+            } else if let Err(error) = logs.checkpoints().forget_deleted(names.into_iter()) {
+                tracing::debug!(%error, "failed to remove deleted partitions from the manifest; the next checkpoint does");
             }
         }
-        for (logs, removal, delay) in moved_folders {
-            logs.remove(removal, self.clock.now() + delay);
+        for (logs, replica, removal) in moved_folders {
+            logs.remove(removal, self.clock.now() + replica.delay);
         }
     }
 

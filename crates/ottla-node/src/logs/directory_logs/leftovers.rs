@@ -19,7 +19,11 @@ struct Leftover {
 impl DirectoryLogs {
     /// Acts on the first `image` after a start, before any log is claimed. After an error, the remaining logs are set aside.
     pub(crate) fn remove_leftovers(&self, image: &Image) -> anyhow::Result<()> {
-        if self.reason_of_unknown().is_some() || self.directory.health().failure().is_some() {
+        // An operator may have put an old copy here to get a deleted topic back.
+        if self.reason_of_unknown().is_some()
+            || self.directory.is_old_copy()
+            || self.directory.health().failure().is_some()
+        {
             return Ok(());
         }
 
@@ -32,7 +36,7 @@ impl DirectoryLogs {
                 self.retire_replica(self.checkpointed_retirement(&name, topic_id, last_epoch))?;
             }
         }
-        self.delete_leftovers(deleted, image)?;
+        self.delete_leftovers(deleted)?;
         self.delete_copies_of_deleted_topics(image)
     }
 
@@ -63,7 +67,7 @@ impl DirectoryLogs {
         }
     }
 
-    fn delete_leftovers(&self, deleted: Vec<(TopicPartition, DeletionReason)>, image: &Image) -> anyhow::Result<()> {
+    fn delete_leftovers(&self, deleted: Vec<(TopicPartition, DeletionReason)>) -> anyhow::Result<()> {
         if deleted.is_empty() {
             return Ok(());
         }
@@ -76,13 +80,8 @@ impl DirectoryLogs {
             removals.push(Removal::Folder(folder, *reason));
         }
         self.directory.sync_names()?;
+        self.checkpoints.forget_deleted(deleted.iter().map(|(name, _)| name))?;
 
-        // A namesake would take these entries for proof that it has lost its directory.
-        for (name, _) in &deleted {
-            if let Some(namesake) = image.topics.by_name(name.topic.as_str()) {
-                self.checkpoints.make_way(name, namesake.topic_id)?;
-            }
-        }
         for removal in removals {
             self.remove(removal, self.clock.now());
         }

@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "changes the files of the process under test")]
 
 use std::fs;
+use std::process::Command;
 
 use anyhow::Result;
 use testkit::{Broker, ClusterPlan, Launcher, OttlaCli, wait};
@@ -350,4 +351,20 @@ fn wait_for_advice(bootstrap: &str) {
     let output = wait::until("strays are reported", || describe().filter(|it| it.stdout.contains("the only copies")));
     assert_eq!(output.code, Some(1));
     assert!(output.stdout.contains("stray adopt") && !output.stdout.contains("stray delete"), "{}", output.stdout);
+}
+
+#[test]
+fn a_deleted_directory_that_is_renamed_back_after_a_kill_is_kept() -> Result<()> {
+    let mut broker = Broker::start_default()?;
+    ottla(&broker.bootstrap(), "produce t", "kept")?;
+    ottla(&broker.bootstrap(), "topic delete t --yes", "")?;
+    broker.kill()?;
+    let rescue = Command::new("sh").args(["-c", "mv t-0.*-delete t-0"]).current_dir(broker.data_dir()).status()?;
+    assert!(rescue.success());
+
+    broker.start()?;
+
+    wait::until("it is adopted", || ottla(&broker.bootstrap(), "log stray adopt t", "").ok());
+    assert_eq!(ottla(&broker.bootstrap(), "consume t --from beginning --exit", "")?, "kept\n");
+    Ok(())
 }

@@ -1,7 +1,7 @@
 //! The entries in which a broker registers its defaults for deletion. **This shapes bytes on disk and on the wire.**
 //!
 //! The metadata holds two maps of text for each broker: the entries of its present configuration, and those that it has
-//! dropped. Only this file knows their keys; `deletion_defaults.rs` decides with the [`Statement`] that it reads. A file
+//! dropped. This file makes their keys; `deletion_defaults.rs` decides with the [`Statement`] that it reads. A file
 //! with `log.retention.ms=-1` and `log.retention.hours=24` has these entries:
 //!
 //! ```text

@@ -1,8 +1,8 @@
 //! The file `retention_defaults`: the defaults for deletion that the broker's configuration has ever stated. **This
 //! shapes bytes on disk.**
 //!
-//! It stands in for the broker's registration until `ottla cluster upgrade` lets the metadata hold them. Every log
-//! directory has one, in JSON. It needs no checksum, because its values can only make the broker delete less.
+//! It stands in for the broker's registration until `ottla cluster upgrade` lets the metadata hold them, and stays current
+//! afterwards. Every log directory has one, in JSON. It needs no checksum, because its values can only make the broker delete less.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -70,7 +70,7 @@ impl Storage {
             (Arc::new(NodeLogs::new(&directories, environment, settings)), Arc::new(Replicas::new()));
         logs.watch_health(&replicas);
         recover::recover(&logs, &*environment.workers, settings.storage.num_recovery_threads_per_data_dir).await?;
-        directories.keep_saving_revisions(&environment.workers, scope, environment.clock.wall()).await;
+        directories.keep_noting_siblings(&environment.workers, scope, environment.clock.wall()).await;
         let disk_space = DiskSpaceMonitor::start(logs.clone(), replicas.clone(), environment, scope);
         let (unserved, moves) = (Arc::default(), Arc::default());
         Ok(Arc::new(Storage { directories, logs, replicas, unserved, moves, disk_space, failures }))

@@ -12,15 +12,15 @@ use ottla_storage::{LogDirectory, ReplaceError};
 
 use super::LogDirectories;
 
-/// The time between two revisions. A copy that lacks only the two intervals before a crash may go unnoticed.
+/// The time between two notes. A copy that lacks only the two intervals before a crash may go unnoticed.
 const INTERVAL: Duration = Duration::from_secs(2);
 
 /// The time that a start or a shutdown waits for the directories' writes.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 
 impl LogDirectories {
-    /// Saves the first revisions of this run, and later ones until the node stops.
-    pub(super) async fn keep_saving_revisions(&self, workers: &Arc<dyn Workers>, scope: &TaskScope, now: Timestamp) {
+    /// Begins the revisions of this run, and has the directories note them until the node stops.
+    pub(super) async fn keep_noting_siblings(&self, workers: &Arc<dyn Workers>, scope: &TaskScope, now: Timestamp) {
         let all = self.witnesses();
         on_each(&all, &**workers, move |directory, _| directory.begin_revisions(now)).await;
         on_each(&all, &**workers, LogDirectory::note_siblings).await;
@@ -31,7 +31,7 @@ impl LogDirectories {
                 tokio::select! {
                     biased;
                     () = stopping => (),
-                    () = keep_saving(&directory, &all, &*workers) => (),
+                    () = keep_noting(&directory, &all, &*workers) => (),
                 }
             });
         }
@@ -48,7 +48,7 @@ impl LogDirectories {
     }
 }
 
-async fn keep_saving(directory: &Arc<LogDirectory>, all: &[Arc<LogDirectory>], workers: &dyn Workers) {
+async fn keep_noting(directory: &Arc<LogDirectory>, all: &[Arc<LogDirectory>], workers: &dyn Workers) {
     while directory.health().failure().is_none() {
         timer::sleep(INTERVAL).await;
         if directory.has_unnoted_siblings(all) {

@@ -40,7 +40,7 @@ pub async fn report_lost_quorum(connections: Connections, node: LocalNode) {
 /// The reason why a voter does not answer; `None` if it does.
 async fn absence(connections: &Connections, node_id: BrokerId) -> Option<String> {
     let Some(endpoint) = connections.address(node_id) else {
-        return Some(format!("voter {node_id} (no address is known)"));
+        return Some(format!("voter {node_id} (no address is known: list it in controller.quorum.voters)"));
     };
     match timer::timeout(ANSWER_MAX, connections.meet(&endpoint, Some(node_id))).await {
         Ok(met) => met.err().map(|error| format!("voter {node_id} ({error})")),

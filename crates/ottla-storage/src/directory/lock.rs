@@ -4,8 +4,8 @@
 //! others are still as the last run left them. The owner is checked before the directory is locked as well as after, because the lock is
 //! a file: a directory that belongs to Apache Kafka or to another node is not changed at all.
 //!
-//! A first start writes the manifest before `meta.properties` (see [`LogDirectory::open`](super::LogDirectory::open)), so a directory that has
-//! the latter, and none of Ottla's own files, is Kafka's.
+//! A first start writes the manifest before `meta.properties` (see [`LogDirectory::open`](super::LogDirectory::open)), so a directory
+//! that has the latter, and none of Ottla's own files, is Kafka's.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

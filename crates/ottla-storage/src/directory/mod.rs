@@ -428,7 +428,8 @@ fn read_kept_id(disk: &dyn Disk, directory: &Path) -> disk::Result<Option<Direct
 }
 
 fn last_active_at(disk: &dyn Disk, directory: &Path) -> Option<Timestamp> {
-    let names = [CLEAN_SHUTDOWN_FILE, Checkpoint::RecoveryPoint.file_name()];
+    // Not the manifest, which a failed start on a wrong clock would have written too.
+    let names = [CLEAN_SHUTDOWN_FILE, Checkpoint::RecoveryPoint.file_name(), Checkpoint::LogStartOffset.file_name()];
     names.iter().filter_map(|name| disk.modified_at(&directory.join(name)).ok()?).max()
 }
 

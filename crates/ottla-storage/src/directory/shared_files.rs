@@ -7,10 +7,15 @@ use crate::directory::journal_files::Names;
 use crate::disk::file_copy::copy_to_new_file;
 use crate::disk::{self, Disk, Open, TEMPORARY_SUFFIX};
 use crate::formats::file_names::{LOG, OF_SEGMENT, offset_of};
+use crate::formats::partition_folder::QUORUM_FOLDER;
 use crate::formats::partition_metadata;
 use crate::formats::survey::Survey;
 
-/// Separates the journal of the log `directory`, durably. No file may be open.
+/// The folder of the metadata log, and the other file that the controller writes in place.
+const QUORUM_LOG: &str = "log";
+const QUORUM_PROGRESS: &str = "quorum-progress";
+
+/// Separates the journal and the metadata of the log `directory`, durably. No file may be open.
 pub(super) fn separate_all(disk: &dyn Disk, directory: &Path) -> disk::Result<()> {
     for path in Names::find(disk, directory)?.paths(directory) {
         // An operator may have linked the journal to a faster disk.
@@ -18,7 +23,11 @@ pub(super) fn separate_all(disk: &dyn Disk, directory: &Path) -> disk::Result<()
             separate(disk, &path, u64::MAX)?;
         }
     }
-    Ok(())
+
+    let quorum = directory.join(QUORUM_FOLDER);
+    separate(disk, &quorum.join(QUORUM_PROGRESS), u64::MAX)?;
+    // The controller reports a log that it cannot list.
+    Survey::read(disk, &quorum.join(QUORUM_LOG)).map_or(Ok(()), |survey| separate_partition(disk, &survey))
 }
 
 /// Separates the files that the log of `survey` may write, durably. No file may be open. Errors: those of the disk.
@@ -71,11 +80,13 @@ mod tests {
             ("t-0/00000000000000000007.log", "active", false),
             ("t-0/00000000000000000007.index", "i", false),
             ("t-0/partition.metadata", "m", false),
+            ("__cluster_metadata-0/quorum-progress", "p", false),
+            ("__cluster_metadata-0/log/00000000000000000000.log", "metadata", false),
         ];
-        for folder in [&own, &other, &own.join("t-0"), &other.join("t-0")] {
-            ensure_dir(&OsDisk, folder).unwrap();
-        }
         for (name, content, _) in files {
+            for folder in [&own, &other] {
+                ensure_dir(&OsDisk, folder.join(name).parent().unwrap()).unwrap();
+            }
             atomic_write(&OsDisk, &other.join(name), content.as_bytes()).unwrap();
             match name.ends_with(".index") {
                 true => symlink(other.join(name), own.join(name)).unwrap(),

@@ -58,6 +58,8 @@ pub(super) struct Copies {
     sequence: u64,
     /// The copy that is written next.
     worse: usize,
+    /// The copy that could not be read. Its file is replaced, because a write to it may fail too.
+    unreadable: Option<usize>,
 }
 
 impl Manifest {
@@ -82,7 +84,7 @@ impl Copies {
         for (at, path) in paths.iter().enumerate() {
             match read_file(disk, path, CHECKPOINT_LEN_MAX) {
                 Ok(bytes) => valid.extend(decode(path, &bytes.unwrap_or_default())?.map(|copy| (at, copy))),
-                Err(error) => failure = Some(error),
+                Err(error) => failure = Some((at, error)),
             }
         }
 
@@ -92,10 +94,13 @@ impl Copies {
         // One valid copy is enough: the other can be ahead only by a write that has never returned.
         let rank =
             |(sequence, manifest): &(u64, Manifest)| (Some(manifest.header.start_counter) == last_counter, *sequence);
+        let unreadable = failure.as_ref().map(|(at, _)| *at);
         match (valid.into_iter().max_by_key(|(_, copy)| rank(copy)), failure) {
-            (Some((at, (_, manifest))), _) => Ok((Copies { paths, sequence, worse: 1 - at }, Some(manifest))),
-            (None, None) => Ok((Copies { paths, sequence, worse: 0 }, None)),
-            (None, Some(error)) => Err(error.into()),
+            (Some((at, (_, manifest))), _) => {
+                Ok((Copies { paths, sequence, worse: 1 - at, unreadable }, Some(manifest)))
+            }
+            (None, None) => Ok((Copies { paths, sequence, worse: 0, unreadable }, None)),
+            (None, Some((_, error))) => Err(error.into()),
         }
     }
 
@@ -110,7 +115,13 @@ impl Copies {
         let bytes = encode(self.sequence, manifest).expect("all keys are strings, and a vector takes all bytes");
 
         for _ in 0..self.paths.len() {
-            overwrite(disk, &self.paths[self.worse], &bytes)?;
+            let path = &self.paths[self.worse];
+            if self.unreadable == Some(self.worse) {
+                atomic_write(disk, path, &bytes)?;
+                self.unreadable = None;
+            } else {
+                overwrite(disk, path, &bytes)?;
+            }
             self.worse = 1 - self.worse;
         }
         Ok(())
@@ -124,10 +135,8 @@ fn overwrite(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> disk::Result<()> {
         return atomic_write(disk, path, bytes);
     }
 
-    let file = match disk.open(path, Open::Write) {
-        Err(error) if error.is_not_found() => return atomic_write(disk, path, bytes),
-        opened => opened?,
-    };
+    // It may be gone, or belong to root after a command under sudo.
+    let Ok(file) = disk.open(path, Open::Write) else { return atomic_write(disk, path, bytes) };
     file.write_all_at(&[IoSlice::new(bytes)], 0)?;
     file.set_len(bytes.len() as u64)?;
     file.sync_data()

@@ -259,11 +259,11 @@ impl LegacyFiles<'_> {
     }
 }
 
-/// Finds the topic of a `row` whose directory is gone or replaced: the only one that is `left` over with that `partition`.
+/// Finds the topic of a `row` whose directory is gone: the only one that is `left` over with that `partition`.
 fn adopt_leftover(row: &mut Row, partition: PartitionIndex, left: &ById) {
     let candidates = left.iter().filter(|((_, number), _)| *number == partition);
-    if row.deleted_end.is_none()
-        && let [((id, _), deleted_end)] = Vec::from_iter(candidates)[..]
+    if row.topic_id.is_none()
+        && let [((id, _), deleted_end)] = Vec::from_iter(candidates.take(2))[..]
     {
         row.topic_id = Some(TopicId(*id));
         row.deleted_end = Some(*deleted_end);

@@ -27,7 +27,7 @@ pub(crate) struct ManifestStore {
     directory: PathBuf,
     /// Readers never wait for a disk that hangs.
     current: ArcSwap<Manifest>,
-    /// Makes the writers follow one another. No other lock is taken under it.
+    /// Makes the writers follow one another. Only the ballast's lock is taken under it.
     writer: Mutex<Writer>,
 }
 
@@ -218,7 +218,15 @@ fn complete(legacy: LegacyFiles<'_>, mut stored: Manifest, is_marker_removed: bo
     // A log start deletes records, so it needs both witnesses. Either may be from a copy of the directory that has run elsewhere.
     for (name, row) in &mut stored.rows {
         let witnessed = log_starts.get(name).copied().unwrap_or_default();
-        row.log_start = row.log_start.map(|start| start.min(witnessed));
+        if row.log_start <= Some(witnessed) {
+            continue;
+        }
+
+        row.log_start = Some(witnessed);
+        // A crash may come between the two writes.
+        if stored.header.clean_shutdown.is_some() {
+            tracing::warn!(code = "checkpoint-invalid", partition = %name, "the manifest and the checkpoint have different log start offsets; using the lower one");
+        }
     }
 
     for (name, offset) in log_starts {

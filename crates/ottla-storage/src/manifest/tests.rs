@@ -148,6 +148,17 @@ fn the_manifest_of_a_clone_moves_no_log_start() {
 }
 
 #[test]
+fn an_unreadable_copy_is_replaced() {
+    let disk = SimDisk::new(SimOptions::default());
+    let expected = facts(&filled(&disk));
+
+    disk.fail_reads(&path(MANIFEST_FILES[1]), 0..1).unwrap();
+
+    assert_eq!(facts(&open(&disk)), expected);
+    assert_eq!(text(&disk, MANIFEST_FILES[0]), text(&disk, MANIFEST_FILES[1]));
+}
+
+#[test]
 fn a_failed_read_is_no_missing_manifest() {
     let disk = SimDisk::new(SimOptions::default());
     let expected = facts(&filled(&disk));

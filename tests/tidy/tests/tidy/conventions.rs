@@ -43,7 +43,7 @@ const LOCAL_START: &[&str] = &[
     // Replication. The replica also joins the two tiers.
     "crates/ottla-replica",
     "crates/ottla-peer/src/replication",
-    "crates/ottla-node/src/replication",
+    "crates/ottla-node/src/replica_monitor/scrub.rs",
     // Eviction.
     "crates/ottla-backup",
     "crates/ottla-node/src/background/housekeeping.rs",

@@ -39,8 +39,7 @@ pub(crate) struct LogDirectories {
 
 impl LogDirectories {
     /// Opens the log directories, and creates those that are missing. Errors: a directory cannot be read, written or locked or belongs to
-    /// another node, or the directories are inconsistent. The message names the directories, which are unchanged except for the start
-    /// counter.
+    /// another node, or the directories are inconsistent. The message names the directories, whose partitions are unchanged.
     pub(crate) fn open(
         disk: &Arc<dyn Disk>,
         settings: &BrokerSettings,

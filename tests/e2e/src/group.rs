@@ -186,10 +186,16 @@ impl Group {
 
     /// Waits for `condition`. Panics if a member's process ends by itself or `limit` passes.
     fn wait_until<T>(&mut self, what: &str, limit: Duration, condition: impl Fn(&Self) -> Option<T>) -> T {
+        let stderr = self.stderr_path();
         let found = wait::for_up_to(limit, || {
             for (member, child) in &mut self.members {
                 let ended = child.try_wait().expect("a child can be asked");
-                assert!(ended.is_none(), "{member} ended by itself: {ended:?}");
+                assert!(
+                    ended.is_none(),
+                    "{member} of {} ended by itself: {ended:?}\n{:?}",
+                    self.name,
+                    read(&stderr).lines().last()
+                );
             }
             condition(self)
         });

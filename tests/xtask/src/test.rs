@@ -13,7 +13,7 @@ use crate::command::{cargo, execute, with_low_priority};
 use crate::{clients, harness, packages};
 
 /// Tests of real processes that run at once, for each two cores.
-const TESTS_FOR_TWO_CORES: usize = 3;
+const TESTS_FOR_TWO_CORES: usize = 4;
 
 /// Marks the tests that only let time pass. They run in a process of their own, so that they keep no other test waiting.
 const IDLE: &str = "::idle_for_";

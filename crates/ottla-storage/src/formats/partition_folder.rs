@@ -48,6 +48,15 @@ pub enum PartitionFolder {
 }
 
 impl PartitionFolder {
+    /// The partition that the folder `name` was, if it is marked as deleted.
+    pub(crate) fn deleted_partition(name: &str) -> Option<TopicPartition> {
+        let (former_name, _) = name.rsplit_once('.')?;
+        match (PartitionFolder::parse(name)?, PartitionFolder::parse(former_name)?) {
+            (PartitionFolder::Delete, PartitionFolder::Live(partition)) => Some(partition),
+            _ => None,
+        }
+    }
+
     /// Returns the kind of the folder called `name`; `None` if it is not a partition's folder.
     pub fn parse(name: &str) -> Option<PartitionFolder> {
         let has_id = || name.rsplit_once('.').is_some();

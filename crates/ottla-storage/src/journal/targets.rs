@@ -6,7 +6,7 @@
 //! |---|---|
 //! | a marker | the directory has none, although a truncation only renames it |
 //! | a segment | it is not before all others, or has left its index behind, unlike one that retention has deleted |
-//! | a directory | the manifest names the partition, and no directory has its name, not even a deleted one |
+//! | a directory | the manifest names the partition, and no directory has its name, not even one deleted just now |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -53,11 +53,13 @@ impl Targets {
         let mut missing: BTreeSet<_> = manifest.offsets(Checkpoint::RecoveryPoint).map(|(name, _)| name).collect();
         for entry in disk.list(directory.path())?.iter().filter(|entry| entry.is_dir) {
             let Some(kind) = PartitionFolder::parse(&entry.name) else { continue };
-            let name = entry.name.rsplit_once('.').filter(|_| kind == PartitionFolder::Delete);
-            if let Some(PartitionFolder::Live(partition)) = PartitionFolder::parse(name.map_or(&entry.name, |it| it.0))
-            {
-                missing.remove(&partition);
-            }
+            let holder = match &kind {
+                PartitionFolder::Live(partition) => Some(partition.clone()),
+                _ if manifest.header.deleted.contains(&entry.name) => None,
+                _ => PartitionFolder::deleted_partition(&entry.name),
+            };
+            holder.iter().for_each(|partition| _ = missing.remove(partition));
+
             let survey = Survey::read(disk, &directory.path().join(&entry.name));
             for marker in survey.iter().flat_map(|survey| &survey.journal) {
                 targets.marked.entry(marker.log_id).or_default();

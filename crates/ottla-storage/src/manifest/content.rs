@@ -1,6 +1,6 @@
 //! [`Manifest`]: the facts in a manifest. **This shapes bytes on disk.**
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use ottla_base::{DirectoryId, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
@@ -40,6 +40,8 @@ pub struct Header {
     pub siblings: BTreeMap<DirectoryId, Sibling>,
     /// The replicas that the metadata assigns to this directory, and that are in another one.
     pub departures: Vec<Departure>,
+    /// The `-delete` directories whose rows are gone. A row under the name of one is about a later log.
+    pub deleted: BTreeSet<String>,
     /// True if any log may lack its newest records, until all have recorded their losses.
     pub is_old_copy: bool,
     /// The number of the node's starts that have found an old copy. Each skips further than the last.
@@ -156,6 +158,7 @@ impl Manifest {
             revision: None,
             siblings: BTreeMap::new(),
             departures: Vec::new(),
+            deleted: BTreeSet::new(),
             is_old_copy: false,
             old_copy_count: 0,
             has_lost_recovery_points: false,

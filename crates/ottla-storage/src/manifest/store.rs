@@ -1,5 +1,6 @@
 //! [`ManifestStore`]: the manifest of an open log directory. Its methods block, except [`ManifestStore::current`].
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -14,6 +15,7 @@ use super::legacy::LegacyFiles;
 use crate::ballast::Ballast;
 use crate::disk::{self, Disk, atomic_write, read_file};
 use crate::formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
+use crate::formats::partition_folder::PartitionFolder;
 
 const CHECKPOINTS: [Checkpoint; 3] = [Checkpoint::RecoveryPoint, Checkpoint::LogStartOffset, Checkpoint::HighWatermark];
 
@@ -140,6 +142,10 @@ impl ManifestStore {
         if has_changed(&new, Checkpoint::RecoveryPoint) {
             new.header.revision.iter_mut().for_each(|revision| revision.count += 1);
         }
+        if old.offsets(Checkpoint::RecoveryPoint).any(|(name, _)| new.offset(Checkpoint::RecoveryPoint, name).is_none())
+        {
+            new.header.deleted = self.settled_deletions(&new)?;
+        }
         let has_new_starts = writer.is_dirty || has_changed(&new, Checkpoint::LogStartOffset);
 
         writer.is_dirty = true;
@@ -196,6 +202,15 @@ impl ManifestStore {
             self.legacy().export_hidden(&manifest)?;
             fence::lift(&*self.disk, &self.directory, header.start_counter, header.journal, has_alternate_journal_names)
         })
+    }
+
+    /// See [`Header::deleted`](super::Header::deleted).
+    fn settled_deletions(&self, manifest: &Manifest) -> disk::Result<BTreeSet<String>> {
+        let has_no_row = |name: TopicPartition| manifest.offset(Checkpoint::RecoveryPoint, &name).is_none();
+        let is_settled = |name: &String| {
+            manifest.header.deleted.contains(name) || PartitionFolder::deleted_partition(name).is_some_and(has_no_row)
+        };
+        Ok(self.disk.list(&self.directory)?.into_iter().map(|entry| entry.name).filter(is_settled).collect())
     }
 
     fn legacy(&self) -> LegacyFiles<'_> {

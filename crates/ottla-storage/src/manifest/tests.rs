@@ -159,6 +159,22 @@ fn an_unreadable_copy_is_replaced() {
 }
 
 #[test]
+fn a_deleted_directory_is_noted_from_the_removal_of_its_row_until_its_own() {
+    let disk = SimDisk::new(SimOptions::default());
+    let directory = filled(&disk);
+    let rows = directory.manifest().rows.clone();
+    let deleted = directory.move_to_delete(&name(), &SeededEntropy::new(2)).unwrap();
+    let noted_after = |rows: &Rows| {
+        directory.update_manifest(|manifest| manifest.rows = rows.clone()).unwrap();
+        directory.manifest().header.deleted.len()
+    };
+
+    assert_eq!([&rows, &Rows::new(), &rows].map(noted_after), [0, 1, 1]);
+    crate::disk::remove_tree(&*disk, &deleted).unwrap();
+    assert_eq!(noted_after(&Rows::new()), 0);
+}
+
+#[test]
 fn a_failed_read_is_no_missing_manifest() {
     let disk = SimDisk::new(SimOptions::default());
     let expected = facts(&filled(&disk));

@@ -63,10 +63,10 @@ worlds! {
     power_cut: PowerCut on 3, found_bugs [62], planted [], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], planted [], first 10;
     storage_records: StorageRecords on 3, found_bugs [23, 27, 33, 263], planted [], first 8;
-    storage_moves: StorageMoves on 4, found_bugs [6, 103], planted [], first 4;
+    storage_moves: StorageMoves on 4, found_bugs [6, 103, 270], planted [], first 4;
     storage_transactions: StorageTransactions on 3, found_bugs [138], planted [], first 4;
     tiered_records: TieredRecords on 3, found_bugs [], planted [], first 4;
-    tiered_moves: TieredMoves on 4, found_bugs [], planted [], first 1;
+    tiered_moves: TieredMoves on 4, found_bugs [244], planted [], first 1;
     tiered_transactions: TieredTransactions on 3, found_bugs [104, 229], planted [], first 2;
     tiered_streams: TieredStreams on 3, found_bugs [], planted [], first 4;
     node_accidents: Accidents on 1, found_bugs [34], planted [2, 9, 10, 24], first 40;

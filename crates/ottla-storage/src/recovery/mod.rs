@@ -337,17 +337,20 @@ impl Recovery<'_> {
         let Some(bytes) = disk::read_file(self.disk(), &path, u64::from(u32::MAX))? else {
             return Ok(None);
         };
-        let epochs = LeaderEpochs::decode(&bytes);
-        Ok(epochs
-            .inspect_err(|problem| {
+        match LeaderEpochs::decode(&bytes) {
+            Ok(epochs) => Ok(Some(epochs)),
+            Err(problem) => {
                 tracing::warn!(
                     code = "leader-epochs-corrupt",
                     file = %path.display(),
                     %problem,
                     "leader epoch checkpoint is corrupt; rebuilding it"
-                )
-            })
-            .ok())
+                );
+                // The log takes the file for empty, so one without records would never replace it.
+                remove_if_there(self.disk(), &path)?;
+                Ok(None)
+            }
+        }
     }
 
     /// Returns a replay that starts at the newest readable snapshot in `from..=offset`, or without a snapshot at `from`, the base offset of

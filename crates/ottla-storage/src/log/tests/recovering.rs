@@ -291,6 +291,21 @@ fn damaged_epochs_are_rebuilt_from_the_batches() {
 }
 
 #[test]
+fn damaged_epochs_do_not_outlast_the_records() {
+    let fixture = Fixture::new();
+    let mut log = fixture.create();
+    append(&mut log, &["x"]);
+    log.close().unwrap();
+    fixture.disk.rot(&fixture.path("leader-epoch-checkpoint"), 0, 1).unwrap();
+
+    let mut log = fixture.reopen();
+    log.truncate_to(Offset(0), DIVERGED, NOW).unwrap();
+    log.close().unwrap();
+
+    assert!(!fixture.names().contains(&"leader-epoch-checkpoint".to_owned()));
+}
+
+#[test]
 fn missing_indexes_are_rebuilt() {
     let fixture = Fixture::with_small_segments(1000);
     let mut log = fixture.create();

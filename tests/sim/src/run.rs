@@ -506,9 +506,13 @@ type Client = (std::net::IpAddr, (String, tokio::task::JoinHandle<()>));
 
 /// Checks the replicas on the disks of the nodes `stopped`, which were running when each partition had its high watermark.
 pub(crate) fn judge_disks(world: &World, stopped: &[usize], ends: impl Iterator<Item = (PartitionId, i64)>) {
+    let read_replica = match world.options.storage {
+        Some(_) => stored::read_damaged_replica,
+        None => stored::read_replica,
+    };
     for (partition, high_watermark) in ends {
         let folder = format!("{}-{}", world.options.topics[partition.topic].name, partition.partition);
-        let read = stopped.iter().map(|node| stored::read_replica(world.nodes[*node].disk(), *node, &folder));
+        let read = stopped.iter().map(|node| read_replica(world.nodes[*node].disk(), *node, &folder));
         let violations = match read.collect::<Result<Vec<_>, _>>() {
             Ok(found) => replicas::check(&Vec::from_iter(found.into_iter().flatten()), high_watermark),
             Err(damage) => vec![damage],

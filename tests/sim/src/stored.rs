@@ -1,10 +1,10 @@
 //! Reads replicas from the disk of a node that has stopped.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use history::replicas::{Replica, StoredBatch};
-use ottla_records::batches;
+use ottla_records::{Batch, batches};
 use ottla_storage::checkpoint_file::decode_lines;
 use ottla_storage::disk::sim::SimDisk;
 use ottla_storage::disk::{Disk, read_file};
@@ -14,9 +14,7 @@ const FILE_LEN_MAX: u64 = 1 << 30;
 
 /// Reads the replica in the folder `name` of any log directory; `None` if there is no such folder. Errors: a file is damaged.
 pub fn read_replica(disk: &SimDisk, node: usize, name: &str) -> Result<Option<Replica>, String> {
-    let directories = disk.list(Path::new("/")).map_err(|error| error.to_string())?;
-    let mut folders = directories.iter().map(|directory| Path::new("/").join(&directory.name).join(name));
-    let Some(folder) = folders.find(|folder| matches!(disk.entry(folder), Ok(Some(_)))) else {
+    let Some(folder) = find_folder(disk, name)? else {
         return Ok(None);
     };
     let epochs = decode_lines(&read(disk, &folder.join("leader-epoch-checkpoint"))?, |fields| {
@@ -52,6 +50,27 @@ pub fn read_replica(disk: &SimDisk, node: usize, name: &str) -> Result<Option<Re
         (replica.first_offset, replica.batches) = (end, Vec::new());
     }
     Ok(Some(replica))
+}
+
+/// Reads a replica from a disk in which bits were flipped. It begins behind the last corrupt batch below its log start offset: nothing
+/// reads the deleted records at the start of a segment, so nothing repairs them.
+pub(crate) fn read_damaged_replica(disk: &SimDisk, node: usize, name: &str) -> Result<Option<Replica>, String> {
+    let Some(mut replica) = read_replica(disk, node, name)? else { return Ok(None) };
+    let log_start = find_folder(disk, name)?.and_then(|folder| checkpointed_log_start(disk, &folder, name));
+    let deleted = replica.batches.iter().take_while(|batch| Some(batch.last_offset) < log_start).count();
+
+    let is_corrupt = |batch: &StoredBatch| !Batch::parse(batch.bytes.clone()).is_ok_and(|batch| batch.crc_is_valid());
+    if let Some(last) = replica.batches[..deleted].iter().rposition(is_corrupt) {
+        replica.first_offset = replica.batches[last].last_offset + 1;
+        replica.batches.drain(..=last);
+    }
+    Ok(Some(replica))
+}
+
+fn find_folder(disk: &SimDisk, name: &str) -> Result<Option<PathBuf>, String> {
+    let directories = disk.list(Path::new("/")).map_err(|error| error.to_string())?;
+    let mut folders = directories.iter().map(|directory| Path::new("/").join(&directory.name).join(name));
+    Ok(folders.find(|folder| matches!(disk.entry(folder), Ok(Some(_)))))
 }
 
 fn checkpointed_log_start(disk: &SimDisk, folder: &Path, name: &str) -> Option<i64> {

@@ -21,6 +21,8 @@ pub struct StreamPlan {
     pub maxlen: Option<usize>,
     /// True if some records are so large that the cleaner rewrites their segment once they are trimmed.
     pub has_large_records: bool,
+    /// The maximum error of a wall clock, in milliseconds, if the topic's IDs do not rise with every clock.
+    pub skew_ms_max: Option<u64>,
     /// Time limit for the replies to a pipeline, beyond the time for which it may block.
     pub response_timeout: Duration,
 }
@@ -56,6 +58,7 @@ impl Options {
             has_minid: entropy.one_in(3),
             maxlen: entropy.one_in(2).then(|| one_of(entropy, &[0, 5, 40])),
             has_large_records,
+            skew_ms_max: None,
             // The longer one outlasts a command's wait for an election.
             response_timeout: Duration::from_secs(one_of(entropy, &[2, 2, 12])),
         };

@@ -45,9 +45,11 @@ impl Options {
             format!("backup.object.bytes={}", one_of(entropy, &[1024, 1 << 20])),
         ]);
 
-        // IDs that are ahead of the clock need `redis.stream=true`, which a tiered topic cannot have.
+        // IDs that are ahead of the clock need `redis.stream=true`, which a tiered topic cannot have. Without it, append times also follow
+        // a clock that goes back by more than a minute, so no two clocks may differ by that much.
         if let Some(stream) = &mut self.stream {
             stream.has_explicit_ids = false;
+            stream.skew_ms_max = Some(29_000);
         }
         for topic in self.topics.iter_mut().filter(|topic| topic.promise != Promise::Compacted) {
             topic.configs.retain(|(name, _)| !matches!(*name, "segment.ms" | "redis.stream"));

@@ -347,7 +347,8 @@ impl Nemesis {
                 self.plan_end(world, PlannedAction::SpeedUp(node, client));
             }
             Fault::ClockJump => {
-                let skew_ms = self.entropy.below(2 * SKEW_MS_MAX) as i64 - SKEW_MS_MAX as i64;
+                let skew_ms_max = world.options.stream.and_then(|plan| plan.skew_ms_max).unwrap_or(SKEW_MS_MAX);
+                let skew_ms = self.entropy.below(2 * skew_ms_max) as i64 - skew_ms_max as i64;
                 journal.fault(format_args!("{node}: the clock is ahead by {skew_ms} ms"));
                 world.nodes[index].clock().set_skew_ms(skew_ms);
                 journal.clock_set(index, skew_ms);

@@ -43,17 +43,21 @@ pub(crate) struct Case {
     pub(crate) seconds: f64,
 }
 
-/// The table or plot of the page that shows a case.
+/// A group of cases that have the same metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Table {
     Keyed,
     Sustained,
     Offered,
     Flood,
+    JavaPeak,
+    LongLife,
+    Rolls,
     Compressed,
     Java,
     Conditions,
     Replay,
+    Lone,
     Fetch,
     Transactions,
     Compaction,
@@ -73,6 +77,8 @@ pub(crate) enum Table {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Site {
     OneNode,
+    /// One node, with its data in the directory of `--xfs`.
+    Xfs,
     ThreeNodes,
     /// Two nodes, of which the second reaches the first through a delaying relay.
     Distant,
@@ -105,6 +111,14 @@ pub(crate) enum Load {
     Distance,
     /// Kafka's Java producer at the standard rate, before and after a burst.
     Java,
+    /// Kafka's Java producer without a rate limit. See [`Keyed::fills_batches`].
+    JavaPeak {
+        fills_batches: bool,
+    },
+    /// The standard workload, while the events of a week pass.
+    LongLife,
+    /// Each record rolls the segment of one partition.
+    Rolls,
     /// So many producers that commit transactions.
     Transactions(usize),
     Compaction,
@@ -267,7 +281,7 @@ impl Case {
             Load::Keyed(_) if self.table == Table::Backup => return vec![Ottla],
             Load::Mirror(_) => return vec![Ottla, MirrorMaker],
             Load::Queue(Queue::NodeWorker(_) | Queue::Celery(_)) => return vec![Ottla, Redis],
-            Load::Distance | Load::Http(_) | Load::Unmirrored => &[],
+            Load::Distance | Load::Http(_) | Load::Unmirrored | Load::Rolls => &[],
             Load::Stream(_) => &[Redis],
             Load::Queue(_) => &[Kafka, Redis],
             Load::HotPath(_) | Load::Java => &[Kafka, Floor],
@@ -275,6 +289,7 @@ impl Case {
             Load::Replay(_) if self.acks == Acks::Defaults && !self.is_tls() => &[Kafka, Floor],
             Load::Keyed(_) | Load::Replay(_) | Load::Fetch(_) | Load::CatchUp(_) => &[Kafka],
             Load::Librdkafka(_) | Load::Transactions(_) | Load::Compaction => &[Kafka],
+            Load::JavaPeak { .. } | Load::LongLife => &[Kafka],
         };
         [&[Ottla, Baseline], others].concat()
     }
@@ -283,13 +298,18 @@ impl Case {
     pub(crate) fn offered_rate(&self) -> Option<u32> {
         match self.load {
             Load::Keyed(keyed) => keyed.rate,
-            Load::CatchUp(_) | Load::Java | Load::Backup => Some(RATE),
+            Load::CatchUp(_) | Load::Java | Load::Backup | Load::LongLife => Some(RATE),
             _ => None,
         }
     }
 
+    /// True if its result is a latency, which a stall of the disk would spoil.
+    pub(crate) fn measures_latency(&self) -> bool {
+        self.offered_rate().is_some() || self.table == Table::Lone || matches!(self.load, Load::Queue(Queue::Latency))
+    }
+
     pub(crate) fn uses_http(&self) -> bool {
-        matches!(self.table, Table::Backup | Table::Tiering)
+        matches!(self.table, Table::Backup | Table::Tiering | Table::LongLife)
             || matches!(self.load, Load::Http(_) | Load::Queue(Queue::NodeWorker(_) | Queue::Celery(_) | Queue::Crowd))
     }
 
@@ -301,7 +321,7 @@ impl Case {
 impl Site {
     pub(crate) fn nodes(self) -> usize {
         match self {
-            Site::OneNode => 1,
+            Site::OneNode | Site::Xfs => 1,
             Site::Distant => 2,
             Site::ThreeNodes => 3,
         }
@@ -310,6 +330,7 @@ impl Site {
     pub(crate) fn title(self) -> &'static str {
         match self {
             Site::OneNode => "1 node",
+            Site::Xfs => "1 node on XFS",
             Site::Distant => "2 nodes",
             Site::ThreeNodes => "3 nodes",
         }

@@ -1,17 +1,17 @@
-//! The cases, in the order in which they run.
+//! The cases, in the order in which they run, and the choice of them that the page shows.
 
 use anyhow::{Context, Result};
 use ottla_records::Compression;
 
 use crate::case::Acks::{Cached, Defaults, Synced};
-use crate::case::Site::{Distant, OneNode, ThreeNodes};
+use crate::case::Site::{Distant, OneNode, ThreeNodes, Xfs};
 use crate::case::*;
 use crate::metric::number;
 
 /// The partition counts of the standard workload.
-pub(crate) const PARTITIONS: [usize; 3] = [10, 100, 1_000];
+const PARTITIONS: [usize; 3] = [10, 100, 1_000];
 /// The offered loads of the latency curve, in records per second.
-pub(crate) const OFFERED: [u32; 4] = [1_000, RATE, 20_000, 100_000];
+const OFFERED: [u32; 3] = [1_000, 20_000, 100_000];
 
 /// The window for peak throughput: long enough for the kernel to write back what Kafka leaves in the page cache.
 const PEAK_SECONDS: f64 = 20.0;
@@ -22,16 +22,77 @@ const UNLIMITED: Keyed = Keyed { rate: None, consumers: Consumers::None, ..STAND
 const LONE: Replay = Replay { batch: ONE_RECORD, in_flight: 1, is_tls: false };
 const BULK: Replay = Replay { batch: LARGE, in_flight: 5, is_tls: false };
 
-/// All cases. Those in which Kafka takes turns are together by site, so that one cluster serves them.
+/// The cases of `docs/benchmarks.md`.
+const PAGE: [PageEntry; 12] = [
+    PageEntry::headline("peak-1x10", 5, 10.0),
+    PageEntry::headline("peak-1x1000", 5, 10.0),
+    PageEntry::headline("peak-xfs", 5, 10.0),
+    PageEntry::headline("bulk-1-defaults", 3, 10.0),
+    PageEntry::like_for_like("bulk-1-cached"),
+    PageEntry::like_for_like("bulk-1-synced"),
+    PageEntry::headline("sustained-1x100", 3, 10.0),
+    PageEntry::headline("sustained-3x10", 3, 10.0),
+    PageEntry::headline("lone-3-defaults", 5, 4.0),
+    PageEntry::like_for_like("lone-3-cached"),
+    PageEntry::like_for_like("lone-3-synced"),
+    PageEntry::headline("long-life", 1, 600.0),
+];
+
+/// A case of the page, with the rounds that it has unless the command line says otherwise.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct PageEntry {
+    name: &'static str,
+    pub(crate) rounds: usize,
+    pub(crate) seconds: f64,
+    /// True if the README shows it too. Only then does a run of the page compare it with the baseline.
+    pub(crate) is_headline: bool,
+}
+
+impl PageEntry {
+    const fn headline(name: &'static str, rounds: usize, seconds: f64) -> PageEntry {
+        PageEntry { name, rounds, seconds, is_headline: true }
+    }
+
+    /// Both brokers treat the page cache alike, so a short window favours neither.
+    const fn like_for_like(name: &'static str) -> PageEntry {
+        PageEntry { name, rounds: 3, seconds: 4.0, is_headline: false }
+    }
+
+    pub(crate) fn of(case: &Case) -> Option<PageEntry> {
+        PAGE.into_iter().find(|entry| entry.name == case.name)
+    }
+}
+
+/// All cases. Those in which Kafka takes turns are together by site, so that one cluster serves them. At each site, the latencies
+/// of the page come before its peaks, after which the disk would have to settle.
 pub(crate) fn all() -> Vec<Case> {
     let distance = case("distance", "a new follower, 20 ms away", Table::Fetch, Load::Distance);
-    let one_node =
-        [common(OneNode), compressed(), conditions(), features(), hot_path(), queues_and_streams(), jobs(), registry()]
-            .concat();
     let failover = Load::Registry(Registry::Failover);
     let failover = case("registry-failover", "3 nodes: `kill -9` of its leader", Table::Registry, failover);
-    let rest = vec![Case { site: ThreeNodes, ..failover }, Case { site: Distant, ..distance }];
-    [one_node, common(ThreeNodes), small_replicated(), rest, mirror(), backup()].concat()
+
+    let groups = [
+        long_life(),
+        common(OneNode),
+        compressed(),
+        conditions(),
+        features(),
+        hot_path(),
+        queues_and_streams(),
+        jobs(),
+        registry(),
+        java_peaks(),
+        small_replicated(),
+        common(ThreeNodes),
+        vec![Case { site: ThreeNodes, ..failover }, Case { site: Distant, ..distance }],
+        mirror(),
+        backup(),
+    ];
+    groups.concat()
+}
+
+/// The cases that the page shows, in its order.
+pub(crate) fn on_page() -> Vec<Case> {
+    PAGE.iter().map(|entry| named(entry.name).expect("the page names cases")).collect()
 }
 
 pub(crate) fn named(name: &str) -> Result<Case> {
@@ -42,7 +103,7 @@ pub(crate) fn named(name: &str) -> Result<Case> {
 /// ones, so that it keeps its compiled code when those come later. Of `chosen`, it has the cases that use code of their
 /// own.
 pub(crate) fn warm_up(site: Site, chosen: &[&Case]) -> Vec<Case> {
-    let consumers = if site == OneNode { Consumers::Groups(2) } else { Consumers::One };
+    let consumers = if site.nodes() == 1 { Consumers::Groups(2) } else { Consumers::One };
     let mut cases = vec![
         keyed("many", Table::Keyed, site, 30, Keyed { producers: 10, consumers, ..STANDARD }),
         replay("lone", "", site, Cached, LONE),
@@ -54,17 +115,17 @@ pub(crate) fn warm_up(site: Site, chosen: &[&Case]) -> Vec<Case> {
         _ => case.is_tls() || case.acks == Synced,
     };
     cases.extend(chosen.iter().copied().filter(|case| has_own_code(case)).cloned());
+
+    // The benchmark's own producer sends the same requests as Java's.
+    if chosen.iter().any(|case| case.table == Table::JavaPeak) {
+        cases.push(keyed("flood", Table::Flood, site, 10, UNLIMITED));
+    }
     cases
 }
 
 /// The name of a case on a topic with many partitions, such as `keyed-3x1000`.
-pub(crate) fn name(prefix: &str, site: Site, partitions: usize) -> String {
+fn name(prefix: &str, site: Site, partitions: usize) -> String {
     format!("{prefix}-{}x{partitions}", site.nodes())
-}
-
-/// The name of the case that offers `rate` records per second to one node with 100 partitions.
-pub(crate) fn offered_name(rate: u32) -> String {
-    if rate == RATE { name("keyed", OneNode, 100) } else { format!("offered-{rate}") }
 }
 
 /// The cases that run on one node and on three.
@@ -73,15 +134,34 @@ fn common(site: Site) -> Vec<Case> {
     let sustained = |count| Case { seconds: SUSTAINED_SECONDS, ..standard("sustained", Table::Sustained, count) };
     let flood =
         |partitions| Case { seconds: PEAK_SECONDS, ..keyed("flood", Table::Flood, site, partitions, UNLIMITED) };
-    let mut cases = vec![
-        Case { seconds: PEAK_SECONDS, ..replay("bulk", "1 MB batches", site, Defaults, BULK) },
-        fetch("disk", "4 MB fetches from disk", site, Fetch { source: Source::Disk, ..FOUR_MB }),
-    ];
+
+    let mut cases = Vec::from(PARTITIONS.map(|partitions| standard("keyed", Table::Keyed, partitions)));
+    cases.extend(PARTITIONS.map(sustained));
+    cases.push(Case { seconds: PEAK_SECONDS, ..replay("bulk", "1 MB batches", site, Defaults, BULK) });
+    cases.push(fetch("disk", "4 MB fetches from disk", site, Fetch { source: Source::Disk, ..FOUR_MB }));
     cases.extend([10, 1_000].map(flood));
     cases.push(full_batches(site));
-    cases.extend(PARTITIONS.map(|partitions| standard("keyed", Table::Keyed, partitions)));
-    cases.extend(PARTITIONS.map(sustained));
     cases
+}
+
+fn long_life() -> Vec<Case> {
+    let life = case("long-life", "1 node, 1,000 partitions, a week's events", Table::LongLife, Load::LongLife);
+    let rolls = case("rolls", "a roll with 2,000 segments", Table::Rolls, Load::Rolls);
+    vec![Case { partitions: 1_000, ..life }, rolls]
+}
+
+/// They are together, so that one JVM serves them.
+fn java_peaks() -> Vec<Case> {
+    let peak = |name, title, site, partitions, fills_batches| Case {
+        site,
+        partitions,
+        ..case(name, title, Table::JavaPeak, Load::JavaPeak { fills_batches })
+    };
+    vec![
+        peak("peak-1x10", "1 node, 10 partitions", OneNode, 10, false),
+        peak("peak-1x1000", "1 node, 1,000 partitions, full batches", OneNode, 1_000, true),
+        peak("peak-xfs", "1 node on XFS, 10 partitions", Xfs, 10, false),
+    ]
 }
 
 fn full_batches(site: Site) -> Case {
@@ -106,10 +186,10 @@ fn compressed() -> Vec<Case> {
 }
 
 fn small_replicated() -> Vec<Case> {
-    vec![
-        replay("batch", "16 KB batches", ThreeNodes, Defaults, Replay { batch: MEDIUM, ..BULK }),
-        replay("lone", "a lone record", ThreeNodes, Defaults, LONE),
-    ]
+    let lone = |acks| Case { table: Table::Lone, ..replay("lone", "a lone record", ThreeNodes, acks, LONE) };
+    let mut cases = Vec::from([Defaults, Cached, Synced].map(lone));
+    cases.push(replay("batch", "16 KB batches", ThreeNodes, Defaults, Replay { batch: MEDIUM, ..BULK }));
+    cases
 }
 
 /// Variations of the standard workload on one node.
@@ -127,10 +207,10 @@ fn conditions() -> Vec<Case> {
         with("connections-500", "500 producers, 10 partitions", 10, Load::Keyed(Keyed { producers: 500, ..STANDARD })),
         with("groups-10", "10 groups, 10 partitions", 10, groups),
     ];
-    for rate in OFFERED.into_iter().filter(|rate| *rate != RATE) {
+    for rate in OFFERED {
         let title = format!("{} records/s", number(rate.into()));
         let load = Load::Keyed(Keyed { rate: Some(rate), ..STANDARD });
-        cases.push(Case { partitions: 100, ..case(&offered_name(rate), &title, Table::Offered, load) });
+        cases.push(Case { partitions: 100, ..case(&format!("offered-{rate}"), &title, Table::Offered, load) });
     }
     cases
 }
@@ -283,5 +363,10 @@ mod tests {
     #[test]
     fn no_two_cases_have_the_same_name() {
         assert_eq!(all().into_iter().map(|case| case.name).collect::<BTreeSet<_>>().len(), all().len());
+    }
+
+    #[test]
+    fn page_names_only_cases_with_kafka() {
+        assert!(on_page().iter().all(|case| case.subjects().contains(&crate::subject::Subject::Kafka)));
     }
 }

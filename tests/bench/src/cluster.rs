@@ -22,7 +22,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
 
 const ROUND_TRIP: Duration = Duration::from_millis(20);
 
-const KAFKA_VERSION: &str = "4.4.0";
+pub(crate) const KAFKA_VERSION: &str = "4.4.0";
 const KAFKA_SETTINGS: [&str; 4] = [
     // The files of a deleted topic go at once, and not during a later window.
     "log.segment.delete.delay.ms=100",
@@ -105,7 +105,7 @@ impl Cluster {
         let mut brokers = Vec::new();
         for (index, (client, controller)) in clients.iter().zip(&controllers).enumerate() {
             let mut settings = vec![format!("node.id={}", index + 1)];
-            if site != Site::OneNode {
+            if site.nodes() > 1 {
                 let advertised = relay.as_ref().filter(|_| index == 0).map_or(*client, DelayingProxy::address);
                 settings.push(format!("controller.quorum.voters={}", voters.join(",")));
                 settings.push(format!("listeners=PLAINTEXT://{client},CONTROLLER://{controller}"));

@@ -66,7 +66,8 @@ pub(crate) fn memory_bytes(name: &str) -> Result<u64> {
     Ok(kib.with_context(|| format!("read {name} from /proc/meminfo"))? * 1024)
 }
 
-fn file_system_of(path: &Path) -> Result<String> {
+/// The type and the device, such as `ext4 on /dev/vda`.
+pub(crate) fn file_system_of(path: &Path) -> Result<String> {
     let path = std::fs::canonicalize(path).with_context(|| format!("resolve {}", path.display()))?;
     let mounts = read("/proc/mounts")?;
     let mount = mounts

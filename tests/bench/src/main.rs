@@ -1,8 +1,8 @@
-//! Benchmarks of the broker. `docs/benchmarks.md` describes the method and has the results.
+//! Benchmarks of the broker. `docs/benchmarks.md` has the method and the results, and `tests/bench/README.md` the further cases.
 //!
 //! [`cases`] lists what is measured, and the [`runner`] lets each [`subject`] take turns at them. For a turn it starts
 //! a [`cluster`], creates a [`topic`] and applies a [`load`], while the [`meter`] reads CPU time, memory and the disk's
-//! counters. The [`report`] stores the medians, judges them and renders the documents.
+//! counters, and runs the [`probe`]. The [`report`] stores the medians, judges them and renders the documents.
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -21,6 +21,7 @@ mod meter;
 mod metric;
 mod micro;
 mod options;
+mod probe;
 mod process;
 mod report;
 mod runner;

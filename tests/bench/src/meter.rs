@@ -11,7 +11,8 @@ use hdrhistogram::Histogram;
 use testkit::{CpuTime, ProcessUsage, page_cache};
 
 use crate::machine::{MachineTime, memory_bytes};
-use crate::metric::{Metric, Round};
+use crate::metric::{Metric, Round, milliseconds};
+use crate::probe::{Probe, Stalls};
 
 const SECTOR_BYTES: u64 = 512;
 
@@ -30,6 +31,8 @@ const SETTLING_MAX: Duration = Duration::from_secs(40);
 #[derive(Debug, Default)]
 pub(crate) struct Meter {
     disk: Option<Disk>,
+    /// True if a [`Probe`] runs beside each window.
+    pub(crate) has_probe: bool,
     /// The least free memory at the end of a window since the disk last settled.
     free_bytes_min: Cell<u64>,
 }
@@ -58,6 +61,8 @@ pub(crate) struct Usage {
     pub(crate) cpu_seconds: f64,
     /// The traffic of the whole device, up to the end of a sync after the window.
     pub(crate) disk: Option<Traffic>,
+    /// Empty without a probe.
+    pub(crate) stalls: Stalls,
     /// The metrics that every load has.
     pub(crate) round: Round,
 }
@@ -109,6 +114,7 @@ impl Meter {
         let read = |time: fn(u32) -> Result<CpuTime>| pids.iter().map(|pid| time(*pid)).collect::<Result<Vec<_>>>();
         let client_time = || Ok::<_, anyhow::Error>(ProcessUsage::of(std::process::id())?.cpu_time);
         let traffic_before = traffic()?;
+        let probe = self.start_probe()?;
         pids.iter().try_for_each(|pid| ProcessUsage::reset_peak(*pid))?;
         let client_before = client_time()?;
         let machine_before = MachineTime::now()?;
@@ -125,7 +131,7 @@ impl Meter {
         let client = client_time()? - client_before;
         let peaks = pids.iter().map(|pid| Ok(ProcessUsage::of(*pid)?.peak_bytes)).collect::<Result<Vec<_>>>()?;
         self.free_bytes_min.set(self.free_bytes_min.get().min(memory_bytes("MemFree")?));
-        let round = Round::from([
+        let mut round = Round::from([
             (Metric::Seconds, seconds),
             (Metric::Cores, cpu.as_secs_f64() / seconds),
             (Metric::ResidentMb, peaks.into_iter().max().unwrap_or(0) as f64 / 1e6),
@@ -133,8 +139,20 @@ impl Meter {
             (Metric::JitCores, jit.as_secs_f64() / seconds),
             (Metric::OtherCores, machine.saturating_sub(cpu + client).as_secs_f64() / seconds),
         ]);
+
+        let stalls = probe.map(Probe::stop).transpose()?;
+        round.extend(stalls.as_ref().map(|stalls| (Metric::ProbeMaxMs, milliseconds(stalls.longest))));
+        let stalls = stalls.unwrap_or_default();
+
         let disk = traffic()?.zip(traffic_before).map(|(after, before)| after.since(before));
-        Ok((outcome, Usage { seconds, cpu_seconds: cpu.as_secs_f64(), disk, round }))
+        Ok((outcome, Usage { seconds, cpu_seconds: cpu.as_secs_f64(), disk, stalls, round }))
+    }
+
+    fn start_probe(&self) -> Result<Option<Probe>> {
+        match &self.disk {
+            Some(disk) if self.has_probe => Probe::start(&disk.directory).map(Some),
+            _ => Ok(None),
+        }
     }
 }
 
@@ -184,6 +202,13 @@ impl Usage {
     pub(crate) fn add_count(&mut self, rate: Metric, cpu_us: Metric, count: u64) {
         self.add(rate, count as f64 / self.seconds);
         self.add(cpu_us, self.cpu_seconds * 1e6 / count as f64);
+    }
+
+    /// Counts the CPU time of a client in another process as the load generator's.
+    pub(crate) fn add_client(&mut self, cpu_seconds: f64) {
+        let cores = cpu_seconds / self.seconds;
+        self.add(Metric::ClientCores, self.round[&Metric::ClientCores] + cores);
+        self.add(Metric::OtherCores, (self.round[&Metric::OtherCores] - cores).max(0.0));
     }
 
     /// Adds the throughput, and the CPU time for a GB.

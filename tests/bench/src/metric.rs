@@ -23,6 +23,11 @@ pub(crate) enum Metric {
     P50Ms,
     P99Ms,
     P999Ms,
+    LongestMs,
+    /// The longest time to an acknowledgement, less the part of it in which the probe was stalled too.
+    BeyondProbeMs,
+    /// The slowest write of the probe.
+    ProbeMaxMs,
     /// The worst p99 of any 5 s, from a node's first record on.
     NewP99Ms,
     /// The same after a burst.
@@ -39,13 +44,17 @@ pub(crate) enum Metric {
     CpuUsPerRequest,
     CpuUsPerRecord,
     CpuSPerGb,
+    /// With many segments.
+    CpuUsPerRoll,
+    /// The CPU time of a roll with many segments, divided by that with few.
+    RollRatio,
     /// The CPU time for a topic with a setting, divided by that for one without it.
     CpuRatio,
     /// That of the cluster from which a mirror copies.
     SourceCpuSPerGb,
     /// The peak of the largest node.
     ResidentMb,
-    /// For each node.
+    /// For each node. Like the next metric, it includes the writes of a probe.
     DiskWritesPerS,
     /// Bytes that the device wrote for each byte that a node received.
     DiskBytesPerByte,
@@ -95,6 +104,9 @@ impl Metric {
             Metric::P50Ms => "p50, ms",
             Metric::P99Ms => "p99, ms",
             Metric::P999Ms => "p99.9, ms",
+            Metric::LongestMs => "longest, ms",
+            Metric::BeyondProbeMs => "beyond the probe, ms",
+            Metric::ProbeMaxMs => "the probe's longest, ms",
             Metric::NewP99Ms => "p99 when new, ms",
             Metric::AfterBurstP99Ms => "p99 after a burst, ms",
             Metric::FailoverMs => "failover, ms",
@@ -106,6 +118,8 @@ impl Metric {
             Metric::CpuUsPerRequest => "CPU per request, µs",
             Metric::CpuUsPerRecord => "CPU per record, µs",
             Metric::CpuSPerGb => "CPU per GB, s",
+            Metric::CpuUsPerRoll => "CPU per roll, µs",
+            Metric::RollRatio => "× with 400 segments",
             Metric::CpuRatio => "CPU, × a plain topic's",
             Metric::SourceCpuSPerGb => "the source's CPU per GB, s",
             Metric::ResidentMb => "memory, MB",
@@ -135,6 +149,10 @@ pub(crate) fn latency_histogram() -> Histogram<u64> {
 /// `duration` in whole nanoseconds, the unit of the histograms.
 pub(crate) fn nanoseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}
+
+pub(crate) fn milliseconds(duration: Duration) -> f64 {
+    duration.as_secs_f64() * 1e3
 }
 
 /// Formats `value` with three significant digits but at most three decimals, and with separators between thousands.

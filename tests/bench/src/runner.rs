@@ -4,15 +4,15 @@
 //! which runs for all turns of a site so that it stays warm. A subject that fails drops out of its case.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 
-use crate::case::{Case, Load, Mirror};
+use crate::case::{Case, Load, Mirror, Site};
 use crate::cluster::Cluster;
 use crate::data::DataDirectory;
-use crate::load::{self, JavaProducer, Overloaded, SourceCluster};
+use crate::load::{self, JavaProducer, Overloaded, SourceCluster, long_life};
 use crate::meter::Meter;
 use crate::metric::{Metric, Round, number};
 use crate::options::{Options, Turn};
@@ -24,11 +24,10 @@ use crate::{batches, cases, machine};
 /// The length of a turn in Kafka's warm-up.
 const WARM_UP_TURN_SECONDS: f64 = 0.25;
 
-/// Kafka is warm for a case once its compilers have taken fewer cores than this in a trial turn of that length.
-const QUIET_JIT_CORES: f64 = 0.04;
-const TRIAL_SECONDS: f64 = 5.0;
-/// The longest that the trial turns of a case take.
-const TRIALS_MAX: Duration = Duration::from_secs(120);
+/// Kafka is warm for a case once its compilers take at most so many cores in a window. The published results are held to it too.
+pub(crate) const QUIET_JIT_CORES: f64 = 0.02;
+/// The longest that Kafka repeats its first round of a case.
+const REPEATS_MAX: Duration = Duration::from_secs(120);
 
 /// The rounds of this run, by case and subject.
 type Measured<'a> = BTreeMap<(&'a str, Subject), Vec<Round>>;
@@ -44,6 +43,8 @@ pub(crate) struct Runner<'a> {
     kafka: Option<Result<Cluster>>,
     java: Option<JavaProducer>,
     source: Option<SourceCluster>,
+    /// True if the directory and the meter are those of `--xfs`.
+    is_on_xfs: bool,
     directory: DataDirectory,
 }
 
@@ -55,19 +56,31 @@ impl<'a> Runner<'a> {
         let run = batches::now()?.0 / 1000;
         let meter = Meter::of(directory.path())?;
         let began_at = Instant::now();
-        Ok(Runner { options, results, run, began_at, meter, kafka: None, java: None, source: None, directory })
+        Ok(Runner {
+            options,
+            results,
+            run,
+            began_at,
+            meter,
+            kafka: None,
+            java: None,
+            source: None,
+            is_on_xfs: false,
+            directory,
+        })
     }
 
     /// Returns a description of each measurement that failed.
     pub(crate) fn run(mut self) -> Result<Vec<String>> {
         let cases = cases::all();
         let mut turns = self.options.all_turns(&cases);
-        ensure!(!turns.is_empty(), "none of these subjects takes part in these cases");
+        check_turns(&turns, self.options)?;
         let seconds: f64 = turns.iter().map(|turn| turn.seconds).sum();
         self.progress(&format!("{} turns, whose windows take {seconds:.0} s", turns.len()));
         let mut measured = Measured::new();
         let mut failures = Vec::new();
         while !turns.is_empty() {
+            self.change_directory(turns[0].case.site)?;
             self.start_or_stop_kafka(&turns);
             let turn = turns.remove(0);
             let Turn { case, subject, .. } = turn;
@@ -81,6 +94,8 @@ impl<'a> Runner<'a> {
                     self.results.put(Row::new(case, subject, self.run, rounds));
                 }
                 Err(error) => {
+                    // The Java producer ends at its first error.
+                    self.java = None;
                     let failure = format!("{}, {subject}: {error:#}", case.name);
                     turns.retain(|later| later.case.name != case.name || later.subject != subject);
                     if error.is::<Overloaded>() {
@@ -99,62 +114,85 @@ impl<'a> Runner<'a> {
         Ok(failures)
     }
 
+    /// Moves to the file system of `site`.
+    fn change_directory(&mut self, site: Site) -> Result<()> {
+        let is_on_xfs = site == Site::Xfs;
+        if is_on_xfs == self.is_on_xfs {
+            return Ok(());
+        }
+
+        // They have data in the old directory.
+        self.kafka = None;
+        self.source = None;
+
+        let parent = if is_on_xfs { self.options.xfs.as_ref().context("--xfs is missing")? } else { &self.options.dir };
+        self.directory = DataDirectory::new(parent)?;
+        self.meter = Meter::of(self.directory.path())?;
+        self.is_on_xfs = is_on_xfs;
+        Ok(())
+    }
+
     /// Kafka runs from its first turn at a site to its last. `turns` are those that remain.
     fn start_or_stop_kafka(&mut self, turns: &[Turn<'_>]) {
         let site = turns[0].case.site;
         let of_kafka = turns.iter().filter(|turn| turn.case.site == site && turn.subject == Subject::Kafka);
-        let mut cases = Vec::from_iter(of_kafka.map(|turn| turn.case));
-        cases.dedup_by(|case, previous| case.name == previous.name);
-        if cases.is_empty() || matches!(&self.kafka, Some(Ok(kafka)) if kafka.nodes.len() != site.nodes()) {
+        let mut one_for_each_case = Vec::from_iter(of_kafka.copied());
+        one_for_each_case.dedup_by(|turn, previous| turn.case.name == previous.case.name);
+
+        let is_of_another_site = matches!(&self.kafka, Some(Ok(kafka)) if kafka.nodes.len() != site.nodes());
+        if one_for_each_case.is_empty() || is_of_another_site {
             self.kafka = None;
         }
         if self.kafka.is_none() && turns[0].subject == Subject::Kafka {
-            self.kafka = Some(self.start_kafka(&cases).context("start Kafka"));
+            self.kafka = Some(self.start_kafka(&one_for_each_case).context("start Kafka"));
         }
     }
 
-    fn start_kafka(&self, cases: &[&Case]) -> Result<Cluster> {
+    fn start_kafka(&self, turns: &[Turn<'_>]) -> Result<Cluster> {
+        let cases = Vec::from_iter(turns.iter().map(|turn| turn.case));
         let site = cases[0].site;
-        let cluster = Cluster::kafka(site, cases.iter().any(|case| case.is_tls()), &[], &self.directory)?;
+        let life = turns.iter().find(|turn| matches!(turn.case.load, Load::LongLife));
+        let settings = life.map(|turn| long_life::settings(turn.seconds)).unwrap_or_default();
+        let cluster = Cluster::kafka(site, cases.iter().any(|case| case.is_tls()), &settings, &self.directory)?;
+
         // The nodes' compilers share the cores.
         let span = Duration::from_secs(self.options.warm_up * site.nodes() as u64);
         self.progress(&format!("warming Kafka up for {span:?}"));
-        warm_up(&cluster, &cases::warm_up(site, cases), span).context("warm up")?;
+        warm_up(&cluster, &cases::warm_up(site, &cases), span).context("warm up")?;
         topic::delete_all(&cluster)?;
         Ok(cluster)
     }
 
     fn take(&mut self, turn: Turn<'_>) -> Result<Round> {
         // The client warms up before the node starts, so that the node is new when the window begins.
-        self.java = match turn.case.load {
-            Load::Java => Some(self.java.take().map_or_else(|| JavaProducer::start(turn.case, &self.directory), Ok)?),
-            _ => None,
-        };
+        self.java.take_if(|java| !java.serves(turn.case));
+        if self.java.is_none() {
+            self.java = JavaProducer::start(turn.case, &self.directory)?;
+        }
+
         self.source.take_if(|source| !source.serves(turn));
         if let Load::Mirror(load) = turn.case.load {
             return self.take_with_source(turn, load);
         }
-        if turn.subject == Subject::Kafka
-            && turn.round == 0
-            && matches!(turn.case.load, Load::Keyed(_) | Load::Replay(_))
-        {
-            self.wait_for_compilers(turn)?;
-        }
-        if turn.case.offered_rate().is_some() {
+
+        self.meter.has_probe = turn.case.measures_latency();
+        if turn.case.measures_latency() {
             self.meter.settle_if_necessary()?;
         }
+
         if let Load::Backup | Load::Restore = turn.case.load {
             return load::backup::take(turn, &self.binary(), &self.directory, &self.meter);
         }
         if let Load::TieredReplay = turn.case.load {
             return load::tiering::take(turn, &self.binary(), &self.directory, &self.meter);
         }
+
         let cluster = match turn.subject {
-            Subject::Kafka => return self.take_on_kafka(turn),
-            Subject::Ottla => Cluster::ottla(&self.binary(), turn.case, &[], &self.directory)?,
+            Subject::Kafka => return self.take_on_warm_kafka(turn),
+            Subject::Ottla => return self.take_on_ottla(turn, &self.binary()),
             Subject::Baseline => {
-                let binary = self.options.baseline.as_ref().context("--baseline is missing")?;
-                Cluster::ottla(binary, turn.case, &[], &self.directory)?
+                let binary = self.options.baseline.clone().context("--baseline is missing")?;
+                return self.take_on_ottla(turn, &binary);
             }
             Subject::Redis => Cluster::redis(&self.directory)?,
             Subject::MirrorMaker => bail!("MirrorMaker takes part only in a mirror's cases"),
@@ -163,21 +201,39 @@ impl<'a> Runner<'a> {
         measure(turn, &cluster, &self.meter, self.java.as_mut())
     }
 
-    /// Each load takes paths of its own, for which the JVM compiles again.
-    fn wait_for_compilers(&self, turn: Turn<'_>) -> Result<()> {
-        let kafka = running(self.kafka.as_ref())?;
-        let began_at = Instant::now();
-        while began_at.elapsed() < TRIALS_MAX {
-            let trial = measure(Turn { seconds: TRIAL_SECONDS, ..turn }, kafka, &Meter::default(), None);
-            topic::delete_all(kafka)?;
-
-            // A Kafka that is overloaded now may keep up once it is warm.
-            if trial.is_ok_and(|round| round[&Metric::JitCores] < QUIET_JIT_CORES) {
-                return Ok(());
-            }
+    fn take_on_ottla(&mut self, turn: Turn<'_>, binary: &Path) -> Result<Round> {
+        if let Load::LongLife = turn.case.load {
+            return long_life::take(turn, binary, &self.directory, &self.meter);
         }
-        self.progress(&format!("{}: Kafka is still compiling", turn.case.name));
-        Ok(())
+        let cluster = Cluster::ottla(binary, turn.case, &[], &self.directory)?;
+        measure(turn, &cluster, &self.meter, self.java.as_mut())
+    }
+
+    /// Each load takes paths of its own, for which the JVM compiles again. So Kafka repeats its first round until it is warm.
+    fn take_on_warm_kafka(&mut self, turn: Turn<'_>) -> Result<Round> {
+        let is_steady = matches!(turn.case.load, Load::Keyed(_) | Load::Replay(_) | Load::JavaPeak { .. });
+        if turn.round > 0 || !is_steady {
+            return self.take_on_kafka(turn);
+        }
+
+        let began_at = Instant::now();
+        loop {
+            let outcome = self.take_on_kafka(turn);
+            let reason = match &outcome {
+                Ok(round) if round[&Metric::JitCores] > QUIET_JIT_CORES => {
+                    format!("its compilers took {} cores", number(round[&Metric::JitCores]))
+                }
+                // A Kafka that is overloaded now may keep up once it is warm.
+                Err(error) if error.is::<Overloaded>() => "it was overloaded".to_owned(),
+                Ok(_) | Err(_) => return outcome,
+            };
+
+            if began_at.elapsed() > REPEATS_MAX {
+                self.progress(&format!("{}, Kafka: the round counts, although {reason}", turn.case.name));
+                return outcome;
+            }
+            self.progress(&format!("{}, Kafka: repeating the round, because {reason}", turn.case.name));
+        }
     }
 
     fn take_on_kafka(&mut self, turn: Turn<'_>) -> Result<Round> {
@@ -206,11 +262,30 @@ impl<'a> Runner<'a> {
     }
 }
 
+/// Finds the mistakes in a command line that would otherwise show only minutes into the run.
+fn check_turns(turns: &[Turn<'_>], options: &Options) -> Result<()> {
+    ensure!(!turns.is_empty(), "none of these subjects takes part in these cases, or --xfs is missing");
+
+    let is_short = |turn: &Turn<'_>| matches!(turn.case.load, Load::LongLife) && turn.seconds < long_life::SECONDS_MIN;
+    ensure!(!turns.iter().any(is_short), "long-life needs a window of at least {} s", long_life::SECONDS_MIN);
+
+    if let Some(directory) = &options.xfs {
+        let file_system = machine::file_system_of(directory)?;
+        ensure!(file_system.starts_with("xfs "), "{} is on {file_system}, not on XFS", directory.display());
+        Meter::of(directory)?;
+    }
+    Ok(())
+}
+
 fn running(kafka: Option<&Result<Cluster>>) -> Result<&Cluster> {
     kafka.context("Kafka is not running")?.as_ref().map_err(|error| anyhow!("{error:#}"))
 }
 
 fn measure(turn: Turn<'_>, cluster: &Cluster, meter: &Meter, java: Option<&mut JavaProducer>) -> Result<Round> {
+    if let Load::LongLife = turn.case.load {
+        return long_life::measure(turn, cluster, meter);
+    }
+
     let mut driver = load::prepare(turn.case, &Topic::for_case(cluster, turn.case)?, turn.seconds, java)?;
     driver.warm_up(turn.seconds)?;
     driver.turn(meter, turn.seconds)

@@ -1,5 +1,6 @@
 //! [`Topic`]: a topic of a [`Cluster`], and its files.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
@@ -58,6 +59,17 @@ impl<'c> Topic<'c> {
     /// Creates a topic with a replica of each partition on each of the first `replicas` nodes, and waits until every
     /// leader serves it. The first node leads partition 0: a JVM is warm only in the role that it has had.
     pub(crate) fn create(cluster: &'c Cluster, partitions: usize, replicas: usize, acks: Acks) -> Result<Topic<'c>> {
+        Topic::create_with(cluster, partitions, replicas, acks, &[])
+    }
+
+    /// Like [`Topic::create`], with further `configs`.
+    pub(crate) fn create_with(
+        cluster: &'c Cluster,
+        partitions: usize,
+        replicas: usize,
+        acks: Acks,
+        configs: &[(&str, &str)],
+    ) -> Result<Topic<'c>> {
         let mut topic = Topic { cluster, name: cluster.new_topic_name(), partitions: 0 };
         let mut client = cluster.connect(0)?;
         while topic.partitions < partitions {
@@ -66,7 +78,7 @@ impl<'c> Topic<'c> {
                 |partition| (0..replicas).map(|nth| BrokerId(((partition + nth) % replicas + 1) as i32)).collect();
             let assignments = new.clone().map(placed).collect();
             if new.start == 0 {
-                topic.create_first(&mut client, assignments, acks)?;
+                topic.create_first(&mut client, assignments, acks, configs)?;
             } else {
                 topic.create_more(&mut client, assignments)?;
             }
@@ -76,16 +88,24 @@ impl<'c> Topic<'c> {
         Ok(topic)
     }
 
-    fn create_first(&self, client: &mut Client, assignments: Vec<Vec<BrokerId>>, acks: Acks) -> Result<()> {
+    fn create_first(
+        &self,
+        client: &mut Client,
+        assignments: Vec<Vec<BrokerId>>,
+        acks: Acks,
+        further: &[(&str, &str)],
+    ) -> Result<()> {
         let replicas = assignments[0].len().to_string();
         // A follower that drops out fails the measurement, instead of making the requests cheaper.
-        let mut configs = vec![("min.insync.replicas", replicas.as_str()), ("retention.ms", "-1")];
+        let mut configs = BTreeMap::from([("min.insync.replicas", replicas.as_str()), ("retention.ms", "-1")]);
         configs.extend(match (acks, self.cluster.server == Server::Kafka) {
             (Acks::Cached, false) => Some(("write.caching", "true")),
             (Acks::Synced, true) => Some(("flush.messages", "1")),
             (Acks::Defaults, _) | (Acks::Cached, true) | (Acks::Synced, false) => None,
         });
-        let mut request = requests::create_topic(&self.name, -1, &configs).with_timeout_ms(TIMEOUT_MS);
+        configs.extend(further.iter().copied());
+
+        let mut request = requests::create_topic(&self.name, -1, &Vec::from_iter(configs)).with_timeout_ms(TIMEOUT_MS);
         let assignment =
             |(index, ids)| CreatableReplicaAssignment::default().with_partition_index(index).with_broker_ids(ids);
         request.topics[0].replication_factor = -1;
@@ -139,9 +159,23 @@ impl<'c> Topic<'c> {
         Ok(positions.into_iter().collect())
     }
 
+    /// The number of records that were ever appended.
+    pub(crate) fn stored_records(&self) -> Result<u64> {
+        Ok(self.positions()?.iter().map(|position| position.end_offset as u64).sum())
+    }
+
+    /// Deletes the topic, and does not wait for its files to go.
+    pub(crate) fn delete(&self) -> Result<()> {
+        delete(&mut self.cluster.connect(0)?, &self.name)
+    }
+
     /// The directory of partition 0 on the node with this index.
     pub(crate) fn directory(&self, node: usize) -> PathBuf {
-        self.cluster.nodes[node].log_dir.join(format!("{}-0", self.name))
+        self.partition_directory(node, 0)
+    }
+
+    pub(crate) fn partition_directory(&self, node: usize, partition: usize) -> PathBuf {
+        self.cluster.nodes[node].log_dir.join(format!("{}-{partition}", self.name))
     }
 
     /// The segments of partition 0 on the node with this index; none if it has no replica yet.
@@ -178,14 +212,19 @@ pub(crate) fn name(number: u32) -> String {
     format!("{PREFIX}{number:05}")
 }
 
+fn delete(client: &mut Client, name: &str) -> Result<()> {
+    let request = requests::delete_topic(name).with_timeout_ms(TIMEOUT_MS);
+    let result = client.call(DELETE_TOPICS_VERSION, &request)?.responses.pop();
+    ensure!(result.as_ref().is_some_and(|result| result.error_code == 0), "delete {name}: {result:?}");
+    Ok(())
+}
+
 /// Deletes the benchmark's topics, and waits until their files are gone.
 pub(crate) fn delete_all(cluster: &Cluster) -> Result<()> {
     let mut client = cluster.connect(0)?;
     let topics = client.call(METADATA_VERSION, &MetadataRequest::default().with_topics(None))?.topics;
     for name in topics.into_iter().filter_map(|topic| topic.name).filter(|name| name.starts_with(PREFIX)) {
-        let request = requests::delete_topic(&name).with_timeout_ms(TIMEOUT_MS);
-        let result = client.call(DELETE_TOPICS_VERSION, &request)?.responses.pop();
-        ensure!(result.as_ref().is_some_and(|result| result.error_code == 0), "delete {name:?}: {result:?}");
+        delete(&mut client, &name)?;
     }
     wait_for("the files of deleted topics to go", || {
         let mut entries = cluster.nodes.iter().flat_map(|node| node.log_dir.read_dir()).flatten().flatten();

@@ -106,8 +106,21 @@ pub(super) fn lower_priority(store: &ObjectStore) -> Result<()> {
 
 /// Reads a metric of the first node.
 pub(super) fn metric(cluster: &Cluster, name: &str) -> Result<f64> {
-    let page = Page::get(cluster.http_address.context("no admin listener")?, "/metrics")?;
-    Ok(page.body.lines().find_map(|line| line.strip_prefix(name)).context("no such metric")?.trim().parse()?)
+    Metrics::read(cluster)?.value(name)
+}
+
+/// One scrape of the first node.
+pub(super) struct Metrics(Page);
+
+impl Metrics {
+    pub(super) fn read(cluster: &Cluster) -> Result<Metrics> {
+        Page::get(cluster.http_address.context("no admin listener")?, "/metrics").map(Metrics)
+    }
+
+    pub(super) fn value(&self, name: &str) -> Result<f64> {
+        let value = self.0.body.lines().find_map(|line| line.strip_prefix(name));
+        Ok(value.with_context(|| format!("there is no metric {name}"))?.trim().parse()?)
+    }
 }
 
 /// Runs a command of the nodes' binary against the first node.

@@ -59,7 +59,7 @@ impl<'c> Workload<'c> {
     }
 
     /// Sends the records of one window, and waits until they are all acknowledged and consumed.
-    fn drive(&mut self, seconds: f64) -> Result<(Produced, Consumed)> {
+    pub(super) fn drive(&mut self, seconds: f64) -> Result<(Produced, Consumed)> {
         self.windows += 1;
         let span = Duration::from_secs_f64(seconds);
         let seed = self.windows;
@@ -167,7 +167,7 @@ impl Driver for CatchUp<'_> {
     }
 }
 
-fn add_latencies(usage: &mut Usage, produced: &Produced, consumed: &Consumed) {
+pub(super) fn add_latencies(usage: &mut Usage, produced: &Produced, consumed: &Consumed) {
     usage.add_latency(ACK_LATENCY, &produced.latency);
     usage.add_latency(END_TO_END_LATENCY, &consumed.latency);
 }

@@ -55,17 +55,13 @@ impl<'c> Librdkafka<'c> {
         }
         input.flush().map(|()| count)
     }
-
-    fn stored_records(&self) -> Result<u64> {
-        Ok(self.topic.positions()?.iter().map(|position| position.end_offset as u64).sum())
-    }
 }
 
 impl Driver for Librdkafka<'_> {
     fn turn(&mut self, meter: &Meter, seconds: f64) -> Result<Round> {
-        let before = self.stored_records()?;
+        let before = self.topic.stored_records()?;
         let (records, mut usage) = meter.measure(&self.topic.cluster.pids(), || self.produce(seconds))?;
-        let stored = self.stored_records()? - before;
+        let stored = self.topic.stored_records()? - before;
         ensure!(stored == records, "{stored} of {records} records are stored");
 
         usage.add_count(Metric::RecordsPerS, Metric::CpuUsPerRecord, records);

@@ -10,14 +10,17 @@ mod http;
 mod http_clients;
 mod idle;
 mod java;
+mod java_peak;
 pub(crate) mod json;
 mod keyed;
 mod librdkafka;
+pub(crate) mod long_life;
 mod mirror;
 mod neighbour;
 mod producer;
 mod queues;
 mod registry;
+mod rolls;
 mod streams;
 pub(crate) mod tiering;
 mod transactions;
@@ -78,6 +81,11 @@ pub(crate) fn prepare<'c>(
         Load::Fetch(fetch) => Box::new(bulk::Fetching::new(topic, fetch)?),
         Load::Distance => Box::new(distance::NewFollower::new(topic.cluster)),
         Load::Java => Box::new(java.context("the Java producer is not running")?.on(topic)),
+        Load::JavaPeak { fills_batches } => {
+            Box::new(java.context("the Java producer is not running")?.at_peak(topic, fills_batches)?)
+        }
+        Load::LongLife => bail!("a long life creates its own topics"),
+        Load::Rolls => Box::new(rolls::Rolls::new(topic)?),
         Load::Transactions(producers) => Box::new(transactions::Transactions::new(topic, producers)?),
         Load::Compaction => Box::new(compaction::Compaction::new(topic.cluster)),
         Load::HotPath(load) => Box::new(hot_path::Replaying::new(case, load, topic)?),

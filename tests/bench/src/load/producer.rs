@@ -11,6 +11,7 @@
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -34,7 +35,7 @@ use crate::topic::{TIMEOUT_MS, Topic};
 /// A value begins with the time at which its record was due, in nanoseconds from the start of the schedule.
 pub(super) const VALUE_BYTES: usize = 500;
 /// An upper bound of a record with its key and framing.
-const RECORD_BYTES: usize = VALUE_BYTES + 24;
+pub(super) const RECORD_BYTES: usize = VALUE_BYTES + 24;
 
 /// `linger.ms`.
 const LINGER: Duration = Duration::from_millis(5);
@@ -74,6 +75,8 @@ pub(super) struct Produced {
     pub(super) batches: u64,
     /// The time from when each record was due to its acknowledgement, in nanoseconds.
     pub(super) latency: Histogram<u64>,
+    /// That time for the oldest record of each request.
+    pub(super) waits: Vec<Range<Instant>>,
 }
 
 /// Idempotent producers of one topic, which take the records of a schedule in turn.
@@ -171,7 +174,7 @@ impl Producers {
     /// Sends the records of `schedule`, whose times count from `start`, and waits for their acknowledgements. Errors: a
     /// broker responds with an error, or the records are not all acknowledged by `deadline`.
     pub(super) fn run(&mut self, schedule: Schedule, start: Instant, deadline: Duration) -> Result<Produced> {
-        let mut produced = Produced { requests: 0, batches: 0, latency: latency_histogram() };
+        let mut produced = Produced { requests: 0, batches: 0, latency: latency_histogram(), waits: Vec::new() };
         let start_ms = batches::now()?;
         let mut number = 0;
         let mut buffer = vec![0; 64 << 10];
@@ -320,6 +323,7 @@ impl Producer {
             let request = connection.in_flight.pop_front().context("a response without a request")?;
             check(&ProduceResponse::decode(PRODUCE_VERSION, frame)?.1, request.batches)?;
             request.due.iter().for_each(|due| produced.latency.saturating_record(nanoseconds(now - *due)));
+            produced.waits.extend(request.due.iter().min().map(|oldest| start + *oldest..start + now));
             produced.requests += 1;
             produced.batches += request.batches as u64;
             self.batches -= request.batches;

@@ -16,6 +16,12 @@ const NEW_NODE: &[Bound] = &[Times(1.5, Kafka), Times(1.5, Floor)];
 
 /// A case, a metric, and the bounds of which Ottla must meet one.
 const LIMITS: &[(&str, Metric, &[Bound])] = &[
+    ("peak-1x10", RecordsPerS, &[Times(1.15, Kafka)]),
+    ("peak-1x1000", RecordsPerS, &[Times(1.15, Kafka)]),
+    ("peak-xfs", RecordsPerS, &[Times(1.0, Kafka)]),
+    ("long-life", BeyondProbeMs, &[Absolute(50.0)]),
+    ("rolls", RollRatio, &[Absolute(1.3)]),
+    ("lone-3-defaults", P99Ms, &[OfMetric(2.0, P50Ms)]),
     ("flood-1x10", RecordsPerS, &[Times(1.05, Kafka)]),
     ("flood-1x1000", RecordsPerS, &[Times(1.0, Kafka)]),
     ("full-1x1000", RecordsPerS, &[Times(1.0, Kafka)]),
@@ -69,7 +75,7 @@ const LIMITS: &[(&str, Metric, &[Bound])] = &[
     ("tiered-replay", CacheRatio, &[Absolute(1.0)]),
 ];
 
-/// The share by which any figure of the page may be worse than the baseline's.
+/// The share by which any figure of a case may be worse than the baseline's.
 const REGRESSION_MAX: f64 = 0.05;
 
 /// The least throughput, or the most of anything else.
@@ -98,7 +104,7 @@ pub(crate) fn reference(case: &str) -> Option<(&'static str, Metric)> {
 pub(super) fn verdicts(results: &Results) -> Vec<String> {
     let mut lines = Vec::new();
     for case in cases::all() {
-        for &metric in tables::layout(case.table).metrics {
+        for metric in tables::layout(case.table).compared_metrics() {
             let factor = if metric.is_throughput() { 1.0 - REGRESSION_MAX } else { 1.0 + REGRESSION_MAX };
             lines.extend(verdict(results, &case.name, metric, &[Times(factor, Baseline)]));
         }

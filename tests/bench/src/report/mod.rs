@@ -1,8 +1,7 @@
-//! The stored [`results`], the [`limits`] that they are judged by, and the [`page`] with its [`tables`] and [`plot`]s.
+//! The stored [`results`], the [`limits`] that they are judged by, and the [`page`] with its [`tables`].
 
 mod limits;
 mod page;
-mod plot;
 mod results;
 mod tables;
 
@@ -15,12 +14,10 @@ pub(crate) use self::results::{Results, Row};
 
 /// The published results. Like the documents' paths, it is relative to the workspace, in which the program runs.
 pub(crate) const RESULTS: &str = "tests/bench/results.json";
-/// The cases of the README again, with `--dir` on XFS.
-const XFS_RESULTS: &str = "tests/bench/results-xfs.json";
 
 /// Prints the verdicts on the results at `path`. If they are published ones, it also updates the documents.
 pub(crate) fn publish(path: &Path) -> Result<()> {
     let results = Results::read(path)?;
     limits::verdicts(&results).iter().for_each(|verdict| println!("{verdict}"));
-    if [RESULTS, XFS_RESULTS].map(Path::new).contains(&path) { page::write() } else { Ok(()) }
+    if path == Path::new(RESULTS) { page::write() } else { Ok(()) }
 }

@@ -1,4 +1,4 @@
-//! The generated parts of `docs/benchmarks.md` and of the README, and the files of their plots.
+//! The generated parts of `docs/benchmarks.md` and of the README.
 //!
 //! A part stands between the markers `<!-- NAME -->` and `<!-- /NAME -->`. The text around the markers is written by
 //! hand.
@@ -8,18 +8,15 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use super::plot::Plot;
+use super::RESULTS;
 use super::results::Results;
 use super::tables::{self, layout};
-use super::{RESULTS, XFS_RESULTS};
-use crate::case::{Site, Table};
-use crate::cases::{self, OFFERED, PARTITIONS};
-use crate::subject::Subject;
+use crate::cases;
 
 const PAGE: &str = "docs/benchmarks.md";
 const README: &str = "README.md";
 
-/// Updates the documents and their plots below the current directory.
+/// Updates the documents below the current directory.
 pub(super) fn write() -> Result<()> {
     let files = files(Path::new("."))?;
     files.iter().try_for_each(|(path, text)| std::fs::write(path, text).with_context(|| format!("write {path}")))
@@ -28,17 +25,13 @@ pub(super) fn write() -> Result<()> {
 /// The content of each file by its path in `workspace`.
 fn files(workspace: &Path) -> Result<BTreeMap<String, String>> {
     let results = &Results::read(&workspace.join(RESULTS))?;
-    let mut page = BTreeMap::from([
-        ("machine", format!("{}.\n", results.machine)),
-        ("losses", tables::losses(results)),
-        ("XFS", tables::highlights(&Results::read(&workspace.join(XFS_RESULTS))?)),
-    ]);
-    // A table needs its markers only once it has a row.
-    let measured = cases::all().into_iter().filter(|case| results.row(&case.name, Subject::Ottla).is_some());
-    for case in measured.filter(|case| !matches!(case.table, Table::Keyed | Table::Offered)) {
+    let mut page =
+        BTreeMap::from([("machine", format!("{}.\n", results.machine)), ("losses", tables::losses(results))]);
+    for case in cases::on_page() {
         page.entry(layout(case.table).name).or_insert_with(|| tables::table(results, case.table));
     }
-    let mut files = BTreeMap::from(plots().map(|plot| (format!("docs/plots/{}.svg", plot.name), plot.svg(results))));
+
+    let mut files = BTreeMap::new();
     for (path, parts) in [(PAGE, page), (README, BTreeMap::from([("benchmarks", tables::highlights(results))]))] {
         let text = with_parts(&workspace.join(path), &parts).with_context(|| format!("render {path}"))?;
         files.insert(path.to_owned(), text);
@@ -56,24 +49,6 @@ fn with_parts(path: &Path, parts: &BTreeMap<&str, String>) -> Result<String> {
         page = format!("{before}{begin}{text}\n{end}{after}");
     }
     Ok(page)
-}
-
-fn plots() -> [Plot; 3] {
-    let by_partitions = |name, site: Site| Plot {
-        name,
-        title: format!("{}, 5,000 keyed records/s, default settings", site.title()),
-        x_title: "partitions",
-        cases: PARTITIONS.map(|count| (count as f64, cases::name("keyed", site, count))).into(),
-        metrics: layout(Table::Keyed).metrics,
-    };
-    let by_load = Plot {
-        name: "offered-load",
-        title: "1 node, 100 partitions, default settings".to_owned(),
-        x_title: "offered records/s",
-        cases: OFFERED.map(|rate| (rate.into(), cases::offered_name(rate))).into(),
-        metrics: layout(Table::Offered).metrics,
-    };
-    [by_partitions("one-node", Site::OneNode), by_partitions("three-nodes", Site::ThreeNodes), by_load]
 }
 
 #[cfg(test)]

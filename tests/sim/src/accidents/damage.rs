@@ -110,7 +110,7 @@ pub(super) async fn remove_manifest(story: &mut Story) -> Result<(), String> {
     durably(&disk, |disk| paths.iter().try_for_each(|path| disk.remove_file(path)));
 
     // The manifest names the journal. One that has no name may be outdated, so its records are set aside instead of replayed.
-    if paths.len() == MANIFESTS.len() && matches!(ending, Ending::PowerCut) {
+    if paths.len() == MANIFESTS.len() && !matches!(ending, Ending::Stop) {
         for (topic, numbers) in written {
             let replica = directory_of(&disk, &topic);
             let first_dropped = numbers.difference(&record::numbers_in(&disk, &replica)).next().copied();
@@ -124,15 +124,22 @@ pub(super) async fn remove_manifest(story: &mut Story) -> Result<(), String> {
     Ok(())
 }
 
-/// The topics whose only replica is on the broker `index`, each with the numbers in its segments.
-fn only_copies(story: &Story, index: usize) -> BTreeMap<String, BTreeSet<u64>> {
+/// The topics whose only replica is on the broker `index`, each with the numbers in its segments and its write buffer.
+fn only_copies(story: &mut Story, index: usize) -> BTreeMap<String, BTreeSet<u64>> {
     let mut topics = story.ledger.live_topics();
     topics.extend([OFFSETS, SCHEMAS].map(str::to_owned));
     topics.retain(|topic| story.cluster.replicas(topic) == [index]);
 
     let disk = story.cluster.disk(index);
-    let numbers_of = |topic: &str| record::numbers_in(&disk, &directory_of(&disk, topic));
-    topics.iter().map(|topic| (topic.clone(), numbers_of(topic))).collect()
+    let journaled = record::numbers_in_journal(&disk);
+    let with_numbers = |topic: String| {
+        let mut numbers = record::numbers_in(&disk, &directory_of(&disk, &topic));
+        let last_written = numbers.last().copied();
+        let is_buffered = |number: &u64| Some(*number) > last_written && journaled.contains(number);
+        numbers.extend(story.ledger.numbers(&topic).into_iter().filter(is_buffered));
+        (topic, numbers)
+    };
+    topics.into_iter().map(with_numbers).collect()
 }
 
 pub(super) async fn copy_foreign_segments(story: &mut Story) -> Result<(), String> {
@@ -177,6 +184,10 @@ pub(super) async fn unlink_segment(story: &mut Story) -> Result<(), String> {
         let removed = record::decode(&files::read(&disk, &path));
         story.ledger.lower(&topic, Due::Reported, |number| removed.contains_key(&number));
         story.ledger.topic(&topic).next_offset_min = 0;
+
+        // The segment's write buffer is not in the file. The journal has those records, so they must stay on the disk.
+        let last_written = removed.keys().last().copied();
+        story.ledger.lower(&topic, Due::Kept, |number| last_written.is_some_and(|last| number > last));
     }
     durably(&disk, |disk| disk.remove_file(&path));
 

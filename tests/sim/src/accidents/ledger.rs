@@ -136,6 +136,11 @@ impl Ledger {
         self.topics.values_mut().for_each(|topic| topic.next_offset_min = 0);
     }
 
+    /// The numbers of the records, commits or schemas in `topic`.
+    pub(super) fn numbers(&mut self, topic: &str) -> Vec<u64> {
+        self.dues(topic).into_iter().map(|(number, _)| number).collect()
+    }
+
     fn dues(&mut self, topic: &str) -> Vec<(u64, &mut Due)> {
         match topic {
             OFFSETS => self.commits.iter_mut().map(|(number, commit)| (*number, &mut commit.due)).collect(),

@@ -75,7 +75,7 @@ struct Story {
     may_pause: bool,
     /// The broker that has other defaults, and the settings that it should have.
     correct_settings: Option<(usize, Vec<String>)>,
-    /// The topic whose only replica was on a broker that the operator has unregistered in the current incident.
+    /// The topic whose only current replica was on a broker that the operator has unregistered in the current incident.
     given_up: Option<&'static str>,
     /// The topics whose losses the operator has ever acknowledged.
     acknowledged: BTreeSet<String>,

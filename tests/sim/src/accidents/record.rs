@@ -62,8 +62,12 @@ pub(super) fn in_directory(disk: &SimDisk, directory: &Path) -> Records {
 
 /// The offsets of the commits and schemas in the files of one directory, by their numbers.
 pub(super) fn labels_in(disk: &SimDisk, directory: &Path) -> BTreeMap<u64, i64> {
+    labels(&lasting_files(disk, directory))
+}
+
+fn labels(contents: &[Bytes]) -> BTreeMap<u64, i64> {
     let mut offsets = BTreeMap::new();
-    for (_, batch) in lasting_files(disk, directory).iter().flat_map(files::intact_batches) {
+    for (_, batch) in contents.iter().flat_map(files::intact_batches) {
         for record in batch.records(1 << 20).flatten() {
             if let Some(number) = record.value.as_deref().and_then(find_label) {
                 offsets.insert(number, record.offset.0);
@@ -87,8 +91,22 @@ pub(super) fn on_disk(disk: &SimDisk) -> Records {
 
 /// The records in the parts of a disk's journals that are not recycled yet.
 pub(super) fn in_journal(disk: &SimDisk) -> Records {
+    needed_groups(disk).iter().flat_map(decode).collect()
+}
+
+/// Like [`numbers_in`], for the parts of a disk's journals that are not recycled yet.
+pub(super) fn numbers_in_journal(disk: &SimDisk) -> BTreeSet<u64> {
+    in_journal(disk).into_keys().chain(labels_in_journal(disk).into_keys()).collect()
+}
+
+/// Like [`labels_in`], for those parts.
+pub(super) fn labels_in_journal(disk: &SimDisk) -> BTreeMap<u64, i64> {
+    labels(&needed_groups(disk))
+}
+
+fn needed_groups(disk: &SimDisk) -> Vec<Bytes> {
     let groups = LOG_DIRECTORIES.into_iter().flat_map(|it| files::needed_groups(disk, Path::new(it)));
-    groups.flat_map(|group| decode(&group.bytes)).collect()
+    groups.map(|group| group.bytes).collect()
 }
 
 /// The directories in all log directories, without those that only wait for their removal.

@@ -9,7 +9,7 @@ use ottla_storage::disk::sim::SimDisk;
 use ottla_storage::disk::{self, remove_tree};
 
 use super::ledger::Due;
-use super::record::{LOG_DIRECTORIES, MONTH_MS};
+use super::record::{self, LOG_DIRECTORIES, MONTH_MS};
 use super::workload::SINGLE;
 use super::{PATIENCE, Story, damage, verdict};
 use crate::storage::{Ending, files, pick};
@@ -60,8 +60,15 @@ pub(super) async fn recover_from_lagging_survivor(story: &mut Story) -> Result<(
     verdict::check_disks(&story.cluster, &mut story.ledger)?;
     let single = story.cluster.replicas(SINGLE);
     story.cluster.end(others.clone(), Ending::Kill).await;
-    let before = verdict::stored(&story.cluster);
     let lost = others.remove(story.entropy.below(others.len() as u64) as usize);
+    let mut before = verdict::stored(&story.cluster);
+    // The kill has left the records of write buffers only in the journals.
+    before.extend(record::in_journal(&story.cluster.disk(lost)));
+    for other in &others {
+        let journaled = record::in_journal(&story.cluster.disk(*other));
+        before.retain(|number, _| !journaled.contains_key(number));
+    }
+
     if story.cluster.world.store.is_some() && single == [lost] {
         // Its log begins again, which leaves the evicted records in a kept point.
         story.ledger.lower(SINGLE, Due::Kept, |_| true);
@@ -80,7 +87,8 @@ pub(super) async fn recover_from_lagging_survivor(story: &mut Story) -> Result<(
         let client = story.cluster.client(PATIENCE);
         let unregistered = story.cluster.during(client.admin.unregister_broker(lost as i32 + 1)).await?;
         unregistered.map_err(|error| format!("the lost broker is not unregistered: {error}"))?;
-        story.given_up = (single == [lost]).then_some(SINGLE);
+        // The survivor was down while the last records were written, so its replica does not count.
+        story.given_up = single.iter().filter(|replica| **replica != survivor).eq([&lost]).then_some(SINGLE);
     }
     story.cluster.start(others).await?;
     story.cluster.rest(Duration::from_secs(1)).await

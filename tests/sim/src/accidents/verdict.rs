@@ -57,6 +57,12 @@ pub(super) fn check_disks(cluster: &Cluster, ledger: &mut Ledger) -> Result<(), 
 
 /// Notes the offsets of commits and schemas, which no response tells a client.
 fn note_internal_offsets(cluster: &Cluster, ledger: &mut Ledger) {
+    // Those in a write buffer are only in the journal.
+    for (number, offset) in (0..cluster.plan.brokers).flat_map(|index| record::labels_in_journal(&cluster.disk(index)))
+    {
+        ledger.internal_offsets.entry(number).or_insert(offset);
+    }
+
     for index in 0..cluster.plan.brokers {
         let disk = cluster.disk(index);
         let mut directories = record::partition_directories(&disk);

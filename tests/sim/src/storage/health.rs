@@ -44,7 +44,11 @@ pub(super) fn check_disk(world: &World, monitor: &Monitor, index: usize) -> Resu
         let start = deleted_below(world, monitor, partition, &census);
         let local_start = census[0].first_offsets.get(&directory_name(world, partition)).copied().unwrap_or(0);
         let has = |it: &&Record| census[0].in_segments.contains(*it) || it.0 < local_start && in_bucket.contains(*it);
-        let missing = records.iter().filter(|record| record.0 >= start).find(|record| !has(record));
+
+        // The last records may be in a write buffer.
+        let last_written = records.iter().filter(has).map(|record| record.0).max();
+        let is_buffered = |it: &Record| Some(it.0) > last_written && census[0].in_journal.contains(it);
+        let missing = records.iter().filter(|record| record.0 >= start).find(|it| !has(it) && !is_buffered(it));
         if let Some((offset, _)) = missing.filter(|_| is_in_sync) {
             return Err(format!(
                 "node {id} is in sync without offset {offset} of {}",

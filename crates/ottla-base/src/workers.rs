@@ -25,7 +25,7 @@ pub type Job = Box<dyn FnOnce() -> Completion + Send>;
 pub enum Lane {
     /// Makes data durable. Each log directory has at most one such job under way.
     Flush,
-    /// Syncs the segments behind a journal, in up to [`Lane::WRITE_BACK_JOBS_MAX`] jobs for each log directory.
+    /// Writes and syncs for which no acknowledgement waits, in up to [`Lane::WRITE_BACK_JOBS_MAX`] jobs for each log directory.
     WriteBack,
     /// Makes the metadata quorum's log durable, without waiting behind jobs of [`Lane::Flush`].
     QuorumFlush,
@@ -53,7 +53,7 @@ pub enum Lane {
 
 impl Lane {
     /// The most jobs that one log directory has under way in [`Lane::WriteBack`].
-    pub const WRITE_BACK_JOBS_MAX: usize = 16;
+    pub const WRITE_BACK_JOBS_MAX: usize = 20;
 }
 
 /// The error of a lane whose queue is full. It hands the job back.

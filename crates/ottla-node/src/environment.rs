@@ -6,6 +6,7 @@ use ottla_base::{Clock, Entropy, Workers};
 use ottla_broker::Loggers;
 use ottla_net::transport::Transport;
 use ottla_settings::ConfigurationReader;
+use ottla_storage::BufferSizes;
 use ottla_storage::disk::Disk;
 use tokio::runtime;
 
@@ -24,6 +25,8 @@ pub struct Environment {
     pub disk: Arc<dyn Disk>,
     /// Largest number of files that the process may have open, sockets included.
     pub open_files_max: u64,
+    /// The sizes of the logs' write buffers.
+    pub buffer_sizes: BufferSizes,
     /// The log levels of the process; `None` if the node is not alone in its process.
     pub loggers: Option<Arc<dyn Loggers>>,
     /// The way to changed credentials, if the configuration is in files.

@@ -22,6 +22,7 @@ pub(crate) fn environment(disk: &Arc<SimDisk>) -> Environment {
         workers: Arc::new(HandWorkers::default()),
         disk: disk.clone(),
         open_files_max: 100,
+        buffer_sizes: ottla_storage::BufferSizes::TINY,
         loggers: None,
         configuration_reader: None,
         store: None,

@@ -1,5 +1,6 @@
 //! [`LogDirBinding`]: a partition's place in one log directory.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::task::Waker;
 
@@ -8,7 +9,8 @@ use ottla_storage::{
     SpaceGuard,
 };
 
-use crate::Partition;
+use crate::partition::State;
+use crate::{AckLevel, Partition};
 
 /// The parts of a log directory that make a partition's log durable, or report that the directory has failed.
 #[derive(Clone, Debug)]
@@ -36,11 +38,14 @@ pub(crate) struct LogDirBinding {
     pub(crate) durability: Durability,
     flush_key: FlushKey,
     partition: Weak<Partition>,
+    /// True from the request of a background flush until that begins.
+    awaits_background_flush: AtomicBool,
 }
 
 impl LogDirBinding {
     pub(crate) fn new(partition: Weak<Partition>, durability: Durability) -> Arc<LogDirBinding> {
-        Arc::new(LogDirBinding { flush_key: durability.flusher.new_key(), durability, partition })
+        let flush_key = durability.flusher.new_key();
+        Arc::new(LogDirBinding { durability, flush_key, partition, awaits_background_flush: AtomicBool::new(false) })
     }
 
     fn is_current(&self, partition: &Partition) -> bool {
@@ -52,6 +57,18 @@ impl Partition {
     /// The pacer of reads from the disk of the partition's log directory.
     pub fn read_pacer(&self) -> Arc<ReadPacer> {
         self.binding.load().durability.flusher.read_pacer()
+    }
+
+    /// Requests a background flush if the log needs one. The caller holds the partition's lock.
+    pub(crate) fn request_background_flush(&self, state: &State) {
+        if !state.log.needs_background_flush(state.ack_level == AckLevel::Appended) {
+            return;
+        }
+
+        let binding = self.binding.load_full();
+        if !binding.awaits_background_flush.swap(true, Ordering::Relaxed) {
+            binding.durability.flusher.request_background(binding.clone());
+        }
     }
 }
 
@@ -73,11 +90,30 @@ impl Flushable for LogDirBinding {
         state.log.begin_flush()
     }
 
+    fn begin_background_flush(&self) -> Option<FlushPlan> {
+        let partition = self.partition.upgrade()?;
+        let mut state = partition.lock();
+        self.awaits_background_flush.store(false, Ordering::Relaxed);
+        // A move renames the log's directory while it switches.
+        if !self.is_current(&partition) || partition.is_deleted() || state.is_switching {
+            return None;
+        }
+
+        let is_cached = state.ack_level == AckLevel::Appended;
+        state.log.begin_background_flush(is_cached)
+    }
+
     fn finish_flush(&self, ticket: FlushTicket) {
         let Some(partition) = self.partition.upgrade() else { return };
         let mut state = partition.lock();
-        if self.is_current(&partition) && state.log.on_flushed(ticket) {
+        if !self.is_current(&partition) {
+            return;
+        }
+
+        if state.log.on_flushed(ticket) {
             partition.publish_progress(state);
+        } else {
+            partition.request_background_flush(&state);
         }
     }
 

@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use ottla_base::{Offset, Timestamp};
 use ottla_storage::{
-    AgeExceptions, Compaction, CompactionOptions, CompactionReason, CompactionStep, Deletion, DirectoryFailure, Log,
-    RecoveryPoint, SwapError, disk,
+    AgeExceptions, Compaction, CompactionOptions, CompactionReason, CompactionStep, Deletion, DirectoryFailure,
+    Expired, Log, RecoveryPoint, SwapError, disk,
 };
 use parking_lot::MutexGuard;
 
-use crate::partition::ReplicaRole;
-use crate::{Error, Partition};
+use crate::partition::{ReplicaRole, State};
+use crate::{AckLevel, Error, Partition};
 
 impl Partition {
     /// The point from which recovery would have to start, for the checkpoint.
@@ -49,47 +49,73 @@ impl Partition {
         }
         self.lock().log.expire_producers(now);
         let exceptions = AgeExceptions { unexpired_from, copied_until };
-        self.delete_segments(|log, end| log.delete_old_segments_except(end, exceptions, now), now)
+        self.delete_segments(|log, end| log.expired(end, exceptions, now), now)
     }
 
     /// Like [`Partition::retain`], but removes nothing by age. For a node whose clock may be wrong.
     pub fn retain_by_size(&self, now: Timestamp) -> Result<Deletion, Error> {
-        self.delete_segments(|log, end| log.delete_beyond_retention_bytes(end), now)
+        self.delete_segments(|log, end| log.expired_by_size(end), now)
     }
 
     /// Like [`Partition::retain`], but only for the segments below the log start. Whoever deletes some records expects to find the others,
     /// however old their timestamps are, until retention has its turn.
     pub fn trim_to_log_start(&self, now: Timestamp) -> Result<Deletion, Error> {
-        self.delete_segments(|log, end| Ok(log.delete_below_log_start(end)), now)
+        self.delete_segments(|log, end| Ok(log.expired_below_log_start(end)), now)
     }
 
     /// `as_leader` gets the offset below which segments may be deleted.
     fn delete_segments(
         &self,
-        as_leader: impl FnOnce(&mut Log, Offset) -> ottla_storage::Result<Deletion>,
+        as_leader: impl FnOnce(&mut Log, Offset) -> ottla_storage::Result<Expired>,
         now: Timestamp,
     ) -> Result<Deletion, Error> {
         // This takes the lock of the due index, which comes before the others.
         let unique_window_from = self.queue.unique_window_from(self, now);
         let kept_by_age = self.kept_after_promotion(now).unwrap_or(Offset::MAX).min(unique_window_from);
         let _folder = self.lock_folder()?;
-        let high_watermark = self.high_watermark();
         let mut state = self.lock();
         self.note_evictions(&mut state.log);
-        let kept_from = match self.is_tiered() {
-            true => Offset::ZERO,
-            false => self.queue.kept_from(self).min(kept_by_age).min(state.kept_for_mirror()),
-        };
-        let end = high_watermark.min(kept_from.max(state.log.local_start().offset())).min(state.kept_for_backup());
-        let deleted = roll_if_all_deleted(&mut state.log, now).and_then(|()| match state.replica_role {
-            ReplicaRole::Lead(_) => as_leader(&mut state.log, end),
-            ReplicaRole::Follow(_) | ReplicaRole::None => Ok(state.log.delete_below_log_start(high_watermark)),
-        });
+        let deleted = self.take_expired(&mut state, as_leader, kept_by_age, now);
         *self.losses.lock() = state.log.losses();
         self.publish_progress(state);
         let deleted = deleted.map(|deletion| deletion.expiring_below(self.tier.start()));
         let renamed = deleted.and_then(|deletion| deletion.rename().map(|()| deletion));
         renamed.map_err(|error| self.on_log_error(error))
+    }
+
+    /// Releases the lock for the syncs that segments need before their deletion if they have only just rolled.
+    fn take_expired(
+        &self,
+        state: &mut MutexGuard<'_, State>,
+        as_leader: impl FnOnce(&mut Log, Offset) -> ottla_storage::Result<Expired>,
+        kept_by_age: Offset,
+        now: Timestamp,
+    ) -> ottla_storage::Result<Deletion> {
+        let is_leader = matches!(state.replica_role, ReplicaRole::Lead(_));
+        let limit =
+            |state: &State| if is_leader { self.deletable_end(state, kept_by_age) } else { self.high_watermark() };
+
+        let end = limit(state);
+        roll_if_all_deleted(&mut state.log, now)?;
+        let mut expired =
+            if is_leader { as_leader(&mut state.log, end)? } else { state.log.expired_below_log_start(end) };
+
+        if state.log.is_unsettled_below(expired.end) {
+            let lock = || MutexGuard::map(self.lock(), |state| &mut state.log);
+            MutexGuard::unlocked(state, || Log::settle_below(lock, expired.end))?;
+            // A backup may have pinned the segments meanwhile.
+            expired.end = expired.end.min(limit(state));
+        }
+        state.log.delete(expired)
+    }
+
+    /// The offset below which nobody needs a leader's records.
+    fn deletable_end(&self, state: &State, kept_by_age: Offset) -> Offset {
+        let kept_from = match self.is_tiered() {
+            true => Offset::ZERO,
+            false => self.queue.kept_from(self).min(kept_by_age).min(state.kept_for_mirror()),
+        };
+        self.high_watermark().min(kept_from.max(state.log.local_start().offset())).min(state.kept_for_backup())
     }
 
     /// Deals with segments that another program has removed or changed, and notes what the next start must know. Blocks.
@@ -113,7 +139,7 @@ impl Partition {
         log.check_fingerprints()
     }
 
-    /// Requests a flush if appended records are not durable yet. It shortens recovery even if no producer waits for it.
+    /// Requests a flush if appended records are not durable yet.
     pub fn flush(self: &Arc<Self>) {
         let state = self.lock();
         let is_dirty = state.log.durable_offset() < state.log.log_end_offset();
@@ -123,21 +149,31 @@ impl Partition {
         }
     }
 
+    /// Like [`Partition::flush`], for records that nobody waits for. It shortens recovery.
+    pub fn flush_in_background(&self) {
+        let mut state = self.lock();
+        let has_own_flushes = state.ack_level == AckLevel::Durable && !matches!(state.replica_role, ReplicaRole::None);
+        if !has_own_flushes && state.log.durable_offset() < state.log.log_end_offset() {
+            state.log.defer_flush();
+        }
+        self.request_background_flush(&state);
+    }
+
     /// Closes the active segment if its records have waited long enough for compaction, or, with `stays_small`, if it
     /// has outgrown the rest of the log. Returns true if it did. Blocks. Errors: those of [`Partition::leader_epoch`]
     /// for a replica without a role, `Log`.
-    pub fn roll_for_compaction(self: &Arc<Self>, stays_small: bool, now: Timestamp) -> Result<bool, Error> {
+    pub fn roll_for_compaction(&self, stays_small: bool, now: Timestamp) -> Result<bool, Error> {
         let _folder = self.lock_folder()?;
         let mut state = self.lock();
         self.replica_epoch()?;
         let log = &mut state.log;
         let rolled =
             log.roll_if_overdue(now).and_then(|rolled| Ok(rolled || (stays_small && log.roll_if_outgrown(now)?)));
-        let needs_flush = matches!(rolled, Ok(true)) || log.has_unsynced_closed_segment();
-        drop(state);
-        if needs_flush {
-            self.request_flush();
+        if log.has_unsynced_closed_segment() {
+            log.defer_flush();
         }
+        self.request_background_flush(&state);
+        drop(state);
         rolled.map_err(|error| self.on_log_error(error))
     }
 
@@ -200,7 +236,7 @@ fn roll_if_all_deleted(log: &mut Log, now: Timestamp) -> ottla_storage::Result<(
     if log.local_start().offset() < log.log_end_offset() || log.corrupt_at().is_some() {
         return Ok(());
     }
-    match log.roll(now) {
+    match log.roll_without_sync(now) {
         Err(error) if error.is_no_space() && log.segment_count() > 1 => Ok(()),
         rolled => rolled,
     }

@@ -210,6 +210,10 @@ impl State {
     /// acks once the earlier records are durable too.
     fn set_ack_level(&mut self, write_caching: bool) {
         self.ack_level = if write_caching { self.assigned_ack_level } else { AckLevel::Durable };
+        // Buffered records may now be acknowledged before their flush, which meets any error of this again.
+        if self.ack_level == AckLevel::Appended {
+            _ = self.log.drain_write_buffer();
+        }
         if let ReplicaRole::Lead(leader) = &mut self.replica_role {
             leader.set_ack_level(self.ack_level);
         }

@@ -43,7 +43,8 @@ mod set_aside;
 
 pub use ballast::{BALLAST_FILE, Ballast};
 pub use clean::{
-    AgeExceptions, Compaction, CompactionOptions, CompactionReport, CompactionStep, Deletion, Reason, SwapError,
+    AgeExceptions, Compaction, CompactionOptions, CompactionReport, CompactionStep, Deletion, Expired, Reason,
+    SwapError,
 };
 pub use config::{CompactionConfig, LogConfig, Retention};
 pub use directory::anonymous::AnonymousDirectory;
@@ -63,7 +64,7 @@ pub use environment::LogEnvironment;
 pub use error::{DirectoryFailure, Error, Result};
 pub use fate::OFFSETS_SKIPPED;
 pub use fate::facts::{Assignment, LogHistory, Place, Redundancy, Standing};
-pub use flush::{FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSeams};
+pub use flush::{FlushKey, FlushKind, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSeams};
 pub use formats::checkpoint_file;
 pub use formats::clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
 pub use formats::condition::Condition;
@@ -87,6 +88,7 @@ pub use reader::{Access, LogReader, Read, ReadPacer, ReadRequest, RecordLocation
 pub use recovery::report::{Cut, RecoveryReport};
 pub use restore::RestoringLog;
 pub use salvage::{Salvage, SalvageReport};
+pub use segment::buffer_pool::{BufferPool, BufferSizes};
 pub use segment::fingerprint::has_foreign_segment;
 pub use set_aside::{
     Coverage, EvictedRecords, Inventory, Replacement, RetiredCursor, RetiredReplica, Retirement, SetAside, Staging,

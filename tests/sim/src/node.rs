@@ -213,6 +213,7 @@ impl SimNode {
             workers: Arc::new(workers),
             disk: self.disk.clone(),
             open_files_max: OPEN_FILES_MAX,
+            buffer_sizes: ottla_storage::BufferSizes::TINY,
             loggers: None,
             configuration_reader: None,
             store: self.store.clone(),

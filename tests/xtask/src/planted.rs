@@ -35,6 +35,7 @@ const TIERED_ACCIDENTS: Judge = Judge::World { name: "node_tiered_accidents" };
 const ACCIDENTS: Judge = Judge::World { name: "node_accidents" };
 const JOURNAL: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::crashes" };
 const JOURNAL_FAULTS: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::faults" };
+const BUFFERING: Judge = Judge::Unit { package: "ottla-storage", module: "log::tests::journal::buffering" };
 const REPLICATION: Judge = Judge::Unit { package: "ottla-replica", module: "tests" };
 
 /// The known bugs, by the names of their patches.
@@ -107,6 +108,15 @@ const PLANTED: &[(&str, Judge)] = &[
     ("journal-outlives-compaction", JOURNAL),
     ("journal-recycled-early", JOURNAL),
     ("journal-counts-as-segment-sync", JOURNAL),
+    ("buffer-outlives-journal", JOURNAL),
+    ("buffer-outlives-truncation", JOURNAL),
+    ("buffer-outlives-syncfs", BUFFERING),
+    ("buffer-overtaken", BUFFERING),
+    ("buffer-without-disk-space", BUFFERING),
+    ("new-name-outlives-journal", JOURNAL),
+    ("recovery-point-passes-new-name", JOURNAL),
+    ("snapshot-before-indexes", JOURNAL),
+    ("replay-without-fingerprint", RECORDS),
     ("journal-read-error", JOURNAL_FAULTS),
     ("forgotten-write-error", JOURNAL_FAULTS),
     ("move-during-compaction", Judge::Unit { package: "ottla-storage", module: "log::tests::compacting" }),

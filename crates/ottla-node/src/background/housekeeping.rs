@@ -407,7 +407,7 @@ impl Schedule {
         }
         if now >= self.flush_at {
             self.flush_at = now + FLUSH_INTERVAL;
-            self.housekeeping.partitions().iter().for_each(Partition::flush);
+            self.housekeeping.partitions().iter().for_each(|partition| partition.flush_in_background());
         }
         let is_all_written = if now >= self.high_watermarks_at {
             self.high_watermarks_at = now + self.housekeeping.intervals.high_watermark_checkpoint;

@@ -15,7 +15,7 @@ use ottla_security::initial_users;
 use super::Node;
 use crate::admin::{AdminEndpoint, NodeView, QuorumMonitor, Readiness, RoleChanges};
 use crate::audit::AuditLog;
-use crate::background::{ClockMonitor, DueIndexer, Housekeeping, LogCleaner};
+use crate::background::{ClockMonitor, DueIndexer, Housekeeping, LogCleaner, start_draining_write_buffers};
 use crate::broker::BrokerRole;
 use crate::context::NodeContext;
 use crate::credentials;
@@ -88,6 +88,7 @@ pub(super) async fn start(context: NodeContext) -> anyhow::Result<Node> {
     let lease = broker.as_ref().map(|broker| broker.lease.clone()).unwrap_or_default();
     let inherited = broker.as_ref().map(|broker| broker.inherited).unwrap_or_default();
     let housekeeping = Housekeeping::start(&context, &storage, published, &lease, inherited);
+    start_draining_write_buffers(&context, &storage);
     if let Some(broker_epoch) = broker_epoch {
         IsrProposer::start(&context, &quorum, &storage, broker_epoch);
         // Expiry needs a checked clock, and only brokers compare theirs.

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, ensure};
 use ottla_settings::Configuration;
-use ottla_storage::META_PROPERTIES_FILE;
+use ottla_storage::{Journal, LogDirectory, META_PROPERTIES_FILE};
 
 use super::LogDirectories;
 use crate::environment::Environment;
@@ -21,6 +21,18 @@ pub fn downgrade_log_directories(environment: &Environment, loaded: &Configurati
 
     let directories = LogDirectories::open(&environment.disk, &loaded.broker, &*environment.entropy)
         .context("open the log directories of the node, which must be stopped")?;
+    directories.all().try_for_each(|directory| replay_journal(directory))?;
     directories.leave_as_found()?;
     Ok(directories.all().try_for_each(|directory| directory.admit_older_releases())?)
+}
+
+/// An older release replays the journal again, but takes a segment whose name a power cut has lost for a removed one.
+fn replay_journal(directory: &LogDirectory) -> anyhow::Result<()> {
+    if directory.clean_shutdown().is_some() {
+        return Ok(());
+    }
+
+    let replayed = Journal::replay(directory, &directory.folders()?.live);
+    let error = replayed.error.or(replayed.failed.into_values().next());
+    error.map_or(Ok(()), Err).with_context(|| format!("replay the journal of {}", directory.path().display()))
 }

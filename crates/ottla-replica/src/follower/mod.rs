@@ -20,6 +20,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use ottla_base::{LeaderEpoch, Offset, OffsetWatch, Timestamp, Wait};
 use ottla_storage::{BatchDigest, Log, LogStartReason, SetAsideReason, TruncationReason};
+use parking_lot::MutexGuard;
 
 use crate::follower::initial_copy::Preparation;
 use crate::follower::truncation::Truncation;
@@ -223,8 +224,7 @@ impl Partition {
     ) -> Result<(), Error> {
         let room = self.check_disk_space(fetched.records.len(), now);
         let room = room.or_else(|refusal| self.may_use_reserve(position, &fetched, now).then_some(()).ok_or(refusal));
-        let folder = self.lock_folder()?;
-        let mut state = self.lock();
+        let (folder, mut state) = self.lock_for_fetched(position, &fetched)?;
         let preparation = state.preparation(position, &fetched, self.is_added());
         if preparation == Preparation::BeginAnew {
             drop((state, folder));
@@ -273,6 +273,27 @@ impl Partition {
         };
         self.publish_and_flush(state);
         followed.map_err(|error| self.on_append_error(error, now)).and(room)
+    }
+
+    /// Takes the partition's lock, and that of its directory unless `fetched` is only appended. Retention syncs under the latter.
+    fn lock_for_fetched(
+        &self,
+        position: &FetchPosition,
+        fetched: &Fetched,
+    ) -> Result<(Option<MutexGuard<'_, ()>>, MutexGuard<'_, State>), Error> {
+        let state = self.lock();
+        let is_only_appended = matches!(&state.replica_role, ReplicaRole::Follow(following) if following.is_aligned)
+            && state.preparation(position, fetched, self.is_added()) == Preparation::Nothing
+            && state.log.is_whole()
+            && state.log.local_start().offset() < state.log.log_end_offset()
+            && !state.is_switching;
+        if is_only_appended {
+            return Ok((None, state));
+        }
+
+        drop(state);
+        let folder = self.lock_folder()?;
+        Ok((Some(folder), self.lock()))
     }
 
     /// True if records without room may use the room that is kept free, because the high watermark waits for them. Equal disks fill up

@@ -302,7 +302,7 @@ impl Partition {
         }
     }
 
-    /// Appends one batch of a producer. Returns when it is in the page cache, not on disk; [`Partition::is_acknowledged`] tells when
+    /// Appends one batch of a producer. Returns when it is in memory, not on disk; [`Partition::is_acknowledged`] tells when
     /// `acks=all` is fulfilled.
     ///
     /// Errors, with nothing appended: `NotLeader`, `Deleted`, `DirectoryOffline`, `NotEnoughReplicas` (for
@@ -388,11 +388,13 @@ impl Partition {
         let restamped = time.transpose()?.filter(|time| *time != now).map(|time| validated.appended_at(time));
         let validated = restamped.as_ref().unwrap_or(validated);
         // If this check fails, the append below returns the disk's error.
-        if !may_block && log.append_needs_sync(&validated.batch, now).unwrap_or(false) {
+        if !may_block && log.append_may_block(&validated.batch, now).unwrap_or(false) {
             return Err(Error::WouldBlock);
         }
         let Assignment { leader_epoch, ack_level, .. } = *leader.assignment();
-        let appended = match log.append(validated, leader_epoch, now) {
+        let awaits_flush = ack_level == AckLevel::Durable && acks == RequiredAcks::InSyncReplicas;
+        let append = if awaits_flush { Log::append_for_flush } else { Log::append };
+        let appended = match append(log, validated, leader_epoch, now) {
             Ok(appended) => appended,
             Err(error) => {
                 drop(state);
@@ -507,6 +509,7 @@ impl Partition {
     /// Moves the high watermark as far as the replicas' progress allows, and publishes it, the last stable offset and this replica's own
     /// progress to those who wait for them. Releases the lock, and returns the high watermark.
     pub(crate) fn publish_progress(&self, mut state: MutexGuard<'_, State>) -> Offset {
+        self.request_background_flush(&state);
         let State { log, replica_role, high_watermark, .. } = &mut *state;
         let (end, durable) = (log.log_end_offset(), log.durable_offset());
         let (watch_of_duty, reached) = match replica_role {

@@ -106,7 +106,7 @@ fn due_end(
     let (reader, start) = (log.reader(), log.local_start().offset());
     let first_end = || reader.closed_segments().into_iter().map(|(offsets, _)| offsets.end).find(|end| *end > start);
     if first_end().is_none() && reader.bytes_from(start)? >= EARLY_SEGMENT_BYTES_MIN {
-        log.roll(now)?;
+        log.roll_without_sync(now)?;
     }
     let quarter_end = log.surplus_end(reader.size_in_bytes() / 4 * 3, limit);
     Ok(end.max(quarter_end).max(first_end().unwrap_or(start)))

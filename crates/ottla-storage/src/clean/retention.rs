@@ -58,6 +58,14 @@ pub enum Reason {
     },
 }
 
+/// The first segments of a log, which are due for [deletion](Log::delete).
+#[derive(Clone, Copy, Debug)]
+pub struct Expired {
+    /// The offset by which they end. A caller may lower it.
+    pub end: Offset,
+    reason: Reason,
+}
+
 /// The records that `retention.ms` does not simply erase.
 #[derive(Clone, Copy, Debug)]
 pub struct AgeExceptions {
@@ -192,23 +200,24 @@ impl Log {
     /// `retention.ms` or `retention.bytes`. If all records of the active segment are too old, it is rolled first, so that it can be deleted
     /// too.
     ///
-    /// The caller renames and removes the files, without holding the partition's lock. Errors: `Disk`.
+    /// The caller renames and removes the files, without holding the partition's lock. Errors: `Disk`, `Sync`.
     pub fn delete_old_segments(&mut self, high_watermark: Offset, now: Timestamp) -> Result<Deletion> {
-        self.delete_old_segments_except(high_watermark, AgeExceptions::NONE, now)
+        let expired = self.expired(high_watermark, AgeExceptions::NONE, now)?;
+        self.delete(expired)
     }
 
-    /// Like [`Log::delete_old_segments`], with exceptions to `retention.ms`.
-    pub fn delete_old_segments_except(
+    /// The segments that [`Log::delete_old_segments`] would delete, with exceptions to `retention.ms`. Errors: `Disk`.
+    pub fn expired(
         &mut self,
         high_watermark: Offset,
         AgeExceptions { unexpired_from, copied_until }: AgeExceptions,
         now: Timestamp,
-    ) -> Result<Deletion> {
+    ) -> Result<Expired> {
         let mut deletable = (self.segments_below_log_start(high_watermark), Reason::BelowLogStart);
         if let Some(retention_ms) = self.config().retention_ms.filter(|_| self.config().delete_old_segments) {
             let by_age = self.segments_too_old(high_watermark.min(unexpired_from), now, retention_ms)?;
             if by_age == self.segment_count() {
-                self.roll(now)?;
+                self.roll_without_sync(now)?;
             }
 
             if let Some(until) = copied_until.filter(|_| by_age > deletable.0) {
@@ -220,13 +229,13 @@ impl Log {
             }
             deletable = larger(deletable, (by_age, Reason::TooOld { retention_ms }));
         }
-        self.take_with_surplus(deletable, high_watermark)
+        self.with_surplus(deletable, high_watermark)
     }
 
-    /// Like [`Log::delete_old_segments`], but deletes nothing by age.
-    pub fn delete_beyond_retention_bytes(&mut self, high_watermark: Offset) -> Result<Deletion> {
+    /// Like [`Log::expired`], but none by age.
+    pub fn expired_by_size(&mut self, high_watermark: Offset) -> Result<Expired> {
         let below = self.segments_below_log_start(high_watermark);
-        self.take_with_surplus((below, Reason::BelowLogStart), high_watermark)
+        self.with_surplus((below, Reason::BelowLogStart), high_watermark)
     }
 
     /// The offset below which all segments are older than `retention_ms`, and end by `end`. It deletes nothing, but closes the active
@@ -234,7 +243,7 @@ impl Log {
     pub fn expired_end(&mut self, retention_ms: u64, end: Offset, now: Timestamp) -> Result<Offset> {
         let count = self.segments_too_old(end, now, retention_ms)?;
         if count == self.segment_count() {
-            self.roll(now)?;
+            self.roll_without_sync(now)?;
         }
         Ok(self.base_offset_behind(count))
     }
@@ -248,22 +257,23 @@ impl Log {
         self.segments()[count.min(self.segment_count() - 1)].base_offset()
     }
 
-    /// Takes the `deletable` segments out of the log, or more if `retention.bytes` asks for that.
-    fn take_with_surplus(&mut self, mut deletable: (usize, Reason), high_watermark: Offset) -> Result<Deletion> {
+    /// The `deletable` segments, or more if `retention.bytes` asks for that.
+    fn with_surplus(&mut self, mut deletable: (usize, Reason), high_watermark: Offset) -> Result<Expired> {
         if let Some(retention_bytes) = self.config().retention_bytes.filter(|_| self.config().delete_old_segments) {
             let by_size = self.segments_too_many(high_watermark, retention_bytes);
             deletable = larger(deletable, (by_size, Reason::TooMany { retention_bytes }));
         }
 
-        let (count, reason) = (deletable.0.min(self.segment_count() - 1), deletable.1);
-        self.report_damage_below(self.segments()[count].base_offset())?;
-        Ok(self.take_segments(count, reason))
+        let (count, reason) = deletable;
+        let end = self.base_offset_behind(count);
+        self.report_damage_below(end)?;
+        Ok(Expired { end, reason })
     }
 
-    /// Takes the segments below the log start offset out of the log, as [`Log::delete_old_segments`] does.
-    pub fn delete_below_log_start(&mut self, high_watermark: Offset) -> Deletion {
-        let count = self.segments_below_log_start(high_watermark);
-        self.take_segments(count.min(self.segment_count() - 1), Reason::BelowLogStart)
+    /// Like [`Log::expired`], but only the segments below the log start offset.
+    pub fn expired_below_log_start(&self, high_watermark: Offset) -> Expired {
+        let end = self.base_offset_behind(self.segments_below_log_start(high_watermark));
+        Expired { end, reason: Reason::BelowLogStart }
     }
 
     fn segments_below_log_start(&self, high_watermark: Offset) -> usize {
@@ -318,8 +328,15 @@ impl Log {
         deletable.count()
     }
 
-    fn take_segments(&mut self, count: usize, reason: Reason) -> Deletion {
+    /// Takes the `expired` segments out of the log. It syncs unless the log is [settled](Log::settle_below) below their end, because the
+    /// snapshot there will be the only source for their producers. Errors: `Sync`.
+    pub fn delete(&mut self, Expired { end, reason }: Expired) -> Result<Deletion> {
+        if self.is_unsettled_below(end) {
+            self.settle()?;
+        }
+
         let segments = self.segments();
+        let count = segments[1..].partition_point(|next| next.base_offset() <= end);
         let (deleted_segments, kept) = segments.split_at(count);
         let segment_files = deleted_segments.iter().map(|segment| files_of(self.directory(), segment)).collect();
         let snapshots =
@@ -328,7 +345,7 @@ impl Log {
         if !deleted_segments.is_empty() {
             self.keep_segments(kept.to_vec());
         }
-        Deletion {
+        Ok(Deletion {
             expired_below: Offset::MAX,
             disk: self.environment().disk.clone(),
             directory: self.directory().into(),
@@ -338,7 +355,7 @@ impl Log {
             kept_from: kept[0].base_offset(),
             reason,
             delay: self.config().file_delete_delay,
-        }
+        })
     }
 }
 

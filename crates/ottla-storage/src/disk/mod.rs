@@ -38,8 +38,7 @@ pub(crate) use atomic_write::{atomic_write_all, rename_temporary, write_temporar
 pub use error::{Cause, Error};
 pub(crate) use os::DirectBuffer;
 pub use os::{Map, OsDisk, file_of, is_in_memory, load, raise_open_files_limit, survive_file_length_limit};
-pub(crate) use sync::start_write_back;
-pub use sync::{sync_each, sync_together};
+pub use sync::{start_write_back, sync_each, sync_together};
 
 /// The result of a disk operation.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -207,6 +206,11 @@ pub trait File: Send + Sync + fmt::Debug {
     /// Reserves disk space for the first `len` bytes without changing the file's length, so that writing them cannot fail for lack of
     /// space.
     fn allocate(&self, len: u64) -> Result<()>;
+
+    /// Writes the bytes that this handle holds back in memory, if any. Its own sync does that too, but one of the file system cannot.
+    fn drain(&self) -> Result<()> {
+        Ok(())
+    }
 
     /// Makes bytes and length durable (fdatasync). After an error the data may be lost for good: see the module's documentation.
     fn sync_data(&self) -> Result<()>;

@@ -12,8 +12,8 @@ pub fn sync_each(disk: &dyn Disk, files: &[Arc<dyn File>], directories: &[PathBu
 }
 
 /// Starts writing all `files` side by side, so that their syncs have less to wait for. An error shows again in the sync.
-pub(crate) fn start_write_back(files: &[Arc<dyn File>]) {
-    files.iter().for_each(|file| _ = file.start_write_back(0..i64::MAX as u64));
+pub fn start_write_back(files: &[Arc<dyn File>]) {
+    files.iter().for_each(|file| _ = file.drain().and_then(|()| file.start_write_back(0..i64::MAX as u64)));
 }
 
 /// Syncs a folder. Returns false if there is none.
@@ -36,6 +36,7 @@ pub fn sync_together(
     files: &[Arc<dyn File>],
     directories: &[PathBuf],
 ) -> Result<()> {
+    files.iter().try_for_each(|file| file.drain())?;
     if !file_system.can_sync() {
         if files.len() >= FILES_TO_WRITE_TOGETHER_MIN {
             // Its result says nothing, but it writes all files side by side, so that there is little left for their own syncs.

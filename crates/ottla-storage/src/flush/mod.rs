@@ -5,15 +5,19 @@
 //! (`route.rs`). Otherwise a single file is synced by fdatasync, and several by [`sync_together`](disk::sync_together) (`syncer.rs`).
 //! If a flush does both, the journaled logs are acknowledged before the files of the others are synced.
 //!
+//! Syncs for which no acknowledgement waits have a queue of their own (`background.rs`).
+//!
 //! A sync that fails, or that takes longer than `log.dir.failure.timeout.ms`, takes the directory offline until the next start. The flusher
 //! does not interpret offsets: it returns each log's ticket to that log.
 
+mod background;
 mod route;
 mod syncer;
 mod trial;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::task::{Wake, Waker};
@@ -22,6 +26,7 @@ use std::time::Duration;
 use ottla_base::{Clock, Completion, DurationCounts, DurationHistogram, Instant, Job, Lane, Offset, Workers, wakeups};
 use parking_lot::Mutex;
 
+use self::background::Background;
 pub(crate) use self::route::TAIL_LEN_MAX;
 use self::syncer::Syncer;
 use crate::directory::health::DirectoryHealth;
@@ -40,8 +45,23 @@ pub struct FlushTicket {
     pub generation: u64,
     /// The log end offset at that time. The sync makes all records below it durable.
     pub up_to: Offset,
-    /// True if the flusher has journaled the plan's [tail](FlushPlan::tail) instead of syncing its files.
+    /// Tells this plan from the log's other ones.
+    pub number: u64,
+    /// The purpose of the plan.
+    pub kind: FlushKind,
+    /// True if the flusher has journaled the plan's [tails](FlushPlan::tails) instead of syncing its files.
     pub is_journaled: bool,
+}
+
+/// The purpose of a flush.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FlushKind {
+    /// Makes records durable for which somebody waits.
+    Awaited,
+    /// Makes records durable for which nobody waits, such as those of a cached topic.
+    Background,
+    /// Syncs what rolls and snapshots have left. It makes no record durable.
+    Deferred,
 }
 
 /// The files and folders that must be synced before the records of a ticket are durable.
@@ -53,11 +73,18 @@ pub struct FlushPlan {
     pub files: Vec<Arc<dyn File>>,
     /// The folders with file names that are not durable yet, such as the name of a new segment.
     pub directories: Vec<PathBuf>,
-    /// The new bytes, if a copy of them in the journal would do as well as the syncs.
-    pub tail: Option<Tail>,
+    /// The new bytes of each segment, if a copy of them in the journal would do as well as the syncs. Otherwise empty.
+    pub tails: Vec<Tail>,
+    /// Bytes of a file whose write-back should begin, so that their sync will be short.
+    pub write_behind: Option<(Arc<dyn File>, Range<u64>)>,
 }
 
 impl FlushPlan {
+    /// A plan that syncs `files` and `directories`, and does nothing else.
+    pub fn new(ticket: FlushTicket, files: Vec<Arc<dyn File>>, directories: Vec<PathBuf>) -> FlushPlan {
+        FlushPlan { ticket, files, directories, tails: Vec::new(), write_behind: None }
+    }
+
     /// Syncs the files and folders one after the other on the caller's thread. A file or folder that no longer exists is an error; a
     /// caller whose partitions may be deleted during the sync uses a [`Flusher`] instead.
     pub fn sync(&self, disk: &dyn Disk) -> disk::Result<()> {
@@ -80,6 +107,11 @@ pub trait Flushable: Send + Sync {
     /// again before the previous plan was finished, the new plan replaces the previous one and covers its files too.
     fn begin_flush(&self) -> Option<FlushPlan>;
 
+    /// Like [`Flushable::begin_flush`], after [`Flusher::request_background`]. Both kinds of flush can be under way at once.
+    fn begin_background_flush(&self) -> Option<FlushPlan> {
+        None
+    }
+
     /// Called when the plan with `ticket` is durable.
     fn finish_flush(&self, ticket: FlushTicket);
 
@@ -91,6 +123,7 @@ pub trait Flushable: Send + Sync {
 #[derive(Clone)]
 pub struct Flusher {
     shared: Arc<Shared>,
+    background: Arc<Background>,
 }
 
 struct Shared {
@@ -141,6 +174,7 @@ impl Flusher {
     /// `sync_age_max` (`log.dir.failure.timeout.ms`).
     pub fn new(lane: Lane, sync_age_max: Duration, health: DirectoryHealth, seams: FlusherSeams) -> Flusher {
         let FlusherSeams { disk, file_system, workers, clock } = seams;
+        let background = Background::new(disk.clone(), workers.clone(), clock.clone(), health.clone());
         let (journal, history, sync_times, state) = Default::default();
         let syncer = Syncer { disk, file_system, clock: clock.clone(), journal, history };
         let read_pacer = ReadPacer::new(clock.clone());
@@ -152,7 +186,7 @@ impl Flusher {
                 shared.notify_waiting();
             }
         }));
-        Flusher { shared }
+        Flusher { shared, background }
     }
 
     /// Uses `journal` from now on. Only the first call has an effect.
@@ -191,6 +225,17 @@ impl Flusher {
         Ok(())
     }
 
+    /// Requests a flush for which no acknowledgement waits. The caller has at most one such request open. May be called while holding the
+    /// flushable's own lock.
+    pub fn request_background(&self, flushable: Arc<dyn Flushable>) {
+        self.background.request(flushable);
+    }
+
+    /// True if a flush has ended within the last second, so that a sync of the file system would probably delay acknowledgements.
+    pub fn is_in_use(&self) -> bool {
+        self.shared.syncer.is_in_use()
+    }
+
     /// The durations of all syncs so far, including failed ones. One sync covers all files that were dirty when it started.
     pub fn sync_times(&self) -> DurationCounts {
         self.shared.sync_times.counts()
@@ -204,12 +249,14 @@ impl Flusher {
     /// Returns true if no request waits and no sync is under way.
     pub fn is_idle(&self) -> bool {
         let state = self.shared.state.lock();
-        state.dirty.is_empty() && state.sync.is_none()
+        state.dirty.is_empty() && state.sync.is_none() && self.background.is_idle()
     }
 
     /// The time at which the sync under way, if any, becomes overdue; the caller then calls [`Flusher::check_overdue`].
     pub fn overdue_at(&self) -> Option<Instant> {
-        self.shared.state.lock().sync.as_ref().map(|sync| sync.since + self.shared.sync_age_max)
+        let awaited_since = self.shared.state.lock().sync.as_ref().map(|sync| sync.since);
+        let since = awaited_since.into_iter().chain(self.background.syncing_since()).min()?;
+        Some(since + self.shared.sync_age_max)
     }
 
     /// Takes the directory offline if the sync under way is overdue; a later completion of that sync is ignored. If the directory is
@@ -222,6 +269,7 @@ impl Flusher {
         }
         self.shared.notify_all();
         Shared::start_sync(&self.shared, self.shared.state.lock());
+        self.background.start();
     }
 }
 
@@ -298,7 +346,7 @@ impl Shared {
             // At once, because an erasure of the journal would sync the same segment without seeing the error.
             self.syncer.journal.get().into_iter().for_each(Journal::freeze);
         }
-        let journaled = plans.iter().filter(|plan| plan.ticket.is_journaled).filter_map(|plan| plan.tail.as_ref());
+        let journaled = plans.iter().filter(|plan| plan.ticket.is_journaled).flat_map(|plan| &plan.tails);
         let journal = self.syncer.journal.get().filter(|_| synced.is_ok());
         for job in journal.map(|journal| journal.write_back(journaled, began_at)).unwrap_or_default() {
             self.workers.submit(Lane::WriteBack, job).expect("a journal has few jobs under way");

@@ -21,12 +21,13 @@ const BULK_RATE: f64 = 20e6;
 /// The most logs whose files are synced one by one beside the journal. For more, one sync of the file system serves all logs.
 pub(super) const DIRECT_LOGS_MAX: usize = 4;
 
-/// Returns the tail of `plan` if it is short enough for the journal.
-pub(super) fn short_tail(plan: &FlushPlan) -> Option<&Tail> {
-    plan.tail.as_ref().filter(|tail| tail.len() < TAIL_LEN_MAX)
+/// Returns the tails of `plan` if it has any, and they are short enough for the journal.
+pub(super) fn short_tails(plan: &FlushPlan) -> Option<&[Tail]> {
+    let len: u64 = plan.tails.iter().map(Tail::len).sum();
+    (!plan.tails.is_empty() && len < TAIL_LEN_MAX).then_some(&plan.tails)
 }
 
-/// The way in which the [short](short_tail) tails of a flush become durable.
+/// The way in which the [short](short_tails) tails of a flush become durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Route {
     Journal,
@@ -36,11 +37,11 @@ pub(super) enum Route {
 }
 
 /// Chooses the route for a flush of `logs`, of which `short` have short tails. These have `bytes` in all, which were
-/// written within the time `span`.
-pub(super) fn choose(logs: usize, short: usize, bytes: u64, span: Duration) -> Route {
+/// written within the time `span`. `has_roll` is true if one of them has begun a segment, which would take further syncs.
+pub(super) fn choose(logs: usize, short: usize, bytes: u64, span: Duration, has_roll: bool) -> Route {
     if short == 0 || logs - short > DIRECT_LOGS_MAX {
         Route::Segments
-    } else if bytes < BULK_TAIL_LEN * short as u64 {
+    } else if has_roll || bytes < BULK_TAIL_LEN * short as u64 {
         Route::Journal
     } else if logs == 1 {
         Route::Segments
@@ -58,10 +59,11 @@ mod tests {
     #[test]
     fn only_full_batches_at_a_high_rate_may_take_either_route() {
         let brief = Duration::from_millis(2);
-        assert_eq!(choose(1_000, 1_000, 600_000, brief), Route::Journal);
-        assert_eq!(choose(10, 10, 480_000, brief), Route::Either);
-        assert_eq!(choose(10, 10, 480_000, Duration::from_millis(500)), Route::Journal);
-        assert_eq!(choose(1, 1, 48_000, brief), Route::Segments);
-        assert_eq!(choose(10, 5, 500, brief), Route::Segments);
+        assert_eq!(choose(1_000, 1_000, 600_000, brief, false), Route::Journal);
+        assert_eq!(choose(10, 10, 480_000, brief, false), Route::Either);
+        assert_eq!(choose(10, 10, 480_000, Duration::from_millis(500), false), Route::Journal);
+        assert_eq!(choose(1, 1, 48_000, brief, false), Route::Segments);
+        assert_eq!(choose(1, 1, 48_000, brief, true), Route::Journal);
+        assert_eq!(choose(10, 5, 500, brief, false), Route::Segments);
     }
 }

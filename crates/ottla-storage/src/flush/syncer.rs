@@ -20,8 +20,14 @@ const GROUP_COMMIT_INTERVAL: Duration = Duration::from_millis(1);
 /// The time after the journal's last use for which segments are assumed to have many unsynced pages.
 const JOURNAL_BUSY: Duration = Duration::from_secs(1);
 
+/// The time after a flush within which the next one is expected.
+const IN_USE_FOR: Duration = Duration::from_secs(1);
+
 /// The longest time that syncs of single files may be expected to take in one flush.
 const ONE_BY_ONE_MAX: Duration = Duration::from_millis(50);
+
+/// The syncs of a log that has rolled: two segments and their directory.
+const SYNCS_OF_ROLL: usize = 3;
 
 /// The disk of a flusher, and what its last flushes have shown.
 pub(super) struct Syncer {
@@ -36,7 +42,9 @@ pub(super) struct Syncer {
 pub(super) struct History {
     /// The start of the last flush.
     began_at: Instant,
-    /// The least time from then to the next one.
+    /// The end of the last flush that has ended.
+    ended_at: Option<Instant>,
+    /// The least time from its start to that of the next one.
     interval: Duration,
     trials: Trials,
     /// True if the last flush counts for them.
@@ -52,13 +60,21 @@ impl Syncer {
         interval.saturating_sub(self.clock.now().since(began_at))
     }
 
+    /// True if a flush has ended a moment ago.
+    pub(super) fn is_in_use(&self) -> bool {
+        let ended_at = self.history.lock().ended_at;
+        ended_at.is_some_and(|ended_at| self.clock.now().since(ended_at) < IN_USE_FOR)
+    }
+
     /// Begins a flush: journals those of `plans` for which that is the better route, and marks their tickets.
     pub(super) fn journal_tails(&self, plans: &mut [FlushPlan]) -> disk::Result<()> {
         let now = self.clock.now();
         let mut history = *self.history.lock();
-        let tails: Vec<_> = plans.iter().filter_map(route::short_tail).collect();
+        let short: Vec<_> = plans.iter().filter_map(route::short_tails).collect();
+        let tails: Vec<_> = short.iter().copied().flatten().collect();
         let bytes = tails.iter().map(|tail| tail.len()).sum();
-        let route = route::choose(plans.len(), tails.len(), bytes, now.since(history.began_at));
+        let has_roll = tails.iter().any(|tail| tail.has_new_names);
+        let route = route::choose(plans.len(), short.len(), bytes, now.since(history.began_at), has_roll);
         history.began_at = now;
         history.is_measured = route == Route::Either;
         history.interval = Duration::ZERO;
@@ -66,11 +82,11 @@ impl Syncer {
             && let Some(journal) = self.journal.get()
             && journal.append(&tails, now)?
         {
-            if route == Route::Journal && tails.len() > 1 {
+            if route == Route::Journal && short.len() > 1 {
                 history.interval = GROUP_COMMIT_INTERVAL;
             }
             history.journal_sync = Some((now, self.clock.now().since(now)));
-            plans.iter_mut().for_each(|plan| plan.ticket.is_journaled = route::short_tail(plan).is_some());
+            plans.iter_mut().for_each(|plan| plan.ticket.is_journaled = route::short_tails(plan).is_some());
         }
         *self.history.lock() = history;
         Ok(())
@@ -80,9 +96,14 @@ impl Syncer {
     pub(super) fn sync_files(&self, plans: &[FlushPlan]) -> disk::Result<()> {
         let history = *self.history.lock();
         let synced = self.sync_directly(plans, &history);
+
+        let now = self.clock.now();
+        let mut updated = self.history.lock();
+        updated.ended_at = Some(now);
         if history.is_measured {
-            let tails = plans.iter().filter_map(|plan| plan.tail.as_ref());
-            self.history.lock().trials.record(tails.map(Tail::len).sum(), self.clock.now().since(history.began_at));
+            let bytes = plans.iter().flat_map(|plan| &plan.tails).map(Tail::len).sum();
+            let idle = history.ended_at.map_or(Duration::ZERO, |ended_at| history.began_at.since(ended_at));
+            updated.trials.record(bytes, now.since(history.began_at), idle);
         }
         synced
     }
@@ -102,7 +123,8 @@ impl Syncer {
                 && direct.len() <= route::DIRECT_LOGS_MAX
                 && took * syncs as u32 <= ONE_BY_ONE_MAX
         };
-        if history.journal_sync.is_some_and(are_few) {
+        let is_one_roll = direct.len() == 1 && syncs <= SYNCS_OF_ROLL;
+        if is_one_roll || history.journal_sync.is_some_and(are_few) {
             disk::start_write_back(&files);
             return disk::sync_each(disk, &files, &folders);
         }

@@ -86,9 +86,9 @@ impl Flushable for TestLog {
 
     fn begin_flush(&self) -> Option<FlushPlan> {
         let mut state = self.state.lock();
-        let ticket = FlushTicket { generation: state.generation, up_to: Offset(state.end), is_journaled: false };
+        let ticket = ticket(state.generation, state.end);
         let directories = std::mem::take(&mut state.new_folders);
-        (state.end > 0).then(|| FlushPlan { ticket, files: vec![self.file.clone()], directories, tail: None })
+        (state.end > 0).then(|| FlushPlan::new(ticket, vec![self.file.clone()], directories))
     }
 
     fn finish_flush(&self, ticket: FlushTicket) {
@@ -166,7 +166,11 @@ impl Bench {
 }
 
 fn durable(generation: u64, up_to: i64) -> Notification {
-    Notification::Durable(FlushTicket { generation, up_to: Offset(up_to), is_journaled: false })
+    Notification::Durable(ticket(generation, up_to))
+}
+
+fn ticket(generation: u64, up_to: i64) -> FlushTicket {
+    FlushTicket { generation, up_to: Offset(up_to), number: 0, kind: FlushKind::Awaited, is_journaled: false }
 }
 
 #[test]

@@ -3,6 +3,8 @@
 //! The journal writes each byte twice, in few large writes. That wins on a disk whose limit is latency or IOPS, and
 //! loses on one whose limit is bandwidth. So the route in use is interrupted by a short trial of the other one, ever
 //! more rarely while it keeps winning. Only the time that such flushes take is counted.
+//!
+//! A trial syncs the file system, so there is none while the journal keeps up.
 
 use std::time::Duration;
 
@@ -17,6 +19,9 @@ const INTERVAL_MAX: u32 = 32;
 /// The factor by which syncs of the segments must be quicker. If both routes keep up, the journal's latency is lower.
 const MARGIN: f64 = 1.2;
 
+/// The flusher is saturated if it is idle for less than this share of the time that its flushes take.
+const IDLE_SHARE_MAX: f64 = 0.1;
+
 /// The route in use, and its measurement.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Trials {
@@ -30,6 +35,7 @@ pub(super) struct Trials {
     is_settling: bool,
     bytes: u64,
     elapsed: Duration,
+    idle: Duration,
 }
 
 impl Default for Trials {
@@ -42,6 +48,7 @@ impl Default for Trials {
             is_settling: false,
             bytes: 0,
             elapsed: Duration::ZERO,
+            idle: Duration::ZERO,
         }
     }
 }
@@ -51,19 +58,23 @@ impl Trials {
         self.uses_journal
     }
 
-    /// Counts a flush of `bytes` on the route in use.
-    pub(super) fn record(&mut self, bytes: u64, took: Duration) {
+    /// Counts a flush of `bytes` on the route in use, before which the flusher was `idle`.
+    pub(super) fn record(&mut self, bytes: u64, took: Duration, idle: Duration) {
         if std::mem::take(&mut self.is_settling) {
             return;
         }
         self.bytes += bytes;
         self.elapsed += took;
+        self.idle += idle;
         if self.elapsed < self.score_to_beat.map_or(PERIOD, |_| TRIAL) {
             return;
         }
+
+        let is_saturated = std::mem::take(&mut self.idle) < self.elapsed.mul_f64(IDLE_SHARE_MAX);
         let rate = std::mem::take(&mut self.bytes) as f64 / std::mem::take(&mut self.elapsed).as_secs_f64();
         let score = if self.uses_journal { rate * MARGIN } else { rate };
         match self.score_to_beat.take() {
+            None if self.uses_journal && !is_saturated => {}
             None if self.periods_since_trial + 1 < self.interval => self.periods_since_trial += 1,
             None => {
                 self.periods_since_trial = 0;
@@ -88,7 +99,11 @@ mod tests {
     fn journaled_seconds(trials: &mut Trials, journal_rate: u64, segment_rate: u64) -> usize {
         let second = |_: &u32| {
             let uses_journal = trials.uses_journal();
-            trials.record(if uses_journal { journal_rate } else { segment_rate }, Duration::from_secs(1));
+            trials.record(
+                if uses_journal { journal_rate } else { segment_rate },
+                Duration::from_secs(1),
+                Duration::ZERO,
+            );
             uses_journal
         };
         (0..1_000).filter(second).count()
@@ -99,6 +114,15 @@ mod tests {
         assert!(journaled_seconds(&mut Trials::default(), 250, 170) > 970);
         assert!(journaled_seconds(&mut Trials::default(), 100, 105) > 970);
         assert!(journaled_seconds(&mut Trials::default(), 62, 110) < 30);
+    }
+
+    #[test]
+    fn a_journal_that_keeps_up_is_never_interrupted() {
+        let mut trials = Trials::default();
+        for _ in 0..1_000 {
+            trials.record(62, Duration::from_secs(1), Duration::from_millis(200));
+            assert!(trials.uses_journal());
+        }
     }
 
     #[test]

@@ -5,14 +5,13 @@ use ottla_base::Offset;
 use super::file_names::TRUNCATION;
 use super::survey::Survey;
 use crate::disk::{self, Disk};
-use crate::error::Result;
 
 /// The content of the file [`TRUNCATION`]. Format, version 0, text: a line with the version, a line with the offset.
 pub(crate) fn truncation_text(offset: Offset) -> String {
     format!("0\n{offset}\n")
 }
 
-pub(crate) fn read_truncation(disk: &dyn Disk, survey: &Survey) -> Result<Option<Offset>> {
+pub(crate) fn read_truncation(disk: &dyn Disk, survey: &Survey) -> disk::Result<Option<Offset>> {
     if !survey.has(TRUNCATION) {
         return Ok(None);
     }

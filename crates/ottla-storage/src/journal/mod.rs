@@ -1,8 +1,9 @@
 //! [`Journal`]: makes small appends to any number of logs durable with one write and one sync.
 //!
-//! Segments stay the truth. An append goes to its segment's page cache as always; a flush then copies the new bytes of all logs into one
-//! *group* of the journal, and syncs only that. The segments are synced later, and a start after a crash writes the groups back into them
-//! before any log is opened. So to the rest of the crate, journaled records are as durable as synced ones.
+//! Segments stay the truth. An append goes to its segment's page cache or write buffer; a flush then copies the new bytes of all logs into
+//! one *group* of the journal, and syncs only that. The segments are synced later, and a start after a crash writes the groups back into
+//! them before any log is opened. It also creates a segment whose name the crash has lost. So to the rest of the crate, journaled records
+//! are as durable as synced ones.
 //!
 //! ```text
 //!   journal-0   |=========================|   full: its segments are being synced, at the pace at which the other file fills
@@ -10,7 +11,8 @@
 //! ```
 //!
 //! - `group.rs`: the format. `writer.rs`: the two files. `write_back.rs`: the syncs of segments. `replay.rs`: the start after a crash.
-//! - `write_behind.rs`: keeps the segments' dirty pages few. `names.rs`: renames the files.
+//! - `piece_writer.rs`: writes buffered records to their segments. `write_behind.rs`: keeps the segments' dirty pages few.
+//! - `extent.rs`: grows and empties a file. `names.rs`: renames the files.
 //! - `scan.rs`, `targets.rs`, `runs.rs`: the groups, the partitions and the bytes of a replay.
 //! - `formats/journal_marker.rs`: ties entries to a log's folder, so that a replay never brings back what was truncated, compacted or
 //!   deleted.
@@ -19,8 +21,10 @@
 //! their id. If the journal cannot take a
 //! group, for lack of disk space or because the segments' syncs lag, the flusher syncs the segments instead.
 
+mod extent;
 mod group;
 mod names;
+mod piece_writer;
 mod replay;
 mod runs;
 mod scan;
@@ -38,6 +42,7 @@ use ottla_base::{Entropy, Instant, Job};
 use ottla_records::{CRC_COVERED_FROM, Header};
 use parking_lot::Mutex;
 
+use self::extent::Extent;
 use self::writer::Writer;
 use crate::directory::journal_files::JournalId;
 use crate::disk::{self, Cause, File, remove_if_there};
@@ -56,7 +61,7 @@ const BYTES_MIN: u64 = 32 << 10;
 /// The time after which a journal that could not be created is tried again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The bytes at the end of a log's active segment that are not durable yet.
+/// The bytes at the end of a segment that are not durable yet.
 #[derive(Debug)]
 pub struct Tail {
     pub(crate) log_id: LogId,
@@ -65,6 +70,8 @@ pub struct Tail {
     pub(crate) segment: Arc<Segment>,
     pub(crate) file: Arc<dyn File>,
     pub(crate) bytes: Range<u64>,
+    /// True if the name of the segment or of its fingerprint may not be durable.
+    pub(crate) has_new_names: bool,
 }
 
 impl Tail {
@@ -75,7 +82,8 @@ impl Tail {
     /// Copies the bytes into `buffer`, which has their length.
     fn read(&self, buffer: &mut [u8]) -> disk::Result<()> {
         let position = self.bytes.start;
-        let is_copied = self.segment.recent.lock().as_ref().is_some_and(|it| it.read_exact_at(buffer, position));
+        let is_copied = self.segment.buffer.copy(buffer, position)
+            || self.segment.recent.lock().as_ref().is_some_and(|it| it.read_exact_at(buffer, position));
         if is_copied {
             return Ok(());
         }
@@ -186,6 +194,10 @@ impl Journal {
             drop(state);
             return if write_back.hurry() { Erasure::Incomplete } else { Erasure::Blocked };
         }
+        if let Some(extent) = writer.begin_emptying() {
+            drop(state);
+            return self.empty(&directory, &extent);
+        }
         let erasure = writer.erase().unwrap_or_else(|error| {
             // Under the lock, so that no flush is acknowledged behind a group that has failed.
             directory.health().mark_failed(DirectoryFailure::SyncFailed(error));
@@ -194,6 +206,23 @@ impl Journal {
         drop(state);
         directory.health().notify_listeners();
         erasure
+    }
+
+    /// Empties the previous file. That can take a tenth of a second, so flushes go on meanwhile.
+    fn empty(&self, directory: &LogDirectory, extent: &Extent) -> Erasure {
+        let emptied = extent.empty();
+        if let State::Open(writer) = &mut *self.state.lock() {
+            writer.end_emptying(emptied.is_ok());
+        }
+
+        match emptied {
+            Ok(()) => Erasure::Incomplete,
+            Err(error) if error.is_no_space() => Erasure::Blocked,
+            Err(error) => {
+                directory.health().fail(DirectoryFailure::SyncFailed(error));
+                Erasure::Done
+            }
+        }
     }
 
     /// Makes `tails` durable. Returns false if the journal cannot take them now. Errors: a write or sync has failed, and the caller takes
@@ -215,7 +244,7 @@ impl Journal {
             return Ok(is_appended);
         }
 
-        // The segments still have every byte, in the page cache at least.
+        // The segments still have every byte, in memory at least.
         writer.sync_segments()?;
         *state = State::Closed;
         drop(state);
@@ -229,9 +258,9 @@ impl Journal {
         Ok(false)
     }
 
-    /// Returns jobs that sync the next few segments, or start to write one, if it is time for that. Called after
+    /// Returns jobs that sync the next few segments, write to them, or grow the journal's file, if it is time for that. Called after
     /// each flush, with the `tails` that it has journaled.
-    pub(crate) fn write_back<'a>(&self, tails: impl Iterator<Item = &'a Tail>, now: Instant) -> Vec<Job> {
+    pub(crate) fn write_back<'a>(&self, tails: impl Iterator<Item = &'a Tail> + Clone, now: Instant) -> Vec<Job> {
         match &mut *self.state.lock() {
             State::Open(writer) => writer.write_back(tails, now),
             State::Absent { .. } | State::Closed => Vec::new(),

@@ -22,6 +22,8 @@ use crate::formats::file_names::{self, LOG};
 use crate::formats::journal_marker::LogId;
 use crate::formats::loss_marker::{Loss, LossState};
 use crate::formats::stray_notes::REASON;
+use crate::formats::truncation_file::read_truncation;
+use crate::segment::fingerprint::restore_fingerprints;
 use crate::{Checkpoint, DirectoryFailure, Error, LogDirectory, PartitionFolder, mark_lacking};
 
 /// The bytes that are collected before they are written. Each segment is then opened once for many entries.
@@ -179,6 +181,10 @@ impl<'a> Replay<'a> {
         let path = file_names::path(&folder, base_offset, LOG);
         let reason = match self.disk.entry(&path)? {
             None if was_deleted(self.disk, &folder, base_offset)? => return Ok(()),
+            None if may_overwrite && runs.begin_segment() && self.is_new_segment(partition, base_offset)? => {
+                self.directory.ballast().with_room(|| self.disk.open(&path, Open::CreateIfMissing))?;
+                return self.restore(&folder, base_offset, runs);
+            }
             None => {
                 // The checkpoints may be older than the segment.
                 let log_start = self.directory.manifest().offset(Checkpoint::LogStartOffset, partition);
@@ -188,7 +194,7 @@ impl<'a> Replay<'a> {
                 "the journal had records for a missing segment"
             }
             Some(_) if may_overwrite || runs.overlap(self.disk, &path)? == Overlap::Complete => {
-                return self.write(path, runs);
+                return self.restore(&folder, base_offset, runs);
             }
             Some(_) => {
                 self.record_lost_end(partition, base_offset, runs)?;
@@ -197,6 +203,24 @@ impl<'a> Replay<'a> {
         };
         self.suspects.insert(partition);
         self.set_aside(partition, log_id, runs, reason)
+    }
+
+    /// True if a roll has begun the segment at `base_offset`, and nothing shows that its name was ever durable. The journal then has all of
+    /// its durable records. Otherwise somebody has removed it, perhaps with records that were synced directly.
+    fn is_new_segment(&self, partition: &TopicPartition, base_offset: Offset) -> disk::Result<bool> {
+        let survey = self.directory.survey(partition)?;
+        let checkpointed = self.directory.manifest().offset(Checkpoint::RecoveryPoint, partition).unwrap_or_default();
+        let recovery_point = read_truncation(self.disk, &survey)?.map_or(checkpointed, |it| it.min(checkpointed));
+
+        let follows_another = survey.offsets_of(LOG).any(|other| other < base_offset);
+        Ok(follows_another && survey.flushed.iter().chain([&recovery_point]).all(|end| *end <= base_offset))
+    }
+
+    /// Writes `runs` into their segment. If they have its first batches, the crash may also have lost the files that vouch for those.
+    fn restore(&mut self, folder: &Path, base_offset: Offset, runs: &Runs) -> disk::Result<()> {
+        self.write(file_names::path(folder, base_offset, LOG), runs)?;
+        let fingerprint = || restore_fingerprints(self.disk, folder, base_offset, |position| runs.contain(position));
+        self.directory.ballast().with_room(fingerprint)
     }
 
     /// Sets `runs` aside if their marker may have been lost. They change no segment, because their owner is a guess.

@@ -41,6 +41,16 @@ impl Runs {
         }
     }
 
+    /// True if they begin where the segment does. A rejected append may have left the first run empty.
+    pub(super) fn begin_segment(&self) -> bool {
+        self.0.first().is_some_and(|(position, _)| *position == 0)
+    }
+
+    /// True if they have the byte at `position` of the segment.
+    pub(super) fn contain(&self, position: u64) -> bool {
+        self.0.iter().any(|(start, run)| (*start..*start + run.len() as u64).contains(&position))
+    }
+
     pub(super) fn size_in_bytes(&self) -> u64 {
         self.0.iter().map(|(_, run)| run.len() as u64).sum()
     }

@@ -17,11 +17,15 @@ use crate::disk::file_by_name::FileByName;
 use crate::disk::{self, Disk, File, FileSystem, sync_each, sync_together};
 use crate::formats::file_names::{self, LOG};
 use crate::formats::journal_marker::LogId;
+use crate::segment::write_buffer::WriteBuffer;
 use crate::segment::{Segment, WrittenFile};
 use crate::{DirectoryFailure, DirectoryHealth, LogDirectory, LogEnvironment};
 
 /// The most segments that one job syncs while the syncs keep pace.
 const BATCH: usize = 16;
+
+/// The jobs of the lane that are kept for `piece_writer.rs`, `write_behind.rs`, the two files of `extent.rs`, and background flushes.
+const OTHER_JOBS: usize = 5;
 
 /// The number of jobs over which few segments are spread. Each has megabytes to write, and a flush would wait behind a whole batch of them.
 const JOBS_MIN: usize = 128;
@@ -42,19 +46,42 @@ pub(super) struct JournaledSegment {
     path: PathBuf,
     /// Weak, so that the file of a deleted segment is closed.
     segment: Weak<Segment>,
+    /// It may outlive the segment, and has journaled bytes that the file lacks.
+    buffer: Arc<WriteBuffer>,
+    /// The end of its last entry.
+    len: u64,
+    has_new_names: bool,
 }
 
 impl JournaledSegment {
     pub(super) fn of(tail: &Tail) -> JournaledSegment {
-        let path = file_names::path(&tail.folder, tail.segment.base_offset(), LOG);
-        JournaledSegment { environment: tail.environment.clone(), path, segment: Arc::downgrade(&tail.segment) }
+        JournaledSegment {
+            environment: tail.environment.clone(),
+            path: file_names::path(&tail.folder, tail.segment.base_offset(), LOG),
+            segment: Arc::downgrade(&tail.segment),
+            buffer: tail.segment.buffer.clone(),
+            len: 0,
+            has_new_names: false,
+        }
+    }
+
+    /// Notes that `tail`, which is of this segment, has an entry.
+    pub(super) fn add(&mut self, tail: &Tail) {
+        self.len = self.len.max(tail.bytes.end);
+        self.has_new_names |= tail.has_new_names;
     }
 
     /// The file, in a form whose sync fails if one of the writes so far was lost.
     fn file(&self) -> Arc<dyn File> {
         match self.segment.upgrade() {
-            Some(segment) => WrittenFile::of(&self.environment, &segment),
+            Some(segment) => WrittenFile::up_to(&self.environment, &segment, self.len.min(segment.published().size)),
             None => FileByName::open_when_used(self.environment.disk.clone(), self.path.clone()),
+        }
+    }
+
+    fn on_synced(&self) {
+        if let Some(segment) = self.segment.upgrade() {
+            segment.on_synced(self.len.min(segment.published().size));
         }
     }
 }
@@ -127,8 +154,7 @@ impl WriteBack {
         let mut state = self.state.lock();
         let left = state.unsynced.len();
         let count = count(state.all.len(), left);
-        // One job is kept for `write_behind.rs`.
-        let jobs_max = if count == BATCH { Lane::WRITE_BACK_JOBS_MAX - 1 } else { 1 };
+        let jobs_max = if count == BATCH { Lane::WRITE_BACK_JOBS_MAX - OTHER_JOBS } else { 1 };
         if count == 0 || state.running_jobs >= jobs_max {
             return None;
         }
@@ -146,23 +172,27 @@ impl WriteBack {
     }
 
     fn sync(&self, segments: &[JournaledSegment]) -> disk::Result<()> {
+        segments.iter().try_for_each(|segment| segment.buffer.drain_below(segment.len))?;
         let files: Vec<_> = segments.iter().map(JournaledSegment::file).collect();
         if files.len() > BATCH {
-            let live = segments.iter().filter_map(|journaled| journaled.segment.upgrade());
-            let lens: Vec<_> = live.map(|segment| (segment.published().size, segment)).collect();
             sync_together(&*self.disk, &*self.file_system, &files, &[])?;
             if self.file_system.can_sync() {
-                lens.into_iter().for_each(|(len, segment)| segment.on_synced(len));
+                segments.iter().for_each(JournaledSegment::on_synced);
             }
         } else {
             disk::start_write_back(&files);
             sync_each(&*self.disk, &files, &[])?;
         }
-        // A segment that is gone must stay gone: a crash would bring it back without the journaled bytes.
+
         let mut folders = BTreeSet::new();
-        for JournaledSegment { path, .. } in segments {
-            if self.disk.entry(path)?.is_none() {
-                folders.extend(path.parent().into_iter().chain([&*self.directory]).map(Path::to_owned));
+        for JournaledSegment { path, has_new_names, .. } in segments {
+            // A segment that is gone must stay gone: a crash would bring it back without the journaled bytes.
+            let is_gone = self.disk.entry(path)?.is_none();
+            if is_gone {
+                folders.insert(self.directory.clone());
+            }
+            if is_gone || *has_new_names {
+                folders.extend(path.parent().map(Path::to_owned));
             }
         }
         sync_each(&*self.disk, &[], &Vec::from_iter(folders))

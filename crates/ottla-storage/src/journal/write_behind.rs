@@ -42,12 +42,12 @@ impl WriteBehind {
         if Arc::strong_count(&self.running) > 1 {
             return None;
         }
-        let dirty_bytes = |tail: &&Tail| tail.bytes.end.saturating_sub(tail.segment.written_back_len());
+        let dirty_bytes = |tail: &&Tail| tail.segment.written_len().saturating_sub(tail.segment.written_back_len());
         let share = DIRTY_BYTES_MAX / segments.max(1) as u64;
         let piece = if now < self.next_at { PIECE_MAX } else { share.clamp(PIECE_MIN, PIECE_MAX) };
         let tail = tails.max_by_key(dirty_bytes).filter(|tail| dirty_bytes(tail) >= piece)?;
         // The last page is left out, because the next append dirties it again.
-        let bytes = tail.segment.written_back_len()..tail.bytes.end / PAGE * PAGE;
+        let bytes = tail.segment.written_back_len()..tail.segment.written_len() / PAGE * PAGE;
         tail.segment.on_written_back(bytes.end);
         self.next_at = now + INTERVAL;
         let file = tail.file.clone();

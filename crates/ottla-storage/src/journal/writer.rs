@@ -7,17 +7,18 @@ use std::time::Duration;
 
 use ottla_base::{Instant, Job};
 
+use super::extent::Extent;
 use super::group::{self, Header, LABEL, PAGE};
+use super::piece_writer::PieceWriter;
 use super::write_back::{JournaledSegment, Segments, WriteBack};
 use super::write_behind::WriteBehind;
 use super::{Erasure, Tail, paths};
 use crate::LogDirectory;
 use crate::directory::journal_files::JournalId;
-use crate::disk::{self, DirectBuffer, Disk, File, Open};
+use crate::disk::{self, DirectBuffer, Disk, Open};
 
-/// The most zeros that are written ahead of a group when a file grows, in bytes. A sync of overwritten blocks changes no metadata, so it
-/// takes one write less. Acknowledgements wait for the zeros.
-const GROWTH_MAX: u64 = 128 << 10;
+/// The length of a group from which on zeros ahead of it would cost more than they save, in bytes.
+const LARGE_GROUP_LEN: u64 = 64 << 10;
 
 /// The capacity of each file at first.
 const FIRST_CAPACITY: u64 = 4 << 20;
@@ -39,6 +40,7 @@ pub(super) struct Writer {
     position: u64,
     /// The header of the last group.
     last: Header,
+    is_last_large: bool,
     /// The segments that have entries in the current file.
     segments: Segments,
     /// True if a group did not fit into the current file.
@@ -46,6 +48,7 @@ pub(super) struct Writer {
     /// The number of files that were overwritten to their end.
     filled_files: u64,
     write_back: Arc<WriteBack>,
+    piece_writer: PieceWriter,
     write_behind: WriteBehind,
     buffer: DirectBuffer,
 }
@@ -53,12 +56,19 @@ pub(super) struct Writer {
 #[derive(Debug)]
 struct JournalFile {
     path: PathBuf,
-    file: Arc<dyn File>,
-    len: u64,
+    extent: Arc<Extent>,
     /// The sequence number of its first group.
     first_sequence: u64,
     /// True if it has bytes from before the beginning of an erasure.
     needs_erasure: bool,
+    /// True while an erasure empties it, without the journal's lock.
+    is_being_emptied: bool,
+}
+
+impl JournalFile {
+    fn new(path: PathBuf, extent: Arc<Extent>) -> JournalFile {
+        JournalFile { path, extent, first_sequence: 1, needs_erasure: false, is_being_emptied: false }
+    }
 }
 
 impl Writer {
@@ -77,7 +87,7 @@ impl Writer {
             match file.allocate(file_capacity) {
                 Err(error) if error.is_no_space() => Err(error),
                 // Not every file system can reserve space.
-                _ => Ok(JournalFile { len: file.len()?, path, file, first_sequence: 1, needs_erasure: false }),
+                _ => Ok(JournalFile::new(path, Extent::new(file)?)),
             }
         });
         let (current, previous) = (current?, previous?);
@@ -91,10 +101,12 @@ impl Writer {
             previous,
             position: PAGE,
             last: LABEL,
+            is_last_large: false,
             segments: Segments::new(),
             is_full: false,
             filled_files: 0,
             write_back: WriteBack::new(directory)?,
+            piece_writer: PieceWriter::default(),
             write_behind: WriteBehind::default(),
             buffer: DirectBuffer::default(),
         })
@@ -114,7 +126,7 @@ impl Writer {
         let capacity = needed.next_power_of_two().min(self.file_capacity_max);
         let free_min = directory.health().room().kept_free().saturating_add(4 * capacity);
         if directory.file_system().space().is_ok_and(|space| space.free >= free_min)
-            && !self.current.file.allocate(capacity).is_err_and(|error| error.is_no_space())
+            && !self.current.extent.file.allocate(capacity).is_err_and(|error| error.is_no_space())
         {
             self.file_capacity = capacity;
         }
@@ -132,21 +144,22 @@ impl Writer {
             return Ok(false);
         }
         for tail in tails {
-            self.segments
-                .entry((tail.log_id, tail.segment.base_offset()))
-                .or_insert_with(|| JournaledSegment::of(tail));
+            let key = (tail.log_id, tail.segment.base_offset());
+            self.segments.entry(key).or_insert_with(|| JournaledSegment::of(tail)).add(tail);
         }
         Ok(true)
     }
 
     /// False if a file was removed, replaced or shortened from outside, so that a replay would miss groups.
     pub(super) fn is_in_place(&self, disk: &dyn Disk) -> disk::Result<bool> {
-        for JournalFile { path, file, len, .. } in [&self.current, &self.previous] {
+        for JournalFile { path, extent, .. } in [&self.current, &self.previous] {
+            // An erasure lowers the length before it shortens the file, and a growth raises it afterwards.
+            let len_before = extent.len();
             let stat = match disk.stat(path) {
                 Err(error) if error.is_not_found() => return Ok(false),
                 stat => stat?,
             };
-            if stat.id != file.id()? || stat.len < *len {
+            if stat.id != extent.file.id()? || stat.len < len_before.min(extent.len()) {
                 return Ok(false);
             }
         }
@@ -164,11 +177,17 @@ impl Writer {
         self.write_back.sync_all(&self.segments)
     }
 
-    /// Returns the jobs that are due: syncs of the previous file's segments, and an early write of one of `tails`.
-    pub(super) fn write_back<'a>(&mut self, tails: impl Iterator<Item = &'a Tail>, now: Instant) -> Vec<Job> {
+    /// Returns the jobs that are due: syncs of the previous file's segments, writes to those of `tails`, and zeros.
+    pub(super) fn write_back<'a>(&mut self, tails: impl Iterator<Item = &'a Tail> + Clone, now: Instant) -> Vec<Job> {
         let filled = if self.is_full { 1.0 } else { self.filled() };
         let syncs = std::iter::from_fn(|| self.write_back.next_job(filled));
-        syncs.chain(self.write_behind.next_job(tails, self.segments.len(), now)).collect()
+        let mut jobs: Vec<_> = syncs.collect();
+        jobs.extend(self.piece_writer.next_job(tails.clone()));
+        jobs.extend(self.write_behind.next_job(tails, self.segments.len(), now));
+        if !self.is_last_large {
+            jobs.extend(self.current.extent.growth_job(self.position, self.file_capacity));
+        }
+        jobs
     }
 
     pub(super) fn shrink_buffer(&mut self) {
@@ -187,7 +206,7 @@ impl Writer {
 
     pub(super) fn begin_erasure(&mut self) {
         for file in [&mut self.current, &mut self.previous] {
-            file.needs_erasure = file.len > PAGE;
+            file.needs_erasure |= file.extent.len() > PAGE;
         }
     }
 
@@ -197,35 +216,35 @@ impl Writer {
         (is_erasing && !self.write_back.is_done()).then(|| self.write_back.clone())
     }
 
-    /// Empties the previous file, or makes the current file the previous one.
+    /// Returns the previous file if the erasure can empty it now. It is not recycled before [`Writer::end_emptying`].
+    pub(super) fn begin_emptying(&mut self) -> Option<Arc<Extent>> {
+        let can_begin = self.previous.needs_erasure && !self.previous.is_being_emptied && self.is_previous_released();
+        self.previous.is_being_emptied |= can_begin;
+        can_begin.then(|| self.previous.extent.clone())
+    }
+
+    pub(super) fn end_emptying(&mut self, is_empty: bool) {
+        self.previous.is_being_emptied = false;
+        if is_empty {
+            self.previous.needs_erasure = false;
+            // Without the reservation, flushes sync the segments once the disk is full.
+            _ = self.previous.extent.file.allocate(self.file_capacity);
+        }
+    }
+
+    /// Releases the previous file, or makes the current file the previous one.
     pub(super) fn erase(&mut self) -> disk::Result<Erasure> {
         let has_advanced = match (self.previous.needs_erasure, self.current.needs_erasure) {
-            (true, _) => self.empty_previous()?,
+            (true, _) => self.write_back.is_done() && self.release_previous()?,
             (false, true) => self.recycle()?,
             (false, false) => return Ok(Erasure::Done),
         };
         Ok(if has_advanced { Erasure::Incomplete } else { Erasure::Blocked })
     }
 
-    /// Returns false if the file's groups are still needed, or the disk is full.
-    fn empty_previous(&mut self) -> disk::Result<bool> {
-        if !self.write_back.is_done() || !self.release_previous()? {
-            return Ok(false);
-        }
-        match self.previous.file.set_len(PAGE) {
-            Err(error) if error.is_no_space() => return Ok(false),
-            emptied => emptied?,
-        }
-        // Without the reservation, flushes sync the segments once the disk is full.
-        _ = self.previous.file.allocate(self.file_capacity);
-        self.previous.len = PAGE;
-        self.previous.needs_erasure = false;
-        Ok(true)
-    }
-
     /// Continues at the beginning of the previous file. Returns false if its groups are still needed.
     fn recycle(&mut self) -> disk::Result<bool> {
-        if !self.write_back.is_done() {
+        if !self.write_back.is_done() || self.previous.is_being_emptied {
             return Ok(false);
         }
         if !self.release_previous()? {
@@ -237,8 +256,8 @@ impl Writer {
         std::mem::swap(&mut self.current, &mut self.previous);
         self.current.first_sequence = self.last.sequence + 1;
         (self.position, self.is_full, self.begun_at) = (PAGE, false, None);
-        if self.file_capacity > FIRST_CAPACITY.max(self.current.len) {
-            _ = self.current.file.allocate(self.file_capacity);
+        if self.file_capacity > FIRST_CAPACITY.max(self.current.extent.len()) {
+            _ = self.current.extent.file.allocate(self.file_capacity);
         }
         self.write_back.begin(std::mem::take(&mut self.segments));
         Ok(true)
@@ -246,10 +265,10 @@ impl Writer {
 
     /// Overwrites the old groups behind the last one of a full file. Returns false if the disk is full.
     fn clear_rest(&mut self) -> disk::Result<bool> {
-        let len = self.current.len.saturating_sub(self.position);
+        let len = self.current.extent.len().saturating_sub(self.position);
         let Some(zeros) = self.buffer.get(len as usize) else { return Ok(false) };
         zeros.fill(0);
-        match self.current.file.write_all_at(&[IoSlice::new(zeros)], self.position) {
+        match self.current.extent.write(zeros, self.position) {
             Err(error) if error.is_no_space() => Ok(false),
             written => written.map(|()| true),
         }
@@ -258,7 +277,11 @@ impl Writer {
     /// Records that the previous file is no longer needed. A replay must know that before it can find one of its groups
     /// gone. Returns false if the disk is full.
     fn release_previous(&mut self) -> disk::Result<bool> {
-        Ok(self.last.first_needed >= self.current.first_sequence || self.write(&[])?)
+        Ok(self.is_previous_released() || self.write(&[])?)
+    }
+
+    fn is_previous_released(&self) -> bool {
+        self.last.first_needed >= self.current.first_sequence
     }
 
     /// Writes and syncs the next group. Returns false if a tail cannot be read, as after a truncation, or if the disk is full.
@@ -266,21 +289,19 @@ impl Writer {
         let oldest = if self.write_back.is_done() { &self.current } else { &self.previous };
         let header = Header { sequence: self.last.sequence + 1, first_needed: oldest.first_sequence };
         let len = group::len_of(tails);
-        let end = self.position + len;
-        // Before large groups, the zeros would cost more than they save.
-        let needs_zeros = end > self.current.len && len < GROWTH_MAX / 2;
-        let grown = if needs_zeros { (end + end.min(GROWTH_MAX)).min(self.file_capacity) } else { end };
-        let Some(pages) = self.buffer.get((grown - self.position) as usize) else { return Ok(false) };
+        let Some(pages) = self.buffer.get(len as usize) else { return Ok(false) };
         if group::encode(self.id, header, tails, pages).is_err() {
             return Ok(false);
         }
-        match self.current.file.write_all_at(&[IoSlice::new(pages)], self.position) {
+        match self.current.extent.write(pages, self.position) {
             Err(error) if error.is_no_space() => return Ok(false),
             written => written?,
         }
-        self.current.file.sync_data()?;
-        self.current.len = self.current.len.max(grown);
-        (self.position, self.last) = (end, header);
+        self.current.extent.file.sync_data()?;
+
+        self.position += len;
+        self.last = header;
+        self.is_last_large = len >= LARGE_GROUP_LEN;
         Ok(true)
     }
 }

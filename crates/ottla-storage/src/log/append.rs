@@ -8,6 +8,7 @@ use ottla_base::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use ottla_records::{Batch, EndTxnMarker, Header, TransactionResult, Validated, batches};
 
 use super::{Log, SegmentAge};
+use crate::disk;
 use crate::error::{Error, Result};
 use crate::segment::{Published, Segment};
 
@@ -31,6 +32,13 @@ pub struct AppendInfo {
     pub duplicate: bool,
 }
 
+/// Tells if a batch may stay in the segment's write buffer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Buffering {
+    Off,
+    Allowed,
+}
+
 impl AppendInfo {
     /// The offset after the batch. A replica whose log end offset is at least this has the whole batch.
     pub fn end_offset(&self) -> Offset {
@@ -48,6 +56,31 @@ impl Log {
     /// `InvalidControlRecord`, `LargerThanSegment`, `Corruption`, `Disk` (if [`Error::is_no_space`], later appends may
     /// succeed).
     pub fn append(&mut self, validated: &Validated, leader_epoch: LeaderEpoch, now: Timestamp) -> Result<AppendInfo> {
+        self.append_with(validated, leader_epoch, Buffering::Off, now)
+    }
+
+    /// Like [`Log::append`], for a batch that is acknowledged only once it is durable. Its bytes may stay in a write buffer.
+    pub fn append_for_flush(
+        &mut self,
+        validated: &Validated,
+        leader_epoch: LeaderEpoch,
+        now: Timestamp,
+    ) -> Result<AppendInfo> {
+        self.append_with(validated, leader_epoch, Buffering::Allowed, now)
+    }
+
+    /// Writes the buffered batches to the page cache.
+    pub fn drain_write_buffer(&self) -> disk::Result<()> {
+        self.active.buffer.drain()
+    }
+
+    fn append_with(
+        &mut self,
+        validated: &Validated,
+        leader_epoch: LeaderEpoch,
+        buffering: Buffering,
+        now: Timestamp,
+    ) -> Result<AppendInfo> {
         self.check_writable()?;
         let batch = &validated.batch;
         let marker = if batch.header().attributes.is_control() { Some(EndTxnMarker::of(batch)?) } else { None };
@@ -75,7 +108,7 @@ impl Log {
         self.prepare_append(&header, now)?;
         let patched = batch.patched_header(base_offset, leader_epoch);
         let slices = [IoSlice::new(&patched), IoSlice::new(batch.payload())];
-        self.write_batch(&header, marker, &slices)?;
+        self.write_batch(&header, marker, &slices, buffering)?;
         self.publish_batch(&header, marker, &slices);
         self.check_invariants();
         Ok(AppendInfo {
@@ -142,7 +175,7 @@ impl Log {
     pub(super) fn append_to_active(&mut self, batch: &Batch) -> Result<()> {
         let bytes = batch.bytes();
         let (marker, slices) = (EndTxnMarker::of(batch).ok(), [IoSlice::new(&bytes)]);
-        self.write_batch(batch.header(), marker, &slices)?;
+        self.write_batch(batch.header(), marker, &slices, Buffering::Off)?;
         self.publish_batch(batch.header(), marker, &slices);
         Ok(())
     }
@@ -161,7 +194,7 @@ impl Log {
         let marker = if header.attributes.is_control() { EndTxnMarker::of(batch).ok() } else { None };
         self.prepare_append(&header, now)?;
         let len = if marker.is_some() { batch.size_in_bytes() } else { self.len_of_run(&header, bytes, now) };
-        self.write_batch(&header, marker, &[IoSlice::new(&bytes[..len])])?;
+        self.write_batch(&header, marker, &[IoSlice::new(&bytes[..len])], Buffering::Off)?;
         self.publish_batch(&header, marker, &[IoSlice::new(&bytes[..batch.size_in_bytes()])]);
         Ok(len)
     }
@@ -197,16 +230,31 @@ impl Log {
 
     /// Writes `slices`, which begin with the batch of `header`, behind the published bytes. These are all the steps of
     /// an append that can fail.
-    fn write_batch(&mut self, header: &Header, marker: Option<EndTxnMarker>, slices: &[IoSlice<'_>]) -> Result<()> {
+    fn write_batch(
+        &mut self,
+        header: &Header,
+        marker: Option<EndTxnMarker>,
+        slices: &[IoSlice<'_>],
+        buffering: Buffering,
+    ) -> Result<()> {
+        let is_buffered = buffering == Buffering::Allowed && self.is_worth_buffering(header);
         let Log { environment, active, .. } = self;
         let disk = &*environment.disk;
         let position = active.published().size;
         self.dirty_files.add_append(active, position);
-        active.write(disk, &environment.segment_cache, slices)?;
+        active.write(disk, &environment.segment_cache, slices, is_buffered.then_some(&environment.buffer_pool))?;
         if let Some(aborted) = marker.and_then(|marker| self.producers.would_abort(header, &marker)) {
             active.index_aborted(disk, aborted)?;
         }
         self.fingerprint_first_batch(header)
+    }
+
+    /// True for a full batch that the journal is likely to get. A fingerprint is read from the file, so a segment's first one is not.
+    fn is_worth_buffering(&self, header: &Header) -> bool {
+        self.environment.buffer_pool.suits(header.size_in_bytes())
+            && self.dirty_files.expects_journal(self.active.published().size)
+            && !self.awaits_first_records
+            && !header.attributes.is_control()
     }
 
     /// Adds the written batch of `header` and `slices` to the log's state, and shows it to readers.
@@ -218,7 +266,8 @@ impl Log {
         if let Some(log_id) = self.journaling.log_id() {
             let mut recent = active.recent.lock();
             let recent = recent.get_or_insert_with(|| environment.recent_batches(log_id));
-            recent.push(header, position, slices, self.dirty_files.expects_journal(position));
+            let needs_copy = self.dirty_files.expects_journal(position) && !active.buffer.is_in_use();
+            recent.push(header, position, slices, needs_copy);
         }
         let is_new_epoch = self.epochs.assign(header.leader_epoch, header.base_offset);
         let of_readers = &self.shared.checks.epochs;
@@ -240,12 +289,7 @@ impl Log {
     /// Takes a producer snapshot and logs a failure: without the snapshot a recovery only has to read more.
     fn try_snapshot(&mut self) {
         if let Err(error) = self.take_snapshot() {
-            tracing::warn!(
-                code = "producer-snapshot-failed",
-                directory = %self.directory.display(),
-                %error,
-                "failed to write producer snapshot"
-            );
+            self.report_failed_snapshot(&error);
             self.bytes_since_snapshot = 0;
         }
     }
@@ -267,19 +311,20 @@ impl Log {
             return Err(Error::UnexpectedOffset { found: header.base_offset, expected });
         }
         if self.must_roll(header, now)? {
-            self.roll(now)?;
+            self.roll_without_sync(now)?;
+        } else if self.is_snapshot_due_after(header.size_in_bytes()) {
+            self.bound_deferred()?;
         }
         Ok(())
     }
 
-    /// True if an append of `batch` may have to sync: the name of a new log, or the files that a roll or a snapshot syncs. Errors:
-    /// `CorruptBatch`, `Disk`.
-    pub fn append_needs_sync(&mut self, batch: &Batch, now: Timestamp) -> Result<bool> {
+    /// True if an append of `batch` may wait for the disk: to sync the name of a new log, or to create the files of a roll or a snapshot.
+    /// Errors: `CorruptBatch`, `Disk`.
+    pub fn append_may_block(&mut self, batch: &Batch, now: Timestamp) -> Result<bool> {
         let header = Header { base_offset: self.log_end_offset(), ..*batch.header() };
         Ok(self.is_new || self.is_snapshot_due_after(batch.size_in_bytes()) || self.must_roll(&header, now)?)
     }
 
-    /// The first snapshot in a leader epoch syncs the checkpoint of the epochs.
     fn is_snapshot_due_after(&self, len: usize) -> bool {
         self.bytes_since_snapshot + len as u64 >= SNAPSHOT_INTERVAL_BYTES
     }
@@ -297,7 +342,7 @@ impl Log {
             && self.must_roll(&first, now).is_ok_and(|must| !must)
     }
 
-    /// True if the active segment is expected to take batches of `len` bytes with the time `now`, so that their appends need no sync.
+    /// True if the active segment is expected to take batches of `len` bytes with the time `now`, so that their appends create no file.
     pub fn has_room_without_roll(&mut self, len: usize, now: Timestamp) -> bool {
         !self.is_new
             && !self.is_snapshot_due_after(len)
@@ -329,17 +374,29 @@ impl Log {
 
     /// Closes the active segment and creates a new one at the log end offset. Does nothing if the active segment is empty.
     ///
-    /// The next flush syncs the closed segment; its indexes are complete. After an error the active segment stays the active one.
+    /// Blocks until the closed segment, its indexes and the snapshot at its end are durable. Errors: `Disk`, after which the active segment
+    /// stays the active one, and `Sync`.
     pub fn roll(&mut self, now: Timestamp) -> Result<()> {
+        self.roll_without_sync(now)?;
+        self.settle()
+    }
+
+    /// Like [`Log::roll`], but leaves the syncs to background flushes.
+    pub fn roll_without_sync(&mut self, now: Timestamp) -> Result<()> {
         self.check_writable()?;
         if self.active.published().size == 0 {
             return Ok(());
         }
+        self.bound_deferred()?;
         let environment = self.environment.clone();
         let disk = &*environment.disk;
         let base_offset = self.log_end_offset();
         self.seal_active()?;
-        self.write_indexes(true)?;
+        if self.write_indexes()? && self.snapshot_offset == base_offset {
+            // A snapshot from before a crash or a truncation will vouch for them as soon as the next segment exists.
+            self.active.sync_indexes(disk)?;
+            disk.sync_dir(&self.directory)?;
+        }
         self.active.release_allocation(disk, &environment.segment_cache)?;
         self.clear_next_segment()?;
         self.failed_roll_offset = Some(base_offset);
@@ -347,10 +404,9 @@ impl Log {
         self.failed_roll_offset = None;
         *self.active.recent.lock() = None;
         self.try_snapshot();
-        self.dirty_files.mark_folder();
-        let mut segments = self.segments().to_vec();
-        segments.push(segment);
-        self.publish_segments(segments);
+        self.deferred.add_segment(&self.active);
+        self.on_names_created();
+        self.store_segments([&self.segments()[..], &[segment]].concat());
         self.active_age = SegmentAge::new(&environment, &self.config, now);
         self.check_invariants();
         Ok(())

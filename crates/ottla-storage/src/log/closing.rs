@@ -2,10 +2,10 @@
 //! serve thousands of logs.
 
 use super::Log;
-use crate::disk::{self, file_len, rename_temporary, write_temporary};
+use crate::disk::{self, file_len};
 use crate::error::Result;
 use crate::flush::FlushPlan;
-use crate::formats::file_names::{EPOCHS, LOG};
+use crate::formats::file_names::LOG;
 use crate::formats::marker::{ClosedMarker, Marker};
 use crate::formats::survey::Survey;
 
@@ -26,14 +26,17 @@ impl Log {
     /// once the log is closed and everything is durable.
     pub fn closing_flush(&mut self) -> Result<Option<FlushPlan>> {
         self.seal_active()?;
-        if self.active.write_indexes(self.disk(), true)? {
-            self.dirty_files.add_indexes(&self.active);
+        if self.active.is_dirty() {
+            self.dirty_files.add_segment(&self.active);
         }
-        if !self.replace_epochs()? && !self.dirty_files.is_dirty() {
-            // The snapshot comes last, because recovery trusts the indexes below it and rebuilds only the epochs behind it.
-            self.take_snapshot()?;
+        if let Some(plan) = self.begin_flush() {
+            return Ok(Some(plan));
         }
-        let plan = self.begin_flush();
+
+        self.write_indexes()?;
+        self.take_snapshot()?;
+        self.deferred.add_epochs();
+        let plan = self.try_begin_deferred_flush()?;
         if plan.is_none() {
             self.segments().iter().try_for_each(|segment| segment.schedule_rebuild(self.disk()))?;
             self.active.close_handles();
@@ -56,30 +59,12 @@ impl Log {
         Some(ClosedMarker { leader_epoch: self.latest_epoch()?, end_offset: self.log_end_offset() })
     }
 
-    /// Takes the next step in replacing the file of the leader epochs as [`disk::atomic_write`] does, without its syncs: writes a temporary
-    /// file, and renames it once that is durable. Returns false if the file has the log's epochs already.
-    fn replace_epochs(&mut self) -> Result<bool> {
-        let Some(epochs) = self.epochs_to_persist() else {
-            return Ok(false);
-        };
-        let path = self.directory.join(EPOCHS);
-        if self.epochs_to_rename.as_ref() != Some(&epochs) {
-            self.dirty_files.add_file(write_temporary(self.disk(), &path, &epochs.encode())?);
-            self.epochs_to_rename = Some(epochs);
-        } else if !self.dirty_files.is_dirty() {
-            rename_temporary(self.disk(), &path)?;
-            self.dirty_files.mark_folder();
-            self.epochs_to_rename = None;
-            self.epochs_on_file = epochs;
-        }
-        Ok(true)
-    }
-
-    /// Has the next flush sync the active segment, journaled bytes too, and cuts its file to the published size. A failed append may have
-    /// left bytes behind that size, which a start would take for a torn batch, or for one whose offsets the next segment has too.
+    /// Gives the active segment's file exactly the published bytes. A failed append may have left more, which a start would take for a torn
+    /// batch, or for one whose offsets the next segment has too.
     ///
     /// Errors: `Disk`, also if the file is no longer in its folder although its handle still works.
     pub(super) fn seal_active(&mut self) -> Result<()> {
+        self.drain_write_buffer()?;
         self.active.expect_file(self.topic_id());
         self.active.check_presence(&self.environment, None)?;
         let size = self.active.published().size;
@@ -88,8 +73,6 @@ impl Log {
         if self.corrupt_at().is_none() && len != size {
             self.active.file(self.disk(), &self.environment.segment_cache)?.set_len(size)?;
             self.active.set_dirty(true);
-        }
-        if self.active.is_dirty() {
             self.dirty_files.add_segment(&self.active);
         }
         Ok(())

@@ -31,7 +31,7 @@ impl Log {
             None => self.active.base_offset() < self.log_start_offset() && self.is_mostly_trimmed()?,
         };
         if is_overdue {
-            self.roll(now)?;
+            self.roll_without_sync(now)?;
         }
         Ok(is_overdue)
     }
@@ -46,10 +46,10 @@ impl Log {
         if size < OUTGROWN_BYTES && self.has_younger_record(&self.active, REST_MS, now)? {
             return Ok(false);
         }
-        self.roll(now).map(|()| true)
+        self.roll_without_sync(now).map(|()| true)
     }
 
-    /// True if a closed segment cannot be compacted before the next flush.
+    /// True if a closed segment cannot be compacted before it is synced.
     pub fn has_unsynced_closed_segment(&self) -> bool {
         let segments = self.segments();
         self.durable_offset() < self.active.base_offset()
@@ -147,6 +147,8 @@ impl Log {
     ) -> Result<Vec<Arc<Segment>>> {
         let end =
             self.last_stable_offset(high_watermark).min(self.checkpoints.recovery_point_min()).min(self.whole_up_to());
+        // A compaction needs the snapshot at the end of its segments.
+        let end = self.deferred.first_snapshot().map_or(end, |unwritten| end.min(unwritten + -1));
         let segments = self.segments();
         let (_active, closed) =
             segments_from(&segments, self.log_start_offset()).split_last().expect("a log has a segment");

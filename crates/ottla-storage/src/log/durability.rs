@@ -3,8 +3,8 @@
 //! A flush covers everything that is dirty when it begins; later writes wait for the next flush. The result of a flush only counts if the
 //! log's generation is still the same; otherwise its files stay dirty.
 //!
-//! A flush through the journal raises the durable offset too, but the active segment stays [dirty](Segment::is_dirty), so that a roll, a
-//! truncation or the log's closing syncs it.
+//! A flush through the journal raises the durable offset too, but the segments stay [dirty](Segment::is_dirty), so that a roll, a
+//! truncation or the log's closing has them synced. It even covers a roll, because a replay creates the new segment again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use super::Log;
 use crate::disk::File;
 use crate::disk::file_by_name::FileByName;
 use crate::error::{Error, Result};
-use crate::flush::{FlushPlan, FlushTicket, TAIL_LEN_MAX};
+use crate::flush::{FlushKind, FlushPlan, FlushTicket, TAIL_LEN_MAX};
 use crate::formats::file_names::{OFFSET_INDEX, TIME_INDEX, TXN_INDEX};
 use crate::journal::Tail;
 use crate::segment::{Segment, WrittenFile};
@@ -30,6 +30,20 @@ pub(crate) struct DirtyFiles {
     flushing: Option<(FlushTicket, Unsynced)>,
     /// The position in the active segment up to which the last flush has journaled it, if it did.
     journaled_len: Option<u64>,
+    /// The log end offset when the first segment or fingerprint was created whose name is not durable. The records from there on need the
+    /// journal or a sync of the directory.
+    new_names_from: Option<Offset>,
+    /// The number of such creations, ever.
+    creation_count: u64,
+    /// The number of plans, ever.
+    plan_count: u64,
+}
+
+/// The new names that a sync of the log's directory covers.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct NamesSynced {
+    creation_count: u64,
+    log_end_offset: Offset,
 }
 
 #[derive(Debug, Default)]
@@ -39,6 +53,8 @@ struct Unsynced {
     files: BTreeSet<PathBuf>,
     /// True if the folder has file names that are not durable.
     names: bool,
+    /// The new names when the flush under way began.
+    new_names: NamesSynced,
 }
 
 #[derive(Debug)]
@@ -84,9 +100,21 @@ impl DirtyFiles {
         self.journaled_len.is_some_and(|len| position < len + TAIL_LEN_MAX)
     }
 
-    /// True if anything is not known to be durable.
-    pub(crate) fn is_dirty(&self) -> bool {
-        self.flushing.is_some() || !self.unflushed.is_empty()
+    /// True if a flush is under way for which somebody may wait.
+    pub(super) fn is_flush_awaited(&self) -> bool {
+        self.flushing.as_ref().is_some_and(|(ticket, _)| ticket.kind == FlushKind::Awaited)
+    }
+
+    /// The segments whose indexes are not known to be durable.
+    pub(super) fn indexed_segments(&self) -> impl Iterator<Item = &Arc<Segment>> {
+        let in_flight = self.flushing.iter().map(|(_, unsynced)| unsynced);
+        let segments = in_flight.chain([&self.unflushed]).flat_map(|unsynced| unsynced.segments.values());
+        segments.filter(|dirty| dirty.indexes).map(|dirty| &dirty.segment)
+    }
+
+    pub(super) fn on_names_synced(&mut self, synced: NamesSynced) {
+        let later_from = self.new_names_from.filter(|_| self.creation_count > synced.creation_count);
+        self.new_names_from = later_from.map(|from| from.max(synced.log_end_offset));
     }
 
     /// True if a segment is not known to be durable.
@@ -99,11 +127,6 @@ impl DirtyFiles {
     pub(crate) fn has_segment(&self, base_offset: Offset) -> bool {
         let in_flight = self.flushing.iter().map(|(_, unsynced)| unsynced);
         in_flight.chain([&self.unflushed]).any(|unsynced| unsynced.segments.contains_key(&base_offset))
-    }
-
-    /// The offset up to which the flush under way makes the log durable; zero if there is none.
-    pub(crate) fn flushing_up_to(&self) -> Offset {
-        self.flushing.as_ref().map_or(Offset::ZERO, |(ticket, _)| ticket.up_to)
     }
 
     /// Removes the segments that begin at `offset` or later, after their files were deleted.
@@ -146,7 +169,7 @@ impl Unsynced {
         self.segments.is_empty() && self.files.is_empty() && !self.names
     }
 
-    /// True if nothing has changed but for appends. Only the active segment has them then, because a roll changes the folder.
+    /// True if nothing has changed but for appends.
     fn has_only_appends(&self) -> bool {
         let is_appended = |dirty: &DirtySegment| dirty.appended_at.is_some() && !dirty.indexes;
         self.files.is_empty() && !self.names && self.segments.values().all(is_appended)
@@ -156,7 +179,7 @@ impl Unsynced {
 /// A recovery point to write to the checkpoint, with the log's generation at that time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecoveryPoint {
-    /// All records below are durable, in their segments or in the journal, and so are the indexes as far as recovery trusts them.
+    /// All records below are durable, in their segments or in the journal, and so are the names of these segments.
     pub offset: Offset,
     generation: u64,
 }
@@ -175,48 +198,87 @@ impl Log {
 
     /// Returns the files and folders to sync so that everything appended by now is durable, or `None` if it is durable already.
     pub fn begin_flush(&mut self) -> Option<FlushPlan> {
+        self.begin_flush_of(FlushKind::Awaited)
+    }
+
+    pub(super) fn begin_flush_of(&mut self, kind: FlushKind) -> Option<FlushPlan> {
         self.dirty_files.abandon_flush();
         if self.dirty_files.unflushed.is_empty() {
             return None;
         }
         let mut unsynced = std::mem::take(&mut self.dirty_files.unflushed);
         unsynced.segments.values_mut().for_each(|dirty| dirty.flushed_len = dirty.segment.published().size);
-        let ticket = FlushTicket { generation: self.generation(), up_to: self.log_end_offset(), is_journaled: false };
-        let mut directories = if unsynced.names { vec![self.directory.to_path_buf()] } else { Vec::new() };
+        unsynced.new_names = self.names_to_sync();
+
+        let has_names = unsynced.names || self.dirty_files.new_names_from.is_some();
+        let mut directories = if has_names { vec![self.directory.to_path_buf()] } else { Vec::new() };
         if self.is_new {
             // The parent folder holds the name of the log's folder.
             directories.extend(self.directory.parent().map(Path::to_path_buf));
         }
+
         self.active.expect_file(self.topic_id());
-        let files = self.files_to_sync(&unsynced);
-        let tail = files.first().and_then(|file| self.tail(&unsynced, file));
+        let ticket = self.new_ticket(kind);
+        let plan = FlushPlan::new(ticket, self.files_to_sync(&unsynced), directories);
+        let tails = self.tails(&unsynced);
         self.dirty_files.flushing = Some((ticket, unsynced));
-        Some(FlushPlan { ticket, files, directories, tail })
+        Some(FlushPlan { tails, ..plan })
     }
 
-    /// The new bytes in the active segment's `file`, if they are all that is `unsynced` and the log has joined the journal.
-    fn tail(&self, unsynced: &Unsynced, file: &Arc<dyn File>) -> Option<Tail> {
-        let log_id = self.journaling.log_id().filter(|_| unsynced.has_only_appends())?;
-        let (folder, segment) = (self.directory.clone(), self.active.clone());
-        let start = unsynced.segments.get(&segment.base_offset())?.appended_at?;
-        let bytes = start..self.active.published().size;
-        Some(Tail { log_id, folder, environment: self.environment.clone(), segment, file: file.clone(), bytes })
+    pub(super) fn new_ticket(&mut self, kind: FlushKind) -> FlushTicket {
+        self.dirty_files.plan_count += 1;
+        let number = self.dirty_files.plan_count;
+        FlushTicket { generation: self.generation(), up_to: self.log_end_offset(), number, kind, is_journaled: false }
+    }
+
+    /// Notes that a segment or a fingerprint was created for the records from the log end offset on.
+    pub(super) fn on_names_created(&mut self) {
+        let end = self.log_end_offset();
+        self.dirty_files.new_names_from.get_or_insert(end);
+        self.dirty_files.creation_count += 1;
+        self.deferred.add_names();
+    }
+
+    /// The new names that a sync of the directory covers if it begins now.
+    pub(super) fn names_to_sync(&self) -> NamesSynced {
+        NamesSynced { creation_count: self.dirty_files.creation_count, log_end_offset: self.log_end_offset() }
+    }
+
+    /// The new bytes in the segments, if they are all that is `unsynced` and the log has joined the journal.
+    fn tails(&self, unsynced: &Unsynced) -> Vec<Tail> {
+        let Some(log_id) = self.journaling.log_id().filter(|_| unsynced.has_only_appends()) else { return Vec::new() };
+        let tail = |dirty: &DirtySegment| {
+            Some(Tail {
+                log_id,
+                folder: self.directory.clone(),
+                environment: self.environment.clone(),
+                segment: dirty.segment.clone(),
+                file: WrittenFile::of(&self.environment, &dirty.segment),
+                bytes: dirty.appended_at?..dirty.flushed_len,
+                has_new_names: self.dirty_files.new_names_from.is_some(),
+            })
+        };
+        unsynced.segments.values().filter(|dirty| dirty.segment.is_dirty()).filter_map(tail).collect()
     }
 
     fn files_to_sync(&self, unsynced: &Unsynced) -> Vec<Arc<dyn File>> {
-        let by_name = |path| FileByName::open_when_used(self.environment.disk.clone(), path);
         let mut files = Vec::with_capacity(1);
         for DirtySegment { segment, indexes, .. } in unsynced.segments.values() {
             if segment.is_dirty() {
                 files.push(WrittenFile::of(&self.environment, segment));
             }
             if *indexes {
-                files.extend([OFFSET_INDEX, TIME_INDEX, TXN_INDEX].map(|suffix| by_name(segment.path(suffix))));
+                files.extend(self.index_files(segment));
             }
         }
         let written_whole = |path| FileByName::written_whole(self.environment.disk.clone(), path);
         files.extend(unsynced.files.iter().cloned().map(written_whole));
         files
+    }
+
+    pub(super) fn index_files(&self, segment: &Segment) -> [Arc<dyn File>; 3] {
+        let by_name = |suffix| FileByName::open_when_used(self.environment.disk.clone(), segment.path(suffix));
+        [OFFSET_INDEX, TIME_INDEX, TXN_INDEX].map(by_name)
     }
 
     /// Has it count as a fault if the file of one of the present segments goes.
@@ -243,6 +305,11 @@ impl Log {
     /// Reports that the flush of `ticket` has succeeded, and raises the durable offset. Returns true if the offset changed. The flush of an
     /// older generation changes nothing.
     pub fn on_flushed(&mut self, ticket: FlushTicket) -> bool {
+        if ticket.kind == FlushKind::Deferred {
+            self.on_deferred_flushed(ticket);
+            return false;
+        }
+
         let is_its_flush = |(in_flight, unsynced): &(FlushTicket, Unsynced)| {
             *in_flight == FlushTicket { is_journaled: false, ..ticket }
                 && (!ticket.is_journaled || unsynced.has_only_appends())
@@ -259,9 +326,10 @@ impl Log {
         }
         if !ticket.is_journaled {
             synced.segments.values().for_each(|dirty| dirty.segment.on_synced(dirty.flushed_len));
+            self.dirty_files.on_names_synced(synced.new_names);
         }
         self.dirty_files.journaled_len =
-            synced.segments.values().next().filter(|_| ticket.is_journaled).map(|dirty| dirty.flushed_len);
+            synced.segments.values().next_back().filter(|_| ticket.is_journaled).map(|dirty| dirty.flushed_len);
         let has_moved = ticket.up_to > self.durable_offset();
         if has_moved {
             self.shared.durable_offset.set(ticket.up_to);
@@ -289,7 +357,9 @@ impl Log {
 
     /// The recovery point to write to the checkpoint now. Pass it to [`Log::on_checkpointed`] once the checkpoint is durable.
     pub fn recovery_point(&self) -> RecoveryPoint {
-        let offset = self.integrity.corruption().map_or(self.durable_offset(), |it| it.recovery_point);
+        // A replay of the journal takes a missing segment below the recovery point for a removed one.
+        let named = self.durable_offset().min(self.dirty_files.new_names_from.unwrap_or(Offset::MAX));
+        let offset = self.integrity.corruption().map_or(named, |it| it.recovery_point);
         RecoveryPoint { offset, generation: self.generation() }
     }
 
@@ -335,13 +405,15 @@ impl Log {
 
     /// True if `segment` has bytes that may be durable only in the journal, or not at all.
     pub(super) fn is_unsynced(&self, segment: &Arc<Segment>) -> bool {
-        segment.is_dirty()
-            && (Arc::ptr_eq(segment, &self.active) || self.dirty_files.has_segment(segment.base_offset()))
+        let base_offset = segment.base_offset();
+        let awaits_flush = self.dirty_files.has_segment(base_offset) || self.deferred.has_segment(base_offset);
+        segment.is_dirty() && (Arc::ptr_eq(segment, &self.active) || awaits_flush)
     }
 
     /// Syncs the segments and voids the log's entries in the journal, durably. It releases the files, so that a
     /// truncation can change them. Errors: `Sync`, `Disk`.
     pub(super) fn leave_journal(&mut self) -> Result<()> {
+        self.settle()?;
         let has_marker = self.journaling.has_marker();
         let segments = self.segments();
         for segment in segments.iter().filter(|it| self.is_unsynced(it) && (has_marker || it.needs_read_back())) {

@@ -30,10 +30,11 @@ impl Log {
         let is_of_partition = self.topic_id().is_some() || self.flush_markers.are_kept();
         if is_of_partition && !self.active.is_unverified() && !self.take_fingerprint_of(header) {
             Marker::FingerprintsCurrent.remove(self.disk(), &self.directory)?;
+            self.dirty_files.mark_folder();
         }
         // `Log::find_added` relies on the file being as durable as the batch, except in the first segment.
         if self.segment_count() > 1 {
-            self.dirty_files.mark_folder();
+            self.on_names_created();
         }
         self.awaits_first_records = !has_records(header);
         Ok(())

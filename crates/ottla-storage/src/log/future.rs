@@ -169,7 +169,8 @@ impl FutureLog {
 impl Log {
     /// Makes everything durable on the caller's thread. For a log that no flusher knows. Errors: `Sync`.
     pub fn sync_now(&mut self) -> Result<()> {
-        self.begin_flush().map_or(Ok(()), |plan| self.sync(plan)).map_err(Error::Sync)
+        self.begin_flush().map_or(Ok(()), |plan| self.sync(plan)).map_err(Error::Sync)?;
+        self.settle()
     }
 
     /// Goes on in the files of `copy`. The records are the same, and so is the generation. Readers keep their handles. Does no I/O.

@@ -93,7 +93,7 @@ impl Log {
         self.roll(now)?;
         self.end_transactions_before(offset, self.epochs.latest().unwrap_or(LeaderEpoch(0)))?;
         self.seal_active()?;
-        self.write_indexes(true)?;
+        self.write_indexes()?;
         self.sync_now()?;
         let active_end = offset.min(self.log_end_offset() + SPAN_MAX);
         let mut segments = self.segments().to_vec();
@@ -104,7 +104,8 @@ impl Log {
         self.publish_segments(segments);
         self.shared.log_end_offset.set(offset);
         self.shared.durable_offset.set(offset);
-        self.take_snapshot()
+        self.take_snapshot()?;
+        self.settle()
     }
 
     /// Creates segments without batches for `offsets`, durably.

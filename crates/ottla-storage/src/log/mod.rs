@@ -5,18 +5,18 @@
 //!    log start                 recovery point              durable offset          log end offset
 //!        |                           |                           |                       |
 //!  ------|===========================|===========================|=======================|
-//!        |  durable, and below the   |  durable, and not yet     |  in the page cache:   |
+//!        |  durable, and below the   |  durable, and not yet     |  in memory:           |
 //!        |  checkpointed offset      |  in the checkpoint        |  lost in a power cut  |
 //! ```
 //!
-//! Its operations are in `append.rs`, `durability.rs` (flushes), `closing.rs`, `truncate.rs`, `preserve.rs` (keeping
-//! truncated records), `damage.rs`, `compact.rs`, `fingerprints.rs`, `future.rs` (moving to another directory) and `clean/retention.rs`.
+//! Its operations are in `append.rs`, `durability.rs` (flushes), `deferred.rs` (snapshots), `closing.rs`, `truncate.rs`, `preserve.rs`
+//! (keeping truncated records), `damage.rs`, `compact.rs`, `fingerprints.rs`, `future.rs` (moves) and `clean/retention.rs`.
 //! `reasons.rs` lists what permits them to erase records. `findings.rs` feeds the table of `fate/`, and `reconcile.rs` carries
 //! it out. `lost_end.rs` and `losses.rs` handle missing files, `lost_markers.rs` and `returned_files.rs` their transactions.
 //! `confirmed_start.rs` and `unverified.rs` keep a log start offset or a segment that may be another log's from erasing any.
 //! `epoch_jump.rs` finds the segments that a restore has abandoned.
 //!
-//! [`Integrity`], [`Journaling`], [`Checkpoints`], [`SegmentAge`] and [`DirtyFiles`] each own a part of its state.
+//! [`Integrity`], [`Journaling`], [`Checkpoints`], [`SegmentAge`], [`DirtyFiles`] and [`Deferred`] each own a part of its state.
 //! [`Repair`], [`LogOutline`] and [`FileToken`](crate::FileToken) serve work that goes on without its lock.
 
 mod append;
@@ -28,6 +28,7 @@ mod condition;
 mod confirmed_start;
 mod copy_epoch;
 mod damage;
+mod deferred;
 mod durability;
 mod epoch_jump;
 pub(crate) mod epochs;
@@ -62,24 +63,23 @@ use ottla_base::{LeaderEpoch, Offset, ProducerId, Timestamp, TopicId};
 
 use crate::LogConfig;
 use crate::clean::compaction::CleanerCheckpoint;
-use crate::disk::{self, Disk, atomic_write, remove_if_there};
+use crate::disk::{self, Disk, atomic_write};
 use crate::environment::LogEnvironment;
 use crate::error::{Error, Result};
 use crate::flush::FlushPlan;
 use crate::formats::condition::Condition;
-use crate::formats::file_names;
-use crate::formats::file_names::{EPOCHS, SNAPSHOT};
+use crate::formats::file_names::EPOCHS;
 use crate::formats::loss_marker::Loss;
 use crate::formats::partition_metadata;
 use crate::formats::partition_metadata::PartitionMetadata;
 use crate::formats::survey::Survey;
 use crate::log::checkpoints::Checkpoints;
 use crate::log::condition::Integrity;
+use crate::log::deferred::Deferred;
 use crate::log::epochs::LeaderEpochs;
 use crate::log::journaling::Journaling;
 use crate::log::lost_markers::LostMarkers;
 use crate::log::segment_age::SegmentAge;
-use crate::producers::snapshot_file;
 use crate::producers::{ActiveProducer, Producers};
 use crate::reader::{AtomicOffset, Checks, LogReader, Shared};
 use crate::recovery::report::RecoveryReport;
@@ -129,14 +129,13 @@ pub struct Log {
     active: Arc<Segment>,
     active_age: SegmentAge,
     producers: Producers,
-    /// The offset of the newest producer snapshot.
+    /// The offset of the newest producer snapshot that is written.
     snapshot_offset: Offset,
     bytes_since_snapshot: u64,
     epochs: LeaderEpochs,
     epochs_on_file: LeaderEpochs,
-    /// The epochs in the temporary file that takes the place of the epochs' file when the log is closed.
-    epochs_to_rename: Option<LeaderEpochs>,
     dirty_files: DirtyFiles,
+    deferred: Deferred,
     journaling: Journaling,
     /// True from the log's creation until its first successful flush.
     is_new: bool,
@@ -260,8 +259,8 @@ impl Log {
             bytes_since_snapshot: restored.bytes_since_snapshot,
             epochs: restored.epochs,
             epochs_on_file: restored.epochs_on_file,
-            epochs_to_rename: None,
             dirty_files: restored.dirty_files,
+            deferred: Deferred::default(),
             journaling,
             is_new,
             failed_roll_offset: None,
@@ -429,6 +428,12 @@ impl Log {
 
     fn publish_segments(&mut self, segments: Vec<Arc<Segment>>) {
         self.release_files_except(&segments);
+        // The snapshot at the start of a segment that is gone may now lie within another.
+        self.deferred.inner_snapshots = None;
+        self.store_segments(segments);
+    }
+
+    fn store_segments(&mut self, segments: Vec<Arc<Segment>>) {
         let former = std::mem::replace(&mut self.active, segments.last().expect("a log has an active segment").clone());
         self.shared.segments.store(Arc::new(segments));
         if !Arc::ptr_eq(&former, &self.active) {
@@ -459,10 +464,9 @@ impl Log {
         self.corrupt_at().map_or(Ok(()), |at| Err(Error::Corruption { at }))
     }
 
-    /// Writes the leader epochs durably if they differ from the file.
+    /// Writes the leader epochs durably if they differ from the file. The log must be settled.
     fn persist_epochs(&mut self) -> Result<()> {
         if let Some(epochs) = self.epochs_to_persist() {
-            self.epochs_to_rename = None;
             atomic_write(self.disk(), &self.directory.join(EPOCHS), &epochs.encode())?;
             self.epochs_on_file = epochs;
         }
@@ -474,60 +478,6 @@ impl Log {
         let mut epochs = self.epochs.clone();
         epochs.truncate_from_end(self.log_end_offset());
         (epochs != self.epochs_on_file).then_some(epochs)
-    }
-
-    /// Writes a producer snapshot at the log end offset. The next flush makes it durable, together with the index entries of lower offsets.
-    ///
-    /// The leader epochs are written first, because recovery rebuilds them only from the batches behind a snapshot.
-    fn take_snapshot(&mut self) -> Result<()> {
-        if self.snapshot_offset == self.log_end_offset() {
-            // This snapshot exists already. It may be the only source for producers whose batches are deleted, and a rewrite would put it
-            // at risk.
-            return Ok(());
-        }
-        self.persist_epochs()?;
-        self.write_indexes(false)?;
-        let offset = self.log_end_offset();
-        let path = snapshot_file::write(self.disk(), &self.directory, offset, &self.producers)?;
-        self.forget_older_snapshots(offset)?;
-        self.snapshot_offset = offset;
-        self.bytes_since_snapshot = 0;
-        self.dirty_files.add_file(path);
-        Ok(())
-    }
-
-    /// Writes the active segment's indexes. They must be durable before the recovery point reaches the current log end offset.
-    ///
-    /// The next flush syncs them. If the records need no further flush, because they are durable or a flush under way covers them, the
-    /// indexes are synced here.
-    fn write_indexes(&mut self, is_final: bool) -> Result<()> {
-        if !self.active.write_indexes(self.disk(), is_final)? {
-            return Ok(());
-        }
-        self.dirty_files.add_indexes(&self.active);
-        let claimed = self.dirty_files.flushing_up_to().max(self.durable_offset());
-        if claimed >= self.log_end_offset() {
-            self.active.sync_indexes(self.disk())?;
-            self.disk().sync_dir(&self.directory)?;
-        }
-        Ok(())
-    }
-
-    /// Removes the snapshots that no recovery can need. Those at the start of a segment stay, and the newest two, because the newest may
-    /// not be durable yet.
-    fn forget_older_snapshots(&self, newest: Offset) -> Result<()> {
-        let segments = self.segments();
-        for entry in self.disk().list(&self.directory)? {
-            let Some(offset) = file_names::offset_of(&entry.name, SNAPSHOT) else {
-                continue;
-            };
-            let begins_a_segment = segments.binary_search_by_key(&offset, |segment| segment.base_offset()).is_ok();
-            if !begins_a_segment && offset != newest && offset != self.snapshot_offset {
-                // Retention may have removed it meanwhile.
-                remove_if_there(self.disk(), &self.directory.join(&entry.name))?;
-            }
-        }
-        Ok(())
     }
 
     /// Checks that every index entry of every segment matches the batches.

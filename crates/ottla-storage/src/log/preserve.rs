@@ -141,6 +141,7 @@ impl Log {
         segments: &[Arc<Segment>],
         reason: SetAsideReason,
     ) -> Result<Option<SetAside>> {
+        self.drain_write_buffer()?;
         let whole = |it: &Arc<Segment>| Removed {
             path: it.path(LOG),
             base_offset: it.base_offset(),
@@ -159,6 +160,7 @@ impl Log {
         if from >= self.log_end_offset() && self.corrupt_at().is_none() {
             return Ok(removed);
         }
+        self.drain_write_buffer()?;
         let segments = self.segments();
         let first = &segments_from(&segments, from)[0];
         // If the batch cannot be found, the whole segment is saved.

@@ -13,8 +13,13 @@ use crate::producers::Producers;
 /// Writes the state of the producers as of `offset` and returns the file's path. The snapshot is durable after the next flush that syncs
 /// that file. An incomplete snapshot fails its CRC check, so an error never leaves a file that would be read as valid.
 pub(crate) fn write(disk: &dyn Disk, directory: &Path, offset: Offset, producers: &Producers) -> disk::Result<PathBuf> {
+    write_encoded(disk, directory, offset, &producers.to_snapshot())
+}
+
+/// Like [`write`], for the result of [`Producers::to_snapshot`].
+pub(crate) fn write_encoded(disk: &dyn Disk, directory: &Path, offset: Offset, bytes: &[u8]) -> disk::Result<PathBuf> {
     let path = file_names::path(directory, offset, SNAPSHOT);
-    let written = write_file(disk, &path, &producers.to_snapshot());
+    let written = write_file(disk, &path, bytes);
     if written.is_err() {
         remove_if_there(disk, &path)?;
     }

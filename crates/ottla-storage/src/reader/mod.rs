@@ -386,11 +386,12 @@ impl LogReader {
             return Ok(Some(read));
         }
         let file = segment.file(disk, &environment.segment_cache)?;
+        let written_len = segment.written_len().min(published.size);
         let map = match request.access {
             Access::Copy => None,
             Access::Map { .. } => self.map(segment, &file, published, bound)?,
         };
-        let mut window = Window::new(&file, map, request.access, published.size, is_active);
+        let mut window = Window::new(&file, map, request.access, written_len, is_active);
         let request = ReadRequest { up_to: bound, bytes_max: request.bytes_max.min(window.bytes_max()), ..*request };
         let search_from = segment.search_position(disk, request.from, published.size)?;
         let bytes_possible = request.bytes_max.min((published.size - search_from) as usize);
@@ -414,7 +415,13 @@ impl LogReader {
             Extent::Absent => return Ok(None),
             Extent::Empty => return Ok(Some(Read::nothing(request.from))),
             Extent::Batches { first, end, bytes: Some(bytes) } => (first, (bytes, end)),
-            Extent::Batches { first, end, bytes: None } => (first, window.read(&first, end)?),
+            Extent::Batches { first, end, bytes: None } => {
+                let end = match window.mapped_end(&first, end) {
+                    Some(position_max) => segment.last_end(disk, &file, &first, position_max)?,
+                    None => end,
+                };
+                (first, window.read(&first, end)?)
+            }
         };
         let is_hollow = first.header.record_count == 0 && !has_records(&file, first.position..end.position)?;
         Ok(Some(Read { bytes, base_offset: first.header.base_offset, end_offset: end.offset, is_hollow }))

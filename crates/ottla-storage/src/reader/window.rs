@@ -17,6 +17,9 @@ const MAPPED_BYTES_MIN: usize = 4 * 1024;
 /// The most bytes that are copied for a reader that asked for a map, but for a first batch that is larger.
 const COPIED_BYTES_MAX: usize = 1024 * 1024;
 
+/// The most bytes that are copied out of the file, although it has a map, because buffered ones follow them.
+const COPIED_WITH_BUFFERED_MAX: u64 = 64 * 1024;
+
 /// The number of bytes that are read at once to have them in memory.
 const LOAD_CHUNK: usize = 256 * 1024;
 
@@ -32,7 +35,7 @@ pub(super) struct Window<'a> {
     /// The map to return a slice of; `None` for a copy.
     map: Option<Map>,
     access: Access,
-    /// The published size of the segment.
+    /// The published bytes that are in the file. Those behind them are in the segment's write buffer.
     size: u64,
     /// True if the segment is the one that is appended to.
     is_active: bool,
@@ -99,7 +102,7 @@ impl<'a> Window<'a> {
     /// Loads `range` in order, if the read may wait and begins a response. The search for its last batch would otherwise jump ahead of the
     /// kernel's readahead, which halves the rate from the disk. An error is left to the reads that follow.
     pub(super) fn prefetch(&self, range: Range<u64>) {
-        let range = range.start..range.end.min(self.size);
+        let range = range.start.min(self.size)..range.end.min(self.size);
         let is_worthwhile = (MAPPED_BYTES_MIN as u64..=PREFETCHED_BYTES_MAX).contains(&(range.end - range.start));
         if is_worthwhile
             && self.map.is_some()
@@ -115,6 +118,12 @@ impl<'a> Window<'a> {
             Access::Map { may_block: false, loaded_bytes } if bytes > loaded_bytes => Err(Error::NotInMemory),
             Access::Map { .. } | Access::Copy => Ok(()),
         }
+    }
+
+    /// The position by which a read from `first` to `end` should stop instead, so that it need not copy much for the sake of buffered bytes.
+    pub(super) fn mapped_end(&self, first: &LocatedBatch, end: BatchEnd) -> Option<u64> {
+        let has_much_in_file = first.end_position() + COPIED_WITH_BUFFERED_MAX <= self.size;
+        (self.map.is_some() && has_much_in_file && end.position > self.size).then_some(self.size)
     }
 
     /// Returns the bytes from the batch `first` up to `end`, and their end. If the disk cannot read all of them, the end is before the
@@ -136,7 +145,7 @@ impl<'a> Window<'a> {
     /// Returns the bytes of `range`. Those of `loaded` are in memory then, if the read may wait.
     fn bytes(&self, range: Range<u64>, loaded: Range<u64>) -> disk::Result<Bytes> {
         match &self.map {
-            Some(map) if range.end - range.start >= MAPPED_BYTES_MIN as u64 => {
+            Some(map) if range.end <= self.size && range.end - range.start >= MAPPED_BYTES_MIN as u64 => {
                 if matches!(self.access, Access::Map { may_block: true, .. }) {
                     load(&**self.file, loaded)?;
                 }

@@ -19,13 +19,14 @@ use crate::segment::{Published, Segment, segments_from};
 
 impl Recovery<'_> {
     /// Opens all segments of the folder, each up to the base offset of the next one, the last one up to the end of its file.
-    pub(super) fn open_all(&self, folder: &Folder) -> Result<Vec<Arc<Segment>>> {
+    pub(super) fn open_all(&self, folder: &Folder, was_clean: bool) -> Result<Vec<Arc<Segment>>> {
         let mut segments = Vec::with_capacity(folder.segments.len());
         for (at, base_offset) in folder.segments.iter().copied().enumerate() {
             let next = folder.segments.get(at + 1).copied();
             let segment = self.open_segment(base_offset, next.unwrap_or(base_offset))?;
-            // The last segment's indexes need not be written before a snapshot vouches for them.
-            let is_indexed = next.is_some() || folder.snapshots.last().is_some_and(|last| *last > base_offset);
+            // A crash may lose indexes that no snapshot vouches for. The replay writes them again.
+            let is_indexed =
+                (was_clean && next.is_some()) || folder.snapshots.last().is_some_and(|last| *last > base_offset);
             let needs_rebuild = self.disk().entry(&segment.path(REBUILDING))?.is_some()
                 || segment.has_damaged_txn_index(self.disk())?
                 || (next.is_some() && segment.lists_foreign_marker())

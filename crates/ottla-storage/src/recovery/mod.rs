@@ -17,7 +17,7 @@
 //! - The remaining bytes above the recovery point are written again, so that the next sync covers them: pages that an earlier, failed sync
 //!   dropped look clean to the kernel. The durable offset starts at the recovery point.
 //! - The producers' state is replayed from the batch headers behind the newest snapshot that is not above the recovery point. Index entries
-//!   are trusted only below that snapshot, because they are synced before the recovery point passes it; the others are rebuilt.
+//!   are trusted only below that snapshot, because they are synced before it is written; the others are rebuilt.
 //!
 //! This module knows the files of a folder and the order of the steps. `indexes.rs` opens the segments and rebuilds damaged indexes,
 //! `replay.rs` walks the batches, `salvage.rs` saves the bytes that are cut off, `boundaries.rs` finds gaps and overlaps.
@@ -210,7 +210,7 @@ impl Recovery<'_> {
         options: &LogOpenOptions,
         recovery_point: Offset,
     ) -> Result<Option<Restored>> {
-        let mut segments = self.open_all(folder)?;
+        let mut segments = self.open_all(folder, true)?;
         let Some(end_offset) = self.find_end(segments.last().expect("a directory with segments"))? else {
             return Ok(None);
         };
@@ -246,7 +246,7 @@ impl Recovery<'_> {
         // File names must not change again in another crash: a removed snapshot that came back would vouch for index entries that are
         // rebuilt here from an older snapshot and are not synced yet.
         self.disk().sync_dir(self.directory)?;
-        let mut segments = self.open_all(folder)?;
+        let mut segments = self.open_all(folder, false)?;
         let epochs = self.read_epochs()?;
         let (first, has_epochs_file) = (segments[0].base_offset(), epochs.is_some());
         let mut replay = self.start_replay(folder, recovery_point, first, epochs)?;
@@ -256,18 +256,24 @@ impl Recovery<'_> {
         let mut replayed = segments.len() - segments_from(&segments, replay.snapshot_offset()).len();
         while fault.is_none() && replayed < segments.len() {
             let segment = &segments[replayed];
-            let is_durable = segments.get(replayed + 1).is_some_and(|next| next.base_offset() <= recovery_point);
-            if !is_durable {
+            let next = segments.get(replayed + 1).map(|next| next.base_offset());
+            let is_durable = next.is_some_and(|next| next <= recovery_point);
+            let is_indexed = is_durable && folder.snapshots.last().copied() >= next;
+            if !is_indexed {
                 segment.truncate_indexes(self.disk(), replay.snapshot_offset())?;
                 dirty_files.add_indexes(segment);
             }
-            fault = replay.replay_segment(segment, !is_durable, recovery_point)?;
-            let next = segments.get(replayed + 1).map(|next| next.base_offset());
+            fault = replay.replay_segment(segment, !is_indexed, recovery_point)?;
             if next.is_some_and(|next| !folder.may_follow(replay.end_offset(), next, options.log_start_offset)) {
                 fault.get_or_insert(replay.fault_at_end());
             }
             if fault.is_none() && next.is_some() {
                 segment.write_indexes(self.disk(), true)?;
+                if is_durable && !is_indexed {
+                    // The next recovery may trust them as soon as the snapshot exists.
+                    segment.sync_indexes(self.disk())?;
+                    self.disk().sync_dir(self.directory)?;
+                }
                 // Without a file, the next recovery rebuilds all epochs again. It would trust one that has only the first.
                 if has_epochs_file {
                     self.save_epochs(&mut replay)?;

@@ -127,8 +127,10 @@ impl Segment {
     pub(crate) fn follows_transactions_before(&self, disk: &dyn Disk, offset: Offset, may_block: bool) -> Result<bool> {
         if may_block && self.stable_at_base.get().is_none() {
             let producers = snapshot_file::read_unless_lost(disk, &self.directory, self.base_offset)?;
-            let stable = producers.map_or(Offset::ZERO, |mut producers| producers.last_stable_offset(self.base_offset));
-            self.stable_at_base.get_or_init(|| stable);
+            // A missing snapshot may yet be written by a background flush.
+            if let Some(mut producers) = producers {
+                self.stable_at_base.get_or_init(|| producers.last_stable_offset(self.base_offset));
+            }
         }
         Ok(self.stable_at_base.get().is_some_and(|stable| offset <= *stable))
     }

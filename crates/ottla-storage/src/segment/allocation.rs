@@ -17,23 +17,40 @@ const AHEAD_MAX: u64 = 4 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct Allocation {
     end: AtomicU64,
+    /// The part of it for which the allocation has succeeded.
+    reserved_end: AtomicU64,
 }
 
 impl Allocation {
     /// Allocates space for a write that ends at `write_end`, and for as much again, up to 4 MiB. Errors are ignored: the write itself then
     /// finds space or reports that the disk is full, and the next attempt is made when the file has grown past the size that was requested.
     pub(crate) fn reach(&self, file: &dyn File, write_end: u64) {
-        if write_end < LEN_MIN || write_end <= self.end.load(Ordering::Relaxed) {
-            return;
+        if write_end >= LEN_MIN {
+            self.reserve(file, write_end);
         }
-        let end = write_end + write_end.min(AHEAD_MAX);
-        let _ = file.allocate(end);
-        self.end.store(end, Ordering::Relaxed);
+    }
+
+    /// Like [`Allocation::reach`], for a file of any length. Returns true if the write is sure of its disk space.
+    pub(crate) fn reserve(&self, file: &dyn File, write_end: u64) -> bool {
+        if write_end > self.end.load(Ordering::Relaxed) {
+            let end = write_end + write_end.min(AHEAD_MAX);
+            self.end.store(end, Ordering::Relaxed);
+            if file.allocate(end).is_ok() {
+                self.reserved_end.store(end, Ordering::Relaxed);
+            }
+        }
+        write_end <= self.reserved_end.load(Ordering::Relaxed)
+    }
+
+    /// Notes that the file was cut, which frees the space behind its end.
+    pub(crate) fn on_cut(&self) {
+        self.reserved_end.store(0, Ordering::Relaxed);
     }
 
     /// Returns true if space is allocated beyond `len`, the length of the file. The caller frees it by setting the file's length to `len`;
     /// from now on it counts as freed.
     pub(crate) fn take_ahead_of(&self, len: u64) -> bool {
+        self.on_cut();
         self.end.swap(0, Ordering::Relaxed) > len
     }
 }

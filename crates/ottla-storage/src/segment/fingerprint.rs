@@ -159,6 +159,25 @@ pub(crate) fn renew_fingerprint(
     disk.sync_dir(directory)
 }
 
+/// Notes the first marker and the first records of the segment at `base_offset`, as their appends did, if `is_own` says of their positions
+/// that the log has written them.
+pub(crate) fn restore_fingerprints(
+    disk: &dyn Disk,
+    directory: &Path,
+    base_offset: Offset,
+    is_own: impl Fn(u64) -> bool,
+) -> disk::Result<()> {
+    let file = disk.open(&file_names::path(directory, base_offset, LOG), Open::Read)?;
+    if let Some(first) = header_at(&*file, 0).filter(|first| first.attributes.is_control() && is_own(0)) {
+        Marker::FirstControlBatch { base_offset, crc: first.crc }.create(disk, directory)?;
+    }
+
+    if is_own(first_batch_position(&*file)) {
+        take_fingerprint(disk, directory, base_offset)?;
+    }
+    Ok(())
+}
+
 fn take_fingerprint(disk: &dyn Disk, directory: &Path, base_offset: Offset) -> disk::Result<bool> {
     match FirstBatch::read(disk, directory, base_offset).filter(FirstBatch::is_intact) {
         Some(batch) => Marker::Fingerprint(batch.fingerprint).create(disk, directory).map(|()| true),

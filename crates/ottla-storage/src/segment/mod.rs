@@ -6,17 +6,20 @@
 
 mod aborted;
 pub(crate) mod allocation;
+pub(crate) mod buffer_pool;
 pub(crate) mod cache;
 #[cfg(test)]
 mod check;
 pub(crate) mod fingerprint;
 mod indexes;
 mod lookup;
+mod piece;
 mod presence;
 mod read_back;
 pub(crate) mod recent;
 mod rescue;
 mod times;
+pub(crate) mod write_buffer;
 mod written_file;
 
 use std::io::IoSlice;
@@ -33,6 +36,7 @@ use self::indexes::{Aborted, Indexes, TimeCheck, TxnCheck};
 pub(crate) use self::lookup::segments_from;
 use self::presence::Presence;
 use self::recent::RecentBatches;
+use self::write_buffer::{BufferedFile, WriteBuffer};
 pub(crate) use self::written_file::WrittenFile;
 use crate::LogConfig;
 use crate::directory::shared_files;
@@ -44,6 +48,7 @@ use crate::index::sorted::SortedIndex;
 use crate::index::txn;
 use crate::index::{OffsetEntry, TimeEntry};
 use crate::segment::allocation::Allocation;
+use crate::segment::buffer_pool::BufferPool;
 use crate::segment::cache::SegmentCache;
 
 /// One segment of a log.
@@ -57,6 +62,7 @@ pub(crate) struct Segment {
     /// The published end offset relative to the base offset in the upper 32 bits, the published size in bytes in the lower 32.
     published: AtomicU64,
     handles: Mutex<Handles>,
+    pub(crate) buffer: Arc<WriteBuffer>,
     allocation: Allocation,
     presence: Presence,
     /// The first error of a sync. Only syncs of this segment take the lock.
@@ -83,7 +89,7 @@ pub(crate) struct Segment {
 /// The open file and its map, which the cache closes to limit the number of descriptors and maps.
 #[derive(Debug, Default)]
 struct Handles {
-    file: Option<Arc<dyn File>>,
+    file: Option<Arc<BufferedFile>>,
     /// The published size when the file was opened.
     opened_at_len: u64,
     map: Option<Map>,
@@ -151,6 +157,7 @@ impl Segment {
             name_ending: Mutex::new(""),
             published: AtomicU64::new(0),
             handles: Mutex::default(),
+            buffer: WriteBuffer::new(),
             allocation: Allocation::default(),
             presence: Presence::default(),
             sync_error: Mutex::default(),
@@ -210,8 +217,17 @@ impl Segment {
         u32::try_from(offset - self.base_offset).ok()
     }
 
+    /// The number of published bytes that are in the file, and not only in its buffer.
+    pub(crate) fn written_len(&self) -> u64 {
+        self.published().size.min(self.buffer.written_len())
+    }
+
     /// Returns the segment's file, opened if it was not open.
     pub(crate) fn file(self: &Arc<Segment>, disk: &dyn Disk, cache: &SegmentCache) -> disk::Result<Arc<dyn File>> {
+        Ok(self.buffered_file(disk, cache)?)
+    }
+
+    fn buffered_file(self: &Arc<Segment>, disk: &dyn Disk, cache: &SegmentCache) -> disk::Result<Arc<BufferedFile>> {
         self.recently_used.store(true, Ordering::Relaxed);
         let mut handles = self.handles.lock();
         if let Some(file) = &handles.file {
@@ -221,7 +237,8 @@ impl Segment {
             // Empty files are all alike, so a duplicate finder may have linked this one since the start.
             shared_files::separate(disk, &self.path(LOG), 0)?;
         }
-        let file = cache.open(disk, &self.path(LOG))?;
+        let unbuffered = cache.open(disk, &self.path(LOG))?;
+        let file = Arc::new(BufferedFile { unbuffered, buffer: self.buffer.clone() });
         handles.file = Some(file.clone());
         handles.opened_at_len = self.published().size;
         let is_new = !std::mem::replace(&mut handles.is_queued, true);
@@ -234,7 +251,7 @@ impl Segment {
 
     /// Returns the segment's file; `None` if it is not open.
     pub(crate) fn open_file(&self) -> Option<Arc<dyn File>> {
-        self.handles.lock().file.clone()
+        Some(self.handles.lock().file.clone()?)
     }
 
     /// Returns a map of at least the first `len` bytes; `None` if the disk has no maps. A new map covers `len_expected` bytes if that is
@@ -276,6 +293,8 @@ impl Segment {
     /// A dirty segment stays dirty, and the next flush opens its file again. `read_back.rs` finds a write
     /// that was lost in between.
     pub(crate) fn close_handles(&self) {
+        // The buffer has the descriptor too. After an error it keeps that and its bytes, for the next append or sync.
+        _ = self.buffer.drain();
         let mut handles = self.handles.lock();
         *handles = Handles::default();
         self.indexes.lock().release_memory();
@@ -290,17 +309,18 @@ impl Segment {
     }
 
     /// Writes `slices` behind the published bytes without publishing them. After an error the file is cut back to its
-    /// published size, at the latest by the next write.
+    /// published size, at the latest by the next write. With a `pool`, the bytes may stay in the segment's buffer.
     pub(crate) fn write(
         self: &Arc<Segment>,
         disk: &dyn Disk,
         cache: &SegmentCache,
         slices: &[IoSlice<'_>],
+        pool: Option<&Arc<BufferPool>>,
     ) -> Result<()> {
         let position = self.published().size;
         // This comes before the write, so that nothing can fail between the write and its publication.
         self.prepare_time_index(disk, cache, position)?;
-        let file = self.file(disk, cache)?;
+        let file = self.buffered_file(disk, cache)?;
         if position > 0 && file.len()? < position {
             // Another program has shortened or replaced the file. The write would hide that behind a gap of zeros.
             return Err(disk::Error::new("append to", &self.path(LOG), disk::Cause::UnexpectedEnd).into());
@@ -311,15 +331,35 @@ impl Segment {
             file.set_len(position)?;
             self.has_stale_tail.store(false, Ordering::Relaxed);
         }
-        let len: usize = slices.iter().map(|slice| slice.len()).sum();
-        self.allocation.reach(&*file, position + len as u64);
-        let written = file.write_all_at(slices, position);
+        let written = self.write_or_buffer(&file, slices, position, pool);
         if written.is_err() {
             // The write's error is returned, not this one: readers ignore bytes behind the published size, and to
             // recovery they are like any append that was never acknowledged.
             self.has_stale_tail.store(file.set_len(position).is_err(), Ordering::Relaxed);
+            self.allocation.on_cut();
         }
         Ok(written?)
+    }
+
+    fn write_or_buffer(
+        &self,
+        file: &BufferedFile,
+        slices: &[IoSlice<'_>],
+        position: u64,
+        pool: Option<&Arc<BufferPool>>,
+    ) -> disk::Result<()> {
+        let end = position + slices.iter().map(|slice| slice.len() as u64).sum::<u64>();
+
+        // Buffered records are acknowledged before they are written, so a full disk must not be able to reject them.
+        if let Some(pool) = pool
+            && self.allocation.reserve(file, end)
+            && self.buffer.push(pool, &file.unbuffered, || self.path(LOG), slices, position)?
+        {
+            return Ok(());
+        }
+
+        self.allocation.reach(file, end);
+        file.write_all_at(slices, position)
     }
 
     /// Releases the disk space that was reserved for further batches. For a segment that takes no more batches.

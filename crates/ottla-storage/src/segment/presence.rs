@@ -103,13 +103,13 @@ impl Segment {
     }
 
     /// Returns the id of the file that has the segment's name. Errors: there is none, it is not the one that is open,
-    /// or it lacks published bytes.
+    /// or it lacks written bytes.
     pub(super) fn locate(&self, disk: &dyn Disk, written: Option<&Arc<dyn File>>) -> disk::Result<FileId> {
-        let len = self.published().size;
+        let len = self.written_len();
         // A swap changes the name under this lock.
         let handles = self.handles.lock();
         let path = self.path(LOG);
-        let file = written.or(handles.file.as_ref()).cloned();
+        let file = written.or(handles.file.as_ref().map(|file| &file.unbuffered)).cloned();
         drop(handles);
 
         let stat = disk.stat(&path)?;

@@ -40,10 +40,11 @@ impl Segment {
         file.sync_data().inspect_err(|error| *sync_error = Some(Box::new(error.clone())))
     }
 
-    /// The open file, if all unsynced bytes were written through it.
+    /// The open file without its buffer, if all unsynced bytes were written through it.
     pub(super) fn sole_writer(&self) -> Option<Arc<dyn File>> {
         let handles = self.handles.lock();
-        handles.file.clone().filter(|_| handles.opened_at_len <= self.synced_len.load(Ordering::SeqCst))
+        let is_sole = handles.opened_at_len <= self.synced_len.load(Ordering::SeqCst);
+        handles.file.as_ref().filter(|_| is_sole).map(|file| file.unbuffered.clone())
     }
 
     /// Confirms a successful sync that began when the segment had `len` bytes. Errors: [`Cause::Corrupt`] if a write

@@ -23,7 +23,11 @@ pub(crate) struct WrittenFile {
 impl WrittenFile {
     /// Does no I/O.
     pub(crate) fn of(environment: &Arc<LogEnvironment>, segment: &Arc<Segment>) -> Arc<dyn File> {
-        let len = segment.published().size;
+        WrittenFile::up_to(environment, segment, segment.published().size)
+    }
+
+    /// The file for a sync that needs only the batches below the position `len`. Later ones may stay in the buffer.
+    pub(crate) fn up_to(environment: &Arc<LogEnvironment>, segment: &Arc<Segment>, len: u64) -> Arc<dyn File> {
         let writer = segment.sole_writer();
         Arc::new(WrittenFile { environment: environment.clone(), segment: segment.clone(), len, writer })
     }
@@ -43,7 +47,12 @@ impl File for WrittenFile {
         self.segment.locate(&*self.environment.disk, self.writer.as_ref())
     }
 
+    fn drain(&self) -> Result<()> {
+        self.segment.buffer.drain_below(self.len)
+    }
+
     fn sync_data(&self) -> Result<()> {
+        self.drain()?;
         let file = match self.open() {
             Err(error) if error.is_not_found() => {
                 self.segment.check_presence(&self.environment, None)?;
@@ -67,11 +76,11 @@ impl File for WrittenFile {
     }
 
     fn read_at(&self, buffer: &mut [u8], position: u64) -> Result<usize> {
-        self.open()?.read_at(buffer, position)
+        self.segment.buffer.read_at(&*self.open()?, buffer, position)
     }
 
     fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> Result<()> {
-        self.open()?.read_exact_at(buffer, position)
+        self.segment.buffer.read_exact_at(&*self.open()?, buffer, position)
     }
 
     fn write_all_at(&self, slices: &[IoSlice<'_>], position: u64) -> Result<()> {

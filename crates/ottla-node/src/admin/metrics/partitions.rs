@@ -151,7 +151,7 @@ fn write_logs(text: &mut Exposition, topics: &[TopicMetrics], totals: &Totals, d
     }
     text.gauge(
         "ottla_records_not_durable",
-        "Records written to the page cache and not yet flushed to disk.",
+        "Records appended and not yet flushed to disk.",
         totals.records_not_durable,
     );
     let help = "Duration of the log directory's flushes, each of which covers all dirty logs.";

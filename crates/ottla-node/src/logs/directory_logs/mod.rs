@@ -48,6 +48,9 @@ const SYNCED_ONE_BY_ONE_MAX: usize = 64;
 /// Time of one sync from which on the remaining files are synced together: each would take as long.
 const SLOW_SYNC: Duration = Duration::from_millis(25);
 
+/// The longest time for which new logs are synced file by file, in order to spare the acknowledgements of other logs. Their followers wait.
+const SPARING_TIME_MAX: Duration = Duration::from_secs(2);
+
 /// The logs of one log directory, with their checkpoints and the files that wait to be removed. Methods that use the disk block: they are
 /// for workers.
 #[derive(Debug)]
@@ -407,13 +410,13 @@ impl DirectoryLogs {
         self.directory.confirm_copy(partition.topic_partition())
     }
 
-    /// Makes new logs durable, with one sync if there are many. If the process is out of file descriptors, each log syncs itself before its
-    /// first record instead. Any other error takes the directory offline.
+    /// Makes new logs durable, with one sync if there are many and no producer would wait behind it. If the process is out of file
+    /// descriptors, each log syncs itself before its first record instead. Any other error takes the directory offline.
     pub(crate) fn flush_new(&self, partitions: impl Iterator<Item = Arc<Partition>>) {
         let plan = |partition: Arc<Partition>| Some((partition.clone(), partition.with_log(Log::begin_flush)?));
         let plans: Vec<_> = partitions.filter_map(plan).collect();
-        let are_many = plans.len() > SYNCED_ONE_BY_ONE_MAX;
-        match self.flush(plans, are_many) {
+        let at_once = plans.len() > SYNCED_ONE_BY_ONE_MAX && !self.flusher.is_in_use();
+        match self.flush(plans, at_once) {
             Ok(_) => {}
             Err(error) if error.is_out_of_descriptors() => {}
             Err(error) => self.directory.health().fail(DirectoryFailure::SyncFailed(error)),
@@ -467,7 +470,13 @@ impl DirectoryLogs {
         let (first, rest) = files.split_at(usize::from(!at_once).min(files.len()));
         let began_at = self.clock.now();
         sync_each(disk, first, &[])?;
-        if at_once || (rest.len() > 1 && self.clock.now().since(began_at) >= SLOW_SYNC) {
+
+        let took = self.clock.now().since(began_at);
+        let is_too_slow = match self.flusher.is_in_use() {
+            true => took * (rest.len() + directories.len()) as u32 >= SPARING_TIME_MAX,
+            false => rest.len() > 1 && took >= SLOW_SYNC,
+        };
+        if at_once || is_too_slow {
             sync_together(disk, &**self.directory.file_system(), rest, &directories)?;
         } else {
             sync_each(disk, rest, &directories)?;

@@ -147,18 +147,25 @@ impl DirectoryLogs {
         if !self.holds(name, replica.topic_id()) || self.directory.health().failure().is_some() {
             return;
         }
-        let (disk, folder) = (&**self.directory.disk(), self.directory.partition_path(name));
-        let synced = match self.closing_flush(replica) {
-            Ok(Some(plan)) => self.flush(vec![(replica.clone(), plan)], false).map(drop),
-            Ok(None) => Ok(()),
-            Err(_) => stray_listing::files(disk, &folder)
-                .and_then(|files| files.iter().try_for_each(|file| disk.open(file, disk::Open::Write)?.sync_data())),
-        };
+        let synced = self.close_or_sync(replica);
         // Closing has made the log rely on its files again, and an earlier sync may still look for them after the rename.
         replica.with_log(|log| log.release_files());
         if let Err(error) = synced {
             self.directory.health().fail(DirectoryFailure::SyncFailed(error));
         }
+    }
+
+    /// Closes the log of `replica`. If that cannot be done, syncs its files as they are.
+    fn close_or_sync(&self, replica: &Arc<Partition>) -> disk::Result<()> {
+        while let Ok(plan) = self.closing_flush(replica) {
+            let Some(plan) = plan else { return Ok(()) };
+            self.flush(vec![(replica.clone(), plan)], false)?;
+        }
+
+        replica.with_log(|log| log.drain_write_buffer())?;
+        let disk = &**self.directory.disk();
+        let files = stray_listing::files(disk, &self.directory.partition_path(replica.topic_partition()))?;
+        files.iter().try_for_each(|file| disk.open(file, disk::Open::Write)?.sync_data())
     }
 
     /// True if the directory called `name` has records, or cannot be read.

@@ -137,7 +137,7 @@ fn an_unconfirmed_log_start_deletes_no_segment_until_a_decision_passes_it() {
         let mut log = claim(&logs, OLD).log;
         change_row(&logs, |row| row.notes.is_start_unconfirmed = false);
         log.advance_log_start_offset(Offset(decided), Offset(30), LogStartReason::DeleteRecords).unwrap();
-        log.delete_below_log_start(Offset(30)).rename().unwrap();
+        log.delete(log.expired_below_log_start(Offset(30))).unwrap().rename().unwrap();
         assert_eq!((log.local_start().offset(), log.reader().confirmed_log_start()), (Offset(25), Offset(decided)));
         assert_eq!(log.segment_count(), segments);
     }

@@ -11,7 +11,7 @@ use anyhow::bail;
 use ottla_base::{DirectoryId, Offset, TopicId, TopicName, TopicPartition};
 use ottla_replica::{Partition, Replicas};
 use ottla_settings::BrokerSettings;
-use ottla_storage::{Checkpoint, DirectoryFailure, Journal, LogDirectory, LogEnvironment};
+use ottla_storage::{BufferPool, Checkpoint, DirectoryFailure, Journal, LogDirectory, LogEnvironment};
 
 use super::DeletionReason;
 use super::directories::LogDirectories;
@@ -23,6 +23,7 @@ use crate::environment::Environment;
 #[derive(Debug)]
 pub(crate) struct NodeLogs {
     directories: Vec<Arc<DirectoryLogs>>,
+    buffer_pool: Arc<BufferPool>,
 }
 
 /// The reason why no log directory can take a partition's log until the next restart.
@@ -49,15 +50,22 @@ impl NodeLogs {
         environment: &Environment,
         settings: &BrokerSettings,
     ) -> NodeLogs {
-        let log_environment = LogEnvironment::new(
+        let log_environment = LogEnvironment::with_buffers(
             environment.disk.clone(),
             environment.entropy.clone(),
             DescriptorShares::of(environment.open_files_max).segments,
+            environment.buffer_sizes,
         );
         let directory_logs = |directory: &Arc<LogDirectory>| {
             Arc::new(DirectoryLogs::new(directory.clone(), log_environment.clone(), environment, settings))
         };
-        NodeLogs { directories: log_directories.data().iter().map(directory_logs).collect() }
+        let directories = log_directories.data().iter().map(directory_logs).collect();
+        NodeLogs { directories, buffer_pool: log_environment.buffer_pool().clone() }
+    }
+
+    /// The memory of all logs' write buffers.
+    pub(crate) fn buffer_pool(&self) -> &Arc<BufferPool> {
+        &self.buffer_pool
     }
 
     /// The logs of each directory, in the order of `log.dirs`.

@@ -123,7 +123,7 @@ impl StagedSegment {
         let (disk, cache) = (&*self.environment.disk, &self.environment.segment_cache);
         let bytes = self.segment.published().size..self.size();
         if !bytes.is_empty() {
-            self.segment.write(disk, cache, &[IoSlice::new(&self.unwritten)])?;
+            self.segment.write(disk, cache, &[IoSlice::new(&self.unwritten)], None)?;
             // Dirty pages that pile up would all be written by the next sync for a producer.
             self.segment.file(disk, cache)?.start_write_back(bytes.clone())?;
         }

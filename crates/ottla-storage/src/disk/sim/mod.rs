@@ -58,6 +58,17 @@ pub struct SimOptions {
     pub effects_max: usize,
 }
 
+/// The numbers of a disk's syncs, by kind.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SyncCounts {
+    /// Syncs of one file.
+    pub files: u64,
+    /// Syncs of one directory.
+    pub directories: u64,
+    /// Syncs of the whole file system.
+    pub file_system: u64,
+}
+
 impl Default for SimOptions {
     fn default() -> SimOptions {
         SimOptions { seed: 0, capacity: None, has_syncfs: true, has_allocate: true, has_maps: false, effects_max: 512 }
@@ -123,6 +134,11 @@ impl SimDisk {
     /// The number of reads of files so far, whether they succeeded or not.
     pub fn read_count(&self) -> u64 {
         self.state.lock().read_count
+    }
+
+    /// The syncs so far, failed ones included.
+    pub fn sync_counts(&self) -> SyncCounts {
+        self.state.lock().sync_counts
     }
 
     /// Has the read with this number (the first is 0) fail with EIO. A retry succeeds.
@@ -273,6 +289,7 @@ impl Disk for SimDisk {
     }
 
     fn sync_dir(&self, directory: &Path) -> Result<()> {
+        self.state.lock().sync_counts.directories += 1;
         self.run("sync directory", directory, |state| state.sync_dir(directory))
     }
 
@@ -371,7 +388,10 @@ impl File for SimFile {
     }
 
     fn sync_data(&self) -> Result<()> {
-        self.run("sync", |state| state.sync_file(self.inode))
+        self.run("sync", |state| {
+            state.sync_counts.files += 1;
+            state.sync_file(self.inode)
+        })
     }
 
     fn start_write_back(&self, _bytes: Range<u64>) -> Result<()> {
@@ -412,6 +432,7 @@ impl FileSystem for SimFileSystem {
     }
 
     fn sync(&self) -> Result<()> {
+        self.disk.lock().sync_counts.file_system += 1;
         let synced = self.disk.lock().sync_all(&mut self.drops_reported.lock());
         synced.map_err(|cause| Error::new("sync the file system of", &self.path, cause))
     }

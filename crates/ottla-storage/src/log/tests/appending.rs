@@ -66,6 +66,8 @@ fn a_segment_is_rolled_before_it_grows_too_large() {
     for name in &logs {
         assert!(fixture.read_file(name).len() <= 1000);
     }
+
+    fixture.flush(&mut log);
     for name in &logs[1..] {
         assert!(fixture.names().contains(&name.replace(".log", ".snapshot")), "a roll takes a snapshot");
     }
@@ -403,7 +405,7 @@ fn the_append_that_takes_a_snapshot_is_known_to_block() {
 
     for (bytes_since_snapshot, blocks) in [(0, false), ((64 << 20) - 1, true)] {
         log.bytes_since_snapshot = bytes_since_snapshot;
-        assert_eq!(log.append_needs_sync(&next, NOW).unwrap(), blocks);
+        assert_eq!(log.append_may_block(&next, NOW).unwrap(), blocks);
         assert_eq!(log.takes_without_sync(&next.bytes(), NOW), !blocks);
         assert_eq!(log.has_room_without_roll(next.size_in_bytes(), NOW), !blocks);
     }

@@ -26,7 +26,7 @@ fn a_crash_while_a_log_is_closed_loses_no_leader_epoch() {
 }
 
 #[test]
-fn closing_a_new_log_takes_three_flushes_and_no_sync_of_its_own() {
+fn closing_a_new_log_takes_four_flushes_and_no_sync_of_its_own() {
     let fixture = Fixture::new();
     let mut log = fixture.create();
     append_numbers(&mut log, 3);
@@ -39,5 +39,5 @@ fn closing_a_new_log_takes_three_flushes_and_no_sync_of_its_own() {
         log.on_flushed(plan.ticket);
         flushes += 1;
     }
-    assert_eq!(flushes, 3);
+    assert_eq!(flushes, 4);
 }

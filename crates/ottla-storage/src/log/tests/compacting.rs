@@ -260,7 +260,7 @@ fn a_compaction_goes_on_behind_deleted_records_and_ends_after_a_truncation() {
     table.segment(0, "b=1 c=1 c=2");
     table.compact_after(|log| {
         log.advance_log_start_offset(Offset(2), Offset::MAX, REQUESTED).unwrap();
-        log.delete_below_log_start(Offset::MAX).rename().unwrap();
+        log.delete(log.expired_below_log_start(Offset::MAX)).unwrap().rename().unwrap();
     });
     assert_eq!(table.records(), "c=2");
 }

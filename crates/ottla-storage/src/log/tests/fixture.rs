@@ -130,8 +130,14 @@ pub(super) fn environment(disk: Arc<dyn Disk>) -> Arc<LogEnvironment> {
     LogEnvironment::new(disk, Arc::new(SeededEntropy::new(1)), OPEN_SEGMENTS_MAX)
 }
 
-/// Runs the log's next flush and reports its success to the log.
+/// Runs the log's next flush and its background flushes, and reports their success to the log.
 pub(super) fn flush(disk: &dyn Disk, log: &mut Log) {
+    flush_records(disk, log);
+    log.settle().unwrap();
+}
+
+/// Runs only the flush that acknowledgements wait for.
+pub(super) fn flush_records(disk: &dyn Disk, log: &mut Log) {
     if let Some(plan) = log.begin_flush() {
         sync(disk, &plan);
         log.on_flushed(plan.ticket);

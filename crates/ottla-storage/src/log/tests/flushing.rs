@@ -18,8 +18,8 @@ fn index_blocks_written_during_appends_are_synced_after_the_roll() {
         append_numbers(&mut log, 1);
         fixture.flush(&mut log);
     }
-    log.roll(NOW).unwrap();
-    let plan = log.begin_flush().expect("the segment's indexes, and the next one's name");
+    log.roll_without_sync(NOW).unwrap();
+    let plan = log.begin_background_flush(false).expect("the segment's indexes, and the next one's name");
     assert!(format!("{:?}", plan.files).contains(".index"), "{:?}", plan.files);
 }
 

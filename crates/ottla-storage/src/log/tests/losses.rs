@@ -132,7 +132,7 @@ fn a_deletion_explains_only_its_own_segments() {
     for (segments, lost) in [(&[][..], None), (&[4], Some(Offset(4)..Offset(8)))] {
         let (fixture, mut log) = filled();
         log.advance_log_start_offset(Offset(4), Offset(12), REQUESTED).unwrap();
-        log.delete_below_log_start(Offset(12)).rename().unwrap();
+        log.delete(log.expired_below_log_start(Offset(12))).unwrap().rename().unwrap();
         let fixture = fixture.after_power_cut(1);
         remove(&fixture, segments);
         assert_eq!(open_after_crash(&fixture, 12).losses(), lost.as_slice());
@@ -399,7 +399,7 @@ fn files_that_are_put_back_below_the_log_start_are_set_aside() {
     let removed = remove(&fixture, &[4]);
     let mut log = open(&fixture, 12, history(Redundancy::None));
     log.advance_log_start_offset(Offset(8), Offset(12), REQUESTED).unwrap();
-    log.delete_below_log_start(Offset(12)).rename().unwrap();
+    log.delete(log.expired_below_log_start(Offset(12))).unwrap().rename().unwrap();
     log.close().unwrap();
     for (name, bytes) in removed {
         atomic_write(&*fixture.disk, &fixture.path(&name), &bytes).unwrap();
@@ -417,7 +417,7 @@ fn deleted_segments_are_set_aside_if_they_are_back_after_their_deletion_has_fini
         let backup = [0, 4].map(|offset| format!("{offset:020}.log")).map(|name| (fixture.read_file(&name), name));
         let mut log = open(&fixture, 12, history(Redundancy::None));
         log.advance_log_start_offset(Offset(8), Offset(12), REQUESTED).unwrap();
-        log.delete_below_log_start(Offset(12)).rename().unwrap();
+        log.delete(log.expired_below_log_start(Offset(12))).unwrap().rename().unwrap();
         log.close().unwrap();
         for (bytes, name) in &backup {
             atomic_write(&*fixture.disk, &fixture.path(name), bytes).unwrap();

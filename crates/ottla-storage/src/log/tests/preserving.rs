@@ -132,7 +132,7 @@ fn a_missing_first_segment_is_a_gap_and_does_not_move_the_log_start() {
 
     log.set_config(LogConfig { retention_bytes: Some(1), ..log.config().clone() });
     assert_eq!(
-        log.delete_beyond_retention_bytes(Offset(12)).unwrap().kept_from(),
+        log.expired_by_size(Offset(12)).and_then(|it| log.delete(it)).unwrap().kept_from(),
         Offset(8),
         "retention passes the gap"
     );

@@ -48,7 +48,7 @@ fn expired_segments_from_before_a_time_leave_one_copy_that_survives_a_power_cut(
 
     for now in [1102, 5000] {
         let exceptions = AgeExceptions { unexpired_from: Offset::MAX, copied_until: Some(Timestamp(102)) };
-        let deletion = log.delete_old_segments_except(Offset(6), exceptions, Timestamp(now)).unwrap();
+        let deletion = log.expired(Offset(6), exceptions, Timestamp(now)).and_then(|it| log.delete(it)).unwrap();
         deletion.rename().unwrap();
         deletion.remove().unwrap();
     }

@@ -77,7 +77,7 @@ impl LogReader {
         // A file that somebody has removed can be read for as long as it is open.
         let segments = self.shared.segments.load_full();
         let segment = &segments_from(&segments, read.base_offset)[0];
-        if Some(segment.published().size) > file_len(&*self.environment().disk, &segment.path(LOG))? {
+        if Some(segment.written_len()) > file_len(&*self.environment().disk, &segment.path(LOG))? {
             return Ok(Inventory::Unreadable);
         }
         Ok(Inventory::of_batches(read.bytes))

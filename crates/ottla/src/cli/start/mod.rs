@@ -152,6 +152,7 @@ pub(super) fn in_environment<T>(
         )),
         disk: Arc::new(OsDisk),
         open_files_max,
+        buffer_sizes: ottla_storage::BufferSizes::default(),
         loggers: None,
         configuration_reader: None,
         store: None,

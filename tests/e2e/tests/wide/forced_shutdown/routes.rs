@@ -14,35 +14,41 @@ use super::{Steps, read};
 /// Each disk gets more than are synced one by one.
 const TOPICS: usize = 12;
 
-/// The routes, with the bytes of a record in the first two topics, and in the others.
-const ROUTES: [(&str, usize, usize); 5] = [
-    ("small batches are journaled", 300, 300),
-    ("full batches are journaled from memory", 16_000, 16_000),
-    ("large batches are read back for the journal", 70_000, 70_000),
-    ("a segment is synced after the journal", 270_000, 300),
-    ("the file system is synced", 270_000, 270_000),
+type Configs = &'static [(&'static str, &'static str)];
+
+/// The settings of topics that roll every few requests.
+const ROLLING: Configs = &[("segment.ms", "10")];
+
+/// The routes, with the bytes of a record in the first two topics and in the others, and the topics' settings.
+const ROUTES: [(&str, usize, usize, Configs); 6] = [
+    ("small batches are journaled", 300, 300, &[]),
+    ("full batches are journaled from their write buffers", 16_000, 16_000, &[]),
+    ("rolls are journaled", 16_000, 300, ROLLING),
+    ("large batches fill pieces", 70_000, 70_000, &[]),
+    ("a segment is synced after the journal", 270_000, 300, &[]),
+    ("the file system is synced", 270_000, 270_000, &[]),
 ];
 
 #[test]
 fn no_route_of_the_flush_loses_an_acknowledged_record() -> Result<()> {
     for case in proof::cases(ROUTES.len() as u64) {
-        let (route, first_bytes, other_bytes) = ROUTES[case as usize % ROUTES.len()];
+        let (route, first_bytes, other_bytes, configs) = ROUTES[case as usize % ROUTES.len()];
         let value = |topic, number| {
             format!("{topic:02}{number:08}").repeat(if topic < 2 { first_bytes } else { other_bytes } / 10)
         };
         // About the same volume for each route.
         let requests = 4 + case as usize * 37 % (4_000_000 / first_bytes).min(200);
-        crash_after(requests, value).with_context(|| format!("case {case}: {route}"))?;
+        crash_after(requests, configs, value).with_context(|| format!("case {case}: {route}"))?;
     }
     Ok(())
 }
 
-fn crash_after(requests: usize, value: impl Fn(usize, usize) -> String + Sync) -> Result<()> {
+fn crash_after(requests: usize, configs: Configs, value: impl Fn(usize, usize) -> String + Sync) -> Result<()> {
     let disks = Disks::create()?;
     let log_dirs = KINDS.map(|kind| disks.mount_point(kind).join("data").display().to_string());
     let mut broker = Launcher::default().started_by(disks.prefix()).setting("log.dirs", log_dirs.join(",")).start()?;
     let mut client = broker.client()?;
-    (0..TOPICS).for_each(|topic| requests::make_topic(&mut client, &topic.to_string(), 1, &[]));
+    (0..TOPICS).for_each(|topic| requests::make_topic(&mut client, &topic.to_string(), 1, configs));
 
     let steps = Steps::default();
     thread::scope(|scope| {

@@ -1,7 +1,8 @@
 //! The journal against a model, with a power cut at every I/O: no durable record is lost, and no truncated or deleted one comes back.
 //!
 //! Three logs, one of them compacted, share a journal of a few pages, which is recycled many times. A seed chooses appends, truncations,
-//! retention, compaction, deletions, erasures, a full disk and restarts, and how far flushes and the syncs behind them lag.
+//! retention, compaction, deletions, erasures, a full disk and restarts, and how far flushes and the syncs behind them lag. Most batches
+//! are buffered, and segments roll without a sync.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,6 +22,9 @@ const LOGS: usize = 3;
 const COMPACTED: usize = 2;
 const JOURNAL_BYTES: u64 = 32 << 10;
 const STEPS: usize = 70;
+
+/// The seeds that catch a planted bug, or have found one.
+const PINNED_SEEDS: [u64; 3] = [16, 23, 143];
 
 /// What one log must have after a crash.
 #[derive(Clone, Debug, Default)]
@@ -55,12 +59,14 @@ impl Workload {
 
     fn step(&mut self) {
         let index = self.entropy.below(LOGS as u64) as usize;
-        match self.entropy.below(54) {
+        match self.entropy.below(58) {
             0..22 => self.append(index),
             22..28 => self.advance_flush(),
-            28..34 => self.node().workers.write_back.run_all(),
+            28..34 => self.write_back(),
             34..36 => self.node().checkpoint(),
             36 => self.node().log(index).roll(NOW).unwrap(),
+            53..56 => self.node().log(index).roll_without_sync(NOW).unwrap(),
+            56 => _ = self.node().environment.buffer_pool().drain_old(),
             37..41 => self.truncate(index),
             41..43 => self.retain(index),
             43..46 => self.compact(),
@@ -85,7 +91,11 @@ impl Workload {
         let mut builder = BatchBuilder::default();
         builder.append(NOW, Some(&key.to_be_bytes()[..]), Some(value.as_bytes()));
         self.models.update(|models| models[index].records.push((key, value)));
-        if let Err(error) = self.node().log(index).append(&validated(builder.build()), LeaderEpoch(0), NOW) {
+
+        let append = if self.entropy.one_in(6) { Log::append } else { Log::append_for_flush };
+        let leader_epoch = LeaderEpoch(self.appended as i32 / 8);
+        let appended = append(&mut self.node().log(index), &validated(builder.build()), leader_epoch, NOW);
+        if let Err(error) = appended {
             assert!(error.is_no_space(), "{error}");
             self.models.update(|models| drop(models[index].records.pop()));
         }
@@ -97,6 +107,12 @@ impl Workload {
         self.append(index);
         self.finish_flushes();
         self.disk.set_capacity(None);
+    }
+
+    /// Runs the syncs behind the journal, and one step of the deferred syncs of some logs.
+    fn write_back(&self) {
+        (0..LOGS).filter(|_| self.entropy.one_in(2)).for_each(|index| self.node().request_background(index));
+        self.node().workers.write_back.run_all();
     }
 
     /// Runs a flush or delivers its result, so that other steps come between the two.
@@ -161,6 +177,11 @@ impl Workload {
         }
         drop(node);
         self.node = Some(start(self.disk.clone(), self.entropy.next_u64()).unwrap());
+
+        // A kill loses the buffered records that were not durable.
+        let ends = [0, 1, 2].map(|index| self.node().log(index).log_end_offset().0 as usize);
+        let forget = |(model, end): (&mut Model, usize)| model.records.truncate(end.max(model.durable));
+        self.models.update(|models| models.iter_mut().zip(ends).for_each(forget));
     }
 }
 
@@ -199,8 +220,13 @@ fn check_log(log: &Log, model: &Model) -> Result<(), String> {
         (start..end as i64).map(|offset| (model.records[offset as usize].0, offset)).collect();
     match newest_of_key.values().find(|offset| !found.contains_key(offset)) {
         Some(offset) => Err(format!("the record at {offset} is missing")),
-        None => log.check_indexes(),
+        None => log.check_indexes().and_then(|()| check_epochs(log)),
     }
+}
+
+fn check_epochs(log: &Log) -> Result<(), String> {
+    log.check_epochs(LeaderEpoch(i32::MAX));
+    log.reader().damaged_from().map_or(Ok(()), |offset| Err(format!("the leader epoch at {offset} is wrong")))
 }
 
 fn judge(seed: u64) -> Verdict {
@@ -218,7 +244,7 @@ fn judge(seed: u64) -> Verdict {
 #[test]
 fn a_power_cut_loses_no_journaled_record_and_brings_back_none() {
     let mut all = Verdict::default();
-    for seed in chosen_cases().unwrap_or(0..12) {
+    for seed in chosen_cases().map_or_else(|| (0..12).chain(PINNED_SEEDS).collect(), Vec::from_iter) {
         let verdict = judge(seed);
         assert!(verdict.violations.is_empty(), "seed {seed}: {}", verdict.violations[0]);
         all.absorb(verdict);

@@ -207,7 +207,15 @@ fn a_lost_write_of_a_small_file_fails_its_flush() {
     let disk = new_disk();
     let node = start(&disk, 1);
     write(&node, 1);
-    node.log(0).roll(NOW).unwrap();
-    assert!(disk.fail_write_back(Path::new("/data/t-0/00000000000000000001.snapshot")).unwrap());
-    assert!(node.log(0).sync_now().is_err());
+    let mut log = node.log(0);
+    log.roll_without_sync(NOW).unwrap();
+
+    let snapshot = Path::new("/data/t-0/00000000000000000001.snapshot");
+    let mut plan = log.begin_background_flush(false).unwrap();
+    while disk.entry(snapshot).unwrap().is_none() {
+        log.sync(plan).unwrap();
+        plan = log.begin_background_flush(false).unwrap();
+    }
+    assert!(disk.fail_write_back(snapshot).unwrap());
+    assert!(log.sync(plan).is_err());
 }

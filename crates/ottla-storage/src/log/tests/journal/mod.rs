@@ -1,5 +1,7 @@
 //! Tests of the journal, with real logs and a real flusher on a simulated disk. `crashes.rs` cuts the power at every I/O.
 
+mod background;
+mod buffering;
 mod crashes;
 mod faults;
 mod node;
@@ -24,6 +26,15 @@ const SEGMENT_0: &str = "/data/t-0/00000000000000000000.log";
 
 fn start(disk: &Arc<SimDisk>, logs: usize) -> Node {
     Node::start(disk.clone(), &vec![LogConfig::default(); logs], 1 << 20, 1).unwrap()
+}
+
+/// Like [`start`], with journal files that need no job to grow.
+fn start_grown(disk: &Arc<SimDisk>, logs: usize) -> Node {
+    let node = start(disk, logs);
+    for path in [JOURNAL_0, "/data/journal-1"] {
+        atomic_write(&**disk, Path::new(path), &vec![0; 512 << 10]).unwrap();
+    }
+    node
 }
 
 fn new_disk() -> Arc<SimDisk> {
@@ -161,7 +172,7 @@ fn the_files_make_way_for_a_topic_of_their_name() {
 #[test]
 fn segments_are_synced_a_few_at_a_time_while_the_other_file_fills() {
     let disk = new_disk();
-    let node = start(&disk, 40);
+    let node = start_grown(&disk, 40);
     let jobs: Vec<_> = (0..252)
         .filter(|_| {
             write(&node, 1);
@@ -178,7 +189,7 @@ fn segments_are_synced_a_few_at_a_time_while_the_other_file_fills() {
 #[test]
 fn syncs_that_fall_behind_run_side_by_side_and_the_file_waits_for_the_last() {
     let disk = new_disk();
-    let node = start(&disk, 33);
+    let node = start_grown(&disk, 33);
     write(&node, 240);
     assert_eq!(node.workers.write_back.jobs_waiting(), 3, "one segment, and two batches of 16");
     for _ in 0..2 {
@@ -193,7 +204,7 @@ fn syncs_that_fall_behind_run_side_by_side_and_the_file_waits_for_the_last() {
 #[test]
 fn a_segment_is_written_early_and_that_counts_as_no_sync() {
     let disk = new_disk();
-    let node = start(&disk, 1);
+    let node = start_grown(&disk, 1);
     let mut jobs = Vec::new();
     for _ in 0..40 {
         append(&mut node.log(0), &[&"x".repeat(10_000)]);
@@ -219,7 +230,7 @@ fn a_group_is_padded_with_zeros_and_not_with_the_one_before() {
 #[test]
 fn a_full_journal_leaves_the_syncs_to_the_segments() {
     let disk = new_disk();
-    let node = start(&disk, 2);
+    let node = start_grown(&disk, 2);
     write(&node, 300);
     assert_eq!((node.workers.write_back.jobs_waiting(), node.log(1).durable_offset()), (1, Offset(300)));
     assert_eq!(len_of(&after_total_loss(&disk), SEGMENT_0), len_of(&disk, SEGMENT_0));
@@ -359,7 +370,7 @@ fn journaled_logs_do_not_wait_for_the_files_of_others_in_their_flush() {
     write(&node, 1);
     for index in 0..4 {
         if index % 2 == 1 {
-            node.log(index).roll(NOW).unwrap();
+            node.log(index).dirty_files.mark_folder();
         }
         append_numbers(&mut node.log(index), index + 1);
         node.request(index);

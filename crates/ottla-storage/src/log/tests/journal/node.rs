@@ -15,8 +15,9 @@ use crate::disk::sim::SimDisk;
 use crate::log::tests::fixture::{NOW, flush};
 use crate::manifest::Row;
 use crate::{
-    Checkpoint, DirectoryFailure, FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSeams, Journal, Log,
-    LogConfig, LogDirectory, LogDirectoryOptions, LogEnvironment, LogOpenOptions, OpenError, RecoveryPoint, Replayed,
+    BufferSizes, Checkpoint, DirectoryFailure, FlushKey, FlushPlan, FlushTicket, Flushable, Flusher, FlusherSeams,
+    Journal, Log, LogConfig, LogDirectory, LogDirectoryOptions, LogEnvironment, LogOpenOptions, OpenError,
+    RecoveryPoint, Replayed,
 };
 
 pub(super) const DATA: &str = "/data";
@@ -54,6 +55,10 @@ impl Flushable for FlushedLog {
         log.begin_flush()
     }
 
+    fn begin_background_flush(&self) -> Option<FlushPlan> {
+        self.log.lock().begin_background_flush(false)
+    }
+
     fn finish_flush(&self, ticket: FlushTicket) {
         self.log.lock().on_flushed(ticket);
     }
@@ -66,7 +71,7 @@ pub(super) struct Node {
     pub(super) workers: Arc<Lanes>,
     pub(super) logs: Vec<Arc<FlushedLog>>,
     pub(super) replayed: Replayed,
-    environment: Arc<LogEnvironment>,
+    pub(super) environment: Arc<LogEnvironment>,
     flusher: Flusher,
 }
 
@@ -92,7 +97,7 @@ impl Node {
         let seams = FlusherSeams { disk: disk.clone(), file_system, workers: workers.clone(), clock };
         let flusher = Flusher::new(Lane::Flush, Duration::from_secs(30), directory.health().clone(), seams);
         flusher.use_journal(Journal::start(&directory, journal_bytes, &*entropy));
-        let environment = LogEnvironment::new(disk, entropy, 2);
+        let environment = LogEnvironment::with_buffers(disk, entropy, 2, BufferSizes::TINY);
         let mut node = Node { directory, workers, logs: Vec::new(), replayed, environment, flusher };
         for (index, config) in configs.iter().enumerate() {
             node.logs.push(node.open_log(index, config)?);
@@ -125,6 +130,13 @@ impl Node {
     /// Requests a flush. The directory may be offline.
     pub(super) fn request(&self, index: usize) {
         _ = self.flusher.request(self.logs[index].clone());
+    }
+
+    /// Requests the next step of the log's deferred syncs, if it has any.
+    pub(super) fn request_background(&self, index: usize) {
+        if self.log(index).needs_background_flush(false) {
+            self.flusher.request_background(self.logs[index].clone());
+        }
     }
 
     pub(super) fn checkpoint(&self) {

@@ -1,7 +1,7 @@
 //! [`Background`]: the syncs of a log directory for which no acknowledgement waits.
 //!
-//! They run on the write-back lane, for a few logs at a time and file by file. A sync of the file system would be quicker, but the journal's
-//! next write would wait behind all of it.
+//! They run on the write-back lane, for a few logs at a time and file by file. A sync of the file system would be quicker, but the
+//! journal's next write would wait behind all of it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -120,7 +120,7 @@ impl<'a> Window<'a> {
         }
     }
 
-    /// The position by which a read from `first` to `end` should stop instead, so that it need not copy much for the sake of buffered bytes.
+    /// The position by which a read from `first` to `end` should stop instead, so that it need not copy much to reach buffered bytes.
     pub(super) fn mapped_end(&self, first: &LocatedBatch, end: BatchEnd) -> Option<u64> {
         let has_much_in_file = first.end_position() + COPIED_WITH_BUFFERED_MAX <= self.size;
         (self.map.is_some() && has_much_in_file && end.position > self.size).then_some(self.size)

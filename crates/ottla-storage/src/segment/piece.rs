@@ -1,7 +1,7 @@
 //! [`Pieces`]: the bytes in a segment's [write buffer](super::write_buffer), cut at the boundaries of its file's pieces.
 //!
-//! A full piece waits for a worker, because new pages in the page cache can cost more than all the rest of an append. If the worker is late,
-//! the append that fills the next piece writes it instead.
+//! A full piece waits for a worker, because new pages in the page cache can cost more than all the rest of an append. If the worker is
+//! late, the append that fills the next piece writes it instead.
 
 use std::io::IoSlice;
 use std::ops::Range;

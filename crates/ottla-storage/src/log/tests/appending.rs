@@ -103,6 +103,18 @@ fn a_segment_is_rolled_when_its_first_batch_is_too_old() {
 }
 
 #[test]
+fn a_weekly_roll_comes_up_to_ten_minutes_early() {
+    let fixture = Fixture::with(LogConfig::default());
+    let mut log = fixture.create();
+    let week_ms = LogConfig::default().segment_ms as i64;
+
+    for (age_ms, segments) in [(0, 1), (week_ms - 600_000, 1), (week_ms, 2)] {
+        log.append(&batch_at(5000 + age_ms, "a"), LeaderEpoch(0), NOW).unwrap();
+        assert_eq!(log.segment_count(), segments, "at {age_ms} ms");
+    }
+}
+
+#[test]
 fn segments_without_timestamps_roll_by_the_clock() {
     let fixture = Fixture::with(LogConfig { segment_ms: 1000, ..LogConfig::default() });
     let mut log = fixture.create();

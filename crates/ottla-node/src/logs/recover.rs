@@ -12,6 +12,9 @@ use super::directory_logs::DirectoryLogs;
 use super::node_logs::NodeLogs;
 use super::removals::Removal;
 
+/// Handing a job to a worker costs a good part of opening a clean log. So many jobs still share uneven work well.
+const JOBS_PER_WORKER: usize = 32;
+
 /// Replays the journal and opens the log of every partition's directory, in all directories at the same time, and schedules the removal of
 /// partition directories that the previous process had not finished deleting. At most `at_once` logs of a directory are opened at a time,
 /// so that a slow disk does not take the workers of the others.
@@ -40,16 +43,20 @@ async fn recover_directory(logs: &Arc<DirectoryLogs>, workers: &dyn Workers, at_
     }
     let (replaying, live) = (logs.clone(), folders.live.clone());
     offload(workers, Lane::Background, move || replaying.start_journal(&live)).await;
-    let partitions = stream::iter(folders.live);
-    partitions.for_each_concurrent(at_once, |partition| recover_one(logs.clone(), workers, partition)).await;
+
+    let per_job = folders.live.len().div_ceil(at_once.max(1) * JOBS_PER_WORKER).max(1);
+    let jobs = stream::iter(folders.live).chunks(per_job);
+    jobs.for_each_concurrent(at_once, |partitions| recover_some(logs.clone(), workers, partitions)).await;
     Ok(())
 }
 
-/// Opens one log. If that fails, only this partition is not served: claiming the log returns the error, and its directory stays as it is.
-async fn recover_one(logs: Arc<DirectoryLogs>, workers: &dyn Workers, topic_partition: TopicPartition) {
+/// Opens some logs. If one fails, only its partition is not served: claiming the log returns the error, and its directory stays as it is.
+async fn recover_some(logs: Arc<DirectoryLogs>, workers: &dyn Workers, partitions: Vec<TopicPartition>) {
     offload(workers, Lane::Background, move || {
-        if let Err(error) = logs.recover(&topic_partition) {
-            tracing::error!(code = "partition-open-failed", partition = %topic_partition, %error, "failed to load log");
+        for partition in partitions {
+            if let Err(error) = logs.recover(&partition) {
+                tracing::error!(code = "partition-open-failed", %partition, %error, "failed to load log");
+            }
         }
     })
     .await;

@@ -31,7 +31,8 @@ const PAGE: [PageEntry; 12] = [
     PageEntry::like_for_like("bulk-1-cached"),
     PageEntry::like_for_like("bulk-1-synced"),
     PageEntry::headline("sustained-1x100", 3, 10.0),
-    PageEntry::headline("sustained-3x10", 3, 10.0),
+    // Three JVMs on two cores do not stop compiling.
+    PageEntry { is_headline: false, ..PageEntry::headline("sustained-3x10", 3, 30.0) },
     PageEntry::headline("lone-3-defaults", 5, 4.0),
     PageEntry::like_for_like("lone-3-cached"),
     PageEntry::like_for_like("lone-3-synced"),

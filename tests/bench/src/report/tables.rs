@@ -13,14 +13,13 @@ const ABSENT: &str = "–";
 const TIE: f64 = 0.1;
 
 /// The rows of the README: what is measured, its case and its metric.
-const HIGHLIGHTS: [(&str, &str, Metric); 10] = [
+const HIGHLIGHTS: [(&str, &str, Metric); 9] = [
     ("peak records/s", "peak-1x10", RecordsPerS),
     ("peak records/s", "peak-1x1000", RecordsPerS),
     ("peak records/s", "peak-xfs", RecordsPerS),
     ("peak MB/s", "bulk-1-defaults", MbPerS),
     ("p99, ms", "lone-3-defaults", P99Ms),
     ("p99 at 5,000 records/s, ms", "sustained-1x100", P99Ms),
-    ("p99 at 5,000 records/s, ms", "sustained-3x10", P99Ms),
     ("CPU at that rate, cores", "sustained-1x100", Cores),
     ("memory at that rate, MB", "sustained-1x100", ResidentMb),
     ("the longest acknowledgement, ms", "long-life", LongestMs),
@@ -163,7 +162,7 @@ mod tests {
     #[test]
     fn subject_that_does_not_keep_up_has_no_figure() {
         for (metric, slow) in [(RecordsPerS, 4_000.0), (P50Ms, 1_500.0)] {
-            let results = measured("sustained-3x10", metric, &[(Kafka, slow)]);
+            let results = measured("sustained-1x100", metric, &[(Kafka, slow)]);
             assert!(highlights(&results).contains("| – | overloaded |"), "{metric:?}");
         }
     }

@@ -26,6 +26,9 @@ pub(crate) struct Error {
     pub(crate) error_code: u32,
     /// The cause in words.
     pub(crate) message: String,
+    /// The kind of resource whose ACLs have denied the request, in the words of a route's needs.
+    #[serde(skip)]
+    pub(crate) denied: Option<&'static str>,
 }
 
 impl Error {
@@ -33,7 +36,7 @@ impl Error {
         let mut message = message.to_string();
         message.truncate(message.floor_char_boundary(MESSAGE_BYTES_MAX));
         let detail = if status == StatusCode::NOT_FOUND { 0 } else { 1 };
-        Error { status, error_code: u32::from(status.as_u16()) * 100 + detail, message }
+        Error { status, error_code: u32::from(status.as_u16()) * 100 + detail, message, denied: None }
     }
 
     pub(crate) fn invalid(message: impl ToString) -> Error {
@@ -46,6 +49,16 @@ impl Error {
 
     pub(crate) fn with_code(self, error_code: u32) -> Error {
         Error { error_code, ..self }
+    }
+
+    /// Adds to a denial those ACLs among the route's `needs` that may be missing.
+    pub(crate) fn naming_acls(self, needs: &[&str]) -> Error {
+        let Some(resource) = self.denied else { return self };
+        let acls = Vec::from_iter(needs.iter().copied().filter(|need| need.ends_with(resource)));
+        if acls.is_empty() {
+            return self;
+        }
+        Error { message: format!("{}: the request needs {}", self.message, acls.join(" and ")), ..self }
     }
 
     /// The whole response, for a connection on which hyper does not write one.
@@ -122,7 +135,7 @@ impl From<ottla_admin::Error> for Error {
                 None => StatusCode::BAD_REQUEST,
             },
         };
-        Error::new(status, with_causes(&error))
+        Error { denied: error.code().and_then(denied_resource), ..Error::new(status, with_causes(&error)) }
     }
 }
 
@@ -152,12 +165,19 @@ impl From<LoginError> for Error {
     }
 }
 
+fn denied_resource(code: ErrorCode) -> Option<&'static str> {
+    match code {
+        ErrorCode::TopicAuthorizationFailed => Some("topic"),
+        ErrorCode::GroupAuthorizationFailed => Some("group"),
+        ErrorCode::ClusterAuthorizationFailed => Some("cluster"),
+        ErrorCode::TransactionalIdAuthorizationFailed => Some("transactional id"),
+        _ => None,
+    }
+}
+
 fn status_of(code: ErrorCode) -> StatusCode {
     match code {
-        ErrorCode::TopicAuthorizationFailed
-        | ErrorCode::GroupAuthorizationFailed
-        | ErrorCode::ClusterAuthorizationFailed
-        | ErrorCode::TransactionalIdAuthorizationFailed => StatusCode::FORBIDDEN,
+        _ if denied_resource(code).is_some() => StatusCode::FORBIDDEN,
         ErrorCode::TopicAlreadyExists | ErrorCode::NonEmptyGroup | ErrorCode::ReassignmentInProgress => {
             StatusCode::CONFLICT
         }
@@ -175,6 +195,17 @@ mod tests {
     use ottla_protocol::messages::StrBytes;
 
     use super::*;
+
+    #[test]
+    fn a_denial_names_the_acls_of_its_resource() {
+        let message = |code: ErrorCode| {
+            let error = ottla_admin::Error::from(Rejection::of(code.code(), None).unwrap());
+            Error::from(error).naming_acls(&["READ on group", "ALTER_CONFIGS on group", "READ on topic"]).message
+        };
+        assert!(message(ErrorCode::TopicAuthorizationFailed).ends_with(": the request needs READ on topic"));
+        assert!(message(ErrorCode::GroupAuthorizationFailed).ends_with("READ on group and ALTER_CONFIGS on group"));
+        assert!(!message(ErrorCode::InvalidConfig).contains("needs"));
+    }
 
     #[test]
     fn write_to_a_mirrored_topic_is_a_conflict() {

@@ -38,7 +38,7 @@ pub const GROUP_FEATURE: &str = "group.version";
 pub const SHARE_FEATURE: &str = "share.version";
 
 /// The feature of what older nodes would ignore in a queue. Level 1 has cancellations, schedules, pauses, order by key, and the
-/// history of jobs. Level 2 has priorities, ids, and schedules that skip ticks.
+/// history of jobs. Level 2 has priorities, ids, and schedules that skip ticks. Level 3 has the limit on active jobs.
 pub const QUEUE_FEATURE: &str = "ottla.queue.version";
 
 /// The feature of the schema registry. Older nodes cannot host it, and do not protect its topic.
@@ -85,7 +85,7 @@ pub(crate) fn newest_levels() -> impl Iterator<Item = (&'static str, i16)> {
     KAFKA_FEATURES.iter().copied().chain([
         (BACKUP_FEATURE, 3),
         (MIRROR_FEATURE, 1),
-        (QUEUE_FEATURE, 2),
+        (QUEUE_FEATURE, 3),
         (REGISTRY_FEATURE, 1),
         (STORAGE_FEATURE, 1),
     ])

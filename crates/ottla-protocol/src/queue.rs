@@ -104,6 +104,11 @@ pub enum QueueAction {
     },
     /// Returns [`QueueReply::Schedules`] or [`QueueReply::Invalid`].
     Schedules(ScheduleAction),
+    /// Like `Purge`, but the records that members hold stay.
+    Drain {
+        /// False to keep the delayed and the retrying records too.
+        delayed: bool,
+    },
 }
 
 /// The place of a job in a list.
@@ -182,6 +187,8 @@ pub struct QueueStatus {
     pub end_offset: Offset,
     /// Records that a fetch could acquire now.
     pub waiting: u64,
+    /// Those of them that wait for their priority's turn.
+    pub prioritized: u64,
     /// Records that members hold.
     pub active: u64,
     /// Records that wait for the end of their backoff.
@@ -194,6 +201,8 @@ pub struct QueueStatus {
     pub oldest_waiting: Option<Timestamp>,
     /// A sample of the jobs that were accepted last.
     pub completion: Option<Completion>,
+    /// The limit that keeps the waiting records from members.
+    pub reached_limit: Option<Limit>,
     /// The schedules whose last tick got no job, or stood for several.
     pub skipping_schedules: u64,
     /// The workers without a membership that have called recently. Only [`QueueAction::Describe`] lists them.
@@ -201,6 +210,19 @@ pub struct QueueStatus {
     pub outside_workers: Vec<SeenWorker>,
     /// The counts since this leader loaded the queue.
     pub totals: QueueTotals,
+}
+
+/// A limit on the deliveries in a partition, with its value there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Limit {
+    /// `share.active.records.max`.
+    Active(u64),
+    /// `share.partition.max.record.locks`.
+    Locks(u64),
+    /// `queue.max.open.records`.
+    Open(u64),
+    /// `share.delivery.rate.max`.
+    Rate,
 }
 
 /// The end of one job.

@@ -66,6 +66,14 @@ impl Place {
         self.encode(self.epoch).len() <= METADATA_BYTES_MAX
     }
 
+    /// The letters of both places; `None` unless they have the same epoch, without which equal offsets may be different letters.
+    pub fn union(mut self, other: Place) -> Option<Place> {
+        self.epoch.filter(|epoch| other.epoch == Some(*epoch))?;
+        self.singles.extend(other.singles);
+        self.advance(other.next);
+        Some(self)
+    }
+
     /// The leader epoch at whose end the place must be [truncated](Place::truncate) before it is used, if it has one in this topic.
     pub fn leader_epoch(&self, topic_id: Uuid) -> Option<i32> {
         self.epoch.filter(|epoch| epoch.topic_id == topic_id).map(|epoch| epoch.leader_epoch)
@@ -149,6 +157,17 @@ mod tests {
         assert_eq!(place, Place::read(13, "2"));
         place.advance(18);
         assert_eq!(place, Place::read(18, ""));
+    }
+
+    #[test]
+    fn places_of_one_epoch_add_up_in_any_order() {
+        let place = |offset, singles: &str| Place::read(offset, &format!("{singles},3@{}", EPOCH.topic_id));
+        assert_eq!(place(10, "2,5").union(place(12, "4")), Some(place(13, "2,3")));
+        assert_eq!(place(12, "4").union(place(10, "2,5")), Some(place(13, "2,3")));
+
+        // An operator's reset has no epoch.
+        assert_eq!(Place::read(0, "").union(place(10, "2")), None);
+        assert_eq!(Place::read(0, "").union(Place::read(5, "")), None);
     }
 
     #[test]

@@ -15,6 +15,8 @@ pub struct Policy {
     pub delivery_count_limit: u16,
     /// `share.partition.max.record.locks`: the most records that are reserved, granted or held.
     pub locks_max: u64,
+    /// The partition's part of `share.active.records.max`, which limits the same records.
+    pub active_max: Option<u64>,
     /// `queue.max.open.records`.
     pub open_max: u64,
     /// `share.retry.backoff.ms`.

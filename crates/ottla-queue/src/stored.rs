@@ -143,6 +143,8 @@ struct StoredOverride {
     is_cancelled: bool,
     #[prost(int64, optional, tag = "2")]
     due: Option<i64>,
+    #[prost(bool, tag = "3")]
+    has_priority: bool,
 }
 
 const OUTCOMES: [Option<Outcome>; 4] = [None, Some(Outcome::Completed), Some(Outcome::Dead), Some(Outcome::Cancelled)];
@@ -248,12 +250,13 @@ pub(crate) fn decode_note(bytes: &[u8]) -> Result<Note, Malformed> {
 }
 
 pub(crate) fn encode_override(it: &Override) -> Vec<u8> {
-    StoredOverride { is_cancelled: it.is_cancelled, due: it.due.map(|due| due.0) }.encode_to_vec()
+    let Override { is_cancelled, due, has_priority } = *it;
+    StoredOverride { is_cancelled, due: due.map(|due| due.0), has_priority }.encode_to_vec()
 }
 
 pub(crate) fn decode_override(bytes: &[u8]) -> Result<Override, Malformed> {
-    let StoredOverride { is_cancelled, due } = StoredOverride::decode(bytes).map_err(|_| Malformed)?;
-    Ok(Override { is_cancelled, due: due.map(Timestamp) })
+    let StoredOverride { is_cancelled, due, has_priority } = StoredOverride::decode(bytes).map_err(|_| Malformed)?;
+    Ok(Override { is_cancelled, due: due.map(Timestamp), has_priority })
 }
 
 /// The value of `page`; `None` if it has no open record. Granted records get a lock of `lock_duration`.

@@ -57,6 +57,8 @@ pub struct ShareGroupSettings {
     pub delivery_rate_max: Option<u32>,
     /// `share.delivery.rate.window.ms`; never 0.
     pub delivery_rate_window_ms: u32,
+    /// `share.active.records.max`; never 0.
+    pub active_records_max: Option<u32>,
     /// `share.key.order.enable`.
     pub orders_by_key: bool,
     /// `share.paused.topics`.
@@ -117,6 +119,7 @@ impl ShareGroups {
             copies_dead_letters: flag("errors.deadletterqueue.copy.record.enable").unwrap_or(true),
             delivery_rate_max: limit("share.delivery.rate.max"),
             delivery_rate_window_ms: limit("share.delivery.rate.window.ms").unwrap_or(1000),
+            active_records_max: limit("share.active.records.max"),
             orders_by_key: flag("share.key.order.enable").unwrap_or(false),
             paused_topics: topics("share.paused.topics"),
             fetch_records_max: limit("share.fetch.max.records"),
@@ -220,7 +223,7 @@ mod tests {
     fn a_group_without_configs_has_the_defaults_of_the_table() {
         let ours = GROUP.settings().filter(|setting| !setting.name.starts_with("streams."));
         let defaults: Vec<_> = ours.filter_map(|setting| Some((setting.name, setting.default?))).collect();
-        assert_eq!(defaults.len(), 17);
+        assert_eq!(defaults.len(), 18);
         let expected = ShareGroupSettings { has_own_offset_reset: false, ..set(&defaults).unwrap() };
         assert_eq!(load(None, &[]).unwrap().broker.share_groups.of_group(None), expected);
     }
@@ -245,6 +248,7 @@ mod tests {
             ("share.delivery.strict", "True"),
             ("share.delivery.rate.max", "7"),
             ("share.delivery.rate.window.ms", "60000"),
+            ("share.active.records.max", "4"),
             ("share.key.order.enable", "true"),
             ("share.paused.topics", "bulk"),
             ("share.fetch.max.records", "1"),
@@ -270,6 +274,7 @@ mod tests {
             copies_dead_letters: false,
             delivery_rate_max: Some(7),
             delivery_rate_window_ms: 60_000,
+            active_records_max: Some(4),
             orders_by_key: true,
             paused_topics: vec!["bulk".to_owned()],
             fetch_records_max: Some(1),

@@ -62,11 +62,14 @@ export async function queues(tab, fixture) {
   await settings(tab, count("settings"));
   await pauses(tab, count("paused"));
   await schedules(tab, fixture);
+  await addedJob(tab, count("delayed"));
 
   await tab.open(`/group?id=${encodeURIComponent(hostile("workers"))}`);
   await tab.shows("Share group");
   await tab.follow("mail");
   await tab.shows("Waiting 9");
+
+  await purge(tab, post, count("dead"));
 }
 
 async function singleJobs(tab, fixture) {
@@ -89,16 +92,35 @@ async function singleJobs(tab, fixture) {
   await tab.shows(["State completed", `result${MARKUP}`]);
 }
 
+async function addedJob(tab, state) {
+  await tab.open(`/queues/mail${OF_GROUP}`);
+  await tab.follow("Add job");
+  const fields = { Value: MARKUP, Id: "welcome-42", Delay: "1h" };
+  await complete(tab, { fields, preview: ["Id welcome-42 Delay 1 h"], verb: "Add job", state, before: 0, after: 1 });
+  await tab.follow("Show the job");
+  await tab.shows(["State delayed", MARKUP]);
+}
+
+async function purge(tab, post, state) {
+  const { jobs } = await post(`/queues/mail/take${OF_GROUP}&wait=20`);
+  await post(`/receipts/${jobs[0].receipt}/reject`, "{}");
+  await eventually(async () => assert.equal(await state(), 1));
+
+  await tab.open(`/queues/mail/dead${OF_GROUP}`);
+  await tab.follow("Purge");
+  await complete(tab, { preview: ["will give up 1 job"], verb: "Purge dead jobs", state, before: 1, after: 0 });
+}
+
 async function settings(tab, read) {
   const state = () => read().then((it) => [it.attempts, it.rate_max, it.rate_window_ms, it.order_by_key]);
   await tab.open(`/queues/mail${OF_GROUP}`);
   await tab.follow("Alter");
-  await tab.fill({ Attempts: 1, "Rate limit": "10/m", Order: { option: "by key" } });
+  await tab.fill({ Attempts: 1, "Rate limit": "10/m", Concurrency: 4, Order: { option: "by key" } });
   await tab.press("Preview");
-  const preview = ["Attempts 1 Rate limit 10 a minute Order by key"];
+  const preview = ["Attempts 1 Rate limit 10 a minute Concurrency 4 Order by key"];
   await complete(tab, { preview, verb: "Alter queue", state, before: [5, null, null, false], after: [1, 10, 60_000, true] });
   await tab.follow("Show the queue");
-  await tab.shows("Rate limit 10 a minute Order by key");
+  await tab.shows("Rate limit 10 a minute Concurrency 4 Order by key");
 }
 
 async function pauses(tab, state) {

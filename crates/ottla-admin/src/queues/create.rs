@@ -11,12 +11,13 @@ use serde::Serialize;
 
 use super::dead::about;
 use super::settings::{
-    self, ATTEMPTS, BACKOFF, BACKOFF_MAX, DEAD_LETTER_TOPIC, KEY_ORDER, LOCK, RATE, RATE_WINDOW, RETRY, SAFEGUARDS,
-    TOPIC_FLAGS,
+    self, ATTEMPTS, BACKOFF, BACKOFF_MAX, CONCURRENCY, DEAD_LETTER_TOPIC, KEY_ORDER, LOCK, RATE, RATE_WINDOW, RETRY,
+    SAFEGUARDS, TOPIC_FLAGS,
 };
 use super::{QueueName, QueueSettings, Rate};
 use crate::configs::{Config, Operation, Resource, Source};
 use crate::offsets::OffsetSpec;
+use crate::text::counted;
 use crate::topics::{NewTopic, Topic};
 use crate::{Admin, ByPartition, Error, Rejection, Result, TopicPartition, queues};
 
@@ -54,10 +55,14 @@ pub struct NewQueue {
     pub lock: Option<Duration>,
     /// The limit on deliveries.
     pub rate: Option<Rate>,
+    /// The most jobs that workers hold at a time; 0 for no limit.
+    pub concurrency: Option<u32>,
     /// True to run the jobs of one key one at a time and in order.
     pub order_by_key: Option<bool>,
     /// The topic for jobs that are given up. The default is `dlq.GROUP`.
     pub dead_letter_topic: Option<String>,
+    /// False to reject a topic that has records and is not a queue.
+    pub may_convert: bool,
 }
 
 /// A queue after [`Admin::create_queue`].
@@ -88,6 +93,8 @@ struct Plan {
     group_configs: Vec<Config>,
     /// The changes to those.
     operations: Vec<(String, Operation)>,
+    /// The records of a topic that is not a queue yet.
+    converted: u64,
 }
 
 impl NewQueue {
@@ -102,8 +109,10 @@ impl NewQueue {
             backoff_max: None,
             lock: None,
             rate: None,
+            concurrency: None,
             order_by_key: None,
             dead_letter_topic: None,
+            may_convert: true,
         }
     }
 
@@ -133,6 +142,7 @@ impl NewQueue {
         let values = [
             (RETRY, self.attempts.map(|attempts| (attempts == 1).then(|| "false".to_owned()))),
             (RATE_WINDOW, self.rate.map(|rate| rate.own_window_ms().map(|millis| millis.to_string()))),
+            (CONCURRENCY, self.concurrency.map(|max| (max > 0).then(|| max.to_string()))),
             (KEY_ORDER, self.order_by_key.map(|is_ordered| is_ordered.then(|| "true".to_owned()))),
         ];
         values.into_iter().filter_map(|(name, value)| Some((name, value?.map_or(Operation::Delete, Operation::Set))))
@@ -149,7 +159,7 @@ impl Admin {
     ///
     /// Errors: those of [`Admin::validate_queue`].
     pub async fn create_queue(&self, queue: &NewQueue) -> Result<CreatedQueue> {
-        let Plan { jobs, letters, job_configs, group_configs, operations } = self.plan_queue(queue).await?;
+        let Plan { jobs, letters, job_configs, group_configs, operations, converted } = self.plan_queue(queue).await?;
         let name = &queue.name;
         let group = Resource::Group(name.group.clone());
         let letter_configs = self.ensure_topic(&letters, 1, false).await.map_err(about(&letters.name))?;
@@ -162,6 +172,7 @@ impl Admin {
             }
         }
         let mut warnings = Vec::new();
+        warnings.extend(conversion_warning(&name.topic, converted));
         warnings.extend(compaction_warning(&name.topic, &job_configs));
         warnings.extend(compaction_warning(&letters.name, &letter_configs));
         warnings.extend(expiry_warning(&letters.name, &letter_configs));
@@ -234,8 +245,41 @@ impl Admin {
         let operations = queue.group_configs(&configs, &dead_letter_topic);
 
         let job_configs = self.ensure_topic(&jobs, jobs.configs.len(), true).await?;
+        let existing = if job_configs.is_empty() { None } else { Some(self.created_topic(&name.topic).await?) };
+        let converted = match &existing {
+            Some(topic) => self.count_converted(name, topic, &job_configs).await?,
+            None => 0,
+        };
+        if converted > 0 && !queue.may_convert {
+            return Err(queues::Error::TopicInUse(name.topic.clone()).into());
+        }
+
+        if let Some(concurrency @ 1..) = queue.concurrency {
+            self.require_queue_level(3).await?;
+            let count = existing.map_or(partitions.unwrap_or(1).max(1) as usize, |topic| topic.partitions.len());
+            if (concurrency as usize) < count {
+                return Err(queues::Error::ConcurrencyTooLow(count).into());
+            }
+        }
+
         self.validate_group_configs(&group, &operations).await?;
-        Ok(Plan { jobs, letters, job_configs, group_configs: configs, operations })
+        Ok(Plan { jobs, letters, job_configs, group_configs: configs, operations, converted })
+    }
+
+    /// The records of `topic`, which has `configs`, unless they are jobs already.
+    async fn count_converted(&self, name: &QueueName, topic: &Topic, configs: &[Config]) -> Result<u64> {
+        let has_flag = |flag| settings::value(configs, flag) == Some(true);
+        if TOPIC_FLAGS.into_iter().any(has_flag) {
+            return Ok(0);
+        }
+
+        let partitions = topic.partition_numbers();
+        let starts = self.list_offsets(&name.topic, &partitions, OffsetSpec::Earliest).await?;
+        let ends = self.list_offsets(&name.topic, &partitions, OffsetSpec::Latest).await?;
+        let count = (ends.values().sum::<i64>() - starts.values().sum::<i64>()).max(0).cast_unsigned();
+
+        // Another client may have created the queue meanwhile, or workers may have begun without that.
+        Ok(if count > 0 && self.statuses(name, topic).await?.is_unknown() { count } else { 0 })
     }
 
     /// Checks the configs before the dead-letter topic exists. A broker rejects its name then in any case, so only a wrong prefix counts.
@@ -335,6 +379,11 @@ impl Admin {
         }
         Ok(())
     }
+}
+
+fn conversion_warning(topic: &str, records: u64) -> Option<String> {
+    let records = (records > 0).then(|| counted(records, "record is a job", "records are jobs"))?;
+    Some(format!("topic {topic} was not a queue: its {records} now, and its other readers see all later jobs"))
 }
 
 /// Brokers reject compaction for a queue, but an earlier version or a change of their default may have brought it.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::try_join3;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use ottla_base::CollectMap as _;
-use ottla_protocol::queue::{self as wire, QueueAction, QueueReply, QueueStatus};
+use ottla_protocol::queue::{self as wire, Limit, QueueAction, QueueReply, QueueStatus};
 use ottla_protocol::worker::SeenWorker;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -23,6 +23,8 @@ pub(super) const PARALLEL: usize = 8;
 pub struct JobCounts {
     /// Jobs that a worker could take now.
     pub waiting: u64,
+    /// Those of them that have a priority.
+    pub prioritized: u64,
     /// Jobs that workers hold.
     pub active: u64,
     /// Jobs that wait for the end of their backoff.
@@ -67,6 +69,8 @@ pub struct QueueDescription {
     pub summary: QueueSummary,
     /// The group's settings; null without the right to read them.
     pub settings: Option<QueueSettings>,
+    /// The limits that keep waiting jobs from workers now, each as a sentence with its remedy.
+    pub held_back: Vec<String>,
     /// The counts of all partitions, each since its leader loaded it.
     pub totals: QueueTotals,
     /// The partitions in which the group has begun and whose leaders responded, in ascending order.
@@ -165,6 +169,8 @@ impl Admin {
             None => None,
         };
         let (mut jobs, mut totals, mut partitions) = (JobCounts::default(), QueueTotals::default(), Vec::new());
+        let limits = BTreeSet::from_iter(known.iter().filter_map(|(_, status)| status.reached_limit));
+        let held_back = limits.into_iter().map(explain).collect();
         let mut seen = BTreeMap::new();
         for (partition, status) in known {
             for SeenWorker { name, host, seen_at } in &status.outside_workers {
@@ -189,7 +195,7 @@ impl Admin {
             order_by_key: settings.as_ref().map(|settings| settings.order_by_key),
             rate: settings.as_ref().and_then(QueueSettings::rate),
         };
-        Ok(QueueDescription { summary, settings, totals, partitions, members, http_workers })
+        Ok(QueueDescription { summary, settings, held_back, totals, partitions, members, http_workers })
     }
 
     async fn queues_of(&self, group: String) -> Result<Vec<QueueSummary>> {
@@ -236,12 +242,14 @@ impl Statuses {
 
 impl JobCounts {
     fn of(status: &QueueStatus) -> JobCounts {
-        let QueueStatus { waiting, active, retrying, delayed, dying, oldest_waiting, .. } = *status;
-        JobCounts { waiting, active, retrying, delayed, dying, oldest_waiting_timestamp: oldest_waiting.map(|at| at.0) }
+        let QueueStatus { waiting, prioritized, active, retrying, delayed, dying, oldest_waiting, .. } = *status;
+        let oldest_waiting_timestamp = oldest_waiting.map(|at| at.0);
+        JobCounts { waiting, prioritized, active, retrying, delayed, dying, oldest_waiting_timestamp }
     }
 
     fn add(&mut self, other: JobCounts) {
         self.waiting += other.waiting;
+        self.prioritized += other.prioritized;
         self.active += other.active;
         self.retrying += other.retrying;
         self.delayed += other.delayed;
@@ -272,6 +280,23 @@ impl QueueTotals {
         self.processing_seconds_sum += other.processing_micros as f64 / 1e6;
         add_buckets(&mut self.attempts, &other.attempts);
         add_buckets(&mut self.processing, &other.processing);
+    }
+}
+
+fn explain(limit: Limit) -> String {
+    match limit {
+        Limit::Active(max) => {
+            format!(
+                "a partition runs its share of the queue's concurrency, {max}: `ottla queue create --concurrency` raises it"
+            )
+        }
+        Limit::Locks(max) => format!(
+            "workers hold all {max} locks of a partition: lower their prefetch, or raise the group's share.partition.max.record.locks"
+        ),
+        Limit::Open(max) => format!(
+            "a partition has {max} jobs that are active, retrying or behind others of their key: raise the brokers' queue.max.open.records"
+        ),
+        Limit::Rate => "the queue is at its rate limit: `ottla queue create --rate` raises it".to_owned(),
     }
 }
 

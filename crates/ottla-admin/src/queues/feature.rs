@@ -26,7 +26,7 @@ impl Admin {
     /// a command, and responds as Kafka does.
     pub(super) async fn explain_unsupported(&self, error: Error) -> Error {
         if error.is_unsupported() || matches!(error, Error::NotOttla) {
-            return self.require_queue_level(2).await.err().unwrap_or(error);
+            return self.require_queue_level(3).await.err().unwrap_or(error);
         }
         error
     }

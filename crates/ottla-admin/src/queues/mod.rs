@@ -89,6 +89,14 @@ pub enum Error {
     /// The queue's dead letters would be its own jobs.
     #[error("topic {0} cannot be its own dead-letter topic")]
     OwnDeadLetterTopic(String),
+    /// The records of another application would run as jobs.
+    #[error(
+        "topic {0} has records, and is not a queue: give the queue another name, or run `ottla queue create {0}` to make them jobs"
+    )]
+    TopicInUse(String),
+    /// Each partition runs at least one job.
+    #[error("the concurrency of a queue must be at least the number of its partitions, which is {0}")]
+    ConcurrencyTooLow(usize),
     /// A job has a delay, a unique id or retry settings, which its topic would ignore.
     #[error("topic {0} ignores delays, unique ids and retry options, because it does not have queue.headers=true")]
     HeadersIgnored(String),

@@ -66,6 +66,14 @@ impl Admin {
         self.run_everywhere(name, QueueAction::Purge).await
     }
 
+    /// Like [`Admin::purge_queue`], but active jobs stay, and so do the delayed and retrying ones unless `delayed`.
+    pub async fn drain_queue(&self, name: &QueueName, delayed: bool) -> Result<()> {
+        match self.run_everywhere(name, QueueAction::Drain { delayed }).await {
+            Err(error) => Err(self.explain_unsupported(error).await),
+            drained => drained,
+        }
+    }
+
     async fn run_everywhere(&self, name: &QueueName, action: QueueAction) -> Result<()> {
         let topic = self.topic(&name.topic).await?;
         let actions = topic.partition_numbers().into_iter().map(|partition| (partition, action.clone())).collect_map();

@@ -17,6 +17,7 @@ pub(super) const BACKOFF_MAX: &str = "share.retry.backoff.max.ms";
 pub(super) const LOCK: &str = "share.record.lock.duration.ms";
 pub(super) const RATE: &str = "share.delivery.rate.max";
 pub(super) const RATE_WINDOW: &str = "share.delivery.rate.window.ms";
+pub(super) const CONCURRENCY: &str = "share.active.records.max";
 pub(super) const RETRY: &str = "share.retry.enable";
 pub(super) const KEY_ORDER: &str = "share.key.order.enable";
 pub(super) const PAUSED_TOPICS: &str = "share.paused.topics";
@@ -43,6 +44,8 @@ pub struct QueueSettings {
     pub rate_max: Option<u32>,
     /// The time to which `rate_max` refers; null if there is no limit.
     pub rate_window_ms: Option<u32>,
+    /// The most jobs that workers hold at a time; null if there is no limit.
+    pub concurrency_max: Option<u32>,
     /// True if the jobs of one key run one at a time and in order.
     pub order_by_key: bool,
     /// The topic for jobs that are given up; null if they are only counted.
@@ -100,6 +103,7 @@ impl QueueSettings {
             lock_ms: value(configs, LOCK),
             rate_max,
             rate_window_ms: rate_max.map(|_| value(configs, RATE_WINDOW).unwrap_or_else(second_ms)),
+            concurrency_max: value(configs, CONCURRENCY).filter(|max| *max > 0),
             order_by_key: flag(configs, KEY_ORDER) == Some(true),
             dead_letter_topic: value(configs, DEAD_LETTER_TOPIC).filter(|topic: &String| !topic.is_empty()),
             paused_topics: paused_topics(configs),

@@ -6,22 +6,28 @@ use ottla_settings::Alteration;
 
 use crate::error::Failure;
 
-/// Each setting, and the value with which older nodes behave alike.
-const SETTINGS: [(&str, &str); 4] = [
-    ("share.retry.enable", "true"),
-    ("share.delivery.rate.window.ms", "1000"),
-    ("share.key.order.enable", "false"),
-    ("share.paused.topics", ""),
+/// Each setting, the value with which older nodes behave alike, and the feature's level from which there are none.
+const SETTINGS: [(&str, &str, i16); 5] = [
+    ("share.retry.enable", "true", 1),
+    ("share.delivery.rate.window.ms", "1000", 1),
+    ("share.key.order.enable", "false", 1),
+    ("share.paused.topics", "", 1),
+    ("share.active.records.max", "0", 3),
 ];
 
 /// Rejects an `alteration` that gives one of them another value while the cluster may have such nodes.
 pub(super) fn check(image: &Image, alteration: &Alteration) -> Result<(), Failure> {
-    let is_changed = |(name, default): &(&str, &str)| matches!(alteration.changes.get(*name), Some(Some(value)) if !value.trim().eq_ignore_ascii_case(default));
-    match SETTINGS.into_iter().find(is_changed) {
-        Some((name, _)) if image.feature_level(QUEUE_FEATURE) == 0 => Err(Failure::new(
+    let is_changed = |name: &str, default: &str| {
+        let value = alteration.changes.get(name).and_then(Option::as_ref);
+        value.is_some_and(|value| !value.trim().eq_ignore_ascii_case(default))
+    };
+    let level = image.feature_level(QUEUE_FEATURE);
+
+    match SETTINGS.into_iter().find(|(name, default, needed)| level < *needed && is_changed(name, default)) {
+        Some((name, ..)) => Err(Failure::new(
             ErrorCode::InvalidConfig,
             format!("{name} is disabled until `ottla cluster upgrade` is run, because older nodes would ignore it"),
         )),
-        _ => Ok(()),
+        None => Ok(()),
     }
 }

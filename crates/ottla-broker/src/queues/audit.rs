@@ -8,7 +8,7 @@ use ottla_security::audit::Change;
 /// The change that `command` asks for, if it drops jobs or changes a schedule.
 pub fn change_of(image: &Image, command: &QueueCommand) -> Option<Change> {
     let (action, target) = match &command.action {
-        QueueAction::Purge => ("purge", None),
+        QueueAction::Purge | QueueAction::Drain { .. } => ("purge", None),
         QueueAction::Cancel(offset) => ("cancel", Some(offset.to_string())),
         QueueAction::Remove(offset) => ("remove", Some(offset.to_string())),
         QueueAction::Reset(offset) => ("reset", Some(offset.to_string())),

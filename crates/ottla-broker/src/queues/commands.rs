@@ -169,6 +169,7 @@ fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(
         QueueAction::Reopen(_)
         | QueueAction::RetryNow
         | QueueAction::Purge
+        | QueueAction::Drain { .. }
         | QueueAction::Cancel(_)
         | QueueAction::Remove(_)
         | QueueAction::Promote(_) => (Read, Read),
@@ -199,10 +200,17 @@ fn needed_level(action: &QueueAction) -> i16 {
 
 /// Returns true if `action` adds jobs or changes their state. A mirror would undo that with the source's next position.
 fn changes_jobs(action: &QueueAction) -> bool {
-    use QueueAction::{Cancel, Promote, Purge, Remove, Reopen, RetryNow, Schedules};
+    use QueueAction::{Cancel, Drain, Promote, Purge, Remove, Reopen, RetryNow, Schedules};
     matches!(
         action,
-        Reopen(_) | RetryNow | Purge | Cancel(_) | Remove(_) | Promote(_) | Schedules(ScheduleAction::Set(_))
+        Reopen(_)
+            | RetryNow
+            | Purge
+            | Drain { .. }
+            | Cancel(_)
+            | Remove(_)
+            | Promote(_)
+            | Schedules(ScheduleAction::Set(_))
     )
 }
 
@@ -284,6 +292,13 @@ fn apply(
         QueueAction::Purge => {
             let end = end_offset(leader)?;
             change(&|queue| queue.purge(end))
+        }
+        QueueAction::Drain { delayed } => {
+            let end = end_offset(leader)?;
+            // As a rewind, it keeps the records that it drops from counting as lost.
+            leader.rewind(group_id, Offset::MAX, |queues, now| {
+                Ok(queues.get_mut(group_id).map(|queue| queue.drain(end, delayed, now)).map(|()| QueueReply::Done))
+            })?
         }
         QueueAction::ListGroups => leader
             .with_queues(|queues, _| QueueReply::Groups(queues.iter_mut().map(|(id, _)| id.to_string()).collect())),

@@ -99,7 +99,7 @@ fn shorten_lanes(leader: &LeaderQueues, group_id: &str, from: Offset) -> u64 {
     });
     let (end, lanes) = facts.unwrap_or_default();
     let shorten = |(priority, lane)| {
-        let count = leader.partition.count_prioritized(priority, from..end).ok()??;
+        let count = leader.partition.count_prioritized(priority..=priority, from..end).ok()??;
         leader.with_queue(group_id, |queue, _| queue.shorten_lane(priority, lane, Lane { from, count }))
     };
     lanes.into_iter().filter_map(shorten).sum()
@@ -140,6 +140,8 @@ pub(super) fn measure(leader: &LeaderQueues, group_id: &str) -> Result<Option<Me
     let mut skipped = None;
     if let Some(delayed_from) = queue.delayed_from {
         let count = count_delayed(partition, &mut queue.status, queue.cursors, delayed_from, now)?;
+        let unread = queue.cursors.offset..partition.visible_end(queue.isolation).max(queue.cursors.offset);
+        queue.status.prioritized += partition.count_prioritized(1..=u8::MAX, unread)?.unwrap_or(0);
 
         // The count fits the snapshot only if no reset and no deletion has come between them.
         if let Some(count) = count
@@ -154,6 +156,9 @@ pub(super) fn measure(leader: &LeaderQueues, group_id: &str) -> Result<Option<Me
     // Neither the log nor the due index knows which jobs were cancelled or promoted.
     queue.status.waiting = queue.status.waiting.saturating_add_signed(queue.corrections.waiting);
     queue.status.delayed = queue.status.delayed.saturating_add_signed(queue.corrections.delayed);
+    let prioritized = queue.status.prioritized.saturating_add_signed(queue.corrections.prioritized);
+    queue.status.prioritized = prioritized.min(queue.status.waiting);
+    queue.status.reached_limit.take_if(|_| queue.status.waiting == 0);
 
     queue.status.oldest_waiting = oldest_waiting(partition, &queue, now)?;
     queue.status.completion = completion(partition, &queue);
@@ -173,9 +178,11 @@ fn snapshot(leader: &LeaderQueues, queue: &Queue, now: Timestamp) -> Snapshot {
             leader_epoch: leader.leader_epoch.0,
             end_offset: leader.partition.high_watermark(),
             waiting: counts.blocked + counts.ready + queue.count_in_lanes() + unread.max(0).cast_unsigned(),
+            prioritized: queue.count_in_lanes(),
             active: counts.locked,
             retrying: counts.paused,
             dying: counts.dlq_pending,
+            reached_limit: queue.reached_limit(leader.now()),
             totals: queue.totals().clone(),
             ..QueueStatus::default()
         },

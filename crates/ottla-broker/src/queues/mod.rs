@@ -247,6 +247,7 @@ fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition
     let topic = partition.topic_partition().topic.as_str();
     let history_bytes = memory::scaled(NODE_HISTORY_BYTES_MAX) as u64 / host.queue_count.load(Ordering::Relaxed).max(1);
     let history_bytes = history_bytes.clamp(HISTORY_BYTES_MIN, HISTORY_BYTES_MAX) as usize;
+    let index = partition.topic_partition().partition.0.cast_unsigned();
     let partitions = || image.topics.by_id(partition.topic_id()).map_or(1, |topic| topic.partitions.len());
     let locks_max = settings.record_locks_max.into();
     let open_max = host.config.at_startup().share_groups.queue_max_open_records;
@@ -256,6 +257,7 @@ fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition
         lock_duration: settings.lock_duration,
         delivery_count_limit: settings.delivery_count_limit,
         locks_max,
+        active_max: settings.active_records_max.map(|total| share_of(total, index, partitions() as u32).into()),
         open_max: (open_max as u64).min(if is_node_full { locks_max } else { u64::MAX }),
         backoff: settings.retry_backoff,
         backoff_max: settings.retry_backoff_max,
@@ -263,7 +265,7 @@ fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition
         rate_max: settings.delivery_rate_max.map(|count| RateLimit {
             count,
             window_ms: settings.delivery_rate_window_ms,
-            partition: partition.topic_partition().partition.0.cast_unsigned(),
+            partition: index,
             partition_count: partitions() as u32,
         }),
         is_strict: settings.is_strict,
@@ -276,4 +278,9 @@ fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition
         orders_by_key: settings.orders_by_key,
         history_bytes_max: if image.feature_level(QUEUE_FEATURE) > 0 { history_bytes } else { 0 },
     }
+}
+
+/// The part of `total` that falls to the partition `index` among `count`. With none, its jobs would wait for ever.
+fn share_of(total: u32, index: u32, count: u32) -> u32 {
+    (total / count + u32::from(index < total % count)).max(1)
 }

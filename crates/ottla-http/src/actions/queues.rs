@@ -28,6 +28,8 @@ pub(crate) struct CreateQueue {
     pub(crate) lock_ms: Option<u64>,
     /// The limit of deliveries. `window_ms` is 1000 by default, and a `max` of 0 removes the limit.
     pub(crate) rate: Option<Rate>,
+    /// The most jobs that all workers together hold at a time; 0 removes the limit.
+    pub(crate) concurrency: Option<u32>,
     /// True to deliver the jobs of one key one at a time and in order.
     pub(crate) order_by_key: Option<bool>,
     /// The topic for dead jobs. The default is `dlq.GROUP`.
@@ -36,6 +38,8 @@ pub(crate) struct CreateQueue {
     pub(crate) partitions: Option<i32>,
     /// The replication factor of new topics. By default that of the brokers.
     pub(crate) replication_factor: Option<i16>,
+    /// False to respond with 409 if the topic has records and is not a queue. By default they become jobs.
+    pub(crate) convert: Option<bool>,
 }
 
 /// The result of a pause, or of its end.
@@ -85,8 +89,10 @@ impl CreateQueue {
             backoff_max: self.backoff_max_ms.map(Duration::from_millis),
             lock: self.lock_ms.map(Duration::from_millis),
             rate: self.rate,
+            concurrency: self.concurrency,
             order_by_key: self.order_by_key,
             dead_letter_topic: self.dead_letter_topic,
+            may_convert: self.convert.unwrap_or(true),
         };
         if dry_run {
             call.changes().validate_queue(&queue).await?;

@@ -167,10 +167,10 @@ pub(crate) struct Purge {
     dead: Option<bool>,
 }
 
-/// The result of a purge.
+/// The result of a purge or a drain.
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct Purged {
-    /// The number of jobs. That of unfinished ones is from a moment before, and includes those that workers hold.
+    /// The number of jobs. That of unfinished ones is from a moment before. In a purge it includes those that workers hold.
     purged: u64,
 }
 
@@ -186,6 +186,25 @@ pub(crate) async fn purge(call: Call) -> Result<Purged> {
         (false, false) => call.changes().purge_queue(&name).await.map(|()| unfinished)?,
     };
     Ok(Purged { purged })
+}
+
+/// The jobs to drop besides the waiting ones.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Drain {
+    /// True for the delayed and the retrying jobs.
+    delayed: Option<bool>,
+}
+
+pub(crate) async fn drain(call: Call) -> Result<Purged> {
+    let (name, dry_run) = change(&call)?;
+    let delayed = call.json::<Drain>()?.delayed == Some(true);
+    let jobs = call.views().describe_queue(&name).await?.summary.jobs;
+
+    if !dry_run {
+        call.changes().drain_queue(&name, delayed).await?;
+    }
+    Ok(Purged { purged: jobs.waiting + if delayed { jobs.delayed + jobs.retrying } else { 0 } })
 }
 
 /// A parameter that is misspelt, or has no value, must not make the change.

@@ -136,7 +136,7 @@ pub(crate) async fn enter(route: Arc<Route>, request: Request) -> Response {
             })
             .await
     };
-    match response.await {
+    match response.await.map_err(|error| error.naming_acls(route.needs)) {
         Ok(response) => response,
         Err(error) if route.is_page() => pages::failure(&console, principal.as_ref(), &uri, &error),
         Err(error) if error.status == StatusCode::UNAUTHORIZED => challenge(&console.seams, error),

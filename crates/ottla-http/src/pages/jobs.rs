@@ -108,7 +108,10 @@ pub(crate) async fn dead(call: Call) -> Result<Response> {
         } @else {
             div.heading {
                 span.faint { (counted(count(dead), "job", "jobs")) " in " (text::name(&topic)) ", the newest first." }
-                (call.action("", "Retry all", call.links().queue(&name, "/redrive", &[])))
+                span {
+                    (call.action("", "Retry all", call.links().queue(&name, "/redrive", &[])))
+                    " " (call.action("danger", "Purge", call.links().queue(&name, "/purge-dead", &[])))
+                }
             }
             @if !jobs.is_empty() { (table("dead jobs", head, html! { @for job in &jobs { (dead_row(&call, &name, &topic, job)) } })) }
             @if !cursor.is_finished() {

@@ -112,20 +112,21 @@ fn tools(call: &Call, QueueSummary { name, paused, .. }: &QueueSummary) -> Marku
             @if name.group != name.topic { input type="hidden" name="encoded_group" value=(encode(&name.group)); }
             input type="search" name="id" placeholder="Job id, such as 0:17" aria-label="Job id" required autocomplete="off";
         }
-        (call.action("primary", "Add job", links.topic(&name.topic, "/produce")))
+        (call.action("primary", "Add job", links.queue(name, "/add", &[])))
         @if let Some((label, rest)) = switch { (call.action("", label, links.queue(name, rest, &[]))) }
         a.button href=(links.topic(&name.topic, "/records")) { "Records" }
     }
 }
 
 pub(crate) async fn page(call: Call) -> Result<Response> {
-    let QueueDescription { summary, settings, totals, partitions, members, http_workers } =
+    let QueueDescription { summary, settings, held_back, totals, partitions, members, http_workers } =
         call.views().describe_queue(&call.queue()?).await?;
     let (partitions, jobs) = (Listed::new(&call, &COLUMNS, partitions, |_| Vec::new())?, &summary.jobs);
     let linked =
         |rest, number: u64| html! { a href=(call.links().queue(&summary.name, rest, &[])) { (count(number)) } };
     let content = html! {
         (problems(&summary, &totals))
+        @for limit in &held_back { (notice(Tone::Warning, sentence(&format!("jobs wait because {limit}")))) }
         dl.tiles {
             (tile("Waiting", linked("/waiting", jobs.waiting)))
             (tile("Active", linked("/open", jobs.active)))
@@ -233,6 +234,7 @@ fn settings_of(call: &Call, settings: &QueueSettings) -> Markup {
             (tile("Longest backoff", millis(settings.backoff_max_ms)))
             (tile("Lock", millis(settings.lock_ms)))
             (tile("Rate limit", or_dash(settings.rate().map(|rate| rate.to_string()))))
+            (tile("Concurrency", or_dash(settings.concurrency_max)))
             (tile("Order", if settings.order_by_key { "by key" } else { "none" }))
             (tile("Dead-letter topic", or_dash(settings.dead_letter_topic.as_ref().map(topic))))
         }

@@ -45,41 +45,41 @@ pub(crate) struct AddJobs {
 }
 
 /// A job to add.
-#[derive(Deserialize, JsonSchema)]
+#[derive(Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct JobToAdd {
+pub(crate) struct JobToAdd {
     /// The job's data.
-    value: String,
+    pub(crate) value: String,
     /// The key, which chooses the partition. By default the id, or `unique`.
-    key: Option<String>,
+    pub(crate) key: Option<String>,
     /// The job's own headers.
-    headers: Option<Vec<HeaderToAdd>>,
+    pub(crate) headers: Option<Vec<HeaderToAdd>>,
     /// The milliseconds until the job is due.
-    delay_ms: Option<u64>,
+    pub(crate) delay_ms: Option<u64>,
     /// The time at which the job is due, in milliseconds since 1970.
-    at: Option<i64>,
+    pub(crate) at: Option<i64>,
     /// An id. The job is skipped if its partition has had the same one within `queue.unique.window.ms`.
-    unique: Option<String>,
+    pub(crate) unique: Option<String>,
     /// The id by which the job can be found, of up to 1,024 bytes.
-    id: Option<String>,
+    pub(crate) id: Option<String>,
     /// The job is not added if the last one with its `id` has not reached this point, and was not cancelled.
-    unique_until: Option<UniqueUntil>,
+    pub(crate) unique_until: Option<UniqueUntil>,
     /// The job is not added if the last one with its `id` was added within this time, and was not cancelled.
-    unique_ms: Option<u64>,
+    pub(crate) unique_ms: Option<u64>,
     /// From 0, which is the default and goes first, to 255.
-    priority: Option<u8>,
+    pub(crate) priority: Option<u8>,
     /// The most deliveries, from 1 to 1,000. By default those of the group.
-    attempts: Option<u16>,
+    pub(crate) attempts: Option<u16>,
     /// The pause before the second attempt. By default that of the group.
-    backoff_ms: Option<u64>,
+    pub(crate) backoff_ms: Option<u64>,
     /// The growth of the pause. By default it doubles with each attempt.
-    backoff_type: Option<BackoffType>,
+    pub(crate) backoff_type: Option<BackoffType>,
 }
 
 /// The point until which a job keeps its id: until it is completed or dead, or until it is removed or the queue has forgotten it.
 #[derive(Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-enum UniqueUntil {
+pub(crate) enum UniqueUntil {
     End,
     Removal,
 }
@@ -87,7 +87,7 @@ enum UniqueUntil {
 /// A header of a job.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct HeaderToAdd {
+pub(crate) struct HeaderToAdd {
     key: String,
     value: Option<String>,
 }
@@ -115,8 +115,16 @@ pub(crate) struct CheckedTopics(Mutex<BTreeMap<String, (JobNeeds, Instant)>>);
 pub(crate) async fn add(call: Call) -> Result<AddedJobs> {
     let Parameters { group } = serde_urlencoded::from_str(call.query_string())
         .map_err(|error| Error::invalid(format_args!("the only parameter is group: {error}")))?;
-    let (call, topic) = (&call, call.param("topic"));
-    let jobs = parse(&call.body)?;
+    let queue = QueueName::new(call.param("topic"), group.as_deref().filter(|group| !group.is_empty()));
+
+    let placed = send(&call, &queue, parse(&call.body)?).await?;
+    let place = |placed: PlacedJob| JobPlace { id: placed.place.id(&queue.topic), placed };
+    Ok(AddedJobs { jobs: placed.into_iter().map(place).collect() })
+}
+
+/// Adds those of `jobs` whose ids are not taken, and returns the places of all.
+pub(crate) async fn send(call: &Call, queue: &QueueName, jobs: Vec<NewJob>) -> Result<Vec<PlacedJob>> {
+    let topic = &queue.topic;
     check_needs(call, topic, jobs.iter().map(NewJob::needs).max().unwrap_or_default()).await?;
 
     let now = call.console.now();
@@ -126,9 +134,7 @@ pub(crate) async fn add(call: Call) -> Result<AddedJobs> {
         let target = Target { topic: topic.to_owned(), must_exist: true };
         all_added(super::send_to(call, &target, records).await?)
     };
-    let queue = QueueName::new(topic, group.as_deref().filter(|group| !group.is_empty()));
-    let placed = call.views().add_unless_taken(&queue, jobs, now, send).await?;
-    Ok(AddedJobs { jobs: placed.into_iter().map(|placed| JobPlace { id: placed.place.id(topic), placed }).collect() })
+    call.views().add_unless_taken(queue, jobs, now, send).await
 }
 
 fn parse(body: &[u8]) -> Result<Vec<NewJob>> {
@@ -176,7 +182,7 @@ fn all_added(outcomes: Vec<Result<Written>>) -> Result<Vec<AddedJob>> {
 }
 
 impl JobToAdd {
-    fn checked(self) -> Result<NewJob, String> {
+    pub(crate) fn checked(self) -> Result<NewJob, String> {
         if self.delay_ms.is_some() && self.at.is_some() {
             return Err("a job has either delay_ms or at".to_owned());
         }

@@ -36,6 +36,6 @@ impl From<registry::Error> for Error {
         let code = kind as u16;
         let status = StatusCode::from_u16(if code < 1000 { code } else { code / 100 });
         let status = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        Error(crate::error::Error { status, error_code: code.into(), message })
+        Error(crate::error::Error { status, error_code: code.into(), message, denied: None })
     }
 }

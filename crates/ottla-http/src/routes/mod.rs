@@ -182,6 +182,8 @@ fn jobs() -> Vec<Route> {
             .takes::<SetSchedule>(JSON).about("Create or replace a schedule, which adds a job at each tick.", SCHEDULE),
         Route::json(Method::DELETE, "/api/v1/queues/{topic}/schedules/{name}", schedules::delete).query::<Change>()
             .about("Delete a schedule.", SCHEDULE),
+        Route::json(POST, "/api/v1/queues/{topic}/drain", api::queues::drain).query::<Change>().takes::<api::queues::Drain>(JSON)
+            .about("Drop the waiting jobs, and on request the delayed and retrying ones. Active jobs stay.", WORK),
         Route::json(POST, "/api/v1/queues/{topic}/purge", api::queues::purge).query::<Change>().takes::<api::queues::Purge>(JSON)
             .about("Drop all unfinished jobs. Or drop the dead ones, which needs the ACLs of a redrive.", WORK),
     ]
@@ -268,6 +270,8 @@ fn dialogs() -> Vec<Route> {
         Route::page(method.clone(), "/group/delete", groups::delete).about("Delete the group `?id=`.", DELETE_GROUP),
         Route::page(method.clone(), "/queues/{topic}/retry", queues::retry).about("End the backoff of one job or of all.", WORK),
         Route::page(method.clone(), "/queues/{topic}/redrive", queues::redrive).about("Retry one dead job or all.", REDRIVE),
+        Route::page(method.clone(), "/queues/{topic}/purge-dead", queues::purge_dead).about("Drop all dead jobs.", REDRIVE),
+        Route::page(method.clone(), "/queues/{topic}/add", add_job::dialog).about("Add a job.", WRITE),
         Route::page(method.clone(), "/queues/{topic}/alter", queue_settings::alter).about("Change a queue's settings.", CREATE_QUEUE),
         Route::page(method.clone(), "/queues/{topic}/pause", queues::pause).about("Pause a queue.", PAUSE),
         Route::page(method.clone(), "/queues/{topic}/resume", queues::resume).about("Resume a queue.", PAUSE),
@@ -285,7 +289,7 @@ fn dialogs() -> Vec<Route> {
             "/topics/{topic}/delete" => DESCRIBE_TOPIC,
             "/group/delete" => DESCRIBE_GROUP,
             "/queues/{topic}/retry" | "/queues/{topic}/pause" | "/queues/{topic}/resume" => DESCRIBE_QUEUE,
-            "/queues/{topic}/job/promote" | "/queues/{topic}/job/cancel" => DESCRIBE_QUEUE,
+            "/queues/{topic}/job/promote" | "/queues/{topic}/job/cancel" | "/queues/{topic}/purge-dead" => DESCRIBE_QUEUE,
             "/queues/{topic}/schedules/delete" => READ_SCHEDULES,
             "/queues/{topic}/redrive" => READ_DEAD,
             _ => NOTHING,

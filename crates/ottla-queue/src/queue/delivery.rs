@@ -6,8 +6,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use ottla_base::{Instant, Lookahead, Now, Offset, RetryOverride};
+use ottla_protocol::queue::Limit;
 
 use super::{Cursors, Queue, monotonic_time};
+use crate::Policy;
 use crate::key_order::KeyOrder;
 use crate::open_set::{Condition, State, Ticket, len};
 
@@ -213,7 +215,20 @@ impl Queue {
             return 0;
         }
         let by_rate = self.policy.rate_max.map_or(u64::MAX, |rate| self.rate.allowance(rate, now));
-        self.policy.locks_max.saturating_sub(self.counts().locked).min(by_rate)
+        let locked_max = self.policy.locks_max.min(self.policy.active_max.unwrap_or(u64::MAX));
+        locked_max.saturating_sub(self.counts().locked).min(by_rate)
+    }
+
+    /// The limit that keeps waiting records from members now, if any does.
+    pub fn reached_limit(&self, now: Now) -> Option<Limit> {
+        let (Policy { active_max, locks_max, open_max, rate_max, .. }, counts) = (self.policy, self.counts());
+        let limits = [
+            active_max.filter(|max| counts.locked >= *max).map(Limit::Active),
+            (counts.locked >= locks_max).then_some(Limit::Locks(locks_max)),
+            (counts.ready == 0 && !self.has_room()).then_some(Limit::Open(open_max)),
+            rate_max.filter(|rate| self.rate.allowance(*rate, now) == 0).map(|_| Limit::Rate),
+        ];
+        limits.into_iter().flatten().next()
     }
 
     pub(super) fn has_room(&self) -> bool {

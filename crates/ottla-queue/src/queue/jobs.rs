@@ -19,6 +19,7 @@ pub(crate) struct Override {
     /// False if the job was promoted: the offset cursor takes it in, or it is open already, whatever its due time.
     pub(crate) is_cancelled: bool,
     pub(crate) due: Option<Timestamp>,
+    pub(crate) has_priority: bool,
 }
 
 /// The queue has no room for another cancelled or promoted job.
@@ -31,6 +32,8 @@ pub struct NoRoom;
 pub struct Corrections {
     /// That of the waiting jobs.
     pub waiting: i64,
+    /// That of the waiting jobs with a priority.
+    pub prioritized: i64,
     /// That of the delayed jobs.
     pub delayed: i64,
 }
@@ -59,7 +62,7 @@ impl Queue {
         }
         // A fetch that has reserved the record finds that it is gone when it grants it.
         if self.open.take(offset..offset + 1, |_| true).is_empty() {
-            self.set_override(offset, Override { is_cancelled: true, due: due_of(mark) })?;
+            self.set_override(offset, Override::new(true, mark))?;
         }
         self.totals.cancelled += 1;
         self.finish(offset..offset + 1, attempts.unwrap_or(0), Outcome::Cancelled, None);
@@ -86,7 +89,7 @@ impl Queue {
         }
         if self.open.take(record.clone(), |_| true).is_empty() {
             self.has_room().then_some(()).ok_or(NoRoom)?;
-            self.set_override(offset, Override { is_cancelled: false, due: due_of(mark) })?;
+            self.set_override(offset, Override::new(false, mark))?;
         }
         if offset < self.head.cursors.offset {
             self.open_undelivered(record);
@@ -123,6 +126,7 @@ impl Queue {
                 Some(at) if (DueKey { at, offset }) > not_due_after => corrections.delayed -= 1,
                 _ => corrections.waiting -= 1,
             }
+            corrections.prioritized -= i64::from(it.has_priority);
             corrections.waiting += i64::from(!it.is_cancelled && offset >= self.head.cursors.offset);
         }
         corrections
@@ -165,6 +169,12 @@ impl Queue {
             _ if is_implied => (JobState::Completed, Some(1)),
             _ => (JobState::Finished, None),
         }
+    }
+}
+
+impl Override {
+    fn new(is_cancelled: bool, mark: Option<Mark>) -> Override {
+        Override { is_cancelled, due: due_of(mark), has_priority: matches!(mark, Some(Mark::Priority(_))) }
     }
 }
 

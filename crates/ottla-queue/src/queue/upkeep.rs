@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use ottla_base::{DueKey, Mark, Offset};
+use ottla_base::{DueKey, Mark, Now, Offset};
 
-use super::Queue;
 use super::jobs::due_of;
+use super::{Cursors, Override, Queue};
 use crate::history::Outcome;
 use crate::open_set::{Cause, Condition, EVERYTHING, State, len};
 
@@ -92,16 +92,54 @@ impl Queue {
     /// Finishes all records below `end`, but for those that wait for their dead letters.
     pub fn purge(&mut self, end: Offset) {
         self.remove(EVERYTHING, |state| !is_dlq_pending(state));
-        self.head.cursors.offset = self.head.cursors.offset.max(end);
-        self.head.floor = self.head.cursors.offset;
-        self.lanes.clear();
-        self.remove_overrides(Offset::ZERO..self.head.floor);
-        self.imply_nothing_below(self.head.floor);
+        self.skip_unread(end);
+        self.skip_delayed();
+    }
+
+    /// Finishes the waiting records below `end`, and the delayed and retrying ones too if `with_delayed`. Held ones stay.
+    pub fn drain(&mut self, end: Offset, with_delayed: bool, now: Now) {
+        self.on_time(now);
+        self.remove(EVERYTHING, |state| match state {
+            State::Blocked | State::Ready | State::Reserved(_) => true,
+            State::Paused { .. } | State::Early { .. } => with_delayed,
+            State::Granted { .. } | State::Held { .. } | State::DlqPending(_) => false,
+        });
+
+        self.skip_unread(end);
+        if with_delayed { self.skip_delayed() } else { self.skip_due(now) }
     }
 
     pub(super) fn end_backoffs(&mut self, offsets: Range<Offset>) {
         for (part, paused) in self.open.take(offsets, |state| matches!(state, State::Paused { .. })) {
             self.open.insert(part, Condition { state: State::Ready, ..paused });
+        }
+    }
+
+    /// Moves the offset cursor to `end`, and empties the lanes, without taking anything in.
+    fn skip_unread(&mut self, end: Offset) {
+        self.head.cursors.offset = self.head.cursors.offset.max(end);
+        self.lanes.clear();
+        self.imply_nothing_below(self.head.cursors.offset);
+    }
+
+    /// Keeps the time cursor from all records that the offset cursor has passed.
+    fn skip_delayed(&mut self) {
+        self.head.floor = self.head.cursors.offset;
+        self.remove_overrides(Offset::ZERO..self.head.floor);
+    }
+
+    /// Moves the time cursor to `now` without taking anything in. It goes on to the records that are due later.
+    fn skip_due(&mut self, now: Now) {
+        if self.head.obeys_headers {
+            self.head.cursors.time = self.head.cursors.time.max(DueKey::last_due_at(now.wall));
+            self.next_due = Some(now.wall);
+        }
+
+        let Cursors { offset: end, time } = self.head.cursors;
+        let is_passed = |offset, it: &Override| it.due.is_none_or(|at| DueKey { at, offset } <= time);
+        let passed = self.overrides.range(..end).filter(|(offset, it)| is_passed(**offset, it));
+        for offset in Vec::from_iter(passed.map(|(offset, _)| *offset)) {
+            self.overrides.remove(offset);
         }
     }
 

@@ -103,7 +103,7 @@ fn a_cancelled_job_is_not_delivered_wherever_it_was() {
     assert!(matches!(leader.cancel(0), JobState::Active { .. }));
     (1..5).for_each(|offset| assert_eq!(leader.cancel(offset), JobState::Cancelled));
     let now = leader.now.wall;
-    assert_eq!(leader.queue().corrections(now), Corrections { waiting: -1, delayed: -2 });
+    assert_eq!(leader.queue().corrections(now), Corrections { waiting: -1, prioritized: 0, delayed: -2 });
     leader.fail_over();
     leader.pass(10_000);
     (1..5).for_each(|offset| leader.queue().reopen(Offset(offset), None));

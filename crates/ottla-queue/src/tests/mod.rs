@@ -1,7 +1,9 @@
 //! The tests of the rules, and [`Leader`], which drives a queue as the server does.
 
+mod drains;
 mod histories;
 mod jobs;
+mod limits;
 mod order;
 mod priorities;
 mod rules;
@@ -21,6 +23,7 @@ const POLICY: Policy = Policy {
     lock_duration: Duration::from_secs(30),
     delivery_count_limit: 5,
     locks_max: 2000,
+    active_max: None,
     open_max: 100_000,
     backoff: Duration::ZERO,
     backoff_max: Duration::from_secs(3600),

@@ -11,7 +11,7 @@ mod retention;
 #[cfg(test)]
 mod tests;
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -130,13 +130,17 @@ impl Partition {
         Ok(self.queue.indexer.query(self, |index, up_to| index.prioritized(priority, from, count, up_to))?.0)
     }
 
-    /// The number of records with `priority` among `offsets`; `None` until the index has them all. Otherwise like
+    /// The number of records with one of `priorities` among `offsets`; `None` until the index has them all. Otherwise like
     /// [`Partition::look_ahead`].
-    pub fn count_prioritized(&self, priority: u8, offsets: Range<Offset>) -> Result<Option<u64>, Error> {
+    pub fn count_prioritized(
+        &self,
+        priorities: RangeInclusive<u8>,
+        offsets: Range<Offset>,
+    ) -> Result<Option<u64>, Error> {
         let ((count, end), _) = self
             .queue
             .indexer
-            .query(self, |index, _| Ok((index.count_prioritized(priority, offsets.clone())?, index.end())))?;
+            .query(self, |index, _| Ok((index.count_prioritized(priorities.clone(), offsets.clone())?, index.end())))?;
         Ok((end >= offsets.end).then_some(count))
     }
 

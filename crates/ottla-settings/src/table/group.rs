@@ -67,6 +67,10 @@ settings! {
         /// Time to which `share.delivery.rate.max` refers. The deliveries are spread evenly over it.
         _ = Setting::int("share.delivery.rate.window.ms").default("1000").between(1, 86_400_000).of_group(&[]).ours();
 
+        /// Maximum number of records of a topic that the group's members hold at a time, split evenly over its partitions, each
+        /// of which gets at least one; 0 means no limit.
+        _ = Setting::int("share.active.records.max").default("0").at_least(0).of_group(&[]).ours();
+
         /// Delivers the records of one key one at a time and in order, retries included. Records of other keys pass them.
         _ = Setting::boolean("share.key.order.enable").default("false").of_group(&[]).ours();
 

@@ -103,7 +103,8 @@ settings! {
         _ = Setting::int("group.share.min.record.lock.duration.ms").default("15000").between(1000, 30_000);
 
         /// Maximum value of a group's `share.record.lock.duration.ms`.
-        _ = Setting::int("group.share.max.record.lock.duration.ms").default("60000").between(30_000, 3_600_000);
+        _ = Setting::int("group.share.max.record.lock.duration.ms").default("3600000").between(30_000, 3_600_000)
+            .kafka_has(Some("60000"), "a worker that cannot renew its lock needs one as long as its job");
 
         /// Minimum value of a group's `share.partition.max.record.locks`.
         _ = Setting::int("group.share.min.partition.max.record.locks").default("100").between(100, 2000);

@@ -1,7 +1,7 @@
 //! The reads of a due index. They leave out records below the log start, and those from the high watermark on: after a restart it may be
 //! below the end of the index for a while.
 
-use std::ops::{Bound, Range};
+use std::ops::{Bound, Range, RangeInclusive};
 
 use ottla_base::{Delayed, DueKey, Lookahead, Offset, Prioritized, Timestamp};
 
@@ -55,11 +55,11 @@ impl DueIndex {
         Ok(Prioritized { offsets, end })
     }
 
-    /// The number of records with `priority` among `offsets`. Errors: as for [`DueIndex::look_ahead`].
-    pub fn count_prioritized(&mut self, priority: u8, offsets: Range<Offset>) -> Result<u64> {
-        let at = keys::of_priority(priority);
-        let with_later = self.tally(keys::before(at, Offset::ZERO), &offsets);
-        let count = with_later.and_then(|(all, _)| Ok(all - self.tally(DueKey::last_due_at(at), &offsets)?.0));
+    /// The number of records with one of `priorities` among `offsets`. Errors: as for [`DueIndex::look_ahead`].
+    pub fn count_prioritized(&mut self, priorities: RangeInclusive<u8>, offsets: Range<Offset>) -> Result<u64> {
+        let (first, last) = (keys::of_priority(*priorities.start()), keys::of_priority(*priorities.end()));
+        let with_later = self.tally(keys::before(first, Offset::ZERO), &offsets);
+        let count = with_later.and_then(|(all, _)| Ok(all - self.tally(DueKey::last_due_at(last), &offsets)?.0));
         count.map_err(|unreadable| self.on_unreadable(unreadable))
     }
 

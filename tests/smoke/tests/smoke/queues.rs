@@ -4,7 +4,7 @@ use std::io::{BufRead as _, BufReader};
 
 use anyhow::Result;
 use serde_json::{Value, json};
-use testkit::{Broker, CommandOutput, Launcher, OttlaCli, Page, ShareSession, wait};
+use testkit::{Broker, CommandOutput, HttpClient, Launcher, OttlaCli, Page, ShareSession, wait};
 
 /// Prints its job, and fails or rejects those that ask for it.
 const COMMAND: &str = r#"job=$(cat); echo "$job $OTTLA_JOB_ID $OTTLA_JOB_ATTEMPT $OTTLA_JOB_HEADER_FROM"
@@ -16,7 +16,9 @@ struct Queue {
 
 impl Queue {
     fn create() -> Result<Queue> {
-        let launcher = Launcher::default().setting("group.share.min.record.lock.duration.ms", 1000);
+        let launcher = Launcher::default()
+            .setting("group.share.min.record.lock.duration.ms", 1000)
+            .setting("console.access", "open");
         let queue = Queue { broker: launcher.admin()?.start()? };
         assert_eq!(queue.json("queue create mail --attempts 2 --backoff 10ms")?["created"], true);
         Ok(queue)
@@ -32,6 +34,11 @@ impl Queue {
 
     fn json(&self, line: &str) -> Result<Value> {
         Ok(serde_json::from_str(&self.run(&format!("{line} --json"), "")?)?)
+    }
+
+    /// Calls a route below `/api/v1/queues/`.
+    fn http(&self, method: &str, path: &str, body: Value) -> Result<Page> {
+        HttpClient::new(self.broker.admin_address()).call(method, &format!("/api/v1/queues/{path}"), body.to_string())
     }
 
     /// The options have to come before the command.
@@ -81,6 +88,61 @@ fn a_schedule_adds_its_job_without_a_client() -> Result<()> {
     let (tick, rest) = jobs[0].split_once(' ').unwrap();
     assert_eq!(rest, "beat cron ping");
     assert!(tick.parse::<i64>()? >= set["next_tick"].as_i64().unwrap(), "{tick} is before the first tick of {set}");
+    Ok(())
+}
+
+#[test]
+fn a_topic_in_use_becomes_a_queue_only_on_request() -> Result<()> {
+    let queue = Queue::create()?;
+    queue.run("produce orders", "paid\nshipped\n")?;
+
+    let refusal = queue.http("PUT", "orders", json!({"convert": false}))?;
+    assert!(refusal.status == 409 && refusal.body.contains("is not a queue"), "{}", refusal.body);
+    assert_eq!(queue.json("queue list")?.as_array().map(Vec::len), Some(1));
+
+    let created = queue.json("queue create orders")?;
+    assert!(created["warnings"].to_string().contains("its 2 records are jobs now"), "{created}");
+    assert_eq!(queue.http("PUT", "orders", json!({"convert": false}))?.json()?["warnings"], json!([]));
+    Ok(())
+}
+
+#[test]
+fn the_concurrency_holds_jobs_back_and_a_drain_drops_them() -> Result<()> {
+    let queue = Queue::create()?;
+    queue.run("queue create mail --concurrency 2 --lock 1h", "")?;
+    queue.run("queue add mail", "a\nb\nc\n")?;
+    queue.run("queue add mail --priority 5", "d\ne\nf\n")?;
+    queue.run("queue add mail later --delay 1d", "")?;
+    queue.run("queue cancel mail:0:4", "")?;
+
+    let taken = queue.http("POST", "mail/take?max=10&wait=10", json!({}))?.json()?;
+    assert_eq!(taken["jobs"].as_array().map(Vec::len), Some(2));
+    queue.await_counts([3, 2, 1, 0]);
+    assert_eq!(queue.json("queue describe mail")?["prioritized"], 2);
+    assert!(queue.run("queue describe mail", "")?.contains("held back: a partition runs its share"));
+
+    assert_eq!(queue.http("POST", "mail/drain", json!({}))?.json()?, json!({"purged": 3}));
+    queue.await_counts([0, 2, 1, 0]);
+    assert_eq!(queue.json("queue describe mail")?["held_back"], json!([]));
+
+    let error = queue.run("queue create wide --partitions 3 --concurrency 2", "").unwrap_err();
+    assert!(error.to_string().contains("at least the number of its partitions"), "{error}");
+    Ok(())
+}
+
+#[test]
+fn concurrent_redrives_leave_no_job_dead() -> Result<()> {
+    let queue = Queue::create()?;
+    queue.run("queue add mail", &"reject\n".repeat(20))?;
+    queue.work("--exit --concurrency 20", COMMAND)?;
+    queue.await_counts([0, 0, 0, 20]);
+
+    let redrive = |offset| queue.http("POST", "mail/redrive", json!({"partition": 0, "offset": offset}))?.json();
+    std::thread::scope(|scope| {
+        let threads = Vec::from_iter((0..20).map(|offset| scope.spawn(move || redrive(offset))));
+        threads.into_iter().try_for_each(|thread| thread.join().expect("it does not panic").map(drop))
+    })?;
+    queue.await_counts([20, 0, 0, 0]);
     Ok(())
 }
 

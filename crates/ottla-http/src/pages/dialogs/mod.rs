@@ -5,6 +5,7 @@
 //!          ▲───────────── step=edit ──┘
 //! ```
 
+pub(crate) mod add_job;
 pub(crate) mod groups;
 pub(crate) mod jobs;
 pub(crate) mod queue_settings;

@@ -23,6 +23,7 @@ struct Fields {
     backoff_max: Option<String>,
     lock: Option<String>,
     rate: Option<String>,
+    concurrency: Option<u32>,
     order_by_key: Option<bool>,
 }
 
@@ -58,6 +59,7 @@ fn inputs(call: &Call) -> Markup {
             (input(call, "Longest backoff", "backoff_max", "text", UNCHANGED, "Such as 1h."))
             (input(call, "Lock", "lock", "text", UNCHANGED, "Such as 30s."))
             (input(call, "Rate limit", "rate", "text", UNCHANGED, "Such as 10/m, or 0 for none."))
+            (input(call, "Concurrency", "concurrency", "number", UNCHANGED, "Of all workers; 0 for no limit."))
             label { "Order" select name="order_by_key" {
                 @for (value, label) in [("", UNCHANGED), ("true", "by key"), ("false", "none")] {
                     option value=(value) selected[chosen.as_deref() == Some(value)] { (label) }
@@ -76,6 +78,7 @@ fn changes(settings: &CreateQueue) -> Option<Markup> {
         ("Longest backoff", span(settings.backoff_max_ms)),
         ("Lock", span(settings.lock_ms)),
         ("Rate limit", settings.rate.map(|rate| if rate.max == 0 { "none".to_owned() } else { rate.to_string() })),
+        ("Concurrency", settings.concurrency.map(|max| if max == 0 { "no limit".to_owned() } else { max.to_string() })),
         ("Order", settings.order_by_key.map(|by_key| if by_key { "by key" } else { "none" }.to_owned())),
     ];
     let tiles = Vec::from_iter(all.into_iter().filter_map(|(label, value)| Some(tile(label, value?))));
@@ -94,6 +97,7 @@ impl Fields {
             backoff_max_ms: millis(&self.backoff_max)?,
             lock_ms: millis(&self.lock)?,
             rate: self.rate.as_deref().map(rate).transpose()?,
+            concurrency: self.concurrency,
             order_by_key: self.order_by_key,
             ..CreateQueue::default()
         })

@@ -1,4 +1,4 @@
-//! The dialogs that pause and resume a queue, and that retry jobs: those in their backoff, and dead ones. The query of a
+//! The dialogs that pause and resume a queue, that retry jobs, and that purge the dead ones. The query of a
 //! retry names one job, or else it is about all.
 
 use axum::response::Response;
@@ -79,6 +79,21 @@ pub(crate) async fn redrive(call: Call) -> Result<Response> {
         Ok(outcome(call, name, summary, letter))
     };
     of_queue(call, name, "Retry dead jobs", "/dead").respond(run).await
+}
+
+pub(crate) async fn purge_dead(call: Call) -> Result<Response> {
+    let (call, name) = (&call, &call.queue()?);
+    let run = |dry_run| async move {
+        let purged = match dry_run {
+            true => call.views().describe_queue(name).await?.summary.dead.unwrap_or(0),
+            false => call.changes().purge_dead_jobs(name).await?,
+        };
+        let summary = html! {
+            "The group " (tense(dry_run, "will give", "has given")) " up " (jobs(purged)) " for good. The letters stay in their topic."
+        };
+        Ok(outcome(call, name, summary, None))
+    };
+    Dialog { is_destructive: true, ..of_queue(call, name, "Purge dead jobs", "/dead") }.respond(run).await
 }
 
 /// The page of a dead job knows its id, and not its letter.

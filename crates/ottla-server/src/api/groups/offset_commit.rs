@@ -13,13 +13,13 @@ use ottla_base::{Offset, PartitionIndex, TopicPartition};
 use ottla_broker::audit::Attempts;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_coordinator::{CommitOffsets, OffsetToCommit};
+use ottla_coordinator::{CommitOffsets, FetchedOffset, OffsetToCommit};
 use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::offset_commit_request::OffsetCommitRequestPartition;
 use ottla_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use ottla_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, Uuid};
-use ottla_protocol::redrive::group_of_place;
+use ottla_protocol::redrive::{Place, group_of_place};
 use ottla_security::acl::Resource;
 use ottla_security::audit::Change;
 
@@ -73,12 +73,18 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetCommitRequest) ->
         retention: u64::try_from(request.retention_time_ms).ok().map(Duration::from_millis),
         offsets,
     };
-    let query = broker.query_group(&commit.group_id, |shard, now| shard.commit_offsets(&commit, now));
     let Some(queue) = group_of_place(&commit.group_id) else {
+        let query = broker.query_group(&commit.group_id, |shard, now| shard.commit_offsets(&commit, now));
         return respond(query, move |reply| response(partitions, topic_ids, reply.map_err(|failure| failure.code)));
     };
 
     // A purge and a redrive of dead jobs are such commits.
+    let query = broker.query_group(&commit.group_id, |shard, now| {
+        let partitions = Vec::from_iter(commit.offsets.iter().map(|it| it.topic_partition.clone()));
+        let stored = shard.fetch_offsets(&commit.group_id, Some(&partitions)).response;
+        let offsets = commit.offsets.iter().zip(stored).map(|(it, stored)| merged_place(it, stored)).collect();
+        shard.commit_offsets(&CommitOffsets { offsets, ..commit.clone() }, now)
+    });
     let mut attempts = Attempts::new(&broker.authorization, call.connection);
     commit.offsets.iter().for_each(|it| {
         attempts.add((it.topic_partition.topic.to_string(), it.topic_partition.partition.0), clearing(queue, it))
@@ -92,6 +98,15 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetCommitRequest) ->
         attempts.settle(codes).await;
         response
     })
+}
+
+/// Adds the `stored` place to `new`, whose sender may have read it before a concurrent redrive.
+fn merged_place(new: &OffsetToCommit, stored: FetchedOffset) -> OffsetToCommit {
+    let stored = stored.committed.map(|it| Place::read(it.offset.0, &it.metadata));
+    match stored.and_then(|stored| stored.union(Place::read(new.offset.0, &new.metadata))) {
+        Some(place) => OffsetToCommit { offset: Offset(place.offset()), metadata: place.metadata(), ..new.clone() },
+        None => new.clone(),
+    }
 }
 
 fn clearing(group: &str, place: &OffsetToCommit) -> Change {

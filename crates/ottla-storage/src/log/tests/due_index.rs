@@ -327,7 +327,7 @@ fn priorities_and_ids_are_found_in_all_parts_of_the_index() {
                 Vec::from_iter(jobs().filter(|(at, (other, _))| *at >= from && *other == priority).map(|(at, _)| at));
             let found = index.prioritized(priority, from, 3, end).unwrap();
             assert_eq!((&found.offsets[..], found.end), (&all[..all.len().min(3)], all.get(3).copied().unwrap_or(end)));
-            assert_eq!(index.count_prioritized(priority, from..end).unwrap(), all.len() as u64);
+            assert_eq!(index.count_prioritized(priority..=priority, from..end).unwrap(), all.len() as u64);
         }
         assert_eq!(everything(index, end).unwrap().due, []);
     }

@@ -15,12 +15,13 @@ use crate::cli::connect::Connect;
 use crate::cli::terminal::output::{Output, note};
 
 /// The group configs that options set.
-const OPTIONS: [(&str, &str); 6] = [
+const OPTIONS: [(&str, &str); 7] = [
     ("share.delivery.count.limit", "--attempts"),
     ("share.retry.backoff.ms", "--backoff"),
     ("share.retry.backoff.max.ms", "--backoff-max"),
     ("share.record.lock.duration.ms", "--lock"),
     ("share.delivery.rate.max", "--rate"),
+    ("share.active.records.max", "--concurrency"),
     ("errors.deadletterqueue.topic.name", "--dead-letter-topic"),
 ];
 
@@ -57,13 +58,17 @@ pub(super) struct Create {
     #[arg(long, value_name = "SPAN", allow_hyphen_values = true, value_parser = duration::parse)]
     backoff_max: Option<Duration>,
 
-    /// Time after which a silent worker loses its job; brokers allow 15s to 60s by default [default: 30s]
+    /// Time after which a silent worker loses its job; brokers allow 15s to 1h by default [default: 30s]
     #[arg(long, value_name = "SPAN", allow_hyphen_values = true, value_parser = duration::parse)]
     lock: Option<Duration>,
 
     /// The most deliveries to all workers together, as in 100 (a second), 10/m or 5/30s; 0 for no limit [default: 0]
     #[arg(long, value_name = "NUMBER", allow_hyphen_values = true)]
     rate: Option<Rate>,
+
+    /// The most jobs that all workers together run at a time; 0 for no limit [default: 0]
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true)]
+    concurrency: Option<u32>,
 
     /// Run the jobs of one key one at a time and in order, retries included; jobs without a key stay unordered
     #[arg(long)]
@@ -102,8 +107,10 @@ pub(super) fn run(create: &Create) -> anyhow::Result<()> {
         backoff_max: create.backoff_max,
         lock: create.lock,
         rate: create.rate,
+        concurrency: create.concurrency,
         order_by_key: (create.order_by_key || create.no_order_by_key).then_some(create.order_by_key),
         dead_letter_topic: create.dead_letter_topic.clone(),
+        may_convert: true,
     };
     create.connect.run(async |admin| {
         let created = admin.create_queue(&queue).await.map_err(|error| match blame_option(&error) {

@@ -78,7 +78,7 @@ pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
 }
 
 fn render(queue: &QueueDescription) -> String {
-    let QueueDescription { summary, settings, totals, partitions, members, http_workers } = queue;
+    let QueueDescription { summary, settings, held_back, totals, partitions, members, http_workers } = queue;
     let [waiting, active, retrying, delayed, _] = cells(&summary.jobs);
     let dead = summary.dead.map(|dead| format!(", {dead} dead")).unwrap_or_default();
     let (name, workers) = (title(&summary.name), counted(summary.workers, "worker", "workers"));
@@ -88,6 +88,7 @@ fn render(queue: &QueueDescription) -> String {
     if summary.paused == Some(true) {
         text += &format!("paused: workers get no jobs until `ottla queue resume {}`\n", arguments(&summary.name));
     }
+    text.extend(held_back.iter().map(|limit| format!("held back: {limit}\n")));
     text.extend(settings.iter().map(|settings| settings_text(settings) + "\n"));
     text += &totals_text(totals);
 
@@ -136,6 +137,7 @@ pub(super) fn settings_text(settings: &QueueSettings) -> String {
         backoff.filter(|_| settings.attempts != Some(1)),
         settings.lock_ms.map(|lock| format!("lock {}", millis(lock))),
         settings.rate().map(|rate| format!("at most {rate}")),
+        settings.concurrency_max.map(|max| format!("{max} at a time")),
         settings.order_by_key.then(|| "ordered by key".to_owned()),
         Some(dead),
     ];

@@ -14,9 +14,8 @@ pub(super) const TRANSACTION: &str = "app-transaction";
 
 /// The settings of a node that has the queue of the requests. Its dead-letter topic begins like the other names, for the sake of the ACLs,
 /// and no lock ends during a test.
-pub(super) const QUEUE_SETTINGS: [&str; 4] = [
+pub(super) const QUEUE_SETTINGS: [&str; 3] = [
     "errors.deadletterqueue.topic.name.prefix=",
-    "group.share.max.record.lock.duration.ms=3600000",
     "group.share.record.lock.duration.ms=3600000",
     "share.coordinator.state.topic.num.partitions=1",
 ];
@@ -55,6 +54,7 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("GET /api/v1/queues/{topic}/schedules", "-jobs", "", ""),
     ("PUT /api/v1/queues/{topic}/schedules/{name}", "-jobs", "", RARELY),
     ("DELETE /api/v1/queues/{topic}/schedules/{name}", "-jobs", "", ""),
+    ("POST /api/v1/queues/{topic}/drain", "-purged", "", "{}"),
     ("POST /api/v1/queues/{topic}/purge", "-purged", "", "{}"),
     ("POST /api/v1/topics", "", "", r#"{"topic":"{topic}-new-1","replication_factor":1}"#),
     ("PATCH /api/v1/topics/{topic}", "", "", r#"{"partitions":4,"configs":{"retention.ms":"100000000"}}"#),
@@ -82,6 +82,8 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("GET /queues/{topic}/schedules/delete", "-jobs", "?name=old", ""),
     ("GET /queues/{topic}/retry", "-jobs", "", ""),
     ("GET /queues/{topic}/redrive", "-jobs", "", ""),
+    ("GET /queues/{topic}/purge-dead", "-jobs", "", ""),
+    ("GET /queues/{topic}/add", "-jobs", "", ""),
     ("GET /subject", "-old-1", "?name={topic}-value", ""),
     ("GET /subject/differences", "-old-1", "?name={topic}-value&from=1&to=1", ""),
     ("GET /schema", "", "?id=1", ""),
@@ -99,6 +101,8 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("POST /group/delete", "-old-2", "?id={group}", "step=confirm"),
     ("POST /queues/{topic}/retry", "-jobs", "", "step=confirm"),
     ("POST /queues/{topic}/redrive", "-jobs", "", "step=confirm"),
+    ("POST /queues/{topic}/purge-dead", "-jobs", "", "step=confirm"),
+    ("POST /queues/{topic}/add", "-jobs", "", "step=confirm&value=form&id=form&delay=1h"),
     ("POST /queues/{topic}/alter", "-jobs", "", "step=confirm&attempts=8"),
     ("POST /queues/{topic}/pause", "-jobs", "", "step=confirm"),
     ("POST /queues/{topic}/resume", "-jobs", "", "step=confirm"),
@@ -216,7 +220,7 @@ impl Case {
         match self.route.path.rsplit('/').next().filter(|_| self.is_change()) {
             _ if self.target.contains(NO_RECEIPT) => self.target = self.target.replace(NO_RECEIPT, &receipt()?),
             Some("retry") => drop(end("release")?),
-            Some("redrive") => {
+            Some("redrive" | "purge-dead") => {
                 end("reject")?;
                 let is_dead = |queue: &Value| queue["dying"] == 0 && queue["dead"] != 0;
                 wait::until("the job is dead", || worker.get(&queue).ok()?.json().ok().filter(is_dead));
@@ -283,6 +287,7 @@ pub(super) fn prepare(nodes: &[HttpClient], subject: &str, ottla: impl Fn(&str) 
     ottla(&format!("queue create {subject}-purged --dead-letter-topic {subject}-purged-dead"))?;
     on_all(&format!("/api/v1/queues/{subject}-purged"));
     ottla(&format!("queue add {subject}-purged job"))?;
+    ottla(&format!("queue add {subject}-purged later --delay 1h"))?;
     Ok(())
 }
 
@@ -299,6 +304,7 @@ pub(super) fn state(client: &HttpClient, api: &str, subject: &str) -> Result<Val
     let jobs = ["waiting", "delayed", "active", "retrying", "dead", "paused", "settings"].map(|field| &queue[field]);
     let schedules = get(&format!("/queues/{subject}-jobs/schedules"))?;
     let old_groups = [1, 2].map(|number| get(&format!("/groups/{subject}-old-{number}")).is_ok());
-    let purged = get(&format!("/queues/{subject}-purged"))?["waiting"].take();
+    let purged = get(&format!("/queues/{subject}-purged"))?;
+    let purged = [&purged["waiting"], &purged["delayed"]];
     Ok(json!([Vec::from_iter(topics), old_groups, Vec::from_iter(offsets), retention, jobs, schedules, purged]))
 }

@@ -11,10 +11,7 @@ use super::support::{assert_fails, elements, number, open_node, ottla, text};
 
 #[test]
 fn jobs_have_priorities_ids_and_progress() -> Result<()> {
-    let mut node = open_node()?
-        .setting("share.coordinator.state.topic.num.partitions", 1)
-        .setting("group.share.max.record.lock.duration.ms", 3_600_000)
-        .start()?;
+    let mut node = open_node()?.setting("share.coordinator.state.topic.num.partitions", 1).start()?;
     an_urgent_job_passes_a_backlog(&mut node)?;
     deleted_jobs_with_a_priority_count_as_lost(&node)?;
     a_take_obeys_the_priorities_of_its_topics(&node)?;

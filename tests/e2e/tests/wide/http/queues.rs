@@ -19,7 +19,6 @@ fn a_worker_needs_only_http() -> Result<()> {
     let node = open_node()?
         .setting("share.coordinator.state.topic.num.partitions", 1)
         .setting("group.share.min.record.lock.duration.ms", 1000)
-        .setting("group.share.max.record.lock.duration.ms", 3_600_000)
         .start()?;
     a_job_is_retried_given_up_redriven_and_accepted(&node)?;
     a_waiting_take_holds_up_no_other_request(&node)?;
@@ -301,7 +300,6 @@ fn a_node_hands_out_the_jobs_of_all_leaders_and_its_receipts_outlast_one() -> Re
         .setting("console.access", "open")
         .setting("offsets.topic.num.partitions", 1)
         .setting("share.coordinator.state.topic.num.partitions", 3)
-        .setting("group.share.max.record.lock.duration.ms", 3_600_000)
         .start()?;
     Queue::create(cluster.node(1), "mail", "--partitions 3 --replication-factor 3 --lock 1h")?;
     cluster.wait_until_in_sync("mail");

@@ -30,7 +30,6 @@ fn each_ordered_job_with_one_attempt_runs_exactly_once() -> Result<()> {
         .setting("console.access", "open")
         .setting("offsets.topic.num.partitions", 1)
         .setting("share.coordinator.state.topic.num.partitions", 3)
-        .setting("group.share.max.record.lock.duration.ms", 3_600_000)
         .start()?;
     let options = "--partitions 3 --replication-factor 3 --order-by-key --attempts 1 --lock 1h";
     let queue = Queue::create(cluster.node(1), "orders", options)?;

@@ -6,13 +6,16 @@ import { optional, text } from "./check.js";
 import { Cluster } from "./cluster.js";
 import type { ConnectionOptions } from "./connection.js";
 import type { Request } from "./endpoint.js";
-import { hasStatus, unless } from "./errors.js";
+import { hasStatus, lacksField, unless } from "./errors.js";
 import type * as wire from "./wire.js";
 
 const TOPIC_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
 /** The routes of one job or schedule, whose 404 does not show that the queue is missing. */
 const ITEM_ROUTE = /^\/(job$|jobs\/|schedules\/)/;
 const JOB_ID = /^(?<topic>[^:]+):(?<partition>\d+):(?<offset>\d+)$/;
+
+/** The options by the settings that store them. */
+const OPTION_NAMES = { order_by_key: "orderByKey", rate: "limiter", lock_ms: "lockDuration" };
 
 /** The options that `Queue` and `Worker` share. */
 export interface QueueBaseOptions {
@@ -103,17 +106,36 @@ export class QueueApi {
   async #setUp(): Promise<void> {
     const path = this.path("");
     const queue = await unless([403, 404], this.cluster.send<wire.Queue>({ method: "GET", path }));
-    const put = (settings: wire.Settings) =>
-      this.cluster.send<Pick<wire.Queue, "settings">>({ method: "PUT", path, body: JSON.stringify(settings) });
     const { rate, ...others } = this.#settings;
     const wanted = this.#keepsLowerRate ? others : this.#settings;
     try {
       // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
-      const { settings } = queue && isSatisfied(wanted, queue.settings) ? queue : await put(wanted);
-      if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings)) await put({ rate });
+      const { settings } = queue && isSatisfied(wanted, queue.settings) ? queue : await this.#put(wanted);
+      if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings)) await this.#put({ rate });
     } catch (error) {
       // A user who may only add or take jobs cannot see the queue or its settings, and has to trust them.
       if (!hasStatus(error, 403) || queue?.settings) throw error;
+      this.#warnOfUnstored(error);
+    }
+  }
+
+  /** Creates a missing queue, but fails with 409 if a plain topic of its name has records. */
+  async #put(settings: wire.Settings): Promise<Pick<wire.Queue, "settings">> {
+    const send = (body: object) =>
+      this.cluster.send<wire.Queue>({ method: "PUT", path: this.path(""), body: JSON.stringify(body) });
+    try {
+      return await send({ ...settings, convert: false });
+    } catch (error) {
+      if (!lacksField(error, "convert")) throw error;
+      return send(settings);
+    }
+  }
+
+  #warnOfUnstored(error: Error): void {
+    for (const [setting, option] of Object.entries(OPTION_NAMES)) {
+      if (this.#settings[setting as keyof wire.Settings] === undefined) continue;
+      const effect = `the option ${option} has no effect unless the queue ${this.topic} has that setting already`;
+      process.emitWarning(`${effect}, because this user may not store it: ${error.message}`);
     }
   }
 

@@ -97,6 +97,8 @@ export interface Settings {
 
 export interface Queue {
   waiting: number;
+  /** Those of `waiting` that have a priority. Older nodes do not count them. */
+  prioritized?: number;
   active: number;
   retrying: number;
   delayed: number;

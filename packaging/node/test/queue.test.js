@@ -16,7 +16,34 @@ test("a missing queue is created, and an existing one gets only the settings tha
   await openQueue(t, node.address).waitUntilReady();
 
   const changes = node.sent("PUT").map((request) => request.body);
-  assert.deepEqual(changes, [{ order_by_key: true }, {}]);
+  assert.deepEqual(changes, [{ order_by_key: true, convert: false }, { convert: false }]);
+});
+
+test("a topic in use is not converted, and an older node is asked without that condition", async (t) => {
+  const node = await MockNode.start(t);
+  const rejectPut = (response) => {
+    node.intercept = ({ route, body }) =>
+      (route === "GET" ? failure(404) : body?.convert === false && response) || undefined;
+  };
+
+  rejectPut(failure(409, "topic mail has records"));
+  await assert.rejects(openQueue(t, node.address).add("a", 1), { status: 409 });
+  assert.deepEqual(node.sent("POST /jobs"), []);
+
+  rejectPut(failure(400, "unknown field `convert`"));
+  await openQueue(t, node.address).waitUntilReady();
+  assert.deepEqual(node.sent("PUT").at(-1).body, {});
+});
+
+test("a setting that the user may neither see nor store is a warning", async (t) => {
+  const node = await MockNode.start(t);
+  node.intercept = () => failure(403);
+  const warn = t.mock.method(process, "emitWarning", () => {});
+
+  await openQueue(t, node.address).waitUntilReady();
+  await openQueue(t, node.address, { orderByKey: true }).waitUntilReady();
+  assert.equal(warn.mock.callCount(), 1);
+  assert.match(warn.mock.calls[0].arguments[0], /orderByKey has no effect/);
 });
 
 test("a user who may not create queues adds jobs, unless a setting is known to differ", async (t) => {

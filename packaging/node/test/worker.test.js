@@ -279,8 +279,8 @@ test("a limiter replaces the rate of its queue, but one of ottla/bullmq warns in
   await startWorker(t, node.address, () => {}, { limiter, autorun: false }).waitUntilReady();
 
   assert.deepEqual(
-    node.sent("PUT").map(({ body }) => body),
-    [{ rate: { max: 9, window_ms: 1000 } }, { rate: { max: 12, window_ms: 1000 } }],
+    node.sent("PUT").map(({ body }) => body.rate),
+    [9, 12].map((max) => ({ max, window_ms: 1000 })),
   );
   assert.equal(warn.mock.callCount(), 1);
   assert.match(warn.mock.calls[0].arguments[0], /60 in 6000 ms, not the limiter of 11 in 1000 ms/);

@@ -20,7 +20,7 @@ export const STATES: JobState[] = [
   "waiting-children",
 ];
 
-/** The waiting jobs that are read to count those with a priority. A node does not count them apart. */
+/** The waiting jobs that are read to count them by priority. */
 const COUNTED_MAX = 5000;
 
 /** The open jobs that a node lists. */
@@ -60,11 +60,11 @@ export class Listing {
   async count(type: JobType): Promise<number> {
     const state = checked(type);
     if (state === "completed" || state === "failed") return (await this.all(state)).length;
-    const { active, delayed, retrying, waiting } = await this.queue();
+    const { active, delayed, retrying, waiting, prioritized: counted } = await this.queue();
     if (state === "active") return active;
     if (state === "delayed") return delayed + retrying;
     if (state !== "waiting" && state !== "prioritized") return 0;
-    const prioritized = (await this.priorities()).length;
+    const prioritized = counted ?? (await this.priorities()).length;
     return state === "waiting" ? Math.max(0, waiting - prioritized) : prioritized;
   }
 
@@ -168,7 +168,7 @@ export class Listing {
     for await (const job of this.backlog("waiting")) {
       if (++read > COUNTED_MAX && priorities.length === 0) break;
       if (read > COUNTED_MAX) {
-        throw unsupported(`counting over ${COUNTED_MAX} waiting and prioritized jobs apart`, "use `queue.count()`");
+        throw unsupported(`counting over ${COUNTED_MAX} jobs by priority`, "use `queue.count()`");
       }
       const priority = await this.#priorityOf(job);
       if (priority > 0) priorities.push(priority);

@@ -147,7 +147,7 @@ export function labelOf(headers: wire.Header[] = []): Label | undefined {
   }
 }
 
-/** The id that a node knows. It differs from each `jobId`, which has no colon. */
+/** The id that a node knows. The prefix keeps it apart from a `jobId`. */
 export function deduplicationKey(id: string): string {
   return `deduplication:${id}`;
 }
@@ -177,7 +177,8 @@ function checkPriority({ priority, delay, group }: JobsOptions): void {
 function checkIds({ jobId, deduplication }: JobsOptions): void {
   if (jobId !== undefined) {
     if (/^-?\d+$/.test(String(jobId))) throw new Error("Custom Id cannot be integers");
-    if (text("jobId", jobId).includes(":")) throw new Error("Custom Id cannot contain :");
+    // BullMQ takes exactly two colons, which an ISO time has.
+    if (![1, 3].includes(text("jobId", jobId).split(":").length)) throw new Error("Custom Id cannot contain :");
   }
   if (deduplication === undefined) return;
   if (jobId !== undefined) throw unsupported("a job with both jobId and deduplication", "a job has one id");

@@ -92,7 +92,7 @@ export class Worker<Data = Untyped, Result = Untyped, Name extends string = stri
     const rate = optional(options.limiter, encodeLimiter);
     this.#store = new Store(name, options, {
       rate,
-      lock_ms: optional(options.lockDuration, (duration) => integer("lockDuration", duration, 15_000, 60_000)),
+      lock_ms: optional(options.lockDuration, (duration) => integer("lockDuration", duration, 15_000, 3_600_000)),
     });
     const context: Context = {
       store: this.#store,

@@ -21,7 +21,7 @@ export default {
   sandboxed: (t) => t.worker("./processor.js"),
   getNextJob: (t) => t.worker().getNextJob("token"),
   "Worker.rateLimit": (t) => t.worker().rateLimit(1000),
-  lockDuration: worker({ lockDuration: 300_000 }),
+  lockDuration: worker({ lockDuration: 7_200_000 }),
   metrics: worker({ metrics: { maxDataPoints: 10 } }),
   telemetry: worker({ telemetry: {} }),
   setGlobalConcurrency: (_, queue) => queue.setGlobalConcurrency(4),

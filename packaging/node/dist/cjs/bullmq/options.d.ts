@@ -68,5 +68,5 @@ export declare function keepOf(name: string, option: DefaultJobOptions["removeOn
 export declare function encodeJob(name: string, data: unknown, label: Label): wire.NewJob;
 /** The label of a job, unless another kind of producer has added it. */
 export declare function labelOf(headers?: wire.Header[]): Label | undefined;
-/** The id that a node knows. It differs from each `jobId`, which has no colon. */
+/** The id that a node knows. The prefix keeps it apart from a `jobId`. */
 export declare function deduplicationKey(id: string): string;

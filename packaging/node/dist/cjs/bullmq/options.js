@@ -93,7 +93,7 @@ function labelOf(headers = []) {
         return undefined;
     }
 }
-/** The id that a node knows. It differs from each `jobId`, which has no colon. */
+/** The id that a node knows. The prefix keeps it apart from a `jobId`. */
 function deduplicationKey(id) {
     return `deduplication:${id}`;
 }
@@ -127,7 +127,8 @@ function checkIds({ jobId, deduplication }) {
     if (jobId !== undefined) {
         if (/^-?\d+$/.test(String(jobId)))
             throw new Error("Custom Id cannot be integers");
-        if ((0, check_js_1.text)("jobId", jobId).includes(":"))
+        // BullMQ takes exactly two colons, which an ISO time has.
+        if (![1, 3].includes((0, check_js_1.text)("jobId", jobId).split(":").length))
             throw new Error("Custom Id cannot contain :");
     }
     if (deduplication === undefined)

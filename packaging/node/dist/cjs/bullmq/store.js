@@ -50,8 +50,11 @@ class Store {
     /** The latest record of the job with BullMQ's `id`, in any state. */
     async locate(id) {
         const parts = NUMBERED.exec(id)?.groups;
-        if (!parts)
-            return id && !id.includes(":") ? this.search(id) : undefined;
+        if (!parts) {
+            // A node also knows jobs by the keys of deduplication and of schedulers, which are no ids in BullMQ.
+            const status = id ? await this.search(id) : undefined;
+            return status && id.includes(":") && idOf(status, status.record) !== id ? undefined : status;
+        }
         const status = await this.at({ partition: Number(parts.partition ?? 0), offset: Number(parts.number) - 1 });
         if (status && idOf(status, status.record) !== id)
             return undefined;

@@ -39,7 +39,7 @@ class Worker extends base_js_1.QueueBase {
         const rate = (0, check_js_1.optional)(options.limiter, work_loop_js_1.encodeLimiter);
         this.#store = new store_js_1.Store(name, options, {
             rate,
-            lock_ms: (0, check_js_1.optional)(options.lockDuration, (duration) => (0, check_js_1.integer)("lockDuration", duration, 15_000, 60_000)),
+            lock_ms: (0, check_js_1.optional)(options.lockDuration, (duration) => (0, check_js_1.integer)("lockDuration", duration, 15_000, 3_600_000)),
         });
         const context = {
             store: this.#store,

@@ -67,6 +67,11 @@ export default {
     await queue.add("second", {}, { jobId: "x", removeOnComplete: true });
     return names(await t.work(1));
   },
+  async "a jobId may end in a time"(t, queue) {
+    const jobId = "sync-7-2027-01-04T10:00:00.000Z";
+    await addAll(queue, ["first", "second"], { jobId });
+    return [(await queue.getJob(jobId)).name, await queue.count(), (await t.work(1))[0].id];
+  },
   async "a jobId is no integer and has no colon"(_, queue) {
     return Promise.all(["17", "a:b"].map((jobId) => messageOf(queue.add("a", {}, { jobId }))));
   },

@@ -37,8 +37,8 @@ class TransportTest(unittest.TestCase):
             wait([closing], 0.01)
         closing.result()
 
-    def publish(self) -> Future[Any]:
-        return self.threads.submit(Producer(self.connection).publish, "body", routing_key="q")
+    def publish(self, **options: Any) -> Future[Any]:
+        return self.threads.submit(Producer(self.connection).publish, "body", routing_key="q", **options)
 
     def consume(self, prefetch_count: int, *queues: Queue) -> Consumer:
         consumer = Consumer(self.connection.default_channel, queues or [Queue("q")], on_message=self.received.append)
@@ -71,6 +71,25 @@ class TransportTest(unittest.TestCase):
         published = self.publish()
         self.other.next().respond({"message": "no leader"}, 503)
         self.assertIsInstance(published.exception(PATIENCE), UnavailableError)
+
+    def test_kombu_decides_about_retries_while_no_node_listens(self) -> None:
+        self.connect(retry_timeout=3600).connect()
+        with mock.patch("ottla.cluster.Connection", side_effect=ConnectionRefusedError):
+            published = self.publish()
+            self.node.next().drop()
+            self.assertRegex(str(published.exception(PATIENCE)), "cannot connect")
+
+    def test_a_retry_by_kombu_keeps_the_unique_id(self) -> None:
+        self.connect(retry_timeout=0.001)
+        published = self.publish(retry=True, retry_policy={"interval_start": 0})
+        first = self.node.next()
+        first.drop()
+        self.other.next().drop()
+
+        retry = self.node.next()
+        retry.respond({})
+        published.result(PATIENCE)
+        self.assertEqual(retry.body["jobs"][0]["headers"], first.body["jobs"][0]["headers"])
 
     def test_a_full_queue_fails_at_once(self) -> None:
         self.connect()

@@ -2,6 +2,7 @@
 
 import os
 import time
+from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from typing import Any
 from unittest import mock
@@ -20,18 +21,29 @@ def run(stage: Stage) -> None:
     cluster = Cluster(stage, 1)
     os.environ["CELERY_BROKER_URL"] = cluster.url(0)
     purge_drops_waiting_and_delayed_tasks(cluster)
+    purge_empties_a_paused_queue(cluster)
     priorities_order_the_backlog(stage)
     canvas_and_retries()
     eta_waits_in_the_broker(cluster)
     routes()
+    a_topic_in_use_is_no_queue(cluster)
     a_repeated_add_runs_once(stage)
     rejected_tasks(cluster)
     remote_control(stage)
+    large_messages()
     events()
 
 
 def result(pending: "AsyncResult[Any]") -> Any:
     return pending.get(timeout=PATIENCE, interval=0.05)
+
+
+def rejection(send: Callable[[], object]) -> str:
+    try:
+        send()
+    except RejectedError as error:
+        return str(error)
+    raise AssertionError("the task was accepted")
 
 
 def purge_drops_waiting_and_delayed_tasks(cluster: Cluster) -> None:
@@ -42,6 +54,12 @@ def purge_drops_waiting_and_delayed_tasks(cluster: Cluster) -> None:
     assert app.control.purge() == 3
     queue = cluster.get("/queues/celery")
     assert (queue["waiting"], queue["delayed"], queue["active"]) == (0, 0, 0), queue
+
+
+def purge_empties_a_paused_queue(cluster: Cluster) -> None:
+    cluster.call("POST", "/queues/celery/pause")
+    purge_drops_waiting_and_delayed_tasks(cluster)
+    cluster.call("POST", "/queues/celery/resume")
 
 
 def priorities_order_the_backlog(stage: Stage) -> None:
@@ -69,12 +87,13 @@ def eta_waits_in_the_broker(cluster: Cluster) -> None:
 
 def routes() -> None:
     assert result(add.apply_async((1, 1), queue=ODD_QUEUE, routing_key="mail.welcome")) == 2
-    try:
-        add.apply_async((1, 1), exchange="nowhere", routing_key="nothing")
-    except RejectedError as error:
-        assert "no queue is bound" in str(error)
-    else:
-        raise AssertionError("a task without a route has vanished")
+    assert "no queue is bound" in rejection(lambda: add.apply_async((1, 1), exchange="nowhere", routing_key="nothing"))
+
+
+def a_topic_in_use_is_no_queue(cluster: Cluster) -> None:
+    cluster.call("POST", "/topics", {"topic": "orders"})
+    cluster.call("POST", "/topics/orders/records", {"event": "paid"})
+    assert "is not a queue" in rejection(lambda: add.apply_async((1, 1), queue="orders"))
 
 
 def a_repeated_add_runs_once(stage: Stage) -> None:
@@ -128,6 +147,14 @@ def remote_control(stage: Stage) -> None:
     assert [task["id"] for task in inspect("a").active()["a@test"]] == [endless.id]
     app.control.revoke(endless.id, terminate=True)
     assert result(add.delay(1, 1)) == 2
+
+
+def large_messages() -> None:
+    text = "x" * (2 << 20)
+    replies = app.control.broadcast("echo", {"text": text}, destination=["a@test"], reply=True, timeout=PATIENCE)
+    assert replies == [{"a@test": text}]
+
+    assert "max.message.bytes" in rejection(lambda: work.delay(text))
 
 
 def events() -> None:

@@ -6,7 +6,7 @@ from functools import partial
 from processes import PATIENCE, Cluster, Stage, until
 from tasks import work
 
-POOLS = ("prefork", "threads", "solo")
+POOLS = ("prefork", "threads", "solo", "eventlet")
 
 
 def run(stage: Stage) -> None:

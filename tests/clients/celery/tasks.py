@@ -9,6 +9,7 @@ from typing import Any
 
 from celery import Celery
 from celery.exceptions import Reject
+from celery.worker.control import inspect_command
 from kombu import Exchange, Queue
 from kombu.common import Broadcast
 
@@ -31,6 +32,11 @@ app.conf.update(
 def note(event: str, name: str) -> None:
     with (FOLDER / "journal").open("a") as journal:
         journal.write(f"{event} {name}\n")
+
+
+@inspect_command()
+def echo(state: object, text: str) -> str:
+    return text
 
 
 @app.task

@@ -2,8 +2,9 @@
 
 - `transport`, `channel`: kombu's side. `inbox` carries messages from the threads below to kombu's thread.
 - `worker`: the threads that take, renew and acknowledge jobs. `ledger` is their state.
-- `broadcast`: remote control, events and fanout exchanges, over plain topics.
-- `queues`, `cluster`: the HTTP API. `envelope` and `names` map messages to jobs, and queues to topics.
+- `broadcast`: remote control, events and fanout exchanges, over plain topics. `records` is their format.
+- `queues`, `creation`, `cluster`: the HTTP API. `envelope` and `names` map messages to jobs, and queues to topics.
+- `celery_state`: what Celery is doing in this process.
 - `command`: makes the command `celery` import this package.
 """
 

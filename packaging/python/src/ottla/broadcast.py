@@ -1,6 +1,6 @@
 """Exchanges whose messages reach every listener: remote control, events and fanouts.
 
-Each has a plain topic of one partition. A record is a JSON array of messages, so that events can share a write.
+Each has a plain topic of one partition, whose format is in `records`.
 """
 
 import atexit
@@ -9,11 +9,10 @@ import os
 import threading
 from collections import deque
 from collections.abc import Callable
-from itertools import groupby
+from functools import partial
+from itertools import chain, groupby
 
-from kombu.utils import json
-
-from . import envelope
+from . import envelope, records
 from .cluster import Cluster, Hangup, Request, pause_seconds
 from .envelope import Message
 from .errors import REQUEST_ERRORS, RejectedError
@@ -22,7 +21,6 @@ logger = logging.getLogger(__name__)
 
 _POLL_SECONDS = 10
 _HOUR_MS = "3600000"
-_RECORD_BYTES = 256 * 1024
 _BUFFERED_MAX = 10_000
 _FLUSH_SECONDS = 5
 _REMEMBERED_TAGS = 1000
@@ -31,8 +29,9 @@ _REMEMBERED_TAGS = 1000
 class Topics:
     """The routes for plain topics. A message is passed as its JSON."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, *, waits_for_restart: bool = False) -> None:
         self._cluster = cluster
+        self._send = partial(cluster.send, waits_for_restart=waits_for_restart)
         self._known: set[str] = set()
 
     def exists(self, topic: str) -> bool:
@@ -45,7 +44,7 @@ class Topics:
             return cursor
         configs = {"cleanup.policy": "delete", "retention.ms": _HOUR_MS, "segment.ms": _HOUR_MS}
         try:
-            self._cluster.send(Request("POST", "/topics", body={"topic": topic, "partitions": 1, "configs": configs}))
+            self._send(Request("POST", "/topics", body={"topic": topic, "partitions": 1, "configs": configs}))
         except RejectedError as error:
             # Another process has been quicker.
             if error.status != 409:
@@ -57,10 +56,11 @@ class Topics:
         # A topic that the write created would keep its records for a week.
         if topic not in self._known:
             self.end(topic)
-        self._cluster.send(Request("POST", f"/topics/{topic}/records", {"partition": 0}, messages))
+        for record in records.pack(messages):
+            self._send(Request("POST", f"/topics/{topic}/records", {"partition": 0}, record))
 
-    def poll(self, topic: str, cursor: str, hangup: Hangup) -> tuple[list[Message], str]:
-        """Waits for records after `cursor`, and returns their messages and the next cursor."""
+    def poll(self, topic: str, cursor: str, hangup: Hangup) -> tuple[list[str | None], str]:
+        """Waits for records after `cursor`, and returns their values and the next cursor."""
         request = Request("GET", f"/topics/{topic}/records", {"cursor": cursor}, wait=_POLL_SECONDS, hangup=hangup)
         try:
             page = self._cluster.send_once(request)
@@ -71,11 +71,11 @@ class Topics:
             self.end(topic)
             hangup.wait(pause_seconds(2))
             return [], "0:0"
-        return [message for record in page["records"] for message in _messages(record.get("value"))], page["cursor"]
+        return [record.get("value") for record in page["records"]], page["cursor"]
 
     def _end(self, topic: str) -> str | None:
         try:
-            page = self._cluster.send(Request("GET", f"/topics/{topic}/records", {"from": "end", "partition": 0}))
+            page = self._send(Request("GET", f"/topics/{topic}/records", {"from": "end", "partition": 0}))
         except RejectedError as error:
             if error.status != 404:
                 raise
@@ -83,14 +83,6 @@ class Topics:
         self._known.add(topic)
         # A record that has arrived during the request belongs to the listener too.
         return f"0:{page['records'][0]['offset']}" if page["records"] else str(page["cursor"])
-
-
-def _messages(value: str | None) -> list[Message]:
-    try:
-        return [envelope.from_value(text) for text in json.loads(value or "")]
-    except (ValueError, TypeError) as error:
-        logger.warning("Skipping a broadcast record: %s", error)
-        return []
 
 
 class Subscription:
@@ -101,6 +93,7 @@ class Subscription:
         self._topic = topic
         self._cursor = topics.end(topic)
         self._lock = threading.Lock()
+        self._unpacker = records.Unpacker()
         self._seen: dict[object, None] = {}
         self._hangup = Hangup()
 
@@ -118,7 +111,7 @@ class Subscription:
         failures = 0
         while not hangup.is_set():
             try:
-                messages, cursor = self._topics.poll(self._topic, self._cursor, hangup)
+                values, cursor = self._topics.poll(self._topic, self._cursor, hangup)
             except REQUEST_ERRORS as error:
                 failures += 1
                 if failures.bit_count() == 1 and not hangup.is_set():
@@ -129,8 +122,15 @@ class Subscription:
             with self._lock:
                 if not hangup.is_set():
                     self._cursor = cursor
-                    for message in filter(self._is_new, messages):
+                    for message in filter(self._is_new, chain.from_iterable(map(self._messages, values))):
                         on_message(message)
+
+    def _messages(self, value: str | None) -> list[Message]:
+        try:
+            return [envelope.from_value(text) for text in self._unpacker.unpack(value)]
+        except ValueError as error:
+            logger.warning("Skipping a record of %s: %s", self._topic, error)
+            return []
 
     def _is_new(self, message: Message) -> bool:
         """A write that was retried may have stored its record twice."""
@@ -186,7 +186,7 @@ class Outbox:
             self._changed.wait_for(lambda: self._buffer or self._is_closing)
             batch: list[tuple[str, str]] = []
             size = 0
-            while self._buffer and (not batch or size + len(self._buffer[0][1]) <= _RECORD_BYTES):
+            while self._buffer and (not batch or size + len(self._buffer[0][1]) <= records.TEXT_MAX):
                 batch.append(self._buffer.popleft())
                 size += len(batch[-1][1])
             return batch

@@ -17,8 +17,9 @@ from kombu.utils.uuid import uuid
 
 from . import envelope
 from .broadcast import Subscription
+from .cluster import BODY_BYTES_MAX
 from .envelope import Message
-from .errors import RejectedError
+from .errors import RejectedError, UnavailableError
 from .names import broadcast_topic, queue_topic
 from .queues import Verdict
 from .worker import Worker
@@ -29,6 +30,10 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+
+
+class _RetriedTag(str):
+    """The delivery tag of a message whose publication has failed, and may have been stored nevertheless."""
 
 
 class Channel(virtual.Channel):
@@ -81,20 +86,18 @@ class Channel(virtual.Channel):
         self.state.queue_bindings_delete(queue)
 
     def basic_publish(self, message: Any, exchange: str, routing_key: str, **kwargs: Any) -> None:
+        """kombu's retries share their properties. They keep the tag, by which a repeat is recognised."""
+        properties = message["properties"]
+        earlier = properties.get("delivery_tag")
         self._inplace_augment_message(message, exchange, routing_key)
-        if exchange and self._is_broadcast(exchange):
-            self._broadcast(exchange, message)
-        elif queues := self._lookup(exchange, routing_key):
-            for queue in queues:
-                self._put(queue, message)
-        elif self._session.topics.exists(self._broadcast_topic(exchange)):
-            # Celery does not declare the exchange of a `Broadcast` queue before it sends a task there.
-            self._broadcast(exchange, message)
-        else:
-            raise RejectedError(
-                f"no queue is bound to the exchange {exchange!r} with the routing key {routing_key!r}: bindings are "
-                "not stored in the broker, so name the queue in the route"
-            )
+        if isinstance(earlier, _RetriedTag):
+            properties["delivery_tag"] = str(earlier)
+
+        try:
+            self._route(message, exchange, routing_key)
+        except UnavailableError:
+            properties["delivery_tag"] = _RetriedTag(properties["delivery_tag"])
+            raise
 
     def basic_consume(
         self, queue: str, no_ack: bool, callback: Callable[..., Any] | None, consumer_tag: str | None, **kwargs: Any
@@ -157,8 +160,34 @@ class Channel(virtual.Channel):
         """As unique as kombu's UUID, in a fraction of the time."""
         return os.urandom(16).hex()
 
+    def _route(self, message: Message, exchange: str, routing_key: str) -> None:
+        if exchange and self._is_broadcast(exchange):
+            self._broadcast(exchange, message)
+        elif queues := self._lookup(exchange, routing_key):
+            for queue in queues:
+                self._put(queue, message)
+        elif self._session.topics.exists(self._broadcast_topic(exchange)):
+            # Celery does not declare the exchange of a `Broadcast` queue before it sends a task there.
+            self._broadcast(exchange, message)
+        else:
+            raise RejectedError(
+                f"no queue is bound to the exchange {exchange!r} with the routing key {routing_key!r}: bindings are "
+                "not stored in the broker, so name the queue in the route"
+            )
+
     def _put(self, queue: str, message: Any, **kwargs: Any) -> None:
-        self._session.queues.add(self._topic(queue), envelope.to_job(message, self._settings, time.time()))
+        topic, job = self._topic(queue), envelope.to_job(message, self._settings, time.time())
+        try:
+            self._session.queues.add(topic, job)
+        except RejectedError as error:
+            if error.status != 413:
+                raise
+            raise RejectedError(
+                f"task {message['headers'].get('task')} has {len(job['value']):,} bytes with its arguments, which is "
+                f"too large ({error}). Pass less data to it, or raise the limit to at most {BODY_BYTES_MAX >> 20} MiB: "
+                f"`ottla config alter --topic {topic} --set max.message.bytes={BODY_BYTES_MAX}`",
+                error.status,
+            ) from error
 
     def _get(self, queue: str, timeout: float | None = None) -> Message:
         if queue in self._session.subscriptions:
@@ -172,7 +201,12 @@ class Channel(virtual.Channel):
         return self._session.queues.size(self._topic(queue)) or 0
 
     def _purge(self, queue: str) -> int:
-        return self._session.queues.purge(self._topic(queue))
+        try:
+            return self._session.queues.purge(self._topic(queue))
+        except RejectedError as error:
+            # `celery purge` drops the error, and reports an empty queue.
+            logger.error("Cannot purge %s: %s", queue, error)
+            raise
 
     def _jobs(self) -> Worker:
         """Starts the threads at the first use, so that a producer has none."""

@@ -14,14 +14,16 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import urlencode
 
+from .celery_state import is_in_task
 from .connection import Connection, Response
-from .errors import RejectedError, UnavailableError
+from .errors import RejectedError, UnavailableError, UnreachableError
 from .settings import Settings
 
 # A node closes idle connections after 75 s.
 _IDLE_SECONDS_MAX = 60
 # A node may take 15 s to respond during a failover, so timeouts in a row grow up to this factor.
 _PATIENCE_MAX = 4
+BODY_BYTES_MAX = 8 << 20
 _RETRIABLE = (408, 500, 502, 503, 504)
 _to_json = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 _from_json = json.JSONDecoder().decode
@@ -45,8 +47,9 @@ class Hangup:
         with self._lock, contextlib.suppress(OSError):
             self._event.set()
             if self._socket:
-                # A TLS socket's own method would drop its state under the reader.
-                socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
+                # A TLS socket's own method would drop its state under the reader, and eventlet has no base method.
+                with socket.fromfd(self._socket.fileno(), self._socket.family, socket.SOCK_STREAM) as twin:
+                    twin.shutdown(socket.SHUT_RDWR)
 
     def is_set(self) -> bool:
         return self._event.is_set()
@@ -102,19 +105,27 @@ class Cluster:
             try:
                 self._idle.append((turn, time.monotonic(), self._connect(turn, self._settings.request_timeout)))
                 return
-            except OSError as error:
-                failure = self._on_network_error(turn, error, None)
+            except UnreachableError:
+                self._leave(turn)
                 if not left:
-                    raise failure from error
+                    raise
 
-    def send(self, request: Request) -> Any:
-        """Sends `request` to one node after the other, each at least once, until one serves or rejects it."""
+    def send(self, request: Request, *, waits_for_restart: bool = False) -> Any:
+        """Sends `request` to one node after the other, each at least once, until one serves or rejects it.
+
+        That outlasts a failover. If no node even accepts a connection, it fails at once, so that the caller's retry
+        policy decides. A task waits all the same: Celery would give up its retry, or the rest of its chain.
+        """
         deadline = time.monotonic() + self._settings.retry_timeout
         failures = 0
+        down: set[str] = set()
         while True:
             try:
                 return self.send_once(request)
-            except UnavailableError:
+            except UnavailableError as error:
+                down = down | {error.node} if isinstance(error, UnreachableError) else set()
+                if len(down) == len(self._names) and not (waits_for_restart or is_in_task()):
+                    raise
                 failures += 1
                 if failures >= len(self._settings.nodes) and time.monotonic() >= deadline:
                     raise
@@ -140,15 +151,11 @@ class Cluster:
         for _, _, connection in idle:
             connection.close()
 
-    def _on_network_error(self, turn: int, error: Exception, hangup: Hangup | None) -> UnavailableError | RejectedError:
+    def _on_network_error(self, turn: int, error: Exception, hangup: Hangup | None) -> UnavailableError:
         """Leaves a node that has failed, and returns the error for the caller."""
         if not (hangup and hangup.is_set()):
             self._leave(turn)
 
-        if isinstance(error, ssl.SSLCertVerificationError):
-            # Other nodes may have a valid certificate.
-            kind = UnavailableError if len(self._settings.nodes) > 1 else RejectedError
-            return kind(f"{self._names[turn]}: {error}; ca_certs in broker_use_ssl names the authority")
         if isinstance(error, TimeoutError):
             self._patience = min(self._patience * 2, _PATIENCE_MAX)
         return UnavailableError(f"no HTTP response from {self._names[turn]}: {error!r}")
@@ -162,6 +169,10 @@ class Cluster:
         query = {**request.query, "wait": request.wait} if request.wait else request.query
         url = f"{self._settings.path_prefix}/api/v1{request.path}" + (f"?{urlencode(query)}" if query else "")
         body = b"" if request.body is None else _to_json(request.body).encode()
+        if len(body) > BODY_BYTES_MAX:
+            # A node would hang up in the middle of the request, which looks like a failure that may pass.
+            raise RejectedError(f"a request may have at most {BODY_BYTES_MAX >> 20} MiB", 413)
+
         timeout = min(self._settings.request_timeout * self._patience, request.timeout_max)
         connection = self._idle_connection(turn) or self._connect(turn, timeout)
         try:
@@ -192,7 +203,15 @@ class Cluster:
             connection.close()
 
     def _connect(self, turn: int, timeout: float) -> Connection:
-        return Connection(self._settings.nodes[turn], self._settings.tls, self._headers, timeout)
+        name = self._names[turn]
+        try:
+            return Connection(self._settings.nodes[turn], self._settings.tls, self._headers, timeout)
+        except ssl.SSLCertVerificationError as error:
+            message = f"{name}: {error}; ca_certs in broker_use_ssl names the authority"
+            # Other nodes may have a valid certificate.
+            raise (UnreachableError(message, name) if len(self._names) > 1 else RejectedError(message)) from error
+        except OSError as error:
+            raise UnreachableError(f"cannot connect to {name}: {error!r}", name) from error
 
 
 def error_of(status: int, message: str) -> UnavailableError | RejectedError:

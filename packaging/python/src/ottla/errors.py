@@ -1,10 +1,21 @@
 """The two ways in which a request fails. Both are the `OperationalError` that Celery's callers already catch."""
 
+from collections.abc import Callable
+from typing import Any
+
 from kombu.exceptions import OperationalError
 
 
 class UnavailableError(OperationalError):
     """No node has served the request. It may or may not have taken effect, and a repeat can succeed."""
+
+
+class UnreachableError(UnavailableError):
+    """`node` has accepted no connection."""
+
+    def __init__(self, message: str, node: str = "") -> None:
+        super().__init__(message)
+        self.node = node
 
 
 class RejectedError(OperationalError):
@@ -16,3 +27,13 @@ class RejectedError(OperationalError):
 
 
 REQUEST_ERRORS = (UnavailableError, RejectedError)
+
+
+def unless(status: int, send: Callable[[], Any]) -> Any:
+    """Returns None in place of a rejection with `status`."""
+    try:
+        return send()
+    except RejectedError as error:
+        if error.status != status:
+            raise
+        return None

@@ -3,18 +3,16 @@
 import os
 import socket
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, NotRequired, TypedDict
 
 from .cluster import Cluster, Hangup, Request, error_of
-from .errors import RejectedError, UnavailableError
+from .creation import create_queue
+from .errors import RejectedError, UnavailableError, unless
 
 JOBS_MAX = 100
 """The most jobs of a take."""
-
-# The backoff follows a killed worker or a requeue, not a task's failure, so it is short.
-_NEW_QUEUE = {"backoff_ms": 250, "backoff_max_ms": 10_000}
 
 
 class Job(TypedDict):
@@ -65,10 +63,20 @@ class Queues:
 
     def add(self, topic: str, job: dict[str, Any]) -> None:
         """Returns once the job is on disk. Its unique id makes the retries safe."""
-        self._send_creating(topic, Request("POST", f"/queues/{topic}/jobs", body={"jobs": [job]}))
+        try:
+            self._send_creating(topic, Request("POST", f"/queues/{topic}/jobs", body={"jobs": [job]}))
+        except RejectedError as error:
+            if error.status != 409 or "queue.headers" not in str(error):
+                raise
+            # The node's words invite setting that config, which would convert the topic.
+            raise RejectedError(
+                f"topic {topic} is not a queue: give the queue another name, or run `ottla queue create {topic}` to "
+                "make its records jobs",
+                error.status,
+            ) from error
 
     def create(self, topic: str) -> None:
-        self._cluster.send(Request("PUT", f"/queues/{topic}", body=_NEW_QUEUE))
+        create_queue(self._cluster, topic)
 
     def take(self, take: Take) -> Taken:
         """Sends one request, and returns its failure as a part of the result."""
@@ -90,11 +98,18 @@ class Queues:
 
     def size(self, topic: str) -> int | None:
         """The jobs that are due and that no worker holds, or None if there is no such queue."""
-        queue = _unless(404, lambda: self._cluster.send(Request("GET", f"/queues/{topic}")))
+        queue = unless(404, lambda: self._cluster.send(Request("GET", f"/queues/{topic}")))
         return None if queue is None else int(queue["waiting"] + queue["retrying"])
 
     def purge(self, topic: str) -> int:
-        """Drops the waiting and the delayed jobs, and returns their number."""
+        """Drops the jobs that no worker holds, and returns their number."""
+        drained = unless(
+            404, lambda: self._cluster.send(Request("POST", f"/queues/{topic}/drain", body={"delayed": True}))
+        )
+        return self._purge_singly(topic) if drained is None else int(drained["purged"])
+
+    def _purge_singly(self, topic: str) -> int:
+        """For a node that cannot drain a queue."""
         size = self.size(topic)
         if size is None:
             return 0
@@ -104,11 +119,14 @@ class Queues:
             verdicts = [(job["receipt"], Verdict(verdict="accept")) for job in jobs]
             self._cluster.send(self._request(Take(topic, verdicts=verdicts)))
             dropped += len(jobs)
-        return dropped + sum(self._cancel(topic, job_id) for job_id in self._delayed(topic))
 
-    def _delayed(self, topic: str) -> list[str]:
+        # Takes are quicker, but get nothing from a queue that is paused or at its rate limit.
+        states = ("waiting", "delayed") if dropped < size else ("delayed",)
+        return dropped + sum(self._cancel(topic, job_id) for state in states for job_id in self._list(topic, state))
+
+    def _list(self, topic: str, state: str) -> list[str]:
         job_ids: list[str] = []
-        query: dict[str, object] = {"state": "delayed", "limit": 1000}
+        query: dict[str, object] = {"state": state, "limit": 1000}
         while True:
             page = self._cluster.send(Request("GET", f"/queues/{topic}/jobs", query))
             job_ids += (job["id"] for job in page["items"])
@@ -119,7 +137,7 @@ class Queues:
     def _cancel(self, topic: str, job_id: str) -> bool:
         _, partition, offset = job_id.split(":")
         request = Request("POST", f"/queues/{topic}/jobs/{partition}/{offset}/cancel")
-        return _unless(409, lambda: self._cluster.send(request)) is not None
+        return unless(409, lambda: self._cluster.send(request)) is not None
 
     def _request(self, take: Take) -> Request:
         query = {"max": take.max, "worker": self._worker, **({"id": take.take_id} if take.take_id else {})}
@@ -128,18 +146,8 @@ class Queues:
         return Request("POST", f"/queues/{take.topic}/take", query, body, take.wait, take.timeout_max, take.hangup)
 
     def _send_creating(self, topic: str, request: Request) -> Any:
-        response = _unless(404, lambda: self._cluster.send(request))
+        response = unless(404, lambda: self._cluster.send(request))
         if response is not None:
             return response
         self.create(topic)
         return self._cluster.send(request)
-
-
-def _unless(status: int, send: Callable[[], Any]) -> Any:
-    """Returns None in place of a rejection with `status`."""
-    try:
-        return send()
-    except RejectedError as error:
-        if error.status != status:
-            raise
-        return None

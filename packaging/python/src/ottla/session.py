@@ -32,7 +32,8 @@ class Session:
     @property
     def outbox(self) -> Outbox:
         if self._outbox is None or self._outbox.pid != os.getpid():
-            self._outbox = Outbox(self.topics)
+            # Nobody waits for the outbox, or repeats its writes.
+            self._outbox = Outbox(Topics(self._cluster, waits_for_restart=True))
         return self._outbox
 
     def close(self) -> None:

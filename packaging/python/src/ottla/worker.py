@@ -11,13 +11,13 @@ They retry for ever: an error would make Celery reconnect, and give up the tasks
 import atexit
 import logging
 import os
-import sys
 import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from . import envelope
+from .celery_state import is_cold_shutdown
 from .cluster import Hangup, pause_seconds
 from .envelope import Message
 from .errors import REQUEST_ERRORS, RejectedError
@@ -127,7 +127,7 @@ class Worker:
                 self.cancel(source.topic)
             # Any task that Celery holds may have been interrupted, and only a used attempt marks it as redelivered.
             interrupted = Verdict(verdict="release", reason="cold shutdown of its worker", delay_ms=0)
-            self.settle_all(interrupted if _is_cold_shutdown() else Verdict(verdict="defer"))
+            self.settle_all(interrupted if is_cold_shutdown() else Verdict(verdict="defer"))
             # The jobs of a failed take risk only an attempt, but a lost verdict makes its task run again.
             self._progressed.wait_for(lambda: not self._sources, 2 * self._settings.request_timeout)
             self._progressed.wait_for(lambda: not self._ledger.unconfirmed, self._settings.retry_timeout)
@@ -268,12 +268,6 @@ class Worker:
             is_complete = self._ledger.on_statuses(entries, taken.statuses, sent)
             self._progressed.notify_all()
         return taken, is_complete
-
-
-def _is_cold_shutdown() -> bool:
-    # Celery sets this to True or to an exit code, which may be 0.
-    flag = getattr(sys.modules.get("celery.worker.state"), "should_terminate", None)
-    return flag is not None and flag is not False
 
 
 def _spawn(name: str, target: Callable[[], None]) -> None:

@@ -221,10 +221,10 @@ impl From<ottla_controller::Error> for Failure {
         use ottla_controller::Error;
         match error {
             Error::NotActive { .. } => ErrorCode::NotController.into(),
-            Error::TimedOut { .. } => Failure::new(ErrorCode::RequestTimedOut, error),
+            // Either way the request may have been carried out, and clients retry.
+            Error::TimedOut { .. } | Error::Stopped => Failure::new(ErrorCode::RequestTimedOut, error),
             Error::DiskFull => Failure::new(ErrorCode::KafkaStorageError, error),
             Error::Unsupported => Failure::new(ErrorCode::UnsupportedVersion, error),
-            Error::Stopped => ErrorCode::BrokerNotAvailable.into(),
         }
     }
 }

@@ -59,7 +59,7 @@ pub fn settle<T>(attempt: Attempt, outcome: &Result<T, Failure>) {
     match outcome.as_ref().map_err(|failure| failure.code) {
         Ok(_) => attempt.done(),
         // The controller may still carry it out.
-        Err(ErrorCode::RequestTimedOut | ErrorCode::BrokerNotAvailable) => drop(attempt),
+        Err(ErrorCode::RequestTimedOut) => drop(attempt),
         Err(_) => attempt.withdraw(),
     }
 }

@@ -103,7 +103,7 @@ const _: fn(&Admin, &QueueName, &ReadLimits) = |admin, name, limits| {
         admin.find_duplicates("", &[]).await;
         admin.list_queues().await?;
         admin.set_queue_paused(name, true).await?;
-        admin.with_record(admin.cancel_job("", &JobId::new("", 0, 0)).await?, 1, limits).await?;
+        admin.with_record("", admin.cancel_job("", &JobId::new("", 0, 0)).await?, 1, limits).await?;
         let query = JobQuery { list: JobList::Waiting, cursor: None, limit: 1, record_bytes_max: 1 };
         admin.list_jobs(name, query, limits).await?;
         admin.open_jobs(name, 1).await?;
@@ -112,6 +112,7 @@ const _: fn(&Admin, &QueueName, &ReadLimits) = |admin, name, limits| {
         admin.dead_jobs(name, None, 1, 1, limits).await?;
         admin.redrive_one(name, LetterId { partition: 0, offset: 0 }, limits, Timestamp(0)).await?;
         admin.redrive_all(name, limits, Timestamp(0)).await?;
+        admin.remove_dead_job(name, LetterId { partition: 0, offset: 0 }, limits).await?;
         admin.purge_dead_jobs(name).await?;
         admin.delete_queue(&admin.plan_queue_deletion(name, false).await?).await?;
         admin.delete_share_offsets("", &[]).await.map(drop)

@@ -76,7 +76,7 @@ impl Mark {
     }
 }
 
-/// The retry settings in the headers of one job.
+/// The settings in the headers of one job that apply when it comes again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RetryOverride {
     /// `ottla-attempts`.
@@ -85,6 +85,8 @@ pub struct RetryOverride {
     pub backoff_ms: Option<u32>,
     /// True if `ottla-backoff-type` is `fixed`.
     pub is_fixed: bool,
+    /// `ottla-priority`, or 0.
+    pub priority: u8,
 }
 
 /// The entries of a due index that lie ahead of a queue's two cursors.

@@ -38,7 +38,8 @@ pub const GROUP_FEATURE: &str = "group.version";
 pub const SHARE_FEATURE: &str = "share.version";
 
 /// The feature of what older nodes would ignore in a queue. Level 1 has cancellations, schedules, pauses, order by key, and the
-/// history of jobs. Level 2 has priorities, ids, and schedules that skip ticks. Level 3 has the limit on active jobs.
+/// history of jobs. Level 2 has priorities, ids, and schedules that skip ticks. Level 3 has the limit on active jobs, and
+/// dead jobs that the leader tracks.
 pub const QUEUE_FEATURE: &str = "ottla.queue.version";
 
 /// The feature of the schema registry. Older nodes cannot host it, and do not protect its topic.

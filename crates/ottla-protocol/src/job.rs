@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use ottla_base::{Offset, Timestamp};
+use ottla_base::{Offset, PartitionIndex, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::dead::Keep;
 use crate::{json_field, tags};
 
 /// The most bytes of a reason or a result. A longer one is truncated.
@@ -14,6 +15,9 @@ pub const NOTE_BYTES_MAX: usize = 4096;
 
 /// The longest delay of a release: 30 days.
 pub const RELEASE_DELAY_MS_MAX: u64 = 30 * 24 * 3600 * 1000;
+
+/// Replaces a reason for which a queue has no room. Without any, a worker could not tell a failure from a crash.
+pub const REASON_FORGOTTEN: &str = "(forgotten)";
 
 /// The end of a truncated text.
 const ELLIPSIS: &str = "…";
@@ -34,6 +38,16 @@ pub struct JobStatus {
     /// The last progress that a worker has reported. A client needs READ on the topic to get it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub progress: Option<String>,
+    /// The place of a dead job's letter, if the queue tracks it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub letter: Option<(PartitionIndex, Offset)>,
+}
+
+impl JobStatus {
+    /// The status of a job of which nothing else is known.
+    pub fn new(offset: Offset, state: JobState, attempts: Option<u16>) -> JobStatus {
+        JobStatus { offset, state, attempts, reason: None, result: None, progress: None, letter: None }
+    }
 }
 
 /// The state of a job.
@@ -87,6 +101,9 @@ pub struct AckNote {
     /// For a release: true if the delivery does not count as an attempt.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_deferral: bool,
+    /// For a reject: the dead jobs that stay.
+    #[serde(skip_serializing_if = "Keep::is_all")]
+    pub keep: Keep,
 }
 
 /// Returns true if `text` is what [`AckNote::bounded`] leaves of a longer one.
@@ -124,7 +141,7 @@ mod tests {
 
     #[test]
     fn a_long_text_is_truncated_between_characters() {
-        let note = AckNote { text: Some("ä".repeat(NOTE_BYTES_MAX)), delay_ms: Some(u64::MAX), is_deferral: false };
+        let note = AckNote { text: Some("ä".repeat(NOTE_BYTES_MAX)), delay_ms: Some(u64::MAX), ..AckNote::default() };
         let note = AckNote::of(&[(tags::ACK_NOTE, json_field::encode(&note))].into());
         assert_eq!(note.text, Some("ä".repeat(2046) + "…"));
         assert!(is_truncated(note.text.as_ref().unwrap()) && !is_truncated("so…"));

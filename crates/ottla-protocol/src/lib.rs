@@ -15,6 +15,7 @@ mod broker_clock;
 mod broker_problems;
 mod charge;
 pub mod consumer;
+pub mod dead;
 mod encoded;
 mod error_code;
 mod fetch_window;

@@ -4,11 +4,13 @@
 //! field of a ShareAcknowledge that has no other content. **The names of fields are on the wire**, and a missing field has its default.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use bytes::Bytes;
 use ottla_base::{Offset, PartitionIndex, Timestamp, TopicId};
 use serde::{Deserialize, Serialize};
 
+use crate::dead::{DeadAction, Tally};
 use crate::job::JobStatus;
 use crate::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use crate::schedule::{ScheduleAction, ScheduleStatus};
@@ -102,6 +104,13 @@ pub enum QueueAction {
         /// The most jobs.
         count: usize,
     },
+    /// Like `ListWaiting`, for the jobs that the queue remembers as completed, from the highest offset.
+    ListCompleted {
+        /// The place to begin at; `None` for the start.
+        from: Option<ListPlace>,
+        /// The most jobs.
+        count: usize,
+    },
     /// Returns [`QueueReply::Schedules`] or [`QueueReply::Invalid`].
     Schedules(ScheduleAction),
     /// Like `Purge`, but the records that members hold stay.
@@ -109,6 +118,10 @@ pub enum QueueAction {
         /// False to keep the delayed and the retrying records too.
         delayed: bool,
     },
+    /// A list needs DESCRIBE on group and topic, and the other actions READ on both.
+    Dead(DeadAction),
+    /// Returns [`QueueReply::Log`]. It concerns no group, and needs DESCRIBE on the topic.
+    DescribeLog,
 }
 
 /// The place of a job in a list.
@@ -117,7 +130,7 @@ pub struct ListPlace {
     /// The due time, for a job that is listed by it: a delayed one, or one whose delay has ended and that the queue has
     /// not taken in yet. Such waiting jobs come after all others.
     pub due: Option<Timestamp>,
-    /// The job's offset.
+    /// The job's offset. In the list of completed jobs it is the distance to the highest possible offset, so that places ascend.
     pub offset: Offset,
 }
 
@@ -171,6 +184,24 @@ pub enum QueueReply {
     },
     /// Schedules, by name.
     Schedules(Vec<ScheduleStatus>),
+    /// Letters of dead jobs.
+    Letters {
+        /// The offsets of the newest, descending.
+        newest: Vec<Offset>,
+        /// The number of all.
+        count: u64,
+    },
+    /// The outcome of a redrive.
+    Redriven {
+        /// The number of jobs that wait again.
+        reopened: u64,
+        /// The letters of the jobs that are still dead, because the log no longer has their records.
+        missing: Vec<Offset>,
+    },
+    /// The number of dead jobs that were removed.
+    Removed(u64),
+    /// The offsets from the log start to the high watermark.
+    Log(Range<Offset>),
     /// Nothing has changed, for this reason.
     Invalid(String),
 }
@@ -197,6 +228,8 @@ pub struct QueueStatus {
     pub delayed: u64,
     /// Records that wait to be written to the dead-letter topic.
     pub dying: u64,
+    /// The dead jobs, once the queue tracks them.
+    pub dead: Option<Tally>,
     /// The timestamp, or the due time, of the oldest waiting record.
     pub oldest_waiting: Option<Timestamp>,
     /// A sample of the jobs that were accepted last.

@@ -1,4 +1,5 @@
 //! [`Place`]: the letters in a partition of a dead-letter topic that a group is done with, because they were redriven or purged.
+//! It decides only on letters that no queue [tracks](crate::dead::Tally): those of older versions, of deleted queues and of clients.
 //!
 //! It is the committed offset of the consumer group `GROUP.redrive`, and never expires. **Its metadata is stored**: the distances from that
 //! offset of the later letters that were redriven one by one, in decimal, and then its [`TopicEpoch`], with commas between them, as in

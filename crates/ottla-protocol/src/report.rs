@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::dead::Tally;
 use crate::messages::{DescribeClusterRequest, DescribeClusterResponse};
 use crate::{BrokerProof, json_field, tags};
 
@@ -28,7 +29,7 @@ pub struct ReportRequest {
     pub history: bool,
     /// The broker's clients.
     pub clients: bool,
-    /// The offsets that a coordinator asks a leader about. Only brokers may.
+    /// The offsets that a coordinator asks a leader about. Only brokers may, and `queues` is the only other part that they get.
     pub probes: Option<(BrokerProof, Vec<Probe>)>,
 }
 
@@ -155,6 +156,8 @@ pub struct QueueReport {
     pub retrying: u64,
     /// The schedules that skip ticks.
     pub skipping_schedules: u64,
+    /// The dead jobs of each partition that tracks them.
+    pub dead: Vec<Tally>,
 }
 
 /// A group of a Redis stream. Its numbers are those of XINFO GROUPS, and `None` if the leader has not responded.

@@ -1,4 +1,4 @@
-//! The stored queues of a partition on their way to its mirror. Offsets are the same there, and leader epochs are not.
+//! The stored queues of a partition on their way to its mirror. Offsets are the same there, and leader epochs and topic ids are not.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,9 @@ pub fn merge(own: &Entries, mut source: Entries, leader_epoch: LeaderEpoch) -> R
     let mut copied = BTreeSet::new();
     for (key, value) in source.iter_mut().filter(|(key, _)| !Schedules::owns(key)) {
         if let Key { group_id, part: Part::Head } = Key::decode(key)? {
-            *value = stored::encode_head(&stored::decode_head(value)?.0, leader_epoch);
+            let (mut head, _) = stored::decode_head(value)?;
+            head.letter_log.iter_mut().for_each(|log| log.topic_id = None);
+            *value = stored::encode_head(&head, leader_epoch);
             copied.insert(group_id.to_owned());
         }
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use ottla_base::{Offset, Timestamp};
+use ottla_protocol::job::REASON_FORGOTTEN;
 
 use crate::stored_map::StoredMap;
 
@@ -12,9 +13,6 @@ const NOTE_OVERHEAD_BYTES: usize = 128;
 
 /// Finished jobs get one in this many bytes of a history. The rest is for reasons that dead letters may yet need.
 const FINISHED_SHARE: usize = 4;
-
-/// Replaces a reason for which there is no room. Without any, a worker could not tell a failure from a crash.
-pub(crate) const REASON_FORGOTTEN: &str = "(forgotten)";
 
 /// The way in which a job was finished.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

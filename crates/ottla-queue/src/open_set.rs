@@ -31,6 +31,8 @@ pub enum Cause {
 pub(crate) enum State {
     /// It waits for an earlier record of its key, or for its key to be read.
     Blocked,
+    /// Its delay is over, and it waits for the turn of its priority.
+    Outranked,
     Ready,
     Reserved(Ticket),
     Granted {
@@ -64,6 +66,16 @@ pub(crate) struct Condition {
     pub(crate) was_abandoned: bool,
 }
 
+impl State {
+    pub(crate) fn is_waiting(&self) -> bool {
+        matches!(self, State::Blocked | State::Outranked | State::Ready | State::Reserved(_))
+    }
+
+    pub(crate) fn is_dlq_pending(&self) -> bool {
+        matches!(self, State::DlqPending(_))
+    }
+}
+
 impl Condition {
     pub(crate) fn undelivered(state: State) -> Condition {
         Condition { count: 0, state, retry: RetryOverride::default(), was_abandoned: false }
@@ -75,6 +87,8 @@ impl Condition {
 pub struct Counts {
     /// Records that wait for their turn in their key.
     pub blocked: u64,
+    /// Records that wait for the turn of their priority.
+    pub outranked: u64,
     /// Records that a fetch can reserve.
     pub ready: u64,
     /// Records that are reserved, granted or held.
@@ -88,12 +102,13 @@ pub struct Counts {
 impl Counts {
     /// All open records.
     pub fn total(&self) -> u64 {
-        self.blocked + self.ready + self.locked + self.paused + self.dlq_pending
+        self.blocked + self.outranked + self.ready + self.locked + self.paused + self.dlq_pending
     }
 
     fn of(&mut self, state: &State) -> &mut u64 {
         match state {
             State::Blocked => &mut self.blocked,
+            State::Outranked => &mut self.outranked,
             State::Ready => &mut self.ready,
             State::Reserved(_) | State::Granted { .. } | State::Held { .. } => &mut self.locked,
             State::Paused { .. } | State::Early { .. } => &mut self.paused,
@@ -108,6 +123,7 @@ pub(crate) struct OpenSet {
     /// The end and the condition of each run. Runs do not overlap.
     runs: BTreeMap<Offset, (Offset, Condition)>,
     ready: BTreeSet<Offset>,
+    outranked: BTreeSet<(u8, Offset)>,
     granted: BTreeSet<Offset>,
     held: BTreeSet<(Instant, Offset)>,
     paused: BTreeSet<(Instant, Offset)>,
@@ -147,6 +163,11 @@ impl OpenSet {
         let runs = self.ready.range(..from).next_back().into_iter().chain(self.ready.range(from..));
         let parts = runs.map(|start| self.run(*start)).map(move |(run, it)| (run.start.max(from)..run.end, it));
         parts.filter(|(part, _)| !part.is_empty())
+    }
+
+    /// The outranked runs with their priorities, from the most urgent.
+    pub(crate) fn outranked(&self) -> impl Iterator<Item = (u8, Range<Offset>)> {
+        self.outranked.iter().map(|(priority, start)| (*priority, self.run(*start).0))
     }
 
     /// The held runs, by the end of their locks.
@@ -231,6 +252,7 @@ impl OpenSet {
         *self.counts.of(&condition.state) += len(&offsets);
         match condition.state {
             State::Ready => self.ready.insert(offsets.start),
+            State::Outranked => self.outranked.insert((condition.retry.priority, offsets.start)),
             State::Held { until, .. } => self.held.insert((until, offsets.start)),
             State::Paused { until } | State::Early { check_at: until, .. } => {
                 self.paused.insert((until, offsets.start))
@@ -247,6 +269,7 @@ impl OpenSet {
         *self.counts.of(&condition.state) -= len(&(start..end));
         match condition.state {
             State::Ready => self.ready.remove(&start),
+            State::Outranked => self.outranked.remove(&(condition.retry.priority, start)),
             State::Held { until, .. } => self.held.remove(&(until, start)),
             State::Paused { until } | State::Early { check_at: until, .. } => self.paused.remove(&(until, start)),
             State::DlqPending(_) => self.dlq_pending.remove(&start),

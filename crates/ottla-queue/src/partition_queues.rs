@@ -7,7 +7,7 @@ use ottla_base::{CollectMap as _, LeaderEpoch, Now, Offset};
 
 use crate::queue::Head;
 use crate::stored::{self, Change, Key, Malformed, Part};
-use crate::{Policy, Queue, Schedules};
+use crate::{Policy, Queue, Schedules, stored_dead};
 
 /// The queues of a partition, for one epoch of its leader.
 #[derive(Debug)]
@@ -57,6 +57,7 @@ impl PartitionQueues {
                 }
                 Part::Note(offset) => queue.history.load(offset, stored::decode_note(value)?),
                 Part::Override(offset) => queue.overrides.load(offset, stored::decode_override(value)?),
+                Part::Dead(page) => queue.dead.load(page, stored_dead::decode_page(page, value)?),
             }
         }
         let queues = queues.into_iter().map(|(group_id, (mut queue, end))| {
@@ -79,10 +80,14 @@ impl PartitionQueues {
         self.queues.iter_mut()
     }
 
-    /// Gives a group a queue that begins at `start`, in place of any that it has.
+    /// Gives a group a queue that begins at `start`, in place of any that it has. The jobs before `start` stay dead.
     pub fn reset(&mut self, group_id: &str, start: Offset, policy: Policy, now: Now) {
-        self.delete(group_id);
         let mut queue = Queue::new(group_id, Head::at(start), policy, now);
+        if let Some(former) = self.queues.get_mut(group_id) {
+            queue.inherit_dead(former);
+        }
+
+        self.delete(group_id);
         queue.set_policy(policy);
         self.queues.insert(group_id.into(), queue);
     }
@@ -95,14 +100,18 @@ impl PartitionQueues {
             .chain((!queue.stored_lanes.is_empty()).then_some(Part::Lanes))
             .chain(queue.stored_pages.into_iter().map(Part::Page))
             .chain(queue.history.notes.stored_offsets().map(Part::Note))
-            .chain(queue.overrides.stored_offsets().map(Part::Override));
+            .chain(queue.overrides.stored_offsets().map(Part::Override))
+            .chain(queue.dead.pages.stored_offsets().map(Part::Dead));
         self.deleted_keys.extend(parts.map(|part| Key { group_id, part }.encode()));
     }
 
     /// Returns false if [`PartitionQueues::take_changes`] would return nothing.
     pub fn has_changes(&self) -> bool {
         let has_changed = |queue: &Queue| {
-            needs_head(queue) || queue.lanes != queue.stored_lanes || !queue.open.changed_pages.is_empty()
+            needs_head(queue)
+                || queue.lanes != queue.stored_lanes
+                || !queue.open.changed_pages.is_empty()
+                || queue.dead.pages.has_changes()
         };
         !self.deleted_keys.is_empty() || self.schedules.has_changes() || self.queues.values().any(has_changed)
     }
@@ -135,6 +144,9 @@ impl PartitionQueues {
             }
             for (offset, it) in queue.overrides.take_changes() {
                 change(Part::Override(offset), it.map(stored::encode_override));
+            }
+            for (page, jobs) in queue.dead.pages.take_changes() {
+                change(Part::Dead(page), jobs.map(|jobs| stored_dead::encode_page(jobs)));
             }
         }
         changes.into_iter().chain(self.schedules.take_changes()).collect()

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ottla_base::{Offset, RetryOverride};
+use ottla_base::{Offset, RetryOverride, TopicId};
 
 use crate::RateLimit;
 
@@ -35,6 +35,8 @@ pub struct Policy {
     pub is_read_committed: bool,
     /// True if records that are rejected or out of attempts wait for a dead letter.
     pub has_dead_letters: bool,
+    /// The dead-letter topic, if it exists and no node is too old to track dead jobs.
+    pub letter_topic: Option<TopicId>,
     /// The topic's `queue.headers`.
     pub obeys_headers: bool,
     /// True if no node is too old for priorities.

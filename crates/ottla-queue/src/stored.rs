@@ -7,18 +7,20 @@
 //! | note | 2 as u8, offset as i64, group id | [`StoredNote`] |
 //! | override | 3 as u8, offset as i64, group id | [`StoredOverride`] |
 //! | lanes | 4 as u8, group id | [`StoredLanes`]; a queue without lanes has no entry |
+//! | dead jobs | 5 as u8, the first offset that their letters can have as i64, group id | see `stored_dead.rs` |
 //!
 //! The numbers of fields never change, and a new field must be one that older versions can ignore. They cannot load
-//! notes, overrides, lanes and [schedules](crate::Schedules), which therefore need `ottla.queue.version`.
+//! notes, overrides, lanes, dead jobs and [schedules](crate::Schedules), which therefore need `ottla.queue.version`.
 
 use std::time::Duration;
 
-use ottla_base::{DueKey, LeaderEpoch, Now, Offset, RetryOverride, Timestamp};
+use ottla_base::{DueKey, LeaderEpoch, Now, Offset, PartitionIndex, RetryOverride, Timestamp, TopicId, Uuid};
+use ottla_protocol::dead::Keep;
 use prost::Message;
 
 use crate::history::{Note, Outcome};
 use crate::open_set::{Cause, Condition, OpenSet, PAGE_OFFSETS, State};
-use crate::queue::{Cursors, Head, Lane, Lanes, Override, monotonic_time, wall_time};
+use crate::queue::{Cursors, Head, Lane, Lanes, LetterLog, Override, monotonic_time, wall_time};
 
 /// A key, and its new value or `None` to delete it.
 pub type Change = (Vec<u8>, Option<Vec<u8>>);
@@ -43,6 +45,7 @@ pub(crate) enum Part {
     Page(i64),
     Note(Offset),
     Override(Offset),
+    Dead(Offset),
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -63,6 +66,24 @@ struct StoredHead {
     leader_epoch: i32,
     #[prost(int64, optional, tag = "7")]
     history_from: Option<i64>,
+    #[prost(message, optional, tag = "8")]
+    letter_log: Option<StoredLetterLog>,
+    /// The fields of a [`Keep`].
+    #[prost(uint64, optional, tag = "9")]
+    keep_count: Option<u64>,
+    #[prost(uint64, optional, tag = "10")]
+    keep_age_ms: Option<u64>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct StoredLetterLog {
+    /// Empty if it is not known.
+    #[prost(bytes, tag = "1")]
+    topic_id: Vec<u8>,
+    #[prost(int32, tag = "2")]
+    partition: i32,
+    #[prost(int64, tag = "3")]
+    tracked_from: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -104,6 +125,9 @@ struct StoredRun {
     /// The last delivery that has ended had no acknowledgement.
     #[prost(bool, tag = "11")]
     was_abandoned: bool,
+    /// A ready run with a priority waits for its turn again after a load.
+    #[prost(uint32, tag = "12")]
+    priority: u32,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -163,6 +187,7 @@ impl<'a> Key<'a> {
             Part::Page(page) => (1, page),
             Part::Note(offset) => (2, offset.0),
             Part::Override(offset) => (3, offset.0),
+            Part::Dead(page) => (5, page.0),
         };
         [&[kind], &number.to_be_bytes()[..], self.group_id.as_bytes()].concat()
     }
@@ -176,6 +201,7 @@ impl<'a> Key<'a> {
             (2, Some((offset, rest))) => (Part::Note(Offset(offset)), rest),
             (3, Some((offset, rest))) => (Part::Override(Offset(offset)), rest),
             (4, _) => (Part::Lanes, rest),
+            (5, Some((page, rest))) => (Part::Dead(Offset(page)), rest),
             _ => return Err(Malformed),
         };
         Ok(Key { group_id: str::from_utf8(group_id).map_err(|_| Malformed)?, part })
@@ -192,7 +218,7 @@ pub fn reached_offset(key: &[u8], value: &[u8]) -> Option<Offset> {
     match Key::decode(key).ok()?.part {
         Part::Head => Some(decode_head(value).ok()?.0.cursors.offset),
         Part::Note(offset) | Part::Override(offset) => offset.0.checked_add(1).map(Offset),
-        Part::Lanes | Part::Page(_) => None,
+        Part::Lanes | Part::Page(_) | Part::Dead(_) => None,
     }
 }
 
@@ -205,6 +231,13 @@ pub(crate) fn encode_head(head: &Head, leader_epoch: LeaderEpoch) -> Vec<u8> {
         obeys_headers: head.obeys_headers,
         leader_epoch: leader_epoch.0,
         history_from: head.history_from.map(|offset| offset.0),
+        letter_log: head.letter_log.map(|log| StoredLetterLog {
+            topic_id: log.topic_id.map(|id| id.0.0.to_vec()).unwrap_or_default(),
+            partition: log.partition.0,
+            tracked_from: log.tracked_from.0,
+        }),
+        keep_count: head.keep.count,
+        keep_age_ms: head.keep.age_ms,
     };
     stored.encode_to_vec()
 }
@@ -212,9 +245,18 @@ pub(crate) fn encode_head(head: &Head, leader_epoch: LeaderEpoch) -> Vec<u8> {
 pub(crate) fn decode_head(bytes: &[u8]) -> Result<(Head, LeaderEpoch), Malformed> {
     let stored = StoredHead::decode(bytes).map_err(|_| Malformed)?;
     let time = DueKey { at: Timestamp(stored.time_cursor_at), offset: Offset(stored.time_cursor_offset) };
-    let cursors = Cursors { offset: Offset(stored.offset_cursor), time };
-    let history_from = stored.history_from.map(Offset);
-    let head = Head { floor: Offset(stored.floor), cursors, obeys_headers: stored.obeys_headers, history_from };
+    let head = Head {
+        floor: Offset(stored.floor),
+        cursors: Cursors { offset: Offset(stored.offset_cursor), time },
+        obeys_headers: stored.obeys_headers,
+        history_from: stored.history_from.map(Offset),
+        letter_log: stored.letter_log.map(|log| LetterLog {
+            topic_id: log.topic_id.try_into().ok().map(|id| TopicId(Uuid(id))),
+            partition: PartitionIndex(log.partition),
+            tracked_from: Offset(log.tracked_from),
+        }),
+        keep: Keep { count: stored.keep_count, age_ms: stored.keep_age_ms },
+    };
     Ok((head, LeaderEpoch(stored.leader_epoch)))
 }
 
@@ -264,7 +306,9 @@ pub(crate) fn encode_page(open: &OpenSet, page: i64, lock_duration: Duration, no
     let first = Offset(page * PAGE_OFFSETS);
     let runs = open.within(first..first + PAGE_OFFSETS).map(|(offsets, condition)| {
         let (state, owner, until) = match &condition.state {
-            State::Blocked | State::Ready | State::Reserved(_) | State::Early { .. } => (READY, "", now.monotonic),
+            State::Blocked | State::Outranked | State::Ready | State::Reserved(_) | State::Early { .. } => {
+                (READY, "", now.monotonic)
+            }
             State::Granted { owner, .. } => (HELD, &**owner, now.monotonic + lock_duration),
             State::Held { owner, until, .. } => (HELD, &**owner, *until),
             State::Paused { until } => (PAUSED, "", *until),
@@ -283,6 +327,7 @@ pub(crate) fn encode_page(open: &OpenSet, page: i64, lock_duration: Duration, no
             backoff_ms: condition.retry.backoff_ms,
             is_backoff_fixed: condition.retry.is_fixed,
             was_abandoned: condition.was_abandoned,
+            priority: condition.retry.priority.into(),
         }
     });
     let stored = StoredPage { runs: runs.collect(), written_at: now.wall.0 };
@@ -305,6 +350,7 @@ pub(crate) fn decode_page(open: &mut OpenSet, page: i64, bytes: &[u8], now: Now)
         previous_end = run.end;
         let until = monotonic_time(Timestamp(written_at.saturating_add(run.remaining_ms)), now);
         let state = match run.state {
+            READY if run.priority > 0 => State::Outranked,
             READY => run.due.map_or(State::Ready, |due| State::due_at(Timestamp(due), now)),
             HELD => State::Held { owner: run.owner.into(), since: now.monotonic, until },
             PAUSED => State::Paused { until },
@@ -314,7 +360,8 @@ pub(crate) fn decode_page(open: &mut OpenSet, page: i64, bytes: &[u8], now: Now)
         };
         let count = run.delivery_count.try_into().map_err(|_| Malformed)?;
         let attempts = run.attempts.map(u16::try_from).transpose().map_err(|_| Malformed)?;
-        let retry = RetryOverride { attempts, backoff_ms: run.backoff_ms, is_fixed: run.is_backoff_fixed };
+        let priority = run.priority.try_into().map_err(|_| Malformed)?;
+        let retry = RetryOverride { attempts, backoff_ms: run.backoff_ms, is_fixed: run.is_backoff_fixed, priority };
         open.insert(
             first + run.start..first + run.end,
             Condition { count, state, retry, was_abandoned: run.was_abandoned },

@@ -41,13 +41,11 @@ pub struct QueueHeaders<'a> {
     pub unique_id: Option<&'a [u8]>,
     /// The value of `ottla-only-group`. A record with one has no due time.
     pub only_group: Option<&'a [u8]>,
-    /// The value of `ottla-priority`, or 0.
-    pub priority: u8,
     /// The value of `ottla-id`.
     pub id: Option<&'a [u8]>,
     /// The value of `ottla-id-unused-from`.
     pub id_unused_from: Option<Offset>,
-    /// The retry settings.
+    /// The retry settings and the priority.
     pub retry: RetryOverride,
     /// The first fault of the headers.
     pub fault: Option<QueueHeaderFault>,
@@ -126,7 +124,7 @@ pub fn read_queue_headers(batch: &Batch, visit: impl FnMut(QueueHeaders<'_>)) ->
     }
 }
 
-/// The records of a stored batch that have retry settings, ascending.
+/// The records of a stored batch that have retry settings or a priority, ascending.
 pub fn retry_overrides(batch: &Batch) -> Vec<(Offset, RetryOverride)> {
     let mut found = Vec::new();
     // A record that cannot be read fails in its worker, under the group's settings.
@@ -233,10 +231,9 @@ impl<C: Cursor> RecordReader<C> {
             due: due.unwrap_or(None),
             unique_id: unique_id.unwrap_or(None),
             only_group: only_group.unwrap_or(None),
-            priority: priority.unwrap_or(0) as u8,
             id: id.unwrap_or(None),
             id_unused_from: unused_from.unwrap_or(None).map(Offset),
-            retry: retry.unwrap_or_default(),
+            retry: RetryOverride { priority: priority.unwrap_or(0) as u8, ..retry.unwrap_or_default() },
             fault: faults.into_iter().flatten().next(),
         }
     }
@@ -285,7 +282,7 @@ fn retry_override(
         Some(b"fixed") => true,
         Some(_) => return Err(QueueHeaderFault::UnknownBackoffType),
     };
-    Ok(RetryOverride { attempts: attempts.map(|attempts| attempts as u16), backoff_ms, is_fixed })
+    Ok(RetryOverride { attempts: attempts.map(|attempts| attempts as u16), backoff_ms, is_fixed, priority: 0 })
 }
 
 fn within(key: &'static str, text: &[u8], min: u32, max: u32) -> Result<u32, QueueHeaderFault> {
@@ -348,7 +345,6 @@ mod tests {
                     due,
                     unique_id,
                     only_group: None,
-                    priority: 0,
                     id: None,
                     id_unused_from: None,
                     retry: RetryOverride::default(),
@@ -400,7 +396,7 @@ mod tests {
     #[test]
     fn retry_settings_are_read_within_their_limits() {
         let batch = plain(&[(ATTEMPTS, Some(b"3")), (BACKOFF_MS, Some(b"0")), (BACKOFF_TYPE, Some(b"fixed"))]);
-        let expected = RetryOverride { attempts: Some(3), backoff_ms: Some(0), is_fixed: true };
+        let expected = RetryOverride { attempts: Some(3), backoff_ms: Some(0), is_fixed: true, priority: 0 };
         assert_eq!(retry_overrides(&batch), [(Offset(1), expected)]);
         for (key, value, needs) in [
             (ATTEMPTS, "0", "a whole number from 1 to 1000 as decimal text"),

@@ -90,6 +90,13 @@ async function singleJobs(tab, fixture) {
   await tab.shows(["0:9", shownBytes("job")], tab.table("waiting jobs"));
   await lookUp("0:0");
   await tab.shows(["State completed", `result${MARKUP}`]);
+
+  const completed = async () => (await fixture.api(`/queues/mail/jobs${OF_GROUP}&state=completed`)).items.map((job) => job.offset);
+  await tab.open(`/queues/mail${OF_GROUP}`);
+  await tab.follow("Completed jobs");
+  await tab.shows(["0:0", shownBytes("job")], tab.table("completed jobs"));
+  await tab.follow("Remove");
+  await complete(tab, { preview: ["Job 0:0 will be removed"], verb: "Remove job", state: completed, before: [0], after: [] });
 }
 
 async function addedJob(tab, state) {
@@ -102,10 +109,15 @@ async function addedJob(tab, state) {
 }
 
 async function purge(tab, post, state) {
-  const { jobs } = await post(`/queues/mail/take${OF_GROUP}&wait=20`);
-  await post(`/receipts/${jobs[0].receipt}/reject`, "{}");
-  await eventually(async () => assert.equal(await state(), 1));
+  for (let job = 0; job < 2; job++) {
+    const { jobs } = await post(`/queues/mail/take${OF_GROUP}&wait=20`);
+    await post(`/receipts/${jobs[0].receipt}/reject`, "{}");
+  }
+  await eventually(async () => assert.equal(await state(), 2));
 
+  await tab.open(`/queues/mail/dead${OF_GROUP}`);
+  await tab.follow("Remove");
+  await complete(tab, { preview: ["will give up 1 job"], verb: "Remove dead job", state, before: 2, after: 1 });
   await tab.open(`/queues/mail/dead${OF_GROUP}`);
   await tab.follow("Purge");
   await complete(tab, { preview: ["will give up 1 job"], verb: "Purge dead jobs", state, before: 1, after: 0 });

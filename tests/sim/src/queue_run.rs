@@ -83,7 +83,7 @@ impl QueueRun {
         }
     }
 
-    /// Starts the producers, the workers, a reader of dead letters, and any operator and scheduler.
+    /// Starts the producers, the workers, two readers of dead letters, and any operator and scheduler.
     pub(crate) fn start_clients(&self, world: &mut World, phase: &watch::Sender<Phase>) -> Vec<Client> {
         let mut clients = Vec::new();
         let new_context = |world: &mut World, name| ClientContext::new(world, name, &self.monitor, phase.subscribe());
@@ -103,10 +103,12 @@ impl QueueRun {
         let (name, address) = (context.name.clone(), context.address());
         let taker = Taker::new(context, self.ledger.clone(), &self.plan);
         clients.push((name, address, world.clients.spawn(taker.run())));
-        let context = new_context(world, "redriver".to_owned());
-        let (name, address) = (context.name.clone(), context.address());
-        let reader = LetterReader::new(context, self.ledger.clone(), &self.plan);
-        clients.push((name, address, world.clients.spawn(reader.run())));
+        for number in 0..2 {
+            let context = new_context(world, format!("redriver-{number}"));
+            let (name, address) = (context.name.clone(), context.address());
+            let reader = LetterReader::new(context, self.ledger.clone(), &self.plan);
+            clients.push((name, address, world.clients.spawn(reader.run())));
+        }
         if self.plan.has_operator {
             let context = new_context(world, "operator".to_owned());
             let (name, address) = (context.name.clone(), context.address());

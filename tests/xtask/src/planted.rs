@@ -56,6 +56,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("queue-tick-not-searched-for", QUEUES),
     ("queue-held-keys-ignored-after-load", QUEUES),
     ("queue-lanes-forgotten-at-load", QUEUES),
+    ("queue-settled-letters-return-at-load", QUEUES),
     ("queue-repeat-takes-other-jobs", QUEUES),
     ("queue-id-checked-in-batch-only", QUEUES),
     ("queue-delayed-skipped-after-load", Judge::World { name: "cluster_queues" }),

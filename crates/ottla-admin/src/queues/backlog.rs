@@ -1,4 +1,4 @@
-//! Lists the waiting or the delayed jobs of a queue, with their records.
+//! Lists the waiting, the delayed or the completed jobs of a queue, with their records.
 //!
 //! The jobs of all partitions have one order: by due time, then by offset, then by partition. So a cursor is a single
 //! place in that order, however many partitions there are.
@@ -33,6 +33,8 @@ pub enum JobList {
     Waiting,
     /// Those that are not due yet, soonest first.
     Delayed,
+    /// Those that the queue remembers as completed, highest offset first.
+    Completed,
 }
 
 /// The page of a list to read.
@@ -147,6 +149,7 @@ impl JobQuery {
         match self.list {
             JobList::Waiting => QueueAction::ListWaiting { from, count: self.limit },
             JobList::Delayed => QueueAction::ListDelayed { from, count: self.limit },
+            JobList::Completed => QueueAction::ListCompleted { from, count: self.limit },
         }
     }
 }
@@ -205,6 +208,7 @@ impl fmt::Display for JobList {
         f.write_str(match self {
             JobList::Waiting => "waiting",
             JobList::Delayed => "delayed",
+            JobList::Completed => "completed",
         })
     }
 }
@@ -222,14 +226,7 @@ mod tests {
 
     /// The page from leaders that have the jobs at `partitions`, and that list `share` of them at a time.
     fn page(partitions: &[BTreeSet<ListPlace>], cursor: Option<JobCursor>, share: usize, limit: usize) -> JobPage {
-        let status = |offset| JobStatus {
-            offset,
-            state: JobState::Waiting,
-            attempts: None,
-            reason: None,
-            result: None,
-            progress: None,
-        };
+        let status = |offset| JobStatus::new(offset, JobState::Waiting, None);
         let mut merge = Merge::default();
         for (partition, places) in (0..).zip(partitions) {
             let from = cursor.map(|cursor| cursor.place_in(partition));

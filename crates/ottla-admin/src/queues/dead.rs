@@ -1,20 +1,18 @@
-//! The dead jobs of a group: the letters in its dead-letter topic that were neither redriven nor purged.
+//! Lists, finds and counts the dead jobs of a group.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
 
-use futures_util::future::try_join3;
 use ottla_base::{CollectMap as _, Offset};
-use ottla_client::offsets::{self, EpochOffset};
+use ottla_protocol::dead::{DeadAction, Tally};
 use ottla_protocol::queue::{QueueAction, QueueReply};
-use ottla_protocol::redrive::{Place, TopicEpoch};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
+use super::letters::Letters;
 use super::{JobId, QueueName};
-use crate::offsets::OffsetSpec;
 use crate::records::{Cursor, Isolation, Part, Query, ReadLimits, Record};
 use crate::{Admin, Error, Result};
 
@@ -25,8 +23,12 @@ pub(super) const HEADER_PREFIX: &str = "__dlq.errors.";
 const SEARCH_LETTERS: usize = 500;
 const SEARCH_RECORD_BYTES: usize = 16 << 10;
 
+/// The most bytes of the letters that are read for a page.
+const PAGE_BYTES: usize = 2 << 20;
+
 /// The place of a letter in its dead-letter topic. As a text it is `PARTITION:OFFSET`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
 pub struct LetterId {
     /// The partition of the dead-letter topic.
     pub partition: i32,
@@ -69,13 +71,8 @@ pub struct DeadPage {
     pub cursor: Cursor,
 }
 
-/// A partition of a dead-letter topic.
-#[derive(Debug)]
-pub(super) struct Letters {
-    /// The offsets in the log.
-    pub(super) log: Range<i64>,
-    pub(super) place: Place,
-}
+/// The offsets that a list has yet to pass in each partition of a dead-letter topic.
+type Ranges = BTreeMap<i32, Range<i64>>;
 
 impl Admin {
     /// Lists up to `limit` dead jobs of the queue's group, from all its topics. Without a `cursor` the list begins with the newest. A page
@@ -88,27 +85,36 @@ impl Admin {
         record_bytes_max: usize,
         limits: &ReadLimits,
     ) -> Result<DeadPage> {
-        let topic = self.dead_letter_topic(&name.group).await?;
-        if let Some(cursor) = &cursor {
-            self.topic(&topic).await?.select(&cursor.partitions())?;
-        }
-        let letters = self.letters(&name.group, &topic).await?;
-        let rest =
-            || letters.iter().map(|(partition, letters)| (*partition, letters.place.rest(&letters.log))).collect();
-        let query =
+        let letters = self.letters(name).await?;
+        let logs = || letters.partitions.iter().map(|(partition, it)| (*partition, it.log.clone())).collect();
+        let cursor = cursor.unwrap_or_else(logs);
+        letters.topic.select(&cursor.partitions())?;
+
+        let mut left = cursor.into_ranges().collect_map();
+        let mut query =
             Query { filter: None, limit: limit.max(1), record_bytes_max, isolation: Isolation::ReadUncommitted };
-        let page =
-            self.reader(&topic, limits).newest(cursor.unwrap_or_else(rest), &query).await.map_err(about(&topic))?;
-        let is_dead = |record: &Record| {
-            letters.get(&record.partition).is_some_and(|letters| !letters.place.contains(record.offset))
-                && fact::<String>(record, "group").is_none_or(|group| group == name.group)
-        };
-        let jobs = page.records.into_iter().filter(is_dead).map(DeadJob::new).collect();
-        Ok(DeadPage { topic, jobs, cursor: page.cursor })
+        let mut records = self.newest_tracked(&letters, &mut left, &query, limits).await?;
+
+        // The untracked letters are older than all others.
+        query.limit -= records.len();
+        let has_tracked =
+            left.iter().any(|(partition, offsets)| offsets.end > letters.partitions[partition].tracked_from);
+        let mut cursor = Cursor::from_iter(left);
+        if query.limit > 0 && !has_tracked && !cursor.is_finished() {
+            let page = self.reader(&letters.topic.name, limits).newest(cursor, &query).await;
+            let page = page.map_err(about(&letters.topic.name))?;
+            records.extend(page.records.into_iter().filter(|record| is_dead_by_place(&letters, record)));
+            cursor = page.cursor;
+        }
+        Ok(DeadPage { topic: letters.topic.name, jobs: records.into_iter().map(DeadJob::new).collect(), cursor })
     }
 
-    /// Searches the dead jobs of the queue's group, from the newest, for the letter of the job `id`.
+    /// The letter of the job `id`, if it is dead. An untracked one is searched for, from the newest.
     pub async fn find_letter(&self, name: &QueueName, id: &JobId, limits: &ReadLimits) -> Result<Option<LetterId>> {
+        if let Some(letter) = self.describe_job(&name.group, id).await?.letter {
+            return Ok(Some(letter));
+        }
+
         let mut cursor = None;
         loop {
             let page = self.dead_jobs(name, cursor, SEARCH_LETTERS, SEARCH_RECORD_BYTES, limits).await?;
@@ -131,83 +137,148 @@ impl Admin {
         }
     }
 
-    /// Gives up the dead jobs of the queue's group for good, and returns their number. The letters stay in their topic.
-    pub async fn purge_dead_jobs(&self, name: &QueueName) -> Result<u64> {
-        let topic = self.dead_letter_topic(&name.group).await?;
-        self.check_not_mirrored(&name.group, &topic).await?;
-        let letters = self.letters(&name.group, &topic).await?;
-        let purged = self.count_letters(&name.group, &topic, &letters).await?;
+    /// Counts offsets before the tracked letters, so those of other groups in the same `topic` may be among them.
+    pub(super) async fn count_dead_jobs(&self, name: &QueueName, topic: &str) -> Result<u64> {
+        let letters = self.letters_in(name, topic).await?;
 
-        for (partition, Letters { log, mut place }) in letters {
-            if place.count_left(&log) > 0 {
-                place.advance(log.end);
-                self.commit_place(&name.group, &topic, partition, &place).await?;
+        // A leader notices only after some seconds that letters are deleted.
+        let list_deleted = |tally: &Tally| {
+            let log_start = Offset(letters.partitions.get(&tally.partition.0)?.log.start);
+            (tally.oldest? < log_start).then_some(DeadAction::List { letters: Offset::ZERO..log_start, count: 0 })
+        };
+        let mut tracked: u64 = letters.tallies().map(|tally| tally.count).sum();
+        for (_, reply) in self.run_on_dead(&letters, list_deleted).await? {
+            if let QueueReply::Letters { count, .. } = reply {
+                tracked = tracked.saturating_sub(count);
             }
         }
-        Ok(purged)
+        Ok(tracked + self.count_untracked(&letters).await?)
     }
 
-    /// A commit succeeds in a mirrored topic too, so a command that changes nothing asks.
-    async fn check_not_mirrored(&self, group: &str, topic: &str) -> Result<()> {
-        let topic = self.topic(topic).await.map_err(about(topic))?;
-        let replies = self.try_listed_commands(group, &topic, &[(0, QueueAction::Reopen(Vec::new()))]).await;
-        match replies.as_deref() {
-            Ok([Some(QueueReply::Invalid(_))]) => Err(super::Error::Mirrored(topic.name).into()),
-            _ => Ok(()),
-        }
-    }
-
-    /// Counts offsets, so the letters of other groups in the same `topic` are among them.
-    pub(super) async fn count_dead_jobs(&self, group: &str, topic: &str) -> Result<u64> {
-        self.count_letters(group, topic, &self.letters(group, topic).await?).await
-    }
-
-    async fn count_letters(&self, group: &str, topic: &str, letters: &BTreeMap<i32, Letters>) -> Result<u64> {
-        let offsets: u64 = letters.values().map(|it| it.place.count_left(&it.log)).sum();
+    pub(super) async fn count_untracked(&self, letters: &Letters) -> Result<u64> {
+        let offsets: u64 = letters.partitions.values().map(|it| it.place.count_left(&it.untracked())).sum();
         if offsets == 0 {
             return Ok(0);
         }
 
-        let action = |it: &Letters| QueueAction::CountMarkers(Offset(it.place.rest(&it.log).start));
-        let actions = Vec::from_iter(letters.iter().map(|(partition, it)| (*partition, action(it))));
+        let mut actions = Vec::new();
+        for (partition, it) in &letters.partitions {
+            let Range { start, end } = it.untracked();
+            actions.extend([start, end].map(|from| (*partition, QueueAction::CountMarkers(Offset(from)))));
+        }
         // Brokers before 0.5 reject the command.
-        let replies = self.try_listed_commands(group, &self.topic(topic).await?, &actions).await.unwrap_or_default();
-        let markers = replies.into_iter().map(|it| if let Some(QueueReply::Markers(count)) = it { count } else { 0 });
+        let replies = self.try_listed_commands(&letters.group, &letters.topic, &actions).await.unwrap_or_default();
+        let markers = replies.chunks(2).map(|replies| match replies {
+            [Some(QueueReply::Markers(from_start)), Some(QueueReply::Markers(from_end))] => {
+                from_start.saturating_sub(*from_end)
+            }
+            _ => 0,
+        });
         Ok(offsets.saturating_sub(markers.sum()))
     }
 
-    /// The partitions of the dead-letter `topic` of `group`. Errors: one of them is offline.
-    pub(super) async fn letters(&self, group: &str, topic: &str) -> Result<BTreeMap<i32, Letters>> {
-        let metadata = self.topic(topic).await.map_err(about(topic))?;
-        if metadata.partitions.iter().any(|partition| partition.leader.is_none()) {
-            return Err(about(topic)(Error::no_leader()));
+    /// The whole letter `id`. Errors: [`UnknownDeadJob`](super::Error::UnknownDeadJob) unless the log has one of the group there.
+    pub(super) async fn read_letter(&self, letters: &Letters, id: LetterId, limits: &ReadLimits) -> Result<Record> {
+        let Letters { group, topic, partitions, .. } = letters;
+        if !partitions.get(&id.partition).is_some_and(|it| it.log.contains(&id.offset)) {
+            return Err(id.unknown_in(group));
         }
-        let partitions = metadata.partition_numbers();
-        let (starts, ends, mut places) = try_join3(
-            self.list_offsets(topic, &partitions, OffsetSpec::Earliest),
-            async { Ok(offsets::ends(&self.cluster, topic, &partitions).await?) },
-            self.places(group, topic, &partitions),
-        )
-        .await?;
 
-        // This comes after the ends, so that a place gets no later epoch than it was checked in.
-        let epochs =
-            places.iter().filter_map(|(partition, place)| Some((*partition, place.leader_epoch(metadata.id)?)));
-        let epochs = epochs.collect_map();
-        let epoch_ends = offsets::epoch_ends(&self.cluster, topic, &epochs).await?;
+        let letter = self.reader(&topic.name, limits).whole_record(id.partition, id.offset).await;
+        let letter = letter.map_err(about(&topic.name))?;
+        if fact::<String>(&letter, "group").as_ref() == Some(group) { Ok(letter) } else { Err(id.unknown_in(group)) }
+    }
 
-        let mut letters = BTreeMap::new();
-        for (partition, EpochOffset { offset: end, leader_epoch }) in ends {
-            let mut place = places.remove(&partition).unwrap_or_default();
-            if let Some(epoch_end) = epoch_ends.get(&partition) {
-                place.truncate(epoch_end.offset);
+    /// Reads the newest letters among `left` whose leaders say that they are dead, and takes them off `left`.
+    async fn newest_tracked(
+        &self,
+        letters: &Letters,
+        left: &mut Ranges,
+        query: &Query,
+        limits: &ReadLimits,
+    ) -> Result<Vec<Record>> {
+        let listed = self.list_tracked(letters, left, query.limit).await?;
+        let count: usize = listed.values().map(Vec::len).sum();
+        let record_bytes_max = query.record_bytes_max.min(PAGE_BYTES / count.max(1));
+
+        let reader = self.reader(&letters.topic.name, limits);
+        let mut read = Vec::new();
+        for (partition, offsets) in listed {
+            let records = reader.records(partition, offsets, record_bytes_max).await;
+            read.push(records.map_err(about(&letters.topic.name))?);
+        }
+
+        let newest = take_newest(&mut read, query.limit);
+        for last in read.iter().filter_map(|records| records.last()) {
+            let start = left.get(&last.partition).map_or(0, |offsets| offsets.start);
+            left.insert(last.partition, start..last.offset + 1);
+        }
+        for (partition, offsets) in left {
+            let it = &letters.partitions[partition];
+            if offsets.end <= it.tracked_from {
+                offsets.start = offsets.start.max(it.untracked().start);
             }
-            place.set_epoch(leader_epoch.map(|leader_epoch| TopicEpoch { topic_id: metadata.id, leader_epoch }));
-
-            let log = starts.get(&partition).map_or(end, |start| end.min(*start))..end;
-            letters.insert(partition, Letters { log, place });
         }
-        Ok(letters)
+        Ok(newest)
+    }
+
+    /// The offsets of up to `count` of those letters in each partition. It ends `left` before them.
+    async fn list_tracked(
+        &self,
+        letters: &Letters,
+        left: &mut Ranges,
+        count: usize,
+    ) -> Result<BTreeMap<i32, Vec<i64>>> {
+        let list = |tally: &Tally| {
+            let offsets = left.get(&tally.partition.0)?;
+            let start = offsets.start.max(letters.partitions.get(&tally.partition.0)?.log.start);
+            Some(DeadAction::List { letters: Offset(start)..Offset(offsets.end), count })
+        };
+        let replies = self.run_on_dead(letters, list).await?;
+
+        let mut listed = BTreeMap::new();
+        for (partition, offsets) in left {
+            let lists = replies.iter().filter(|(tally, _)| tally.partition.0 == *partition).map(|(_, reply)| reply);
+            let (newest, rest_end) = merge(lists, count);
+            offsets.end = offsets.end.min(rest_end.unwrap_or(letters.partitions[partition].tracked_from));
+            listed.insert(*partition, newest);
+        }
+        Ok(listed)
+    }
+}
+
+/// The newest `count` letters of several queues in one partition, and the end of those that are left out, if any are.
+fn merge<'a>(lists: impl Iterator<Item = &'a QueueReply>, count: usize) -> (Vec<i64>, Option<i64>) {
+    let mut merged = Vec::new();
+    let mut rest_end = None;
+    for list in lists {
+        let QueueReply::Letters { newest, count } = list else { continue };
+        merged.extend(newest.iter().map(|letter| letter.0));
+        if (newest.len() as u64) < *count {
+            rest_end = rest_end.max(newest.last().map(|letter| letter.0));
+        }
+    }
+
+    merged.sort_unstable_by(|one, other| other.cmp(one));
+    rest_end = rest_end.max(merged.get(count).map(|first_left_out| first_left_out + 1));
+    merged.retain(|letter| Some(*letter) >= rest_end);
+    (merged, rest_end)
+}
+
+/// Takes the newest `count` records off the ends of `partitions`.
+fn take_newest(partitions: &mut [Vec<Record>], count: usize) -> Vec<Record> {
+    let next = || partitions.iter_mut().max_by_key(|records| records.last().map(|it| it.timestamp))?.pop();
+    std::iter::from_fn(next).take(count).collect()
+}
+
+fn is_dead_by_place(letters: &Letters, letter: &Record) -> bool {
+    letters.partitions.get(&letter.partition).is_some_and(|it| !it.place.contains(letter.offset))
+        && fact::<String>(letter, "group").is_none_or(|group| group == letters.group)
+}
+
+impl LetterId {
+    pub(super) fn unknown_in(self, group: &str) -> Error {
+        super::Error::UnknownDeadJob { group: group.to_owned(), letter: self }.into()
     }
 }
 
@@ -217,7 +288,7 @@ impl DeadJob {
         self.worker_reason.as_deref().or(self.reason.as_deref())
     }
 
-    fn new(record: Record) -> DeadJob {
+    pub(super) fn new(record: Record) -> DeadJob {
         DeadJob {
             letter: LetterId { partition: record.partition, offset: record.offset },
             timestamp: record.timestamp,
@@ -271,5 +342,21 @@ impl FromStr for LetterId {
         };
         let id = text.split_once(':').and_then(parse).filter(|id| id.partition >= 0 && id.offset >= 0);
         id.ok_or("write the letter's PARTITION:OFFSET, as in 0:17")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn list(newest: &[i64], count: u64) -> QueueReply {
+        QueueReply::Letters { newest: newest.iter().copied().map(Offset).collect(), count }
+    }
+
+    #[test]
+    fn a_page_ends_where_a_queue_may_have_letters_that_it_has_not_listed() {
+        assert_eq!(merge([list(&[9, 2], 2), list(&[7, 5], 2)].iter(), 10), (vec![9, 7, 5, 2], None));
+        assert_eq!(merge([list(&[9, 2], 2), list(&[7, 5], 3)].iter(), 10), (vec![9, 7, 5], Some(5)));
+        assert_eq!(merge([list(&[9, 2], 2), list(&[7, 5], 3)].iter(), 2), (vec![9, 7], Some(6)));
     }
 }

@@ -46,8 +46,7 @@ pub struct QueueSummary {
     /// The sums over the partitions whose leaders responded.
     #[serde(flatten)]
     pub jobs: JobCounts,
-    /// The letters in the group's dead-letter topic that were neither redriven nor purged; null if there is no such topic, or if it cannot
-    /// be read.
+    /// The dead jobs of the group; null if it has no dead-letter topic, or if that or one of its queues cannot be read.
     pub dead: Option<u64>,
     /// The number of the group's members that subscribe to the topic, and of its HTTP workers.
     pub workers: usize,
@@ -165,8 +164,8 @@ impl Admin {
         let mut members = membership.members;
         members.retain(|it| membership.group_type == GroupType::Share && it.partitions.contains_key(&name.topic));
         let dead = match settings.as_ref().and_then(|settings| settings.dead_letter_topic.as_deref()) {
-            Some(dead_letter_topic) => self.count_dead_jobs(&name.group, dead_letter_topic).await.ok(),
-            None => None,
+            Some(topic) if unavailable.is_empty() => self.count_dead_jobs(name, topic).await.ok(),
+            _ => None,
         };
         let (mut jobs, mut totals, mut partitions) = (JobCounts::default(), QueueTotals::default(), Vec::new());
         let limits = BTreeSet::from_iter(known.iter().filter_map(|(_, status)| status.reached_limit));
@@ -229,8 +228,8 @@ impl Admin {
 /// The responses of a topic's leaders. A partition in which the group has not begun is in neither list.
 #[derive(Default)]
 pub(super) struct Statuses {
-    known: Vec<(i32, QueueStatus)>,
-    unavailable: Vec<i32>,
+    pub(super) known: Vec<(i32, QueueStatus)>,
+    pub(super) unavailable: Vec<i32>,
 }
 
 impl Statuses {

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use ottla_base::Offset;
 use ottla_net::timer;
-use ottla_protocol::job::{self as wire, JobStatus};
+use ottla_protocol::job::{self as wire, JobStatus, REASON_FORGOTTEN};
 use ottla_protocol::queue::{QueueAction, QueueReply};
 use ottla_protocol::{ApiKey, ErrorCode};
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 
-use super::QueueName;
+use super::dead::HEADER_PREFIX;
+use super::{DeadJob, LetterId, QueueName};
 use crate::records::{ReadLimits, Record};
 use crate::{Admin, Error, Result, queues};
 
@@ -43,12 +44,14 @@ pub struct Job {
     pub worker: Option<String>,
     /// The last reason that a worker gave for a failure. It needs the right to read the topic, and lists leave it out.
     pub reason: Option<String>,
-    /// The result with which a worker accepted it. It needs the right to read the topic.
+    /// The result with which a worker accepted it. It needs the right to read the topic, and lists leave it out.
     pub result: Option<String>,
     /// True if the result was longer than 4,096 bytes, and only its beginning is kept.
     pub result_truncated: bool,
     /// The last progress that a worker has reported. It needs the right to read the topic, and lists leave it out.
     pub progress: Option<String>,
+    /// The place of a dead job's letter; null if its queue does not track it.
+    pub letter: Option<LetterId>,
     /// Its key, value and headers, if they were read.
     #[serde(skip)]
     pub record: Option<Record>,
@@ -97,8 +100,8 @@ impl Admin {
         self.run_on_job(group, id, QueueAction::Cancel).await?.if_cancelled()
     }
 
-    /// Cancels a job, or has one that has ended count as cancelled, which drops its result and frees its id. Errors: those of
-    /// [`Admin::cancel_job`].
+    /// Cancels a job, or has one that has ended count as cancelled, which drops its result, ends its death and frees its id.
+    /// Errors: those of [`Admin::cancel_job`].
     pub async fn remove_job(&self, group: &str, id: &JobId) -> Result<Job> {
         self.run_on_job(group, id, QueueAction::Remove).await?.if_cancelled()
     }
@@ -126,16 +129,29 @@ impl Admin {
         }
     }
 
-    /// Adds about `record_bytes_max` of its record to `job`, unless that is deleted, or the user may not read it.
-    pub async fn with_record(&self, job: Job, record_bytes_max: usize, limits: &ReadLimits) -> Result<Job> {
-        let reader = self.reader(&job.id.topic, limits);
-        let record = match reader.record(job.id.partition, job.id.offset, record_bytes_max).await {
-            Ok(record) => Some(record),
-            Err(Error::UnknownRecord { .. }) => None,
-            Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => None,
-            Err(error) => return Err(error),
+    /// Adds about `record_bytes_max` of its record to a `job` of `group`, unless that is deleted, or the user may not read it. The
+    /// letter of a dead job stands in for a deleted record, and for a reason that the queue has forgotten.
+    pub async fn with_record(
+        &self,
+        group: &str,
+        job: Job,
+        record_bytes_max: usize,
+        limits: &ReadLimits,
+    ) -> Result<Job> {
+        let JobId { topic, partition, offset } = &job.id;
+        let record = if_readable(self.reader(topic, limits).record(*partition, *offset, record_bytes_max).await)?;
+        let job = Job { record, ..job };
+
+        let lacks_reason = job.reason.as_deref().is_none_or(|reason| reason == REASON_FORGOTTEN);
+        let Some(letter) = job.letter.filter(|_| lacks_reason || job.record.is_none()) else { return Ok(job) };
+        let read = async {
+            let topic = self.dead_letter_topic(group).await?;
+            self.reader(&topic, limits).record(letter.partition, letter.offset, record_bytes_max).await
         };
-        Ok(Job { record, ..job })
+        Ok(match if_readable(read.await)? {
+            Some(letter) => job.completed_by(DeadJob::new(letter)),
+            None => job,
+        })
     }
 
     async fn run_on_job(&self, group: &str, id: &JobId, action: fn(Offset) -> QueueAction) -> Result<Job> {
@@ -166,7 +182,7 @@ impl Admin {
 impl Job {
     /// `None` if the partition has no job at the offset of `status`.
     pub(super) fn new(topic: &str, partition: i32, status: JobStatus) -> Option<Job> {
-        let JobStatus { offset, state, attempts, reason, result, progress } = status;
+        let JobStatus { offset, state, attempts, reason, result, progress, letter } = status;
         let (state, until, worker) = match state {
             wire::JobState::Waiting => (JobState::Waiting, None, None),
             wire::JobState::Delayed { until } => (JobState::Delayed, Some(until.0), None),
@@ -182,7 +198,27 @@ impl Job {
         };
         let id = JobId::new(topic, partition, offset.0);
         let result_truncated = result.as_deref().is_some_and(wire::is_truncated);
-        Some(Job { id, state, attempts, until, worker, reason, result, result_truncated, progress, record: None })
+        let letter = letter.map(|(partition, offset)| LetterId { partition: partition.0, offset: offset.0 });
+        Some(Job {
+            id,
+            state,
+            attempts,
+            until,
+            worker,
+            reason,
+            result,
+            result_truncated,
+            progress,
+            letter,
+            record: None,
+        })
+    }
+
+    fn completed_by(self, DeadJob { worker_reason, record: mut letter, .. }: DeadJob) -> Job {
+        letter.partition = self.id.partition;
+        letter.offset = self.id.offset;
+        letter.headers.retain(|(name, _)| !name.bytes.starts_with(HEADER_PREFIX.as_bytes()));
+        Job { reason: worker_reason.or(self.reason), record: self.record.or(Some(letter)), ..self }
     }
 
     fn if_cancelled(self) -> Result<Job> {
@@ -197,6 +233,19 @@ impl JobState {
     /// Returns true if the job is not delivered again, unless an operator says so.
     pub fn has_ended(self) -> bool {
         !matches!(self, JobState::Waiting | JobState::Delayed | JobState::Active | JobState::Retrying | JobState::Dying)
+    }
+}
+
+/// `None` if the record is deleted, or the user may not read it.
+fn if_readable(read: Result<Record>) -> Result<Option<Record>> {
+    use ErrorCode::{GroupAuthorizationFailed, TopicAuthorizationFailed};
+    match read {
+        Ok(record) => Ok(Some(record)),
+        Err(
+            Error::UnknownRecord { .. } | Error::UnknownTopic(_) | Error::Queue(queues::Error::NoDeadLetterTopic(_)),
+        ) => Ok(None),
+        Err(error) if matches!(error.code(), Some(TopicAuthorizationFailed | GroupAuthorizationFailed)) => Ok(None),
+        Err(error) => Err(error),
     }
 }
 

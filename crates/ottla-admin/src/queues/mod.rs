@@ -5,7 +5,8 @@
 //! - `job.rs` looks up, cancels and promotes one job. `backlog.rs` lists the waiting and the delayed ones.
 //! - `ids.rs` finds jobs by the ids that their users gave them, and keeps those unique. `changes.rs` lists the jobs that have changed.
 //! - `describe.rs` counts jobs, and `open.rs` lists, retries and purges unfinished ones. Both ask the leaders through `commands.rs`.
-//! - `dead.rs` lists dead letters, `redrive.rs` sends them back, and `place.rs` remembers those that were sent back.
+//! - `dead.rs` lists dead jobs, `redrive.rs` sends them back, and `dead_removal.rs` removes them. `letters.rs` finds out who decides on
+//!   each: its queue's leader, or the offset that `place.rs` commits.
 //! - `schedules.rs` sets, lists and deletes repeating jobs.
 //! - `offsets.rs`: the start offsets of share groups, through Kafka's own APIs.
 
@@ -15,11 +16,13 @@ mod changes;
 mod commands;
 mod create;
 mod dead;
+mod dead_removal;
 mod delete;
 mod describe;
 mod feature;
 mod ids;
 mod job;
+mod letters;
 mod offsets;
 mod open;
 mod pause;
@@ -154,7 +157,7 @@ pub enum Error {
     #[error("group {0} has no dead-letter topic")]
     NoDeadLetterTopic(String),
     /// The record is not a dead letter of the group, or was redriven or purged.
-    #[error("group {group} has no dead job {letter}: it may have been redriven or purged")]
+    #[error("group {group} has no dead job {letter}: it may have been redriven or removed")]
     UnknownDeadJob {
         /// The group's id.
         group: String,

@@ -1,21 +1,26 @@
-//! Sends dead jobs back to their queue. A job is back before its letter counts as redriven, so a failure in between repeats it at worst.
+//! Sends dead jobs back to their queue. A queue that tracks a letter opens its job at most once. For another letter, the job is back
+//! before the place has it, so a failure in between repeats it at worst.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use bytes::Bytes;
 use ottla_base::{CollectMap as _, Offset, Timestamp, Uuid, queue_headers};
 use ottla_client::offsets::{self, EpochOffset};
 use ottla_client::{Producer, ProducerOptions, ProducerRecord};
 use ottla_protocol::ErrorCode;
+use ottla_protocol::dead::DeadAction;
 use ottla_protocol::queue::{QueueAction, QueueReply};
 use ottla_records::Compression;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::dead::{HEADER_PREFIX, Letters, about, fact};
+use super::commands::Actions;
+use super::dead::{HEADER_PREFIX, about, fact};
+use super::letters::Letters;
 use super::{LetterId, QueueName, settings};
 use crate::configs::Resource;
-use crate::records::{Cursor, Isolation, Query, ReadLimits, Record};
+use crate::records::{Cursor, Isolation, Part, Query, ReadLimits, Record, TopicReader};
 use crate::topics::Topic;
 use crate::{Admin, Error, Result, queues};
 
@@ -66,36 +71,33 @@ impl Admin {
     /// Redrives the jobs that are dead now in the queue's group, each to the topic that it came from. Only this group gets them again.
     /// Copies get the timestamp `now`. After an error, another call goes on where this one has stopped.
     pub async fn redrive_all(&self, name: &QueueName, limits: &ReadLimits, now: Timestamp) -> Result<Redriven> {
-        let (group, topic) = (&name.group, self.dead_letter_topic(&name.group).await?);
-        let (reader, mut redriven) = (self.reader(&topic, limits), Redriven::default());
-        let query = Query {
-            filter: None,
-            limit: STEP_LETTERS,
-            record_bytes_max: STEP_RECORD_BYTES,
-            isolation: Isolation::ReadUncommitted,
-        };
-        for (partition, Letters { log, mut place }) in self.letters(group, &topic).await? {
-            let mut cursor = Cursor::from_iter([(partition, place.rest(&log))]);
-            while !cursor.is_finished() {
-                let mut page = reader.oldest(cursor, &query).await.map_err(about(&topic))?;
-                // A large letter is read whole, and ends its step, so that only one is in memory.
-                if let Some(large) =
-                    page.records.iter().position(|record| record.is_truncated || record.fault.is_some())
-                {
-                    let offset = page.records[large].offset;
-                    page.records.truncate(large);
-                    page.records.push(reader.whole_record(partition, offset).await?);
-                    page.cursor = Cursor::from_iter([(partition, offset + 1..log.end)]);
+        let letters = self.letters(name).await?;
+        let reader = self.reader(&letters.topic.name, limits);
+        let mut redriven = Redriven::default();
+
+        for (&partition, it) in &letters.partitions {
+            let mut place = it.place.clone();
+            let tallies = letters.tallies().filter(|tally| tally.partition.0 == partition);
+            let start =
+                tallies.filter_map(|tally| tally.oldest).fold(place.offset(), |start, oldest| start.min(oldest.0));
+            let mut left = start.max(it.log.start)..it.log.end;
+
+            while !left.is_empty() {
+                let records = next_step(&reader, partition, &mut left).await.map_err(about(&letters.topic.name))?;
+                let (tracked, mut others): (Vec<_>, Vec<_>) =
+                    records.into_iter().partition(|record| it.is_tracked(record));
+                others.retain(|record| !it.place.contains(record.offset));
+
+                self.redrive_tracked(&letters, tracked, now, &mut redriven).await?;
+                let others =
+                    Vec::from_iter(others.into_iter().filter_map(|record| Letter::of_group(record, &name.group)));
+                let needs_place = !others.is_empty() || left.is_empty();
+                self.redrive(name, others, limits, now, &mut redriven).await?;
+
+                if needs_place && left.start > place.offset() {
+                    place.advance(left.start);
+                    self.commit_place(&name.group, &letters.topic.name, partition, &place).await?;
                 }
-                let next = page.records.last().map(|last| last.offset + 1);
-                let records = page.records.into_iter().filter(|record| !place.contains(record.offset));
-                let letters = records.filter_map(|record| Letter::of_group(record, group)).collect();
-                self.redrive(name, letters, limits, now, &mut redriven).await?;
-                if let Some(next) = next {
-                    place.advance(next);
-                    self.commit_place(group, &topic, partition, &place).await?;
-                }
-                cursor = page.cursor;
             }
         }
         Ok(redriven)
@@ -109,23 +111,60 @@ impl Admin {
         limits: &ReadLimits,
         now: Timestamp,
     ) -> Result<Redriven> {
-        let (group, topic) = (&name.group, self.dead_letter_topic(&name.group).await?);
-        let unknown = || Error::from(queues::Error::UnknownDeadJob { group: group.clone(), letter: id });
-        let letters = self.letters(group, &topic).await?.remove(&id.partition);
-        let is_dead = |letters: &Letters| letters.log.contains(&id.offset) && !letters.place.contains(id.offset);
-        let Letters { log, mut place } = letters.filter(is_dead).ok_or_else(unknown)?;
-        place.advance(log.start);
-        if !place.insert(id.offset) {
-            return Err(queues::Error::TooManySingleRedrives.into());
-        }
-        let record = self.reader(&topic, limits).whole_record(id.partition, id.offset).await.map_err(about(&topic))?;
+        let letters = self.letters(name).await?;
+        let record = self.read_letter(&letters, id, limits).await?;
+        let partition = &letters.partitions[&id.partition];
         let mut redriven = Redriven::default();
-        self.redrive(name, vec![Letter::of_group(record, group).ok_or_else(unknown)?], limits, now, &mut redriven)
-            .await?;
-        self.commit_place(group, &topic, id.partition, &place).await?;
+
+        if partition.is_tracked(&record) {
+            self.redrive_tracked(&letters, vec![record], now, &mut redriven).await?;
+            return if redriven == Redriven::default() { Err(id.unknown_in(&name.group)) } else { Ok(redriven) };
+        }
+
+        let place = partition.place_with(&name.group, id)?;
+        let letter = Letter::of_group(record, &name.group).ok_or_else(|| id.unknown_in(&name.group))?;
+        self.redrive(name, vec![letter], limits, now, &mut redriven).await?;
+        self.commit_place(&name.group, &letters.topic.name, id.partition, &place).await?;
         Ok(redriven)
     }
 
+    /// Has the leaders open the jobs of those `records` that are dead. A job whose record is gone stays dead until it has a copy.
+    async fn redrive_tracked(
+        &self,
+        letters: &Letters,
+        records: Vec<Record>,
+        now: Timestamp,
+        redriven: &mut Redriven,
+    ) -> Result<()> {
+        let group = &letters.group;
+        let mut by_queue = BTreeMap::new();
+        for letter in records.into_iter().filter_map(|record| Letter::of_group(record, group)) {
+            if let Some((topic, partition)) = letters.queue_of(&letter.record) {
+                by_queue.entry((&topic.name, partition)).or_insert((topic, Vec::new())).1.push(letter);
+            }
+        }
+
+        for ((_, partition), (topic, mut of_queue)) in by_queue {
+            let offsets = of_queue.iter().map(|letter| Offset(letter.record.offset)).collect();
+            let action = QueueAction::Dead(DeadAction::Redrive(offsets));
+            let mut replies = self.reopen_in(group, topic, [(partition, action)].into()).await?;
+            let Some(QueueReply::Redriven { reopened, missing }) = replies.remove(&partition) else { continue };
+            redriven.reopened += reopened;
+            if missing.is_empty() {
+                continue;
+            }
+
+            of_queue.retain(|letter| missing.contains(&Offset(letter.record.offset)));
+            of_queue.iter_mut().for_each(|letter| letter.make_unique(letters.topic.id));
+            let copied = self.add_copies(group, topic, &of_queue, now).await?;
+            let removed = self.remove_tracked(group, topic, partition, missing).await?;
+            redriven.copied += copied.min(removed);
+            redriven.gone += removed.saturating_sub(copied);
+        }
+        Ok(())
+    }
+
+    /// Redrives `letters` that no queue tracks.
     async fn redrive(
         &self,
         queue: &QueueName,
@@ -239,10 +278,7 @@ impl Admin {
         }
         let actions =
             offsets.into_iter().map(|(partition, offsets)| (partition, QueueAction::Reopen(offsets))).collect_map();
-        let replies = self.run_commands(group, topic, actions).await.map_err(|error| match error.code() {
-            Some(ErrorCode::PolicyViolation) => queues::Error::TooManyOpenJobs(topic.name.clone()).into(),
-            _ => error,
-        })?;
+        let replies = self.reopen_in(group, topic, actions).await?;
         if replies.values().any(|reply| *reply == QueueReply::NoQueue) {
             return Err(queues::Error::UnknownQueue(QueueName::new(&topic.name, Some(group))).into());
         }
@@ -251,6 +287,14 @@ impl Admin {
             _ => true,
         });
         Ok(letters)
+    }
+
+    /// Runs `actions` that open jobs again.
+    async fn reopen_in(&self, group: &str, topic: &Topic, actions: Actions) -> Result<BTreeMap<i32, QueueReply>> {
+        self.run_commands(group, topic, actions).await.map_err(|error| match error.code() {
+            Some(ErrorCode::PolicyViolation) => queues::Error::TooManyOpenJobs(topic.name.clone()).into(),
+            _ => error,
+        })
     }
 
     /// The ends of `epochs` in `topic`, as far as its leaders know them.
@@ -265,6 +309,23 @@ impl Admin {
     }
 }
 
+/// Reads the first letters among the offsets that are `left`, and takes them off those.
+async fn next_step(reader: &TopicReader<'_>, partition: i32, left: &mut Range<i64>) -> Result<Vec<Record>> {
+    let isolation = Isolation::ReadUncommitted;
+    let query = Query { filter: None, limit: STEP_LETTERS, record_bytes_max: STEP_RECORD_BYTES, isolation };
+    let mut page = reader.oldest(Cursor::from_iter([(partition, left.clone())]), &query).await?;
+    left.start = page.cursor.into_ranges().next().map_or(left.end, |(_, offsets)| offsets.start);
+
+    // A large letter is read whole, and ends its step, so that only one is in memory.
+    if let Some(large) = page.records.iter().position(|record| record.is_truncated || record.fault.is_some()) {
+        let offset = page.records[large].offset;
+        page.records.truncate(large);
+        page.records.push(reader.whole_record(partition, offset).await?);
+        left.start = offset + 1;
+    }
+    Ok(page.records)
+}
+
 impl Letter {
     /// `None` if `record` is another group's letter, or none at all.
     fn of_group(record: Record, group: &str) -> Option<Letter> {
@@ -277,6 +338,14 @@ impl Letter {
             leader_epoch: fact(&record, "leader.epoch").filter(|epoch| *epoch >= 0),
             record,
         })
+    }
+
+    /// Has queues skip all copies but the first, which concurrent or interrupted redrives may add. The letter is in `letter_topic`.
+    fn make_unique(&mut self, letter_topic: Uuid) {
+        if self.record.key.is_some() || self.record.value.is_some() {
+            let id = format!("{letter_topic}:{}:{}", self.record.partition, self.record.offset);
+            self.record.headers.push((Bytes::from(queue_headers::UNIQUE).into(), Some(Part::from(Bytes::from(id)))));
+        }
     }
 
     fn epoch(&self) -> Option<PartitionEpoch> {
@@ -312,7 +381,6 @@ impl Letter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::records::Part;
 
     fn record(value: Option<&'static str>, group: &'static str) -> Record {
         let part = |text: &'static str| Part::from(Bytes::from(text));

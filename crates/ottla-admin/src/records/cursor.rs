@@ -41,6 +41,11 @@ impl Cursor {
         self.0.into_iter().map(|range| Cursor([range].into()))
     }
 
+    /// The offsets of each partition.
+    pub(crate) fn into_ranges(self) -> impl Iterator<Item = (i32, Range<i64>)> {
+        self.0.into_iter()
+    }
+
     /// The numbers of the partitions.
     pub fn partitions(&self) -> Vec<i32> {
         self.0.iter().map(|(partition, _)| *partition).collect()

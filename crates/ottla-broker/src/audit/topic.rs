@@ -113,7 +113,7 @@ impl AuditTopic {
                 &ProduceOptions { acks, zstd_is_allowed: true, may_block: true, now, doubt: ClockDoubt::NONE },
             )
         };
-        self.appender.append(self.partitions.get(self.name.as_str(), index)?, TIMEOUT, append).await
+        self.appender.append(self.partitions.get(self.name.as_str(), index)?, TIMEOUT, append).await.map(drop)
     }
 
     async fn send(&self, leader: BrokerId, index: PartitionIndex, batch: Bytes) -> Result<(), Failure> {

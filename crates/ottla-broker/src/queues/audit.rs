@@ -1,6 +1,7 @@
 //! The commands on queues that the audit log reports.
 
 use ottla_metadata::Image;
+use ottla_protocol::dead::DeadAction;
 use ottla_protocol::queue::{QueueAction, QueueCommand};
 use ottla_protocol::schedule::ScheduleAction;
 use ottla_security::audit::Change;
@@ -11,6 +12,10 @@ pub fn change_of(image: &Image, command: &QueueCommand) -> Option<Change> {
         QueueAction::Purge | QueueAction::Drain { .. } => ("purge", None),
         QueueAction::Cancel(offset) => ("cancel", Some(offset.to_string())),
         QueueAction::Remove(offset) => ("remove", Some(offset.to_string())),
+        QueueAction::Dead(DeadAction::Redrive(letters) | DeadAction::Remove(letters)) => {
+            ("clear_dead", letters.last().map(ToString::to_string))
+        }
+        QueueAction::Dead(DeadAction::Purge(end)) => ("clear_dead", Some(end.to_string())),
         QueueAction::Reset(offset) => ("reset", Some(offset.to_string())),
         QueueAction::Schedules(ScheduleAction::Set(schedule)) => ("set_schedule", Some(schedule.name.clone())),
         QueueAction::Schedules(ScheduleAction::Delete(name)) => ("delete_schedule", Some(name.clone())),
@@ -23,10 +28,13 @@ pub fn change_of(image: &Image, command: &QueueCommand) -> Option<Change> {
         | QueueAction::ListOpen { .. }
         | QueueAction::ListWaiting { .. }
         | QueueAction::ListDelayed { .. }
+        | QueueAction::ListCompleted { .. }
         | QueueAction::Schedules(ScheduleAction::List { .. })
         | QueueAction::CheckDuplicate(_)
         | QueueAction::CountMarkers(_)
         | QueueAction::ListGroups
+        | QueueAction::DescribeLog
+        | QueueAction::Dead(DeadAction::List { .. })
         | QueueAction::Reopen(_)
         | QueueAction::RetryNow
         | QueueAction::Promote(_)

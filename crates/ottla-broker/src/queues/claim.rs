@@ -86,7 +86,7 @@ struct Scan {
     end: Offset,
     /// True if a batch was too much work for a read-ahead.
     has_heavy_batch: bool,
-    /// The records with retry settings of their own.
+    /// The records with retry settings of their own, or with a priority.
     retries: Vec<(Offset, RetryOverride)>,
 }
 
@@ -393,15 +393,42 @@ impl Claim {
         if self.batches.len() + bytes.len() > terms.bytes_max && (terms.has_others || !self.batches.is_empty()) {
             return Ok(false);
         }
-        self.batches.extend_from_slice(&bytes);
-        self.record_count += count.cast_unsigned();
-        let is_reserved = |(offset, _): &(Offset, RetryOverride)| self.is_reserved(*offset);
-        match &self.read_ahead {
-            _ if !terms.policy.obeys_headers => (),
-            Some(read_ahead) => scan.retries.extend(read_ahead.retries_of(batch).iter().copied().filter(is_reserved)),
-            None => scan.retries.extend(retry_overrides(batch).into_iter().filter(is_reserved)),
+
+        let mut retries = match &self.read_ahead {
+            _ if !terms.policy.obeys_headers => Vec::new(),
+            Some(read_ahead) => read_ahead.retries_of(batch).to_vec(),
+            None => retry_overrides(batch),
+        };
+        retries.retain(|(offset, _)| self.is_reserved(*offset));
+        let count = count.cast_unsigned() - self.leave_outranked(&retries);
+        scan.retries.extend(retries);
+
+        if count > 0 {
+            self.batches.extend_from_slice(&bytes);
+            self.record_count += count;
         }
         Ok(true)
+    }
+
+    /// Gives back the records among `retries` that must wait for the turn of their priority, and returns their number.
+    fn leave_outranked(&mut self, retries: &[(Offset, RetryOverride)]) -> u64 {
+        if retries.iter().all(|(_, retry)| retry.priority == 0) {
+            return 0;
+        }
+        let outranked = self.with_queue(|queue, now| {
+            let outranked = retries.iter().filter(|(offset, retry)| queue.outrank(self.ticket, *offset, *retry, now));
+            Vec::from_iter(outranked.map(|(offset, _)| *offset))
+        });
+        let outranked = outranked.unwrap_or_default();
+
+        for &offset in &outranked {
+            let index = self.reserved.partition_point(|reserved| reserved.end <= offset);
+            let Range { start, end } = self.reserved[index];
+            self.reserved
+                .splice(index..=index, [start..offset, offset + 1..end].into_iter().filter(|it| !it.is_empty()));
+        }
+        self.has_advanced |= !outranked.is_empty();
+        outranked.len() as u64
     }
 
     /// `batch` with the reserved records only; `None` if it cannot be decoded here, or has none of them.

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use ottla_base::queue_headers::LETTER_TOPIC;
-use ottla_base::{DueKey, Lane, Mark, Offset, Timestamp};
+use ottla_base::{DueKey, Lane, LeaderEpoch, Mark, Offset, Timestamp};
 use ottla_metadata::{AclOperation, Image, QUEUE_FEATURE};
 use ottla_net::{ConnectionInfo, timer};
 use ottla_protocol::ErrorCode;
+use ottla_protocol::dead::DeadAction;
 use ottla_protocol::job::JobStatus;
 use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use ottla_protocol::queue::{
@@ -25,7 +26,9 @@ use ottla_security::acl::{Resource, Rights};
 use super::forged_letters::authorize_letter;
 use super::leader::LeaderQueues;
 use super::measure::measure;
-use super::{Queues, change_of, check_group, check_topic, jobs, open, policy_of, schedules, settings_of, wait_max};
+use super::{
+    Queues, change_of, check_group, check_topic, dead_jobs, jobs, open, policy_of, schedules, settings_of, wait_max,
+};
 use crate::ClusterView;
 use crate::audit::Attempts;
 use crate::cluster::inter_broker::INTERNAL_CALL_VERSION;
@@ -122,7 +125,9 @@ fn bounded(mut commands: Vec<QueueCommand>) -> Option<Vec<QueueCommand>> {
     let counts = Vec::from_iter(commands.iter_mut().filter_map(|command| match &mut command.action {
         QueueAction::ListOpen { count, .. }
         | QueueAction::ListWaiting { count, .. }
-        | QueueAction::ListDelayed { count, .. } => Some(count),
+        | QueueAction::ListDelayed { count, .. }
+        | QueueAction::ListCompleted { count, .. }
+        | QueueAction::Dead(DeadAction::List { count, .. }) => Some(count),
         _ => None,
     }));
     let share = RECORDS_MAX / counts.len().max(1);
@@ -165,8 +170,11 @@ fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(
         | QueueAction::ListChanges { .. }
         | QueueAction::ListOpen { .. }
         | QueueAction::ListWaiting { .. }
-        | QueueAction::ListDelayed { .. } => (Describe, Describe),
+        | QueueAction::ListDelayed { .. }
+        | QueueAction::ListCompleted { .. }
+        | QueueAction::Dead(DeadAction::List { .. }) => (Describe, Describe),
         QueueAction::Reopen(_)
+        | QueueAction::Dead(_)
         | QueueAction::RetryNow
         | QueueAction::Purge
         | QueueAction::Drain { .. }
@@ -176,7 +184,9 @@ fn authorize(image: &Image, rights: &Rights, command: &QueueCommand) -> Result<(
         QueueAction::Schedules(ScheduleAction::List { .. }) => (Describe, Read),
         QueueAction::Schedules(ScheduleAction::Set(_) | ScheduleAction::Delete(_)) => (Read, Write),
         QueueAction::CheckDuplicate(_) => return check_topic(image, rights, Write, id),
-        QueueAction::CountMarkers(_) | QueueAction::ListGroups => return check_topic(image, rights, Describe, id),
+        QueueAction::CountMarkers(_) | QueueAction::ListGroups | QueueAction::DescribeLog => {
+            return check_topic(image, rights, Describe, id);
+        }
         QueueAction::Create(_) | QueueAction::Reset(_) | QueueAction::Delete => {
             return Err(ErrorCode::ClusterAuthorizationFailed.into());
         }
@@ -200,7 +210,7 @@ fn needed_level(action: &QueueAction) -> i16 {
 
 /// Returns true if `action` adds jobs or changes their state. A mirror would undo that with the source's next position.
 fn changes_jobs(action: &QueueAction) -> bool {
-    use QueueAction::{Cancel, Drain, Promote, Purge, Remove, Reopen, RetryNow, Schedules};
+    use QueueAction::{Cancel, Dead, Drain, Promote, Purge, Remove, Reopen, RetryNow, Schedules};
     matches!(
         action,
         Reopen(_)
@@ -210,6 +220,7 @@ fn changes_jobs(action: &QueueAction) -> bool {
             | Cancel(_)
             | Remove(_)
             | Promote(_)
+            | Dead(DeadAction::Redrive(_) | DeadAction::Remove(_) | DeadAction::Purge(_))
             | Schedules(ScheduleAction::Set(_))
     )
 }
@@ -222,7 +233,10 @@ async fn run(host: &Arc<Queues>, command: QueueCommand, owner: Option<Owner>) ->
         return Err(ErrorCode::UnsupportedVersion.into());
     }
     let partition = host.partitions.get_by_id(topic_id, partition)?;
-    partition.leader_epoch()?;
+    let leader_epoch = partition.leader_epoch()?;
+    if action == QueueAction::DescribeLog {
+        return Ok(QueueReply::Log(partition.log_start_offset()..high_watermark(&partition, leader_epoch)?));
+    }
     if changes_jobs(&action) {
         match partition.check_writable() {
             // A command's error is only a code.
@@ -277,6 +291,7 @@ fn apply(
         }),
         QueueAction::ListWaiting { from, count } => jobs::list_waiting(leader, group_id, from, count)?,
         QueueAction::ListDelayed { from, count } => jobs::list_delayed(leader, group_id, from, count)?,
+        QueueAction::ListCompleted { from, count } => jobs::list_completed(leader, group_id, from, count)?,
         QueueAction::DescribeJob(offset) => jobs::status(leader, group_id, offset)?.map(QueueReply::Job),
         QueueAction::FindJob(id) => jobs::find(leader, group_id, &id)?,
         QueueAction::ListChanges { after, count } => leader.with_queue(group_id, |queue, now| {
@@ -288,6 +303,8 @@ fn apply(
         QueueAction::Promote(offset) => jobs::change(leader, group_id, offset, Queue::promote)?,
         QueueAction::Schedules(action) => Some(schedules::apply(host, leader, group_id, action, owner)?),
         QueueAction::Reopen(offsets) => reopen(leader, group_id, offsets)?,
+        QueueAction::Dead(action) => dead_jobs::apply(leader, group_id, action)?,
+        QueueAction::DescribeLog => unreachable!("it needs no queues"),
         QueueAction::RetryNow => change(&Queue::retry_now),
         QueueAction::Purge => {
             let end = end_offset(leader)?;
@@ -373,8 +390,11 @@ pub(super) fn mark_of(partition: &Partition, offset: Offset) -> Result<Option<Ma
 
 /// The high watermark, once a new leader knows it.
 pub(super) fn end_offset(leader: &LeaderQueues) -> Result<Offset, Failure> {
-    let found =
-        leader.partition.find_offset(OffsetLookup::Latest, Isolation::ReadUncommitted, Some(leader.leader_epoch))?;
+    high_watermark(&leader.partition, leader.leader_epoch)
+}
+
+fn high_watermark(partition: &Partition, leader_epoch: LeaderEpoch) -> Result<Offset, Failure> {
+    let found = partition.find_offset(OffsetLookup::Latest, Isolation::ReadUncommitted, Some(leader_epoch))?;
     Ok(found.ok_or(ErrorCode::OffsetNotAvailable)?.offset)
 }
 

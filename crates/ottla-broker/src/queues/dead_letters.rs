@@ -1,9 +1,10 @@
 //! Dead letters (KIP-1191). A record is first *DLQ-pending* durably, then its letter is appended with `acks=all`, and
-//! only then is it finished. So a crash may write a letter twice, and never loses one.
+//! only then is it dead. So a crash may write a letter twice, and never loses one. The queue tracks only the last.
 //!
 //! Letters for another broker travel in a Produce with the sender's proof, because they need no ACL and may be of any
 //! size.
 
+use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,13 +18,13 @@ use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use ottla_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use ottla_protocol::messages::{ProduceRequest, ProduceResponse};
 use ottla_protocol::{ErrorCode, queue};
-use ottla_queue::{Cause, DlqPending};
+use ottla_queue::{Cause, DeadJob, DlqPending, IdHash};
 use ottla_records::{Batch, BatchBuilder, Compression, Record, batches};
 use ottla_replica::Isolation;
 
 use super::leader::LeaderQueues;
 use super::measure::follow_log_start;
-use super::{Queues, settings_of, wait_max};
+use super::{Queues, letter_log, policy_of, settings_of, wait_max};
 use crate::cluster::links::BatchedRequest;
 use crate::error::Failure;
 use crate::{ClusterView, wire};
@@ -56,38 +57,61 @@ pub(super) struct DeadLetters {
 /// The letters of some DLQ-pending records.
 struct Composed {
     batch: Option<Batch>,
-    /// The records, each with true if it has a letter, and false if it is a marker or compaction has removed it.
-    handled: Vec<(Offset, bool)>,
+    /// The job of each letter. The batch begins at offset 0.
+    jobs: Vec<DeadJob>,
+    /// The records without a letter: markers, and those that compaction has removed.
+    lost: Vec<Offset>,
 }
 
-/// Writes the letters of all DLQ-pending records. Never returns.
+/// Writes the letters of all DLQ-pending records, and follows those of the dead jobs. Never returns.
 pub(super) async fn write_dead_letters(host: &Arc<Queues>, leader: &Arc<LeaderQueues>) {
+    let mut follow_at = Some(timer::now());
     loop {
-        leader.dlq_notify.notified().await;
-        let mut backoff = Backoff::default();
-        loop {
-            let groups = leader.with_queues(|queues, _| {
-                let with_dlq_pending = queues.iter_mut().filter(|(_, queue)| queue.counts().dlq_pending > 0);
-                with_dlq_pending.map(|(group_id, _)| group_id.clone()).collect::<Vec<_>>()
-            });
-            let Some(groups) = groups.filter(|groups| !groups.is_empty()) else { break };
-            let results = join_all(groups.iter().map(|group_id| write_batch(host, leader, group_id))).await;
-            let failed = groups.iter().zip(&results).find_map(|(group, result)| Some((group, result.as_ref().err()?)));
-            match failed {
-                None => backoff = Backoff::default(),
-                Some((group, failure)) if backoff.should_warn() => tracing::warn!(
-                    code = "dead-letters-failed",
-                    %group,
-                    partition = %leader.partition.topic_partition(),
-                    error = %failure.code,
-                    cause = failure.message,
-                    "failed to write dead letters; keeping the records and retrying"
-                ),
-                Some(_) => (),
+        let follow_is_due = async {
+            match follow_at {
+                Some(time) => timer::sleep_until(time).await,
+                None => pending().await,
             }
-            if results.iter().all(Result::is_err) {
-                backoff.wait().await;
+        };
+        tokio::select! {
+            biased;
+            () = follow_is_due => {
+                let has_dead_jobs = letter_log::follow(host, leader).await;
+                follow_at = has_dead_jobs.then(|| timer::now() + letter_log::FOLLOW_PAUSE);
             }
+            () = leader.dlq_notify.notified() => {
+                write_pending(host, leader).await;
+                follow_at = follow_at.or(Some(timer::now() + letter_log::FOLLOW_PAUSE));
+            }
+        }
+    }
+}
+
+/// Returns once no record is DLQ-pending.
+async fn write_pending(host: &Arc<Queues>, leader: &Arc<LeaderQueues>) {
+    let mut backoff = Backoff::default();
+    loop {
+        let groups = leader.with_queues(|queues, _| {
+            let with_dlq_pending = queues.iter_mut().filter(|(_, queue)| queue.counts().dlq_pending > 0);
+            with_dlq_pending.map(|(group_id, _)| group_id.clone()).collect::<Vec<_>>()
+        });
+        let Some(groups) = groups.filter(|groups| !groups.is_empty()) else { break };
+        let results = join_all(groups.iter().map(|group_id| write_batch(host, leader, group_id))).await;
+        let failed = groups.iter().zip(&results).find_map(|(group, result)| Some((group, result.as_ref().err()?)));
+        match failed {
+            None => backoff = Backoff::default(),
+            Some((group, failure)) if backoff.should_warn() => tracing::warn!(
+                code = "dead-letters-failed",
+                %group,
+                partition = %leader.partition.topic_partition(),
+                error = %failure.code,
+                cause = failure.message,
+                "failed to write dead letters; keeping the records and retrying"
+            ),
+            Some(_) => (),
+        }
+        if results.iter().all(Result::is_err) {
+            backoff.wait().await;
         }
     }
 }
@@ -108,9 +132,13 @@ pub async fn serve_dead_letters(
                 let to = (topic_id, PartitionIndex(index));
                 append(&host, DeadLetters { to, batch: records.unwrap_or_default() }).await
             };
-            let Failure { code, message, .. } = appended.await.err().unwrap_or(ErrorCode::None.into());
-            let response = PartitionProduceResponse::default().with_index(index).with_error_code(code.code());
-            responses.push(response.with_error_message(message.map(wire::text)));
+            let response = PartitionProduceResponse::default().with_index(index);
+            responses.push(match appended.await {
+                Ok(base_offset) => response.with_base_offset(base_offset.0),
+                Err(Failure { code, message, .. }) => {
+                    response.with_error_code(code.code()).with_error_message(message.map(wire::text))
+                }
+            });
         }
         TopicProduceResponse::default().with_topic_id(topic.topic_id).with_partition_responses(responses)
     };
@@ -123,6 +151,8 @@ pub async fn serve_dead_letters(
 async fn write_batch(host: &Arc<Queues>, leader: &Arc<LeaderQueues>, group_id: &Arc<str>) -> Result<(), Failure> {
     let rewinds = leader.rewinds();
     let settings = settings_of(host, group_id);
+    let policy = policy_of(host, &settings, &leader.partition);
+    leader.with_queue(group_id, |queue, _| queue.set_policy(policy));
     let Some(topic) = settings.dead_letter_topic else {
         if host.cluster.image().may_lack_queue_settings(leader.partition.topic_id()) {
             let message =
@@ -134,6 +164,7 @@ async fn write_batch(host: &Arc<Queues>, leader: &Arc<LeaderQueues>, group_id: &
         return Ok(());
     };
     let to = target(&host.cluster.image(), &topic, leader.id())?;
+    let to = letter_log::choose(host, leader, group_id, to).await?;
     let pending = leader.with_queue(group_id, |queue, _| queue.dlq_pending().take(LETTERS_MAX).collect::<Vec<_>>());
     // Until this is durable, a failover may bring the records back, and a member may still accept them.
     leader.write().confirmed(timer::now() + wait_max(host)).await?;
@@ -141,12 +172,15 @@ async fn write_batch(host: &Arc<Queues>, leader: &Arc<LeaderQueues>, group_id: &
     let composed = host.offload(Lane::ColdRead, leader, move |_, leader| {
         compose(leader, &group, &pending.unwrap_or_default(), settings.copies_dead_letters)
     });
-    let Composed { batch, handled } = composed.await?;
+    let Composed { batch, mut jobs, lost } = composed.await?;
     if let Some(batch) = batch {
-        send(host, DeadLetters { to, batch: batch.bytes() }).await?;
+        let base_offset = send(host, DeadLetters { to, batch: batch.bytes() }).await?;
+        jobs.iter_mut().for_each(|job| job.letter = base_offset + job.letter.0);
     }
+
     leader.with_dlq_pending(group_id, rewinds, |queue| {
-        handled.into_iter().for_each(|(offset, has_letter)| queue.archive(offset, has_letter));
+        lost.into_iter().for_each(|offset| queue.archive_lost(offset));
+        queue.archive(to.0, jobs, leader.now());
     });
     leader.write().request();
     Ok(())
@@ -176,7 +210,8 @@ fn compose(
     follow_log_start(leader, group_id);
     // A record that was small enough for its topic only when compressed must not grow beyond a segment.
     let mut letters = BatchBuilder::new(Compression::Lz4);
-    let mut handled = Vec::new();
+    let mut jobs = Vec::new();
+    let mut lost = Vec::new();
     let mut rest = pending;
     while let Some(first) = rest.first().filter(|_| letters.size_in_bytes() < BATCH_BYTES) {
         let (bytes, _) = partition.read_batches(first.offset..first.offset + 1, 0, Isolation::ReadUncommitted)?;
@@ -191,22 +226,28 @@ fn compose(
             let record = records.next_if(|record| !record.as_ref().is_ok_and(|record| record.offset > wanted.offset));
             let record = record.transpose().map_err(|error| Failure::new(ErrorCode::CorruptMessage, error))?;
             let record = record.filter(|_| !batch.header().attributes.is_control());
-            if let Some(record) = &record {
-                append_letter(
-                    &mut letters,
-                    &source_headers(leader, group_id, wanted, batch.header().leader_epoch),
-                    copies_records.then_some(record),
-                    now,
-                );
-            }
-            handled.push((wanted.offset, record.is_some()));
+            let Some(record) = record else {
+                lost.push(wanted.offset);
+                continue;
+            };
+
+            let source = source_headers(leader, group_id, wanted, batch.header().leader_epoch);
+            append_letter(&mut letters, &source, copies_records.then_some(&record), now);
+            jobs.push(dead_job(wanted, &record, Offset(jobs.len() as i64), now));
             if letters.size_in_bytes() >= BATCH_BYTES {
                 break;
             }
         }
         rest = later;
     }
-    Ok(Composed { batch: (letters.record_count() > 0).then(|| letters.build()), handled })
+    Ok(Composed { batch: (letters.record_count() > 0).then(|| letters.build()), jobs, lost })
+}
+
+fn dead_job(pending: &DlqPending, record: &Record, letter: Offset, died_at: Timestamp) -> DeadJob {
+    let DlqPending { offset, delivery_count, cause } = *pending;
+    let id = record.headers.iter().find(|header| header.key == queue_headers::ID.as_bytes());
+    let id = id.and_then(|header| header.value.as_deref()).map(IdHash::of);
+    DeadJob { letter, offset, died_at, id, attempts: delivery_count, cause, owns_offset: true }
 }
 
 /// Kafka's headers of a letter with Kafka's messages, and the last reason. The id of the source topic and the
@@ -247,7 +288,8 @@ fn append_letter(letters: &mut BatchBuilder, source: &[(String, String)], record
     letters.append_with_any_headers(now, key, value, &headers);
 }
 
-async fn send(host: &Arc<Queues>, letters: DeadLetters) -> Result<(), Failure> {
+/// Returns the offset of the first letter. A node that cannot track dead jobs says 0.
+async fn send(host: &Arc<Queues>, letters: DeadLetters) -> Result<Offset, Failure> {
     let id = letters.to;
     let to = host.cluster.leader_of(id).ok_or(ErrorCode::LeaderNotAvailable)?;
     if to == host.cluster.broker_id() {
@@ -261,7 +303,7 @@ async fn send(host: &Arc<Queues>, letters: DeadLetters) -> Result<(), Failure> {
 }
 
 /// Appends `letters` to a partition that this broker leads, and waits for its in-sync replicas.
-async fn append(host: &Arc<Queues>, DeadLetters { to, batch }: DeadLetters) -> Result<(), Failure> {
+async fn append(host: &Arc<Queues>, DeadLetters { to, batch }: DeadLetters) -> Result<Offset, Failure> {
     let partition = host.partitions.get_by_id(to.0, to.1)?;
     if !partition.config().queue.takes_dead_letters {
         return Err(Failure::new(
@@ -274,7 +316,7 @@ async fn append(host: &Arc<Queues>, DeadLetters { to, batch }: DeadLetters) -> R
 
 impl BatchedRequest for DeadLetters {
     type Request = ProduceRequest;
-    type Reply = Result<(), Failure>;
+    type Reply = Result<Offset, Failure>;
 
     const VERSION: i16 = 13;
     const PURPOSE: &'static str = "dead-letters";
@@ -294,9 +336,9 @@ impl BatchedRequest for DeadLetters {
         Some(request)
     }
 
-    fn replies(_: &[DeadLetters], response: &ProduceResponse) -> Vec<Result<(), Failure>> {
+    fn replies(_: &[DeadLetters], response: &ProduceResponse) -> Vec<Result<Offset, Failure>> {
         let result = |partition: &PartitionProduceResponse| match ErrorCode::from_code(partition.error_code) {
-            Some(ErrorCode::None) => Ok(()),
+            Some(ErrorCode::None) => Ok(Offset(partition.base_offset)),
             code => {
                 let message = partition.error_message.as_ref().map(ToString::to_string);
                 Err(Failure { message, ..code.unwrap_or(ErrorCode::UnknownServerError).into() })

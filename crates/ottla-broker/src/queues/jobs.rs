@@ -1,7 +1,7 @@
-//! The commands on single jobs, and the lists of waiting and delayed ones. All of them block: they read the log and the
+//! The commands on single jobs, and the lists of waiting, delayed and completed ones. All of them block: they read the log and the
 //! due index, and then take the queue's lock. Each returns `None` if the group has no queue.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use ottla_base::{DueKey, Mark, Now, Offset, Timestamp};
@@ -52,7 +52,13 @@ pub(super) fn find(leader: &LeaderQueues, group_id: &str, id: &str) -> Result<Op
     if searched_to < end {
         return Err(ErrorCode::OffsetNotAvailable.into());
     }
-    let Some(offset) = offset else { return Ok(Some(QueueReply::Found { job: None, searched_to })) };
+    let Some(offset) = offset else {
+        // A dead job outlasts its record.
+        return Ok(leader.with_queue(group_id, |queue, now| {
+            let job = queue.find_dead(id.as_bytes()).map(|dead| (queue.job(dead.offset, None, now), dead.died_at));
+            QueueReply::Found { job, searched_to }
+        }));
+    };
 
     // The index only has a hash of the id.
     let mut timestamp = None;
@@ -79,7 +85,7 @@ fn status_after(
     let facts = leader.with_queue(group_id, |queue, _| (isolation_of(queue.policy()), queue.delayed_from()));
     let Some((isolation, delayed_from)) = facts else { return Ok(None) };
     if let Some(state) = state_of_no_job(partition, offset, Offset::ZERO..end, isolation)? {
-        return Ok(Some(JobStatus { offset, state, attempts: Some(0), reason: None, result: None, progress: None }));
+        return Ok(Some(JobStatus::new(offset, state, Some(0))));
     }
     let mark = if delayed_from.is_some() { mark_of(partition, offset)? } else { None };
     let changed = leader
@@ -110,6 +116,38 @@ pub(super) fn list_delayed(
 ) -> Result<Option<QueueReply>, Failure> {
     let first = ListPlace { due: Some(Timestamp(leader.now().wall.0.saturating_add(1))), offset: Offset::ZERO };
     list_by_due_time(leader, group_id, from.map_or(first, |from| from.max(first)), count, false)
+}
+
+/// Lists the jobs that the queue remembers as completed, from the highest offset.
+pub(super) fn list_completed(
+    leader: &LeaderQueues,
+    group_id: &str,
+    from: Option<ListPlace>,
+    count: usize,
+) -> Result<Option<QueueReply>, Failure> {
+    let mirrored = |offset: Offset| Offset(i64::MAX - 1 - offset.0.clamp(0, i64::MAX - 1));
+    let place = |offset| ListPlace { due: None, offset: mirrored(offset) };
+
+    follow_log_start(leader, group_id);
+    let facts =
+        leader.with_queue(group_id, |queue, _| (queue.remembered_offsets(), queue.cursors(), queue.delayed_from()));
+    let Some((remembered, cursors, delayed_from)) = facts else { return Ok(None) };
+    let end = from.map_or(remembered.end, |from| remembered.end.min(mirrored(from.offset) + 1));
+    let span = count + PASSED_ENTRIES_MAX;
+    let start = remembered.start.max(end + -(span as i64));
+
+    let ahead = delayed_from.map(|_| leader.partition.look_ahead(start, span + 1, cursors.time, 0)).transpose()?;
+    if ahead.as_ref().is_some_and(|ahead| ahead.marks_end < end) {
+        return Err(ErrorCode::OffsetNotAvailable.into());
+    }
+    let marks = BTreeMap::from_iter(ahead.into_iter().flat_map(|ahead| ahead.marks));
+
+    let rest = (remembered.start < start).then(|| place(start + -1));
+    Ok(leader.with_queue(group_id, |queue, now| {
+        let jobs = (start.0..end.0).rev().map(Offset).map(|offset| queue.job(offset, marks.get(&offset).copied(), now));
+        let completed = jobs.filter(|job| job.state == JobState::Completed);
+        page(completed.map(|job| (place(job.offset), job)), count, rest)
+    }))
 }
 
 /// The state of an offset that is no job of any queue. The log's offsets are `written`.
@@ -196,7 +234,7 @@ fn list_by_due_time(
 
 /// The first `count` of `jobs`. The list goes on at `rest` after all of them.
 fn page(jobs: impl Iterator<Item = (ListPlace, JobStatus)>, count: usize, rest: Option<ListPlace>) -> QueueReply {
-    let mut jobs = jobs.map(|(place, job)| (place, JobStatus { reason: None, progress: None, ..job }));
+    let mut jobs = jobs.map(|(place, job)| (place, JobStatus::new(job.offset, job.state, job.attempts)));
     let listed = jobs.by_ref().take(count).collect();
     QueueReply::Jobs { jobs: listed, next: jobs.next().map(|(place, _)| place).or(rest) }
 }

@@ -10,6 +10,7 @@
 //!   `read_ahead.rs`. `keys.rs`: reads the keys of an ordered queue.
 //! - `takes.rs`: serves workers without a session, and `roster.rs` lists them.
 //! - `dead_letters.rs`: writes dead letters, and `forged_letters.rs` checks those of clients. `commands.rs`: the commands of operators.
+//! - `dead_jobs.rs`: those on dead jobs. `letter_log.rs` keeps them in step with their letters.
 //! - `jobs.rs`: those on single jobs. `schedules`: adds the jobs of schedules.
 //! - `measure.rs`: counts the records of a queue. `status.rs`: publishes the counts, and holds retention back.
 
@@ -17,6 +18,7 @@ mod acknowledge;
 mod audit;
 mod claim;
 mod commands;
+mod dead_jobs;
 mod dead_letters;
 mod driver;
 mod fetch;
@@ -24,6 +26,7 @@ mod forged_letters;
 mod jobs;
 mod keys;
 mod leader;
+mod letter_log;
 mod measure;
 mod read_ahead;
 mod roster;
@@ -272,6 +275,7 @@ fn policy_of(host: &Queues, settings: &ShareGroupSettings, partition: &Partition
         allows_renew: settings.allows_renew,
         is_read_committed: settings.is_read_committed,
         has_dead_letters: settings.dead_letter_topic.is_some() || image.may_lack_queue_settings(partition.topic_id()),
+        letter_topic: letter_log::tracked_topic(&image, settings),
         obeys_headers: partition.config().queue.obeys_headers,
         obeys_priorities: image.feature_level(QUEUE_FEATURE) > 1,
         is_paused: partition.is_mirrored() || settings.paused_topics.iter().any(|paused| paused == topic),

@@ -46,6 +46,7 @@ use self::positions::Positions;
 pub use self::readers::{Readers, redis_groups_within};
 pub use self::rewind::Rewind;
 use crate::cluster::inter_broker::InterBroker;
+use crate::cluster::links::Links;
 use crate::log_dirs::LogDirs;
 use crate::streams::Streams;
 use crate::{BrokerParts, ClusterView, Coordinators, Partitions, Queues, RequestMetrics};
@@ -57,6 +58,7 @@ pub struct Reports {
     redis_groups: Monitor<Readers<RedisGroupReport>>,
     redis_thread: OnceLock<Handle>,
     positions: Positions,
+    queue_links: Arc<Links<dead_jobs::AllQueues>>,
     history: Mutex<History>,
     clients: OnceLock<Clients>,
     cluster: ClusterView,
@@ -85,6 +87,7 @@ impl Reports {
             redis_groups: Monitor::new(),
             redis_thread: OnceLock::new(),
             positions: Positions::new(brokers),
+            queue_links: Links::new(brokers.clone()),
             history: Mutex::new(History::new(parts.clock.now())),
             clients: OnceLock::new(),
             cluster: parts.cluster.clone(),
@@ -143,6 +146,9 @@ pub async fn add_to(
     let ReportRequest { topics, groups, queues, redis_groups, doubts, history, clients, probes } = request;
     if let Some((_, probes)) = probes {
         report.positions = positions::as_leader(&reports, probes).await;
+        let queues = readers::queues(&reports, queues.as_ref()).await;
+        report.queues.clone_from(&queues.items);
+        report.lacks_groups = queues.is_partial;
         // The coordinator does not wait long, and a disk that hangs may hold the worker.
         return report.add_to(response);
     }

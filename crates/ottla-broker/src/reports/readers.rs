@@ -99,6 +99,7 @@ async fn measure_queues(reports: &Arc<Reports>, topics: &Selection) -> Readers<Q
                 queue.delayed += status.delayed;
                 queue.retrying += status.retrying;
                 queue.skipping_schedules += status.skipping_schedules;
+                queue.dead.extend(status.dead);
             }
             // The group has not begun in this partition.
             Some([Ok(_)]) => {}

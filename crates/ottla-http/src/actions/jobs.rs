@@ -33,7 +33,8 @@ impl JobChange {
             self.check(&job).map_err(ottla_admin::Error::from)?;
         }
         // A record that cannot be read must not make a stored change look as if it had failed.
-        let with_record = call.session().records.with_record(job.clone(), bytes_max, &call.console.read_limits).await;
+        let with_record =
+            call.session().records.with_record(group, job.clone(), bytes_max, &call.console.read_limits).await;
         Ok(with_record.unwrap_or(job))
     }
 
@@ -41,7 +42,8 @@ impl JobChange {
     pub(crate) fn affects(self, state: JobState) -> bool {
         matches!(state, JobState::Delayed | JobState::Retrying)
             || (self != JobChange::Promote && state == JobState::Waiting)
-            || (self == JobChange::Remove && matches!(state, JobState::Completed | JobState::Dead | JobState::Finished))
+            || (self == JobChange::Remove
+                && matches!(state, JobState::Completed | JobState::Dying | JobState::Dead | JobState::Finished))
     }
 
     /// A change may be repeated, so the state that it leads to does not prevent it.

@@ -13,7 +13,7 @@ use serde::Deserialize;
 
 pub(crate) use self::groups::{OffsetReset, ResetOffsets, SkipRecord, delete_group};
 pub(crate) use self::jobs::JobChange;
-pub(crate) use self::queues::{CreateQueue, JobChoice, Pause, Redrive, Retry, set_paused};
+pub(crate) use self::queues::{CreateQueue, JobChoice, Pause, Redrive, Retry, remove_dead_job, set_paused};
 pub(crate) use self::rebalance::{Rebalance, RebalancePlan, RebalanceStatus, Rebalancer};
 pub(crate) use self::records::{Resend, Resent};
 pub(crate) use self::schedules::{SetSchedule, TextHeader, delete_schedule};

@@ -1,4 +1,4 @@
-//! Creates and pauses queues, ends the backoff of jobs, and sends dead jobs back to their queue.
+//! Creates and pauses queues, ends the backoff of jobs, and redrives and removes dead jobs.
 
 use std::time::Duration;
 
@@ -111,6 +111,24 @@ pub(crate) async fn set_paused(call: &Call, name: &QueueName, paused: bool, dry_
     Ok(Pause { paused, unresponsive_brokers })
 }
 
+/// Removes the dead job of `letter` for good, and returns that.
+pub(crate) async fn remove_dead_job(call: &Call, name: &QueueName, letter: LetterId, dry_run: bool) -> Result<Record> {
+    let record = dead_letter(call, name, letter).await?;
+    if !dry_run {
+        call.changes().remove_dead_job(name, letter, &call.console.read_limits).await?;
+    }
+    Ok(record)
+}
+
+/// The beginning of `letter`. Errors: its job is not dead.
+async fn dead_letter(call: &Call, name: &QueueName, letter: LetterId) -> Result<Record> {
+    let only = Cursor::from_iter([(letter.partition, letter.offset.max(0)..letter.offset.saturating_add(1))]);
+    let mut page = call.changes().dead_jobs(name, Some(only), 1, SHOWN_BYTES_MAX, &call.console.read_limits).await?;
+
+    let unknown = || ottla_admin::Error::from(queues::Error::UnknownDeadJob { group: name.group.clone(), letter });
+    Ok(page.jobs.pop().ok_or_else(unknown)?.record)
+}
+
 impl JobChoice {
     /// Makes the jobs available at once. Returns the record of a single one too.
     pub(crate) async fn retry(self, call: &Call, name: &QueueName, dry_run: bool) -> Result<(Option<Record>, Retry)> {
@@ -146,16 +164,14 @@ impl JobChoice {
             let outcome = if dry_run { None } else { Some(admin.redrive_all(name, limits, now).await?) };
             return Ok((None, Redrive { jobs, outcome }));
         };
-        let (letter, only) = (LetterId { partition, offset }, Cursor::from_iter([(partition, offset..offset + 1)]));
-        let job = admin.dead_jobs(name, Some(only), 1, SHOWN_BYTES_MAX, limits).await?.jobs.pop();
-        let unknown = || ottla_admin::Error::from(queues::Error::UnknownDeadJob { group: name.group.clone(), letter });
-        let record = job.ok_or_else(unknown)?.record;
+        let letter = LetterId { partition, offset };
+        let record = dead_letter(call, name, letter).await?;
         let outcome = if dry_run { None } else { Some(admin.redrive_one(name, letter, limits, now).await?) };
         Ok((Some(record), Redrive { jobs: 1, outcome }))
     }
 
     /// Half of a place must not be taken for all jobs.
-    fn place(&self) -> Result<Option<(i32, i64)>> {
+    pub(crate) fn place(&self) -> Result<Option<(i32, i64)>> {
         match (self.partition, self.offset) {
             (None, None) => Ok(None),
             (Some(partition @ 0..), Some(offset)) if (0..i64::MAX - 1).contains(&offset) => {

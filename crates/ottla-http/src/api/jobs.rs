@@ -177,14 +177,14 @@ pub(crate) async fn promote(call: Call) -> Result<JobWithRecord> {
 /// A job with about `record_bytes_max` of its record.
 pub(crate) async fn look_up(call: &Call, group: &str, id: &JobId, record_bytes_max: usize) -> Result<Job> {
     let job = call.views().describe_job(group, id).await?;
-    Ok(call.session().records.with_record(job, record_bytes_max, &call.console.read_limits).await?)
+    Ok(call.session().records.with_record(group, job, record_bytes_max, &call.console.read_limits).await?)
 }
 
 async fn await_end(call: &Call, queue: &QueueName, id: &JobId, wait: Duration) -> Result<JobWithRecord> {
     let _place = (!wait.is_zero()).then(|| call.console.waits.begin(&queue.topic)).transpose()?;
     let job = call.views().await_job(&queue.group, id, wait).await?;
     call.check_session()?;
-    Ok(call.session().records.with_record(job, RECORD_BYTES_MAX, &call.console.read_limits).await?.into())
+    Ok(call.session().records.with_record(&queue.group, job, RECORD_BYTES_MAX, &call.console.read_limits).await?.into())
 }
 
 async fn apply(call: &Call, job_change: JobChange) -> Result<JobWithRecord> {

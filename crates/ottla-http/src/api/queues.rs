@@ -1,7 +1,7 @@
 //! The routes that create, describe and pause queues, and retry their jobs. `workers/` has those for workers.
 
 use ottla_admin::queues::{
-    CreatedQueue, DeadJob, DeadPage, OpenJob, QueueDescription, QueueName, QueueSummary, QueueTotals,
+    CreatedQueue, DeadJob, DeadPage, LetterId, OpenJob, QueueDescription, QueueName, QueueSummary, QueueTotals,
 };
 use ottla_admin::records::Cursor;
 use ottla_base::BUCKET_BOUNDS;
@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::views::List;
-use crate::actions::{CreateQueue, JobChoice, Pause, Redrive, Retry, set_paused};
+use crate::actions::{CreateQueue, JobChoice, Pause, Redrive, Retry, remove_dead_job, set_paused};
 use crate::call::Call;
 use crate::error::{Error, Result};
 use crate::records::json::RecordJson;
@@ -165,6 +165,8 @@ pub(crate) async fn redrive(call: Call) -> Result<Redrive> {
 pub(crate) struct Purge {
     /// True for the dead jobs of the group, in place of the unfinished ones of the queue.
     dead: Option<bool>,
+    /// With `dead`: only the job of this letter.
+    letter: Option<LetterId>,
 }
 
 /// The result of a purge or a drain.
@@ -176,7 +178,16 @@ pub(crate) struct Purged {
 
 pub(crate) async fn purge(call: Call) -> Result<Purged> {
     let (name, dry_run) = change(&call)?;
-    let is_of_dead = call.json::<Purge>()?.dead == Some(true);
+    let Purge { dead, letter } = call.json()?;
+    let is_of_dead = dead == Some(true);
+    if let Some(letter) = letter {
+        if !is_of_dead {
+            return Err(Error::invalid(r#"a letter needs "dead":true"#));
+        }
+        remove_dead_job(&call, &name, letter, dry_run).await?;
+        return Ok(Purged { purged: 1 });
+    }
+
     let summary = call.views().describe_queue(&name).await?.summary;
     let unfinished = summary.jobs.waiting + summary.jobs.active + summary.jobs.retrying + summary.jobs.delayed;
     let purged = match (is_of_dead, dry_run) {

@@ -1,4 +1,4 @@
-//! The waiting and the delayed jobs of a queue. Each links to its page.
+//! The waiting, the delayed and the completed jobs of a queue. Each links to its page.
 
 use axum::response::Response;
 use maud::{Markup, html};
@@ -16,7 +16,7 @@ use crate::html::{count, empty, or_dash, table, timestamp, value};
 /// The bytes that are read of each record.
 const RECORD_BYTES_MAX: usize = 2 << 10;
 
-/// The texts in which the two lists differ.
+/// The texts in which the lists differ.
 struct Wording {
     tab: &'static str,
     noun: &'static str,
@@ -38,6 +38,13 @@ const DELAYED: Wording = Wording {
     advice: "A job that was added with a delay is listed here until it is due.",
 };
 
+const COMPLETED: Wording = Wording {
+    tab: "Completed jobs",
+    noun: "completed jobs",
+    time: "Added (UTC)",
+    advice: "A job is listed here once a worker has accepted it, for as long as the queue remembers that.",
+};
+
 pub(crate) async fn waiting(call: Call) -> Result<Response> {
     page(&call, JobList::Waiting).await
 }
@@ -46,21 +53,27 @@ pub(crate) async fn delayed(call: Call) -> Result<Response> {
     page(&call, JobList::Delayed).await
 }
 
+pub(crate) async fn completed(call: Call) -> Result<Response> {
+    page(&call, JobList::Completed).await
+}
+
 async fn page(call: &Call, list: JobList) -> Result<Response> {
     let name = call.queue()?;
     let queue = call.views().describe_queue(&name).await?.summary;
     let JobPage { jobs, cursor, unavailable_partitions } =
         call.query::<ListChoice>()?.page(call, list, RECORD_BYTES_MAX).await?;
-    let (wording, total) = match list {
-        JobList::Waiting => (WAITING, queue.jobs.waiting),
-        JobList::Delayed => (DELAYED, queue.jobs.delayed),
+    let in_all = |total: u64| format!("{} in all.", counted(count(total), "job", "jobs"));
+    let (wording, heading) = match list {
+        JobList::Waiting => (WAITING, in_all(queue.jobs.waiting)),
+        JobList::Delayed => (DELAYED, in_all(queue.jobs.delayed)),
+        JobList::Completed => (COMPLETED, "The latest first. The page of a job has its result.".to_owned()),
     };
     let head =
         html! { th { "Job" } th.wide { (wording.time) } th.wide { "Key" } th { "Value" } th.number { "Action" } };
     let content = html! {
         (unavailable(&unavailable_partitions))
         @if !jobs.is_empty() {
-            div.heading { span.faint { (counted(count(total), "job", "jobs")) " in all." } }
+            div.heading { span.faint { (heading) } }
             (table(wording.noun, head, html! { @for job in &jobs { (row(call, &name, job)) } }))
         } @else if cursor.is_none() {
             (empty(&format!("No {}", wording.noun), html! { p { (wording.advice) } }))

@@ -90,6 +90,9 @@ pub(super) fn actions(call: &Call, name: &QueueName, job: &Job, class: &str) -> 
         @if job.state == JobState::Dead {
             " " (call.action(class, "Retry", call.links().queue(name, "/redrive", &[("job", job.id.to_string())])))
         }
+        @if job.state == JobState::Completed || job.letter.is_some() {
+            " " (call.action(class, "Remove", call.links().job(name, job.id.partition, job.id.offset, "/remove")))
+        }
     }
 }
 
@@ -114,7 +117,7 @@ fn explanation(state: JobState) -> &'static str {
         JobState::Dying => "This job waits to be written to the dead-letter topic.",
         JobState::Completed => "A worker has accepted this job.",
         JobState::Dead => "This job was rejected, or has used up its attempts.",
-        JobState::Cancelled => "This job was cancelled.",
+        JobState::Cancelled => "This job was cancelled or removed.",
         JobState::Skipped => "This job repeats a unique id, is for another group, or its transaction was aborted.",
         JobState::Finished => "This job is finished, and the queue does not know how it ended.",
     }

@@ -62,7 +62,7 @@ const COLUMNS: [Column<OpenJob>; 6] = [
         order: |one, other| highest_first(one.state == JobState::Retrying, other.state == JobState::Retrying),
         cell: |job, call| match call.queue() {
             Ok(name) if job.state == JobState::Retrying => {
-                retry_button(call, &name, "/retry", job.partition, job.offset)
+                button(call, &name, "Retry", "/retry", job.partition, job.offset)
             }
             _ => html! {},
         },
@@ -139,7 +139,10 @@ fn dead_row(call: &Call, name: &QueueName, dead_letter_topic: &str, job: &DeadJo
             td.name.wide { (or_dash(job.best_reason().map(short_reason))) }
             td.mono.name { (value::preview(job.record.value.as_ref(), None)) }
             td.wide { a href=(links.record(dead_letter_topic, letter.partition, letter.offset, "")) { (letter.to_string()) } }
-            td.number { (retry_button(call, name, "/redrive", letter.partition, letter.offset)) }
+            td.number {
+                (button(call, name, "Retry", "/redrive", letter.partition, letter.offset))
+                " " (button(call, name, "Remove", "/purge-dead", letter.partition, letter.offset))
+            }
         }
     }
 }
@@ -158,7 +161,7 @@ pub(super) fn link(call: &Call, name: &QueueName, partition: i32, offset: i64) -
     html! { a href=(call.links().job(name, partition, offset, "")) { (partition) ":" (offset) } }
 }
 
-fn retry_button(call: &Call, name: &QueueName, dialog: &str, partition: i32, offset: i64) -> Markup {
+fn button(call: &Call, name: &QueueName, label: &str, dialog: &str, partition: i32, offset: i64) -> Markup {
     let place = [("partition", partition.to_string()), ("offset", offset.to_string())];
-    call.action("small", "Retry", call.links().queue(name, dialog, &place))
+    call.action("small", label, call.links().queue(name, dialog, &place))
 }

@@ -17,11 +17,12 @@ use crate::html::list::{Column, Listed, highest_first};
 use crate::html::{Tone, count, notice, or_dash, seconds, sentence, table, text, tile, timestamp};
 
 /// The pages of a queue, each with the end of its path.
-const TABS: [(&str, &str); 6] = [
+const TABS: [(&str, &str); 7] = [
     ("Summary", ""),
     ("Waiting jobs", "/waiting"),
     ("Delayed jobs", "/delayed"),
     ("Open jobs", "/open"),
+    ("Completed jobs", "/completed"),
     ("Dead jobs", "/dead"),
     ("Schedules", "/schedules"),
 ];

@@ -185,7 +185,7 @@ fn jobs() -> Vec<Route> {
         Route::json(POST, "/api/v1/queues/{topic}/drain", api::queues::drain).query::<Change>().takes::<api::queues::Drain>(JSON)
             .about("Drop the waiting jobs, and on request the delayed and retrying ones. Active jobs stay.", WORK),
         Route::json(POST, "/api/v1/queues/{topic}/purge", api::queues::purge).query::<Change>().takes::<api::queues::Purge>(JSON)
-            .about("Drop all unfinished jobs. Or drop the dead ones, which needs the ACLs of a redrive.", WORK),
+            .about("Drop all unfinished jobs. Or drop one dead job or all, which needs the ACLs of a redrive.", WORK),
     ]
 }
 
@@ -233,6 +233,7 @@ fn console() -> Vec<Route> {
         Route::page(GET, "/queues/{topic}/waiting", backlog::waiting).about("A queue's waiting jobs.", DESCRIBE_QUEUE),
         Route::page(GET, "/queues/{topic}/delayed", backlog::delayed).about("A queue's delayed jobs.", DESCRIBE_QUEUE),
         Route::page(GET, "/queues/{topic}/open", jobs::open).about("A queue's open jobs.", DESCRIBE_QUEUE),
+        Route::page(GET, "/queues/{topic}/completed", backlog::completed).about("A queue's completed jobs.", DESCRIBE_QUEUE),
         Route::page(GET, "/queues/{topic}/dead", jobs::dead).about("A queue's dead jobs.", READ_DEAD),
         Route::page(GET, "/queues/{topic}/job", job::page).about("The job `?id=`.", DESCRIBE_QUEUE),
         Route::page(GET, "/queues/{topic}/schedules", schedules::list).about("A queue's schedules.", READ_SCHEDULES),
@@ -270,13 +271,14 @@ fn dialogs() -> Vec<Route> {
         Route::page(method.clone(), "/group/delete", groups::delete).about("Delete the group `?id=`.", DELETE_GROUP),
         Route::page(method.clone(), "/queues/{topic}/retry", queues::retry).about("End the backoff of one job or of all.", WORK),
         Route::page(method.clone(), "/queues/{topic}/redrive", queues::redrive).about("Retry one dead job or all.", REDRIVE),
-        Route::page(method.clone(), "/queues/{topic}/purge-dead", queues::purge_dead).about("Drop all dead jobs.", REDRIVE),
+        Route::page(method.clone(), "/queues/{topic}/purge-dead", queues::purge_dead).about("Drop one dead job or all.", REDRIVE),
         Route::page(method.clone(), "/queues/{topic}/add", add_job::dialog).about("Add a job.", WRITE),
         Route::page(method.clone(), "/queues/{topic}/alter", queue_settings::alter).about("Change a queue's settings.", CREATE_QUEUE),
         Route::page(method.clone(), "/queues/{topic}/pause", queues::pause).about("Pause a queue.", PAUSE),
         Route::page(method.clone(), "/queues/{topic}/resume", queues::resume).about("Resume a queue.", PAUSE),
         Route::page(method.clone(), "/queues/{topic}/job/promote", jobs::promote).about("Run the job `?id=` now.", WORK),
         Route::page(method.clone(), "/queues/{topic}/job/cancel", jobs::cancel).about("Cancel the job `?id=`.", WORK),
+        Route::page(method.clone(), "/queues/{topic}/job/remove", jobs::remove).about("Remove the job `?id=`.", WORK),
         Route::page(method.clone(), "/queues/{topic}/schedules/create", schedules::create).about("Create a schedule.", SCHEDULE),
         Route::page(method.clone(), "/queues/{topic}/schedules/delete", schedules::delete)
             .about("Delete the schedule `?name=`.", SCHEDULE),
@@ -289,7 +291,8 @@ fn dialogs() -> Vec<Route> {
             "/topics/{topic}/delete" => DESCRIBE_TOPIC,
             "/group/delete" => DESCRIBE_GROUP,
             "/queues/{topic}/retry" | "/queues/{topic}/pause" | "/queues/{topic}/resume" => DESCRIBE_QUEUE,
-            "/queues/{topic}/job/promote" | "/queues/{topic}/job/cancel" | "/queues/{topic}/purge-dead" => DESCRIBE_QUEUE,
+            "/queues/{topic}/job/promote" | "/queues/{topic}/job/cancel" | "/queues/{topic}/job/remove" => DESCRIBE_QUEUE,
+            "/queues/{topic}/purge-dead" => DESCRIBE_QUEUE,
             "/queues/{topic}/schedules/delete" => READ_SCHEDULES,
             "/queues/{topic}/redrive" => READ_DEAD,
             _ => NOTHING,

@@ -5,6 +5,7 @@ use std::time::Duration;
 use hyper::StatusCode;
 use ottla_client::{JobVerdict, Rejection};
 use ottla_protocol::ErrorCode;
+use ottla_protocol::dead::Keep;
 use ottla_protocol::job::{AckNote, NOTE_BYTES_MAX, RELEASE_DELAY_MS_MAX};
 use ottla_protocol::worker::{self, VerdictKind, user_hash};
 use schemars::JsonSchema;
@@ -38,6 +39,18 @@ pub(crate) struct Release {
 pub(crate) struct Reject {
     /// The cause of the failure. It is truncated to 4,096 bytes.
     reason: Option<String>,
+    /// The dead jobs of the partition that stay. By default all.
+    keep: Option<KeptJobs>,
+}
+
+/// The limits on the dead jobs of a partition. Beyond them, the oldest are removed.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct KeptJobs {
+    /// The most jobs. With 0, this job is cancelled and gets no letter, and the others stay.
+    count: Option<u64>,
+    /// The longest time since a job's death.
+    age_ms: Option<u64>,
 }
 
 /// The optional body of a deferral.
@@ -71,6 +84,8 @@ pub(super) struct Entry {
     delay_ms: Option<u64>,
     /// For a renewal.
     progress: Option<String>,
+    /// For a reject.
+    keep: Option<KeptJobs>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -113,8 +128,8 @@ pub(crate) async fn release(call: Call) -> Result<Acknowledged> {
 }
 
 pub(crate) async fn reject(call: Call) -> Result<Acknowledged> {
-    let Reject { reason } = call.json()?;
-    Ok(acknowledge(&call, Entry { verdict: Verdict::Reject, reason, ..Entry::default() }).await?.0)
+    let Reject { reason, keep } = call.json()?;
+    Ok(acknowledge(&call, Entry { verdict: Verdict::Reject, reason, keep, ..Entry::default() }).await?.0)
 }
 
 pub(crate) async fn defer(call: Call) -> Result<Acknowledged> {
@@ -168,7 +183,10 @@ impl Entry {
     }
 
     fn into_note(self) -> Result<(VerdictKind, AckNote)> {
-        let Entry { verdict, result, reason, delay_ms, progress, .. } = self;
+        let Entry { verdict, result, reason, delay_ms, progress, keep, .. } = self;
+        if keep.is_some() && verdict != Verdict::Reject {
+            return Err(Error::invalid("keep is only for reject"));
+        }
         let (kind, text) = match (verdict, result, reason, delay_ms, progress) {
             (Verdict::Accept, result, None, None, None) => (VerdictKind::Accept, result),
             (Verdict::Release, None, reason, _, None) => (VerdictKind::Release, reason),
@@ -187,7 +205,8 @@ impl Entry {
         if kind == VerdictKind::Renew && text.as_ref().is_some_and(|progress| progress.len() > NOTE_BYTES_MAX) {
             return Err(Error::invalid(format_args!("progress has at most {NOTE_BYTES_MAX} bytes")));
         }
-        Ok((kind, AckNote { text, delay_ms, is_deferral: verdict == Verdict::Defer }.bounded()))
+        let keep = keep.map(|KeptJobs { count, age_ms }| Keep { count, age_ms }).unwrap_or_default();
+        Ok((kind, AckNote { text, delay_ms, is_deferral: verdict == Verdict::Defer, keep }.bounded()))
     }
 }
 
@@ -233,7 +252,7 @@ mod tests {
         let note = read(r#""verdict": "release", "reason": "busy", "delay_ms": 2592000000, "result": null"#).unwrap();
         assert_eq!(
             note,
-            AckNote { text: Some("busy".to_owned()), delay_ms: Some(RELEASE_DELAY_MS_MAX), is_deferral: false }
+            AckNote { text: Some("busy".to_owned()), delay_ms: Some(RELEASE_DELAY_MS_MAX), ..AckNote::default() }
         );
         assert!(read(r#""verdict": "defer""#).unwrap().is_deferral);
         for wrong in [
@@ -244,6 +263,7 @@ mod tests {
             r#""verdict": "reject", "delay_ms": 1"#,
             r#""verdict": "renew", "reason": "a""#,
             r#""verdict": "defer", "progress": "a""#,
+            r#""verdict": "release", "keep": {"count": 1}"#,
             r#""verdict": "ack""#,
         ] {
             assert_eq!(read(wrong).unwrap_err().status, 400, "{wrong}");

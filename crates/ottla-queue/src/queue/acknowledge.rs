@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::{BUCKET_BOUNDS, Instant, Now, Offset};
+use ottla_protocol::dead::Keep;
 use ottla_protocol::job::AckNote;
 
 use super::Queue;
@@ -107,7 +108,7 @@ impl Queue {
                         self.retry_after_backoff(part, Condition { was_abandoned: true, ..condition }, now);
                     }
                     State::Early { due, .. } => self.open_when_due(part, due, now),
-                    _ => self.retry(part, Condition { state: State::Ready, ..condition }),
+                    _ => self.retry(part, Condition { state: self.state_after_delay(condition.retry), ..condition }),
                 }
             }
         }
@@ -141,7 +142,7 @@ impl Queue {
             }
             AckKind::Reject => {
                 self.totals.rejected += len(&offsets);
-                self.give_up(offsets, held, Cause::Rejected);
+                self.reject(offsets, held, note.as_ref().map(|note| note.keep).unwrap_or_default());
             }
             AckKind::Renew => {
                 if let Some(progress) = text {
@@ -193,7 +194,8 @@ impl Queue {
     }
 
     fn retry_after(&mut self, offsets: Range<Offset>, failed: Condition, pause: Duration, now: Now) {
-        let state = if pause.is_zero() { State::Ready } else { State::Paused { until: now.monotonic + pause } };
+        let until = now.monotonic + pause;
+        let state = if pause.is_zero() { self.state_after_delay(failed.retry) } else { State::Paused { until } };
         self.retry(offsets, Condition { state, ..failed });
     }
 
@@ -206,6 +208,16 @@ impl Queue {
             self.count_return();
         }
         self.open.insert(offsets, condition);
+    }
+
+    fn reject(&mut self, offsets: Range<Offset>, held: Condition, keep: Keep) {
+        if keep.count == Some(0) {
+            return self.finish(offsets, held.count, Outcome::Cancelled, None);
+        }
+        if self.policy.has_dead_letters {
+            self.head.keep = self.head.keep.and(keep);
+        }
+        self.give_up(offsets, held, Cause::Rejected);
     }
 
     fn give_up(&mut self, offsets: Range<Offset>, failed: Condition, cause: Cause) {

@@ -41,7 +41,7 @@ impl Queue {
     /// Returns false if [`Queue::reserve`] would find nothing below `end`.
     pub fn may_deliver(&self, end: Offset, now: Now) -> bool {
         let has_new = self.head.cursors.offset < end || self.may_have_due(now) || !self.lanes.is_empty();
-        let has_ready = self.first_ready().is_some_and(|offset| offset < end);
+        let has_ready = self.first_ready().is_some_and(|offset| offset < end) || self.counts().outranked > 0;
         let has_unread_keys = self.order.as_ref().is_some_and(KeyOrder::has_unread);
         self.allowance(now) > 0 && (has_ready || has_unread_keys || (has_new && self.has_room()))
     }
@@ -61,7 +61,7 @@ impl Queue {
     /// The part of the records below `end` that falls to each of `fetches` fetches. Due records are not counted, because only the index
     /// knows their number.
     pub fn fair_share(&self, end: Offset, fetches: usize, now: Now) -> u64 {
-        let known = self.counts().ready + self.count_in_lanes() + len(&(self.head.cursors.offset..end));
+        let known = self.counts().ready + self.count_prioritized() + len(&(self.head.cursors.offset..end));
         let available = if self.may_have_due(now) { self.policy.locks_max } else { known.min(self.policy.locks_max) };
         available.div_ceil(fetches.max(1) as u64).max(1)
     }
@@ -180,6 +180,9 @@ impl Queue {
         if lacking > 0 && !self.is_ordered() {
             self.take_in(lacking, want.end, want.index, now);
         }
+        if from.is_none() {
+            self.end_outranking(count, want.end, now);
+        }
         let reserved = self.choose(count, start, from.is_some(), &want);
         if let Some(last) = reserved.last() {
             self.end_turn(last.end);
@@ -225,7 +228,7 @@ impl Queue {
         let limits = [
             active_max.filter(|max| counts.locked >= *max).map(Limit::Active),
             (counts.locked >= locks_max).then_some(Limit::Locks(locks_max)),
-            (counts.ready == 0 && !self.has_room()).then_some(Limit::Open(open_max)),
+            (counts.ready + counts.outranked == 0 && !self.has_room()).then_some(Limit::Open(open_max)),
             rate_max.filter(|rate| self.rate.allowance(*rate, now) == 0).map(|_| Limit::Rate),
         ];
         limits.into_iter().flatten().next()

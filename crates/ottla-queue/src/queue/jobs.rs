@@ -42,7 +42,9 @@ impl Queue {
     /// The status of the job at `offset`, which is below the end of the log and has `mark` in the due index.
     pub fn job(&self, offset: Offset, mark: Option<Mark>, now: Now) -> JobStatus {
         let note = self.history.notes.get(&offset);
-        let ended = note.and_then(|note| Some((note.outcome?, note.attempts)));
+        let dead = self.dead.at(offset);
+        let noted_end = note.and_then(|note| Some((note.outcome?, note.attempts)));
+        let ended = dead.map(|job| (Outcome::Dead, job.attempts)).or(noted_end);
         let (state, attempts) = match (self.open_records(offset..offset + 1, now).next(), ended) {
             (Some(open), _) => (job_state(open.state, open.delivery_count), Some(open.delivery_count)),
             (None, Some((outcome, attempts))) => (outcome.into(), Some(attempts)),
@@ -50,7 +52,9 @@ impl Queue {
         };
         let text = note.and_then(|note| note.text.clone());
         let (reason, result) = if state == JobState::Completed { (None, text) } else { (text, None) };
-        JobStatus { offset, state, attempts, reason, result, progress: note.and_then(|note| note.progress.clone()) }
+        let progress = note.and_then(|note| note.progress.clone());
+        let letter = self.head.letter_log.zip(dead).map(|(log, job)| (log.partition, job.letter));
+        JobStatus { offset, state, attempts, reason, result, progress, letter }
     }
 
     /// Finishes the job at `offset` without a further attempt, if it is waiting, delayed or retrying.
@@ -73,7 +77,11 @@ impl Queue {
     pub fn remove_job(&mut self, offset: Offset, mark: Option<Mark>, now: Now) -> Result<(), NoRoom> {
         self.cancel(offset, mark, now)?;
         let JobStatus { state, attempts, .. } = self.job(offset, mark, now);
-        if matches!(state, JobState::Completed | JobState::Dead | JobState::Finished) {
+        // The letter of a dying job may be on its way. Unless the queue tracks it, it would count as dead.
+        let is_dying = state == JobState::Dying && self.policy.letter_topic.is_some();
+        if is_dying || matches!(state, JobState::Completed | JobState::Dead | JobState::Finished) {
+            self.open.take(offset..offset + 1, State::is_dlq_pending);
+            self.forget_death(offset);
             self.history.remove(offset);
             self.finish(offset..offset + 1, attempts.unwrap_or(0), Outcome::Cancelled, None);
         }
@@ -99,8 +107,7 @@ impl Queue {
 
     /// The open offsets from `from` on whose jobs are waiting, ascending.
     pub fn open_waiting(&self, from: Offset) -> impl Iterator<Item = Offset> {
-        let is_waiting = |state: &State| matches!(state, State::Ready | State::Blocked | State::Reserved(_));
-        let runs = self.open.within(from..Offset::MAX).filter(move |(_, condition)| is_waiting(&condition.state));
+        let runs = self.open.within(from..Offset::MAX).filter(|(_, condition)| condition.state.is_waiting());
         runs.flat_map(|(offsets, _)| (offsets.start.0..offsets.end.0).map(Offset))
     }
 

@@ -9,9 +9,10 @@
 //! - `order.rs`: holds records back behind others of their key. `jobs.rs`: finds, cancels and promotes single ones.
 //! - `outcomes.rs`: finishes records, and remembers how. `rounds.rs`: keeps returning records from starving others.
 //! - `suspects.rs`: keeps records that may crash a member apart from others.
-//! - `upkeep.rs`: dead letters, changes of the log, and the commands of operators.
+//! - `dead.rs`: dead letters, and the jobs that are dead. `upkeep.rs`: changes of the log, and the commands of operators.
 
 mod acknowledge;
+mod dead;
 mod delivery;
 mod intake;
 mod jobs;
@@ -27,9 +28,11 @@ use std::ops::Range;
 use std::time::Duration;
 
 use ottla_base::{DueKey, Instant, Mark, Now, Offset, Timestamp};
+use ottla_protocol::dead::Keep;
 use ottla_protocol::queue::{OpenRecord, OpenState, QueueTotals};
 
 pub use acknowledge::{AckError, AckKind, Acknowledgement};
+pub use dead::{DlqPending, LetterLog};
 pub use delivery::{Acquired, Want};
 pub(crate) use jobs::Override;
 pub use jobs::{Corrections, NoRoom};
@@ -37,9 +40,9 @@ pub use priorities::Lane;
 pub(crate) use priorities::Lanes;
 use rounds::Rounds;
 pub use suspects::Suspicion;
-pub use upkeep::DlqPending;
 
 use crate::Policy;
+use crate::dead_set::DeadSet;
 use crate::history::History;
 use crate::key_order::KeyOrder;
 use crate::open_set::{Counts, OpenSet, State};
@@ -65,6 +68,9 @@ pub(crate) struct Head {
     pub(crate) obeys_headers: bool,
     /// The offset from which the history knows how each finished record has ended; `None` if the queue keeps none.
     pub(crate) history_from: Option<Offset>,
+    pub(crate) letter_log: Option<LetterLog>,
+    /// The rule of the rejects that wait for their dead letters.
+    pub(crate) keep: Keep,
 }
 
 /// One group's progress in one partition.
@@ -73,6 +79,7 @@ pub struct Queue {
     pub(crate) head: Head,
     pub(crate) open: OpenSet,
     pub(crate) history: History,
+    pub(crate) dead: DeadSet,
     pub(crate) overrides: StoredMap<Override>,
     /// The head as it was last taken for a write, if it was.
     pub(crate) stored_head: Option<Head>,
@@ -107,6 +114,8 @@ impl Head {
             cursors: Cursors { offset: start, time: DueKey::MIN },
             obeys_headers: false,
             history_from: None,
+            letter_log: None,
+            keep: Keep::default(),
         }
     }
 }
@@ -118,6 +127,7 @@ impl Queue {
             head,
             open: OpenSet::default(),
             history: History::new(now.wall),
+            dead: DeadSet::default(),
             overrides: StoredMap::default(),
             stored_head: None,
             lanes: Lanes::new(),
@@ -150,8 +160,10 @@ impl Queue {
             self.head = Head { floor: self.head.cursors.offset, obeys_headers: true, ..self.head };
         }
         self.policy = policy;
+        self.follow_priority_policy();
         self.follow_order_policy();
         self.follow_history_policy();
+        self.follow_letter_policy();
     }
 
     /// The places up to which the queue has taken records in.
@@ -195,7 +207,7 @@ impl Queue {
     ///
     /// The head and the open records are not compared: they are stored apart, and a corrupt log may lose either.
     pub fn check_invariants(&self) {
-        let Head { floor, cursors, obeys_headers, history_from } = self.head;
+        let Head { floor, cursors, obeys_headers, history_from, letter_log, .. } = self.head;
         debug_assert!(floor <= cursors.offset, "the floor {floor} is at most the offset cursor {}", cursors.offset);
         debug_assert!(obeys_headers || cursors.time == DueKey::MIN, "only delays move the time cursor");
 
@@ -210,13 +222,14 @@ impl Queue {
         debug_assert_eq!(counts.ready > 0, self.first_ready().is_some(), "a fetch finds the ready records");
         debug_assert_eq!(counts.dlq_pending > 0, self.dlq_pending().next().is_some(), "dead letters are found");
         debug_assert!(counts.paused == 0 || self.open.next_deadline().is_some(), "each backoff ends");
+        debug_assert!(letter_log.is_some() || self.dead.count() == 0, "dead jobs have letters");
     }
 
     /// The open records among `offsets`, ascending.
     pub fn open_records(&self, offsets: Range<Offset>, now: Now) -> impl Iterator<Item = OpenRecord> {
         self.open.within(offsets).flat_map(move |(offsets, condition)| {
             let state = match &condition.state {
-                State::Blocked | State::Ready | State::Reserved(_) => OpenState::Waiting,
+                State::Blocked | State::Outranked | State::Ready | State::Reserved(_) => OpenState::Waiting,
                 State::Granted { owner, .. } => {
                     let until = wall_time(now.monotonic + self.policy.lock_duration, now);
                     OpenState::Active { member_id: owner.to_string(), until }

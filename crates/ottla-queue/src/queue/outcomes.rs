@@ -41,6 +41,13 @@ impl Queue {
         (changed.into_iter().map(|(_, offset)| self.job(offset, None, now)).collect(), last)
     }
 
+    /// The offsets in the log among which the queue may know how jobs have ended.
+    pub fn remembered_offsets(&self) -> Range<Offset> {
+        let end = self.head.cursors.offset;
+        let starts = self.head.history_from.into_iter().chain(self.history.notes.keys().next().copied());
+        starts.min().unwrap_or(end).max(self.log_start_offset).min(end)..end
+    }
+
     /// Ends records that have been taken out of the open set after `attempts` deliveries.
     pub(super) fn finish(&mut self, offsets: Range<Offset>, attempts: u16, outcome: Outcome, result: Option<&str>) {
         let is_ordinary = outcome == Outcome::Completed && attempts == 1 && result.is_none();

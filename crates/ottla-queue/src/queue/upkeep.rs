@@ -1,4 +1,4 @@
-//! The changes of a queue that no member asks for: dead letters, a log that has lost records, and the commands of operators.
+//! The changes of a queue that no member asks for: a log that has lost records, and the commands of operators.
 
 use std::ops::Range;
 
@@ -6,44 +6,9 @@ use ottla_base::{DueKey, Mark, Now, Offset};
 
 use super::jobs::due_of;
 use super::{Cursors, Override, Queue};
-use crate::history::Outcome;
-use crate::open_set::{Cause, Condition, EVERYTHING, State, len};
-
-/// A record that waits for its dead letter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DlqPending {
-    /// Its offset.
-    pub offset: Offset,
-    /// Its deliveries.
-    pub delivery_count: u16,
-    /// The cause for which it was given up.
-    pub cause: Cause,
-}
+use crate::open_set::{Condition, EVERYTHING, State, len};
 
 impl Queue {
-    /// The records that wait for their dead letters, ascending.
-    pub fn dlq_pending(&self) -> impl Iterator<Item = DlqPending> {
-        self.open.dlq_pending().flat_map(|(offsets, Condition { count, state, .. })| {
-            let State::DlqPending(cause) = *state else { unreachable!("the index has only dlq_pending runs") };
-            (offsets.start.0..offsets.end.0).map(move |offset| DlqPending {
-                offset: Offset(offset),
-                delivery_count: *count,
-                cause,
-            })
-        })
-    }
-
-    /// Finishes a DLQ-pending record, whose letter is durable if `has_letter`, and which the log no longer has otherwise.
-    pub fn archive(&mut self, offset: Offset, has_letter: bool) {
-        let archived = self.finish_dead(offset..offset + 1);
-        *if has_letter { &mut self.totals.dead_lettered } else { &mut self.totals.lost } += archived;
-    }
-
-    /// Finishes all DLQ-pending records without letters, because the group no longer has a dead-letter topic.
-    pub fn archive_dlq_pending(&mut self) {
-        self.totals.archived += self.finish_dead(EVERYTHING);
-    }
-
     /// Drops the unfinished records below the log's start, and returns their number. Those that a member has stay until it gives them back.
     pub fn on_log_start(&mut self, log_start_offset: Offset) -> u64 {
         let is_idle = |state: &State| !matches!(state, State::Reserved(_) | State::Granted { .. } | State::Held { .. });
@@ -65,6 +30,7 @@ impl Queue {
         self.head.history_from = self.head.history_from.map(|from| from.min(end));
         self.history.remove_within(end..Offset::MAX, |_| true);
         self.remove_overrides(end..Offset::MAX);
+        self.disown_dead(end);
     }
 
     /// Makes the record at `offset`, which the log has, ready. If it was finished or given up, its attempts begin again. A record
@@ -76,9 +42,10 @@ impl Queue {
         }
         let record = offset..offset + 1;
         self.end_backoffs(record.clone());
-        self.remove(record.clone(), is_dlq_pending);
+        self.remove(record.clone(), State::is_dlq_pending);
         // The offset cursor will take in the records from there on.
         if offset < self.head.cursors.offset && self.open.within(record.clone()).next().is_none() {
+            self.forget_death(offset);
             self.history.remove(offset);
             self.open_undelivered(record);
         }
@@ -91,7 +58,7 @@ impl Queue {
 
     /// Finishes all records below `end`, but for those that wait for their dead letters.
     pub fn purge(&mut self, end: Offset) {
-        self.remove(EVERYTHING, |state| !is_dlq_pending(state));
+        self.remove(EVERYTHING, |state| !state.is_dlq_pending());
         self.skip_unread(end);
         self.skip_delayed();
     }
@@ -100,7 +67,7 @@ impl Queue {
     pub fn drain(&mut self, end: Offset, with_delayed: bool, now: Now) {
         self.on_time(now);
         self.remove(EVERYTHING, |state| match state {
-            State::Blocked | State::Ready | State::Reserved(_) => true,
+            State::Blocked | State::Outranked | State::Ready | State::Reserved(_) => true,
             State::Paused { .. } | State::Early { .. } => with_delayed,
             State::Granted { .. } | State::Held { .. } | State::DlqPending(_) => false,
         });
@@ -143,21 +110,10 @@ impl Queue {
         }
     }
 
-    /// Finishes the DLQ-pending records among `offsets`, and returns their number.
-    fn finish_dead(&mut self, offsets: Range<Offset>) -> u64 {
-        let dead = self.open.take(offsets, is_dlq_pending);
-        dead.iter().for_each(|(part, condition)| self.finish(part.clone(), condition.count, Outcome::Dead, None));
-        dead.iter().map(|(part, _)| len(part)).sum()
-    }
-
     /// Returns the number of records removed.
     fn remove(&mut self, offsets: Range<Offset>, is_wanted: impl Fn(&State) -> bool) -> u64 {
         let removed = self.open.take(offsets, is_wanted);
         removed.iter().for_each(|(part, _)| self.forget(part.clone()));
         removed.iter().map(|(part, _)| len(part)).sum()
     }
-}
-
-fn is_dlq_pending(state: &State) -> bool {
-    matches!(state, State::DlqPending(_))
 }

@@ -188,11 +188,13 @@ fn drain(leader: &mut Leader, seen: &mut Seen) {
     leader.pass(1_000_000);
     leader.pass(1_000_000);
     loop {
-        for dlq_pending in leader.queue().dlq_pending().collect::<Vec<_>>() {
+        for dlq_pending in leader.queue().dlq_pending() {
             assert!(seen.deliveries.contains_key(&dlq_pending.offset.0));
             seen.finished.insert(dlq_pending.offset.0);
-            leader.queue().archive(dlq_pending.offset, true);
         }
+        let next_letter =
+            leader.queue().dead_jobs(&(Offset::ZERO..Offset::MAX)).next_back().map_or(0, |job| job.letter.0 + 1);
+        leader.write_letters(next_letter);
         let (end, now) = (leader.end(), leader.now);
         if !leader.queue().may_deliver(end, now) {
             return;

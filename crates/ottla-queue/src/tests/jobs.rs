@@ -1,11 +1,11 @@
 //! Single jobs: reasons, results, cancellations, promotions and their own retry settings.
 
 use ottla_base::RetryOverride;
+use ottla_protocol::job::REASON_FORGOTTEN;
 
 use super::*;
 use crate::AckKind::{Accept, Reject, Release, Renew};
 use crate::Corrections;
-use crate::history::REASON_FORGOTTEN;
 
 const QUEUE: Policy = Policy { is_strict: true, ..POLICY };
 
@@ -26,7 +26,7 @@ fn reasons_results_and_attempts_survive_a_failover() {
     leader.acknowledge_with(2, Reject, None, None);
     leader.fail_over();
     assert_eq!(leader.queue().reason(Offset(2)), Some("bad address"));
-    leader.queue().archive(Offset(2), true);
+    leader.write_letters(0);
     assert_eq!(summary(leader.job(0)), (JobState::Completed, Some(1), None));
     assert_eq!(summary(leader.job(1)), (JobState::Completed, Some(2), Some("sent".into())));
     assert_eq!(summary(leader.job(2)), (JobState::Dead, Some(2), Some("bad address".into())));
@@ -157,7 +157,7 @@ fn a_job_has_its_own_attempts_and_backoff_and_a_release_its_own_delay() {
     let mut leader = Leader::new(Policy { delivery_count_limit: 1, ..QUEUE }, 1);
     let ahead = leader.look_ahead(leader.end(), usize::MAX);
     let ((ticket, reserved), now) = (leader.reserve(1, &ahead), leader.now);
-    let retry = RetryOverride { attempts: Some(4), backoff_ms: Some(700), is_fixed: true };
+    let retry = RetryOverride { attempts: Some(4), backoff_ms: Some(700), is_fixed: true, priority: 0 };
     leader.queue().override_retry(ticket, Offset(0), retry);
     leader.queue().grant(ticket, reserved[0].clone(), &"a".into());
     leader.queue().deliver(ticket, reserved[0].clone(), now);

@@ -1,5 +1,6 @@
 //! The tests of the rules, and [`Leader`], which drives a queue as the server does.
 
+mod deaths;
 mod drains;
 mod histories;
 mod jobs;
@@ -12,12 +13,14 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use ottla_base::{DueKey, Instant, LeaderEpoch, Lookahead, Mark, Now, Offset, Prioritized, Timestamp};
+use ottla_base::{DueKey, Instant, LeaderEpoch, Lookahead, Mark, Now, Offset, Prioritized, Timestamp, TopicId, Uuid};
 use ottla_protocol::job::{AckNote, JobState, JobStatus};
 
 use crate::{AckError, AckKind, Acknowledgement, KeyHash, NoRoom, PartitionQueues, Policy, Queue, Ticket, Want};
 
 const GROUP: &str = "workers";
+
+const LETTERS: TopicId = TopicId(Uuid([1; 16]));
 
 const POLICY: Policy = Policy {
     lock_duration: Duration::from_secs(30),
@@ -33,6 +36,7 @@ const POLICY: Policy = Policy {
     allows_renew: true,
     is_read_committed: false,
     has_dead_letters: true,
+    letter_topic: Some(LETTERS),
     obeys_headers: true,
     obeys_priorities: true,
     is_paused: false,
@@ -172,7 +176,7 @@ impl Leader {
 
     /// Acknowledges a record of the member `a`.
     fn acknowledge_with(&mut self, offset: i64, kind: AckKind, text: Option<&str>, delay_ms: Option<u64>) {
-        let note = Some(AckNote { text: text.map(str::to_owned), delay_ms, is_deferral: false }.into());
+        let note = Some(AckNote { text: text.map(str::to_owned), delay_ms, ..AckNote::default() }.into());
         let acknowledgement = Acknowledgement { offsets: Offset(offset)..Offset(offset + 1), kind, note };
         let now = self.now;
         self.queue().acknowledge("a", &[acknowledgement], now).unwrap();

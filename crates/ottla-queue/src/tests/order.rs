@@ -24,7 +24,7 @@ fn a_key_waits_for_retries_and_dead_letters_while_others_pass() {
     assert_eq!(leader.fetch("a", 10), [(0, 2)]);
     leader.acknowledge_with(0, Reject, None, None);
     assert_eq!(leader.fetch("a", 10), []);
-    leader.queue().archive(Offset(0), true);
+    leader.write_letters(0);
     assert_eq!(leader.cancel(1), JobState::Cancelled);
     assert_eq!(leader.fetch("a", 10), [(5, 1)]);
 }
@@ -48,7 +48,7 @@ fn a_redriven_job_goes_before_a_later_one_that_has_not_begun() {
     let mut leader = with_keys(ORDERED, "aa");
     leader.fetch("a", 10);
     leader.acknowledge_with(0, Reject, None, None);
-    leader.queue().archive(Offset(0), true);
+    leader.write_letters(0);
     leader.queue().reopen(Offset(0), None);
     assert_eq!(leader.fetch("a", 10), [(0, 1)]);
     leader.acknowledge_with(0, Accept, None, None);

@@ -1,5 +1,7 @@
 //! Priorities, deferrals, progress, and the suspicion of a crash.
 
+use ottla_base::RetryOverride;
+
 use super::*;
 
 /// A leader whose records have these priorities.
@@ -24,13 +26,35 @@ fn acknowledge_noted(leader: &mut Leader, kind: AckKind, note: AckNote) {
 fn lower_numbers_go_first_and_the_others_take_no_memory() {
     let mut leader = with_priorities(POLICY, &[9, 2, 0, 9, 2]);
     assert_eq!([next(&mut leader), next(&mut leader)], [Some(2), Some(1)]);
-    assert_eq!((leader.queue().tracked_jobs(), leader.queue().count_in_lanes()), (2, 3));
+    assert_eq!((leader.queue().tracked_jobs(), leader.queue().count_prioritized()), (2, 3));
     assert_eq!((leader.queue().start_offset(), leader.job(3).state), (Offset(0), JobState::Waiting));
 
     leader.fail_over();
     leader.log.extend([Some(Mark::Priority(1)), None]);
     assert_eq!(Vec::from_iter(std::iter::from_fn(|| next(&mut leader))), [6, 5, 4, 0, 3]);
     assert_eq!(leader.queue().lanes().count(), 0);
+}
+
+#[test]
+fn a_priority_outlasts_a_delay_a_backoff_and_a_failover() {
+    let mut leader = with_priorities(Policy { backoff: Duration::from_millis(10), ..POLICY }, &[]);
+    leader.append_delayed(10);
+    leader.pass(10);
+
+    // A fetch finds the priority when it reads the record.
+    let (ahead, now) = (leader.look_ahead(leader.end(), usize::MAX), leader.now);
+    let (ticket, _) = leader.reserve(1, &ahead);
+    assert!(leader.queue().outrank(ticket, Offset(0), RetryOverride { priority: 5, ..RetryOverride::default() }, now));
+    leader.write();
+    leader.fail_over();
+
+    leader.log.extend([Some(Mark::Priority(9)), Some(Mark::Priority(1)), None]);
+    assert_eq!([(); 3].map(|()| next(&mut leader)), [Some(3), Some(2), Some(0)]);
+
+    leader.acknowledge("a", 0..1, AckKind::Release).unwrap();
+    leader.pass(10);
+    leader.log.push(None);
+    assert_eq!(Vec::from_iter(std::iter::from_fn(|| next(&mut leader))), [4, 0, 1]);
 }
 
 #[test]
@@ -58,7 +82,11 @@ fn a_job_in_a_lane_is_cancelled_or_purged_and_not_reopened() {
 fn a_deferral_uses_no_attempt() {
     let mut leader = Leader::new(Policy { delivery_count_limit: 1, ..POLICY }, 1);
     leader.fetch("a", 1);
-    acknowledge_noted(&mut leader, AckKind::Release, AckNote { delay_ms: Some(500), is_deferral: true, text: None });
+    acknowledge_noted(
+        &mut leader,
+        AckKind::Release,
+        AckNote { delay_ms: Some(500), is_deferral: true, ..AckNote::default() },
+    );
     leader.fail_over();
     assert!(matches!(leader.job(0).state, JobState::Delayed { .. }) && leader.fetch("a", 1).is_empty());
 

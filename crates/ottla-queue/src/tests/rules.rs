@@ -62,7 +62,7 @@ fn the_backoff_doubles_and_the_last_failure_is_a_dead_letter() {
     leader.fail_over();
     let dlq_pending = DlqPending { offset: Offset(0), delivery_count: 3, cause: Cause::Exhausted };
     assert_eq!(leader.queue().dlq_pending().collect::<Vec<_>>(), [dlq_pending]);
-    leader.queue().archive(Offset(0), true);
+    leader.write_letters(0);
     leader.queue().reopen(Offset(0), None);
     assert_eq!(leader.fetch("a", 1), [(0, 1)]);
 }
@@ -139,7 +139,7 @@ fn a_strict_queue_confirms_no_acknowledgement_of_a_finished_record() {
     let mut leader = Leader::new(STRICT, 2);
     leader.fetch("a", 2);
     leader.acknowledge("a", 0..1, Reject).unwrap();
-    leader.queue().archive(Offset(0), true);
+    leader.write_letters(0);
     for kind in [Accept, Release, Reject, Renew] {
         assert_eq!(leader.acknowledge("a", 0..2, kind), Err(AckError::NotHeld(Offset(0))));
     }

@@ -37,11 +37,11 @@ pub(super) struct Job {
 
 impl Job {
     fn new(headers: QueueHeaders<'_>) -> Job {
-        let QueueHeaders { offset, timestamp, due, unique_id, only_group, priority, id, id_unused_from, .. } = headers;
+        let QueueHeaders { offset, timestamp, due, unique_id, only_group, retry, id, id_unused_from, .. } = headers;
         let mark = match (only_group, due) {
             (Some(group_id), _) => Some(Mark::OnlyFor(Mark::group_hash(group_id))),
             (None, Some(at)) => Some(Mark::Due(at)),
-            (None, None) => (priority > 0).then_some(Mark::Priority(priority)),
+            (None, None) => (retry.priority > 0).then_some(Mark::Priority(retry.priority)),
         };
         let sighting =
             unique_id.map(|id| Sighting { offset, timestamp, id_hash: SipHasher13::new().hash(id).as_u64() });

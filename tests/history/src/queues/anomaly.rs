@@ -22,6 +22,9 @@
 //! | needless-letter | a dead letter of a record that was accepted, or neither rejected nor out of attempts | `endings.rs` |
 //! | missing-letter | no dead letter of a rejected record | `endings.rs` |
 //! | unfinished | a record that is not accepted, cancelled or dead, although its queue is empty | `endings.rs` |
+//! | settled-twice | two confirmed redrives or removals of one letter | `deaths.rs` |
+//! | revived | a delivery of a once dead job after its confirmed completion or removal | `deaths.rs` |
+//! | miscounted | a dead job that is listed twice, or not at all | `deaths.rs` |
 //! | too-many-locks | more records held at once than the limit allows | `limits.rs` |
 //! | starved | a waiting fetch that got nothing, although a record had long been ready | `limits.rs` |
 
@@ -83,6 +86,12 @@ pub enum Flaw {
     MissingLetter,
     /// A forgotten record.
     Unfinished,
+    /// A letter that was redriven or removed twice.
+    SettledTwice,
+    /// A letter that has brought back a job which was no longer dead.
+    Revived,
+    /// A dead job that is not listed once.
+    Miscounted,
     /// More held records than the limit.
     TooManyLocks,
     /// A ready record that a waiting fetch did not get.
@@ -113,6 +122,9 @@ impl QueueAnomaly {
             Flaw::NeedlessLetter => "needless-letter",
             Flaw::MissingLetter => "missing-letter",
             Flaw::Unfinished => "unfinished",
+            Flaw::SettledTwice => "settled-twice",
+            Flaw::Revived => "revived",
+            Flaw::Miscounted => "miscounted",
             Flaw::TooManyLocks => "too-many-locks",
             Flaw::Starved => "starved",
         }

@@ -2,7 +2,7 @@
 
 use super::anomaly::{Flaw, QueueAnomaly};
 use super::contents::Log;
-use super::event::{Job, Place, QueueHistory, Terms, TransactionEnd, Verb};
+use super::event::{Job, Place, QueueHistory, Redrive, Terms, TransactionEnd, Verb};
 use super::record::{Record, Records};
 use crate::event::Outcome;
 
@@ -80,6 +80,11 @@ fn is_owed(job: &Job, terms: &Terms, log: &Log<'_>) -> bool {
     (is_committed || !terms.is_read_committed) && !log.possible_repeats.contains(&job.value)
 }
 
+/// True if `redrive` names no letter, and may have come after a removal. It leaves a removed job as it is.
+fn may_find_removed(record: &Record<'_>, redrive: &Redrive) -> bool {
+    redrive.letter.is_none() && record.removals.iter().any(|removal| !redrive.span.precedes(removal.span))
+}
+
 fn missing_end(record: &Record<'_>) -> Option<QueueAnomaly> {
     let has_letter_since = |since_ns: u64| record.letters.iter().any(|letter| letter.read_ns >= since_ns);
     let mut rejects = record.confirmed().filter(|it| it.verb == Verb::Reject && record.finished_by(it).is_some());
@@ -87,7 +92,8 @@ fn missing_end(record: &Record<'_>) -> Option<QueueAnomaly> {
         return Some(Flaw::MissingLetter.at(record.place, format!("no dead letter follows {reject}")));
     }
     // The record was open at this time or later.
-    let reopened = record.redrives.iter().filter(|redrive| redrive.outcome == Outcome::Ok).map(|redrive| redrive.span);
+    let reopened = record.redrives.iter().filter(|it| it.outcome == Outcome::Ok && !may_find_removed(record, it));
+    let reopened = reopened.map(|redrive| redrive.span);
     let open = record.deliveries.iter().map(|delivery| delivery.span).chain(reopened).max_by_key(|it| it.begun_ns)?;
     let accepts = record.acknowledgements.iter().filter(|it| it.verb == Verb::Accept);
     let is_accepted = accepts.filter_map(|it| it.span.of_effect(it.outcome)).any(|accept| !accept.precedes(open));

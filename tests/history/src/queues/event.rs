@@ -26,6 +26,10 @@ pub struct QueueHistory {
     pub letters: Vec<Letter>,
     /// All attempts to reopen a record.
     pub redrives: Vec<Redrive>,
+    /// All attempts to remove a dead job.
+    pub removals: Vec<Removal>,
+    /// The jobs that the leaders list as dead at the end, once for each letter; `None` if nobody has asked.
+    pub dead: Option<Vec<Place>>,
     /// All attempts to cancel a job.
     pub cancellations: Vec<Cancellation>,
     /// All attempts to end a job's delay or pause.
@@ -219,8 +223,23 @@ pub struct Redrive {
     pub place: Place,
     /// The request.
     pub span: Span,
-    /// `Ok` if it was confirmed, `Fail` if the record was reported as missing, and `Info` otherwise.
+    /// `Ok` if it was confirmed, `Fail` if the record was reported as missing or as not dead, and `Info` otherwise.
     pub outcome: Outcome,
+    /// The offset of the letter that it names. Without one, it opens the record in any state.
+    pub letter: Option<Offset>,
+}
+
+/// An attempt to remove a dead job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Removal {
+    /// The job.
+    pub place: Place,
+    /// The request.
+    pub span: Span,
+    /// `Ok` if it was confirmed, `Fail` if the job was reported as not dead, and `Info` otherwise.
+    pub outcome: Outcome,
+    /// The offset of the letter that it names.
+    pub letter: Offset,
 }
 
 /// An attempt to cancel a job.

@@ -7,7 +7,7 @@
 //! - [`anomaly`]: all anomalies, with a table of them.
 //! - `doubts.rs`: the times in which sessions and clocks cannot be trusted.
 //! - `record.rs`: the observations of one record in one group, and the time for which a member certainly held it.
-//! - `contents.rs`, `holds.rs`, `cancellations.rs`, `keys.rs`, `ticks.rs`, `endings.rs`, `limits.rs`: one family of
+//! - `contents.rs`, `holds.rs`, `cancellations.rs`, `keys.rs`, `ticks.rs`, `endings.rs`, `deaths.rs`, `limits.rs`: one family of
 //!   anomalies each.
 //!
 //! A history must not contain an unclean election, a reset or a purge.
@@ -15,6 +15,7 @@
 pub mod anomaly;
 mod cancellations;
 mod contents;
+mod deaths;
 mod doubts;
 mod endings;
 pub mod event;
@@ -28,7 +29,7 @@ mod ticks;
 pub use anomaly::{Flaw, QueueAnomaly};
 pub use event::{
     Acknowledgement, Cancellation, Delivery, EmptyFetch, Group, Interruption, Job, Letter, Member, Note, Place,
-    Promotion, QueueHistory, Redrive, Retries, Skew, Span, Terms, TransactionEnd, Verb,
+    Promotion, QueueHistory, Redrive, Removal, Retries, Skew, Span, Terms, TransactionEnd, Verb,
 };
 pub use schedule::{Progress, Schedule, Tick};
 
@@ -49,6 +50,7 @@ pub fn check(history: &QueueHistory) -> Vec<QueueAnomaly> {
         contents::find(record, &log, &mut found);
         holds::find(record, &mut found);
         cancellations::find(record, &mut found);
+        deaths::find(record, &mut found);
         endings::find_wrong_letters(record, &mut found);
         endings::find_wrong_reasons(record, &mut found);
     }
@@ -59,6 +61,7 @@ pub fn check(history: &QueueHistory) -> Vec<QueueAnomaly> {
     if history.is_drained {
         endings::find_unfinished(history, &log, &records, &mut found);
     }
+    deaths::find_miscounted(history, &records, &mut found);
     limits::find_excess(&records, &mut found);
     limits::find_starved(history, &log, &records, &mut found);
     found

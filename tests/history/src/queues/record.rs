@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::contents::Log;
 use super::doubts::Doubts;
 use super::event::{
-    Acknowledgement, Cancellation, Delivery, Letter, Place, Promotion, QueueHistory, Redrive, Span, Terms, Verb,
+    Acknowledgement, Cancellation, Delivery, Letter, Place, Promotion, QueueHistory, Redrive, Removal, Span, Terms,
+    Verb,
 };
 use crate::event::Outcome;
 
@@ -20,6 +21,7 @@ pub(super) struct Record<'a> {
     pub(super) acknowledgements: Vec<&'a Acknowledgement>,
     pub(super) letters: Vec<&'a Letter>,
     pub(super) redrives: Vec<&'a Redrive>,
+    pub(super) removals: Vec<&'a Removal>,
     pub(super) cancellations: Vec<&'a Cancellation>,
     pub(super) promotions: Vec<&'a Promotion>,
 }
@@ -38,6 +40,7 @@ pub(super) fn gather<'a>(history: &'a QueueHistory, log: &Log<'_>, doubts: &'a D
         acknowledgements: Vec::new(),
         letters: Vec::new(),
         redrives: Vec::new(),
+        removals: Vec::new(),
         cancellations: Vec::new(),
         promotions: Vec::new(),
     };
@@ -53,6 +56,9 @@ pub(super) fn gather<'a>(history: &'a QueueHistory, log: &Log<'_>, doubts: &'a D
     }
     for redrive in history.redrives.iter().filter(|it| it.outcome != Outcome::Fail) {
         records.entry(redrive.place).or_insert_with_key(new).redrives.push(redrive);
+    }
+    for removal in history.removals.iter().filter(|it| it.outcome != Outcome::Fail) {
+        records.entry(removal.place).or_insert_with_key(new).removals.push(removal);
     }
     for cancellation in history.cancellations.iter().filter(|it| it.outcome != Outcome::Fail) {
         records.entry(cancellation.place).or_insert_with_key(new).cancellations.push(cancellation);

@@ -2,8 +2,8 @@
 
 use history::queues::{
     Acknowledgement, Cancellation, Delivery, EmptyFetch, Group, Interruption, Job, Letter, Member, Note, Place,
-    Progress, Promotion, QueueHistory, Redrive, Retries, Schedule, Skew, Span, Terms, Tick, TransactionEnd, Verb,
-    check,
+    Progress, Promotion, QueueHistory, Redrive, Removal, Retries, Schedule, Skew, Span, Terms, Tick, TransactionEnd,
+    Verb, check,
 };
 use history::{Key, Offset, Outcome, Value};
 
@@ -119,7 +119,16 @@ impl Story {
     }
 
     fn redrive(self, at: u64, outcome: Outcome) -> Story {
-        self.with(|it| it.redrives.push(Redrive { place: PLACE, span: second(at), outcome }))
+        self.with(|it| it.redrives.push(Redrive { place: PLACE, span: second(at), outcome, letter: None }))
+    }
+
+    /// Redrives the first letter.
+    fn redrive_letter(self, at: u64, outcome: Outcome) -> Story {
+        self.with(|it| it.redrives.push(Redrive { place: PLACE, span: second(at), outcome, letter: Some(Offset(0)) }))
+    }
+
+    fn remove_letter(self, at: u64, outcome: Outcome) -> Story {
+        self.with(|it| it.removals.push(Removal { place: PLACE, span: second(at), outcome, letter: Offset(0) }))
     }
 
     fn interrupt(self, at: u64, member: Option<u32>) -> Story {
@@ -161,6 +170,26 @@ fn count_shows_that_a_waiting_fetch_came_after_the_accept() {
 }
 
 #[test]
+fn letter_is_settled_once_and_brings_back_only_a_dead_job() {
+    let dead = || story().letter(1, 3);
+    assert_eq!(dead().redrive_letter(2, Confirmed).remove_letter(4, Confirmed).found(), ["settled-twice"]);
+    assert_eq!(dead().redrive_letter(2, Confirmed).redrive_letter(4, Fail).found(), NONE);
+
+    let completed = || dead().redrive_letter(2, Confirmed).deliver(4, 1, 1).acknowledge(6, 1, Accept, Confirmed);
+    assert_eq!(completed().redrive_letter(8, Info).deliver(10, 2, 1).found(), ["revived"]);
+    assert_eq!(completed().redrive(8, Info).deliver(10, 2, 1).found(), NONE);
+    assert_eq!(dead().remove_letter(2, Confirmed).redrive_letter(4, Info).deliver(6, 1, 1).found(), ["revived"]);
+}
+
+#[test]
+fn dead_job_is_listed_once() {
+    let listed = |times| story().letter(1, 3).letter(2, 3).with(|it| it.dead = Some(vec![PLACE; times]));
+    assert_eq!([0, 2].map(|times| listed(times).found()), [["miscounted"]; 2]);
+    assert_eq!(listed(1).found(), NONE);
+    assert_eq!(listed(0).remove_letter(4, Info).found(), NONE);
+}
+
+#[test]
 fn every_record_has_an_end() {
     assert_eq!(story().drained().found(), ["unfinished"]);
     let delivered = || story().drained().deliver(2, 1, 1);
@@ -172,6 +201,8 @@ fn every_record_has_an_end() {
     assert_eq!(story().drained().letter(99, 3).found(), NONE);
     assert_eq!(story().drained().letter(99, 3).redrive(100, Confirmed).found(), ["unfinished"]);
     assert_eq!(story().drained().letter(99, 3).redrive(100, Info).found(), NONE);
+    let removed = |at| story().drained().letter(99, 3).remove_letter(at, Info).redrive(102, Confirmed).found();
+    assert_eq!([removed(100), removed(104)], [vec![], vec!["unfinished"]]);
 }
 
 #[test]

@@ -131,18 +131,67 @@ fn the_concurrency_holds_jobs_back_and_a_drain_drops_them() -> Result<()> {
 }
 
 #[test]
-fn concurrent_redrives_leave_no_job_dead() -> Result<()> {
+fn concurrent_redrives_run_each_dead_job_once_with_or_without_its_record() -> Result<()> {
     let queue = Queue::create()?;
     queue.run("queue add mail", &"reject\n".repeat(20))?;
     queue.work("--exit --concurrency 20", COMMAND)?;
     queue.await_counts([0, 0, 0, 20]);
+    queue.run("topic delete-records mail --before 10 --yes", "")?;
 
-    let redrive = |offset| queue.http("POST", "mail/redrive", json!({"partition": 0, "offset": offset}))?.json();
-    std::thread::scope(|scope| {
-        let threads = Vec::from_iter((0..20).map(|offset| scope.spawn(move || redrive(offset))));
-        threads.into_iter().try_for_each(|thread| thread.join().expect("it does not panic").map(drop))
-    })?;
-    queue.await_counts([20, 0, 0, 0]);
+    let redrive = |letter| queue.http("POST", "mail/redrive", json!({"partition": 0, "offset": letter}));
+    let redrive_twice = || {
+        std::thread::scope(|scope| {
+            let threads = Vec::from_iter((0..40).map(|call| scope.spawn(move || redrive(call / 2))));
+            let pages = threads.into_iter().map(|thread| thread.join().expect("it does not panic"));
+            pages.map(|page| Ok(usize::from(page?.status == 200))).sum::<Result<usize>>()
+        })
+    };
+    assert_eq!(redrive_twice()?, 20);
+    assert_eq!(queue.work("--exit --concurrency 20", "echo done")?.len(), 20);
+    assert_eq!(redrive_twice()?, 0);
+    queue.await_counts([0, 0, 0, 0]);
+    Ok(())
+}
+
+#[test]
+fn dead_jobs_are_kept_found_and_removed_alike_on_every_front() -> Result<()> {
+    let queue = Queue::create()?;
+    for (id, kept) in [("a", 3), ("b", 3), ("gone", 0), ("c", 3), ("d", 3), ("e", 4)] {
+        queue.run(&format!("queue add mail {id} --id {id}"), "")?;
+        let receipt = queue.http("POST", "mail/take?wait=10", json!({}))?.json()?["jobs"][0]["receipt"].take();
+        let reject = json!({"receipt": receipt, "verdict": "reject", "reason": id, "keep": {"count": kept}});
+        queue.http("POST", "mail/take?max=0", json!({"acknowledge": [reject]}))?.json()?;
+        queue.json(&format!("queue job mail --id {id} --wait 10s"))?;
+    }
+    let dead = || -> Result<Vec<Value>> {
+        let listed = queue.json("queue describe mail --dead")?;
+        Ok(listed.as_array().unwrap().iter().map(|job| job["worker_reason"].clone()).collect())
+    };
+    assert_eq!(dead()?, ["e", "d", "c", "b"]);
+
+    queue.run("topic delete-records mail --before end --yes", "")?;
+    let job = queue.http("GET", "mail/job?id=d", json!({}))?.json()?;
+    assert_eq!([&job["state"], &job["record"]["value"]], ["dead", "d"]);
+    queue.http("POST", "mail/purge", json!({"dead": true, "letter": job["letter"]}))?.json()?;
+    queue.run("queue remove mail:0:5", "")?;
+    queue.run("topic delete-records dlq.mail --before 2 --yes", "")?;
+
+    assert_eq!((dead()?, &queue.json("queue describe mail")?["dead"]), (vec![json!("c")], &json!(1)));
+    assert_eq!(queue.json("queue redrive mail")?, json!({"reopened": 0, "copied": 1, "gone": 0}));
+    queue.await_metric(r#"ottla_queue_dead_jobs{group="mail"} 0"#);
+    Ok(())
+}
+
+#[test]
+fn a_priority_outlasts_a_delay() -> Result<()> {
+    let queue = Queue::create()?;
+    for job in ["last --priority 9 --delay 1ms", "third --priority 5", "second --priority 1 --delay 1ms", "first"] {
+        queue.run(&format!("queue add mail {job}"), "")?;
+    }
+    queue.await_counts([4, 0, 0, 0]);
+
+    let order = OttlaCli::offline().run(&queue.work_arguments("--exit --concurrency 1", "cat; echo"), b"")?;
+    assert_eq!(Vec::from_iter(order.lines()), ["first", "second", "third", "last"]);
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! The dialogs that cancel the job `?id=`, and run it now.
+//! The dialogs that cancel and remove the job `?id=`, and run it now.
 
 use axum::response::Response;
 use maud::html;
@@ -13,6 +13,11 @@ use crate::pages::job;
 pub(crate) async fn cancel(call: Call) -> Result<Response> {
     let effect = |dry_run| tense(dry_run, "will be cancelled, so that no worker gets it", "is cancelled");
     dialog(&call, JobChange::Cancel, "Cancel job", effect).await
+}
+
+pub(crate) async fn remove(call: Call) -> Result<Response> {
+    let effect = |dry_run| tense(dry_run, "will be removed for good, which frees its id", "is removed");
+    dialog(&call, JobChange::Remove, "Remove job", effect).await
 }
 
 pub(crate) async fn promote(call: Call) -> Result<Response> {
@@ -33,5 +38,5 @@ async fn dialog(call: &Call, change: JobChange, verb: &str, effect: fn(bool) -> 
         })
     };
     let back = call.links().job(name, id.partition, id.offset, "");
-    Dialog { is_destructive: change == JobChange::Cancel, back, ..of_queue(call, name, verb, "") }.respond(run).await
+    Dialog { is_destructive: change != JobChange::Promote, back, ..of_queue(call, name, verb, "") }.respond(run).await
 }

@@ -1,15 +1,15 @@
-//! The dialogs that pause and resume a queue, that retry jobs, and that purge the dead ones. The query of a
-//! retry names one job, or else it is about all.
+//! The dialogs that pause and resume a queue, that retry jobs, and that purge the dead ones. The query
+//! names one job, or else it is about all.
 
 use axum::response::Response;
 use maud::{Markup, html};
-use ottla_admin::queues::QueueName;
+use ottla_admin::queues::{LetterId, QueueName};
 use ottla_admin::records::Record;
 use ottla_admin::text::{counted, list};
 use serde::Deserialize;
 
 use super::{Dialog, Outcome, tense};
-use crate::actions::{JobChoice, Redrive, set_paused};
+use crate::actions::{JobChoice, Redrive, remove_dead_job, set_paused};
 use crate::call::Call;
 use crate::error::{Error, Result};
 use crate::html::{Tone, count, notice};
@@ -83,17 +83,20 @@ pub(crate) async fn redrive(call: Call) -> Result<Response> {
 
 pub(crate) async fn purge_dead(call: Call) -> Result<Response> {
     let (call, name) = (&call, &call.queue()?);
+    let only = choice(call)?.place()?.map(|(partition, offset)| LetterId { partition, offset });
     let run = |dry_run| async move {
-        let purged = match dry_run {
-            true => call.views().describe_queue(name).await?.summary.dead.unwrap_or(0),
-            false => call.changes().purge_dead_jobs(name).await?,
+        let (purged, letter) = match only {
+            Some(letter) => (1, Some(remove_dead_job(call, name, letter, dry_run).await?)),
+            None if dry_run => (call.views().describe_queue(name).await?.summary.dead.unwrap_or(0), None),
+            None => (call.changes().purge_dead_jobs(name).await?, None),
         };
         let summary = html! {
             "The group " (tense(dry_run, "will give", "has given")) " up " (jobs(purged)) " for good. The letters stay in their topic."
         };
-        Ok(outcome(call, name, summary, None))
+        Ok(outcome(call, name, summary, letter))
     };
-    Dialog { is_destructive: true, ..of_queue(call, name, "Purge dead jobs", "/dead") }.respond(run).await
+    let verb = if only.is_some() { "Remove dead job" } else { "Purge dead jobs" };
+    Dialog { is_destructive: true, ..of_queue(call, name, verb, "/dead") }.respond(run).await
 }
 
 /// The page of a dead job knows its id, and not its letter.

@@ -114,7 +114,7 @@ pub(super) fn write_dead_jobs(text: &mut Exposition, cap: &mut Cap, groups: &[(S
     let mut groups = Vec::from_iter(groups);
     cap.keep_worst("dead_jobs", &mut groups, |(_, count)| [*count as f64]);
 
-    let help = "Dead letters that were neither redriven nor purged.";
+    let help = "Dead jobs that were neither redriven nor removed.";
     let mut family = text.family("ottla_queue_dead_jobs", Kind::Gauge, help);
     for (group, count) in groups {
         family.sample(&[("group", group)], count);

@@ -133,7 +133,7 @@ pub(super) fn show(Show { job, id, wait, options }: &Show) -> anyhow::Result<()>
             None => admin.find_job(&name, id.as_deref().unwrap_or_default()).await.map_err(advised)?.id,
         };
         let job = admin.await_job(&name.group, &place, wait.unwrap_or_default()).await.map_err(advised)?;
-        let job = admin.with_record(job, RECORD_BYTES, &read_limits()).await?;
+        let job = admin.with_record(&name.group, job, RECORD_BYTES, &read_limits()).await?;
         options.output.show(&WithRecord::new(&job, job.record.as_ref()), &render(&job, SystemClock::new().wall()))?;
         ensure!(wait.is_none() || job.state.has_ended(), "job {place} has not ended yet");
         Ok(())
@@ -208,6 +208,7 @@ fn render(job: &Job, now: Timestamp) -> String {
         ("progress", job.progress.clone()),
         ("reason", job.reason.clone()),
         ("result", job.result.clone()),
+        ("letter", job.letter.map(|letter| letter.to_string())),
         ("warning", job.result_truncated.then(|| "the result is truncated".to_owned())),
     ];
     match &job.record {
@@ -257,6 +258,7 @@ mod tests {
             result: None,
             result_truncated: false,
             progress: None,
+            letter: None,
             record: None,
         };
         let expected = "\

@@ -65,7 +65,7 @@ pub(super) async fn show_list(
     }
     let now = SystemClock::new().wall();
     let table = match list {
-        JobList::Waiting => waiting_table(&jobs, now),
+        JobList::Waiting | JobList::Completed => waiting_table(&jobs, now),
         JobList::Delayed => delayed_table(&jobs, now),
     };
     output.show(&Vec::from_iter(jobs.iter().map(|job| WithRecord::new(job, job.record.as_ref()))), &table)

@@ -1,10 +1,10 @@
 //! `ottla queue purge`.
 
-use ottla_admin::queues::JobCounts;
+use ottla_admin::queues::{JobCounts, LetterId};
 use ottla_admin::text::counted;
 
 use super::list::warn;
-use super::{Named, advise, title, title_of_dead};
+use super::{Named, advise, read_limits, title, title_of_dead};
 use crate::cli::connect::Connect;
 use crate::cli::terminal::confirm::confirm;
 use crate::cli::terminal::output::Output;
@@ -17,7 +17,8 @@ groups keep their jobs. Their unique ids still count until the end of queue.uniq
 
 Examples:
     ottla queue purge mail
-    ottla queue purge mail --dead --yes"
+    ottla queue purge mail --dead --yes
+    ottla queue purge mail --dead --letter 0:17"
 )]
 pub(super) struct Purge {
     #[command(flatten)]
@@ -26,6 +27,10 @@ pub(super) struct Purge {
     /// Drop the dead jobs instead, so that no redrive sends them back
     #[arg(long)]
     dead: bool,
+
+    /// Only this dead job, as `ottla queue describe --dead` names its letter
+    #[arg(long, value_name = "PARTITION:OFFSET", requires = "dead")]
+    letter: Option<LetterId>,
 
     /// Do not ask for confirmation
     #[arg(short, long)]
@@ -44,7 +49,17 @@ pub(super) fn run(purge: &Purge) -> anyhow::Result<()> {
     let queue = if purge.dead { title_of_dead(&name) } else { title(&name) };
     let kind = if purge.dead { "dead" } else { "unfinished" };
     let jobs = |count: u64| counted(count, &format!("{kind} job"), &format!("{kind} jobs"));
+    let show = |purged: u64| {
+        purge
+            .output
+            .show(&serde_json::json!({ "purged": purged }), &format_args!("dropped {} of {queue}\n", jobs(purged)))
+    };
     purge.connect.run(async |admin| {
+        if let Some(letter) = purge.letter {
+            admin.remove_dead_job(&name, letter, &read_limits()).await.map_err(advised)?;
+            return show(1);
+        }
+
         let summary = admin.describe_queue(&name).await.map_err(advised)?.summary;
         warn(&summary);
         let JobCounts { waiting, active, retrying, delayed, .. } = summary.jobs;
@@ -62,8 +77,6 @@ pub(super) fn run(purge: &Purge) -> anyhow::Result<()> {
             _ if purge.dead => admin.purge_dead_jobs(&name).await.map_err(advised)?,
             _ => admin.purge_queue(&name).await.map(|()| waiting + active + retrying + delayed).map_err(advised)?,
         };
-        purge
-            .output
-            .show(&serde_json::json!({ "purged": purged }), &format_args!("dropped {} of {queue}\n", jobs(purged)))
+        show(purged)
     })
 }

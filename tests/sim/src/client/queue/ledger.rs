@@ -145,7 +145,7 @@ impl Ledger {
 }
 
 /// How often `history` has used each feature that only some worlds have.
-fn exercised(history: &QueueHistory) -> [(&'static str, usize); 7] {
+fn exercised(history: &QueueHistory) -> [(&'static str, usize); 9] {
     let jobs: BTreeMap<_, _> = history.jobs.iter().map(|job| (job.value, job)).collect();
     let deliveries = |counts: &dyn Fn(&Delivery, &Job) -> bool| {
         history.deliveries.iter().filter(|it| jobs.get(&it.value).is_some_and(|job| counts(it, job))).count()
@@ -158,6 +158,11 @@ fn exercised(history: &QueueHistory) -> [(&'static str, usize); 7] {
     };
     [
         ("confirmed cancellations", history.cancellations.iter().filter(|it| it.outcome == Outcome::Ok).count()),
+        (
+            "confirmed redrives by letter",
+            history.redrives.iter().filter(|it| it.outcome == Outcome::Ok && it.letter.is_some()).count(),
+        ),
+        ("confirmed removals", history.removals.iter().filter(|it| it.outcome == Outcome::Ok).count()),
         ("ticks", history.schedules.iter().map(|schedule| schedule.jobs.len()).sum()),
         ("deliveries in key order", deliveries(&is_ordered)),
         ("deliveries of promoted jobs", deliveries(&is_promoted)),

@@ -1,13 +1,15 @@
-//! [`LetterReader`]: reads the dead letters of all groups, and redrives some as soon as it sees them.
+//! [`LetterReader`]: reads the dead letters of all groups, and redrives or removes some as soon as it sees them. All readers
+//! choose the same letters, and come back to them later.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
 use std::time::Duration;
 
 use history::Outcome;
-use history::queues::{Group, Letter, Place, Redrive};
+use history::queues::{Group, Letter, Place, Redrive, Removal};
 use ottla_base::{Entropy, Offset};
-use ottla_protocol::queue::{QueueAction, QueueReply};
+use ottla_protocol::dead::DeadAction;
+use ottla_protocol::queue::{QueueAction, QueueReply, RECORDS_MAX};
 use ottla_records::{Record, batches};
 
 use super::{Ledger, TOPIC, commands, group_id, job, place};
@@ -23,12 +25,17 @@ const TERMS: FetchTerms = FetchTerms { wait_ms: 400, bytes_min: 1, bytes_max: 1 
 /// Time limit for a response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// One in so many letters is chosen.
+const CHOSEN_ONE_IN: i64 = 3;
+
 /// A reader of dead letters.
 pub(crate) struct LetterReader {
     context: ClientContext,
     ledger: Ledger,
     /// The partitions of the dead-letter topics, each with its group and the next offset to read.
     positions: BTreeMap<PartitionId, (Group, i64)>,
+    /// The job of each letter that was read.
+    jobs: BTreeMap<(PartitionId, i64), Place>,
 }
 
 impl LetterReader {
@@ -38,23 +45,32 @@ impl LetterReader {
             Some((partition, (group.group, 0)))
         };
         let positions = context.partitions().into_iter().filter_map(start).collect();
-        LetterReader { context, ledger, positions }
+        LetterReader { context, ledger, positions, jobs: BTreeMap::new() }
     }
 
     /// Reads and redrives until the last fault.
     pub(crate) async fn run(mut self) {
+        let mut chosen = Vec::new();
         while !self.context.is_healed() {
             for partition in Vec::from_iter(self.positions.keys().copied()) {
-                for place in self.read(partition).await {
-                    if self.context.entropy.one_in(4) && !self.context.is_healed() {
-                        self.redrive(place).await;
+                let mut letters = self.read(partition).await;
+                letters.retain(|(letter, _)| letter % CHOSEN_ONE_IN == 0);
+                chosen.extend(&letters);
+
+                let earlier = chosen.get(self.context.entropy.below(chosen.len() as u64 + 1) as usize);
+                for (letter, place) in letters.into_iter().chain(earlier.copied()) {
+                    match self.context.entropy.below(8) {
+                        _ if self.context.is_healed() => return,
+                        0 => self.redrive(place, None).await,
+                        1 | 2 => self.remove(place, letter).await,
+                        _ => self.redrive(place, Some(letter)).await,
                     }
                 }
             }
         }
     }
 
-    /// Reads all letters. Retries without a limit; the caller sets a deadline.
+    /// Reads all letters, and lists the dead jobs. Retries without a limit; the caller sets a deadline.
     pub(crate) async fn read_all(mut self) {
         for partition in Vec::from_iter(self.positions.keys().copied()) {
             loop {
@@ -65,10 +81,37 @@ impl LetterReader {
                 }
             }
         }
+
+        let queues =
+            BTreeMap::from_iter(self.jobs.iter().map(|((partition, _), job)| ((job.group, job.key), *partition)));
+        let mut dead = Vec::new();
+        for ((group, key), partition) in queues {
+            for letter in self.list(group, key.0.cast_signed()).await {
+                match self.jobs.get(&(partition, letter.0)).filter(|job| job.key == key) {
+                    Some(job) => dead.push(*job),
+                    None => self
+                        .context
+                        .journal
+                        .violation(format_args!("{group} lists {letter} in {key}, a foreign letter")),
+                }
+            }
+        }
+        self.ledger.write(|history| history.dead = Some(dead));
     }
 
-    /// Fetches once, and returns the sources of the letters.
-    async fn read(&mut self, partition: PartitionId) -> Vec<Place> {
+    /// The letters of all dead jobs of a queue.
+    async fn list(&mut self, group: Group, partition: i32) -> Vec<Offset> {
+        let action = QueueAction::Dead(DeadAction::List { letters: Offset::ZERO..Offset::MAX, count: RECORDS_MAX });
+        loop {
+            match commands::run(&mut self.context, group, partition, action.clone()).await {
+                Some(QueueReply::Letters { newest, .. }) => return newest,
+                _ => self.context.cluster.back_off().await,
+            }
+        }
+    }
+
+    /// Fetches once, and returns the offsets of the letters with their jobs.
+    async fn read(&mut self, partition: PartitionId) -> Vec<(i64, Place)> {
         let (group, offset) = self.positions[&partition];
         let Some((records, _)) = fetch(&mut self.context, partition, offset).await else { return Vec::new() };
         let journal = &self.context.journal;
@@ -81,26 +124,55 @@ impl LetterReader {
             };
             journal.trace(format_args!("a dead letter for {} has the count {}", letter.place, letter.count));
             self.ledger.add_letter(partition, record.offset.0, letter);
-            places.push(letter.place);
+            self.jobs.insert((partition, record.offset.0), letter.place);
+            places.push((record.offset.0, letter.place));
         }
         places
     }
 
-    async fn redrive(&mut self, place: Place) {
+    /// Opens a job by its `letter`, or else by its own offset.
+    async fn redrive(&mut self, place: Place, letter: Option<i64>) {
         let span = self.ledger.begin();
+        let redrive = Redrive { place, span, outcome: Outcome::Info, letter: letter.map(history::Offset) };
         let index = self.ledger.write(|history| {
-            history.redrives.push(Redrive { place, span, outcome: Outcome::Info });
+            history.redrives.push(redrive);
             history.redrives.len() - 1
         });
-        let action = QueueAction::Reopen(vec![Offset(place.offset.0)]);
-        let outcome = match commands::run(&mut self.context, place.group, place.key.0.cast_signed(), action).await {
+
+        let action = match letter {
+            Some(letter) => QueueAction::Dead(DeadAction::Redrive(vec![Offset(letter)])),
+            None => QueueAction::Reopen(vec![Offset(place.offset.0)]),
+        };
+        let outcome = self.settle(place, action).await;
+        let span = self.ledger.end(span);
+        self.ledger.write(|history| history.redrives[index] = Redrive { span, outcome, ..redrive });
+    }
+
+    async fn remove(&mut self, place: Place, letter: i64) {
+        let span = self.ledger.begin();
+        let removal = Removal { place, span, outcome: Outcome::Info, letter: history::Offset(letter) };
+        let index = self.ledger.write(|history| {
+            history.removals.push(removal);
+            history.removals.len() - 1
+        });
+
+        let outcome = self.settle(place, QueueAction::Dead(DeadAction::Remove(vec![Offset(letter)]))).await;
+        let span = self.ledger.end(span);
+        self.ledger.write(|history| history.removals[index] = Removal { span, outcome, ..removal });
+    }
+
+    /// Sends `action` on the job at `place` once.
+    async fn settle(&mut self, place: Place, action: QueueAction) -> Outcome {
+        let outcome = match commands::run(&mut self.context, place.group, place.key.0.cast_signed(), action.clone())
+            .await
+        {
             Some(QueueReply::Reopened { missing }) if missing.is_empty() => Outcome::Ok,
-            Some(QueueReply::Reopened { .. }) => Outcome::Fail,
+            Some(QueueReply::Redriven { reopened: 1, .. } | QueueReply::Removed(1)) => Outcome::Ok,
+            Some(QueueReply::Reopened { .. } | QueueReply::Redriven { .. } | QueueReply::Removed(_)) => Outcome::Fail,
             _ => Outcome::Info,
         };
-        self.context.journal.trace(format_args!("the redrive of {place} ends with {outcome:?}"));
-        let span = self.ledger.end(span);
-        self.ledger.write(|history| history.redrives[index] = Redrive { place, span, outcome });
+        self.context.journal.trace(format_args!("{action:?} for {place} ends with {outcome:?}"));
+        outcome
     }
 }
 

@@ -178,7 +178,7 @@ impl Sender {
         let Note { reason, delay_ns } = self.note(offset, verb);
         let result = (self.writes_notes && verb == Some(Verb::Accept) && offset % 8 < 2).then(|| "done".to_owned());
         let text = reason.map(|reason| reason.to_string()).or(result);
-        AckNote { text, delay_ms: delay_ns.map(|delay_ns| delay_ns / 1_000_000), is_deferral: false }
+        AckNote { text, delay_ms: delay_ns.map(|delay_ns| delay_ns / 1_000_000), ..AckNote::default() }
     }
 }
 

@@ -4,7 +4,7 @@
 //! - `worker.rs` decides what becomes of each job, and stalls, leaves and dies. `membership.rs`: its heartbeats.
 //! - `session.rs`: its share session with one node. `messages.rs` builds the requests and checks the responses.
 //! - `taker.rs`: a worker without a session, which repeats its takes.
-//! - `letters.rs` reads dead letters and redrives some. `commands.rs` configures groups and asks leaders about their queues.
+//! - `letters.rs` reads dead letters, and redrives or removes some. `commands.rs` configures groups and asks leaders about their queues.
 //! - `operator.rs` cancels and promotes jobs, and pauses queues. `scheduler.rs` sets and deletes schedules.
 //! - `ledger.rs`: the history that all of them write.
 

@@ -70,7 +70,7 @@ enum End {
 impl Verdict {
     pub(super) fn failed(kind: AcknowledgeType, failure: String, stderr: &Tail) -> Verdict {
         let delay_ms = stderr.retry_after_ms().filter(|_| kind == AcknowledgeType::Release);
-        let note = AckNote { text: Some(stderr.reason(&failure)), delay_ms, is_deferral: false };
+        let note = AckNote { text: Some(stderr.reason(&failure)), delay_ms, ..AckNote::default() };
         Verdict { kind, failure: Some(failure), note, has_unsent_output: stderr.is_unsent }
     }
 }

@@ -1,6 +1,6 @@
-// Compiles both entry points into `dist`, or into the folder after `--outDir`.
+// Compiles the entry points into `dist`, or into the folder after `--outDir`.
 //
-// `ottla` is an ES module. `ottla/bullmq` is CommonJS, which Jest needs; `import` gets the same classes from it.
+// `ottla` is an ES module. The others are CommonJS, which Jest needs; `import` gets the same classes from them.
 
 import { execFileSync } from "node:child_process";
 import { rmSync, writeFileSync } from "node:fs";

@@ -13,7 +13,7 @@ import { Outbox } from "./outbox.js";
 import { JOBS_MAX } from "./take.js";
 /** The tries at each node to learn the jobs of a lost take, before a worker pauses or closes without them. */
 const RECALLS_MAX = 3;
-const GIVEN_BACK = { verdict: { verdict: "defer" }, onConfirmed() { } };
+export const GIVEN_BACK = { verdict: { verdict: "defer" }, onConfirmed() { } };
 export class Exchange {
     #taker;
     #runner;
@@ -27,7 +27,6 @@ export class Exchange {
     /** The take that may hold jobs which the worker has not seen. */
     #lost;
     #failedTakes = 0;
-    #isDrained = false;
     #isAwake = false;
     #isStopped = false;
     constructor(taker, runner) {
@@ -45,6 +44,10 @@ export class Exchange {
     idle() {
         this.wake();
         return new Promise((resolve) => this.#idleWaiters.push(resolve));
+    }
+    /** False once the lock on a running job is lost. */
+    holds(job) {
+        return this.#running.get(job)?.has(job) ?? false;
     }
     /** Abandons all jobs. They are delivered again when their locks end. */
     stop() {
@@ -102,11 +105,18 @@ export class Exchange {
     }
     async #take(endpoint, outbox, entries, max) {
         const id = this.#lost?.id ?? randomUUID();
-        const hangUp = this.#isDrained && entries.length === 0 && max > 0 ? new AbortController() : undefined;
+        const waitMs = max > 0 ? this.#runner.onTaking(entries.length === 0) : 0;
+        const hangUp = waitMs > 0 ? new AbortController() : undefined;
         this.#intake = "taking";
         this.#poll = hangUp && { max, hangUp };
         const acknowledge = entries.map((entry) => entry.acknowledgement);
-        const request = { acknowledge, issuer: outbox.issuer, max, id, waitUntil: hangUp?.signal };
+        const request = {
+            acknowledge,
+            issuer: outbox.issuer,
+            max,
+            id,
+            wait: hangUp && { ms: waitMs, signal: hangUp.signal },
+        };
         const taking = this.#taker.take(endpoint, request).finally(() => {
             this.#poll = undefined;
         });
@@ -123,11 +133,15 @@ export class Exchange {
                 this.#lost = undefined;
             if (!this.#isStopped)
                 this.#onJobs(taken, max);
+            if (!this.#isStopped && max > 0)
+                this.#runner.onTaken(taken.jobs.length);
         }
         catch (thrown) {
             const error = thrown;
             if (error.retriable && error.code !== "ECONNREFUSED" && !endpoint.isOlder)
                 this.#lost ??= { id, recalls: 0 };
+            if (max > 0)
+                this.#runner.onTaken(undefined);
             if (!hangUp?.signal.aborted)
                 await this.#onFailure(endpoint, error);
         }
@@ -150,11 +164,6 @@ export class Exchange {
         this.wake();
     }
     #onJobs({ jobs, issuer }, max) {
-        if (max > 0) {
-            if (jobs.length === 0 && !this.#isDrained)
-                this.#runner.onDrained();
-            this.#isDrained = jobs.length === 0;
-        }
         if (jobs.length === 0)
             return;
         const hold = new Hold(this.#taker, issuer, jobs, (error) => this.#runner.onError(error));
@@ -165,17 +174,20 @@ export class Exchange {
             void this.#finish(job, index < max ? this.#runner.run(job) : GIVEN_BACK, hold, this.#outbox(issuer));
         }
     }
-    async #finish(job, outcome, hold, outbox) {
-        const { verdict, onConfirmed } = await outcome;
+    async #finish(job, running, hold, outbox) {
+        const outcome = await running;
+        const until = hold.end(job);
+        this.#running.delete(job);
+        this.wake();
+        if (!outcome)
+            return;
+        const { verdict, onConfirmed, onUnconfirmed = (error) => this.#runner.onError(error) } = outcome;
         const settle = (cause) => {
             if (!cause)
                 return onConfirmed();
-            const message = `the end of job ${job.id} is not confirmed, so it may run again: ${cause.message}`;
-            this.#runner.onError(new Error(message, { cause }));
+            onUnconfirmed(new Error(`the end of job ${job.id} is not confirmed, so it may run again: ${cause.message}`, { cause }));
         };
-        this.#running.delete(job);
-        outbox.push({ acknowledgement: { receipt: job.receipt, ...verdict }, until: hold.end(job), settle });
-        this.wake();
+        outbox.push({ acknowledgement: { receipt: job.receipt, ...verdict }, until, settle });
     }
     #outbox(issuer) {
         const outbox = this.#outboxes.get(issuer) ?? new Outbox(issuer);

@@ -19,6 +19,9 @@ export class Hold {
         this.#locks = new Map(jobs.map((job) => [job, until]));
         this.#renewAfter(this.#lockMs / 3);
     }
+    has(job) {
+        return this.#locks.has(job);
+    }
     /** Stops renewing the lock on `job`. Returns the end of that lock, or 0 if it is lost. */
     end(job) {
         const until = this.#locks.get(job) ?? 0;

@@ -13,11 +13,15 @@ export interface QueueBaseOptions {
 export declare const BASE_OPTIONS: string[];
 export type Query = Record<string, string | number | undefined>;
 /** The settings that a worker's options stand for. */
-export interface SetUp extends Pick<wire.Settings, "rate" | "lock_ms"> {
+export interface SetUp {
+    rate?: wire.Rate;
+    lock_ms?: number;
     /** True to create the queue again after its deletion. */
     recreates?: boolean;
     /** True to keep a lower rate, which may be BullMQ's global rate limit. */
     keepsLowerRate?: boolean;
+    /** Throws if the node that has described the queue is unfit. */
+    check?(queue: Partial<wire.Queue>): void;
 }
 export declare class QueueApi {
     #private;
@@ -33,4 +37,6 @@ export declare class QueueApi {
     /** The route of the job with this `id`. */
     jobRoute(id: string | undefined): string;
     call<T>(method: Request["method"], route: string, body?: string, query?: Query): Promise<T>;
+    /** Changes the queue's settings. */
+    configure(settings: wire.Settings): Promise<void>;
 }

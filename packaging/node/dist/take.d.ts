@@ -5,6 +5,8 @@ import type { QueueApi } from "./queue-api.js";
 import type * as wire from "./wire.js";
 /** The most jobs that a node hands out with one take. */
 export declare const JOBS_MAX = 100;
+/** The longest wait of a long poll. */
+export declare const POLL_MS = 15000;
 export interface Take {
     acknowledge: wire.Acknowledgement[];
     /** The older node that has issued their receipts. */
@@ -13,8 +15,11 @@ export interface Take {
     max: number;
     /** A take with the same id returns the jobs that this one has got. */
     id?: string;
-    /** Present to wait for a job. It hangs up, unless the node is an older one. */
-    waitUntil?: AbortSignal;
+    /** Present to wait for a job. The signal hangs up, unless the node is an older one. */
+    wait?: {
+        ms: number;
+        signal: AbortSignal;
+    };
 }
 export interface Taken {
     jobs: wire.TakenJob[];
@@ -29,7 +34,7 @@ export declare class Taker {
     #private;
     readonly cluster: Cluster;
     constructor(api: QueueApi, name?: string);
-    /** Sends the request to `endpoint` once; or twice, if that turns out to be an older node. */
+    /** Sends the request to `endpoint` once; or again, if that turns out to be an older node. */
     take(endpoint: Endpoint, take: Take): Promise<Taken>;
     /** Sends acknowledgements by themselves, after so many `failures` in a row. Resolves with the error of each. */
     acknowledge(acknowledge: wire.Acknowledgement[], issuer: Endpoint | undefined, failures: number): Promise<(RequestError | undefined)[]>;

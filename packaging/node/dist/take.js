@@ -1,11 +1,11 @@
 // The one request of a worker: it acknowledges or renews jobs, and then takes others.
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
-import { hasStatus, rejection } from "./errors.js";
+import { hasStatus, lacksField, rejection } from "./errors.js";
 /** The most jobs that a node hands out with one take. */
 export const JOBS_MAX = 100;
-/** The wait of a long poll. */
-const POLL_MS = 15_000;
+/** The longest wait of a long poll. */
+export const POLL_MS = 15_000;
 /** The same at an older node. It is short, because closing waits for it: jobs in a lost response lose an attempt. */
 const OLDER_POLL_MS = 1000;
 /** The message of an older node about the parameters that it lacks. */
@@ -20,7 +20,7 @@ export class Taker {
         this.#api = api;
         this.#name = name;
     }
-    /** Sends the request to `endpoint` once; or twice, if that turns out to be an older node. */
+    /** Sends the request to `endpoint` once; or again, if that turns out to be an older node. */
     async take(endpoint, take) {
         if (endpoint.isOlder)
             return this.#send(endpoint, take, true);
@@ -28,6 +28,10 @@ export class Taker {
             return await this.#send(endpoint, take, false);
         }
         catch (error) {
+            // Ottla 0.5 keeps all dead jobs. Readers hide those that a rule has dropped.
+            if (lacksField(error, "keep") && take.acknowledge.some(({ keep }) => keep)) {
+                return this.take(endpoint, { ...take, acknowledge: take.acknowledge.map(({ keep, ...rest }) => rest) });
+            }
             if (!hasStatus(error, 400) || !UNKNOWN_PARAMETER.test(error.message))
                 throw error;
             endpoint.markAsOlder();
@@ -44,18 +48,18 @@ export class Taker {
             this.cluster.leave(endpoint);
         return errors;
     }
-    async #send(endpoint, { acknowledge, max, id, waitUntil }, isOlder) {
+    async #send(endpoint, { acknowledge, max, id, wait }, isOlder) {
         // Destroyed agents would still open connections.
         if (this.cluster.isClosed)
             throw rejection(410, "the worker is closed");
-        const waitMs = waitUntil && (isOlder ? OLDER_POLL_MS : POLL_MS);
+        const waitMs = wait && Math.min(wait.ms, isOlder ? OLDER_POLL_MS : POLL_MS);
         const query = { max, wait: waitMs && waitMs / 1000, ...(!isOlder && { id, worker: this.#name }) };
         const response = await endpoint.send({
             method: "POST",
             path: this.#api.path("/take", query),
             body: acknowledge.length > 0 ? JSON.stringify({ acknowledge }) : undefined,
             waitMs,
-            signal: isOlder ? undefined : waitUntil,
+            signal: isOlder ? undefined : wait?.signal,
         });
         return {
             jobs: response.jobs,

@@ -4,8 +4,8 @@ import { checkOptions, integer } from "./check.js";
 import { hasStatus, toError } from "./errors.js";
 import { Exchange } from "./exchange.js";
 import { Reporter } from "./reporter.js";
-import { Taker } from "./take.js";
-const SET_UP_PAUSE_MS = 1000;
+import { POLL_MS, Taker } from "./take.js";
+export const SET_UP_PAUSE_MS = 1000;
 export class WorkLoop {
     #api;
     #exchange;
@@ -15,6 +15,7 @@ export class WorkLoop {
     /** Present while the worker is paused. `resume` aborts it. */
     #pause;
     #closing;
+    #isDrained = false;
     #endRun = () => { };
     constructor(api, worker, { run, name, recreates }) {
         this.#api = api;
@@ -22,7 +23,8 @@ export class WorkLoop {
         this.#exchange = new Exchange(new Taker(api, name), {
             slots: () => (this.#phase === "running" && !this.#pause ? this.#concurrency : 0),
             run,
-            onDrained: () => this.notify("drained"),
+            onTaking: (mayWait) => (mayWait && this.#isDrained ? POLL_MS : 0),
+            onTaken: (count) => this.#onTaken(count),
             onError: (error) => (recreates && hasStatus(error, 404) ? this.#recreate() : this.report(error)),
         });
     }
@@ -92,6 +94,13 @@ export class WorkLoop {
                 await this.#api.cluster.pause(SET_UP_PAUSE_MS);
             }
         }
+    }
+    #onTaken(count) {
+        if (count === undefined)
+            return;
+        if (count === 0 && !this.#isDrained)
+            this.notify("drained");
+        this.#isDrained = count === 0;
     }
     #recreate() {
         if (!this.isRunning)

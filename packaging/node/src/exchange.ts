@@ -25,16 +25,22 @@ export interface Outcome {
   verdict: wire.Verdict;
   /** Called once the verdict is on disk. */
   onConfirmed(): void;
+  /** Called instead if that is in doubt. By default the runner gets the error. */
+  onUnconfirmed?(error: Error): void;
 }
 
-const GIVEN_BACK: Outcome = { verdict: { verdict: "defer" }, onConfirmed() {} };
+export const GIVEN_BACK: Outcome = { verdict: { verdict: "defer" }, onConfirmed() {} };
 
 /** The worker, as its exchange sees it. No method throws or rejects. */
 export interface Runner {
   /** The most jobs that may run now. */
   slots(): number;
-  run(job: wire.TakenJob): Promise<Outcome>;
-  onDrained(): void;
+  /** Resolves with nothing to leave the job to its lock. */
+  run(job: wire.TakenJob): Promise<Outcome | undefined>;
+  /** A take for jobs begins. Returns the milliseconds for which it waits, if it `mayWait`. */
+  onTaking(mayWait: boolean): number;
+  /** That take has ended, and its jobs have begun. The `count` is missing if it has failed. */
+  onTaken(count: number | undefined): void;
   onError(error: Error): void;
 }
 
@@ -51,7 +57,6 @@ export class Exchange {
   /** The take that may hold jobs which the worker has not seen. */
   #lost: { id: string; recalls: number } | undefined;
   #failedTakes = 0;
-  #isDrained = false;
   #isAwake = false;
   #isStopped = false;
 
@@ -71,6 +76,11 @@ export class Exchange {
   idle(): Promise<void> {
     this.wake();
     return new Promise((resolve) => this.#idleWaiters.push(resolve));
+  }
+
+  /** False once the lock on a running job is lost. */
+  holds(job: wire.TakenJob): boolean {
+    return this.#running.get(job)?.has(job) ?? false;
   }
 
   /** Abandons all jobs. They are delivered again when their locks end. */
@@ -122,11 +132,18 @@ export class Exchange {
 
   async #take(endpoint: Endpoint, outbox: Outbox, entries: Entry[], max: number): Promise<void> {
     const id = this.#lost?.id ?? randomUUID();
-    const hangUp = this.#isDrained && entries.length === 0 && max > 0 ? new AbortController() : undefined;
+    const waitMs = max > 0 ? this.#runner.onTaking(entries.length === 0) : 0;
+    const hangUp = waitMs > 0 ? new AbortController() : undefined;
     this.#intake = "taking";
     this.#poll = hangUp && { max, hangUp };
     const acknowledge = entries.map((entry) => entry.acknowledgement);
-    const request = { acknowledge, issuer: outbox.issuer, max, id, waitUntil: hangUp?.signal };
+    const request = {
+      acknowledge,
+      issuer: outbox.issuer,
+      max,
+      id,
+      wait: hangUp && { ms: waitMs, signal: hangUp.signal },
+    };
     const taking = this.#taker.take(endpoint, request).finally(() => {
       this.#poll = undefined;
     });
@@ -141,9 +158,11 @@ export class Exchange {
       this.#failedTakes = 0;
       if (!taken.issuer) this.#lost = undefined;
       if (!this.#isStopped) this.#onJobs(taken, max);
+      if (!this.#isStopped && max > 0) this.#runner.onTaken(taken.jobs.length);
     } catch (thrown) {
       const error = thrown as RequestError;
       if (error.retriable && error.code !== "ECONNREFUSED" && !endpoint.isOlder) this.#lost ??= { id, recalls: 0 };
+      if (max > 0) this.#runner.onTaken(undefined);
       if (!hangUp?.signal.aborted) await this.#onFailure(endpoint, error);
     }
     this.#intake = "ready";
@@ -167,10 +186,6 @@ export class Exchange {
   }
 
   #onJobs({ jobs, issuer }: Taken, max: number): void {
-    if (max > 0) {
-      if (jobs.length === 0 && !this.#isDrained) this.#runner.onDrained();
-      this.#isDrained = jobs.length === 0;
-    }
     if (jobs.length === 0) return;
     const hold = new Hold(this.#taker, issuer, jobs, (error) => this.#runner.onError(error));
     for (const job of jobs) this.#running.set(job, hold);
@@ -180,16 +195,21 @@ export class Exchange {
     }
   }
 
-  async #finish(job: wire.TakenJob, outcome: Outcome | Promise<Outcome>, hold: Hold, outbox: Outbox): Promise<void> {
-    const { verdict, onConfirmed } = await outcome;
+  async #finish(job: wire.TakenJob, running: Outcome | Promise<Outcome | undefined>, hold: Hold, outbox: Outbox) {
+    const outcome = await running;
+    const until = hold.end(job);
+    this.#running.delete(job);
+    this.wake();
+    if (!outcome) return;
+
+    const { verdict, onConfirmed, onUnconfirmed = (error) => this.#runner.onError(error) } = outcome;
     const settle = (cause?: RequestError) => {
       if (!cause) return onConfirmed();
-      const message = `the end of job ${job.id} is not confirmed, so it may run again: ${cause.message}`;
-      this.#runner.onError(new Error(message, { cause }));
+      onUnconfirmed(
+        new Error(`the end of job ${job.id} is not confirmed, so it may run again: ${cause.message}`, { cause }),
+      );
     };
-    this.#running.delete(job);
-    outbox.push({ acknowledgement: { receipt: job.receipt, ...verdict }, until: hold.end(job), settle });
-    this.wake();
+    outbox.push({ acknowledgement: { receipt: job.receipt, ...verdict }, until, settle });
   }
 
   #outbox(issuer: Endpoint | undefined): Outbox {

@@ -26,6 +26,10 @@ export class Hold {
     this.#renewAfter(this.#lockMs / 3);
   }
 
+  has(job: wire.TakenJob): boolean {
+    return this.#locks.has(job);
+  }
+
   /** Stops renewing the lock on `job`. Returns the end of that lock, or 0 if it is lost. */
   end(job: wire.TakenJob): number {
     const until = this.#locks.get(job) ?? 0;

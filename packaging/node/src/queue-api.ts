@@ -7,12 +7,17 @@ import { Cluster } from "./cluster.js";
 import type { ConnectionOptions } from "./connection.js";
 import type { Request } from "./endpoint.js";
 import { hasStatus, lacksField, unless } from "./errors.js";
+import { Turns } from "./turns.js";
+import { warnOnce } from "./warn.js";
 import type * as wire from "./wire.js";
 
 const TOPIC_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
 /** The routes of one job or schedule, whose 404 does not show that the queue is missing. */
 const ITEM_ROUTE = /^\/(job$|jobs\/|schedules\/)/;
 const JOB_ID = /^(?<topic>[^:]+):(?<partition>\d+):(?<offset>\d+)$/;
+
+/** Each call in flight needs a connection, and thousands of them would use up those of a node. */
+const CALLS_MAX = 64;
 
 /** The options by the settings that store them. */
 const OPTION_NAMES = { order_by_key: "orderByKey", rate: "limiter", lock_ms: "lockDuration" };
@@ -31,24 +36,32 @@ export const BASE_OPTIONS = ["connection", "shareGroup", "orderByKey"];
 export type Query = Record<string, string | number | undefined>;
 
 /** The settings that a worker's options stand for. */
-export interface SetUp extends Pick<wire.Settings, "rate" | "lock_ms"> {
+export interface SetUp {
+  rate?: wire.Rate;
+  lock_ms?: number;
   /** True to create the queue again after its deletion. */
   recreates?: boolean;
   /** True to keep a lower rate, which may be BullMQ's global rate limit. */
   keepsLowerRate?: boolean;
+  /** Throws if the node that has described the queue is unfit. */
+  check?(queue: Partial<wire.Queue>): void;
 }
+
+type Wanted = Pick<SetUp, "rate" | "lock_ms"> & Pick<wire.Settings, "order_by_key">;
 
 export class QueueApi {
   readonly topic: string;
   readonly cluster: Cluster;
   readonly #group: string | undefined;
-  readonly #settings: wire.Settings;
+  readonly #settings: Wanted;
   readonly #recreates: boolean;
   readonly #keepsLowerRate: boolean;
+  readonly #check: SetUp["check"];
+  readonly #turns = new Turns(CALLS_MAX);
   #ready: Promise<void> | undefined;
 
   constructor(name: string, options: QueueBaseOptions, setUp: SetUp = {}) {
-    const { recreates = false, keepsLowerRate = false, ...settings } = setUp;
+    const { recreates = false, keepsLowerRate = false, check, ...settings } = setUp;
     if (typeof name !== "string" || !TOPIC_NAME.test(name)) {
       throw new TypeError(`a queue's name has up to 249 letters, digits, ".", "_" and "-", unlike ${inspect(name)}`);
     }
@@ -58,6 +71,7 @@ export class QueueApi {
     this.#settings = { order_by_key: optional(options.orderByKey, Boolean), ...settings };
     this.#recreates = recreates;
     this.#keepsLowerRate = keepsLowerRate;
+    this.#check = check;
   }
 
   /** Resolves once the queue is set up. After a failure, the next call begins again. */
@@ -91,35 +105,27 @@ export class QueueApi {
 
   async call<T>(method: Request["method"], route: string, body?: string, query: Query = {}): Promise<T> {
     const request = { method, path: this.path(route, query), body, waitMs: 1000 * Number(query.wait ?? 0) };
+    // A call that waits on purpose must not hold up the others.
+    const send = () =>
+      request.waitMs ? this.cluster.send<T>(request) : this.#turns.run(() => this.cluster.send<T>(request));
     await this.ready();
     try {
-      return await this.cluster.send(request);
+      return await send();
     } catch (error) {
       if (!this.#recreates || !hasStatus(error, 404) || (method !== "PUT" && ITEM_ROUTE.test(route))) throw error;
       this.forget();
       await this.ready();
-      return this.cluster.send(request);
+      return send();
     }
   }
 
-  /** Changes nothing of an existing queue but the settings that the options name. */
-  async #setUp(): Promise<void> {
-    const path = this.path("");
-    const queue = await unless([403, 404], this.cluster.send<wire.Queue>({ method: "GET", path }));
-    const { rate, ...others } = this.#settings;
-    const wanted = this.#keepsLowerRate ? others : this.#settings;
-    try {
-      // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
-      const { settings } = queue && isSatisfied(wanted, queue.settings) ? queue : await this.#put(wanted);
-      if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings)) await this.#put({ rate });
-    } catch (error) {
-      // A user who may only add or take jobs cannot see the queue or its settings, and has to trust them.
-      if (!hasStatus(error, 403) || queue?.settings) throw error;
-      this.#warnOfUnstored(error);
-    }
+  /** Changes the queue's settings. */
+  async configure(settings: wire.Settings): Promise<void> {
+    await this.ready();
+    await this.#put(settings);
   }
 
-  /** Creates a missing queue, but fails with 409 if a plain topic of its name has records. */
+  /** Creates a missing queue, but fails with 409 if a plain topic of its name is in use. */
   async #put(settings: wire.Settings): Promise<Pick<wire.Queue, "settings">> {
     const send = (body: object) =>
       this.cluster.send<wire.Queue>({ method: "PUT", path: this.path(""), body: JSON.stringify(body) });
@@ -131,11 +137,31 @@ export class QueueApi {
     }
   }
 
+  /** Changes nothing of an existing queue but the settings that the options name. */
+  async #setUp(): Promise<void> {
+    const path = this.path("");
+    const queue = await unless([403, 404], this.cluster.send<wire.Queue>({ method: "GET", path }));
+    if (queue) this.#check?.(queue);
+    const { rate, ...others } = this.#settings;
+    const wanted = this.#keepsLowerRate ? others : this.#settings;
+    try {
+      // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
+      const actual = queue && isSatisfied(wanted, queue.settings) ? queue : await this.#put(wanted);
+      this.#check?.(actual);
+      const { settings } = actual;
+      if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings)) await this.#put({ rate });
+    } catch (error) {
+      // A user who may only add or take jobs cannot see the queue or its settings, and has to trust them.
+      if (!hasStatus(error, 403) || queue?.settings) throw error;
+      this.#warnOfUnstored(error);
+    }
+  }
+
   #warnOfUnstored(error: Error): void {
     for (const [setting, option] of Object.entries(OPTION_NAMES)) {
-      if (this.#settings[setting as keyof wire.Settings] === undefined) continue;
+      if (this.#settings[setting as keyof Wanted] === undefined) continue;
       const effect = `the option ${option} has no effect unless the queue ${this.topic} has that setting already`;
-      process.emitWarning(`${effect}, because this user may not store it: ${error.message}`);
+      warnOnce("OTTLA_SETTING_NOT_STORED", `${effect}, because this user may not store it: ${error.message}`);
     }
   }
 
@@ -152,7 +178,7 @@ export class QueueApi {
   }
 }
 
-function isSatisfied({ order_by_key, rate, lock_ms }: wire.Settings, actual: wire.Queue["settings"]): boolean {
+function isSatisfied({ order_by_key, rate, lock_ms }: Wanted, actual: wire.Queue["settings"]): boolean {
   const hasOrder = order_by_key === undefined || order_by_key === actual?.order_by_key;
   const hasRate = !rate || (rate.max === actual?.rate_max && rate.window_ms === (actual.rate_window_ms ?? 1000));
   return hasOrder && hasRate && (lock_ms === undefined || lock_ms === actual?.lock_ms);

@@ -5,15 +5,15 @@ import { hostname } from "node:os";
 
 import type { Cluster } from "./cluster.js";
 import type { Endpoint } from "./endpoint.js";
-import { hasStatus, type RequestError, rejection } from "./errors.js";
+import { hasStatus, lacksField, type RequestError, rejection } from "./errors.js";
 import type { QueueApi } from "./queue-api.js";
 import type * as wire from "./wire.js";
 
 /** The most jobs that a node hands out with one take. */
 export const JOBS_MAX = 100;
 
-/** The wait of a long poll. */
-const POLL_MS = 15_000;
+/** The longest wait of a long poll. */
+export const POLL_MS = 15_000;
 
 /** The same at an older node. It is short, because closing waits for it: jobs in a lost response lose an attempt. */
 const OLDER_POLL_MS = 1000;
@@ -31,8 +31,8 @@ export interface Take {
   max: number;
   /** A take with the same id returns the jobs that this one has got. */
   id?: string;
-  /** Present to wait for a job. It hangs up, unless the node is an older one. */
-  waitUntil?: AbortSignal;
+  /** Present to wait for a job. The signal hangs up, unless the node is an older one. */
+  wait?: { ms: number; signal: AbortSignal };
 }
 
 export interface Taken {
@@ -56,12 +56,16 @@ export class Taker {
     this.#name = name;
   }
 
-  /** Sends the request to `endpoint` once; or twice, if that turns out to be an older node. */
+  /** Sends the request to `endpoint` once; or again, if that turns out to be an older node. */
   async take(endpoint: Endpoint, take: Take): Promise<Taken> {
     if (endpoint.isOlder) return this.#send(endpoint, take, true);
     try {
       return await this.#send(endpoint, take, false);
     } catch (error) {
+      // Ottla 0.5 keeps all dead jobs. Readers hide those that a rule has dropped.
+      if (lacksField(error, "keep") && take.acknowledge.some(({ keep }) => keep)) {
+        return this.take(endpoint, { ...take, acknowledge: take.acknowledge.map(({ keep, ...rest }) => rest) });
+      }
       if (!hasStatus(error, 400) || !UNKNOWN_PARAMETER.test(error.message)) throw error;
       endpoint.markAsOlder();
       if (take.acknowledge.length === 0 || take.issuer) return this.#send(endpoint, take, true);
@@ -80,17 +84,17 @@ export class Taker {
     return errors;
   }
 
-  async #send(endpoint: Endpoint, { acknowledge, max, id, waitUntil }: Take, isOlder: boolean): Promise<Taken> {
+  async #send(endpoint: Endpoint, { acknowledge, max, id, wait }: Take, isOlder: boolean): Promise<Taken> {
     // Destroyed agents would still open connections.
     if (this.cluster.isClosed) throw rejection(410, "the worker is closed");
-    const waitMs = waitUntil && (isOlder ? OLDER_POLL_MS : POLL_MS);
+    const waitMs = wait && Math.min(wait.ms, isOlder ? OLDER_POLL_MS : POLL_MS);
     const query = { max, wait: waitMs && waitMs / 1000, ...(!isOlder && { id, worker: this.#name }) };
     const response = await endpoint.send<wire.Take>({
       method: "POST",
       path: this.#api.path("/take", query),
       body: acknowledge.length > 0 ? JSON.stringify({ acknowledge }) : undefined,
       waitMs,
-      signal: isOlder ? undefined : waitUntil,
+      signal: isOlder ? undefined : wait?.signal,
     });
     return {
       jobs: response.jobs,

@@ -26,6 +26,8 @@ export interface NewJob {
   unique_ms?: number;
   priority?: number;
   delay_ms?: number;
+  /** In place of `delay_ms`. */
+  at?: number;
   attempts?: number;
   backoff_ms?: number;
   backoff_type?: "exponential" | "fixed";
@@ -50,6 +52,8 @@ export interface Job extends Place {
   result_truncated?: boolean;
   progress?: string | null;
   until?: number | null;
+  /** The place of a dead job's letter. It is missing if an older release has written that. */
+  letter?: Place | null;
   record: Record | null;
 }
 
@@ -67,6 +71,8 @@ export interface Verdict {
   delay_ms?: number;
   reason?: string;
   result?: string;
+  /** With `reject`: the dead jobs that stay. The others are removed. */
+  keep?: { count?: number; age_ms?: number };
 }
 
 export interface Acknowledgement extends Verdict {
@@ -92,12 +98,14 @@ export interface Rate {
 export interface Settings {
   order_by_key?: boolean;
   lock_ms?: number;
-  rate?: Rate;
+  rate?: Rate | { max: 0 };
+  /** 0 removes the limit. */
+  concurrency?: number;
 }
 
 export interface Queue {
   waiting: number;
-  /** Those of `waiting` that have a priority. Older nodes do not count them. */
+  /** Those of `waiting` that have a priority. Ottla 0.5 does not count them, and does not store its dead jobs exactly. */
   prioritized?: number;
   active: number;
   retrying: number;
@@ -112,6 +120,7 @@ export interface Queue {
     rate_max: number | null;
     rate_window_ms: number | null;
     lock_ms: number | null;
+    concurrency_max?: number | null;
     dead_letter_topic: string | null;
   } | null;
 }

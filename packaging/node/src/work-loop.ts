@@ -7,10 +7,10 @@ import { hasStatus, toError } from "./errors.js";
 import { Exchange, type Runner } from "./exchange.js";
 import type { QueueApi } from "./queue-api.js";
 import { Reporter } from "./reporter.js";
-import { Taker } from "./take.js";
+import { POLL_MS, Taker } from "./take.js";
 import type * as wire from "./wire.js";
 
-const SET_UP_PAUSE_MS = 1000;
+export const SET_UP_PAUSE_MS = 1000;
 
 export interface Work extends Pick<Runner, "run"> {
   /** The name under which the queue lists the worker. By default it is made of the host's and the process's. */
@@ -28,6 +28,7 @@ export class WorkLoop {
   /** Present while the worker is paused. `resume` aborts it. */
   #pause: AbortController | undefined;
   #closing: Promise<void> | undefined;
+  #isDrained = false;
   #endRun = () => {};
 
   constructor(api: QueueApi, worker: EventEmitter, { run, name, recreates }: Work) {
@@ -36,7 +37,8 @@ export class WorkLoop {
     this.#exchange = new Exchange(new Taker(api, name), {
       slots: () => (this.#phase === "running" && !this.#pause ? this.#concurrency : 0),
       run,
-      onDrained: () => this.notify("drained"),
+      onTaking: (mayWait) => (mayWait && this.#isDrained ? POLL_MS : 0),
+      onTaken: (count) => this.#onTaken(count),
       onError: (error) => (recreates && hasStatus(error, 404) ? this.#recreate() : this.report(error)),
     });
   }
@@ -111,6 +113,12 @@ export class WorkLoop {
         await this.#api.cluster.pause(SET_UP_PAUSE_MS);
       }
     }
+  }
+
+  #onTaken(count: number | undefined): void {
+    if (count === undefined) return;
+    if (count === 0 && !this.#isDrained) this.notify("drained");
+    this.#isDrained = count === 0;
   }
 
   #recreate(): void {

@@ -29,7 +29,7 @@ const added = await mail.add("welcome-email", { userId: 42 }, { priority: 1, job
 (await added.waitUntilFinished(events)) satisfies string;
 events.on("completed", ({ returnvalue }) => returnvalue satisfies string);
 new bullmq.Worker("email", (job: bullmq.Job<User>) => job.updateProgress(job.data.userId), { connection });
-// @ts-expect-error: jobs have no logs.
-added.log("sent");
+// @ts-expect-error: a stored job does not change.
+added.changeDelay(1);
 // @ts-expect-error: there is no such event.
 events.on("waiting", () => {});

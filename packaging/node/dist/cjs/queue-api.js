@@ -6,10 +6,14 @@ const node_util_1 = require("node:util");
 const check_js_1 = require("./check.js");
 const cluster_js_1 = require("./cluster.js");
 const errors_js_1 = require("./errors.js");
+const turns_js_1 = require("./turns.js");
+const warn_js_1 = require("./warn.js");
 const TOPIC_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
 /** The routes of one job or schedule, whose 404 does not show that the queue is missing. */
 const ITEM_ROUTE = /^\/(job$|jobs\/|schedules\/)/;
 const JOB_ID = /^(?<topic>[^:]+):(?<partition>\d+):(?<offset>\d+)$/;
+/** Each call in flight needs a connection, and thousands of them would use up those of a node. */
+const CALLS_MAX = 64;
 /** The options by the settings that store them. */
 const OPTION_NAMES = { order_by_key: "orderByKey", rate: "limiter", lock_ms: "lockDuration" };
 exports.BASE_OPTIONS = ["connection", "shareGroup", "orderByKey"];
@@ -20,9 +24,11 @@ class QueueApi {
     #settings;
     #recreates;
     #keepsLowerRate;
+    #check;
+    #turns = new turns_js_1.Turns(CALLS_MAX);
     #ready;
     constructor(name, options, setUp = {}) {
-        const { recreates = false, keepsLowerRate = false, ...settings } = setUp;
+        const { recreates = false, keepsLowerRate = false, check, ...settings } = setUp;
         if (typeof name !== "string" || !TOPIC_NAME.test(name)) {
             throw new TypeError(`a queue's name has up to 249 letters, digits, ".", "_" and "-", unlike ${(0, node_util_1.inspect)(name)}`);
         }
@@ -32,6 +38,7 @@ class QueueApi {
         this.#settings = { order_by_key: (0, check_js_1.optional)(options.orderByKey, Boolean), ...settings };
         this.#recreates = recreates;
         this.#keepsLowerRate = keepsLowerRate;
+        this.#check = check;
     }
     /** Resolves once the queue is set up. After a failure, the next call begins again. */
     ready() {
@@ -61,38 +68,26 @@ class QueueApi {
     }
     async call(method, route, body, query = {}) {
         const request = { method, path: this.path(route, query), body, waitMs: 1000 * Number(query.wait ?? 0) };
+        // A call that waits on purpose must not hold up the others.
+        const send = () => request.waitMs ? this.cluster.send(request) : this.#turns.run(() => this.cluster.send(request));
         await this.ready();
         try {
-            return await this.cluster.send(request);
+            return await send();
         }
         catch (error) {
             if (!this.#recreates || !(0, errors_js_1.hasStatus)(error, 404) || (method !== "PUT" && ITEM_ROUTE.test(route)))
                 throw error;
             this.forget();
             await this.ready();
-            return this.cluster.send(request);
+            return send();
         }
     }
-    /** Changes nothing of an existing queue but the settings that the options name. */
-    async #setUp() {
-        const path = this.path("");
-        const queue = await (0, errors_js_1.unless)([403, 404], this.cluster.send({ method: "GET", path }));
-        const { rate, ...others } = this.#settings;
-        const wanted = this.#keepsLowerRate ? others : this.#settings;
-        try {
-            // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
-            const { settings } = queue && isSatisfied(wanted, queue.settings) ? queue : await this.#put(wanted);
-            if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings))
-                await this.#put({ rate });
-        }
-        catch (error) {
-            // A user who may only add or take jobs cannot see the queue or its settings, and has to trust them.
-            if (!(0, errors_js_1.hasStatus)(error, 403) || queue?.settings)
-                throw error;
-            this.#warnOfUnstored(error);
-        }
+    /** Changes the queue's settings. */
+    async configure(settings) {
+        await this.ready();
+        await this.#put(settings);
     }
-    /** Creates a missing queue, but fails with 409 if a plain topic of its name has records. */
+    /** Creates a missing queue, but fails with 409 if a plain topic of its name is in use. */
     async #put(settings) {
         const send = (body) => this.cluster.send({ method: "PUT", path: this.path(""), body: JSON.stringify(body) });
         try {
@@ -104,12 +99,35 @@ class QueueApi {
             return send(settings);
         }
     }
+    /** Changes nothing of an existing queue but the settings that the options name. */
+    async #setUp() {
+        const path = this.path("");
+        const queue = await (0, errors_js_1.unless)([403, 404], this.cluster.send({ method: "GET", path }));
+        if (queue)
+            this.#check?.(queue);
+        const { rate, ...others } = this.#settings;
+        const wanted = this.#keepsLowerRate ? others : this.#settings;
+        try {
+            // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
+            const actual = queue && isSatisfied(wanted, queue.settings) ? queue : await this.#put(wanted);
+            this.#check?.(actual);
+            const { settings } = actual;
+            if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings))
+                await this.#put({ rate });
+        }
+        catch (error) {
+            // A user who may only add or take jobs cannot see the queue or its settings, and has to trust them.
+            if (!(0, errors_js_1.hasStatus)(error, 403) || queue?.settings)
+                throw error;
+            this.#warnOfUnstored(error);
+        }
+    }
     #warnOfUnstored(error) {
         for (const [setting, option] of Object.entries(OPTION_NAMES)) {
             if (this.#settings[setting] === undefined)
                 continue;
             const effect = `the option ${option} has no effect unless the queue ${this.topic} has that setting already`;
-            process.emitWarning(`${effect}, because this user may not store it: ${error.message}`);
+            (0, warn_js_1.warnOnce)("OTTLA_SETTING_NOT_STORED", `${effect}, because this user may not store it: ${error.message}`);
         }
     }
     /** A queue has one rate, which may be an operator's. So a worker only lowers it, and warns if it asks for more. */

@@ -2,6 +2,7 @@ import { type EventEmitter } from "node:events";
 import { type Runner } from "./exchange.js";
 import type { QueueApi } from "./queue-api.js";
 import type * as wire from "./wire.js";
+export declare const SET_UP_PAUSE_MS = 1000;
 export interface Work extends Pick<Runner, "run"> {
     /** The name under which the queue lists the worker. By default it is made of the host's and the process's. */
     name?: string;

@@ -1,7 +1,7 @@
 "use strict";
 // Starts, pauses and closes a worker of either entry point, and emits its events. `exchange.ts` has its requests.
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.WorkLoop = void 0;
+exports.WorkLoop = exports.SET_UP_PAUSE_MS = void 0;
 exports.encodeLimiter = encodeLimiter;
 const node_events_1 = require("node:events");
 const check_js_1 = require("./check.js");
@@ -9,7 +9,7 @@ const errors_js_1 = require("./errors.js");
 const exchange_js_1 = require("./exchange.js");
 const reporter_js_1 = require("./reporter.js");
 const take_js_1 = require("./take.js");
-const SET_UP_PAUSE_MS = 1000;
+exports.SET_UP_PAUSE_MS = 1000;
 class WorkLoop {
     #api;
     #exchange;
@@ -19,6 +19,7 @@ class WorkLoop {
     /** Present while the worker is paused. `resume` aborts it. */
     #pause;
     #closing;
+    #isDrained = false;
     #endRun = () => { };
     constructor(api, worker, { run, name, recreates }) {
         this.#api = api;
@@ -26,7 +27,8 @@ class WorkLoop {
         this.#exchange = new exchange_js_1.Exchange(new take_js_1.Taker(api, name), {
             slots: () => (this.#phase === "running" && !this.#pause ? this.#concurrency : 0),
             run,
-            onDrained: () => this.notify("drained"),
+            onTaking: (mayWait) => (mayWait && this.#isDrained ? take_js_1.POLL_MS : 0),
+            onTaken: (count) => this.#onTaken(count),
             onError: (error) => (recreates && (0, errors_js_1.hasStatus)(error, 404) ? this.#recreate() : this.report(error)),
         });
     }
@@ -93,9 +95,16 @@ class WorkLoop {
             }
             catch (error) {
                 this.report((0, errors_js_1.toError)(error));
-                await this.#api.cluster.pause(SET_UP_PAUSE_MS);
+                await this.#api.cluster.pause(exports.SET_UP_PAUSE_MS);
             }
         }
+    }
+    #onTaken(count) {
+        if (count === undefined)
+            return;
+        if (count === 0 && !this.#isDrained)
+            this.notify("drained");
+        this.#isDrained = count === 0;
     }
     #recreate() {
         if (!this.isRunning)

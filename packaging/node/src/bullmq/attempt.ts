@@ -1,19 +1,14 @@
 // One delivery of a job: runs the processor, and decides the verdict as BullMQ would.
 
-import { toError, UnrecoverableError, unless } from "../errors.js";
+import { toError, UnrecoverableError } from "../errors.js";
 import type { Outcome } from "../exchange.js";
 import type { Untyped } from "../job.js";
-import { scheduleRoute } from "../scheduler.js";
 import type * as wire from "../wire.js";
-import { changesBetween } from "./changes.js";
-import { type Delivery, dataOf, deliveries, type Job, jobOfRecord, restore } from "./job.js";
-import { type Ending, encodeEnding, encodeInterim, endingOf, type Interim, interimOf, STALLED } from "./notes.js";
-import { type BackoffOptions, type KeepJobs, keepOf, type Label, labelOf } from "./options.js";
-import { jobKey, tickOf } from "./schedulers.js";
+import { checkPutOff, HeldJob } from "./held-job.js";
+import { type Delivery, deliveries, type Job } from "./job.js";
+import { STALLED } from "./notes.js";
+import type { BackoffOptions, KeepJobs } from "./options.js";
 import type { Store } from "./store.js";
-import { unsupported } from "./unsupported.js";
-
-const DELAY_MS_MAX = 30 * 24 * 3600 * 1000;
 
 /** Returns the milliseconds until the next attempt, or -1 for none. */
 export type BackoffStrategy = (
@@ -38,34 +33,23 @@ export interface Context {
 
 export class Attempt implements Delivery {
   readonly #context: Context;
-  readonly #taken: wire.TakenJob;
-  /** Missing if another kind of producer has added the job. The queue's attempts and backoff apply then. */
-  readonly #label: Label | undefined;
+  readonly #held: HeldJob;
   readonly #job: Job;
-  #interim: Partial<Interim> = {};
-  #noting: Promise<unknown> = Promise.resolve();
   #putOffUntil: number | undefined;
 
   constructor(context: Context, taken: wire.TakenJob) {
     this.#context = context;
-    this.#taken = taken;
-    this.#label = labelOf(taken.headers);
-    this.#job = jobOfRecord(context.store, taken, taken);
-    if (!this.#label) this.#job.opts.attempts = taken.attempts_max;
+    this.#held = new HeldJob(context.store, taken, context.report);
+    this.#job = this.#held.job;
   }
 
   /** Never rejects. */
   async run(): Promise<Outcome> {
     const [job, context] = [this.#job, this.#context];
-    try {
-      if (await this.#isSurplusTick()) return this.#skip();
-      // A first delivery has no past, and so needs no request.
-      this.#recall(this.#taken.attempt > 1 ? await context.store.at(this.#taken) : undefined);
-    } catch (error) {
-      context.report(toError(error));
-      return { verdict: { verdict: "defer", delay_ms: 1000 }, onConfirmed() {} };
-    }
-    if (job.stalledCounter > context.maxStalledCount) return this.#fail(new Error(STALLED), true);
+    const verdict = await this.#held.begin(context.name);
+    if (verdict) return { verdict, onConfirmed() {} };
+    if (this.#held.hasStalled) context.notify("stalled", job.id, "active");
+    if (this.#held.hasStalledBeyond(context.maxStalledCount)) return this.#fail(new Error(STALLED), true);
 
     deliveries.set(job, this);
     context.notify("active", job, "waiting");
@@ -81,123 +65,57 @@ export class Attempt implements Delivery {
     }
   }
 
-  async note(change: Pick<Interim, "progress" | "changes" | "delay">, method: string): Promise<void> {
-    const { id: jobId, attemptsStarted } = this.#job;
-    const reports = (this.#interim.reports ?? 0) + ("progress" in change ? 1 : 0);
-    const interim = { ...this.#interim, ...change, jobId, attemptsStarted, reports };
-    const body = JSON.stringify({ progress: encodeInterim(interim, method) });
-    this.#interim = interim;
-    const path = `/api/v1/receipts/${this.#taken.receipt}/renew`;
-    // A processor need not wait for one report before the next, and the last must win.
-    const noting = this.#noting.then(() => this.#context.store.api.cluster.send({ method: "POST", path, body }));
-    this.#noting = noting.catch(() => {});
-    await noting;
-    if ("progress" in change) this.#context.notify("progress", this.#job, change.progress);
+  async updateProgress(progress: unknown): Promise<void> {
+    await this.#held.updateProgress(progress);
+    this.#context.notify("progress", this.#job, progress);
   }
 
   updateData(data: unknown): Promise<void> {
-    // The original is parsed again, because the processor may have changed `job.data` in place.
-    const changes = changesBetween(dataOf(this.#taken), JSON.parse(JSON.stringify(data) ?? "{}"));
-    return this.note({ changes }, "updateData");
+    return this.#held.updateData(data);
   }
 
   putOff(until: number): void {
-    if (!(until - Date.now() <= DELAY_MS_MAX))
-      throw unsupported(`moveToDelayed(${until})`, "a delay has up to 30 days");
-    this.#putOffUntil = until;
+    this.#putOffUntil = checkPutOff(until);
   }
 
   async #process(): Promise<unknown> {
     try {
-      return await this.#context.process(this.#job, this.#taken.receipt);
+      return await this.#context.process(this.#job, this.#held.taken.receipt);
     } finally {
       deliveries.delete(this.#job);
-      await this.#noting;
+      await this.#held.noted();
     }
-  }
-
-  #recall(status: wire.Job | undefined): void {
-    const [job, { attempt, receipt }] = [this.#job, this.#taken];
-    const none = { attemptsMade: 0, attemptsStarted: 0, stalledCounter: 0, delivery: 0 };
-    const past = status && (status.reason || !this.#label) ? endingOf(status) : (this.#label?.past ?? none);
-    this.#interim = status ? interimOf(status) : {};
-    restore(job, past, this.#interim);
-
-    const stalls = Math.max(0, attempt - 1 - past.delivery);
-    job.stalledCounter += stalls;
-    job.attemptsStarted = Math.max(job.attemptsStarted, past.attemptsStarted + stalls) + 1;
-    Object.assign(job, { processedOn: Date.now(), processedBy: this.#context.name, token: receipt, delay: 0 });
-    if (stalls > 0) this.#context.notify("stalled", job.id, "active");
-  }
-
-  /** A schedule has no dates, so a worker keeps them. It also deletes the schedule after its end. */
-  async #isSurplusTick(): Promise<boolean> {
-    if (!this.#label?.repeat || this.#label.past) return false;
-    const { key, endDate = Infinity } = this.#label.repeat;
-    const { due, isEarly } = tickOf(this.#taken.headers);
-    if (due > endDate) await this.#deleteIfEnded(key, due).catch(this.#context.report);
-    if (due > endDate || (isEarly && Date.now() < due)) return true;
-    // A schedule does not know the job that `upsertJobScheduler` has added, so one of its own may wait behind that.
-    const mayHaveSuccessor = (isEarly || Number.isNaN(due)) && this.#taken.attempt === 1;
-    return mayHaveSuccessor && (await this.#hasDueSuccessor(key, endDate));
-  }
-
-  async #hasDueSuccessor(key: string, endDate: number): Promise<boolean> {
-    const last = await this.#context.store.search(jobKey(key));
-    if (!last || last.id === this.#taken.id || !["waiting", "active"].includes(last.state)) return false;
-    return tickOf(last.record?.headers ?? []).due <= Math.min(endDate, Date.now());
-  }
-
-  async #deleteIfEnded(key: string, due: number): Promise<void> {
-    const schedule = await this.#context.store.schedule(key);
-    if (!((labelOf(schedule?.headers)?.repeat?.endDate ?? Infinity) < due)) return;
-    await unless([404], this.#context.store.api.call("DELETE", scheduleRoute(key)));
-  }
-
-  #skip(): Outcome {
-    const result = this.#ending({ isSkipped: true, keep: { count: 0 } });
-    return { verdict: { verdict: "accept", result }, onConfirmed() {} };
   }
 
   /** Throws if `result` is not fit for JSON. */
   #complete(result: unknown): Outcome {
-    const job = this.#job;
-    const keep = keepOf("removeOnComplete", job.opts.removeOnComplete) ?? this.#context.removeOnComplete;
-    const end = { attemptsMade: job.attemptsMade + 1, finishedOn: Date.now(), returnvalue: result };
+    const { verdict, end } = this.#held.completion(result, this.#context.removeOnComplete);
     const onConfirmed = () => {
-      Object.assign(job, end);
-      this.#context.notify("completed", job, result, "active");
+      Object.assign(this.#job, end);
+      this.#context.notify("completed", this.#job, result, "active");
     };
-    return { verdict: { verdict: "accept", result: this.#ending({ ...end, keep }) }, onConfirmed };
+    return { verdict, onConfirmed };
   }
 
   async #fail(error: Error, isFinal: boolean): Promise<Outcome> {
     const job = this.#job;
     const attemptsMade = job.attemptsMade + 1;
-    const isExhausted = attemptsMade >= (job.opts.attempts ?? 0);
-    const isLast = isFinal || isExhausted || this.#taken.attempt >= this.#taken.attempts_max;
+    const isLast = isFinal || attemptsMade >= (job.opts.attempts ?? 0) || this.#held.isLastDelivery;
     const pause = isLast ? -1 : await this.#backoff(attemptsMade, error);
 
     const traces = [...job.stacktrace, ...(error.stack ? [error.stack] : [])];
     const stacktrace = traces.slice(Math.max(0, traces.length - (job.opts.stackTraceLimit ?? Infinity)));
-    const end = { attemptsMade, failedReason: String(error.message), stacktrace };
-    const final = pause === -1 ? { finishedOn: Date.now() } : undefined;
-    const keep = final && (keepOf("removeOnFail", job.opts.removeOnFail) ?? this.#context.removeOnFail);
-    const delay = final ? undefined : pause;
-    const reason = this.#ending({ ...end, ...final, delay, keep, isExhausted: isExhausted || undefined });
+    const cause = { failedReason: String(error.message), stacktrace };
+    const { verdict, end } = this.#held.failure(cause, pause, this.#context.removeOnFail);
     const onConfirmed = () => {
-      Object.assign(job, end, final, { delay: delay ?? 0 });
+      Object.assign(job, end);
       this.#context.notify("failed", job, error, "active");
     };
-    const verdict: wire.Verdict = final
-      ? { verdict: "reject", reason }
-      : { verdict: "release", reason, delay_ms: pause };
     return { verdict, onConfirmed };
   }
 
-  /** The pause before the next attempt; -1 for no attempt, and `undefined` for the queue's own backoff. */
-  async #backoff(attemptsMade: number, error: Error): Promise<number | undefined> {
-    if (!this.#label) return undefined;
+  /** The pause before the next attempt, or -1 for no attempt. */
+  async #backoff(attemptsMade: number, error: Error): Promise<number> {
     const { type = "fixed", delay = 0, jitter = 0 } = (this.#job.opts.backoff ?? {}) as Partial<BackoffOptions>;
     const { backoffStrategy } = this.#context;
     try {
@@ -207,30 +125,14 @@ export class Attempt implements Delivery {
           throw new Error(`Unknown backoff strategy ${type}: give the worker settings.backoffStrategy`);
         pause = await backoffStrategy(attemptsMade, type, error, this.#job);
       }
-      return pause === -1 ? -1 : Math.min(Math.max(0, Math.round(pause) || 0), DELAY_MS_MAX);
+      return pause === -1 ? -1 : Math.max(0, pause || 0);
     } catch (thrown) {
       this.#context.report(toError(thrown));
       return -1;
     }
   }
 
-  /** The first time it is a release, after which the node's count of deliveries tells that the job has a past. */
   async #putOff(until: number): Promise<Outcome> {
-    const isFirst = this.#label !== undefined && this.#taken.attempt === 1;
-    const delay = Math.max(0, Math.ceil(until - Date.now()));
-    if (!isFirst) await this.note({ delay }, "moveToDelayed").catch((error) => this.#context.report(error));
-    const verdict: wire.Verdict = isFirst
-      ? { verdict: "release", reason: this.#ending({ delay }) }
-      : { verdict: "defer" };
-    return { verdict: { ...verdict, delay_ms: delay }, onConfirmed() {} };
-  }
-
-  #ending(change: Partial<Ending>): string {
-    const { id, attemptsMade, attemptsStarted, stalledCounter, processedOn, processedBy, failedReason } = this.#job;
-    const stacktrace = this.#job.stacktrace.length > 0 ? this.#job.stacktrace : undefined;
-    const counts = { attemptsMade, attemptsStarted, stalledCounter, delivery: this.#taken.attempt };
-    // A person who looks at the job sees the beginning.
-    const first = { failedReason, returnvalue: undefined };
-    return encodeEnding({ ...first, jobId: id, ...counts, processedOn, processedBy, stacktrace, ...change });
+    return { verdict: await this.#held.postponement(until), onConfirmed() {} };
   }
 }

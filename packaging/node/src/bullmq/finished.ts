@@ -1,7 +1,7 @@
 // The completed and the failed jobs that a queue remembers, without those that `removeOnComplete` and `removeOnFail` drop.
 //
 // A worker only notes its rule in a job's ending, because a request to remove each job would cost more than the job.
-// Readers apply the rules, in the order in which the jobs have ended.
+// Readers apply the rules, in the order in which the jobs have ended. Nodes after 0.5 apply `removeOnFail` themselves.
 
 import type { QueueApi } from "../queue-api.js";
 import type * as wire from "../wire.js";
@@ -16,8 +16,11 @@ export interface Entry extends wire.Place {
   isDying: boolean;
 }
 
-export function finishedState({ state }: Pick<wire.Job, "state">): FinishedState | undefined {
+/** A job that `removeOnFail` has removed as it failed is cancelled for a node, but has its failure to report. */
+export function finishedState(status: wire.Job): FinishedState | undefined {
+  const { state } = status;
   if (state === "completed") return state;
+  if (state === "cancelled" && status.reason && !status.result && endingOf(status).keep?.count === 0) return "failed";
   return state === "dead" || state === "dying" ? "failed" : undefined;
 }
 

@@ -1,12 +1,10 @@
 // The methods of `Queue` that only read.
 
-import { rejection } from "../errors.js";
 import type { Untyped } from "../job.js";
 import { QueueBase, type QueueBaseOptions } from "./base.js";
 import { type Job, type JobState, jobOfStatus, stateOf } from "./job.js";
 import { type JobType, Listing, readAll, STATES } from "./listing.js";
-import { deduplicationKey, labelOf } from "./options.js";
-import { idOf, Store } from "./store.js";
+import { Store } from "./store.js";
 
 export interface QueueListener<QueuedJob> {
   /** This object has added a job. */
@@ -39,12 +37,8 @@ export abstract class QueueGetters<QueuedJob extends Job<Untyped, Untyped, Untyp
   }
 
   /** The id of the job that keeps others with this `deduplication.id` from being added. */
-  async getDeduplicationJobId(id: string): Promise<string | null> {
-    const status = await this.store.search(deduplicationKey(id));
-    if (!status?.record || status.state === "cancelled") return null;
-    const ttl = labelOf(status.record.headers)?.opts.deduplication?.ttl;
-    const hasEnded = ["completed", "failed", "unknown"].includes(stateOf(status));
-    return (ttl ? Date.now() < status.record.timestamp + ttl : !hasEnded) ? idOf(status, status.record) : null;
+  getDeduplicationJobId(id: string): Promise<string | null> {
+    return this.store.deduplicating(id);
   }
 
   /** The jobs that are waiting, prioritized or delayed. */
@@ -89,10 +83,8 @@ export abstract class QueueGetters<QueuedJob extends Job<Untyped, Untyped, Untyp
   }
 
   async getCountsPerPriority(priorities: number[]): Promise<Record<string, number>> {
-    const listing = new Listing(this.store);
-    const [all, without] = await Promise.all([listing.priorities(), listing.count("waiting")]);
-    const count = (priority: number) => (priority === 0 ? without : all.filter((it) => it === priority).length);
-    return Object.fromEntries(priorities.map((priority) => [priority, count(priority)]));
+    const counts = await new Listing(this.store).countPerPriority(priorities);
+    return Object.fromEntries(priorities.map((priority, index) => [priority, counts[index] ?? 0]));
   }
 
   /** Of each type the jobs from the index `start` to `end`, which is included, and from the newest unless `asc`. */
@@ -142,15 +134,16 @@ export abstract class QueueGetters<QueuedJob extends Job<Untyped, Untyped, Untyp
     return (await this.getWorkers()).length;
   }
 
-  async isPaused(): Promise<boolean> {
-    const { paused } = await new Listing(this.store).queue();
-    if (paused === null) throw rejection(403, "isPaused needs the ACL DESCRIBE_CONFIGS on the group");
-    return paused;
+  isPaused(): Promise<boolean> {
+    return new Listing(this.store).isPaused();
+  }
+
+  async getGlobalConcurrency(): Promise<number | null> {
+    return (await new Listing(this.store).settings()).concurrency_max || null;
   }
 
   async getGlobalRateLimit(): Promise<{ max: number; duration: number } | null> {
-    const { settings } = await new Listing(this.store).queue();
-    if (!settings) throw rejection(403, "getGlobalRateLimit needs the ACL DESCRIBE_CONFIGS on the group");
+    const settings = await new Listing(this.store).settings();
     return settings.rate_max ? { max: settings.rate_max, duration: settings.rate_window_ms ?? 1000 } : null;
   }
 }

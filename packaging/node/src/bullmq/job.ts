@@ -6,10 +6,11 @@ import type * as wire from "../wire.js";
 import { applyChanges } from "./changes.js";
 import { type FinishedState, finishedState } from "./finished.js";
 import { type Ending, endingOf, type Interim, interimOf, setReturnvalue } from "./notes.js";
-import { encodeJob, type JobsOptions, type Label, labelOf, normalize } from "./options.js";
+import { type JobsOptions, type Label, labelOf } from "./options.js";
 import type { QueueEvents } from "./queue-events.js";
+import { pastAfterRetry, type Resets, retry } from "./retry.js";
 import { idOf, type Status, type Store } from "./store.js";
-import { checkKnown, JOB_MEMBERS, JOB_STATICS, refuse, unsupported } from "./unsupported.js";
+import { checkKnown, JOB_MEMBERS, JOB_STATICS, refuse, unsupported, warnOfLogs } from "./unsupported.js";
 
 export type JobState = "waiting" | "prioritized" | "delayed" | "active" | "completed" | "failed" | "waiting-children";
 export type JobProgress = string | boolean | number | object;
@@ -19,7 +20,7 @@ const WAIT_MAX = 15;
 
 /** The delivery of a job, as its processor can change it. */
 export interface Delivery {
-  note(change: Pick<Interim, "progress">, method: string): Promise<void>;
+  updateProgress(progress: unknown): Promise<void>;
   updateData(data: unknown): Promise<void>;
   putOff(until: number): void;
 }
@@ -123,7 +124,13 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
   async updateProgress(progress: JobProgress): Promise<void> {
     const delivery = this.#delivery("updateProgress");
     this.progress = progress;
-    await delivery.note({ progress }, "updateProgress");
+    await delivery.updateProgress(progress);
+  }
+
+  /** Jobs have no logs, so this only warns. */
+  async log(_line: string): Promise<number> {
+    warnOfLogs();
+    return 0;
   }
 
   /** Only for the job's processor. Its later attempts get the new data. */
@@ -158,23 +165,14 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
   }
 
   /** Makes a finished job wait again. Its attempts count on, unless they are reset. */
-  async retry(
-    state: FinishedState = "failed",
-    options: { resetAttemptsMade?: boolean; resetAttemptsStarted?: boolean } = {},
-  ): Promise<void> {
+  async retry(state: FinishedState = "failed", options: Resets = {}): Promise<void> {
     checkKnown("retry", options, ["resetAttemptsMade", "resetAttemptsStarted"]);
     const status = await this.#existing("retry");
     if (finishedState(status) !== state) throw this.#notIn(state, "reprocessJob");
-    const { attemptsMade, attemptsStarted, stacktrace } = endingOf(status);
-    const counts = {
-      attemptsMade: options.resetAttemptsMade ? 0 : attemptsMade,
-      attemptsStarted: options.resetAttemptsStarted ? 0 : attemptsStarted,
-    };
-    // A redrive would restart the attempts. The new record comes first, so that a failure loses no job.
-    const past = { ...counts, stacktrace, stalledCounter: 0, delivery: 0 };
-    await this.#store.adder.add([{ ...this.#successor(status, past), unique_until: "end" }]);
-    await this.#store.remove(status);
-    Object.assign(this, counts, { failedReason: null, finishedOn: null, processedOn: null });
+    await retry(this.#store, [status], options);
+    const past = pastAfterRetry(status, options);
+    const { attemptsMade, attemptsStarted } = past;
+    Object.assign(this, { attemptsMade, attemptsStarted, failedReason: null, finishedOn: null, processedOn: null });
     setReturnvalue(this, this.id, past);
   }
 
@@ -209,16 +207,6 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
     return status;
   }
 
-  #successor(status: Status, past: Ending): wire.NewJob {
-    const stored = jobOfStatus(this.#store, status);
-    const old = labelOf(status.record?.headers);
-    if (!old) throw unsupported("retry of another producer's job", "use `ottla queue redrive`, or add another");
-    const { repeat } = old;
-    const opts = normalize(stored.opts, { delay: undefined });
-    const { name, data, timestamp, progress } = stored;
-    return encodeJob(name, data, { opts, timestamp, id: this.id, past, progress, repeat });
-  }
-
   #delivery(method: string): Delivery {
     const delivery = deliveries.get(this);
     if (!delivery) throw unsupported(`${method} outside the job's processor`, "only the holder of a job changes it");
@@ -246,6 +234,8 @@ export function stateOf(status: Status | undefined): JobState | "unknown" {
       return "delayed";
     case "active":
       return "active";
+    case "cancelled":
+      return "unknown";
     default:
       return (status && finishedState(status)) ?? "unknown";
   }
@@ -257,11 +247,21 @@ export function priorityOf({ record }: Pick<Status, "record">): number {
 
 /** The job in `record`. Without one, because retention has deleted it, the job has neither name nor data. */
 export function jobOfRecord(store: Store, place: wire.Place, record: wire.Record | null, dead?: Status): Job {
-  const { name, opts } = decodeHeaders(record?.headers ?? []);
-  const { attempts = 0, backoff, delay } = opts;
-  const foreign = { opts: { attempts, backoff, delay, priority: priorityOf({ record }) } };
-  const label = { timestamp: record?.timestamp, ...(labelOf(record?.headers) ?? foreign) };
-  return new Job(store, idOf(place, record), { name, data: dataOf(record), label }, dead);
+  const headers = record?.headers ?? [];
+  const label = labelOf(headers) ?? foreignLabel(record);
+  label.timestamp ??= record?.timestamp;
+  const content = {
+    name: headerValue(headers, "name") ?? headerValue(headers, "ottla-schedule") ?? "",
+    data: dataOf(record),
+    label,
+  };
+  return new Job(store, label.id ?? idOf(place, record), content, dead);
+}
+
+/** The options of another kind of producer's job. */
+function foreignLabel(record: wire.Record | null): Label {
+  const { attempts = 0, backoff, delay } = decodeHeaders(record?.headers ?? []).opts;
+  return { opts: { attempts, backoff, delay, priority: priorityOf({ record }) } };
 }
 
 export function dataOf(record: wire.Record | null): unknown {
@@ -269,7 +269,7 @@ export function dataOf(record: wire.Record | null): unknown {
 }
 
 export function jobOfStatus(store: Store, status: Status): Job {
-  const job = jobOfRecord(store, status, status.record, status.letter && status);
+  const job = jobOfRecord(store, status, status.record, status.diedOn === undefined ? undefined : status);
   const [past, interim] = [pastOf(status), interimOf(status)];
   restore(job, past, interim);
   const latest = (interim.attemptsStarted ?? 0) > past.attemptsStarted ? interim : past;

@@ -1,11 +1,14 @@
 // Lists and counts the jobs of a queue by BullMQ's states.
 
 import { integer } from "../check.js";
+import { pauseMs } from "../cluster.js";
+import { rejection } from "../errors.js";
 import { checkAvailable, pages, whole } from "../lists.js";
 import type * as wire from "../wire.js";
 import { Finished } from "./finished.js";
 import { type JobState, priorityOf, stateOf } from "./job.js";
-import { inBatches, type Status, type Store } from "./store.js";
+import { endingOf } from "./notes.js";
+import { inBatches, type Status, type Store, storesDeaths } from "./store.js";
 import { unsupported } from "./unsupported.js";
 
 export type JobType = JobState | "wait" | "paused";
@@ -20,16 +23,24 @@ export const STATES: JobState[] = [
   "waiting-children",
 ];
 
-/** The waiting jobs that are read to count them by priority. */
+/** Ottla 0.5 does not count the jobs with a priority. If so many waiting ones have none, the others are not read. */
 const COUNTED_MAX = 5000;
 
 /** The open jobs that a node lists. */
 const OPEN_MAX = 1000;
 
+/** The tries to describe a queue whose leader is unavailable. They outlast a failover. */
+const DESCRIPTIONS_MAX = 15;
+
+/** The seconds for which a look at the failed jobs waits for a dead letter. */
+const DYING_WAIT = 1;
+
 /** A job in a list, which may yet have to be read. */
 export interface Item extends wire.Place {
   /** The time by which `clean` judges a finished job. */
   finishedOn?: number;
+  /** The end of a delay. */
+  until?: number | null;
   read(): Promise<Status | undefined>;
 }
 
@@ -45,11 +56,20 @@ export class Listing {
   }
 
   queue(): Promise<wire.Queue> {
-    this.#queue ??= this.#store.api.call<wire.Queue>("GET", "").then((queue) => {
-      checkAvailable(queue.unavailable_partitions);
-      return queue;
-    });
+    this.#queue ??= this.#describe();
     return this.#queue;
+  }
+
+  async settings(): Promise<NonNullable<wire.Queue["settings"]>> {
+    const { settings } = await this.queue();
+    if (!settings) throw rejection(403, "reading a queue's limits needs the ACL DESCRIBE_CONFIGS on the group");
+    return settings;
+  }
+
+  async isPaused(): Promise<boolean> {
+    const { paused } = await this.queue();
+    if (paused === null) throw rejection(403, "isPaused needs the ACL DESCRIBE_CONFIGS on the group");
+    return paused;
   }
 
   finished(): Promise<Finished> {
@@ -59,13 +79,19 @@ export class Listing {
 
   async count(type: JobType): Promise<number> {
     const state = checked(type);
-    if (state === "completed" || state === "failed") return (await this.all(state)).length;
+    if (state === "completed") return (await this.all(state)).length;
+    if (state === "failed") return this.#countFailed();
     const { active, delayed, retrying, waiting, prioritized: counted } = await this.queue();
     if (state === "active") return active;
     if (state === "delayed") return delayed + retrying;
     if (state !== "waiting" && state !== "prioritized") return 0;
     const prioritized = counted ?? (await this.priorities()).length;
     return state === "waiting" ? Math.max(0, waiting - prioritized) : prioritized;
+  }
+
+  async countPerPriority(priorities: number[]): Promise<number[]> {
+    const [all, without] = await Promise.all([this.priorities(), this.count("waiting")]);
+    return priorities.map((priority) => (priority === 0 ? without : all.filter((it) => it === priority).length));
   }
 
   /** The priority of each waiting job that has one. */
@@ -110,7 +136,7 @@ export class Listing {
     if (state === "active") yield* await this.#open("active");
     if (state === "completed") yield* [...(await this.finished()).kept.completed.values()].map((it) => this.#item(it));
     if (state === "delayed") yield* await this.#delayed();
-    if (state === "prioritized") {
+    if (state === "prioritized" && (await this.queue()).prioritized !== 0) {
       const jobs = await this.#prioritized();
       yield* jobs.sort((one, other) => priorityOf(one) - priorityOf(other));
     }
@@ -119,25 +145,69 @@ export class Listing {
     }
   }
 
-  /** The dead letters outlast the queue's memory of how its jobs have ended. */
+  async #describe(): Promise<wire.Queue> {
+    const { api } = this.#store;
+    for (let tries = 1; ; tries++) {
+      const queue = await api.call<wire.Queue>("GET", "");
+      if (tries === DESCRIPTIONS_MAX) checkAvailable(queue.unavailable_partitions);
+      if (!queue.unavailable_partitions?.length) return queue;
+      await api.cluster.pause(pauseMs(tries));
+    }
+  }
+
+  async #countFailed(): Promise<number> {
+    let queue = await this.queue();
+    if (!storesDeaths(queue) || queue.dead === null) return (await this.all("failed")).length;
+    if (queue.dying > 0) queue = await this.#dying().then(() => this.#describe());
+    return (queue.dead ?? 0) + queue.dying;
+  }
+
+  /** The jobs whose letters are not written soon. `removeOnFail` removes other jobs only after that. */
+  async #dying(): Promise<wire.Job[]> {
+    const read = async () => {
+      const { items } = await this.#store.api.call<wire.Page<wire.Job>>("GET", "/open");
+      return items.filter(({ state }) => state === "dying");
+    };
+    const last = (await this.queue()).dying > 0 ? (await read()).at(-1) : undefined;
+    if (!last) return [];
+    await this.#store.at(last, DYING_WAIT);
+    return read();
+  }
+
   async *#failed(): AsyncGenerator<Item> {
+    if (!storesDeaths(await this.queue())) return yield* this.#failedOnOlderNode();
+    const dying = (await this.#dying()).reverse();
+    yield* dying.map((job) => this.#item({ ...job, finishedOn: Date.now() }));
+    for await (const dead of this.#store.letters()) {
+      const { finishedOn, keep } = endingOf(dead);
+      // Before the upgrade, `removeOnFail` has only hidden its job.
+      if (keep?.count !== 0 && !dying.some(({ id }) => id === dead.id)) yield this.#itemOfLetter(dead, finishedOn);
+    }
+  }
+
+  /** The dead letters outlast the queue's memory of how its jobs have ended, which tells the outdated ones. */
+  async *#failedOnOlderNode(): AsyncGenerator<Item> {
     const { kept, dropped, others } = await this.finished();
     const seen = new Set<string>();
     for (const [id, entry] of [...kept.failed].reverse()) if (entry.isDying && seen.add(id)) yield this.#item(entry);
     for await (const dead of this.#store.letters()) {
-      const { id, partition, offset, diedOn } = dead;
+      const { id } = dead;
       if (seen.has(id) || dropped.failed.has(id) || others.has(id) || kept.completed.has(id)) continue;
       seen.add(id);
-      const read = async (): Promise<Status> => {
-        const status = await this.#store.at(dead);
-        return { ...dead, progress: status?.progress, record: status?.record ?? dead.record };
-      };
-      yield { partition, offset, finishedOn: kept.failed.get(id)?.finishedOn || diedOn, read };
+      yield this.#itemOfLetter(dead, kept.failed.get(id)?.finishedOn);
     }
   }
 
+  #itemOfLetter(dead: Status, finishedOn: number | undefined): Item {
+    const read = async (): Promise<Status> => {
+      const status = await this.#store.at(dead);
+      return { ...dead, progress: status?.progress, record: status?.record ?? dead.record };
+    };
+    return { partition: dead.partition, offset: dead.offset, finishedOn: finishedOn || dead.diedOn, read };
+  }
+
   async #delayed(): Promise<Item[]> {
-    const jobs = new Map<string, Item & { until?: number | null }>();
+    const jobs = new Map<string, Item>();
     const add = (job: Item) => jobs.set(`${job.partition}:${job.offset}`, job);
     for await (const job of this.backlog("delayed")) add(job);
     for (const job of await this.#open("retrying")) add(job);
@@ -164,12 +234,10 @@ export class Listing {
   async #readPriorities(): Promise<number[]> {
     const priorities: number[] = [];
     let read = 0;
-    if ((await this.queue()).waiting === 0) return priorities;
+    const { waiting, prioritized } = await this.queue();
+    if ((prioritized ?? waiting) === 0) return priorities;
     for await (const job of this.backlog("waiting")) {
-      if (++read > COUNTED_MAX && priorities.length === 0) break;
-      if (read > COUNTED_MAX) {
-        throw unsupported(`counting over ${COUNTED_MAX} jobs by priority`, "use `queue.count()`");
-      }
+      if (prioritized === undefined && ++read > COUNTED_MAX && priorities.length === 0) break;
       const priority = await this.#priorityOf(job);
       if (priority > 0) priorities.push(priority);
     }

@@ -17,6 +17,8 @@ export const STALLS_MAX = 10;
 const SPARE_DELIVERIES = STALLS_MAX + 2;
 const DELIVERIES_MAX = 1000;
 
+export const ATTEMPTS_MAX = DELIVERIES_MAX - SPARE_DELIVERIES;
+
 const LABEL = "bullmq";
 
 export interface BackoffOptions {
@@ -46,6 +48,8 @@ export interface DefaultJobOptions {
   delay?: number;
   /** From 1 to 255, which goes last. Jobs without one go first. */
   priority?: number;
+  /** Has no effect, because jobs have no logs. */
+  keepLogs?: number;
   removeOnComplete?: boolean | number | KeepJobs;
   removeOnFail?: boolean | number | KeepJobs;
   sizeLimit?: number;
@@ -71,13 +75,25 @@ export interface Label {
   past?: Ending;
   /** The progress of that job. */
   progress?: unknown;
-  /** Present in the jobs of a scheduler. `firstTick` is the one after a `startDate` that was in the future. */
-  repeat?: { key: string; startDate?: number; endDate?: number; firstTick?: number };
+  /** Present in the jobs of a scheduler. */
+  repeat?: Repeat;
+}
+
+export interface Repeat {
+  key: string;
+  startDate?: number;
+  endDate?: number;
+  /** The tick after a `startDate` that was in the future. */
+  firstTick?: number;
+  pattern?: string;
+  tz?: string;
+  every?: number;
 }
 
 export const TEMPLATE_OPTIONS = [
   "attempts",
   "backoff",
+  "keepLogs",
   "priority",
   "removeOnComplete",
   "removeOnFail",
@@ -93,7 +109,7 @@ export function normalize(defaults: JobsOptions, options: JobsOptions = {}): Job
   });
   const opts: JobsOptions = { attempts: 0, ...Object.fromEntries(given) };
   checkKnown("job", opts, KNOWN);
-  integer("attempts", opts.attempts, 0, DELIVERIES_MAX - SPARE_DELIVERIES);
+  integer("attempts", opts.attempts, 0, ATTEMPTS_MAX);
   if (opts.backoff === 0) delete opts.backoff;
   if (opts.backoff !== undefined) opts.backoff = checkBackoff(opts.backoff);
   checkPriority(opts);
@@ -180,6 +196,10 @@ function checkIds({ jobId, deduplication }: JobsOptions): void {
     // BullMQ takes exactly two colons, which an ISO time has.
     if (![1, 3].includes(text("jobId", jobId).split(":").length)) throw new Error("Custom Id cannot contain :");
   }
+  checkDeduplication({ jobId, deduplication });
+}
+
+export function checkDeduplication({ jobId, deduplication }: JobsOptions): void {
   if (deduplication === undefined) return;
   if (jobId !== undefined) throw unsupported("a job with both jobId and deduplication", "a job has one id");
   checkKnown("deduplication", deduplication, ["id", "ttl"]);

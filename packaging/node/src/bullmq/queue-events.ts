@@ -6,25 +6,15 @@ import { pauseMs } from "../cluster.js";
 import { toError } from "../errors.js";
 import type { Untyped } from "../job.js";
 import { Reporter } from "../reporter.js";
-import type * as wire from "../wire.js";
 import { BASE_OPTIONS, QueueBase, type QueueBaseOptions } from "./base.js";
-import { finishedState } from "./finished.js";
+import { Feed, type JobEvent, MISSING_EVENTS } from "./feed.js";
 import type { JobProgress } from "./job.js";
-import { endingOf, interimOf, setReturnvalue } from "./notes.js";
-import { idOf, Store } from "./store.js";
+import { setReturnvalue } from "./notes.js";
+import { Store } from "./store.js";
 import { checkKnown } from "./unsupported.js";
 
 /** The seconds that one request waits for a change. */
 const WAIT = 15;
-
-/** The jobs whose last events are remembered, so that a further change of one does not repeat them. */
-const SEEN_MAX = 20_000;
-
-/** A queue keeps no trace of these. */
-const MISSING = [
-  ...["active", "added", "cleaned", "debounced", "deduplicated", "delayed", "drained", "duplicated"],
-  ...["paused", "removed", "resumed", "stalled", "waiting", "waiting-children"],
-];
 
 export interface QueueEventsOptions extends QueueBaseOptions {
   autorun?: boolean;
@@ -47,23 +37,23 @@ export class QueueEvents<Result = Untyped> extends QueueBase<QueueEventsListener
   readonly opts: QueueEventsOptions;
   readonly #store: Store;
   readonly #reporter: Reporter;
-  readonly #seen = new Map<string, { report: unknown; end: string | undefined }>();
-  #start: Promise<string> | undefined;
+  readonly #feed: Feed;
   #running: Promise<void> | undefined;
   #events = 0;
 
   constructor(name: string, options: QueueEventsOptions = {}) {
-    super(name, options, MISSING);
+    super(name, options, MISSING_EVENTS);
     checkKnown("QueueEvents", options, [...BASE_OPTIONS, "autorun", "blockingTimeout"]);
     this.opts = options;
     this.#store = new Store(name, options);
+    this.#feed = new Feed(this.#store);
     this.#reporter = new Reporter(this as EventEmitter, `events of ${name}`);
     if (options.autorun ?? true) void this.run();
   }
 
   /** Resolves once it would miss no later event. */
   async waitUntilReady(): Promise<void> {
-    await (this.#running ? this.#firstCursor() : this.#store.api.ready());
+    await (this.#running ? this.#feed.start() : this.#store.api.ready());
   }
 
   /** Starts one that has `autorun: false`. Resolves when it is closed. */
@@ -78,26 +68,11 @@ export class QueueEvents<Result = Untyped> extends QueueBase<QueueEventsListener
     return this.closing;
   }
 
-  #firstCursor(): Promise<string> {
-    this.#start ??= this.#store.api.call<wire.Changes>("GET", "/changes").then(
-      ({ cursor }) => cursor,
-      (error) => {
-        this.#start = undefined;
-        throw error;
-      },
-    );
-    return this.#start;
-  }
-
   async #follow(): Promise<void> {
     const { api } = this.#store;
-    let cursor: string | undefined;
     for (let failures = 0; !this.closing; ) {
       try {
-        cursor ??= await this.#firstCursor();
-        const changes = await api.call<wire.Changes>("GET", "/changes", undefined, { cursor, limit: 1000, wait: WAIT });
-        for (const status of changes.items) await this.#onChange(status);
-        cursor = changes.cursor;
+        for (const event of await this.#feed.next(WAIT)) this.#onEvent(event);
         failures = 0;
       } catch (error) {
         if (!this.closing) this.#reporter.report(toError(error));
@@ -106,30 +81,9 @@ export class QueueEvents<Result = Untyped> extends QueueBase<QueueEventsListener
     }
   }
 
-  async #onChange(status: wire.Job): Promise<void> {
-    const [state, ending, interim] = [finishedState(status), endingOf(status), interimOf(status)];
-    const now = { report: interim.reports ?? status.progress, end: state && `${state} ${ending.finishedOn}` };
-    const before = this.#seen.get(status.id);
-    const hasProgress = interim.progress !== undefined && now.report !== before?.report;
-    const hasEnded = now.end !== undefined && now.end !== before?.end && !ending.isSkipped;
-    if (!hasProgress && !hasEnded) return;
-
-    // Other kinds of workers do not note the id.
-    const jobId = ending.jobId ?? interim.jobId ?? idOf(status, (await this.#store.at(status))?.record ?? null);
-    this.#seen.delete(status.id);
-    // A completed job changes no more.
-    if (state !== "completed") this.#seen.set(status.id, now);
-    if (this.#seen.size > SEEN_MAX) this.#seen.delete(this.#seen.keys().next().value as string);
-
-    if (hasProgress) this.#emit("progress", { jobId, data: interim.progress });
-    if (hasEnded && state === "completed") {
-      const event = { jobId, prev: "active" };
-      setReturnvalue(event, jobId, ending);
-      this.#emit("completed", event);
-    } else if (hasEnded) {
-      this.#emit("failed", { jobId, failedReason: ending.failedReason, prev: "active" });
-      if (ending.isExhausted) this.#emit("retries-exhausted", { jobId, attemptsMade: String(ending.attemptsMade) });
-    }
+  #onEvent({ name, fields, ending }: JobEvent): void {
+    if (name === "completed") setReturnvalue(fields, fields.jobId, ending);
+    this.#emit(name, fields);
   }
 
   #emit(name: string, event: { jobId: string; [field: string]: unknown }): void {

@@ -2,22 +2,24 @@
 
 import type { EventEmitter } from "node:events";
 
+import { integer } from "../check.js";
 import type { Untyped } from "../job.js";
-import type { Place } from "../wire.js";
 import { encodeLimiter } from "../work-loop.js";
 import { BASE_OPTIONS, type QueueBaseOptions } from "./base.js";
+import { Bulk } from "./bulk.js";
 import type { FinishedState } from "./finished.js";
 import { QueueGetters } from "./getters.js";
-import { Job, jobOfStatus } from "./job.js";
+import { Job } from "./job.js";
 import { listedLimiter } from "./limiter.js";
-import { type JobType, Listing, readAll } from "./listing.js";
-import { type DefaultJobOptions, encodeJob, type JobsOptions, labelOf, normalize } from "./options.js";
+import { type JobType, Listing } from "./listing.js";
+import { type DefaultJobOptions, encodeJob, type JobsOptions, normalize } from "./options.js";
 import { type JobSchedulerJson, type JobTemplate, type RepeatOptions, Schedulers } from "./schedulers.js";
-import { idOf, inBatches, type Status } from "./store.js";
 import { checkKnown, QUEUE_MEMBERS, refuse, unsupported } from "./unsupported.js";
 
 export interface QueueOptions extends QueueBaseOptions {
   defaultJobOptions?: DefaultJobOptions;
+  /** Has no effect. It sizes the stream of events in Redis. */
+  streams?: { events: { maxLen: number } };
 }
 
 /** `@nestjs/bullmq` passes its own options on. */
@@ -29,10 +31,11 @@ export class Queue<Data = Untyped, Result = Untyped, Name extends string = strin
   readonly opts: QueueOptions;
   readonly jobsOpts: DefaultJobOptions;
   readonly #schedulers = new Schedulers(this.store);
+  readonly #bulk = new Bulk(this.store);
 
   constructor(name: string, options: QueueOptions = {}) {
     super(name, options);
-    checkKnown("queue", options, [...BASE_OPTIONS, "defaultJobOptions", "skipMetasUpdate", ...NEST_OPTIONS]);
+    checkKnown("queue", options, [...BASE_OPTIONS, "defaultJobOptions", "skipMetasUpdate", "streams", ...NEST_OPTIONS]);
     this.opts = { ...options, prefix: this.store.prefix };
     this.jobsOpts = options.defaultJobOptions ?? {};
     // Invalid defaults fail here, and not at the first job.
@@ -78,39 +81,13 @@ export class Queue<Data = Untyped, Result = Untyped, Name extends string = strin
   }
 
   /** Removes the waiting and the prioritized jobs, and with `delayed` those too. A scheduler keeps its next job. */
-  async drain(delayed = false): Promise<void> {
-    const listing = new Listing(this.store);
-    const jobs: Place[] = [];
-    const isScheduled = this.#scheduledTest();
-    for await (const job of listing.backlog("waiting")) {
-      const status = job.record?.truncated ? await job.read() : job;
-      if (status && !(await isScheduled(status))) jobs.push({ partition: job.partition, offset: job.offset });
-    }
-    const later = delayed ? await this.#unscheduled(await readAll(await listing.all("delayed"))) : [];
-    await inBatches([...jobs, ...later], (job) => this.store.cancel(job));
+  drain(delayed = false): Promise<void> {
+    return this.#bulk.drain(delayed);
   }
 
   /** Removes up to `limit` jobs (0 for all) that are older than `grace` milliseconds, and resolves with their ids. */
   async clean(grace: number, limit: number, type: JobType = "completed"): Promise<string[]> {
-    if (type === "active") throw unsupported('clean of "active" jobs', "a job belongs to its worker");
-    const [listing, before] = [new Listing(this.store), Date.now() - grace];
-    const items = await listing.all(type);
-    const isFinished = type === "completed" || type === "failed";
-    const isOld = (status: Status) => jobOfStatus(this.store, status).timestamp <= before;
-    const old = isFinished
-      ? await readAll(items.filter(({ finishedOn = 0 }) => finishedOn <= before).slice(0, limit || undefined))
-      : await this.#unscheduled((await readAll(items)).filter(isOld));
-
-    // The jobs that a rule has dropped would be the latest again.
-    const dropped = isFinished && old.length > 0 ? [...(await listing.finished()).dropped[type].values()] : [];
-    const hidden = await readAll(dropped.map((place) => ({ ...place, read: () => this.store.at(place) })));
-    await this.#each(hidden, type, (status) => this.store.remove(status));
-
-    const chosen = old.slice(0, limit || undefined);
-    const removed = await this.#each(chosen, type, (it) =>
-      isFinished ? this.store.remove(it) : this.store.cancel(it),
-    );
-    const ids = chosen.filter((_, index) => removed[index]).map((status) => idOf(status, status.record));
+    const ids = await this.#bulk.clean(type, Date.now() - grace, limit);
     this.#emit("cleaned", ids, type);
     return ids;
   }
@@ -118,25 +95,20 @@ export class Queue<Data = Untyped, Result = Untyped, Name extends string = strin
   /** Deletes the queue with its topic, its dead letters and its schedulers. Rejects if a job is active, unless `force`. */
   async obliterate(options: { force?: boolean; count?: number } = {}): Promise<void> {
     checkKnown("obliterate", options, ["force", "count"]);
-    const queue = await new Listing(this.store).queue();
-    if (queue.active > 0 && !options.force) {
-      await this.pause();
-      throw new Error("Cannot obliterate queue with active jobs");
-    }
-    await this.store.delete(queue);
+    if (await this.#bulk.obliterate(options.force ?? false)) return;
+    await this.pause();
+    throw new Error("Cannot obliterate queue with active jobs");
   }
 
   /** Retries the jobs that have reached `state` until `timestamp`. `count` only sizes BullMQ's batches. */
   async retryJobs(options: { state?: FinishedState; timestamp?: number; count?: number } = {}): Promise<void> {
     checkKnown("retryJobs", options, ["state", "timestamp", "count"]);
-    const { state = "failed", timestamp = Infinity } = options;
-    const items = (await new Listing(this.store).all(state)).filter(({ finishedOn = 0 }) => finishedOn <= timestamp);
-    for (const status of await readAll(items)) await jobOfStatus(this.store, status).retry(state);
+    await this.#bulk.retry(options.state ?? "failed", options.timestamp ?? Infinity);
   }
 
   async promoteJobs(options: { count?: number } = {}): Promise<void> {
     checkKnown("promoteJobs", options, ["count"]);
-    await inBatches(await new Listing(this.store).all("delayed"), (job) => this.store.promote(job));
+    await this.#bulk.promote();
   }
 
   async pause(): Promise<void> {
@@ -149,19 +121,31 @@ export class Queue<Data = Untyped, Result = Untyped, Name extends string = strin
     this.#emit("resumed");
   }
 
+  /** Limits the jobs that all workers together run. */
+  async setGlobalConcurrency(concurrency: number): Promise<void> {
+    await this.store.setConcurrency(integer("concurrency", concurrency, 1));
+  }
+
+  async removeGlobalConcurrency(): Promise<void> {
+    await this.store.setConcurrency(0);
+  }
+
   /** Replaces the queue's rate, also that of a worker's `limiter`. */
   async setGlobalRateLimit(max: number, duration: number): Promise<void> {
-    await this.store.api.call("PUT", "", JSON.stringify({ rate: encodeLimiter({ max, duration }) }));
+    await this.store.api.configure({ rate: encodeLimiter({ max, duration }) });
   }
 
   /** The `limiter` of the queue's workers applies again, if they have one. */
   async removeGlobalRateLimit(): Promise<void> {
-    const rate = listedLimiter(await new Listing(this.store).queue()) ?? { max: 0 };
-    await this.store.api.call("PUT", "", JSON.stringify({ rate }));
+    const rate = listedLimiter(await new Listing(this.store).queue()) ?? { max: 0 as const };
+    await this.store.api.configure({ rate });
   }
 
   /** Creates or replaces a scheduler, and resolves with its next job. */
   async upsertJobScheduler(id: string, repeat: RepeatOptions, template: JobTemplate<Data, Name> = {}) {
+    if (repeat.every && { ...this.jobsOpts, ...template.opts }.priority) {
+      throw unsupported("a scheduler with both every and priority", "use a pattern");
+    }
     return (await this.#schedulers.upsert(id, repeat, template, this.jobsOpts)) as Job<Data, Result, Name>;
   }
 
@@ -188,30 +172,6 @@ export class Queue<Data = Untyped, Result = Untyped, Name extends string = strin
   close(): Promise<void> {
     this.closing ??= this.store.close();
     return this.closing;
-  }
-
-  async #unscheduled(jobs: Status[]): Promise<Status[]> {
-    const scheduled = await Promise.all(jobs.map(this.#scheduledTest()));
-    return jobs.filter((_, index) => !scheduled[index]);
-  }
-
-  /** Returns a test for the next job of an existing scheduler. It reads the schedulers at most once. */
-  #scheduledTest(): (job: Status) => Promise<boolean> {
-    let keys: Promise<Set<string>> | undefined;
-    return async ({ record, attempts }) => {
-      const { repeat, past } = labelOf(record?.headers) ?? {};
-      if (!repeat || past || attempts) return false;
-      keys ??= this.#schedulers.list().then((all) => new Set(all.map(({ key }) => key)));
-      return (await keys).has(repeat.key);
-    };
-  }
-
-  /** Dead letters must end one after the other, because they share one committed offset. */
-  async #each(jobs: Status[], type: JobType, change: (job: Status) => Promise<boolean>): Promise<boolean[]> {
-    if (type !== "failed") return inBatches(jobs, change);
-    const results = [];
-    for (const job of jobs) results.push(await change(job));
-    return results;
   }
 
   #emit(event: string, ...values: unknown[]): void {

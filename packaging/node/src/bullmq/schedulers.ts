@@ -77,7 +77,6 @@ export class Schedulers {
       label: labelFor(key, { ...repeat, tz: zone }, template, defaults),
     };
     const job = { ...encodeJob(content.name, content.data, content.label), id: jobKey(key) };
-    if (job.priority && every) throw unsupported("a scheduler with both every and priority", "use a pattern");
 
     const old = await this.#store.schedule(key);
     const isNew = !old || (old.every_ms ?? undefined) !== every || (old.cron ?? undefined) !== pattern;
@@ -124,6 +123,28 @@ export class Schedulers {
     return optional(await this.#store.schedule(key), decode);
   }
 
+  /** True for a job that must not run. A schedule has no dates, so a worker keeps them, and deletes it after its end. */
+  async isSurplus(taken: wire.TakenJob, report: (error: Error) => void): Promise<boolean> {
+    const { repeat, past } = labelOf(taken.headers) ?? {};
+    if (!repeat || past) return false;
+    const { key, endDate = Infinity } = repeat;
+    const { due, isEarly } = tickOf(taken.headers);
+    if (due > endDate) await this.#deleteIfEnded(key, due).catch(report);
+    if (due > endDate || (isEarly && Date.now() < due)) return true;
+
+    // A schedule does not know the job that `upsert` has added, so one of its own may wait behind that.
+    const mayHaveSuccessor = (isEarly || Number.isNaN(due)) && taken.attempt === 1;
+    const last = mayHaveSuccessor ? await this.#store.search(jobKey(key)) : undefined;
+    if (!last || last.id === taken.id || !["waiting", "active"].includes(last.state)) return false;
+    return tickOf(last.record?.headers ?? []).due <= Math.min(endDate, Date.now());
+  }
+
+  async #deleteIfEnded(key: string, due: number): Promise<void> {
+    const schedule = await this.#store.schedule(key);
+    if (!((labelOf(schedule?.headers)?.repeat?.endDate ?? Infinity) < due)) return;
+    await unless([404], this.#store.api.call("DELETE", scheduleRoute(key)));
+  }
+
   /** Cancels the job of a tick that is not due yet. Resolves with the end of its delay, if it had one. */
   async #cancelDelayed(key: string): Promise<number | undefined> {
     const last = await this.#store.search(jobKey(key));
@@ -134,7 +155,7 @@ export class Schedulers {
 }
 
 /** The time for which a job is due, which is NaN unless a schedule has added it. */
-export function tickOf(headers: wire.Header[]): { due: number; isEarly: boolean } {
+function tickOf(headers: wire.Header[]): { due: number; isEarly: boolean } {
   const { startDate = 0, firstTick = startDate } = labelOf(headers)?.repeat ?? {};
   const due = Number(headerValue(headers, "ottla-tick") ?? Number.NaN) + Number(headerValue(headers, DELAY) ?? 0);
   return due <= startDate ? { due: firstTick, isEarly: true } : { due, isEarly: false };
@@ -165,10 +186,13 @@ function labelFor(key: string, repeat: RepeatOptions, template: JobTemplate, def
   const dates = { startDate: time("startDate"), endDate: time("endDate") };
   if ((dates.endDate ?? Infinity) < Date.now()) throw new Error("End date must be greater than current timestamp");
   const { startDate = 0 } = dates;
-  const { pattern, tz } = repeat;
+  const { pattern, tz, every } = repeat;
   const firstTick = pattern && tz && startDate > Date.now() ? tickAfter(pattern, tz, startDate) : undefined;
   const inherited = Object.entries(defaults).filter(([name]) => TEMPLATE_OPTIONS.includes(name));
-  return { opts: normalize(Object.fromEntries(inherited), template.opts), repeat: { key, ...dates, firstTick } };
+  return {
+    opts: normalize(Object.fromEntries(inherited), template.opts),
+    repeat: { key, ...dates, firstTick, pattern, tz, every },
+  };
 }
 
 function phaseOf(every: number | undefined): number {

@@ -4,7 +4,7 @@
 
 import { Adder } from "../adder.js";
 import { text } from "../check.js";
-import { unless } from "../errors.js";
+import { lacksField, unless } from "../errors.js";
 import { headerValue } from "../job-options.js";
 import { pages, whole } from "../lists.js";
 import { QueueApi, type SetUp } from "../queue-api.js";
@@ -12,7 +12,8 @@ import type * as wire from "../wire.js";
 import { DEFAULT_PREFIX, type QueueBaseOptions } from "./base.js";
 import { Finished, finishedState } from "./finished.js";
 import { endingOf } from "./notes.js";
-import { labelOf } from "./options.js";
+import { deduplicationKey, labelOf } from "./options.js";
+import { unsupported } from "./unsupported.js";
 
 const NUMBERED = /^(?:(?<partition>\d{1,9}):)?(?<number>[1-9]\d{0,14})$/;
 
@@ -22,10 +23,8 @@ const FINISHED_AGE_MS = 60_000;
 /** The states of jobs that are gone, as BullMQ sees it. */
 const GONE = ["cancelled", "skipped", "finished"];
 
-/** A dead job as its letter has it, with the letter's place and time. */
-export type Letter = wire.Job & { letter: wire.Place; diedOn: number };
-
-export type Status = wire.Job & Partial<Letter>;
+/** A job from the list of dead letters also has its letter's time. */
+export type Status = wire.Job & { diedOn?: number };
 
 export class Store {
   readonly name: string;
@@ -100,19 +99,24 @@ export class Store {
 
   /** Removes a job in any state. Resolves with false if it is active. */
   async remove(status: Status): Promise<boolean> {
-    if (status.state === "dying") await this.at(status, 15);
+    const isOldDeath = finishedState(status) === "failed" && !(await this.#isStoredDeath(status));
     const removed = await unless([409], this.api.call<wire.Job>("POST", `${routeOf(status)}/remove`));
     if (!removed) return false;
-    // A redrive ends a letter, and does not bring back a removed job. Without the record it would add a copy.
-    if (finishedState(status) === "failed" && removed.record) {
-      const letter = status.letter ?? (await this.#letterOf(status));
-      if (letter) await unless([404], this.api.call("POST", "/redrive", JSON.stringify(letter)));
-    }
+    if (isOldDeath) await this.#endLetter(status, removed);
     return true;
   }
 
   async *schedules(): AsyncGenerator<wire.Schedule> {
     for await (const { items } of pages<wire.Page<wire.Schedule>>(this.api, "/schedules")) yield* items;
+  }
+
+  /** The id of the job that keeps others with this `deduplication.id` from being added. */
+  async deduplicating(id: string): Promise<string | null> {
+    const status = await this.search(deduplicationKey(id));
+    if (!status?.record || status.state === "cancelled") return null;
+    const ttl = labelOf(status.record.headers)?.opts.deduplication?.ttl;
+    const hasEnded = finishedState(status) !== undefined || GONE.includes(status.state);
+    return (ttl ? Date.now() < status.record.timestamp + ttl : !hasEnded) ? idOf(status, status.record) : null;
   }
 
   async schedule(name: string): Promise<wire.Schedule | undefined> {
@@ -121,7 +125,7 @@ export class Store {
   }
 
   /** The dead letters, from the newest. */
-  async *letters(): AsyncGenerator<Letter> {
+  async *letters(): AsyncGenerator<Status & { letter: wire.Place }> {
     for await (const { items, dead_letter_topic } of pages<wire.DeadPage>(this.api, "/dead")) {
       for (const { letter, timestamp, record: listed } of items) {
         const record = await whole(this.api, dead_letter_topic, listed);
@@ -134,12 +138,29 @@ export class Store {
     }
   }
 
+  /** Limits the jobs that all workers together hold. 0 removes the limit. */
+  async setConcurrency(concurrency: number): Promise<void> {
+    try {
+      await this.api.configure({ concurrency });
+    } catch (error) {
+      throw lacksField(error, "concurrency") ? unsupported("setGlobalConcurrency on Ottla 0.5", "upgrade it") : error;
+    }
+  }
+
+  /** Removes jobs in any state, and resolves with false for each active one. */
+  async removeAll(jobs: Status[]): Promise<boolean[]> {
+    const hasDead = jobs.length > 1 && jobs.some((job) => finishedState(job) === "failed");
+    // In Ottla 0.5, dead letters that end at the same time overwrite each other's committed offset.
+    const isSerial = hasDead && !storesDeaths(await this.api.call<wire.Queue>("GET", ""));
+    return inBatches(jobs, (job) => this.remove(job), isSerial ? 1 : undefined);
+  }
+
   /** Deletes the queue with its topics and groups. The next call creates it again. */
   async delete({ settings, paused }: wire.Queue): Promise<void> {
     await this.#deleteParts(settings?.dead_letter_topic);
-    if (!paused && !settings?.rate_max) return;
+    if (!paused && !settings?.rate_max && !settings?.concurrency_max) return;
     // These settings outlast their group, and only a queue can drop them. Doing so before would have let its jobs run.
-    await this.api.call("PUT", "", JSON.stringify({ rate: { max: 0 } }));
+    await this.api.configure({ rate: { max: 0 }, concurrency: settings?.concurrency_max ? 0 : undefined });
     await this.api.call("POST", "/resume");
     await this.#deleteParts(settings?.dead_letter_topic);
   }
@@ -162,20 +183,43 @@ export class Store {
 
   async #isGone(status: Status): Promise<boolean> {
     const state = finishedState(status);
-    if (!state) return GONE.includes(status.state);
+    if (!state || GONE.includes(status.state)) return GONE.includes(status.state);
     const { keep } = endingOf(status);
     if (keep?.count === 0) return true;
-    if (keep?.count === undefined && keep?.age === undefined) return false;
+    if (status.letter || (keep?.count === undefined && keep?.age === undefined)) return false;
     if (!this.#finished || performance.now() > this.#finished.until) {
       this.#finished = { jobs: new Finished(this.api), until: performance.now() + FINISHED_AGE_MS };
     }
     return (await this.#finished.jobs.update()).dropped[state].has(status.id);
   }
 
+  /** True if the queue's leader knows the job's letter, so that one request removes both. */
+  async #isStoredDeath(status: Status): Promise<boolean> {
+    if (status.letter && status.diedOn === undefined) return true;
+    return Boolean((await this.at(status, status.state === "dying" ? 15 : undefined))?.letter);
+  }
+
+  /** Ends the letter that Ottla 0.5 has written of a job which is removed by now. */
+  async #endLetter(status: Status, removed: wire.Job): Promise<void> {
+    const letter = status.letter ?? (await this.#letterOf(status));
+    if (!letter) return;
+    if (storesDeaths(await this.api.call<wire.Queue>("GET", ""))) {
+      await unless([404], this.api.call("POST", "/purge", JSON.stringify({ dead: true, letter })));
+    } else if (removed.record) {
+      // A redrive ends a letter, and does not bring back a removed job. Without the record it would add a copy.
+      await unless([404], this.api.call("POST", "/redrive", JSON.stringify(letter)));
+    }
+  }
+
   async #letterOf({ id }: Status): Promise<wire.Place | undefined> {
     for await (const dead of this.letters()) if (dead.id === id) return dead.letter;
     return undefined;
   }
+}
+
+/** False for Ottla 0.5, whose count and list of dead jobs also have some that were removed or retried. */
+export function storesDeaths(queue: wire.Queue): boolean {
+  return queue.prioritized !== undefined;
 }
 
 /** BullMQ's id of the job at `place`. */
@@ -187,10 +231,10 @@ export function idOf({ partition, offset }: wire.Place, record: wire.Record | nu
 }
 
 /** Applies `change` to each item, a few at a time. */
-export async function inBatches<Item, Result>(items: Item[], change: (item: Item) => Promise<Result>) {
+export async function inBatches<Item, Result>(items: Item[], change: (item: Item) => Promise<Result>, size = 16) {
   const results: Result[] = [];
-  for (let start = 0; start < items.length; start += 16) {
-    results.push(...(await Promise.all(items.slice(start, start + 16).map(change))));
+  for (let start = 0; start < items.length; start += size) {
+    results.push(...(await Promise.all(items.slice(start, start + size).map(change))));
   }
   return results;
 }

@@ -1,16 +1,17 @@
 // The names of BullMQ that throw. They are missing from the types, so that a compiler finds them first.
 
 import { checkOptions } from "../check.js";
+import { warnOnce } from "../warn.js";
 
-const FLOWS = "there are no flows; add the next job from the processor";
+export const FLOWS = "there are no flows; add the next job from the processor";
 const LOGS = "jobs have no logs; report progress, or use your own logger";
 const MANUAL = "only a worker's processor gets and finishes jobs";
 const REDIS = "there is no Redis behind the queue";
 const METRICS = "the nodes export the metrics of queues to Prometheus";
 const LOCKS = "locks are renewed automatically, and the queue's leader ends them";
 const RATES = "put the job off with `job.moveToDelayed`, or set a `limiter`";
-const KEYS = "remove the job, which frees its id unless `removeOnComplete` or `removeOnFail` has dropped it";
-const REPLACE = "a stored job does not change; remove it, and add it again";
+export const KEYS = "remove the job, which frees its id unless `removeOnComplete` or `removeOnFail` has dropped it";
+export const REPLACE = "a stored job does not change; remove it, and add it again";
 
 /** Hints by the names to which they apply, with spaces between them. */
 type Hints = Record<string, string>;
@@ -19,7 +20,7 @@ export const QUEUE_MEMBERS: Hints = {
   "getWaitingChildren getWaitingChildrenCount getDependencies": FLOWS,
   "addJobLog getJobLogs": LOGS,
   "getMetrics exportPrometheusMetrics recordJobCountsMetric": METRICS,
-  "setGlobalConcurrency removeGlobalConcurrency getGlobalConcurrency isMaxed": "limit each worker, or use `orderByKey`",
+  isMaxed: "compare `getActiveCount` with `getGlobalConcurrency`",
   "rateLimit getRateLimitTtl removeRateLimitKey": RATES,
   "removeDeduplicationKey removeDebounceKey getDebounceJobId": KEYS,
   updateJobProgress: "only the processor reports progress",
@@ -34,7 +35,7 @@ export const WORKER_MEMBERS: Hints = {
 };
 
 export const JOB_MEMBERS: Hints = {
-  "log clearLogs": LOGS,
+  clearLogs: LOGS,
   "moveToCompleted moveToFailed": MANUAL,
   "changeDelay changePriority": REPLACE,
   extendLock: LOCKS,
@@ -53,8 +54,6 @@ const OPTIONS = byName({
   "parent failParentOnFailure continueParentOnFailure ignoreDependencyOnFailure removeDependencyOnFailure": FLOWS,
   lifo: "jobs are delivered from the oldest; give the others a `priority`",
   repeat: "use `queue.upsertJobScheduler`",
-  keepLogs: LOGS,
-  metrics: METRICS,
   "lockRenewTime skipLockRenewal skipStalledCheck": LOCKS,
   "useWorkerThreads workerForkOptions workerThreadsOptions": "a processor is a function in this thread",
   "extend replace reschedule keepLastIfActive": REPLACE,
@@ -63,6 +62,14 @@ const OPTIONS = byName({
 
 export function unsupported(what: string, hint: string): TypeError {
   return new TypeError(`ottla does not support ${what}: ${hint}`);
+}
+
+export function warnOfLogs(): void {
+  warnOnce("OTTLA_JOB_LOG", `job.log stores nothing on Ottla: ${LOGS}`);
+}
+
+export function warnOfMetrics(): void {
+  warnOnce("OTTLA_METRICS", `BullMQ's metrics stay empty on Ottla: ${METRICS}`);
 }
 
 /** Throws unless `options` has only `known` ones. */
@@ -101,12 +108,14 @@ export class QueueEventsProducer {
   }
 }
 
-export const MetricsTime: Record<string, number> = new Proxy(
-  {},
-  {
-    get(_, name) {
-      if (typeof name === "string" && /^[A-Z_]+$/.test(name)) throw unsupported(`MetricsTime.${name}`, METRICS);
-      return undefined;
-    },
-  },
-);
+/** Minutes, for the option `metrics`. */
+export const MetricsTime = {
+  ONE_MINUTE: 1,
+  FIVE_MINUTES: 5,
+  FIFTEEN_MINUTES: 15,
+  THIRTY_MINUTES: 30,
+  ONE_HOUR: 60,
+  ONE_WEEK: 7 * 24 * 60,
+  TWO_WEEKS: 14 * 24 * 60,
+  ONE_MONTH: 56 * 24 * 60,
+} as const;

@@ -14,7 +14,7 @@ import type { Job, JobProgress } from "./job.js";
 import { nameWithLimiter } from "./limiter.js";
 import { type KeepJobs, keepOf, STALLS_MAX } from "./options.js";
 import { Store } from "./store.js";
-import { checkKnown, refuse, unsupported, WORKER_MEMBERS } from "./unsupported.js";
+import { checkKnown, refuse, unsupported, WORKER_MEMBERS, warnOfMetrics } from "./unsupported.js";
 
 export interface WorkerOptions extends QueueBaseOptions {
   /** The name under which the queue lists the worker. */
@@ -23,7 +23,7 @@ export interface WorkerOptions extends QueueBaseOptions {
   concurrency?: number;
   /** It is stored as the rate of the queue, unless that is lower. It spreads the jobs evenly over the `duration`. */
   limiter?: { max: number; duration: number };
-  /** From 15,000 to 60,000. It is stored as a setting of the queue. */
+  /** From 15,000 to 3,600,000. It is stored as a setting of the queue. */
   lockDuration?: number;
   /** 1 by default, 10 at most. */
   maxStalledCount?: number;
@@ -34,12 +34,14 @@ export interface WorkerOptions extends QueueBaseOptions {
   stalledInterval?: number;
   /** Any value is met, because a waiting worker gets a job at once. */
   drainDelay?: number;
+  /** Has no effect but a warning. */
+  metrics?: { maxDataPoints?: number };
 }
 
 const KNOWN = [
   ...BASE_OPTIONS,
   ...["name", "autorun", "concurrency", "limiter", "lockDuration", "maxStalledCount"],
-  ...["removeOnComplete", "removeOnFail", "settings", "stalledInterval", "drainDelay"],
+  ...["removeOnComplete", "removeOnFail", "settings", "stalledInterval", "drainDelay", "metrics"],
 ];
 
 export type Processor<Data = Untyped, Result = Untyped, Name extends string = string> = (
@@ -85,6 +87,7 @@ export class Worker<Data = Untyped, Result = Untyped, Name extends string = stri
     super(name, options, ["lockRenewalFailed", "locksRenewed"]);
     checkKnown("worker", options, KNOWN);
     checkKnown("settings", options.settings ?? {}, ["backoffStrategy"]);
+    if (options.metrics) warnOfMetrics();
     if (typeof processor !== "function") {
       throw unsupported("a processor that is no function", "there are no sandboxed processors and no getNextJob");
     }

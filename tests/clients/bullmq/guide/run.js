@@ -1,8 +1,9 @@
-// Runs the patterns of BullMQ's guide on either implementation, and fails unless each has the result in expected.json.
+// Runs the patterns of BullMQ's guide on one of three implementations, and fails unless each has the result in expected.json.
 //
-//   ottla PORT [PATTERN]    on `ottla/bullmq`, at a node whose locks last a few seconds; also checks refusals.js
-//   bullmq PORT [PATTERN]   on BullMQ, at a Redis server
-//   record PORT             the same, but writes the results to expected.json
+//   backend PORT [PATTERN]   on BullMQ with Ottla's backend, at a node whose locks last a few seconds; also checks refusals.js
+//   ottla PORT [PATTERN]     the same on `ottla/bullmq`
+//   bullmq PORT [PATTERN]    on BullMQ, at a Redis server
+//   record PORT              the same, but writes the results to expected.json
 import { readFileSync, writeFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 
@@ -12,7 +13,7 @@ import managing from "./patterns/managing.js";
 import retrying from "./patterns/retrying.js";
 import scheduling from "./patterns/scheduling.js";
 import working from "./patterns/working.js";
-import refusals from "./refusals.js";
+import * as refusals from "./refusals.js";
 import { Stage } from "./stage.js";
 
 const AT_A_TIME = 12;
@@ -22,6 +23,7 @@ const [command, port, filter = ""] = process.argv.slice(2);
 const isOttla = command === "ottla";
 const library = await import(isOttla ? "ottla/bullmq" : "bullmq");
 const connection = { host: "127.0.0.1", port: Number(port) };
+if (command === "backend") library.setDefaultBackendFactory((await import("ottla/bullmq-backend")).ottlaBackend(connection));
 
 /** Resolves with the result of each of `patterns`, in their order. */
 async function runAll(patterns) {
@@ -41,7 +43,7 @@ function judge(what, results, isRight, expectation) {
   for (const [name, result] of wrong) {
     console.error(`${name}\n  expected ${JSON.stringify(expectation(name))}\n  got      ${JSON.stringify(result)}`);
   }
-  console.log(`${results.length - wrong.length} of ${results.length} ${what}`);
+  console.log(`${results.length - wrong.length} of ${results.length} ${what} on ${command}`);
   if (wrong.length > 0) process.exitCode = 1;
 }
 
@@ -55,9 +57,9 @@ const expected = JSON.parse(readFileSync(EXPECTED, "utf8"));
 const isAsRecorded = (name, result) => !result?.crash && isDeepStrictEqual(result, expected[name]);
 judge("patterns have the recorded result", results, isAsRecorded, (name) => expected[name]);
 
-if (isOttla) {
+if (command in refusals) {
   const isRefused = (name, result) => /^(ottla does not support|\S+ must be)/.test(result?.crash) && result.crash.includes(name);
-  judge("refusals name their cause", await runAll(refusals), isRefused, () => "an error with that name");
+  judge("refusals name their cause", await runAll(refusals[command]), isRefused, () => "an error with that name");
 }
 // A pattern that has timed out may have left a connection.
 if (process.exitCode) process.exit();

@@ -33,15 +33,15 @@ export class Stage {
   }
 
   queue(options, name = this.name) {
-    return this.#keep(new this.library.Queue(name, { connection: this.connection, ...options }));
+    return this.keep(new this.library.Queue(name, { connection: this.connection, ...options }));
   }
 
   worker(processor = async () => {}, options = {}, name = this.name) {
-    return this.#keep(new this.library.Worker(name, processor, { connection: this.connection, ...options }));
+    return this.keep(new this.library.Worker(name, processor, { connection: this.connection, ...options }));
   }
 
   async events(options) {
-    const events = this.#keep(new this.library.QueueEvents(this.name, { connection: this.connection, ...options }));
+    const events = this.keep(new this.library.QueueEvents(this.name, { connection: this.connection, ...options }));
     await events.waitUntilReady();
     return events;
   }
@@ -59,7 +59,8 @@ export class Stage {
     return this.work(count, processor, options, "failed");
   }
 
-  #keep(opened) {
+  /** Returns `opened`, which is closed after the pattern. An error that it emits fails the pattern. */
+  keep(opened) {
     this.#opened.push(opened.on("error", (error) => this.#errors.push(error)));
     return opened;
   }

@@ -2,8 +2,7 @@ import type { Outcome } from "../exchange.js";
 import type { Untyped } from "../job.js";
 import type * as wire from "../wire.js";
 import { type Delivery, type Job } from "./job.js";
-import { type Interim } from "./notes.js";
-import { type KeepJobs } from "./options.js";
+import type { KeepJobs } from "./options.js";
 import type { Store } from "./store.js";
 /** Returns the milliseconds until the next attempt, or -1 for none. */
 export type BackoffStrategy = (attemptsMade: number, type?: string, error?: Error, job?: Job) => Promise<number> | number;
@@ -24,7 +23,7 @@ export declare class Attempt implements Delivery {
     constructor(context: Context, taken: wire.TakenJob);
     /** Never rejects. */
     run(): Promise<Outcome>;
-    note(change: Pick<Interim, "progress" | "changes" | "delay">, method: string): Promise<void>;
+    updateProgress(progress: unknown): Promise<void>;
     updateData(data: unknown): Promise<void>;
     putOff(until: number): void;
 }

@@ -5,7 +5,8 @@ export interface Entry extends wire.Place {
     finishedOn: number;
     isDying: boolean;
 }
-export declare function finishedState({ state }: Pick<wire.Job, "state">): FinishedState | undefined;
+/** A job that `removeOnFail` has removed as it failed is cancelled for a node, but has its failure to report. */
+export declare function finishedState(status: wire.Job): FinishedState | undefined;
 export declare class Finished {
     #private;
     /** By the node's id of each job, from the one that has ended first. */

@@ -2,15 +2,19 @@
 // The completed and the failed jobs that a queue remembers, without those that `removeOnComplete` and `removeOnFail` drop.
 //
 // A worker only notes its rule in a job's ending, because a request to remove each job would cost more than the job.
-// Readers apply the rules, in the order in which the jobs have ended.
+// Readers apply the rules, in the order in which the jobs have ended. Nodes after 0.5 apply `removeOnFail` themselves.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Finished = void 0;
 exports.finishedState = finishedState;
 const notes_js_1 = require("./notes.js");
 const PAGE_JOBS = 1000;
-function finishedState({ state }) {
+/** A job that `removeOnFail` has removed as it failed is cancelled for a node, but has its failure to report. */
+function finishedState(status) {
+    const { state } = status;
     if (state === "completed")
         return state;
+    if (state === "cancelled" && status.reason && !status.result && (0, notes_js_1.endingOf)(status).keep?.count === 0)
+        return "failed";
     return state === "dead" || state === "dying" ? "failed" : undefined;
 }
 class Finished {

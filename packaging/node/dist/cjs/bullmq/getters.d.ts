@@ -44,6 +44,7 @@ export declare abstract class QueueGetters<QueuedJob extends Job<Untyped, Untype
     getWorkers(): Promise<Record<string, string>[]>;
     getWorkersCount(): Promise<number>;
     isPaused(): Promise<boolean>;
+    getGlobalConcurrency(): Promise<number | null>;
     getGlobalRateLimit(): Promise<{
         max: number;
         duration: number;

@@ -2,11 +2,9 @@
 // The methods of `Queue` that only read.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.QueueGetters = void 0;
-const errors_js_1 = require("../errors.js");
 const base_js_1 = require("./base.js");
 const job_js_1 = require("./job.js");
 const listing_js_1 = require("./listing.js");
-const options_js_1 = require("./options.js");
 const store_js_1 = require("./store.js");
 class QueueGetters extends base_js_1.QueueBase {
     store;
@@ -22,13 +20,8 @@ class QueueGetters extends base_js_1.QueueBase {
         return (0, job_js_1.stateOf)(await this.store.find(String(jobId)));
     }
     /** The id of the job that keeps others with this `deduplication.id` from being added. */
-    async getDeduplicationJobId(id) {
-        const status = await this.store.search((0, options_js_1.deduplicationKey)(id));
-        if (!status?.record || status.state === "cancelled")
-            return null;
-        const ttl = (0, options_js_1.labelOf)(status.record.headers)?.opts.deduplication?.ttl;
-        const hasEnded = ["completed", "failed", "unknown"].includes((0, job_js_1.stateOf)(status));
-        return (ttl ? Date.now() < status.record.timestamp + ttl : !hasEnded) ? (0, store_js_1.idOf)(status, status.record) : null;
+    getDeduplicationJobId(id) {
+        return this.store.deduplicating(id);
     }
     /** The jobs that are waiting, prioritized or delayed. */
     async count() {
@@ -63,10 +56,8 @@ class QueueGetters extends base_js_1.QueueBase {
         return this.getJobCountByTypes("failed");
     }
     async getCountsPerPriority(priorities) {
-        const listing = new listing_js_1.Listing(this.store);
-        const [all, without] = await Promise.all([listing.priorities(), listing.count("waiting")]);
-        const count = (priority) => (priority === 0 ? without : all.filter((it) => it === priority).length);
-        return Object.fromEntries(priorities.map((priority) => [priority, count(priority)]));
+        const counts = await new listing_js_1.Listing(this.store).countPerPriority(priorities);
+        return Object.fromEntries(priorities.map((priority, index) => [priority, counts[index] ?? 0]));
     }
     /** Of each type the jobs from the index `start` to `end`, which is included, and from the newest unless `asc`. */
     async getJobs(types = [], start = 0, end = -1, asc = false) {
@@ -106,16 +97,14 @@ class QueueGetters extends base_js_1.QueueBase {
     async getWorkersCount() {
         return (await this.getWorkers()).length;
     }
-    async isPaused() {
-        const { paused } = await new listing_js_1.Listing(this.store).queue();
-        if (paused === null)
-            throw (0, errors_js_1.rejection)(403, "isPaused needs the ACL DESCRIBE_CONFIGS on the group");
-        return paused;
+    isPaused() {
+        return new listing_js_1.Listing(this.store).isPaused();
+    }
+    async getGlobalConcurrency() {
+        return (await new listing_js_1.Listing(this.store).settings()).concurrency_max || null;
     }
     async getGlobalRateLimit() {
-        const { settings } = await new listing_js_1.Listing(this.store).queue();
-        if (!settings)
-            throw (0, errors_js_1.rejection)(403, "getGlobalRateLimit needs the ACL DESCRIBE_CONFIGS on the group");
+        const settings = await new listing_js_1.Listing(this.store).settings();
         return settings.rate_max ? { max: settings.rate_max, duration: settings.rate_window_ms ?? 1000 } : null;
     }
 }

@@ -4,12 +4,13 @@ import { type FinishedState } from "./finished.js";
 import { type Ending, type Interim } from "./notes.js";
 import { type JobsOptions, type Label } from "./options.js";
 import type { QueueEvents } from "./queue-events.js";
+import { type Resets } from "./retry.js";
 import { type Status, type Store } from "./store.js";
 export type JobState = "waiting" | "prioritized" | "delayed" | "active" | "completed" | "failed" | "waiting-children";
 export type JobProgress = string | boolean | number | object;
 /** The delivery of a job, as its processor can change it. */
 export interface Delivery {
-    note(change: Pick<Interim, "progress">, method: string): Promise<void>;
+    updateProgress(progress: unknown): Promise<void>;
     updateData(data: unknown): Promise<void>;
     putOff(until: number): void;
 }
@@ -60,6 +61,8 @@ export declare class Job<Data = Untyped, Result = Untyped, Name extends string =
     isWaitingChildren(): Promise<boolean>;
     /** Only for the job's processor. Resolves once the progress is stored. */
     updateProgress(progress: JobProgress): Promise<void>;
+    /** Jobs have no logs, so this only warns. */
+    log(_line: string): Promise<number>;
     /** Only for the job's processor. Its later attempts get the new data. */
     updateData(data: Data): Promise<void>;
     /** Only for the job's processor, which then throws a `DelayedError`. The job moves when the processor ends. */
@@ -70,10 +73,7 @@ export declare class Job<Data = Untyped, Result = Untyped, Name extends string =
     /** Rejects if the job is active. */
     remove(): Promise<void>;
     /** Makes a finished job wait again. Its attempts count on, unless they are reset. */
-    retry(state?: FinishedState, options?: {
-        resetAttemptsMade?: boolean;
-        resetAttemptsStarted?: boolean;
-    }): Promise<void>;
+    retry(state?: FinishedState, options?: Resets): Promise<void>;
     /** Resolves with the job's result, or rejects with its reason, or after `ttl` milliseconds. */
     waitUntilFinished(queueEvents: QueueEvents, ttl?: number): Promise<Result>;
 }

@@ -14,6 +14,7 @@ const changes_js_1 = require("./changes.js");
 const finished_js_1 = require("./finished.js");
 const notes_js_1 = require("./notes.js");
 const options_js_1 = require("./options.js");
+const retry_js_1 = require("./retry.js");
 const store_js_1 = require("./store.js");
 const unsupported_js_1 = require("./unsupported.js");
 /** The seconds that one request waits for the end of a job. */
@@ -103,7 +104,12 @@ class Job {
     async updateProgress(progress) {
         const delivery = this.#delivery("updateProgress");
         this.progress = progress;
-        await delivery.note({ progress }, "updateProgress");
+        await delivery.updateProgress(progress);
+    }
+    /** Jobs have no logs, so this only warns. */
+    async log(_line) {
+        (0, unsupported_js_1.warnOfLogs)();
+        return 0;
     }
     /** Only for the job's processor. Its later attempts get the new data. */
     async updateData(data) {
@@ -138,16 +144,10 @@ class Job {
         const status = await this.#existing("retry");
         if ((0, finished_js_1.finishedState)(status) !== state)
             throw this.#notIn(state, "reprocessJob");
-        const { attemptsMade, attemptsStarted, stacktrace } = (0, notes_js_1.endingOf)(status);
-        const counts = {
-            attemptsMade: options.resetAttemptsMade ? 0 : attemptsMade,
-            attemptsStarted: options.resetAttemptsStarted ? 0 : attemptsStarted,
-        };
-        // A redrive would restart the attempts. The new record comes first, so that a failure loses no job.
-        const past = { ...counts, stacktrace, stalledCounter: 0, delivery: 0 };
-        await this.#store.adder.add([{ ...this.#successor(status, past), unique_until: "end" }]);
-        await this.#store.remove(status);
-        Object.assign(this, counts, { failedReason: null, finishedOn: null, processedOn: null });
+        await (0, retry_js_1.retry)(this.#store, [status], options);
+        const past = (0, retry_js_1.pastAfterRetry)(status, options);
+        const { attemptsMade, attemptsStarted } = past;
+        Object.assign(this, { attemptsMade, attemptsStarted, failedReason: null, finishedOn: null, processedOn: null });
         (0, notes_js_1.setReturnvalue)(this, this.id, past);
     }
     /** Resolves with the job's result, or rejects with its reason, or after `ttl` milliseconds. */
@@ -185,16 +185,6 @@ class Job {
             throw this.#missing(method);
         return status;
     }
-    #successor(status, past) {
-        const stored = jobOfStatus(this.#store, status);
-        const old = (0, options_js_1.labelOf)(status.record?.headers);
-        if (!old)
-            throw (0, unsupported_js_1.unsupported)("retry of another producer's job", "use `ottla queue redrive`, or add another");
-        const { repeat } = old;
-        const opts = (0, options_js_1.normalize)(stored.opts, { delay: undefined });
-        const { name, data, timestamp, progress } = stored;
-        return (0, options_js_1.encodeJob)(name, data, { opts, timestamp, id: this.id, past, progress, repeat });
-    }
     #delivery(method) {
         const delivery = exports.deliveries.get(this);
         if (!delivery)
@@ -220,6 +210,8 @@ function stateOf(status) {
             return "delayed";
         case "active":
             return "active";
+        case "cancelled":
+            return "unknown";
         default:
             return (status && (0, finished_js_1.finishedState)(status)) ?? "unknown";
     }
@@ -229,17 +221,26 @@ function priorityOf({ record }) {
 }
 /** The job in `record`. Without one, because retention has deleted it, the job has neither name nor data. */
 function jobOfRecord(store, place, record, dead) {
-    const { name, opts } = (0, job_options_js_1.decodeHeaders)(record?.headers ?? []);
-    const { attempts = 0, backoff, delay } = opts;
-    const foreign = { opts: { attempts, backoff, delay, priority: priorityOf({ record }) } };
-    const label = { timestamp: record?.timestamp, ...((0, options_js_1.labelOf)(record?.headers) ?? foreign) };
-    return new Job(store, (0, store_js_1.idOf)(place, record), { name, data: dataOf(record), label }, dead);
+    const headers = record?.headers ?? [];
+    const label = (0, options_js_1.labelOf)(headers) ?? foreignLabel(record);
+    label.timestamp ??= record?.timestamp;
+    const content = {
+        name: (0, job_options_js_1.headerValue)(headers, "name") ?? (0, job_options_js_1.headerValue)(headers, "ottla-schedule") ?? "",
+        data: dataOf(record),
+        label,
+    };
+    return new Job(store, label.id ?? (0, store_js_1.idOf)(place, record), content, dead);
+}
+/** The options of another kind of producer's job. */
+function foreignLabel(record) {
+    const { attempts = 0, backoff, delay } = (0, job_options_js_1.decodeHeaders)(record?.headers ?? []).opts;
+    return { opts: { attempts, backoff, delay, priority: priorityOf({ record }) } };
 }
 function dataOf(record) {
     return record?.value_base64 ? Buffer.from(record.value_base64, "base64") : (0, job_js_1.parseOrKeep)(record?.value);
 }
 function jobOfStatus(store, status) {
-    const job = jobOfRecord(store, status, status.record, status.letter && status);
+    const job = jobOfRecord(store, status, status.record, status.diedOn === undefined ? undefined : status);
     const [past, interim] = [pastOf(status), (0, notes_js_1.interimOf)(status)];
     restore(job, past, interim);
     const latest = (interim.attemptsStarted ?? 0) > past.attemptsStarted ? interim : past;

@@ -8,6 +8,8 @@ export declare const STATES: JobState[];
 export interface Item extends wire.Place {
     /** The time by which `clean` judges a finished job. */
     finishedOn?: number;
+    /** The end of a delay. */
+    until?: number | null;
     read(): Promise<Status | undefined>;
 }
 /** One look at a queue. It reads each source at most once. */
@@ -15,8 +17,11 @@ export declare class Listing {
     #private;
     constructor(store: Store);
     queue(): Promise<wire.Queue>;
+    settings(): Promise<NonNullable<wire.Queue["settings"]>>;
+    isPaused(): Promise<boolean>;
     finished(): Promise<Finished>;
     count(type: JobType): Promise<number>;
+    countPerPriority(priorities: number[]): Promise<number[]>;
     /** The priority of each waiting job that has one. */
     priorities(): Promise<number[]>;
     /** The jobs of a `type`, from the oldest, or from the one that goes first. */

@@ -4,9 +4,12 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Listing = exports.STATES = void 0;
 exports.readAll = readAll;
 const check_js_1 = require("../check.js");
+const cluster_js_1 = require("../cluster.js");
+const errors_js_1 = require("../errors.js");
 const lists_js_1 = require("../lists.js");
 const finished_js_1 = require("./finished.js");
 const job_js_1 = require("./job.js");
+const notes_js_1 = require("./notes.js");
 const store_js_1 = require("./store.js");
 const unsupported_js_1 = require("./unsupported.js");
 exports.STATES = [
@@ -18,10 +21,14 @@ exports.STATES = [
     "waiting",
     "waiting-children",
 ];
-/** The waiting jobs that are read to count them by priority. */
+/** Ottla 0.5 does not count the jobs with a priority. If so many waiting ones have none, the others are not read. */
 const COUNTED_MAX = 5000;
 /** The open jobs that a node lists. */
 const OPEN_MAX = 1000;
+/** The tries to describe a queue whose leader is unavailable. They outlast a failover. */
+const DESCRIPTIONS_MAX = 15;
+/** The seconds for which a look at the failed jobs waits for a dead letter. */
+const DYING_WAIT = 1;
 /** One look at a queue. It reads each source at most once. */
 class Listing {
     #store;
@@ -32,11 +39,20 @@ class Listing {
         this.#store = store;
     }
     queue() {
-        this.#queue ??= this.#store.api.call("GET", "").then((queue) => {
-            (0, lists_js_1.checkAvailable)(queue.unavailable_partitions);
-            return queue;
-        });
+        this.#queue ??= this.#describe();
         return this.#queue;
+    }
+    async settings() {
+        const { settings } = await this.queue();
+        if (!settings)
+            throw (0, errors_js_1.rejection)(403, "reading a queue's limits needs the ACL DESCRIBE_CONFIGS on the group");
+        return settings;
+    }
+    async isPaused() {
+        const { paused } = await this.queue();
+        if (paused === null)
+            throw (0, errors_js_1.rejection)(403, "isPaused needs the ACL DESCRIBE_CONFIGS on the group");
+        return paused;
     }
     finished() {
         this.#finished ??= new finished_js_1.Finished(this.#store.api).update();
@@ -44,8 +60,10 @@ class Listing {
     }
     async count(type) {
         const state = checked(type);
-        if (state === "completed" || state === "failed")
+        if (state === "completed")
             return (await this.all(state)).length;
+        if (state === "failed")
+            return this.#countFailed();
         const { active, delayed, retrying, waiting, prioritized: counted } = await this.queue();
         if (state === "active")
             return active;
@@ -55,6 +73,10 @@ class Listing {
             return 0;
         const prioritized = counted ?? (await this.priorities()).length;
         return state === "waiting" ? Math.max(0, waiting - prioritized) : prioritized;
+    }
+    async countPerPriority(priorities) {
+        const [all, without] = await Promise.all([this.priorities(), this.count("waiting")]);
+        return priorities.map((priority) => (priority === 0 ? without : all.filter((it) => it === priority).length));
     }
     /** The priority of each waiting job that has one. */
     priorities() {
@@ -99,7 +121,7 @@ class Listing {
             yield* [...(await this.finished()).kept.completed.values()].map((it) => this.#item(it));
         if (state === "delayed")
             yield* await this.#delayed();
-        if (state === "prioritized") {
+        if (state === "prioritized" && (await this.queue()).prioritized !== 0) {
             const jobs = await this.#prioritized();
             yield* jobs.sort((one, other) => (0, job_js_1.priorityOf)(one) - (0, job_js_1.priorityOf)(other));
         }
@@ -109,24 +131,70 @@ class Listing {
                     yield job;
         }
     }
-    /** The dead letters outlast the queue's memory of how its jobs have ended. */
+    async #describe() {
+        const { api } = this.#store;
+        for (let tries = 1;; tries++) {
+            const queue = await api.call("GET", "");
+            if (tries === DESCRIPTIONS_MAX)
+                (0, lists_js_1.checkAvailable)(queue.unavailable_partitions);
+            if (!queue.unavailable_partitions?.length)
+                return queue;
+            await api.cluster.pause((0, cluster_js_1.pauseMs)(tries));
+        }
+    }
+    async #countFailed() {
+        let queue = await this.queue();
+        if (!(0, store_js_1.storesDeaths)(queue) || queue.dead === null)
+            return (await this.all("failed")).length;
+        if (queue.dying > 0)
+            queue = await this.#dying().then(() => this.#describe());
+        return (queue.dead ?? 0) + queue.dying;
+    }
+    /** The jobs whose letters are not written soon. `removeOnFail` removes other jobs only after that. */
+    async #dying() {
+        const read = async () => {
+            const { items } = await this.#store.api.call("GET", "/open");
+            return items.filter(({ state }) => state === "dying");
+        };
+        const last = (await this.queue()).dying > 0 ? (await read()).at(-1) : undefined;
+        if (!last)
+            return [];
+        await this.#store.at(last, DYING_WAIT);
+        return read();
+    }
     async *#failed() {
+        if (!(0, store_js_1.storesDeaths)(await this.queue()))
+            return yield* this.#failedOnOlderNode();
+        const dying = (await this.#dying()).reverse();
+        yield* dying.map((job) => this.#item({ ...job, finishedOn: Date.now() }));
+        for await (const dead of this.#store.letters()) {
+            const { finishedOn, keep } = (0, notes_js_1.endingOf)(dead);
+            // Before the upgrade, `removeOnFail` has only hidden its job.
+            if (keep?.count !== 0 && !dying.some(({ id }) => id === dead.id))
+                yield this.#itemOfLetter(dead, finishedOn);
+        }
+    }
+    /** The dead letters outlast the queue's memory of how its jobs have ended, which tells the outdated ones. */
+    async *#failedOnOlderNode() {
         const { kept, dropped, others } = await this.finished();
         const seen = new Set();
         for (const [id, entry] of [...kept.failed].reverse())
             if (entry.isDying && seen.add(id))
                 yield this.#item(entry);
         for await (const dead of this.#store.letters()) {
-            const { id, partition, offset, diedOn } = dead;
+            const { id } = dead;
             if (seen.has(id) || dropped.failed.has(id) || others.has(id) || kept.completed.has(id))
                 continue;
             seen.add(id);
-            const read = async () => {
-                const status = await this.#store.at(dead);
-                return { ...dead, progress: status?.progress, record: status?.record ?? dead.record };
-            };
-            yield { partition, offset, finishedOn: kept.failed.get(id)?.finishedOn || diedOn, read };
+            yield this.#itemOfLetter(dead, kept.failed.get(id)?.finishedOn);
         }
+    }
+    #itemOfLetter(dead, finishedOn) {
+        const read = async () => {
+            const status = await this.#store.at(dead);
+            return { ...dead, progress: status?.progress, record: status?.record ?? dead.record };
+        };
+        return { partition: dead.partition, offset: dead.offset, finishedOn: finishedOn || dead.diedOn, read };
     }
     async #delayed() {
         const jobs = new Map();
@@ -158,14 +226,12 @@ class Listing {
     async #readPriorities() {
         const priorities = [];
         let read = 0;
-        if ((await this.queue()).waiting === 0)
+        const { waiting, prioritized } = await this.queue();
+        if ((prioritized ?? waiting) === 0)
             return priorities;
         for await (const job of this.backlog("waiting")) {
-            if (++read > COUNTED_MAX && priorities.length === 0)
+            if (prioritized === undefined && ++read > COUNTED_MAX && priorities.length === 0)
                 break;
-            if (read > COUNTED_MAX) {
-                throw (0, unsupported_js_1.unsupported)(`counting over ${COUNTED_MAX} jobs by priority`, "use `queue.count()`");
-            }
             const priority = await this.#priorityOf(job);
             if (priority > 0)
                 priorities.push(priority);

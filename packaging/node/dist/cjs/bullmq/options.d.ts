@@ -3,6 +3,7 @@ import type { Ending } from "./notes.js";
 export declare const PRIORITY_MAX = 255;
 /** A node counts each delivery, but a stall is no attempt in BullMQ. So a job gets these on top, and its worker counts. */
 export declare const STALLS_MAX = 10;
+export declare const ATTEMPTS_MAX: number;
 export interface BackoffOptions {
     /** Any other type is left to the worker's `settings.backoffStrategy`. */
     type: "fixed" | "exponential" | (string & {});
@@ -27,6 +28,8 @@ export interface DefaultJobOptions {
     delay?: number;
     /** From 1 to 255, which goes last. Jobs without one go first. */
     priority?: number;
+    /** Has no effect, because jobs have no logs. */
+    keepLogs?: number;
     removeOnComplete?: boolean | number | KeepJobs;
     removeOnFail?: boolean | number | KeepJobs;
     sizeLimit?: number;
@@ -52,13 +55,18 @@ export interface Label {
     past?: Ending;
     /** The progress of that job. */
     progress?: unknown;
-    /** Present in the jobs of a scheduler. `firstTick` is the one after a `startDate` that was in the future. */
-    repeat?: {
-        key: string;
-        startDate?: number;
-        endDate?: number;
-        firstTick?: number;
-    };
+    /** Present in the jobs of a scheduler. */
+    repeat?: Repeat;
+}
+export interface Repeat {
+    key: string;
+    startDate?: number;
+    endDate?: number;
+    /** The tick after a `startDate` that was in the future. */
+    firstTick?: number;
+    pattern?: string;
+    tz?: string;
+    every?: number;
 }
 export declare const TEMPLATE_OPTIONS: string[];
 /** Checks `options` over `defaults`, and returns them as a job has them. */
@@ -70,3 +78,4 @@ export declare function encodeJob(name: string, data: unknown, label: Label): wi
 export declare function labelOf(headers?: wire.Header[]): Label | undefined;
 /** The id that a node knows. The prefix keeps it apart from a `jobId`. */
 export declare function deduplicationKey(id: string): string;
+export declare function checkDeduplication({ jobId, deduplication }: JobsOptions): void;

@@ -3,12 +3,13 @@
 //
 // Stored format: the header `bullmq` has a `Label` as JSON, and `name` the job's name.
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.TEMPLATE_OPTIONS = exports.STALLS_MAX = exports.PRIORITY_MAX = void 0;
+exports.TEMPLATE_OPTIONS = exports.ATTEMPTS_MAX = exports.STALLS_MAX = exports.PRIORITY_MAX = void 0;
 exports.normalize = normalize;
 exports.keepOf = keepOf;
 exports.encodeJob = encodeJob;
 exports.labelOf = labelOf;
 exports.deduplicationKey = deduplicationKey;
+exports.checkDeduplication = checkDeduplication;
 const check_js_1 = require("../check.js");
 const job_options_js_1 = require("../job-options.js");
 const unsupported_js_1 = require("./unsupported.js");
@@ -18,10 +19,12 @@ exports.STALLS_MAX = 10;
 /** One more for the first time that the job is put off, and one in which its worker fails it for its stalls. */
 const SPARE_DELIVERIES = exports.STALLS_MAX + 2;
 const DELIVERIES_MAX = 1000;
+exports.ATTEMPTS_MAX = DELIVERIES_MAX - SPARE_DELIVERIES;
 const LABEL = "bullmq";
 exports.TEMPLATE_OPTIONS = [
     "attempts",
     "backoff",
+    "keepLogs",
     "priority",
     "removeOnComplete",
     "removeOnFail",
@@ -36,7 +39,7 @@ function normalize(defaults, options = {}) {
     });
     const opts = { attempts: 0, ...Object.fromEntries(given) };
     (0, unsupported_js_1.checkKnown)("job", opts, KNOWN);
-    (0, check_js_1.integer)("attempts", opts.attempts, 0, DELIVERIES_MAX - SPARE_DELIVERIES);
+    (0, check_js_1.integer)("attempts", opts.attempts, 0, exports.ATTEMPTS_MAX);
     if (opts.backoff === 0)
         delete opts.backoff;
     if (opts.backoff !== undefined)
@@ -131,6 +134,9 @@ function checkIds({ jobId, deduplication }) {
         if (![1, 3].includes((0, check_js_1.text)("jobId", jobId).split(":").length))
             throw new Error("Custom Id cannot contain :");
     }
+    checkDeduplication({ jobId, deduplication });
+}
+function checkDeduplication({ jobId, deduplication }) {
     if (deduplication === undefined)
         return;
     if (jobId !== undefined)

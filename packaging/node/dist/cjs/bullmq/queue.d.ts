@@ -8,6 +8,12 @@ import { type DefaultJobOptions, type JobsOptions } from "./options.js";
 import { type JobSchedulerJson, type JobTemplate, type RepeatOptions } from "./schedulers.js";
 export interface QueueOptions extends QueueBaseOptions {
     defaultJobOptions?: DefaultJobOptions;
+    /** Has no effect. It sizes the stream of events in Redis. */
+    streams?: {
+        events: {
+            maxLen: number;
+        };
+    };
 }
 export declare class Queue<Data = Untyped, Result = Untyped, Name extends string = string> extends QueueGetters<Job<Data, Result, Name>> {
     #private;
@@ -49,6 +55,9 @@ export declare class Queue<Data = Untyped, Result = Untyped, Name extends string
     }): Promise<void>;
     pause(): Promise<void>;
     resume(): Promise<void>;
+    /** Limits the jobs that all workers together run. */
+    setGlobalConcurrency(concurrency: number): Promise<void>;
+    removeGlobalConcurrency(): Promise<void>;
     /** Replaces the queue's rate, also that of a worker's `limiter`. */
     setGlobalRateLimit(max: number, duration: number): Promise<void>;
     /** The `limiter` of the queue's workers applies again, if they have one. */

@@ -2,15 +2,16 @@
 // `Queue`: adds, changes and removes jobs. `getters.ts` has the methods that read.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Queue = void 0;
+const check_js_1 = require("../check.js");
 const work_loop_js_1 = require("../work-loop.js");
 const base_js_1 = require("./base.js");
+const bulk_js_1 = require("./bulk.js");
 const getters_js_1 = require("./getters.js");
 const job_js_1 = require("./job.js");
 const limiter_js_1 = require("./limiter.js");
 const listing_js_1 = require("./listing.js");
 const options_js_1 = require("./options.js");
 const schedulers_js_1 = require("./schedulers.js");
-const store_js_1 = require("./store.js");
 const unsupported_js_1 = require("./unsupported.js");
 /** `@nestjs/bullmq` passes its own options on. */
 const NEST_OPTIONS = ["name", "configKey", "processors", "forceDisconnectOnShutdown", "extraOptions"];
@@ -18,9 +19,10 @@ class Queue extends getters_js_1.QueueGetters {
     opts;
     jobsOpts;
     #schedulers = new schedulers_js_1.Schedulers(this.store);
+    #bulk = new bulk_js_1.Bulk(this.store);
     constructor(name, options = {}) {
         super(name, options);
-        (0, unsupported_js_1.checkKnown)("queue", options, [...base_js_1.BASE_OPTIONS, "defaultJobOptions", "skipMetasUpdate", ...NEST_OPTIONS]);
+        (0, unsupported_js_1.checkKnown)("queue", options, [...base_js_1.BASE_OPTIONS, "defaultJobOptions", "skipMetasUpdate", "streams", ...NEST_OPTIONS]);
         this.opts = { ...options, prefix: this.store.prefix };
         this.jobsOpts = options.defaultJobOptions ?? {};
         // Invalid defaults fail here, and not at the first job.
@@ -62,60 +64,31 @@ class Queue extends getters_js_1.QueueGetters {
         return 1;
     }
     /** Removes the waiting and the prioritized jobs, and with `delayed` those too. A scheduler keeps its next job. */
-    async drain(delayed = false) {
-        const listing = new listing_js_1.Listing(this.store);
-        const jobs = [];
-        const isScheduled = this.#scheduledTest();
-        for await (const job of listing.backlog("waiting")) {
-            const status = job.record?.truncated ? await job.read() : job;
-            if (status && !(await isScheduled(status)))
-                jobs.push({ partition: job.partition, offset: job.offset });
-        }
-        const later = delayed ? await this.#unscheduled(await (0, listing_js_1.readAll)(await listing.all("delayed"))) : [];
-        await (0, store_js_1.inBatches)([...jobs, ...later], (job) => this.store.cancel(job));
+    drain(delayed = false) {
+        return this.#bulk.drain(delayed);
     }
     /** Removes up to `limit` jobs (0 for all) that are older than `grace` milliseconds, and resolves with their ids. */
     async clean(grace, limit, type = "completed") {
-        if (type === "active")
-            throw (0, unsupported_js_1.unsupported)('clean of "active" jobs', "a job belongs to its worker");
-        const [listing, before] = [new listing_js_1.Listing(this.store), Date.now() - grace];
-        const items = await listing.all(type);
-        const isFinished = type === "completed" || type === "failed";
-        const isOld = (status) => (0, job_js_1.jobOfStatus)(this.store, status).timestamp <= before;
-        const old = isFinished
-            ? await (0, listing_js_1.readAll)(items.filter(({ finishedOn = 0 }) => finishedOn <= before).slice(0, limit || undefined))
-            : await this.#unscheduled((await (0, listing_js_1.readAll)(items)).filter(isOld));
-        // The jobs that a rule has dropped would be the latest again.
-        const dropped = isFinished && old.length > 0 ? [...(await listing.finished()).dropped[type].values()] : [];
-        const hidden = await (0, listing_js_1.readAll)(dropped.map((place) => ({ ...place, read: () => this.store.at(place) })));
-        await this.#each(hidden, type, (status) => this.store.remove(status));
-        const chosen = old.slice(0, limit || undefined);
-        const removed = await this.#each(chosen, type, (it) => isFinished ? this.store.remove(it) : this.store.cancel(it));
-        const ids = chosen.filter((_, index) => removed[index]).map((status) => (0, store_js_1.idOf)(status, status.record));
+        const ids = await this.#bulk.clean(type, Date.now() - grace, limit);
         this.#emit("cleaned", ids, type);
         return ids;
     }
     /** Deletes the queue with its topic, its dead letters and its schedulers. Rejects if a job is active, unless `force`. */
     async obliterate(options = {}) {
         (0, unsupported_js_1.checkKnown)("obliterate", options, ["force", "count"]);
-        const queue = await new listing_js_1.Listing(this.store).queue();
-        if (queue.active > 0 && !options.force) {
-            await this.pause();
-            throw new Error("Cannot obliterate queue with active jobs");
-        }
-        await this.store.delete(queue);
+        if (await this.#bulk.obliterate(options.force ?? false))
+            return;
+        await this.pause();
+        throw new Error("Cannot obliterate queue with active jobs");
     }
     /** Retries the jobs that have reached `state` until `timestamp`. `count` only sizes BullMQ's batches. */
     async retryJobs(options = {}) {
         (0, unsupported_js_1.checkKnown)("retryJobs", options, ["state", "timestamp", "count"]);
-        const { state = "failed", timestamp = Infinity } = options;
-        const items = (await new listing_js_1.Listing(this.store).all(state)).filter(({ finishedOn = 0 }) => finishedOn <= timestamp);
-        for (const status of await (0, listing_js_1.readAll)(items))
-            await (0, job_js_1.jobOfStatus)(this.store, status).retry(state);
+        await this.#bulk.retry(options.state ?? "failed", options.timestamp ?? Infinity);
     }
     async promoteJobs(options = {}) {
         (0, unsupported_js_1.checkKnown)("promoteJobs", options, ["count"]);
-        await (0, store_js_1.inBatches)(await new listing_js_1.Listing(this.store).all("delayed"), (job) => this.store.promote(job));
+        await this.#bulk.promote();
     }
     async pause() {
         await this.store.api.call("POST", "/pause");
@@ -125,17 +98,27 @@ class Queue extends getters_js_1.QueueGetters {
         await this.store.api.call("POST", "/resume");
         this.#emit("resumed");
     }
+    /** Limits the jobs that all workers together run. */
+    async setGlobalConcurrency(concurrency) {
+        await this.store.setConcurrency((0, check_js_1.integer)("concurrency", concurrency, 1));
+    }
+    async removeGlobalConcurrency() {
+        await this.store.setConcurrency(0);
+    }
     /** Replaces the queue's rate, also that of a worker's `limiter`. */
     async setGlobalRateLimit(max, duration) {
-        await this.store.api.call("PUT", "", JSON.stringify({ rate: (0, work_loop_js_1.encodeLimiter)({ max, duration }) }));
+        await this.store.api.configure({ rate: (0, work_loop_js_1.encodeLimiter)({ max, duration }) });
     }
     /** The `limiter` of the queue's workers applies again, if they have one. */
     async removeGlobalRateLimit() {
         const rate = (0, limiter_js_1.listedLimiter)(await new listing_js_1.Listing(this.store).queue()) ?? { max: 0 };
-        await this.store.api.call("PUT", "", JSON.stringify({ rate }));
+        await this.store.api.configure({ rate });
     }
     /** Creates or replaces a scheduler, and resolves with its next job. */
     async upsertJobScheduler(id, repeat, template = {}) {
+        if (repeat.every && { ...this.jobsOpts, ...template.opts }.priority) {
+            throw (0, unsupported_js_1.unsupported)("a scheduler with both every and priority", "use a pattern");
+        }
         return (await this.#schedulers.upsert(id, repeat, template, this.jobsOpts));
     }
     /** Resolves with false if there was none. */
@@ -157,30 +140,6 @@ class Queue extends getters_js_1.QueueGetters {
     close() {
         this.closing ??= this.store.close();
         return this.closing;
-    }
-    async #unscheduled(jobs) {
-        const scheduled = await Promise.all(jobs.map(this.#scheduledTest()));
-        return jobs.filter((_, index) => !scheduled[index]);
-    }
-    /** Returns a test for the next job of an existing scheduler. It reads the schedulers at most once. */
-    #scheduledTest() {
-        let keys;
-        return async ({ record, attempts }) => {
-            const { repeat, past } = (0, options_js_1.labelOf)(record?.headers) ?? {};
-            if (!repeat || past || attempts)
-                return false;
-            keys ??= this.#schedulers.list().then((all) => new Set(all.map(({ key }) => key)));
-            return (await keys).has(repeat.key);
-        };
-    }
-    /** Dead letters must end one after the other, because they share one committed offset. */
-    async #each(jobs, type, change) {
-        if (type !== "failed")
-            return (0, store_js_1.inBatches)(jobs, change);
-        const results = [];
-        for (const job of jobs)
-            results.push(await change(job));
-        return results;
     }
     #emit(event, ...values) {
         this.emit(event, ...values);

@@ -47,11 +47,8 @@ export declare class Schedulers {
     /** From the one whose job is next. */
     list(): Promise<JobSchedulerJson[]>;
     get(key: string): Promise<JobSchedulerJson | undefined>;
+    /** True for a job that must not run. A schedule has no dates, so a worker keeps them, and deletes it after its end. */
+    isSurplus(taken: wire.TakenJob, report: (error: Error) => void): Promise<boolean>;
 }
-/** The time for which a job is due, which is NaN unless a schedule has added it. */
-export declare function tickOf(headers: wire.Header[]): {
-    due: number;
-    isEarly: boolean;
-};
 /** The id by which a node finds the latest job of a scheduler. */
 export declare function jobKey(key: string): string;

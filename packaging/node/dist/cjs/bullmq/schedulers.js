@@ -8,7 +8,6 @@
 // beyond the first real tick, which the schedule has then skipped.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Schedulers = void 0;
-exports.tickOf = tickOf;
 exports.jobKey = jobKey;
 const check_js_1 = require("../check.js");
 const errors_js_1 = require("../errors.js");
@@ -39,8 +38,6 @@ class Schedulers {
             label: labelFor(key, { ...repeat, tz: zone }, template, defaults),
         };
         const job = { ...(0, options_js_1.encodeJob)(content.name, content.data, content.label), id: jobKey(key) };
-        if (job.priority && every)
-            throw (0, unsupported_js_1.unsupported)("a scheduler with both every and priority", "use a pattern");
         const old = await this.#store.schedule(key);
         const isNew = !old || (old.every_ms ?? undefined) !== every || (old.cron ?? undefined) !== pattern;
         const delay = isNew ? phaseOf(every) : delayOf(old);
@@ -82,6 +79,30 @@ class Schedulers {
     }
     async get(key) {
         return (0, check_js_1.optional)(await this.#store.schedule(key), decode);
+    }
+    /** True for a job that must not run. A schedule has no dates, so a worker keeps them, and deletes it after its end. */
+    async isSurplus(taken, report) {
+        const { repeat, past } = (0, options_js_1.labelOf)(taken.headers) ?? {};
+        if (!repeat || past)
+            return false;
+        const { key, endDate = Infinity } = repeat;
+        const { due, isEarly } = tickOf(taken.headers);
+        if (due > endDate)
+            await this.#deleteIfEnded(key, due).catch(report);
+        if (due > endDate || (isEarly && Date.now() < due))
+            return true;
+        // A schedule does not know the job that `upsert` has added, so one of its own may wait behind that.
+        const mayHaveSuccessor = (isEarly || Number.isNaN(due)) && taken.attempt === 1;
+        const last = mayHaveSuccessor ? await this.#store.search(jobKey(key)) : undefined;
+        if (!last || last.id === taken.id || !["waiting", "active"].includes(last.state))
+            return false;
+        return tickOf(last.record?.headers ?? []).due <= Math.min(endDate, Date.now());
+    }
+    async #deleteIfEnded(key, due) {
+        const schedule = await this.#store.schedule(key);
+        if (!(((0, options_js_1.labelOf)(schedule?.headers)?.repeat?.endDate ?? Infinity) < due))
+            return;
+        await (0, errors_js_1.unless)([404], this.#store.api.call("DELETE", (0, scheduler_js_1.scheduleRoute)(key)));
     }
     /** Cancels the job of a tick that is not due yet. Resolves with the end of its delay, if it had one. */
     async #cancelDelayed(key) {
@@ -125,10 +146,13 @@ function labelFor(key, repeat, template, defaults) {
     if ((dates.endDate ?? Infinity) < Date.now())
         throw new Error("End date must be greater than current timestamp");
     const { startDate = 0 } = dates;
-    const { pattern, tz } = repeat;
+    const { pattern, tz, every } = repeat;
     const firstTick = pattern && tz && startDate > Date.now() ? (0, cron_js_1.tickAfter)(pattern, tz, startDate) : undefined;
     const inherited = Object.entries(defaults).filter(([name]) => options_js_1.TEMPLATE_OPTIONS.includes(name));
-    return { opts: (0, options_js_1.normalize)(Object.fromEntries(inherited), template.opts), repeat: { key, ...dates, firstTick } };
+    return {
+        opts: (0, options_js_1.normalize)(Object.fromEntries(inherited), template.opts),
+        repeat: { key, ...dates, firstTick, pattern, tz, every },
+    };
 }
 function phaseOf(every) {
     return every ? Math.floor(Math.min(Date.now() % every, every * DELAY_SHARE_MAX, DELAY_MS_MAX)) : 0;

@@ -2,12 +2,10 @@ import { Adder } from "../adder.js";
 import { QueueApi, type SetUp } from "../queue-api.js";
 import type * as wire from "../wire.js";
 import { type QueueBaseOptions } from "./base.js";
-/** A dead job as its letter has it, with the letter's place and time. */
-export type Letter = wire.Job & {
-    letter: wire.Place;
-    diedOn: number;
+/** A job from the list of dead letters also has its letter's time. */
+export type Status = wire.Job & {
+    diedOn?: number;
 };
-export type Status = wire.Job & Partial<Letter>;
 export declare class Store {
     #private;
     readonly name: string;
@@ -31,16 +29,26 @@ export declare class Store {
     /** Removes a job in any state. Resolves with false if it is active. */
     remove(status: Status): Promise<boolean>;
     schedules(): AsyncGenerator<wire.Schedule>;
+    /** The id of the job that keeps others with this `deduplication.id` from being added. */
+    deduplicating(id: string): Promise<string | null>;
     schedule(name: string): Promise<wire.Schedule | undefined>;
     /** The dead letters, from the newest. */
-    letters(): AsyncGenerator<Letter>;
+    letters(): AsyncGenerator<Status & {
+        letter: wire.Place;
+    }>;
+    /** Limits the jobs that all workers together hold. 0 removes the limit. */
+    setConcurrency(concurrency: number): Promise<void>;
+    /** Removes jobs in any state, and resolves with false for each active one. */
+    removeAll(jobs: Status[]): Promise<boolean[]>;
     /** Deletes the queue with its topics and groups. The next call creates it again. */
     delete({ settings, paused }: wire.Queue): Promise<void>;
     close(): Promise<void>;
 }
+/** False for Ottla 0.5, whose count and list of dead jobs also have some that were removed or retried. */
+export declare function storesDeaths(queue: wire.Queue): boolean;
 /** BullMQ's id of the job at `place`. */
 export declare function idOf({ partition, offset }: wire.Place, record: wire.Record | null): string;
 /** Applies `change` to each item, a few at a time. */
-export declare function inBatches<Item, Result>(items: Item[], change: (item: Item) => Promise<Result>): Promise<Result[]>;
+export declare function inBatches<Item, Result>(items: Item[], change: (item: Item) => Promise<Result>, size?: number): Promise<Result[]>;
 /** The place in a node's id of a job. */
 export declare function placeOf(id: string): wire.Place;

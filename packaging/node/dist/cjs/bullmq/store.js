@@ -4,6 +4,7 @@
 // A job without a `jobId` is numbered from 1 by its offset, with `PARTITION:` in front beyond the first partition.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Store = void 0;
+exports.storesDeaths = storesDeaths;
 exports.idOf = idOf;
 exports.inBatches = inBatches;
 exports.placeOf = placeOf;
@@ -17,6 +18,7 @@ const base_js_1 = require("./base.js");
 const finished_js_1 = require("./finished.js");
 const notes_js_1 = require("./notes.js");
 const options_js_1 = require("./options.js");
+const unsupported_js_1 = require("./unsupported.js");
 const NUMBERED = /^(?:(?<partition>\d{1,9}):)?(?<number>[1-9]\d{0,14})$/;
 /** The time after which the finished jobs are read again, so that those which the queue has forgotten leave the memory. */
 const FINISHED_AGE_MS = 60_000;
@@ -92,22 +94,26 @@ class Store {
     }
     /** Removes a job in any state. Resolves with false if it is active. */
     async remove(status) {
-        if (status.state === "dying")
-            await this.at(status, 15);
+        const isOldDeath = (0, finished_js_1.finishedState)(status) === "failed" && !(await this.#isStoredDeath(status));
         const removed = await (0, errors_js_1.unless)([409], this.api.call("POST", `${routeOf(status)}/remove`));
         if (!removed)
             return false;
-        // A redrive ends a letter, and does not bring back a removed job. Without the record it would add a copy.
-        if ((0, finished_js_1.finishedState)(status) === "failed" && removed.record) {
-            const letter = status.letter ?? (await this.#letterOf(status));
-            if (letter)
-                await (0, errors_js_1.unless)([404], this.api.call("POST", "/redrive", JSON.stringify(letter)));
-        }
+        if (isOldDeath)
+            await this.#endLetter(status, removed);
         return true;
     }
     async *schedules() {
         for await (const { items } of (0, lists_js_1.pages)(this.api, "/schedules"))
             yield* items;
+    }
+    /** The id of the job that keeps others with this `deduplication.id` from being added. */
+    async deduplicating(id) {
+        const status = await this.search((0, options_js_1.deduplicationKey)(id));
+        if (!status?.record || status.state === "cancelled")
+            return null;
+        const ttl = (0, options_js_1.labelOf)(status.record.headers)?.opts.deduplication?.ttl;
+        const hasEnded = (0, finished_js_1.finishedState)(status) !== undefined || GONE.includes(status.state);
+        return (ttl ? Date.now() < status.record.timestamp + ttl : !hasEnded) ? idOf(status, status.record) : null;
     }
     async schedule(name) {
         for await (const schedule of this.schedules())
@@ -129,13 +135,29 @@ class Store {
             }
         }
     }
+    /** Limits the jobs that all workers together hold. 0 removes the limit. */
+    async setConcurrency(concurrency) {
+        try {
+            await this.api.configure({ concurrency });
+        }
+        catch (error) {
+            throw (0, errors_js_1.lacksField)(error, "concurrency") ? (0, unsupported_js_1.unsupported)("setGlobalConcurrency on Ottla 0.5", "upgrade it") : error;
+        }
+    }
+    /** Removes jobs in any state, and resolves with false for each active one. */
+    async removeAll(jobs) {
+        const hasDead = jobs.length > 1 && jobs.some((job) => (0, finished_js_1.finishedState)(job) === "failed");
+        // In Ottla 0.5, dead letters that end at the same time overwrite each other's committed offset.
+        const isSerial = hasDead && !storesDeaths(await this.api.call("GET", ""));
+        return inBatches(jobs, (job) => this.remove(job), isSerial ? 1 : undefined);
+    }
     /** Deletes the queue with its topics and groups. The next call creates it again. */
     async delete({ settings, paused }) {
         await this.#deleteParts(settings?.dead_letter_topic);
-        if (!paused && !settings?.rate_max)
+        if (!paused && !settings?.rate_max && !settings?.concurrency_max)
             return;
         // These settings outlast their group, and only a queue can drop them. Doing so before would have let its jobs run.
-        await this.api.call("PUT", "", JSON.stringify({ rate: { max: 0 } }));
+        await this.api.configure({ rate: { max: 0 }, concurrency: settings?.concurrency_max ? 0 : undefined });
         await this.api.call("POST", "/resume");
         await this.#deleteParts(settings?.dead_letter_topic);
     }
@@ -155,17 +177,36 @@ class Store {
     }
     async #isGone(status) {
         const state = (0, finished_js_1.finishedState)(status);
-        if (!state)
+        if (!state || GONE.includes(status.state))
             return GONE.includes(status.state);
         const { keep } = (0, notes_js_1.endingOf)(status);
         if (keep?.count === 0)
             return true;
-        if (keep?.count === undefined && keep?.age === undefined)
+        if (status.letter || (keep?.count === undefined && keep?.age === undefined))
             return false;
         if (!this.#finished || performance.now() > this.#finished.until) {
             this.#finished = { jobs: new finished_js_1.Finished(this.api), until: performance.now() + FINISHED_AGE_MS };
         }
         return (await this.#finished.jobs.update()).dropped[state].has(status.id);
+    }
+    /** True if the queue's leader knows the job's letter, so that one request removes both. */
+    async #isStoredDeath(status) {
+        if (status.letter && status.diedOn === undefined)
+            return true;
+        return Boolean((await this.at(status, status.state === "dying" ? 15 : undefined))?.letter);
+    }
+    /** Ends the letter that Ottla 0.5 has written of a job which is removed by now. */
+    async #endLetter(status, removed) {
+        const letter = status.letter ?? (await this.#letterOf(status));
+        if (!letter)
+            return;
+        if (storesDeaths(await this.api.call("GET", ""))) {
+            await (0, errors_js_1.unless)([404], this.api.call("POST", "/purge", JSON.stringify({ dead: true, letter })));
+        }
+        else if (removed.record) {
+            // A redrive ends a letter, and does not bring back a removed job. Without the record it would add a copy.
+            await (0, errors_js_1.unless)([404], this.api.call("POST", "/redrive", JSON.stringify(letter)));
+        }
     }
     async #letterOf({ id }) {
         for await (const dead of this.letters())
@@ -175,6 +216,10 @@ class Store {
     }
 }
 exports.Store = Store;
+/** False for Ottla 0.5, whose count and list of dead jobs also have some that were removed or retried. */
+function storesDeaths(queue) {
+    return queue.prioritized !== undefined;
+}
 /** BullMQ's id of the job at `place`. */
 function idOf({ partition, offset }, record) {
     const headers = record?.headers ?? [];
@@ -183,10 +228,10 @@ function idOf({ partition, offset }, record) {
     return given ?? `${partition > 0 ? `${partition}:` : ""}${offset + 1}`;
 }
 /** Applies `change` to each item, a few at a time. */
-async function inBatches(items, change) {
+async function inBatches(items, change, size = 16) {
     const results = [];
-    for (let start = 0; start < items.length; start += 16) {
-        results.push(...(await Promise.all(items.slice(start, start + 16).map(change))));
+    for (let start = 0; start < items.length; start += size) {
+        results.push(...(await Promise.all(items.slice(start, start + size).map(change))));
     }
     return results;
 }

@@ -13,7 +13,7 @@ export interface WorkerOptions extends QueueBaseOptions {
         max: number;
         duration: number;
     };
-    /** From 15,000 to 60,000. It is stored as a setting of the queue. */
+    /** From 15,000 to 3,600,000. It is stored as a setting of the queue. */
     lockDuration?: number;
     /** 1 by default, 10 at most. */
     maxStalledCount?: number;
@@ -26,6 +26,10 @@ export interface WorkerOptions extends QueueBaseOptions {
     stalledInterval?: number;
     /** Any value is met, because a waiting worker gets a job at once. */
     drainDelay?: number;
+    /** Has no effect but a warning. */
+    metrics?: {
+        maxDataPoints?: number;
+    };
 }
 export type Processor<Data = Untyped, Result = Untyped, Name extends string = string> = (job: Job<Data, Result, Name>, token?: string, signal?: AbortSignal) => Result | Promise<Result>;
 export interface WorkerListener<Data = Untyped, Result = Untyped, Name extends string = string> {

@@ -16,7 +16,7 @@ const unsupported_js_1 = require("./unsupported.js");
 const KNOWN = [
     ...base_js_1.BASE_OPTIONS,
     ...["name", "autorun", "concurrency", "limiter", "lockDuration", "maxStalledCount"],
-    ...["removeOnComplete", "removeOnFail", "settings", "stalledInterval", "drainDelay"],
+    ...["removeOnComplete", "removeOnFail", "settings", "stalledInterval", "drainDelay", "metrics"],
 ];
 class Worker extends base_js_1.QueueBase {
     id = (0, node_crypto_1.randomUUID)();
@@ -32,6 +32,8 @@ class Worker extends base_js_1.QueueBase {
         super(name, options, ["lockRenewalFailed", "locksRenewed"]);
         (0, unsupported_js_1.checkKnown)("worker", options, KNOWN);
         (0, unsupported_js_1.checkKnown)("settings", options.settings ?? {}, ["backoffStrategy"]);
+        if (options.metrics)
+            (0, unsupported_js_1.warnOfMetrics)();
         if (typeof processor !== "function") {
             throw (0, unsupported_js_1.unsupported)("a processor that is no function", "there are no sandboxed processors and no getNextJob");
         }

@@ -18,6 +18,12 @@ export default {
     await Promise.all([emitted(events, "completed"), t.work(1)]);
     return seen;
   },
+  async "QueueEvents reports the failures that removeOnFail drops"(t, queue) {
+    const failed = emitted(await t.events(), "failed", 20);
+    await queue.addBulk(Array.from({ length: 20 }, (_, index) => ({ name: "a", data: {}, opts: { removeOnFail: index % 2 } })));
+    t.worker(boom, { concurrency: 20 });
+    return new Set((await failed).map(([{ jobId }]) => jobId)).size;
+  },
   async "QueueEvents reports progress"(t, queue) {
     const [events, seen] = [await t.events(), []];
     events.on("progress", (event) => seen.push(event));

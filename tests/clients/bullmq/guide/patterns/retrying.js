@@ -109,6 +109,17 @@ export default {
     const [{ data }] = await t.work(1);
     return [data.mail.html === html, Object.keys(data.mail), data.steps];
   },
+  async "a job that is retried several times at once runs once"(t, queue) {
+    const jobs = [await queue.add("a", {}), await queue.add("b", {}, { jobId: "x" })];
+    await t.fail(2);
+    await Promise.allSettled([...jobs, ...jobs].map((job) => job.retry()).concat(queue.retryJobs()));
+    const states = await Promise.all(jobs.map((job) => job.getState()));
+    await queue.add("last", {});
+    const ran = [];
+    t.worker(async (job) => void ran.push(job.name));
+    await until(() => ran.includes("last"));
+    return [states, ran.sort(), await queue.getFailedCount()];
+  },
   async "retry keeps the progress"(t, queue) {
     const job = await queue.add("a", {});
     await t.fail(1, (it) => it.updateProgress(50).then(boom));

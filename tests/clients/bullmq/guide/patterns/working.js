@@ -1,5 +1,5 @@
 // Workers: results, progress, concurrency, pausing, closing, limits and stalls.
-import { addAll, emitted, gate, HOUR, messageOf, names, pick } from "../stage.js";
+import { addAll, emitted, gate, HOUR, messageOf, names, pick, until } from "../stage.js";
 
 /** Has a worker take the next job and vanish. */
 async function abandon(t, options) {
@@ -9,6 +9,27 @@ async function abandon(t, options) {
 }
 
 export default {
+  async "logs and metrics fail no job"(t, queue) {
+    await queue.add("a", {}, { keepLogs: 5 });
+    const metrics = { maxDataPoints: t.library.MetricsTime.ONE_WEEK };
+    return (await t.work(1, (job) => job.log("a line").then(() => "done"), { metrics }))[0].returnvalue;
+  },
+  async "the global concurrency limits all workers together"(t, queue) {
+    await queue.setGlobalConcurrency(2);
+    await addAll(queue, "abcdef");
+    const running = { now: 0, most: 0 };
+    const count = async () => {
+      running.most = Math.max(running.most, ++running.now);
+      await until(() => running.most >= 2);
+      await queue.getActiveCount();
+      running.now--;
+    };
+    for (let worker = 0; worker < 2; worker++) t.worker(count, { concurrency: 3 });
+    await until(async () => (await queue.getCompletedCount()) === 6);
+    const limit = await queue.getGlobalConcurrency();
+    await queue.removeGlobalConcurrency();
+    return [running.most, limit, await queue.getGlobalConcurrency()];
+  },
   async "a list with a large result can be written as JSON"(t, queue) {
     await addAll(queue, "ab");
     await t.work(2, async (job) => (job.name === "a" ? "x".repeat(5000) : "short"));

@@ -1,0 +1,9 @@
+// Warnings about what the package does otherwise than it was asked to.
+const printed = new Set();
+/** Emits each message once in a process. `node --disable-warning=CODE` silences it. */
+export function warnOnce(code, message) {
+    if (printed.has(message))
+        return;
+    printed.add(message);
+    process.emitWarning(message, { code });
+}

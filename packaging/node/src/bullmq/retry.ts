@@ -1,0 +1,63 @@
+// Makes finished jobs wait again.
+//
+// A redrive would restart a job's attempts, and BullMQ counts them on. So a new record replaces the job, under the same id.
+// It is added before the old job is removed, so that a failure loses none. Of several such records only the first runs.
+
+import { unless } from "../errors.js";
+import type * as wire from "../wire.js";
+import { jobOfStatus } from "./job.js";
+import { type Ending, endingOf } from "./notes.js";
+import { encodeJob, labelOf } from "./options.js";
+import { inBatches, type Status, type Store } from "./store.js";
+import { unsupported } from "./unsupported.js";
+
+/** A node skips a job with this header if a record from that offset on has its id. */
+const ID_UNUSED_FROM = "ottla-id-unused-from";
+
+export interface Resets {
+  resetAttemptsMade?: boolean;
+  resetAttemptsStarted?: boolean;
+}
+
+/** Each of `jobs` runs once more, however many calls retry it at the same time, or after one that was interrupted. */
+export async function retry(store: Store, jobs: Status[], resets: Resets = {}): Promise<void> {
+  const isOwn = (job: Status) => labelOf(job.record?.headers) !== undefined;
+  for (const job of jobs) if (!isOwn(job)) await redrive(store, job);
+
+  const own = jobs.filter(isOwn);
+  const successors = await inBatches(own, (job) => successorOf(store, job, resets));
+  await store.adder.add(successors.filter((successor) => successor !== undefined));
+  await store.removeAll(own);
+}
+
+/** The counts with which a retried job begins. */
+export function pastAfterRetry(status: Status, { resetAttemptsMade, resetAttemptsStarted }: Resets): Ending {
+  const { attemptsMade, attemptsStarted, stalledCounter, stacktrace } = endingOf(status);
+  return {
+    attemptsMade: resetAttemptsMade ? 0 : attemptsMade,
+    attemptsStarted: resetAttemptsStarted ? 0 : attemptsStarted,
+    stacktrace,
+    stalledCounter,
+    delivery: 0,
+  };
+}
+
+/** Resolves with nothing if a record has replaced the job already. */
+async function successorOf(store: Store, status: Status, resets: Resets): Promise<wire.NewJob | undefined> {
+  const { id, name, data, opts, timestamp, progress } = jobOfStatus(store, status);
+  const latest = await store.search(id);
+  // A job keeps its timestamp, which tells it from a later one with its id.
+  const label = labelOf(latest?.record?.headers);
+  if (latest?.id !== status.id && label?.past && label.timestamp === timestamp) return undefined;
+
+  const [past, repeat] = [pastAfterRetry(status, resets), labelOf(status.record?.headers)?.repeat];
+  const job = encodeJob(name, data, { opts: { ...opts, delay: undefined }, timestamp, id, past, progress, repeat });
+  const condition = { key: ID_UNUSED_FROM, value: String(latest ? latest.offset + 1 : 0) };
+  return { ...job, headers: [...job.headers, condition], unique_until: undefined };
+}
+
+/** The job of another kind of producer has the queue's attempts, which begin again. */
+async function redrive(store: Store, { letter }: Status): Promise<void> {
+  if (!letter) throw unsupported("retry of another producer's job", "use `ottla queue redrive`, or add another");
+  await unless([404], store.api.call("POST", "/redrive", JSON.stringify(letter)));
+}

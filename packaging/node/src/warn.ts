@@ -1,0 +1,10 @@
+// Warnings about what the package does otherwise than it was asked to.
+
+const printed = new Set<string>();
+
+/** Emits each message once in a process. `node --disable-warning=CODE` silences it. */
+export function warnOnce(code: `OTTLA_${string}`, message: string): void {
+  if (printed.has(message)) return;
+  printed.add(message);
+  process.emitWarning(message, { code });
+}

@@ -1,4 +1,9 @@
-// A module as NestJS's manual writes it for BullMQ. The folder `bullmq` makes that name stand for `ottla/bullmq`.
+// A module as the manuals of NestJS and Bull Board write it. Nothing in it knows of Ottla.
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { BullMQAdapter } from "@bull-board/api/bullMQAdapter";
+import { ExpressAdapter } from "@bull-board/express";
+import { BullBoardModule } from "@bull-board/nestjs";
 import {
   BullModule,
   InjectQueue,
@@ -10,7 +15,7 @@ import {
   WorkerHost,
 } from "@nestjs/bullmq";
 import { Injectable, Module } from "@nestjs/common";
-import { type Job, Queue } from "bullmq";
+import { type Job, Queue, UnrecoverableError } from "bullmq";
 
 export interface Mail {
   to: string;
@@ -20,18 +25,24 @@ export interface Mail {
 export class MailService {
   constructor(@InjectQueue("mail") readonly queue: Queue<Mail, string>) {}
 
-  welcome(to: string) {
-    return this.queue.add("welcome", { to }, { jobId: `welcome-${to}` });
+  send(name: "welcome" | "newsletter" | "invalid", to: string) {
+    return this.queue.add(name, { to }, { jobId: `${name}-${to}` });
   }
 }
 
-@Processor("mail", { concurrency: 2 })
+// Each failover may stall a job.
+@Processor("mail", { concurrency: 10, maxStalledCount: 5 })
 export class MailProcessor extends WorkerHost {
+  readonly sent = new Set<string>();
   readonly failures: string[] = [];
 
   async process(job: Job<Mail, string>): Promise<string> {
-    if (job.attemptsMade === 0) throw new Error("the mailbox is busy");
-    await job.updateProgress(100);
+    if (job.name === "invalid") throw new UnrecoverableError("no such address");
+    if (job.name === "welcome" && job.attemptsMade === 0) throw new Error("the mailbox is busy");
+    if (job.name === "welcome") await job.updateProgress(100);
+    // The worker holds some jobs at any time.
+    await sleep(50);
+    this.sent.add(job.data.to);
     return `sent to ${job.data.to}`;
   }
 
@@ -53,10 +64,10 @@ export class MailEvents extends QueueEventsHost {
 
 @Module({
   imports: [
-    BullModule.forRootAsync({
-      useFactory: () => ({ connection: { host: "127.0.0.1", port: Number(process.env.OTTLA_PORT) }, prefix: "shop" }),
-    }),
+    BullModule.forRoot({ connection: {}, prefix: "shop" }),
     BullModule.registerQueue({ name: "mail", defaultJobOptions: { attempts: 2, backoff: 50, removeOnComplete: 100 } }),
+    BullBoardModule.forRoot({ route: "/queues", adapter: ExpressAdapter }),
+    BullBoardModule.forFeature({ name: "mail", adapter: BullMQAdapter }),
   ],
   providers: [MailService, MailProcessor, MailEvents],
 })

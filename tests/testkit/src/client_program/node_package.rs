@@ -43,7 +43,8 @@ impl NodePackage {
             npm_install_and_check(&package)?;
             check_dist(&package)?;
             [BULLMQ, NESTJS].into_iter().try_for_each(|folder| npm_install_and_check(&home.path.join(folder)))?;
-            [PROGRAM, NESTJS].into_iter().try_for_each(|folder| install_packed(&package, &home.path.join(folder)))
+            [PROGRAM, NESTJS].into_iter().try_for_each(|folder| install_packed(&package, &home.path.join(folder)))?;
+            run(Command::new("npm").args(["run", "build"]).current_dir(home.path.join(NESTJS)))
         };
         home.install(&files, install).with_context(|| format!("install {}", Self::FOLDER))?;
         Ok(NodePackage { home: home.path })
@@ -61,8 +62,15 @@ impl NodePackage {
         command
     }
 
-    /// Runs the patterns of BullMQ's guide at the HTTP `port` of a node, on a package that is installed outside the workspace.
-    /// Errors: one has another result than on BullMQ.
+    /// The command that runs the NestJS application on BullMQ and the package's backend. It takes the HTTP ports of the nodes.
+    pub fn nestjs_application(&self) -> Command {
+        let mut command = Command::new("node");
+        command.arg(self.home.join(NESTJS).join("out/main.js"));
+        command
+    }
+
+    /// Runs the patterns of BullMQ's guide at the HTTP `port` of a node, on the backend and on `ottla/bullmq`, which are installed outside
+    /// the workspace. Errors: one has another result than on Redis.
     pub fn run_guide(&self, port: u16) -> Result<()> {
         run(self.guide("installed.js").arg(self.home.join(Self::FOLDER)).arg(port.to_string()))
     }
@@ -72,9 +80,11 @@ impl NodePackage {
         run(self.guide("run.js").arg("bullmq").arg(port.to_string()))
     }
 
-    /// Runs the NestJS application and the Jest test at the HTTP `port` of a node.
-    pub fn run_frameworks(&self, port: u16) -> Result<()> {
-        run(Command::new("npm").arg("test").env("OTTLA_PORT", port.to_string()).current_dir(self.home.join(NESTJS)))
+    /// Runs the tests in Jest at the HTTPS `port` of a node, as the user `jest`. `authority` is the file of the node's authority.
+    pub fn run_jest(&self, port: u16, authority: &Path, password: &str) -> Result<()> {
+        let mut command = Command::new("npm");
+        command.env("OTTLA_PORT", port.to_string()).env("OTTLA_CA", authority).env("OTTLA_PASSWORD", password);
+        run(command.arg("test").current_dir(self.home.join(NESTJS)))
     }
 
     fn guide(&self, script: &str) -> Command {

@@ -1,15 +1,19 @@
-//! The package of `packaging/node`, installed from a packed file. Its program, in `tests/clients/node-package`, checks
-//! what becomes of its jobs.
+//! The package of `packaging/node`, installed from a packed file. Its programs, in `tests/clients/node-package`, `bullmq`
+//! and `nestjs`, check what becomes of their jobs.
 
-use std::process::{ChildStdin, Stdio};
+use std::process::{ChildStdin, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use testkit::{Cluster, ClusterPlan, NodePackage, Redis, wait};
+use testkit::certificates::Authority;
+use testkit::{Cluster, ClusterPlan, Launcher, NodePackage, OttlaCli, Redis, free_port, wait};
 
 use super::worker::Process;
 
 const QUEUE: &str = "email";
+
+/// The topic of the NestJS application's queue.
+const NESTJS_QUEUE: &str = "shop--mail";
 
 /// Short, because the jobs that a failed node has handed out wait for its end.
 const LOCK_MS: u32 = 3_000;
@@ -26,7 +30,7 @@ fn the_package_passes_the_compiler_the_linter_and_its_own_tests() -> Result<()> 
 }
 
 #[test]
-fn the_patterns_of_the_guide_have_the_results_of_bullmq_and_nestjs_and_jest_run() -> Result<()> {
+fn the_patterns_of_the_guide_have_the_results_of_bullmq() -> Result<()> {
     let package = NodePackage::install()?;
     // Two patterns wait for the end of a lock.
     let mut cluster = ClusterPlan::combined(1)
@@ -35,9 +39,25 @@ fn the_patterns_of_the_guide_have_the_results_of_bullmq_and_nestjs_and_jest_run(
         .setting("group.share.min.record.lock.duration.ms", 2 * LOCK_MS)
         .setting("group.share.record.lock.duration.ms", 2 * LOCK_MS)
         .start()?;
-    let port = cluster.node(1).admin_address().port();
-    package.run_guide(port)?;
-    package.run_frameworks(port)
+    package.run_guide(cluster.node(1).admin_address().port())
+}
+
+#[test]
+fn bullmq_runs_under_jest_with_tls_and_a_login() -> Result<()> {
+    let (package, authority, password) = (NodePackage::install()?, Authority::new(), "correct horse");
+    let (plain, secure) = (format!("127.0.0.1:{}", free_port()?), free_port()?);
+    let launcher = Launcher::default()
+        .listen_at(plain.parse()?)
+        .setting("listeners", format!("PLAINTEXT://{plain},SASL_SSL://127.0.0.1:{secure}"))
+        .settings(authority.issue("node").settings())
+        .setting("sasl.enabled.mechanisms", "SCRAM-SHA-256")
+        .setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        // The test adds its user through the listener without a login.
+        .setting("super.users", "User:ANONYMOUS;User:jest")
+        .setting("console.access", "login");
+    let broker = launcher.admin()?.start()?;
+    OttlaCli::new(plain).run(&["user", "add", "jest", "--password-stdin"], password.as_bytes())?;
+    package.run_jest(broker.admin_address().port(), &authority.path(), password)
 }
 
 #[test]
@@ -48,7 +68,7 @@ fn bullmq_on_redis_has_the_recorded_results() -> Result<()> {
 }
 
 #[test]
-fn a_program_for_bullmq_finishes_every_job_while_one_node_is_killed_and_one_hangs() -> Result<()> {
+fn a_program_and_a_nestjs_application_finish_every_job_while_nodes_are_killed_or_hang() -> Result<()> {
     let package = NodePackage::install()?;
     let mut cluster = ClusterPlan::combined(3)
         .with_admin_pages()
@@ -58,12 +78,11 @@ fn a_program_for_bullmq_finishes_every_job_while_one_node_is_killed_and_one_hang
         .setting("group.share.min.record.lock.duration.ms", LOCK_MS)
         .setting("group.share.record.lock.duration.ms", LOCK_MS)
         .start()?;
-    Program::start(&package, "calls", &mut cluster, &[1])?.finish()?;
+    Program::start(package.program().arg("calls"), &mut cluster, &[1])?.finish()?;
 
     // The package uses the nodes in this order, so each fault hits the one that has issued its receipts.
-    let first = cluster.leader(QUEUE, 0);
-    let nodes = [first, first % 3 + 1, (first + 1) % 3 + 1];
-    let program = Program::start(&package, "failover", &mut cluster, &nodes)?;
+    let nodes = from_leader_of(QUEUE, &cluster);
+    let program = Program::start(package.program().arg("failover"), &mut cluster, &nodes)?;
     wait_until_in_sync(&cluster);
     program.progress("before the faults")?;
 
@@ -77,23 +96,37 @@ fn a_program_for_bullmq_finishes_every_job_while_one_node_is_killed_and_one_hang
     cluster.node(nodes[1]).resume()?;
     wait_until_in_sync(&cluster);
     program.progress("after the hang")?;
-    program.finish()
+    program.finish()?;
+
+    OttlaCli::new(cluster.node(1).bootstrap()).run(&["queue", "create", NESTJS_QUEUE], b"")?;
+    cluster.wait_until_in_sync(NESTJS_QUEUE);
+    let nodes = from_leader_of(NESTJS_QUEUE, &cluster);
+    let application = Program::start(&mut package.nestjs_application(), &mut cluster, &nodes)?;
+    application.progress("in NestJS before the kill")?;
+    cluster.node(nodes[0]).kill()?;
+    application.progress("in NestJS after the kill")?;
+    application.finish()
+}
+
+/// The three nodes, beginning with the leader of `queue`.
+fn from_leader_of(queue: &str, cluster: &Cluster) -> [u8; 3] {
+    let first = cluster.leader(queue, 0);
+    [first, first % 3 + 1, (first + 1) % 3 + 1]
 }
 
 fn wait_until_in_sync(cluster: &Cluster) {
     [QUEUE, "__queue_state", "__consumer_offsets"].into_iter().for_each(|topic| cluster.wait_until_in_sync(topic));
 }
 
-/// A running command of the program.
+/// A running program, which prints a line for each completed job.
 struct Program {
     process: Process,
     input: Option<ChildStdin>,
 }
 
 impl Program {
-    fn start(package: &NodePackage, name: &str, cluster: &mut Cluster, nodes: &[u8]) -> Result<Program> {
-        let mut command = package.program();
-        command.arg(name).args(nodes.iter().map(|node| cluster.node(*node).admin_address().port().to_string()));
+    fn start(command: &mut Command, cluster: &mut Cluster, nodes: &[u8]) -> Result<Program> {
+        command.args(nodes.iter().map(|node| cluster.node(*node).admin_address().port().to_string()));
         let mut input = None;
         let process = Process::start(|stdout, stderr| {
             let mut child = command.stdin(Stdio::piped()).stdout(stdout).stderr(stderr).spawn()?;

@@ -1,4 +1,5 @@
-// The load of tests/bench/src/load/queues on BullMQ, or on the module with its interface that QUEUE_MODULE names.
+// The load of tests/bench/src/load/queues on BullMQ and Redis. QUEUE_MODULE may name Ottla's backend for BullMQ, or a module with
+// BullMQ's interface.
 //
 //   throughput PORT QUEUE WORKERS AT_A_TIME SECONDS   prints 0 when it is connected. After a line of input it adds jobs and prints their
 //                                                     number; after another it finishes all of them and prints that number again.
@@ -9,10 +10,13 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
 
-const { Queue, Worker } = await import(process.env.QUEUE_MODULE ?? "bullmq");
-
 const [command, port, name, ...rest] = process.argv.slice(2);
 const connection = { host: "127.0.0.1", port: Number(port) };
+
+const chosen = await import(process.env.QUEUE_MODULE ?? "bullmq");
+const { Queue, Worker, setDefaultBackendFactory } = chosen.ottlaBackend ? await import("bullmq") : chosen;
+if (chosen.ottlaBackend) setDefaultBackendFactory(chosen.ottlaBackend(connection));
+
 // As JSON it has 100 bytes.
 const data = "x".repeat(98);
 

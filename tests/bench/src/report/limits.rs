@@ -45,6 +45,8 @@ const LIMITS: &[(&str, Metric, &[Bound])] = &[
     ("jobs-ordered", RecordsPerS, &[OfCase(0.7, "jobs-unordered")]),
     ("jobs-node-10", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-node-100", RecordsPerS, &[Times(1.0, Redis)]),
+    ("jobs-bullmq-10", RecordsPerS, &[Times(0.85, Redis)]),
+    ("jobs-bullmq-100", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-bullmq-failures", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-celery", RecordsPerS, &[Times(1.0, Redis)]),
     ("jobs-celery-add", RecordsPerS, &[Times(1.0, Redis)]),

@@ -1,4 +1,4 @@
-//! The program in `tests/clients/bullmq`, on BullMQ and Redis or on Ottla's package for Node.js.
+//! The program in `tests/clients/bullmq`, on BullMQ with Redis or Ottla as its backend, or on Ottla's own classes.
 
 use std::process::Command;
 use std::time::Duration;

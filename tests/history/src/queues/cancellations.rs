@@ -10,7 +10,8 @@ pub(super) fn find(record: &Record<'_>, found: &mut Vec<QueueAnomaly>) {
     for cancellation in record.cancellations.iter().filter(|it| it.outcome == Outcome::Ok) {
         if let Some(delivery) = record.deliveries.iter().find(|delivery| contradicts(record, cancellation, delivery)) {
             found.push(Flaw::Cancelled.at(record.place, format!("{delivery} in spite of {cancellation}")));
-        } else if !record.letters.is_empty() && record.redrives.is_empty() {
+        } else if !record.letters.is_empty() && record.redrives.is_empty() && !record.may_be_removed(cancellation.span)
+        {
             found.push(Flaw::Cancelled.at(record.place, format!("a dead letter in spite of {cancellation}")));
         }
     }

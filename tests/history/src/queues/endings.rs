@@ -80,11 +80,6 @@ fn is_owed(job: &Job, terms: &Terms, log: &Log<'_>) -> bool {
     (is_committed || !terms.is_read_committed) && !log.possible_repeats.contains(&job.value)
 }
 
-/// True if `redrive` names no letter, and may have come after a removal. It leaves a removed job as it is.
-fn may_find_removed(record: &Record<'_>, redrive: &Redrive) -> bool {
-    redrive.letter.is_none() && record.removals.iter().any(|removal| !redrive.span.precedes(removal.span))
-}
-
 fn missing_end(record: &Record<'_>) -> Option<QueueAnomaly> {
     let has_letter_since = |since_ns: u64| record.letters.iter().any(|letter| letter.read_ns >= since_ns);
     let mut rejects = record.confirmed().filter(|it| it.verb == Verb::Reject && record.finished_by(it).is_some());
@@ -92,7 +87,9 @@ fn missing_end(record: &Record<'_>) -> Option<QueueAnomaly> {
         return Some(Flaw::MissingLetter.at(record.place, format!("no dead letter follows {reject}")));
     }
     // The record was open at this time or later.
-    let reopened = record.redrives.iter().filter(|it| it.outcome == Outcome::Ok && !may_find_removed(record, it));
+    let has_opened =
+        |it: &&&Redrive| it.outcome == Outcome::Ok && (it.letter.is_some() || !record.may_be_removed(it.span));
+    let reopened = record.redrives.iter().filter(has_opened);
     let reopened = reopened.map(|redrive| redrive.span);
     let open = record.deliveries.iter().map(|delivery| delivery.span).chain(reopened).max_by_key(|it| it.begun_ns)?;
     let accepts = record.acknowledgements.iter().filter(|it| it.verb == Verb::Accept);

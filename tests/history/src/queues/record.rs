@@ -82,6 +82,11 @@ impl<'a> Record<'a> {
         !redrives.any(|redrive| redrive.meets(one.with(other)))
     }
 
+    /// True if a removal may have taken effect before the end of `span`. A removed job counts as cancelled.
+    pub(super) fn may_be_removed(&self, span: Span) -> bool {
+        self.removals.iter().any(|removal| !span.precedes(removal.span))
+    }
+
     /// True if a promotion may have taken effect during `span`.
     pub(super) fn may_be_promoted(&self, span: Span) -> bool {
         self.promotions.iter().filter_map(|it| it.span.of_effect(it.outcome)).any(|promotion| promotion.meets(span))

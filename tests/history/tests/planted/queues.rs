@@ -356,6 +356,8 @@ fn cancelled_job_does_not_run() {
     let cancelled = |outcome| story().cancel(5, outcome, Some(0));
     assert_eq!(cancelled(Confirmed).deliver(10, 1, 1).found(), ["cancelled"]);
     assert_eq!(cancelled(Confirmed).letter(99, 3).found(), ["cancelled"]);
+    let removed = |at| cancelled(Confirmed).letter(1, 3).remove_letter(at, Info).found();
+    assert_eq!([removed(2), removed(99)], [vec![], vec!["cancelled"]]);
     assert_eq!(cancelled(Info).deliver(10, 1, 1).found(), NONE);
     assert_eq!(cancelled(Fail).deliver(10, 1, 1).found(), NONE);
     assert_eq!(cancelled(Confirmed).redrive(7, Confirmed).deliver(10, 1, 1).found(), NONE);

@@ -55,7 +55,8 @@ impl Error {
     pub(crate) fn naming_acls(self, needs: &[&str]) -> Error {
         let Some(resource) = self.denied else { return self };
         let acls = Vec::from_iter(needs.iter().copied().filter(|need| need.ends_with(resource)));
-        if acls.is_empty() {
+        // An operation knows better what it needs on the resources that the path does not name.
+        if acls.is_empty() || self.message.contains("the request needs") {
             return self;
         }
         Error { message: format!("{}: the request needs {}", self.message, acls.join(" and ")), ..self }

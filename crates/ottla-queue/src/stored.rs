@@ -7,10 +7,10 @@
 //! | note | 2 as u8, offset as i64, group id | [`StoredNote`] |
 //! | override | 3 as u8, offset as i64, group id | [`StoredOverride`] |
 //! | lanes | 4 as u8, group id | [`StoredLanes`]; a queue without lanes has no entry |
-//! | dead jobs | 5 as u8, the first offset that their letters can have as i64, group id | see `stored_dead.rs` |
+//! | dead jobs | that of a page from [`FIRST_DEAD_PAGE`] on, by the offsets of their letters | see `stored_dead.rs` |
 //!
 //! The numbers of fields never change, and a new field must be one that older versions can ignore. They cannot load
-//! notes, overrides, lanes, dead jobs and [schedules](crate::Schedules), which therefore need `ottla.queue.version`.
+//! notes, overrides, lanes and [schedules](crate::Schedules), which therefore need `ottla.queue.version`.
 
 use std::time::Duration;
 
@@ -21,6 +21,9 @@ use prost::Message;
 use crate::history::{Note, Outcome};
 use crate::open_set::{Cause, Condition, OpenSet, PAGE_OFFSETS, State};
 use crate::queue::{Cursors, Head, Lane, Lanes, LetterLog, Override, monotonic_time, wall_time};
+
+/// The page number from which pages hold dead jobs. No record has such an offset, and older versions take these pages for empty ones.
+pub(crate) const FIRST_DEAD_PAGE: i64 = 1 << 54;
 
 /// A key, and its new value or `None` to delete it.
 pub type Change = (Vec<u8>, Option<Vec<u8>>);
@@ -187,7 +190,7 @@ impl<'a> Key<'a> {
             Part::Page(page) => (1, page),
             Part::Note(offset) => (2, offset.0),
             Part::Override(offset) => (3, offset.0),
-            Part::Dead(page) => (5, page.0),
+            Part::Dead(first_letter) => (1, FIRST_DEAD_PAGE + first_letter.0 / PAGE_OFFSETS),
         };
         [&[kind], &number.to_be_bytes()[..], self.group_id.as_bytes()].concat()
     }
@@ -197,11 +200,13 @@ impl<'a> Key<'a> {
         let numbered = rest.split_first_chunk().map(|(number, rest)| (i64::from_be_bytes(*number), rest));
         let (part, group_id) = match (kind, numbered) {
             (0, _) => (Part::Head, rest),
+            (1, Some((page @ FIRST_DEAD_PAGE.., rest))) => {
+                (Part::Dead(Offset((page - FIRST_DEAD_PAGE).checked_mul(PAGE_OFFSETS).ok_or(Malformed)?)), rest)
+            }
             (1, Some((page, rest))) => (Part::Page(page), rest),
             (2, Some((offset, rest))) => (Part::Note(Offset(offset)), rest),
             (3, Some((offset, rest))) => (Part::Override(Offset(offset)), rest),
             (4, _) => (Part::Lanes, rest),
-            (5, Some((page, rest))) => (Part::Dead(Offset(page)), rest),
             _ => return Err(Malformed),
         };
         Ok(Key { group_id: str::from_utf8(group_id).map_err(|_| Malformed)?, part })

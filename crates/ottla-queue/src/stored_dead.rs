@@ -16,20 +16,21 @@ use crate::stored::Malformed;
 const REJECTED: u32 = 1;
 const LOST_OFFSET: u32 = 2;
 
+/// The tags 1 and 2 belong to a page of open records.
 #[derive(Clone, PartialEq, Message)]
 struct StoredDeadPage {
-    #[prost(sint64, repeated, tag = "1")]
-    letter_steps: Vec<i64>,
-    #[prost(sint64, repeated, tag = "2")]
-    offset_steps: Vec<i64>,
     #[prost(sint64, repeated, tag = "3")]
+    letter_steps: Vec<i64>,
+    #[prost(sint64, repeated, tag = "4")]
+    offset_steps: Vec<i64>,
+    #[prost(sint64, repeated, tag = "5")]
     time_steps: Vec<i64>,
-    #[prost(uint32, repeated, tag = "4")]
+    #[prost(uint32, repeated, tag = "6")]
     attempts: Vec<u32>,
-    #[prost(uint32, repeated, tag = "5")]
+    #[prost(uint32, repeated, tag = "7")]
     flags: Vec<u32>,
     /// 0 for a job without an id; empty if none has one.
-    #[prost(fixed64, repeated, tag = "6")]
+    #[prost(fixed64, repeated, tag = "8")]
     id_hashes: Vec<u64>,
 }
 

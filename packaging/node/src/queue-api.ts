@@ -44,7 +44,7 @@ export interface SetUp {
   /** True to keep a lower rate, which may be BullMQ's global rate limit. */
   keepsLowerRate?: boolean;
   /** Throws if the node that has described the queue is unfit. */
-  check?(queue: Partial<wire.Queue>): void;
+  check?(queue: wire.Queue): void;
 }
 
 type Wanted = Pick<SetUp, "rate" | "lock_ms"> & Pick<wire.Settings, "order_by_key">;
@@ -139,15 +139,13 @@ export class QueueApi {
 
   /** Changes nothing of an existing queue but the settings that the options name. */
   async #setUp(): Promise<void> {
-    const path = this.path("");
-    const queue = await unless([403, 404], this.cluster.send<wire.Queue>({ method: "GET", path }));
-    if (queue) this.#check?.(queue);
+    const queue = await this.#describe();
     const { rate, ...others } = this.#settings;
     const wanted = this.#keepsLowerRate ? others : this.#settings;
     try {
       // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
       const actual = queue && isSatisfied(wanted, queue.settings) ? queue : await this.#put(wanted);
-      this.#check?.(actual);
+      if (!queue && this.#check) await this.#describe();
       const { settings } = actual;
       if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings)) await this.#put({ rate });
     } catch (error) {
@@ -155,6 +153,13 @@ export class QueueApi {
       if (!hasStatus(error, 403) || queue?.settings) throw error;
       this.#warnOfUnstored(error);
     }
+  }
+
+  /** The queue, if it exists and this user may see it. Throws if it fails the check. */
+  async #describe(): Promise<wire.Queue | undefined> {
+    const queue = await unless([403, 404], this.cluster.send<wire.Queue>({ method: "GET", path: this.path("") }));
+    if (queue) this.#check?.(queue);
+    return queue;
   }
 
   #warnOfUnstored(error: Error): void {

@@ -105,8 +105,10 @@ export interface Settings {
 
 export interface Queue {
   waiting: number;
-  /** Those of `waiting` that have a priority. Ottla 0.5 does not count them, and does not store its dead jobs exactly. */
+  /** Those of `waiting` that have a priority. Ottla 0.5 does not count them. */
   prioritized?: number;
+  /** False until a cluster of Ottla 0.5 is upgraded. */
+  tracks_dead_jobs?: boolean;
   active: number;
   retrying: number;
   delayed: number;

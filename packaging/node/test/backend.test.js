@@ -14,7 +14,8 @@ const boom = () => Promise.reject(new Error("boom"));
 /** A node of this release with `count` jobs that have these options. */
 async function nodeWithJobs(t, count, opts = {}) {
   const node = await MockNode.start(t);
-  node.intercept = ({ route }) => (route === "GET" ? [200, { prioritized: 0, settings: {} }] : undefined);
+  node.intercept = ({ route }) =>
+    route === "GET" ? [200, { prioritized: 0, tracks_dead_jobs: true, settings: {} }] : undefined;
   offer(node, count, opts);
   return node;
 }

@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::str::FromStr;
 
 use ottla_base::{CollectMap as _, Offset};
+use ottla_protocol::ErrorCode;
 use ottla_protocol::dead::{DeadAction, Tally};
 use ottla_protocol::queue::{QueueAction, QueueReply};
 use schemars::JsonSchema;
@@ -109,15 +110,25 @@ impl Admin {
         Ok(DeadPage { topic: letters.topic.name, jobs: records.into_iter().map(DeadJob::new).collect(), cursor })
     }
 
-    /// The letter of the job `id`, if it is dead. An untracked one is searched for, from the newest.
+    /// The letter of the job `id`, if it is dead.
     pub async fn find_letter(&self, name: &QueueName, id: &JobId, limits: &ReadLimits) -> Result<Option<LetterId>> {
         if let Some(letter) = self.describe_job(&name.group, id).await?.letter {
             return Ok(Some(letter));
         }
+        self.find_untracked(name, id, limits).await
+    }
 
-        let mut cursor = None;
-        loop {
-            let page = self.dead_jobs(name, cursor, SEARCH_LETTERS, SEARCH_RECORD_BYTES, limits).await?;
+    /// The newest letter of the job `id` among those that no queue tracks, and that are dead.
+    pub(super) async fn find_untracked(
+        &self,
+        name: &QueueName,
+        id: &JobId,
+        limits: &ReadLimits,
+    ) -> Result<Option<LetterId>> {
+        let partitions = self.letters(name).await?.partitions;
+        let mut cursor = Cursor::from_iter(partitions.iter().map(|(partition, it)| (*partition, it.untracked())));
+        while !cursor.is_finished() {
+            let page = self.dead_jobs(name, Some(cursor), SEARCH_LETTERS, SEARCH_RECORD_BYTES, limits).await?;
             for mut job in page.jobs {
                 let LetterId { partition, offset } = job.letter;
                 if job.offset.is_none() && job.record.is_truncated {
@@ -129,12 +140,9 @@ impl Admin {
                     return Ok(Some(job.letter));
                 }
             }
-
-            if page.cursor.is_finished() {
-                return Ok(None);
-            }
-            cursor = Some(page.cursor);
+            cursor = page.cursor;
         }
+        Ok(None)
     }
 
     /// Counts offsets before the tracked letters, so those of other groups in the same `topic` may be among them.
@@ -306,6 +314,21 @@ impl DeadJob {
 /// Names the dead-letter `topic` in a rejection, which a user would otherwise take to be about the queue's own.
 pub(super) fn about(topic: &str) -> impl Fn(Error) -> Error {
     move |error| error.about(format_args!("topic {topic}"))
+}
+
+/// Names the `resource` in a rejection, and in a denial also the `operations` that its ACLs must allow.
+pub(super) fn needing(operations: &'static str, resource: String) -> impl Fn(Error) -> Error {
+    move |error| {
+        if is_denial(&error) {
+            return error.about(format_args!("the request needs {operations} on {resource}"));
+        }
+        error.about(&resource)
+    }
+}
+
+/// Returns true if the user lacks an ACL on a topic or a group.
+pub(super) fn is_denial(error: &Error) -> bool {
+    matches!(error.code(), Some(ErrorCode::TopicAuthorizationFailed | ErrorCode::GroupAuthorizationFailed))
 }
 
 /// The value of the broker's header `name`, if all of it was read.

@@ -4,11 +4,12 @@ use ottla_base::Offset;
 use ottla_protocol::dead::{DeadAction, Tally};
 use ottla_protocol::queue::{QueueAction, QueueReply};
 
+use super::dead::is_denial;
 use super::letters::{LetterPartition, Letters};
-use super::{LetterId, QueueName};
+use super::{Job, JobState, LetterId, QueueName};
 use crate::records::ReadLimits;
 use crate::topics::Topic;
-use crate::{Admin, Result, queues};
+use crate::{Admin, Error, Result, queues};
 
 impl Admin {
     /// Removes the dead jobs of the queue's group, and returns their number.
@@ -47,13 +48,38 @@ impl Admin {
             let place = partition.place_with(&name.group, id)?;
             return self.commit_place(&name.group, &letters.topic.name, id.partition, &place).await;
         }
-        match letters.queue_of(&letter) {
-            Some((topic, queue))
-                if self.remove_tracked(&name.group, topic, queue, vec![Offset(id.offset)]).await? > 0 =>
-            {
-                Ok(())
+
+        let (topic, queue) = letters.queue_of(&letter).ok_or_else(|| id.unknown_in(&name.group))?;
+        if self.remove_tracked(&name.group, topic, queue, vec![Offset(id.offset)]).await? == 0 {
+            return Err(id.unknown_in(&name.group));
+        }
+        self.note_in_place(&letters, id).await;
+        Ok(())
+    }
+
+    /// Adds the letters of `job`, which is about to be removed, to the place of `group`.
+    pub(super) async fn pass_letters_of(&self, group: &str, job: &Job, limits: &ReadLimits) -> Result<()> {
+        let name = QueueName::new(&job.id.topic, Some(group));
+        if let Some(letter) = job.letter {
+            if let Ok(letters) = self.letters(&name).await {
+                self.note_in_place(&letters, letter).await;
             }
-            _ => Err(id.unknown_in(&name.group)),
+            return Ok(());
+        }
+        if !matches!(job.state, JobState::Dead | JobState::Finished) {
+            return Ok(());
+        }
+
+        loop {
+            match self.find_untracked(&name, &job.id, limits).await {
+                Ok(Some(letter)) => self.remove_dead_job(&name, letter, limits).await?,
+                Ok(None) | Err(Error::UnknownTopic(_) | Error::Queue(queues::Error::NoDeadLetterTopic(_))) => {
+                    return Ok(());
+                }
+                // Removing a job needs no right to the letters.
+                Err(error) if is_denial(&error) => return Ok(()),
+                Err(error) => return Err(error),
+            }
         }
     }
 

@@ -6,6 +6,14 @@ use crate::features::METADATA_VERSION;
 use crate::{Admin, Error, Result, queues};
 
 impl Admin {
+    /// Returns true if the leaders of queues track dead jobs, which those of a cluster that is not upgraded do not.
+    pub async fn tracks_dead_jobs(&self) -> Result<bool> {
+        match self.require_queue_level(3).await {
+            Err(Error::Queue(queues::Error::NeedsUpgrade)) => Ok(false),
+            checked => checked.map(|()| true),
+        }
+    }
+
     /// Errors: [`queues::Error::NeedsUpgrade`], [`Error::NotOttla`].
     pub(super) async fn require_queue_feature(&self) -> Result<()> {
         self.require_queue_level(1).await

@@ -12,7 +12,7 @@ use ottla_protocol::{ApiKey, ErrorCode};
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 
-use super::dead::HEADER_PREFIX;
+use super::dead::{HEADER_PREFIX, is_denial};
 use super::{DeadJob, LetterId, QueueName};
 use crate::records::{ReadLimits, Record};
 use crate::{Admin, Error, Result, queues};
@@ -102,7 +102,8 @@ impl Admin {
 
     /// Cancels a job, or has one that has ended count as cancelled, which drops its result, ends its death and frees its id.
     /// Errors: those of [`Admin::cancel_job`].
-    pub async fn remove_job(&self, group: &str, id: &JobId) -> Result<Job> {
+    pub async fn remove_job(&self, group: &str, id: &JobId, limits: &ReadLimits) -> Result<Job> {
+        self.pass_letters_of(group, &self.describe_job(group, id).await?, limits).await?;
         self.run_on_job(group, id, QueueAction::Remove).await?.if_cancelled()
     }
 
@@ -238,13 +239,12 @@ impl JobState {
 
 /// `None` if the record is deleted, or the user may not read it.
 fn if_readable(read: Result<Record>) -> Result<Option<Record>> {
-    use ErrorCode::{GroupAuthorizationFailed, TopicAuthorizationFailed};
     match read {
         Ok(record) => Ok(Some(record)),
         Err(
             Error::UnknownRecord { .. } | Error::UnknownTopic(_) | Error::Queue(queues::Error::NoDeadLetterTopic(_)),
         ) => Ok(None),
-        Err(error) if matches!(error.code(), Some(TopicAuthorizationFailed | GroupAuthorizationFailed)) => Ok(None),
+        Err(error) if is_denial(&error) => Ok(None),
         Err(error) => Err(error),
     }
 }

@@ -66,7 +66,7 @@ impl LetterPartition {
         letter.offset >= self.tracked_from && fact::<Uuid>(letter, "topic.id").is_some()
     }
 
-    /// The place once it also has the untracked letter `id` of `group`. Errors: it has that already, or is too large then.
+    /// The place once it also has the letter `id` of `group`. Errors: it has that already, or is too large then.
     pub(super) fn place_with(&self, group: &str, id: LetterId) -> Result<Place> {
         if self.place.contains(id.offset) {
             return Err(id.unknown_in(group));
@@ -130,6 +130,15 @@ impl Admin {
             replies.extend(of_topic.into_iter().map(|(partition, reply)| (tallies[&partition], reply)));
         }
         Ok(replies)
+    }
+
+    /// Adds the tracked letter `id`, whose job is no longer dead, to the place. That decides only once its queue is deleted, or under an
+    /// older version, so a failure is no error.
+    pub(super) async fn note_in_place(&self, letters: &Letters, id: LetterId) {
+        let place = letters.partitions.get(&id.partition).map(|it| it.place_with(&letters.group, id));
+        if let Some(Ok(place)) = place {
+            let _ = self.commit_place(&letters.group, &letters.topic.name, id.partition, &place).await;
+        }
     }
 
     async fn sources(&self, name: &QueueName) -> Result<Vec<Source>> {

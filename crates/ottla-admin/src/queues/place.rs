@@ -9,6 +9,7 @@ use ottla_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use ottla_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, StrBytes};
 use ottla_protocol::redrive::{Place, place_group};
 
+use super::dead::needing;
 use crate::{Admin, Rejection, Result};
 
 const FETCH_VERSIONS: RangeInclusive<i16> = 2..=7;
@@ -38,7 +39,7 @@ impl Admin {
             Ok(places)
         })
         .await
-        .map_err(|error| error.about(format!("group {group}")))
+        .map_err(needing("DESCRIBE", format!("group {group}")))
     }
 
     pub(super) async fn commit_place(&self, group: &str, topic: &str, partition: i32, place: &Place) -> Result<()> {
@@ -62,6 +63,6 @@ impl Admin {
             Ok(())
         })
         .await
-        .map_err(|error| error.about(format!("group {group}")))
+        .map_err(needing("READ", format!("group {group} and topic {topic}")))
     }
 }

@@ -16,7 +16,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::commands::Actions;
-use super::dead::{HEADER_PREFIX, about, fact};
+use super::dead::{HEADER_PREFIX, about, fact, needing};
 use super::letters::Letters;
 use super::{LetterId, QueueName, settings};
 use crate::configs::Resource;
@@ -118,7 +118,11 @@ impl Admin {
 
         if partition.is_tracked(&record) {
             self.redrive_tracked(&letters, vec![record], now, &mut redriven).await?;
-            return if redriven == Redriven::default() { Err(id.unknown_in(&name.group)) } else { Ok(redriven) };
+            if redriven == Redriven::default() {
+                return Err(id.unknown_in(&name.group));
+            }
+            self.note_in_place(&letters, id).await;
+            return Ok(redriven);
         }
 
         let place = partition.place_with(&name.group, id)?;
@@ -218,15 +222,20 @@ impl Admin {
     /// does not block those after it.
     async fn add_copies(&self, group: &str, topic: &Topic, letters: &[Letter], now: Timestamp) -> Result<u64> {
         let copies: Vec<_> = letters.iter().filter_map(|letter| letter.copy(group, topic, now)).collect();
+        let named = needing("WRITE and DESCRIBE_CONFIGS", format!("topic {}", topic.name));
         // In a compacted topic, a copy would replace the newer record of its key.
-        if copies.is_empty() || self.is_compacted(&topic.name).await? {
+        if copies.is_empty() || self.is_compacted(&topic.name).await.map_err(&named)? {
             return Ok(0);
         }
         // The original may have fitted into the topic only because it was compressed.
         let options = ProducerOptions { compression: Compression::Lz4, ..ProducerOptions::default() };
-        let report = Producer::new(&self.cluster, &topic.name, options).await?.send(copies).await;
+        let report = Producer::new(&self.cluster, &topic.name, options)
+            .await
+            .map_err(|error| named(error.into()))?
+            .send(copies)
+            .await;
         match report.failures.into_iter().find(|failure| failure.error.code() != Some(ErrorCode::MessageTooLarge)) {
-            Some(failure) => Err(Error::from(failure.error).about(format!("topic {}", topic.name))),
+            Some(failure) => Err(named(failure.error.into())),
             None => Ok(report.written),
         }
     }

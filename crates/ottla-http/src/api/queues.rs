@@ -54,6 +54,8 @@ pub(crate) struct Queue {
     description: QueueDescription,
     /// The accepted jobs of `totals` by the time from their last delivery.
     processing: Vec<TimeBucket>,
+    /// False until `ottla cluster upgrade`. Until then, a reject's `keep` removes no dead job.
+    tracks_dead_jobs: bool,
 }
 
 /// The jobs that took longer than those of the bucket before.
@@ -94,8 +96,9 @@ pub(crate) async fn queues(call: Call) -> Result<List<QueueSummary>> {
 }
 
 pub(crate) async fn queue(call: Call) -> Result<Queue> {
-    let description = call.views().describe_queue(&call.queue()?).await?;
-    Ok(Queue { processing: time_buckets(&description.totals), description })
+    let (admin, name) = (call.views(), call.queue()?);
+    let (description, tracks_dead_jobs) = tokio::try_join!(admin.describe_queue(&name), admin.tracks_dead_jobs())?;
+    Ok(Queue { processing: time_buckets(&description.totals), description, tracks_dead_jobs })
 }
 
 pub(crate) fn time_buckets(totals: &QueueTotals) -> Vec<TimeBucket> {

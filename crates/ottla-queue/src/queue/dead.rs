@@ -178,12 +178,14 @@ impl Queue {
         self.dead.take(&self.dead.letters_of_jobs_from(self.head.cursors.offset));
     }
 
-    /// Forgets the dead jobs once the group has another dead-letter topic, which lacks their letters.
+    /// Removes the dead jobs once the group has another dead-letter topic, which lacks their letters.
     pub(super) fn follow_letter_policy(&mut self) {
-        let (Some(log), Some(topic_id)) = (&mut self.head.letter_log, self.policy.letter_topic) else { return };
-        if *log.topic_id.get_or_insert(topic_id) != topic_id {
+        // An older version has stored the head, and has not kept up the dead jobs. Their letters are untracked now.
+        let Some(log) = &mut self.head.letter_log else { return self.dead.clear() };
+
+        if self.policy.letter_topic.is_some_and(|topic_id| *log.topic_id.get_or_insert(topic_id) != topic_id) {
+            while self.purge_dead(Offset::MAX) > 0 {}
             self.head.letter_log = None;
-            self.dead.clear();
         }
     }
 

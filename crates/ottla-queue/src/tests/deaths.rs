@@ -4,7 +4,7 @@ use ottla_base::PartitionIndex;
 use ottla_protocol::dead::Keep;
 
 use super::*;
-use crate::{DeadJob, IdHash, LetterLog, copy};
+use crate::{DeadJob, IdHash, LetterLog, copy, stored};
 
 const STRICT: Policy = Policy { is_strict: true, ..POLICY };
 
@@ -161,6 +161,21 @@ fn dead_jobs_move_to_a_mirror_but_not_to_another_dead_letter_topic() {
     leader.fail_over();
     leader.write();
     assert_eq!((leader.queue().tally(), leader.dead()), (None, Vec::new()));
+    assert_eq!(leader.job(0).state, JobState::Cancelled);
+}
+
+#[test]
+fn an_older_version_ignores_dead_jobs_and_leaves_their_letters_untracked() {
+    let mut leader = with_dead_jobs(2);
+    let (key, value) = leader.stored.iter().find(|(key, _)| key[0] == 1).unwrap();
+    assert_eq!(key[1..9], stored::FIRST_DEAD_PAGE.to_be_bytes());
+    assert_eq!(stored::decode_page(&mut Default::default(), stored::FIRST_DEAD_PAGE, value, leader.now), Ok(()));
+
+    leader.queue().head.letter_log = None;
+    leader.write();
+    leader.fail_over();
+    leader.write();
+    assert!(leader.dead().is_empty() && leader.stored.keys().all(|key| key[0] != 1));
 }
 
 #[test]

@@ -21,7 +21,7 @@ export interface SetUp {
     /** True to keep a lower rate, which may be BullMQ's global rate limit. */
     keepsLowerRate?: boolean;
     /** Throws if the node that has described the queue is unfit. */
-    check?(queue: Partial<wire.Queue>): void;
+    check?(queue: wire.Queue): void;
 }
 export declare class QueueApi {
     #private;

@@ -101,16 +101,14 @@ class QueueApi {
     }
     /** Changes nothing of an existing queue but the settings that the options name. */
     async #setUp() {
-        const path = this.path("");
-        const queue = await (0, errors_js_1.unless)([403, 404], this.cluster.send({ method: "GET", path }));
-        if (queue)
-            this.#check?.(queue);
+        const queue = await this.#describe();
         const { rate, ...others } = this.#settings;
         const wanted = this.#keepsLowerRate ? others : this.#settings;
         try {
             // A missing queue may have a rate too: its group can outlast the topic, or get one while the topic is created.
             const actual = queue && isSatisfied(wanted, queue.settings) ? queue : await this.#put(wanted);
-            this.#check?.(actual);
+            if (!queue && this.#check)
+                await this.#describe();
             const { settings } = actual;
             if (rate && this.#keepsLowerRate && this.#shouldStore(rate, settings))
                 await this.#put({ rate });
@@ -121,6 +119,13 @@ class QueueApi {
                 throw error;
             this.#warnOfUnstored(error);
         }
+    }
+    /** The queue, if it exists and this user may see it. Throws if it fails the check. */
+    async #describe() {
+        const queue = await (0, errors_js_1.unless)([403, 404], this.cluster.send({ method: "GET", path: this.path("") }));
+        if (queue)
+            this.#check?.(queue);
+        return queue;
     }
     #warnOfUnstored(error) {
         for (const [setting, option] of Object.entries(OPTION_NAMES)) {

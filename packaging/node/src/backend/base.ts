@@ -4,7 +4,7 @@ import { EventEmitter } from "node:events";
 
 import type { QueueEventsOptions, QueueOptions, WorkerOptions } from "bullmq";
 
-import { type Status, Store } from "../bullmq/store.js";
+import { type Status, Store, storesDeaths } from "../bullmq/store.js";
 import type { ConnectionOptions } from "../connection.js";
 import type * as wire from "../wire.js";
 import { Events } from "./events.js";
@@ -96,8 +96,10 @@ export abstract class Base extends EventEmitter {
   }
 }
 
-/** Ottla 0.5 has neither field. It would lose priorities, and bring back removed jobs. */
-function check({ prioritized, settings }: Partial<wire.Queue>): void {
-  if (prioritized === undefined && settings?.concurrency_max === undefined)
-    throw new Error("ottla/bullmq-backend needs a later release than Ottla 0.5 on all nodes");
+/** Ottla 0.5 would lose priorities, and bring back removed jobs. */
+function check(queue: wire.Queue): void {
+  if (!storesDeaths(queue))
+    throw new Error(
+      "ottla/bullmq-backend needs a later release than Ottla 0.5: upgrade all nodes, and run `ottla cluster upgrade`",
+    );
 }

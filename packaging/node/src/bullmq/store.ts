@@ -217,9 +217,9 @@ export class Store {
   }
 }
 
-/** False for Ottla 0.5, whose count and list of dead jobs also have some that were removed or retried. */
+/** False until an upgrade from Ottla 0.5, whose count and list of dead jobs also have some that were removed or retried. */
 export function storesDeaths(queue: wire.Queue): boolean {
-  return queue.prioritized !== undefined;
+  return queue.tracks_dead_jobs === true;
 }
 
 /** BullMQ's id of the job at `place`. */

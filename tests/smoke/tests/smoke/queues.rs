@@ -150,6 +150,11 @@ fn concurrent_redrives_run_each_dead_job_once_with_or_without_its_record() -> Re
     assert_eq!(queue.work("--exit --concurrency 20", "echo done")?.len(), 20);
     assert_eq!(redrive_twice()?, 0);
     queue.await_counts([0, 0, 0, 0]);
+
+    // The letters outlast the queue that has tracked them.
+    queue.run("topic delete mail", "")?;
+    queue.run("queue create mail", "")?;
+    queue.await_counts([0, 0, 0, 0]);
     Ok(())
 }
 

@@ -70,8 +70,8 @@ class Base extends node_events_1.EventEmitter {
     }
 }
 exports.Base = Base;
-/** Ottla 0.5 has neither field. It would lose priorities, and bring back removed jobs. */
-function check({ prioritized, settings }) {
-    if (prioritized === undefined && settings?.concurrency_max === undefined)
-        throw new Error("ottla/bullmq-backend needs a later release than Ottla 0.5 on all nodes");
+/** Ottla 0.5 would lose priorities, and bring back removed jobs. */
+function check(queue) {
+    if (!(0, store_js_1.storesDeaths)(queue))
+        throw new Error("ottla/bullmq-backend needs a later release than Ottla 0.5: upgrade all nodes, and run `ottla cluster upgrade`");
 }

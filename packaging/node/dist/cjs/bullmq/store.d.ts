@@ -44,7 +44,7 @@ export declare class Store {
     delete({ settings, paused }: wire.Queue): Promise<void>;
     close(): Promise<void>;
 }
-/** False for Ottla 0.5, whose count and list of dead jobs also have some that were removed or retried. */
+/** False until an upgrade from Ottla 0.5, whose count and list of dead jobs also have some that were removed or retried. */
 export declare function storesDeaths(queue: wire.Queue): boolean;
 /** BullMQ's id of the job at `place`. */
 export declare function idOf({ partition, offset }: wire.Place, record: wire.Record | null): string;

@@ -216,9 +216,9 @@ class Store {
     }
 }
 exports.Store = Store;
-/** False for Ottla 0.5, whose count and list of dead jobs also have some that were removed or retried. */
+/** False until an upgrade from Ottla 0.5, whose count and list of dead jobs also have some that were removed or retried. */
 function storesDeaths(queue) {
-    return queue.prioritized !== undefined;
+    return queue.tracks_dead_jobs === true;
 }
 /** BullMQ's id of the job at `place`. */
 function idOf({ partition, offset }, record) {

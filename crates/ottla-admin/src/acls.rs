@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-pub use ottla_metadata::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, PatternType};
+pub use ottla_metadata::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, PatternType};
 use ottla_protocol::messages::create_acls_request::AclCreation;
 use ottla_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use ottla_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};

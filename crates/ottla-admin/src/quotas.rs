@@ -9,12 +9,22 @@ use ottla_protocol::ApiKey;
 use ottla_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use ottla_protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest, StrBytes};
 
+use crate::text::parse_rate;
 use crate::{Admin, Error, Rejection, Result};
 
 const VERSIONS: RangeInclusive<i16> = 0..=1;
 
 /// The quotas of one entity, by name.
 pub type Quotas = BTreeMap<String, f64>;
+
+/// Parses the value of a quota of `kind`.
+pub fn parse_value(kind: QuotaKind, text: &str) -> Result<f64, &'static str> {
+    match text.parse::<f64>() {
+        Ok(number) if number > 0.0 && number.is_finite() => Ok(number),
+        Err(_) if kind.name().ends_with("_byte_rate") => Ok(parse_rate(text)? as f64),
+        _ => Err("expected a number above 0; only byte rates take a unit"),
+    }
+}
 
 impl Admin {
     /// Fetches the quotas of all entities. Errors: [`Error::UnknownQuotaEntity`].

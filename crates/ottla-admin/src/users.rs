@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use ottla_base::{CollectMap as _, Principal};
-pub use ottla_metadata::ScramMechanism;
+pub use ottla_metadata::{CONSOLE_LOGOUTS, ScramCredential, ScramMechanism};
 use ottla_protocol::ApiKey;
 use ottla_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,

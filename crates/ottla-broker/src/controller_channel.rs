@@ -1,11 +1,14 @@
 //! [`ControllerChannel`]: submits requests to the active controller, and waits until this broker has applied its
 //! decisions.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_controller::{Answer, QuorumRequest, QuorumResponse, Submit};
-use ottla_metadata::{DeleteTopics, Error, RequestType};
+use ottla_metadata::{
+    AlterConfigs, ConfigChange, ConfigResource, DeleteTopics, Error, Image, RequestType, ResourceChange,
+};
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 
@@ -14,6 +17,9 @@ use crate::{ClusterView, PublishedImage};
 
 /// The timeout of a request that names none.
 const TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The most attempts at a change of a setting, while others change the cluster's settings too.
+const ATTEMPTS_MAX: usize = 10;
 
 /// This broker's channel to the active controller. Clones share it.
 #[derive(Clone)]
@@ -49,6 +55,30 @@ impl ControllerChannel {
             );
         }
         Ok(response)
+    }
+
+    /// Atomically sets the cluster's setting `name` to `next` of the metadata, unless that is `None`. Returns the metadata
+    /// before the change. Errors: those of [`ControllerChannel::decide`], whose `timeout` is that of each attempt.
+    pub async fn update_setting(
+        &self,
+        name: &str,
+        timeout: Duration,
+        next: impl Fn(&Image) -> Option<String>,
+    ) -> Result<Arc<Image>, Failure> {
+        for _ in 0..ATTEMPTS_MAX {
+            let image = self.published.get();
+            let Some(value) = next(&image) else { return Ok(image) };
+
+            let change = ResourceChange {
+                resource: ConfigResource::ClusterDefault,
+                changes: vec![ConfigChange { name: name.to_owned(), value: Some(value) }],
+                based_on: Some(BTreeMap::clone(&image.configs(&ConfigResource::ClusterDefault))),
+            };
+            if self.decide(AlterConfigs { resources: vec![change], validate_only: false }, timeout).await? == [Ok(())] {
+                return Ok(image);
+            }
+        }
+        Err(Error::StaleConfigs.into())
     }
 
     /// Waits up to `timeout` until this broker has applied all that the controller has decided so far.

@@ -1,6 +1,6 @@
 // @ts-check
-// The console's pages work without this script. It refreshes them, continues a search, and runs the live tail. All markup comes from the
-// node, which has escaped it.
+// The console's pages work without this script. It refreshes them, continues a search, runs the live tail, and opens records in place.
+// All markup comes from the node, which has escaped it.
 
 const REFRESH_MS = 5000;
 /** The matches after which a search pauses. */
@@ -68,7 +68,7 @@ function search(status, rows) {
   const [stop, more, found, searched] = ["stop", "more", "found", "searched"].map(byId);
   if (!stop || !(more instanceof HTMLAnchorElement) || !found || !searched) return;
   let running = new AbortController();
-  const matches = () => rows.querySelectorAll("tr:not(.note)").length;
+  const matches = () => rows.querySelectorAll(":scope > tr.record").length;
 
   /** @param {number} enough */
   const run = async (enough) => {
@@ -146,6 +146,54 @@ function tail(url, rows) {
   begin();
 }
 
+/**
+ * Shows the whole record below its `row`, or hides it again.
+ * @param {HTMLTableRowElement} row
+ */
+async function toggleRecord(row) {
+  const [toggle, link] = [row.querySelector(".toggle"), row.querySelector(".offset a")];
+  if (!toggle || !(link instanceof HTMLAnchorElement)) return;
+  const wasOpen = toggle.ariaExpanded === "true";
+  toggle.ariaExpanded = String(!wasOpen);
+  if (wasOpen) return row.nextElementSibling?.remove();
+
+  const opened = Object.assign(document.createElement("tr"), { className: "opened" });
+  const cell = Object.assign(opened.insertCell(), { colSpan: row.cells.length, textContent: "Loading…" });
+  row.after(opened);
+
+  const view = new URLSearchParams(location.search).get("view");
+  const page = await load(view ? `${link.href}?view=${encodeURIComponent(view)}` : link.href).catch(() => null);
+  const record = page?.getElementById("record");
+  cell.replaceChildren(...(record?.childNodes ?? [page ? failureOf(page) : NO_RESPONSE]));
+}
+
+/**
+ * Adds `path` to the columns of this list, and keeps the rest of its address.
+ * @param {string} path
+ */
+function addColumn(path) {
+  const query = new URLSearchParams(location.search);
+  const columns = query.get("columns");
+  query.set("columns", columns ? `${columns},${path}` : path);
+  location.search = query.toString();
+}
+
+/** @param {HTMLElement} rows */
+function openRecords(rows) {
+  rows.classList.add("openable");
+  rows.addEventListener("click", (event) => {
+    if (!(event.target instanceof Element)) return;
+    const link = event.target.closest("a");
+    const row = event.target.closest("tr.record");
+    if (link?.dataset.column) {
+      event.preventDefault();
+      addColumn(link.dataset.column);
+    } else if (!link && row instanceof HTMLTableRowElement && (event.target.matches(".toggle") || getSelection()?.isCollapsed)) {
+      toggleRecord(row);
+    }
+  });
+}
+
 // A slash goes to the page's search field.
 document.addEventListener("keydown", (event) => {
   const field = document.querySelector("input[type=search]");
@@ -157,5 +205,6 @@ document.addEventListener("keydown", (event) => {
 
 const [live, status, rows, tailSource] = [byId("live"), byId("search"), byId("records"), byId("tail")?.dataset.source];
 if (live) refresh(live);
+if (rows) openRecords(rows);
 if (status && rows) search(status, rows);
 if (tailSource && rows) tail(tailSource, rows);

@@ -27,6 +27,8 @@ pub(crate) struct Call {
     pub(crate) head: Parts,
     /// The parameters in the route's path, decoded.
     pub(crate) params: Vec<(String, String)>,
+    /// The ACLs that the route may need, for the message of a denial.
+    pub(crate) needs: &'static [&'static str],
     pub(crate) body: Bytes,
     /// The body's share of the memory for all bodies. Whatever keeps the body beyond the request keeps this too.
     pub(crate) body_memory: Option<Arc<OwnedSemaphorePermit>>,

@@ -8,10 +8,11 @@ use axum::response::Response;
 use futures_util::future::BoxFuture;
 use hyper::Method;
 use ottla_admin::records::ReadLimits;
-use ottla_base::{Clock, Timestamp, Workers};
+use ottla_base::{Clock, Entropy, Timestamp, Workers};
 use ottla_net::transport::{Endpoint, Stream, Transport};
 use ottla_net::{ClientName, Forwarded, Handshake, LentConnection, TaskScope};
-use ottla_security::sasl::HttpLogin;
+use ottla_schema::DecimalStrings;
+use ottla_security::sasl::{HttpLogin, Logout};
 
 use crate::actions::Rebalancer;
 use crate::connection::{Peer, Site, Slots};
@@ -51,6 +52,10 @@ pub struct Options {
     pub is_read_only: bool,
     /// `console.path.prefix`: empty, or with a slash at the start and none at the end.
     pub path_prefix: String,
+    /// `console.oidc.redirect.url`.
+    pub redirect_url: Option<String>,
+    /// `console.rest.proxy.decimal.strings`.
+    pub decimal_strings: DecimalStrings,
     /// The connections that the console can always have.
     pub connections_max: usize,
     /// The most further ones, for which it uses [`Cluster::lend_connection`].
@@ -65,6 +70,8 @@ pub struct Seams {
     pub login: Option<Login>,
     /// The time of day.
     pub clock: Arc<dyn Clock>,
+    /// The source of salts and passwords.
+    pub entropy: Arc<dyn Entropy>,
     /// The threads that decode records.
     pub workers: Arc<dyn Workers>,
     /// The scope of all tasks. Its runtime should serve nothing else, because rendering a long list takes milliseconds.
@@ -90,6 +97,11 @@ pub trait Cluster: Send + Sync {
     /// The place of a connection that Kafka's clients do not use.
     fn lend_connection(&self) -> Option<LentConnection> {
         None
+    }
+
+    /// Has all nodes reject the sessions that `logout` ends. Returns false if the cluster has not confirmed that.
+    fn note_logout(&self, _logout: Logout) -> BoxFuture<'_, bool> {
+        Box::pin(async { false })
     }
 
     /// The response if `path` is one of the node's own, such as `/healthz`.

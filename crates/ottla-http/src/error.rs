@@ -160,7 +160,7 @@ impl From<LoginError> for Error {
         let status = match error {
             LoginError::Password | LoginError::Token(_) => StatusCode::UNAUTHORIZED,
             LoginError::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
-            LoginError::NoKeys => StatusCode::SERVICE_UNAVAILABLE,
+            LoginError::NoKeys | LoginError::Provider => StatusCode::SERVICE_UNAVAILABLE,
         };
         Error::new(status, error)
     }

@@ -68,6 +68,50 @@ pub(crate) fn indent(text: &str, write: impl Fn(&mut String, &str, bool)) -> Str
     out
 }
 
+/// The JSON paths of the first `count_max` fields of an object that are no objects themselves. `text` may be truncated.
+pub(crate) fn field_paths(text: &str, count_max: usize) -> Vec<String> {
+    const PATH_BYTES_MAX: usize = 200;
+
+    let mut tokens = tokens(text).peekable();
+    let mut paths = Vec::new();
+    // The path of each open object, or `None` within an array.
+    let mut parents: Vec<Option<String>> = Vec::new();
+    let mut path = Some(String::new());
+    while let Some(token) = tokens.next().filter(|_| paths.len() < count_max) {
+        match token {
+            "{" => parents.push(path.take()),
+            "[" => {
+                path = None;
+                parents.push(None);
+            }
+            "}" | "]" => drop(parents.pop()),
+            name if tokens.next_if_eq(&":").is_some() => {
+                let parent = parents.last().and_then(Option::as_deref);
+                path = parent.and_then(|parent| child_path(parent, name)).filter(|it| it.len() <= PATH_BYTES_MAX);
+                if tokens.peek() != Some(&"{") {
+                    paths.extend(path.take());
+                }
+            }
+            _ => {}
+        }
+        if parents.is_empty() {
+            break;
+        }
+    }
+    paths
+}
+
+/// `name` is a JSON string.
+fn child_path(parent: &str, name: &str) -> Option<String> {
+    let plain: String = serde_json::from_str(name).ok()?;
+    let is_word = !plain.is_empty() && plain.chars().all(|it| it.is_alphanumeric() || "_-@".contains(it));
+    Some(match (is_word, parent) {
+        (true, "") => plain,
+        (true, _) => format!("{parent}.{plain}"),
+        (false, _) => format!("{parent}[{name}]"),
+    })
+}
+
 /// The deepest nesting of arrays and objects in `text`.
 pub(crate) fn depth(text: &str) -> usize {
     let depths = tokens(text).scan(0_usize, |depth, token| {
@@ -103,6 +147,13 @@ mod tests {
         let text = "{ \"a b\\\"]\" : [ 12345678901234567890123, 1.50e3 ,\n true ] }";
         assert_eq!(String::from_iter(tokens(text)), r#"{"a b\"]":[12345678901234567890123,1.50e3,true]}"#);
         assert_eq!(depth(text), 2);
+    }
+
+    #[test]
+    fn fields_are_the_leaves_of_nested_objects() {
+        let text = r#"{"id": 1, "user": {"first name": "a", "tags": [{"x": 1}], "none": {}}, "z": "cut"#;
+        assert_eq!(field_paths(text, 9), ["id", r#"user["first name"]"#, "user.tags", "z"]);
+        assert_eq!((field_paths(text, 1).len(), field_paths(r#"[{"a": 1}]"#, 9).len()), (1, 0));
     }
 
     proptest! {

@@ -14,8 +14,8 @@
 //! - `html/`: the layout, and hostile text as markup. `assets.rs`: the style sheet and the script. `json.rs`: JSON as text.
 //!
 //! **Architecture invariant:** this crate decides on no right. It reaches the cluster only through a transport that carries the user's
-//! principal and address, so the brokers apply ACLs, quotas and the audit log as to any Kafka client. No request names a file or an address
-//! for the node to open.
+//! principal and address, so the brokers apply ACLs, quotas and the audit log as to any Kafka client. Only a logout is noted by the node
+//! itself. No request names a file or an address for the node to open.
 
 mod actions;
 mod api;
@@ -40,5 +40,6 @@ mod waits;
 mod workers;
 
 pub use console::{Cluster, Console, Login, Options, Seams};
+pub use ottla_schema::DecimalStrings;
 pub use registry::{Registry, RegistryOptions};
 pub use routes::{Access, Route, routes};

@@ -61,8 +61,9 @@ pub use feature::{
 };
 pub use image::recovered_starts::SeenStart;
 pub use image::{
-    Acls, Broker, Brokers, Configs, Credentials, DELETION_PAUSED, DELETION_PAUSED_AT, DeletionDefaults, EntryChecksum,
-    EntryChecksums, HistoryPosition, Image, Partition, Relation, SCHEMA_ID_MIN, Topic, TopicChanges, Topics,
+    Acls, Broker, Brokers, CONSOLE_LOGOUTS, Configs, Credentials, DELETION_PAUSED, DELETION_PAUSED_AT,
+    DeletionDefaults, EntryChecksum, EntryChecksums, HistoryPosition, Image, Partition, Relation, SCHEMA_ID_MIN, Topic,
+    TopicChanges, Topics,
 };
 pub use invariants::check_invariants;
 pub use mirror::{

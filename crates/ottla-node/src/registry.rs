@@ -52,7 +52,7 @@ impl RegistryListeners {
         broker: &Broker,
         security: &Security,
     ) -> anyhow::Result<Vec<SocketAddr>> {
-        let Environment { clock, workers, open_files_max, .. } = context.environment.clone();
+        let Environment { clock, entropy, workers, open_files_max, .. } = context.environment.clone();
         let login = match &self.access {
             RegistryAccess::Open => None,
             RegistryAccess::Login(listener) => Some(security.http_login(listener)?),
@@ -72,7 +72,7 @@ impl RegistryListeners {
             connections_max: DescriptorShares::of(open_files_max).registry(),
         };
         let addresses = self.sockets.iter().map(|socket| socket.local_address()).collect();
-        Registry::serve(options, Seams { cluster, login, clock, workers, scope }, self.sockets);
+        Registry::serve(options, Seams { cluster, login, clock, entropy, workers, scope }, self.sockets);
         Ok(addresses)
     }
 }

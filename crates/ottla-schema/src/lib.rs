@@ -23,4 +23,4 @@ mod schema;
 pub mod wire;
 
 pub use protobuf::protobuf_imports;
-pub use schema::{Error, Incompatibility, Schema};
+pub use schema::{DecimalStrings, Error, Incompatibility, Schema, View};

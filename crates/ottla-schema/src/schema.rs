@@ -37,6 +37,27 @@ pub struct Incompatibility {
     pub remedy: String,
 }
 
+/// The purpose of a record's JSON.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum View {
+    /// [`Schema::encode`] turns it into the same record again.
+    Lossless,
+    /// It has the values as a program sees them, for comparisons: numbers are numbers, Protobuf's defaults are filled in,
+    /// and nothing names a branch or a message.
+    Values,
+}
+
+/// The meaning of a string such as `"17"` for an Avro decimal. Avro's own JSON has the bytes of a decimal in a string.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DecimalStrings {
+    /// It is the number 17. Bytes must not look like text.
+    Numerals,
+    /// It is the bytes 0x31 and 0x37.
+    Bytes,
+    /// It is an error that names both readings. Any string that is no numeral is bytes.
+    Reject,
+}
+
 impl Schema {
     /// Parses `text`. `imports` has the name and text of each schema that it uses, each after those that it uses
     /// itself. A byte order mark and CRLF are accepted.
@@ -124,18 +145,31 @@ impl Schema {
         }
     }
 
+    /// A sentence for each part of the schema that does not do what it says, such as an invalid logical type.
+    pub fn flaws(&self) -> Vec<String> {
+        match &self.0 {
+            Parsed::Avro(schema) => schema.ignored_logical_types(),
+            Parsed::Protobuf(_) | Parsed::Json(_) => Vec::from_iter(self.check_usable().err().map(|error| error.0)),
+        }
+    }
+
     /// Fails if the schema can check no record, as with an invalid pattern.
     pub fn check_usable(&self) -> Result<(), Error> {
         if let Parsed::Json(schema) = &self.0 { schema.check_usable() } else { Ok(()) }
     }
 
-    /// Converts the payload of a record to JSON.
+    /// Converts the payload of a record to [lossless](View::Lossless) JSON.
     pub fn decode(&self, framed: &Framed<'_>) -> Result<String, Error> {
+        self.decode_as(framed, View::Lossless)
+    }
+
+    /// Converts the payload of a record to JSON.
+    pub fn decode_as(&self, framed: &Framed<'_>, view: View) -> Result<String, Error> {
         match &self.0 {
-            Parsed::Avro(schema) => schema.decode(framed.payload),
+            Parsed::Avro(schema) => schema.decode_as(framed.payload, view),
             Parsed::Protobuf(schema) => {
                 let (indexes, payload) = framed.message()?;
-                schema.decode(&indexes, payload)
+                schema.decode_as(&indexes, payload, view)
             }
             Parsed::Json(schema) => schema.decode(framed.payload),
         }
@@ -159,10 +193,15 @@ impl Schema {
     }
 
     /// Converts `json` to the bytes that follow a record's [`prefix`](crate::wire::prefix). For Protobuf, `message` is
-    /// the name of a message, by default the first; the bytes begin with its indexes.
+    /// the name of a message, by default the one that the JSON selects; the bytes begin with its indexes.
     pub fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, Error> {
+        self.encode_as(json, message, DecimalStrings::Numerals)
+    }
+
+    /// Like [`Schema::encode`], for JSON in which a decimal's string may mean something else.
+    pub fn encode_as(&self, json: &str, message: Option<&str>, decimals: DecimalStrings) -> Result<Vec<u8>, Error> {
         match &self.0 {
-            Parsed::Avro(schema) => schema.encode(json),
+            Parsed::Avro(schema) => schema.encode_as(json, decimals),
             Parsed::Protobuf(schema) => schema.encode(json, message),
             Parsed::Json(schema) => schema.encode(json),
         }

@@ -68,6 +68,11 @@ pub(crate) fn is_placeholder(password: &str) -> bool {
     password.starts_with("${") && password.ends_with('}')
 }
 
+/// Draws a password of 128 bits, which needs no quotes in any file.
+pub fn random_password(entropy: &dyn Entropy) -> String {
+    format!("{:016x}{:016x}", entropy.next_u64(), entropy.next_u64())
+}
+
 /// Draws a salt.
 pub fn random_salt(entropy: &dyn Entropy) -> Vec<u8> {
     let mut random = [0; SALT_BYTES];

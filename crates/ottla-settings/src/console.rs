@@ -86,6 +86,18 @@ mod tests {
     }
 
     #[test]
+    fn openid_connect_needs_a_login_a_client_and_a_protected_issuer() {
+        let client = "console.oidc.client.id=ottla";
+        let with_issuer = |url: &str| access(&[SASL, client, &format!("console.oidc.issuer.url={url}")]);
+        assert!(with_issuer("https://login.example/realms/a").is_ok() && with_issuer("http://[::1]:8080").is_ok());
+        assert!(["http://login.example", "login.example", "https://a/?b"].iter().all(|url| with_issuer(url).is_err()));
+
+        let issuer = "console.oidc.issuer.url=https://login.example";
+        assert!(access(&[SASL, issuer]).unwrap_err().contains("needs console.oidc.client.id"));
+        assert!(access(&[issuer, client]).unwrap_err().contains("needs a console with a login"));
+    }
+
+    #[test]
     fn hosts_and_prefix_are_checked() {
         assert!(access(&["console.path.prefix=ops/kafka-1/", "console.hosts=a.example.com,b"]).is_ok());
         for wrong in ["console.path.prefix=/a b", "console.path.prefix=/a/../b", "console.hosts=https://a.example"] {

@@ -128,6 +128,6 @@ pub use table::transactions::Transactions;
 pub use text::decode_text;
 pub use typed::{
     CleanupPolicy, CompressionType, ControllerAddress, Endpoint, HttpEndpoint, Password, ProcessRoles,
-    SecurityProtocol, TimestampType,
+    SecurityProtocol, TimestampType, parse_server,
 };
 pub use warning::Warning;

@@ -12,7 +12,7 @@ use crate::security_properties::Properties;
 use crate::spec::Setting;
 use crate::table::hints::nearest;
 use crate::table::{MIRROR_SOURCE, Table};
-use crate::typed::{ControllerAddress, SecurityProtocol};
+use crate::typed::{SecurityProtocol, parse_server};
 use crate::warning::Warning;
 
 const PREFIX: &str = "mirror.source.";
@@ -168,11 +168,10 @@ fn is_name(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte))
 }
 
-/// Java's client ignores a scheme. Here `SASL_SSL://` is malformed, so that nobody takes it for `security.protocol`.
 fn parse_servers(text: &str) -> Option<Vec<(String, u16)>> {
-    let server = |text: &str| {
-        let ControllerAddress { host, port, .. } = ControllerAddress::of_server(text.trim())?;
-        (!text.contains("://") && !host.is_empty() && port != 0).then_some((host, port))
+    let server = |text| {
+        let (host, port) = parse_server(text, None)?;
+        (!host.is_empty() && port != 0).then(|| (host.to_owned(), port))
     };
     text.split(',').map(server).collect()
 }
@@ -210,7 +209,7 @@ mod tests {
         for (line, expected) in [
             ("new.sasl.password=SeCrEt", "'new' has no address: set mirror.source.new.bootstrap.servers"),
             ("new.bootstrap.servers=me:SeCrEt@a:1", "must be HOST:PORT"),
-            ("new.bootstrap.servers=SSL://a:1", "must be HOST:PORT"),
+            ("new.bootstrap.servers=SSL://a", "must be HOST:PORT"),
             ("new.bootstrap.servers=", "must be HOST:PORT"),
             ("my.new.bootstrap.servers=a:1", NAME_RULE),
             ("a+b.bootstrap.servers=a:1", NAME_RULE),

@@ -71,8 +71,7 @@ impl Admin {
             return Err(Error::no_leader());
         }
         // A record of an aborted transaction stops no consumer with read_committed. For the others, a reset moves past it.
-        let query =
-            Query { filter: None, limit: 1, record_bytes_max: PREVIEW_BYTES, isolation: Isolation::ReadCommitted };
+        let query = Query::new(1, PREVIEW_BYTES, Isolation::ReadCommitted);
         while !cursor.is_finished() {
             let mut page = reader.oldest(cursor, &query).await?;
             if let Some(record) = page.records.pop() {

@@ -92,8 +92,7 @@ impl Admin {
         letters.topic.select(&cursor.partitions())?;
 
         let mut left = cursor.into_ranges().collect_map();
-        let mut query =
-            Query { filter: None, limit: limit.max(1), record_bytes_max, isolation: Isolation::ReadUncommitted };
+        let mut query = Query::new(limit.max(1), record_bytes_max, Isolation::ReadUncommitted);
         let mut records = self.newest_tracked(&letters, &mut left, &query, limits).await?;
 
         // The untracked letters are older than all others.

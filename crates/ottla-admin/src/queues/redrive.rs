@@ -321,7 +321,7 @@ impl Admin {
 /// Reads the first letters among the offsets that are `left`, and takes them off those.
 async fn next_step(reader: &TopicReader<'_>, partition: i32, left: &mut Range<i64>) -> Result<Vec<Record>> {
     let isolation = Isolation::ReadUncommitted;
-    let query = Query { filter: None, limit: STEP_LETTERS, record_bytes_max: STEP_RECORD_BYTES, isolation };
+    let query = Query::new(STEP_LETTERS, STEP_RECORD_BYTES, isolation);
     let mut page = reader.oldest(Cursor::from_iter([(partition, left.clone())]), &query).await?;
     left.start = page.cursor.into_ranges().next().map_or(left.end, |(_, offsets)| offsets.start);
 

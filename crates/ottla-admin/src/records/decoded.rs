@@ -9,8 +9,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use ottla_protocol::registry::{Error, ErrorKind, SchemaId, SchemaKey};
+use ottla_protocol::registry::{Error, ErrorKind, Format, SchemaId, SchemaKey};
 use ottla_records::{Excerpt, Field};
+use ottla_schema::View;
 use ottla_schema::wire::{self, Framed};
 
 use super::Part;
@@ -105,6 +106,13 @@ impl Schemas {
             })
         })
     }
+
+    /// The value of `record` as a program sees it, with the format of its schema. `None` if it has none, or does not decode.
+    pub(super) fn values(&self, record: &Excerpt<'_>) -> Option<(String, Format)> {
+        let (_, framed) = frame(record, wire::Part::Value)?;
+        let schema = &self.0.get(&framed.key)?.as_ref().ok()?.schema;
+        Some((schema.decode_as(&framed, View::Values).ok()?, schema.format()))
+    }
 }
 
 impl Decoded {
@@ -162,7 +170,6 @@ fn reason(key: SchemaKey, error: &Error) -> String {
 #[cfg(test)]
 pub(super) mod tests {
     use ottla_base::{Offset, Timestamp};
-    use ottla_protocol::registry::Format;
     use ottla_schema::Schema;
 
     use super::*;

@@ -1,5 +1,6 @@
 //! [`TopicReader`]: fetches and decodes one chunk of a partition.
 
+use std::cell::LazyCell;
 use std::ops::{ControlFlow, Range, RangeInclusive};
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +14,7 @@ use ottla_protocol::{ApiKey, ErrorCode, FetchWindow};
 use ottla_records::{Batch, Excerpt, HEADER_LEN, Header, excerpts};
 
 use super::decoded::{Named, Schemas};
+use super::document::Document;
 use super::read::Read;
 use super::{Decoded, Isolation, Query, ReadLimits, Record, Visibility};
 use crate::offsets::OffsetSpec;
@@ -299,7 +301,7 @@ impl Decoder {
         chunk: &mut Chunk,
         page_bytes: &mut usize,
     ) -> ControlFlow<()> {
-        let Query { filter, record_bytes_max, .. } = &self.query;
+        let Query { filter, columns, record_bytes_max, .. } = &self.query;
         let (is_whole, mut flow) = (batch.len() == header.size_in_bytes(), ControlFlow::Continue(()));
         let visit = |excerpt: &Excerpt<'_>| {
             if self.is_full(chunk, *page_bytes) {
@@ -313,7 +315,7 @@ impl Decoder {
             }
             if excerpt.offset.0 >= self.offsets.end { ControlFlow::Break(()) } else { flow }
         };
-        let needs_whole = filter.is_some() || !matches!(self.pass, Pass::Plain);
+        let needs_whole = filter.is_some() || columns.is_some() || !matches!(self.pass, Pass::Plain);
         let kept_bytes = if needs_whole { self.bytes_max } else { *record_bytes_max };
         let fault = match is_whole && !Batch::parse(batch.clone()).is_ok_and(|batch| batch.crc_is_valid()) {
             true => Some("the batch is corrupt: CRC mismatch".to_owned()),
@@ -334,20 +336,28 @@ impl Decoder {
 
     /// The record if it matches, or a fault if it might.
     fn select(&self, header: &Header, excerpt: &Excerpt<'_>, chunk: &mut Chunk) -> Option<Record> {
-        let decoded = match &self.pass {
-            Pass::Plain => [None, None],
+        let schemas = match &self.pass {
+            Pass::Plain => &Schemas::default(),
             Pass::First => {
                 chunk.named.add(excerpt);
-                [None, None]
+                &Schemas::default()
             }
-            Pass::Second { schemas, .. } => schemas.decode(excerpt),
+            Pass::Second { schemas, .. } => schemas,
         };
-        let Query { filter, record_bytes_max, .. } = &self.query;
-        if filter.as_ref().is_none_or(|filter| filter.matches(excerpt, &decoded)) {
+        let decoded = if schemas.is_empty() { [None, None] } else { schemas.decode(excerpt) };
+
+        let Query { filter, columns, record_bytes_max, .. } = &self.query;
+        let cells = {
+            let document = LazyCell::new(|| Document::new(excerpt, decoded[1].as_ref(), schemas));
+            let is_match = filter.as_ref().is_none_or(|filter| filter.matches(excerpt, &decoded, || &*document));
+            is_match.then(|| columns.as_ref().map_or_else(Vec::new, |columns| columns.cells(&document)))
+        };
+        if let Some(cells) = cells {
             let [decoded_key, decoded_value] = decoded.map(|it| it.map(|it| it.truncated(*record_bytes_max)));
             let record = Record::new(self.partition, header.crc, excerpt, *record_bytes_max);
-            return Some(Record { decoded_key, decoded_value, ..record });
+            return Some(Record { decoded_key, decoded_value, cells, ..record });
         }
+
         let fault = match decoded.iter().flatten().find_map(Decoded::look_up_failure) {
             _ if !excerpt.is_whole => {
                 format!("only the first {} of this record were searched", size(self.bytes_max as u64))
@@ -392,7 +402,7 @@ mod tests {
     /// The offsets of the records, negative for a fault, and the next offset.
     fn decode(data: &[u8], offsets: Range<i64>, text: Option<&str>, limit: usize) -> (Vec<i64>, i64) {
         let filter = text.map(|text| Arc::new(Filter::new(FilterKind::Text, text).unwrap()));
-        let query = Query { filter, limit, record_bytes_max: 100, isolation: Isolation::ReadUncommitted };
+        let query = Query { filter, ..Query::new(limit, 100, Isolation::ReadUncommitted) };
         let data = PartitionData::default().with_records(Some(Bytes::copy_from_slice(data)));
         let chunk = Decoder { partition: 0, offsets, query, bytes_max: 10_000, pass: Pass::Plain }.decode(data);
         (
@@ -416,7 +426,7 @@ mod tests {
     fn decode_users(filter: Option<(FilterKind, &str)>, time: Duration) -> Chunk {
         let data = batch(0, &[b"\0\0\0\0\x07\x06Ada", b"\0\0\0\0\x07\x06Bob", b"\0\0\0\0\x08", b"\0\0\0\0\x08"]);
         let filter = filter.map(|(kind, text)| Arc::new(Filter::new(kind, text).unwrap()));
-        let query = Query { filter, limit: 9, record_bytes_max: 6, isolation: Isolation::ReadUncommitted };
+        let query = Query { filter, ..Query::new(9, 6, Isolation::ReadUncommitted) };
         let pass = Pass::Second { schemas: schemas(), deadline: timer::now() + time };
         let data = PartitionData::default().with_records(Some(data.into()));
         Decoder { partition: 0, offsets: 0..9, query, bytes_max: 10_000, pass }.decode(data)

@@ -12,6 +12,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::Decoded;
+use super::document::Document;
 use super::json_path::JsonPath;
 use crate::text::escapes;
 
@@ -67,8 +68,13 @@ impl Filter {
         matcher.map(Filter).map_err(InvalidFilter)
     }
 
-    /// Tests `record` as it is stored, and with the JSON of its `decoded` key and value.
-    pub(super) fn matches(&self, record: &Excerpt<'_>, decoded: &[Option<Decoded>; 2]) -> bool {
+    /// Tests `record` as it is stored, and with the JSON of its `decoded` key and value. A path is looked up in `document`.
+    pub(super) fn matches<'a>(
+        &self,
+        record: &Excerpt<'_>,
+        decoded: &[Option<Decoded>; 2],
+        document: impl FnOnce() -> &'a Document<'a>,
+    ) -> bool {
         let [key_json, value_json] = decoded.each_ref().map(|it| Some(&it.as_ref()?.json.as_ref().ok()?.bytes[..]));
         let headers = record.headers.iter().flat_map(|(key, value)| [key].into_iter().chain(value));
         let stored = record.value.iter().chain(&record.key).chain(headers).map(|field| field.bytes);
@@ -85,9 +91,7 @@ impl Filter {
                     |bytes: &[u8]| matches!(table.try_search_fwd(&Input::new(bytes).earliest(true)), Ok(Some(_)));
                 fields.any(|field| holds_in_any_spelling(field, is_match))
             }
-            Matcher::JsonPath(path) => {
-                value_json.or(record.value.map(|value| value.bytes)).is_some_and(|value| path.matches(value))
-            }
+            Matcher::JsonPath(path) => document().matches(path),
         }
     }
 }
@@ -135,7 +139,8 @@ mod tests {
             headers: vec![(field(b"trace"), Some(field(b"abc")))],
             is_whole: true,
         };
-        Filter::new(kind, text).unwrap().matches(&record, &[None, None])
+        let document = Document::new(&record, None, &Default::default());
+        Filter::new(kind, text).unwrap().matches(&record, &[None, None], || &document)
     }
 
     #[test]

@@ -10,6 +10,7 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::str::FromStr;
 
+use jiff::Timestamp;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
@@ -37,6 +38,17 @@ pub(super) struct JsonPath {
     comparison: Option<(&'static str, &'static [Ordering], Scalar)>,
 }
 
+/// The side of a comparison on which a string that holds a number counts as that number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Numerals {
+    /// Neither.
+    Text,
+    /// Redis has only strings.
+    InValue,
+    /// Protobuf's JSON prints 64 bits in quotes, so people type them that way.
+    InPath,
+}
+
 #[derive(Debug, PartialEq)]
 enum Step {
     Member(Vec<u8>),
@@ -49,70 +61,88 @@ enum Step {
 enum Scalar {
     Number(Number),
     Text(Vec<u8>),
+    /// A text of the path that is a timestamp too.
+    Time(Timestamp, Vec<u8>),
     /// `true`, `false` or `null`.
     Word(&'static str),
 }
 
 impl JsonPath {
-    /// Returns false also if `value` is no JSON.
-    pub(super) fn matches(&self, value: &[u8]) -> bool {
-        let value = value.strip_prefix("\u{feff}".as_bytes()).unwrap_or(value);
-        serde_json::from_slice(value).is_ok_and(|value| self.holds_at(&self.steps, value))
+    pub(super) fn has_comparison(&self) -> bool {
+        self.comparison.is_some()
     }
 
-    fn holds_at(&self, steps: &[Step], value: &RawValue) -> bool {
-        if let Some((step, rest)) = steps.split_first() {
-            return Children { path: self, step, rest }.deserialize(value).unwrap_or(false);
-        }
-        let Some((operator, orderings, expected)) = &self.comparison else { return true };
-        match Scalar::read(value.get()).and_then(|found| found.compare(expected)) {
+    /// Returns false also if `value` is no JSON.
+    pub(super) fn matches(&self, value: &[u8], numerals: Numerals) -> bool {
+        let Some((operator, orderings, expected)) = &self.comparison else { return self.first(value).is_some() };
+        let holds = |json: &str| match Scalar::read(json).and_then(|found| found.compare(expected, numerals)) {
             Some(ordering) => orderings.contains(&ordering),
             None => *operator == "!=",
-        }
+        };
+        self.find(value, &holds).is_some()
+    }
+
+    /// The JSON of the first thing that the steps select.
+    pub(super) fn first<'de>(&self, value: &'de [u8]) -> Option<&'de str> {
+        self.find(value, &|_| true)
+    }
+
+    fn find<'de>(&self, value: &'de [u8], holds: &dyn Fn(&str) -> bool) -> Option<&'de str> {
+        let value = value.strip_prefix("\u{feff}".as_bytes()).unwrap_or(value);
+        find_at(&self.steps, serde_json::from_slice(value).ok()?, holds)
     }
 }
 
-/// Finds out if the `rest` of a path holds for a child that `step` selects.
+fn find_at<'de>(steps: &[Step], value: &'de RawValue, holds: &dyn Fn(&str) -> bool) -> Option<&'de str> {
+    match steps.split_first() {
+        Some((step, rest)) => Children { step, rest, holds }.deserialize(value).ok()?,
+        None => Some(value.get()).filter(|json| holds(json)),
+    }
+}
+
+/// Follows the `rest` of a path in the children that `step` selects, up to the first value that `holds`.
 struct Children<'a> {
-    path: &'a JsonPath,
     step: &'a Step,
     rest: &'a [Step],
+    holds: &'a dyn Fn(&str) -> bool,
 }
 
 impl<'de> DeserializeSeed<'de> for Children<'_> {
-    type Value = bool;
+    type Value = Option<&'de str>;
 
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<bool, D::Error> {
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
         deserializer.deserialize_any(self)
     }
 }
 
 impl<'de> Visitor<'de> for Children<'_> {
-    type Value = bool;
+    type Value = Option<&'de str>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("an object or an array")
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<bool, A::Error> {
-        let mut holds = false;
+    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Self::Value, A::Error> {
+        let mut found = None;
         while let Some(name) = members.next_key::<&RawValue>()? {
-            match !holds && (*self.step == Step::Any || *self.step == Step::Member(content(name))) {
-                true => holds = self.path.holds_at(self.rest, members.next_value()?),
+            match found.is_none() && (*self.step == Step::Any || *self.step == Step::Member(content(name))) {
+                true => found = find_at(self.rest, members.next_value()?, self.holds),
                 false => drop(members.next_value::<IgnoredAny>()?),
             }
         }
-        Ok(holds)
+        Ok(found)
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<bool, A::Error> {
-        let (mut holds, mut index) = (false, 0);
+    fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Self::Value, A::Error> {
+        let mut found = None;
+        let mut index = 0;
         while let Some(element) = elements.next_element()? {
-            let is_selected = *self.step == Step::Any || *self.step == Step::Element(index);
-            holds = holds || (is_selected && self.path.holds_at(self.rest, element));
+            if found.is_none() && (*self.step == Step::Any || *self.step == Step::Element(index)) {
+                found = find_at(self.rest, element, self.holds);
+            }
             index += 1;
         }
-        Ok(holds)
+        Ok(found)
     }
 }
 
@@ -125,15 +155,34 @@ impl Scalar {
         word.or_else(|| Number::parse(json).map(Scalar::Number))
     }
 
-    /// Returns `None` for values of different types.
-    fn compare(&self, other: &Scalar) -> Option<Ordering> {
-        match (self, other) {
-            (Scalar::Number(one), Scalar::Number(other)) => Some(one.cmp(other)),
-            (Scalar::Text(one), Scalar::Text(other)) => Some(one.cmp(other)),
-            (Scalar::Word(one), Scalar::Word(other)) => (one == other).then_some(Ordering::Equal),
+    /// Timestamps do not sort as text: they differ in their offsets, and in the digits of their fractions.
+    fn or_time(self) -> Scalar {
+        let Scalar::Text(text) = self else { return self };
+        match as_time(&text) {
+            Some(time) => Scalar::Time(time, text),
+            None => Scalar::Text(text),
+        }
+    }
+
+    /// Compares a value with the `expected` one of the path. Returns `None` for different types.
+    fn compare(&self, expected: &Scalar, numerals: Numerals) -> Option<Ordering> {
+        let as_number = |text| Number::parse(str::from_utf8(text).ok()?);
+        match (self, expected, numerals) {
+            (Scalar::Number(found), Scalar::Number(expected), _) => Some(found.cmp(expected)),
+            (Scalar::Text(found), Scalar::Number(expected), Numerals::InValue) => Some(as_number(found)?.cmp(expected)),
+            (Scalar::Number(found), Scalar::Text(expected), Numerals::InPath) => Some(found.cmp(&as_number(expected)?)),
+            (Scalar::Text(found), Scalar::Text(expected), _) => Some(found.cmp(expected)),
+            (Scalar::Text(found), Scalar::Time(time, text), _) => {
+                Some(as_time(found).map_or_else(|| found.cmp(text), |found| found.cmp(time)))
+            }
+            (Scalar::Word(found), Scalar::Word(expected), _) => (found == expected).then_some(Ordering::Equal),
             _ => None,
         }
     }
+}
+
+fn as_time(text: &[u8]) -> Option<Timestamp> {
+    str::from_utf8(text).ok()?.parse().ok()
 }
 
 /// The text of a JSON string. Reading it as a `String` would fail at half a surrogate pair.
@@ -162,7 +211,11 @@ impl FromStr for JsonPath {
 
 fn parse(text: &str) -> Option<JsonPath> {
     // People leave out the root.
-    let rooted = text.strip_prefix('$').map_or_else(|| format!(".{}", text.trim_start_matches('.')), str::to_owned);
+    let rooted = match text.strip_prefix('$') {
+        Some(steps) => steps.to_owned(),
+        None if text.starts_with('[') => text.to_owned(),
+        None => format!(".{}", text.trim_start_matches('.')),
+    };
     let (mut steps, mut rest) = (Vec::new(), rooted.as_str());
     while rest.starts_with(['.', '[']) && steps.len() < STEPS_MAX {
         let (step, after) = parse_step(rest)?;
@@ -177,7 +230,7 @@ fn parse(text: &str) -> Option<JsonPath> {
     let literal = rest[operator.len()..].trim();
     let single_quoted = literal.strip_prefix('\'').and_then(|text| text.strip_suffix('\''));
     let expected = single_quoted.map(|text| Scalar::Text(unquoted(text))).or_else(|| Scalar::read(literal))?;
-    Some(JsonPath { steps, comparison: Some((operator, orderings, expected)) })
+    Some(JsonPath { steps, comparison: Some((operator, orderings, expected.or_time())) })
 }
 
 /// Splits the first step from `text`.
@@ -213,7 +266,7 @@ mod tests {
         "items": [{"sku": "a-1", "price": 9.5}, {"sku": "b-2", "price": 20}]}"#;
 
     fn holds(path: &str) -> bool {
-        path.parse::<JsonPath>().unwrap().matches(ORDER.as_bytes())
+        path.parse::<JsonPath>().unwrap().matches(ORDER.as_bytes(), Numerals::Text)
     }
 
     #[test]
@@ -244,6 +297,25 @@ mod tests {
     }
 
     #[test]
+    fn a_numeral_is_a_number_only_on_the_side_that_has_no_others() {
+        let holds =
+            |path: &str, numerals| path.parse::<JsonPath>().unwrap().matches(br#"{"s":"9.50","n":9.5}"#, numerals);
+        let all = [Numerals::Text, Numerals::InValue, Numerals::InPath];
+        assert_eq!(all.map(|numerals| holds("s < 10", numerals)), [false, true, false]);
+        assert_eq!(all.map(|numerals| holds("n == '9.50'", numerals)), [false, false, true]);
+    }
+
+    #[test]
+    fn timestamps_compare_as_times() {
+        for path in ["$ > '2025-01-31T23:59:00Z'", "$ == '2025-02-01T00:59:00.5+01:00'", "$ > '2025-01'"] {
+            assert!(
+                path.parse::<JsonPath>().unwrap().matches(br#""2025-01-31T23:59:00.500Z""#, Numerals::Text),
+                "{path}"
+            );
+        }
+    }
+
+    #[test]
     fn malformed_paths_are_rejected() {
         for wrong in ["", "$.", "$..a", "$[x]", "$['a", "$.a == b", "$.a ~ 1", "$.a == {}", &".a".repeat(17)] {
             assert!(wrong.parse::<JsonPath>().is_err(), "{wrong}");
@@ -253,8 +325,8 @@ mod tests {
     #[test]
     fn values_that_are_no_json_or_deeply_nested_do_no_harm() {
         let path: JsonPath = "$[0][0]".parse().unwrap();
-        assert!(!path.matches(b"\xff[[1]]") && !path.matches(&[b'['; 100_000]));
-        assert!(path.matches(&[[b'['; 100_000], [b']'; 100_000]].concat()));
+        assert!(!path.matches(b"\xff[[1]]", Numerals::Text) && !path.matches(&[b'['; 100_000], Numerals::Text));
+        assert!(path.matches(&[[b'['; 100_000], [b']'; 100_000]].concat(), Numerals::Text));
     }
 
     #[test]
@@ -269,7 +341,7 @@ mod tests {
                 r"$['\u00fc'] == '\/😀'",
                 r#"$["\"]"] == 'C:\new'"#,
             ] {
-                assert!(path.parse::<JsonPath>().unwrap().matches(json.as_bytes()), "{path} in {json}");
+                assert!(path.parse::<JsonPath>().unwrap().matches(json.as_bytes(), Numerals::Text), "{path} in {json}");
             }
         }
     }

@@ -5,11 +5,14 @@
 //! - `pages.rs`: pages of records over many partitions, forward and backward. `tail.rs`: [`Tail`], which waits for new ones.
 //! - `cursor.rs`: [`Cursor`], the offsets that are left to read. It is all the state of a search, so the caller can stop at any page.
 //! - `filter.rs`, `json_path.rs`, `number.rs`: [`Filter`], which runs in linear time.
+//! - `columns.rs`: [`Columns`], chosen fields of each value. `document.rs`: the JSON in which they and a filter's path are looked up.
 //! - `single.rs`: one record, and its value in pieces. `decoded.rs`: keys and values that have a schema, as JSON.
 //! - `json.rs`: [`KeyAndValue`], the JSON that the command line and the HTTP API share.
 
+mod columns;
 mod cursor;
 mod decoded;
+mod document;
 mod fetch;
 mod filter;
 mod json;
@@ -29,6 +32,7 @@ pub use ottla_client::Isolation;
 use ottla_client::ProducerRecord;
 use ottla_records::{Excerpt, Field};
 
+pub use self::columns::Columns;
 pub use self::cursor::{Cursor, InvalidCursor};
 pub use self::decoded::Decoded;
 pub use self::fetch::TopicReader;
@@ -48,12 +52,21 @@ const TRUNCATED_BYTES_MAX: usize = 256 << 10;
 pub struct Query {
     /// The condition that they meet.
     pub filter: Option<Arc<Filter>>,
+    /// The fields of each value that are extracted.
+    pub columns: Option<Arc<Columns>>,
     /// The most records of a page. At least 1.
     pub limit: usize,
     /// The most bytes that are kept of each record.
     pub record_bytes_max: usize,
     /// Kafka's `isolation.level`.
     pub isolation: Isolation,
+}
+
+impl Query {
+    /// The query for all records, without columns.
+    pub fn new(limit: usize, record_bytes_max: usize, isolation: Isolation) -> Query {
+        Query { filter: None, columns: None, limit, record_bytes_max, isolation }
+    }
 }
 
 /// A record, whose fields may be truncated.
@@ -75,6 +88,8 @@ pub struct Record {
     pub decoded_key: Option<Decoded>,
     /// The same for the value.
     pub decoded_value: Option<Decoded>,
+    /// The JSON for each of the query's columns; `None` where the value lacks the field.
+    pub cells: Vec<Option<Part>>,
     /// True if a field is truncated, or headers are missing.
     pub is_truncated: bool,
     /// If set, this is no record: it says why records from `offset` on, at most to the end of their batch, were not read or searched.
@@ -145,7 +160,7 @@ impl Record {
 
     /// The memory that the record takes, in bytes.
     fn size(&self) -> usize {
-        let parts = self.parts().map(|part| size_of::<Part>() + part.bytes.len());
+        let parts = self.parts().chain(self.cells.iter().flatten()).map(|part| size_of::<Part>() + part.bytes.len());
         let decoded = self.decoded_key.iter().chain(&self.decoded_value).map(Decoded::size);
         size_of::<Record>() + parts.chain(decoded).sum::<usize>()
     }

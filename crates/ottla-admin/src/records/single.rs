@@ -19,8 +19,7 @@ impl TopicReader<'_> {
     pub async fn record(&self, partition: i32, offset: i64, bytes_max: usize) -> Result<Record> {
         self.admin.pace.ready().await;
         self.admin.topic(self.topic).await?.partition(partition)?;
-        let query =
-            Query { filter: None, limit: 1, record_bytes_max: bytes_max, isolation: Isolation::ReadUncommitted };
+        let query = Query::new(1, bytes_max, Isolation::ReadUncommitted);
         let found = match self.read_chunk(partition, offset..offset.saturating_add(1), &query).await {
             Err(Error::OffsetBeyondEnd { .. }) => None,
             chunk => chunk?.and_then(|mut chunk| chunk.records.pop()),
@@ -44,7 +43,7 @@ impl TopicReader<'_> {
     /// fetched. An offset that may be in a batch that cannot be read gets a record with the fault.
     pub(crate) async fn records(&self, partition: i32, mut offsets: Vec<i64>, bytes_max: usize) -> Result<Vec<Record>> {
         let isolation = Isolation::ReadUncommitted;
-        let query = Query { filter: None, limit: usize::MAX, record_bytes_max: bytes_max, isolation };
+        let query = Query::new(usize::MAX, bytes_max, isolation);
         offsets.sort_unstable();
         let mut rest = &offsets[..];
         let mut records = Vec::new();

@@ -13,8 +13,8 @@ use ottla_net::timer::{self, Instant};
 use ottla_protocol::registry::{
     Call, Deleted, Error, ErrorKind, Format, Resolved, SchemaId, SchemaKey, VersionSelector,
 };
-use ottla_schema::Schema;
 use ottla_schema::wire::{self, Framed, Part};
+use ottla_schema::{DecimalStrings, Schema};
 use parking_lot::Mutex;
 
 use super::operations::optional;
@@ -80,8 +80,9 @@ pub enum Selector<'a> {
 #[derive(Clone, Debug)]
 pub struct Encoder {
     parsed: Arc<Parsed>,
-    /// The Protobuf message; `None` is the first.
+    /// The Protobuf message; `None` is the one that the JSON selects.
     message: Option<String>,
+    decimals: DecimalStrings,
 }
 
 /// The outcome of a look-up; `Ok(None)` if there is no such schema.
@@ -156,7 +157,7 @@ impl Codec {
         outcome
     }
 
-    /// An encoder for a schema. For Protobuf, `message` is the name of a message, by default the first.
+    /// An encoder for a schema. For Protobuf, `message` is the name of a message, by default the one that the JSON selects.
     pub async fn encoder(&self, admin: &Admin, selector: Selector<'_>, message: Option<&str>) -> Result<Encoder> {
         let key = SchemaKey::Id(match selector {
             Selector::Id(id) => id,
@@ -169,7 +170,15 @@ impl Codec {
             Some(parsed) => parsed,
             None => self.parse(key, admin.schema(key).await?).await?,
         };
-        Ok(Encoder { parsed, message: message.map(str::to_owned) })
+        Ok(Encoder { parsed, message: message.map(str::to_owned), decimals: DecimalStrings::Numerals })
+    }
+
+    /// Runs `work` where schemas are parsed.
+    pub(super) async fn run<R: Send + 'static>(&self, work: impl FnOnce() -> R + Send + 'static) -> R {
+        match self.workers.get() {
+            Some(workers) => offload(&**workers, Lane::Search, work).await,
+            None => work(),
+        }
     }
 
     async fn look_up(&self, admin: &Admin, key: SchemaKey) -> LookUp {
@@ -193,14 +202,17 @@ impl Codec {
         let invalid = |cause| Error::new(ErrorKind::InvalidSchema, format!("Invalid schema {id}: {cause}"));
         let import_bytes: usize = resolved.imports.iter().map(|(_, text)| text.len()).sum();
         let text_bytes = resolved.schema.definition.text.len() + import_bytes;
-        let schema = match self.workers.get() {
-            Some(workers) => offload(&**workers, Lane::Search, move || Schema::of(&resolved)).await,
-            None => Schema::of(&resolved),
-        };
+        let schema = self.run(move || Schema::of(&resolved)).await;
         let parsed = Arc::new(Parsed { id, schema: schema.map_err(invalid)? });
         self.cache.lock().insert(key, parsed.clone(), text_bytes);
         Ok(parsed)
     }
+}
+
+/// Returns true if `bytes` begin with an id and go on, without asking the registry. Small integers have the id 0.
+pub fn names_schema(bytes: &[u8]) -> bool {
+    let key = Framed::parse(bytes, None).filter(|_| bytes.len() > wire::prefix(SchemaId(0)).len()).map(|it| it.key);
+    matches!(key, Some(SchemaKey::Id(SchemaId(1..))))
 }
 
 async fn call<T: FromReply>(admin: &Admin, call: Call) -> Result<T> {
@@ -214,6 +226,11 @@ impl Parsed {
 }
 
 impl Encoder {
+    /// The same with another meaning for the strings of Avro's decimals, which are numerals by default.
+    pub fn with_decimals(self, decimals: DecimalStrings) -> Encoder {
+        Encoder { decimals, ..self }
+    }
+
     /// The id of its schema.
     pub fn id(&self) -> SchemaId {
         self.parsed.id
@@ -226,7 +243,7 @@ impl Encoder {
 
     /// The key or value for `json`, which begins with the id. Errors: [`ErrorKind::InvalidSchema`].
     pub fn encode(&self, json: &str) -> Result<Vec<u8>> {
-        let payload = self.parsed.schema.encode(json, self.message.as_deref());
+        let payload = self.parsed.schema.encode_as(json, self.message.as_deref(), self.decimals);
         let payload = payload.map_err(|cause| self.parsed.mismatch("JSON", &cause))?;
         Ok([&wire::prefix(self.id())[..], &payload].concat())
     }

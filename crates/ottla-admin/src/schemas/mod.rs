@@ -22,12 +22,12 @@ mod tests;
 mod warnings;
 
 pub use archive::{Archive, ArchivedSubject, ArchivedVersion};
-pub use codec::{Codec, Decoded, Encoder, Parsed, Selector};
+pub use codec::{Codec, Decoded, Encoder, Parsed, Selector, names_schema};
 pub(crate) use connections::Connections;
 pub use import::{ImportReport, Problem};
 pub use operations::FromReply;
 use ottla_protocol::registry::Error;
-pub use ottla_schema::protobuf_imports;
 pub use ottla_schema::wire::Part;
+pub use ottla_schema::{DecimalStrings, protobuf_imports};
 
 type Result<T> = std::result::Result<T, Error>;

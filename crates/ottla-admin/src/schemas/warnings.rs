@@ -1,5 +1,7 @@
 //! Flaws that the registry accepts, because its verdicts are Confluent's. They are found in the client.
 
+use std::sync::Arc;
+
 use ottla_protocol::registry::{Candidate, Definition, Deleted, Format, Level, SchemaKey, VersionSelector};
 use ottla_schema::Schema;
 
@@ -9,8 +11,7 @@ use crate::Admin;
 
 impl Admin {
     /// A sentence for each way in which `candidate` would fail its users. It is compared with the last version up to
-    /// `against`, or with those
-    /// that its subject's level names. A schema that does not parse has none.
+    /// `against`, or with those that its subject's level names. A schema that does not parse has none.
     pub async fn schema_warnings(
         &self,
         candidate: &Candidate,
@@ -19,8 +20,12 @@ impl Admin {
         let Some(Ok(new)) = optional(self.parse_definition(&candidate.definition).await)? else {
             return Ok(Vec::new());
         };
-        if new.format() != Format::Avro {
-            return Ok(Vec::from_iter(new.check_usable().err().map(|error| error.to_string())));
+
+        let new = Arc::new(new);
+        let checked = new.clone();
+        let mut sentences = self.codec().run(move || checked.flaws()).await;
+        if new.format() != Format::Avro || !self.is_registry_in_use().await? {
+            return Ok(sentences);
         }
 
         let level = self.schema_config(Some(&candidate.subject)).await?.level.unwrap_or_default();
@@ -39,11 +44,17 @@ impl Admin {
             Some(VersionSelector::Latest) | None => versions.truncate(1),
         }
 
-        let (mut seen, mut sentences) = (Vec::new(), Vec::new());
+        let mut seen = Vec::new();
         for version in versions {
-            let Ok(old) = Schema::of(&self.schema(SchemaKey::Id(version.id)).await?) else { continue };
-            let forward = if is_forward { old.warnings(&new) } else { Vec::new() };
-            for (role, warnings) in [("writer", new.warnings(&old)), ("reader", forward)] {
+            let resolved = self.schema(SchemaKey::Id(version.id)).await?;
+            let new = new.clone();
+            let compare = move || {
+                let old = Schema::of(&resolved).ok()?;
+                let forward = if is_forward { old.warnings(&new) } else { Vec::new() };
+                Some([("writer", new.warnings(&old)), ("reader", forward)])
+            };
+
+            for (role, warnings) in self.codec().run(compare).await.into_iter().flatten() {
                 for warning in warnings {
                     if !seen.contains(&warning.path) {
                         sentences.push(format!("with version {} as the {role}: {warning}", version.version));
@@ -70,7 +81,8 @@ impl Admin {
         Ok(problems)
     }
 
-    async fn parse_definition(
+    /// Parses `definition` with its references. The outer error is that of looking them up.
+    pub async fn parse_definition(
         &self,
         definition: &Definition,
     ) -> Result<std::result::Result<Schema, ottla_schema::Error>> {
@@ -90,6 +102,8 @@ impl Admin {
                 }
             }
         }
-        Ok(Schema::parse(definition.format, &definition.text, &imports))
+
+        let Definition { format, text, .. } = definition.clone();
+        Ok(self.codec().run(move || Schema::parse(format, &text, &imports)).await)
     }
 }

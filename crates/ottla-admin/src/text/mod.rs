@@ -3,6 +3,7 @@
 pub mod escapes;
 pub mod fields;
 pub mod problems;
+mod rate;
 pub mod time;
 
 use std::fmt::Display;
@@ -10,6 +11,7 @@ use std::fmt::Display;
 use ottla_base::Timestamp;
 pub use ottla_client::with_causes;
 
+pub use self::rate::parse_rate;
 use crate::offsets::OffsetSpec;
 
 /// The maximum number of names in a list.

@@ -30,9 +30,10 @@ const TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The settings of all brokers that [`Mode::Replace`] leaves alone unless they are named. Kafka has them in each node's
 /// file, does not delete them, or does not know them, so no client means to.
-const KEPT: [&str; 14] = [
+const KEPT: [&str; 15] = [
     "auto.balance.moves",
     "auto.balance.status",
+    "console.logouts",
     "default.replication.factor",
     "deletion.paused",
     "deletion.resumed.at",
@@ -48,8 +49,8 @@ const KEPT: [&str; 14] = [
 ];
 
 /// The settings in which the cluster notes what must not happen twice, or too early. Nobody has set them, so they look like litter.
-const MAINTAINED: [&str; 4] =
-    ["deletion.resumed.at", "recovered.at", "recovered.start.counters", "schema.registry.id.min"];
+const MAINTAINED: [&str; 5] =
+    ["console.logouts", "deletion.resumed.at", "recovered.at", "recovered.start.counters", "schema.registry.id.min"];
 
 /// The least limit on connections, for each broker of the cluster: other brokers and a tool must still fit in.
 const CONNECTIONS_PER_BROKER_MIN: usize = 4;

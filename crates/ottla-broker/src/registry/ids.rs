@@ -4,33 +4,28 @@
 //! before it is appended there. If the metadata goes back too, its recovery raises the setting. Nobody may notice
 //! that it has, so a known loss in `__schemas` skips ids as well.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use ottla_base::{Entropy, Offset, Timestamp};
 use ottla_coordinator::registry::NewId;
-use ottla_metadata::{AlterConfigs, ConfigChange, ConfigResource, ResourceChange, SCHEMA_ID_MIN, skip_schema_id};
+use ottla_metadata::{Image, SCHEMA_ID_MIN, skip_schema_id};
 use ottla_protocol::registry::{Error, ErrorKind};
 
 use super::route::WAIT_MAX;
 use super::unavailable;
-use crate::{ClusterView, ControllerChannel};
-
-/// The most attempts at a change, while others change the cluster's settings too.
-const ATTEMPTS_MAX: usize = 10;
+use crate::ControllerChannel;
 
 /// Reserves and skips schema ids. The errors are `Unavailable`, if the controller is.
 pub struct SchemaIds {
-    cluster: ClusterView,
     controller: ControllerChannel,
     /// The losses of `__schemas` for which this process has skipped ids.
     skipped_losses: Vec<Range<Offset>>,
 }
 
 impl SchemaIds {
-    /// The ids of `cluster`.
-    pub fn new(cluster: &ClusterView, controller: &ControllerChannel) -> SchemaIds {
-        SchemaIds { cluster: cluster.clone(), controller: controller.clone(), skipped_losses: Vec::new() }
+    /// The ids of the cluster of `controller`.
+    pub fn new(controller: &ControllerChannel) -> SchemaIds {
+        SchemaIds { controller: controller.clone(), skipped_losses: Vec::new() }
     }
 
     /// Skips the ids that may have been issued until `now` without a reservation here.
@@ -72,26 +67,13 @@ impl SchemaIds {
 
     /// Raises the setting to `next` of its value, atomically, and returns the previous value.
     async fn raise(&self, next: impl Fn(i32) -> i32) -> Result<i32, Error> {
-        for _ in 0..ATTEMPTS_MAX {
-            let image = self.cluster.image();
-            let id_min = image.schema_id_min();
-            let raised = next(id_min);
-            if raised <= id_min {
-                return Ok(id_min);
-            }
-            let change = ResourceChange {
-                resource: ConfigResource::ClusterDefault,
-                changes: vec![ConfigChange { name: SCHEMA_ID_MIN.to_owned(), value: Some(raised.to_string()) }],
-                based_on: Some(BTreeMap::clone(&image.configs(&ConfigResource::ClusterDefault))),
-            };
-            let request = AlterConfigs { resources: vec![change], validate_only: false };
-            let decided = self.controller.decide(request, WAIT_MAX).await;
-            let results =
-                decided.map_err(|it| unavailable(format_args!("the controller reserved no id: {}", it.code)))?;
-            if results == [Ok(())] {
-                return Ok(id_min);
-            }
-        }
-        Err(unavailable("the settings of the cluster kept changing while an id was reserved"))
+        let raised = |image: &Image| {
+            let raised = next(image.schema_id_min());
+            (raised > image.schema_id_min()).then(|| raised.to_string())
+        };
+        let before = self.controller.update_setting(SCHEMA_ID_MIN, WAIT_MAX, raised).await;
+        before
+            .map(|image| image.schema_id_min())
+            .map_err(|failure| unavailable(format_args!("the controller reserved no id: {}", failure.code)))
     }
 }

@@ -77,7 +77,7 @@ impl Leader {
             clock: parts.clock.clone(),
             workers: parts.workers.clone(),
             parser: Arc::new(Semaphore::new(1)),
-            ids: Mutex::new(SchemaIds::new(&parts.cluster, &parts.controller)),
+            ids: Mutex::new(SchemaIds::new(&parts.controller)),
         }
     }
 

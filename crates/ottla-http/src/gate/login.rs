@@ -8,7 +8,7 @@ use hyper::header::{AUTHORIZATION, COOKIE, HeaderValue, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, StatusCode};
 use ottla_base::Principal;
 use ottla_net::Authenticated;
-use ottla_security::sasl::{HttpLogin, Ticket};
+use ottla_security::sasl::{Attempt, HttpLogin, Ticket};
 
 use crate::connection::Peer;
 use crate::error::{Error, Result};
@@ -77,9 +77,33 @@ async fn by_header(users: &HttpLogin, peer: &Peer, header: &HeaderValue) -> Resu
 }
 
 fn by_cookie(name: &str, users: &HttpLogin, headers: &HeaderMap) -> Option<Ticket> {
-    let cookies = headers.get_all(COOKIE).iter().flat_map(|header| header.as_bytes().split(|byte| *byte == b';'));
-    let own = cookies.filter_map(|cookie| str::from_utf8(cookie).ok()?.trim().strip_prefix(name)?.strip_prefix('='));
-    own.filter_map(Ticket::decode).find(|ticket| users.is_valid(ticket))
+    cookies(name, headers).filter_map(Ticket::decode).find(|ticket| users.is_valid(ticket))
+}
+
+fn cookies<'a>(name: &'a str, headers: &'a HeaderMap) -> impl Iterator<Item = &'a str> {
+    let all = headers.get_all(COOKIE).iter().flat_map(|header| header.as_bytes().split(|byte| *byte == b';'));
+    all.filter_map(move |cookie| str::from_utf8(cookie).ok()?.trim().strip_prefix(name)?.strip_prefix('='))
+}
+
+/// The valid ticket in the browser's cookie.
+pub(crate) fn session_ticket(console: &Console, headers: &HeaderMap) -> Option<Ticket> {
+    by_cookie(&cookie_name(console), &console.seams.login.as_ref()?.users, headers)
+}
+
+/// The browser's last attempt to log in at the identity provider.
+pub(crate) fn attempt(console: &Console, headers: &HeaderMap) -> Option<Attempt> {
+    cookies(&attempt_cookie_name(console), headers).find_map(Attempt::decode)
+}
+
+/// The `Set-Cookie` header that keeps `attempt`, or drops the last one. It is lax, because the browser returns from another site.
+pub(crate) fn attempt_cookie(console: &Console, attempt: Option<&Attempt>) -> String {
+    let (value, seconds) = attempt.map(|it| (it.encode(), Attempt::LIFETIME.as_secs())).unwrap_or_default();
+    let (name, prefix) = (attempt_cookie_name(console), &console.options.path_prefix);
+    format!("{name}={value}; Max-Age={seconds}; Path={prefix}/login/callback; Secure; HttpOnly; SameSite=Lax")
+}
+
+fn attempt_cookie_name(console: &Console) -> String {
+    cookie_name(console) + "-login"
 }
 
 /// The `Set-Cookie` header that begins a session with `ticket`, or ends it without one.

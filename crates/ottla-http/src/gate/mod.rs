@@ -21,7 +21,7 @@ use ottla_net::timer;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tower_service::Service;
 
-pub(crate) use self::login::{User, authenticate, challenge, cookie};
+pub(crate) use self::login::{User, attempt, attempt_cookie, authenticate, challenge, cookie, session_ticket};
 pub(crate) use self::origin::Hosts;
 use crate::call::Call;
 use crate::connection::Peer;
@@ -131,6 +131,7 @@ pub(crate) async fn enter(route: Arc<Route>, request: Request) -> Response {
                 user,
                 head,
                 params,
+                needs: route.needs,
                 body,
                 body_memory: memory.map(Arc::new),
             })

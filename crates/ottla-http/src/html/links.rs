@@ -54,6 +54,11 @@ impl Links<'_> {
         format!("{}/subject?name={}{version}", self.0, encode(subject))
     }
 
+    /// The dialog for the next version of a subject.
+    pub(crate) fn register(self, subject: &str) -> String {
+        format!("{}/subject/register?name={}", self.0, encode(subject))
+    }
+
     pub(crate) fn differences(self, subject: &str, from: i32, to: i32) -> String {
         format!("{}/subject/differences?name={}&from={from}&to={to}", self.0, encode(subject))
     }

@@ -24,6 +24,13 @@ pub(crate) struct Column<T> {
     pub(crate) cell: fn(&T, &Call) -> Markup,
 }
 
+impl<T> Column<T> {
+    /// A column of buttons, which has no heading and no order.
+    pub(crate) const fn actions(cell: fn(&T, &Call) -> Markup) -> Column<T> {
+        Column { key: "", label: "", class: "number", order: |_, _| Ordering::Equal, cell }
+    }
+}
+
 #[derive(Deserialize)]
 struct Choices {
     #[serde(default)]
@@ -101,6 +108,10 @@ impl<'a, T> Listed<'a, T> {
     }
 
     fn heading(&self, column: &Column<T>) -> Markup {
+        if column.key.is_empty() {
+            return html! { th aria-label="Actions" {} };
+        }
+
         let is_sorted = self.choices.sort.as_deref().unwrap_or(self.columns[0].key) == column.key;
         let is_descending = column.class.contains("number") != self.choices.reverse;
         let direction = is_sorted.then_some(if is_descending { "descending" } else { "ascending" });

@@ -8,12 +8,17 @@ use serde::Deserialize;
 
 use crate::call::Call;
 use crate::error::Result;
-use crate::html::links::Links;
+use crate::html::links::{Links, encode};
 use crate::html::value::{self, View};
-use crate::html::{Tone, badge, decoded, integer, notice, or_dash, sentence, table, tile, timestamp};
+use crate::html::{Tone, badge, decoded, integer, notice, or_dash, sentence, table, text, tile, timestamp};
+use crate::json;
+use crate::records::json::as_text;
 
 /// The most bytes of a record that its page shows.
 const SHOWN_BYTES_MAX: usize = 256 << 10;
+
+/// The most fields that are offered as columns.
+const COLUMN_LINKS_MAX: usize = 40;
 
 /// The way in which a page shows bytes. By default each field gets the view that suits it.
 #[derive(Deserialize)]
@@ -48,8 +53,24 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
             (tile("Timestamp (UTC)", timestamp(record.timestamp)))
             (tile("Size of the value", or_dash(record.value.as_ref().map(|value| size(value.len as u64)))))
         }
-        (fields(links, &record, view))
+        div #record { (fields(links, &record, view)) (column_links(links, topic, &record)) }
     }))
+}
+
+/// For each field of a JSON value, a link to the topic's records with that column.
+fn column_links(links: Links<'_>, topic: &str, record: &Record) -> Markup {
+    let json = decoded::json(record.decoded_value.as_ref(), None).or(record.value.as_ref()).and_then(as_text);
+    let paths = json.map_or_else(Vec::new, |json| json::field_paths(json, COLUMN_LINKS_MAX));
+    html! {
+        @if !paths.is_empty() {
+            nav.buttons aria-label="Show as a column" {
+                span.faint { "Show as a column:" }
+                @for path in paths {
+                    a.badge.plain href={ (links.topic(topic, "/records?columns=")) (encode(&path)) } data-column=(path) { (text::name(&path)) }
+                }
+            }
+        }
+    }
 }
 
 /// The key, the headers and the value of `record`.

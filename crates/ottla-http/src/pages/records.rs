@@ -1,25 +1,26 @@
 //! The records of a topic: pages of them, a search, and the live tail.
 //!
 //! A search has no state on the node. Each request is one step, whose page links to the next. The script follows these links and collects
-//! the rows, so to stop a search is to send no further request.
+//! the rows, so to stop a search is to send no further request. It opens a record in place by loading that record's own page.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use maud::{Markup, html};
 use ottla_admin::offsets::OffsetSpec;
-use ottla_admin::records::{FilterKind, Query, Record};
+use ottla_admin::records::{Columns, FilterKind, Query, Record};
 use ottla_admin::text::{counted, list, size};
 use ottla_net::timer;
 use serde::Deserialize;
 
 use super::record::{ViewChoice, transaction_badge};
 use crate::call::Call;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::html::links::with_query;
 use crate::html::value::{self, View};
-use crate::html::{Tone, count, decoded, empty, integer, notice, or_dash, sentence, timestamp};
+use crate::html::{Tone, count, decoded, empty, integer, notice, or_dash, sentence, text, timestamp};
 use crate::records::events::{SILENCE_MAX, report_failure};
 use crate::records::query::{IsolationLevel, NEWEST, Parameters, Step};
 use crate::stream::{self, EVENTS, Sink};
@@ -40,26 +41,41 @@ struct State {
     live: bool,
     /// The number of offsets that the whole search covers.
     total: Option<i64>,
+    /// The fields of the value that have a column, with commas between them.
+    columns: Option<String>,
+}
+
+/// The way in which the table shows records.
+#[derive(Clone, Copy)]
+struct Table<'a> {
+    call: &'a Call,
+    view: Option<View>,
+    /// If there are any, they replace the value.
+    columns: Option<&'a Columns>,
 }
 
 pub(crate) async fn page(call: Call) -> Result<Response> {
     let (parameters, state, view) = (parameters(&call)?, call.query::<State>()?, call.query::<ViewChoice>()?.view);
     let partition_count = call.views().topic(call.param("topic")).await?.partitions.len();
-    let results = match state.live {
-        true => live(&call, &parameters).await,
-        false => {
-            parameters.step(&call, ROW_BYTES).await.map(|step| results(&call, &parameters, state.total, &step, view))
+    let form = form(&call, &parameters, partition_count, &state, view);
+
+    let results = async {
+        let parameters = Parameters { columns: state.columns()?, ..parameters };
+        let table = Table { call: &call, view, columns: parameters.columns.as_deref() };
+        match state.live {
+            true => live(table, &parameters).await,
+            false => Ok(results(table, &parameters, state.total, &parameters.step(&call, ROW_BYTES).await?)),
         }
     };
+
     // A mistake in the form is shown below it.
-    let (status, results) = match results {
+    let (status, results) = match results.await {
         Err(error) if error.status == StatusCode::BAD_REQUEST => {
             (error.status, notice(Tone::Bad, sentence(&error.message)))
         }
         results => (StatusCode::OK, results?),
     };
-    let content = html! { (form(&call, &parameters, partition_count, state.live, view)) (results) };
-    Ok((status, super::topic::frame(&call, "Records", content)).into_response())
+    Ok((status, super::topic::frame(&call, "Records", html! { (form) (results) })).into_response())
 }
 
 /// The events of the live tail. Each has rows for the table, newest first.
@@ -70,13 +86,22 @@ pub(crate) async fn tail(call: Call) -> Result<Response> {
     .await
 }
 
+impl State {
+    fn columns(&self) -> Result<Option<Arc<Columns>>> {
+        let columns: Columns = self.columns.as_deref().unwrap_or_default().parse().map_err(Error::invalid)?;
+        let has_any = columns.names().len() > 0;
+        Ok(has_any.then(|| Arc::new(columns)))
+    }
+}
+
 fn parameters(call: &Call) -> Result<Parameters> {
     let parameters: Parameters = call.query()?;
     let from = parameters.from.clone().or(Some(NEWEST.to_owned()));
     Ok(Parameters { from, limit: Some(PAGE_LEN), decode: Some(true), ..parameters })
 }
 
-fn form(call: &Call, parameters: &Parameters, partition_count: usize, is_live: bool, view: Option<View>) -> Markup {
+fn form(call: &Call, parameters: &Parameters, partition_count: usize, state: &State, view: Option<View>) -> Markup {
+    let is_live = state.live;
     let kinds = [
         (FilterKind::Text, "text", "Text", "user-42"),
         (FilterKind::Regex, "regex", "Regex", "(?i)^error: .*timeout"),
@@ -93,6 +118,7 @@ fn form(call: &Call, parameters: &Parameters, partition_count: usize, is_live: b
             ("total", None),
             ("live", None),
             ("view", None),
+            ("columns", None),
         ];
         call.links().topic_api(call.param("topic"), &format!("/download{}", with_query(call.query_string(), &changes)))
     };
@@ -111,6 +137,9 @@ fn form(call: &Call, parameters: &Parameters, partition_count: usize, is_live: b
                 option value="" { "Text" }
                 option value="hex" selected[view == Some(View::Hex)] { "Hex" }
             } }
+            label title="Fields of the value, with commas between them. An open record lists its own." {
+                "Columns" input #columns name="columns" value=[&state.columns] placeholder="id, user.name" autocomplete="off" size="16";
+            }
             label.check title="Hides the records of aborted and open transactions" {
                 input type="checkbox" name="isolation" value="read_committed" checked[parameters.isolation == Some(IsolationLevel::ReadCommitted)];
                 "Committed only"
@@ -127,7 +156,8 @@ fn form(call: &Call, parameters: &Parameters, partition_count: usize, is_live: b
     }
 }
 
-fn results(call: &Call, parameters: &Parameters, total: Option<i64>, step: &Step, view: Option<View>) -> Markup {
+fn results(table: Table<'_>, parameters: &Parameters, total: Option<i64>, step: &Step) -> Markup {
+    let call = table.call;
     let Step { page, offsets_before, offline_partitions } = step;
     let (total, is_search) = (total.unwrap_or(*offsets_before), parameters.q.is_some());
     let (cursor, total_text) = (page.cursor.to_string(), total.to_string());
@@ -152,7 +182,7 @@ fn results(call: &Call, parameters: &Parameters, total: Option<i64>, step: &Step
             }
         }
         @if page.records.is_empty() && !is_search && next.is_none() { (nothing(call, parameters)) }
-        @else { (table(rows(call, &page.records, view))) }
+        @else { (table.frame(table.rows(&page.records))) }
         @if let Some(next) = next.filter(|_| !is_search) {
             nav.pager aria-label="Pages" { a.button href=(next) rel="next" { @if parameters.is_newest() { "Older" } @else { "Newer" } } }
         }
@@ -179,7 +209,8 @@ fn nothing(call: &Call, parameters: &Parameters) -> Markup {
 }
 
 /// The frame of the live tail, once it is clear that its events can be read.
-async fn live(call: &Call, parameters: &Parameters) -> Result<Markup> {
+async fn live(table: Table<'_>, parameters: &Parameters) -> Result<Markup> {
+    let call = table.call;
     parameters.query(call, ROW_BYTES).await?;
     call.reader().check_access(0).await?;
     let source = call
@@ -187,16 +218,18 @@ async fn live(call: &Call, parameters: &Parameters) -> Result<Markup> {
         .topic(call.param("topic"), &format!("/tail{}", with_query(call.query_string(), &[("live", None)])));
     Ok(html! {
         div.status #tail role="status" data-source=(source) { span #tail-state { "Connecting…" } button #pause type="button" { "Pause" } }
-        (table(html! {}))
+        (table.frame(html! {}))
     })
 }
 
 async fn follow(call: &Call, sink: &mut Sink) -> Result<()> {
-    let (parameters, view) =
-        (Parameters { from: None, cursor: None, ..parameters(call)? }, call.query::<ViewChoice>()?.view);
+    let columns = call.query::<State>()?.columns()?;
+    let parameters = Parameters { from: None, cursor: None, columns, ..parameters(call)? };
+    let table = Table { call, view: call.query::<ViewChoice>()?.view, columns: parameters.columns.as_deref() };
+
     let query: Query = parameters.query(call, ROW_BYTES).await?;
     let from_end = async || {
-        Ok::<_, crate::error::Error>(
+        Ok::<_, Error>(
             parameters
                 .reader(call)
                 .tail(parameters.open_cursor(call, OffsetSpec::Latest).await?, query.clone())
@@ -211,7 +244,7 @@ async fn follow(call: &Call, sink: &mut Sink) -> Result<()> {
         call.check_session()?;
         records.reverse();
         // Rows have no line breaks, so they fit into one field.
-        sink.send(format!("data: {}\n\n", rows(call, &records, view).into_string())).await;
+        sink.send(format!("data: {}\n\n", table.rows(&records).into_string())).await;
         full_pages = if records.len() < PAGE_LEN { 0 } else { full_pages + 1 };
         timer::sleep(TAIL_PAUSE).await;
         // A burst is shown whole, but a steady flood would leave the tail ever further behind.
@@ -219,44 +252,84 @@ async fn follow(call: &Call, sink: &mut Sink) -> Result<()> {
             (tail, full_pages) = (from_end().await?, 0);
             sink.send(format!(
                 "data: {}\n\n",
-                note("Records arrive faster than they are shown, so some are left out here.").into_string()
+                table.note("Records arrive faster than they are shown, so some are left out here.").into_string()
             ))
             .await;
         }
     }
 }
 
-fn table(rows: Markup) -> Markup {
-    html! {
-        div.table.records role="region" aria-label="Records" tabindex="0" {
-            table {
-                thead { tr { th.time { "Time (UTC)" } th.number.partition { "Partition" } th.number.offset { "Offset" } th.key { "Key" } th { "Value" } th.number.size { "Size" } } }
-                tbody #records { (rows) }
-            }
-        }
-    }
-}
-
-fn rows(call: &Call, records: &[Record], view: Option<View>) -> Markup {
-    html! {
-        @for record in records {
-            @if let Some(fault) = &record.fault {
-                (note(&format!("partition {}, offset {}: {fault}", record.partition, record.offset)))
-            } @else {
-                tr {
-                    td.time { (timestamp(record.timestamp)) }
-                    td.number.partition { (record.partition) }
-                    td.number.offset { a href=(call.links().record(call.param("topic"), record.partition, record.offset, "")) { (record.offset) } }
-                    td.mono.key { (decoded::mark(call.links(), record.decoded_key.as_ref())) (key(record, view)) }
-                    td.mono.value {
-                        (transaction_badge(record))
-                        (decoded::mark(call.links(), record.decoded_value.as_ref()))
-                        (value::preview(decoded::json(record.decoded_value.as_ref(), view).or(record.value.as_ref()), view))
-                    }
-                    td.number.size { (or_dash(record.value.as_ref().map(|value| size(value.len as u64)))) }
+impl Table<'_> {
+    fn frame(self, rows: Markup) -> Markup {
+        html! {
+            div.table.records.fields-chosen[self.columns.is_some()] role="region" aria-label="Records" tabindex="0" {
+                table {
+                    thead { tr {
+                        th.time { "Time (UTC)" } th.number.partition { "Partition" } th.number.offset { "Offset" } th.key { "Key" }
+                        @match self.columns {
+                            Some(columns) => { @for name in columns.names() { th.field { (text::name(name)) } } }
+                            None => { th { "Value" } }
+                        }
+                        th.number.size { "Size" }
+                    } }
+                    tbody #records { (rows) }
                 }
             }
         }
+    }
+
+    fn rows(self, records: &[Record]) -> Markup {
+        html! {
+            @for record in records {
+                @match &record.fault {
+                    Some(fault) => { (self.note(&format!("partition {}, offset {}: {fault}", record.partition, record.offset))) }
+                    None => { (self.row(record)) }
+                }
+            }
+        }
+    }
+
+    fn row(self, record: &Record) -> Markup {
+        let Table { call, view, .. } = self;
+        let url = call.links().record(call.param("topic"), record.partition, record.offset, "");
+        html! {
+            tr.record {
+                td.time {
+                    button.toggle type="button" aria-expanded="false" aria-label={ "Open offset " (record.offset) } {}
+                    (timestamp(record.timestamp))
+                }
+                td.number.partition { (record.partition) }
+                td.number.offset { a href=(url) { (record.offset) } }
+                td.mono.key { (decoded::mark(call.links(), record.decoded_key.as_ref())) (key(record, view)) }
+                (self.value_cells(record))
+                td.number.size { (or_dash(record.value.as_ref().map(|value| size(value.len as u64)))) }
+            }
+        }
+    }
+
+    fn value_cells(self, record: &Record) -> Markup {
+        let decoded = record.decoded_value.as_ref();
+        let Some(columns) = self.columns else {
+            let shown = value::preview(decoded::json(decoded, self.view).or(record.value.as_ref()), self.view);
+            return html! { td.mono.value { (transaction_badge(record)) (decoded::mark(self.call.links(), decoded)) (shown) } };
+        };
+
+        html! {
+            @for (index, (name, cell)) in columns.names().zip(&record.cells).enumerate() {
+                td.mono.field data-name=(name.replace(char::is_control, " ")) {
+                    @if index == 0 {
+                        (transaction_badge(record))
+                        (decoded::mark(self.call.links(), decoded.filter(|decoded| decoded.json.is_err())))
+                    }
+                    (or_dash(cell.as_ref().map(|cell| value::preview(Some(cell), None))))
+                }
+            }
+        }
+    }
+
+    fn note(self, text: &str) -> Markup {
+        let column_count = 5 + self.columns.map_or(1, |columns| columns.names().len());
+        html! { tr.note { td colspan=(column_count) { (sentence(text)) } } }
     }
 }
 
@@ -266,8 +339,4 @@ fn key(record: &Record, view: Option<View>) -> Markup {
     }
     let number = record.key.as_ref().filter(|_| view.is_none()).and_then(integer::show);
     number.unwrap_or_else(|| value::preview(record.key.as_ref(), view))
-}
-
-fn note(text: &str) -> Markup {
-    html! { tr.note { td colspan="6" { (sentence(text)) } } }
 }

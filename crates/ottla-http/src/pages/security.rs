@@ -4,14 +4,16 @@ use axum::response::Response;
 use maud::{Markup, html};
 use ottla_admin::text::size;
 
+use super::dialogs::quotas::query_of;
 use crate::api::views::{Acl, Quota, User, list_acls, list_quotas, list_users};
 use crate::call::Call;
 use crate::error::Result;
 use crate::html::layout::tabs;
+use crate::html::links::{encode, with_query};
 use crate::html::list::{Column, Listed};
 use crate::html::{Tone, badge, count, empty, text};
 
-const USERS: [Column<User>; 2] = [
+const USERS: [Column<User>; 3] = [
     Column {
         key: "user",
         label: "User",
@@ -26,9 +28,13 @@ const USERS: [Column<User>; 2] = [
         order: |one, other| one.mechanisms.cmp(&other.mechanisms),
         cell: |it, _| html! { @for (mechanism, iterations) in &it.mechanisms { div { (mechanism) " " span.faint { (count(iterations)) " iterations" } } } },
     },
+    Column::actions(|it, call| {
+        let url = |path| format!("{}?name={}", call.links().to(path), encode(&it.user));
+        html! { (call.action("small", "Password", url("/users/password"))) " " (call.action("small danger", "Delete", url("/users/delete"))) }
+    }),
 ];
 
-const ACLS: [Column<Acl>; 5] = [
+const ACLS: [Column<Acl>; 6] = [
     Column {
         key: "principal",
         label: "Principal",
@@ -66,9 +72,22 @@ const ACLS: [Column<Acl>; 5] = [
         order: |one, other| one.host.cmp(&other.host),
         cell: |it, _| text::name(&it.host),
     },
+    Column::actions(|it, call| {
+        let fields = [
+            ("principal", &it.principal),
+            ("permission", &it.permission),
+            ("operation", &it.operation),
+            ("resource_type", &it.resource_type),
+            ("resource_name", &it.resource_name),
+            ("pattern_type", &it.pattern_type),
+            ("host", &it.host),
+        ];
+        let query = with_query("", &fields.map(|(name, value)| (name, Some(value.as_str()))));
+        call.action("small danger", "Delete", call.links().to("/acls/delete") + &query)
+    }),
 ];
 
-const QUOTAS: [Column<Quota>; 2] = [
+const QUOTAS: [Column<Quota>; 3] = [
     Column {
         key: "entity",
         label: "Entity",
@@ -95,13 +114,27 @@ const QUOTAS: [Column<Quota>; 2] = [
             }
         },
     },
+    Column::actions(|it, call| {
+        let url = |path| call.links().to(path) + &query_of(it.entity.iter());
+        html! { (call.action("small", "Change", url("/quotas/set"))) " " (call.action("small danger", "Delete", url("/quotas/delete"))) }
+    }),
 ];
+
+/// One of the three lists.
+struct Tab<'a> {
+    label: &'a str,
+    /// The plural of its items.
+    noun: &'a str,
+    /// The buttons beside the filter, each with its class, label and path.
+    actions: &'a [(&'a str, &'a str, &'a str)],
+}
 
 pub(crate) async fn users(call: Call) -> Result<Response> {
     let advice = advice("Users with a SCRAM password are listed here. Add one:", "ottla user add alice");
+    let actions = &[("", "End sessions", "/users/logout"), ("primary", "Add user", "/users/add")];
     render(
         &call,
-        ("Users", "users"),
+        Tab { label: "Users", noun: "users", actions },
         &USERS,
         list_users(&call).await?,
         |it| vec![&it.user],
@@ -121,9 +154,10 @@ pub(crate) async fn acls(call: Call) -> Result<Response> {
             advice("Every client may do everything. To set up TLS, passwords and ACLs:", "ottla secure init"),
         ),
     };
+    let actions: &[_] = if acls.enforced { &[("primary", "Add ACLs", "/acls/add")] } else { &[] };
     render(
         &call,
-        ("ACLs", "ACLs"),
+        Tab { label: "ACLs", noun: "ACLs", actions },
         &ACLS,
         acls.items,
         |it| vec![&it.principal, &it.resource_name, &it.operation],
@@ -135,7 +169,8 @@ pub(crate) async fn quotas(call: Call) -> Result<Response> {
     let advice =
         advice("No client is throttled. Limit a user:", "ottla quota set --user alice producer_byte_rate=1000000");
     let texts: fn(&Quota) -> Vec<&str> = |it| it.entity.values().flatten().map(String::as_str).collect();
-    render(&call, ("Quotas", "quotas"), &QUOTAS, list_quotas(&call).await?, texts, empty("No quotas yet", advice))
+    let tab = Tab { label: "Quotas", noun: "quotas", actions: &[("primary", "Set quotas", "/quotas/set")] };
+    render(&call, tab, &QUOTAS, list_quotas(&call).await?, texts, empty("No quotas yet", advice))
 }
 
 fn advice(text: &str, command: &str) -> Markup {
@@ -144,7 +179,7 @@ fn advice(text: &str, command: &str) -> Markup {
 
 fn render<T>(
     call: &Call,
-    (tab, noun): (&str, &str),
+    Tab { label, noun, actions }: Tab<'_>,
     columns: &[Column<T>],
     items: Vec<T>,
     texts: fn(&T) -> Vec<&str>,
@@ -152,8 +187,9 @@ fn render<T>(
 ) -> Result<Response> {
     let (is_empty, links) = (items.is_empty(), call.links());
     let listed = Listed::new(call, columns, items, texts)?;
-    Ok(call.layout("Security", "Security").with_tools(listed.filter(noun)).render(html! {
-        (tabs(tab, &[("Users", links.to("/users")), ("ACLs", links.to("/acls")), ("Quotas", links.to("/quotas"))]))
+    let tools = html! { (listed.filter(noun)) @for (class, label, path) in actions { (call.action(class, label, links.to(path))) } };
+    Ok(call.layout("Security", "Security").with_tools(tools).render(html! {
+        (tabs(label, &[("Users", links.to("/users")), ("ACLs", links.to("/acls")), ("Quotas", links.to("/quotas"))]))
         @if is_empty { (without) } @else { (listed.table(noun)) }
     }))
 }

@@ -1,9 +1,10 @@
 //! [`Parameters`]: the query that selects records of a topic.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_admin::offsets::OffsetSpec;
-use ottla_admin::records::{Cursor, FilterKind, Isolation, Page, Query, TopicReader};
+use ottla_admin::records::{Columns, Cursor, FilterKind, Isolation, Page, Query, TopicReader};
 use ottla_admin::text::parse_position;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -46,6 +47,9 @@ pub(crate) struct Parameters {
     pub(crate) format: Option<Format>,
     /// True to decode keys and values that have a schema in the registry. `q` then searches their JSON too.
     pub(crate) decode: Option<bool>,
+    /// Only the console has them.
+    #[serde(skip)]
+    pub(crate) columns: Option<Arc<Columns>>,
 }
 
 /// Kafka's `isolation.level`. The default is `read_uncommitted`.
@@ -94,7 +98,7 @@ impl Parameters {
         };
         let is_committed = self.isolation == Some(IsolationLevel::ReadCommitted);
         let isolation = if is_committed { Isolation::ReadCommitted } else { Isolation::ReadUncommitted };
-        Ok(Query { filter, limit, record_bytes_max, isolation })
+        Ok(Query { filter, columns: self.columns.clone(), ..Query::new(limit, record_bytes_max, isolation) })
     }
 
     /// The cursor for following the topic, which begins at `default` unless the parameters say where.

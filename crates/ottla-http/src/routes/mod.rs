@@ -31,6 +31,8 @@ const DESCRIBE_GROUP: &[&str] = &["DESCRIBE on group"];
 const DESCRIBE_TRANSACTION: &[&str] = &["DESCRIBE on transactional id"];
 const DESCRIBE_CONFIGS: &[&str] = &["DESCRIBE on topic", "DESCRIBE_CONFIGS on topic"];
 const DESCRIBE_QUOTAS: &[&str] = &["DESCRIBE_CONFIGS on cluster"];
+const ALTER_CLUSTER: &[&str] = &["ALTER on cluster"];
+const ALTER_CLUSTER_CONFIGS: &[&str] = &["ALTER_CONFIGS on cluster"];
 const READ: &[&str] = &["READ on topic"];
 const WRITE: &[&str] = &["WRITE on topic"];
 const CREATE: &[&str] = &["CREATE on topic"];
@@ -217,7 +219,9 @@ fn console() -> Vec<Route> {
         Route::page(GET, "/assets/{file}", assets::serve).public().about("Style sheet, script and icon.", NOTHING),
         Route::page(GET, "/login", login::form).public().about("The login form.", NOTHING),
         Route::page(POST, "/login", login::log_in).public().about("Begin a session.", NOTHING),
-        Route::page(POST, "/logout", login::log_out).public().about("End a session.", NOTHING),
+        Route::page(GET, "/login/provider", login::to_provider).public().about("Go to the OpenID Connect provider.", NOTHING),
+        Route::page(GET, "/login/callback", login::from_provider).public().about("Return from it, and begin a session.", NOTHING),
+        Route::page(POST, "/logout", login::log_out).public().about("End the user's sessions.", NOTHING),
         Route::page(GET, "/", overview::page).about("Overview. A user who may not see it is sent to the topics.", NOTHING),
         Route::page(GET, "/topics", topics::list).about("Topics.", NOTHING),
         Route::page(GET, "/topics/{topic}", topic::partitions).about("A topic's partitions and readers.", DESCRIBE_TOPIC),
@@ -282,10 +286,21 @@ fn dialogs() -> Vec<Route> {
         Route::page(method.clone(), "/queues/{topic}/schedules/create", schedules::create).about("Create a schedule.", SCHEDULE),
         Route::page(method.clone(), "/queues/{topic}/schedules/delete", schedules::delete)
             .about("Delete the schedule `?name=`.", SCHEDULE),
+        Route::page(method.clone(), "/subject/register", schemas::register).with_records()
+            .about("Register a schema, or a new version of the subject `?name=`.", WRITE),
+        Route::page(method.clone(), "/users/add", users::add).about("Add a user.", ALTER_CLUSTER),
+        Route::page(method.clone(), "/users/password", users::set_password).about("Replace the password of `?name=`.", ALTER_CLUSTER),
+        Route::page(method.clone(), "/users/logout", users::log_out).about("End the sessions of a user.", ALTER_CLUSTER_CONFIGS),
+        Route::page(method.clone(), "/users/delete", users::delete).about("Delete the user `?name=`.", ALTER_CLUSTER),
+        Route::page(method.clone(), "/acls/add", acls::add).about("Add ACLs.", ALTER_CLUSTER),
+        Route::page(method.clone(), "/acls/delete", acls::delete).about("Delete the ACL in the query.", ALTER_CLUSTER),
+        Route::page(method.clone(), "/quotas/set", quotas::set).about("Set the quotas of an entity.", ALTER_CLUSTER_CONFIGS),
+        Route::page(method.clone(), "/quotas/delete", quotas::delete)
+            .about("Delete the quotas of the entity in the query.", ALTER_CLUSTER_CONFIGS),
         Route::page(method, "/rebalance", rebalance::dialog).about("Rebalance the cluster.", REBALANCE),
     ];
     let forms = dialogs(GET).map(|route| {
-        // These forms show the topic, the group or the queue as it is.
+        // These forms show their subject as it is.
         let needs = match route.path {
             "/topics/{topic}/alter" => DESCRIBE_CONFIGS,
             "/topics/{topic}/delete" => DESCRIBE_TOPIC,
@@ -295,6 +310,8 @@ fn dialogs() -> Vec<Route> {
             "/queues/{topic}/purge-dead" => DESCRIBE_QUEUE,
             "/queues/{topic}/schedules/delete" => READ_SCHEDULES,
             "/queues/{topic}/redrive" => READ_DEAD,
+            "/users/password" | "/users/delete" | "/acls/delete" => DESCRIBE_CLUSTER,
+            "/quotas/delete" => DESCRIBE_QUOTAS,
             _ => NOTHING,
         };
         route.of_change().about("The form for the POST of this path.", needs)

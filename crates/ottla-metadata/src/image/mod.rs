@@ -46,6 +46,9 @@ pub(crate) const RECOVERED_AT: &str = "recovered.at";
 /// The setting of the cluster that has the lowest id for new schemas.
 pub const SCHEMA_ID_MIN: &str = "schema.registry.id.min";
 
+/// The cluster setting that lists the users whose sessions in the console have been ended.
+pub const CONSOLE_LOGOUTS: &str = "console.logouts";
+
 /// The dynamic settings of a [`ConfigResource`], by name.
 pub type Configs = Arc<BTreeMap<String, String>>;
 
@@ -177,6 +180,11 @@ impl Image {
     /// The lowest id that a new schema may get.
     pub fn schema_id_min(&self) -> i32 {
         self.cluster_setting(SCHEMA_ID_MIN).and_then(|value| value.parse().ok()).unwrap_or(1)
+    }
+
+    /// The value of [`CONSOLE_LOGOUTS`].
+    pub fn console_logouts(&self) -> &str {
+        self.cluster_setting(CONSOLE_LOGOUTS).unwrap_or_default()
     }
 
     pub(crate) fn cluster_setting(&self, name: &str) -> Option<&str> {

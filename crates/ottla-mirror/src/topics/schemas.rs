@@ -98,7 +98,7 @@ async fn skip_ids_after_promotion(context: &Context, mirror: &Mirror) -> Result<
     if !image.topics_of_mirror(mirror.mirror_id).any(|(_, copy)| matches!(copy.topic.state, TopicState::Promoted(_))) {
         return Ok(());
     }
-    let ids = SchemaIds::new(&context.cluster, &context.controller);
+    let ids = SchemaIds::new(&context.controller);
     ids.skip(context.clock.wall(), &*context.entropy).await.map_err(|error| {
         Problem::new(ProblemKind::Other, format!("the schema registry is still in IMPORT mode: {error}"))
     })

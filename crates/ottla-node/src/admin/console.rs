@@ -1,17 +1,20 @@
 //! [`NodePages`]: starts the console and its thread with its first request, so that an unused console costs nothing.
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use axum::response::Response;
 use futures_util::future::BoxFuture;
 use hyper::Method;
 use ottla_base::memory;
-use ottla_broker::Forwarder;
+use ottla_broker::{ControllerChannel, Forwarder};
 use ottla_http::monitoring::Pages;
-use ottla_http::{Cluster, Console, Options, Seams};
+use ottla_http::{Cluster, Console, DecimalStrings, Options, Seams};
+use ottla_metadata::{CONSOLE_LOGOUTS, Image};
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{Acceptor, ClientName, Forwarded, LentConnection, TaskScope};
+use ottla_security::sasl::Logout;
 use ottla_settings::ConsoleAccess;
 use parking_lot::Mutex;
 
@@ -23,6 +26,9 @@ use crate::listeners::advertise;
 /// The most connections that the HTTP API has beyond its own share of descriptors. Each idle worker needs one.
 const BORROWED_CONNECTIONS_MAX: usize = 16_384;
 
+/// The longest wait for the controller to note a logout.
+const LOGOUT_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// A node's own paths, and its console for all others.
 pub(super) struct NodePages {
     view: Arc<OnceLock<NodeView>>,
@@ -33,6 +39,7 @@ pub(super) struct NodePages {
 struct Node {
     view: Arc<OnceLock<NodeView>>,
     forwarder: Forwarder,
+    controller: ControllerChannel,
     acceptor: Acceptor,
     scope: TaskScope,
 }
@@ -62,11 +69,11 @@ impl NodePages {
     fn start(&self, node: &NodeView) -> anyhow::Result<Option<Arc<Console>>> {
         let (settings, listeners) = (&node.context.settings, &node.listeners);
         let clock = node.context.cluster_clock.clone();
-        let Environment { workers, on_demand, open_files_max, .. } = node.context.environment.clone();
+        let Environment { entropy, workers, on_demand, open_files_max, .. } = node.context.environment.clone();
         let login = match settings.console_access() {
             ConsoleAccess::Off(_) => return Ok(None),
             ConsoleAccess::Open => None,
-            ConsoleAccess::Login(listener) => Some(node.security.http_login(&listener)?),
+            ConsoleAccess::Login(listener) => Some(node.security.console_login(&listener)?),
         };
         let address = listeners.inter_broker_address.context("the node has no client listener")?;
         // The console stops with the client listeners.
@@ -81,16 +88,23 @@ impl NodePages {
             proxy_hosts: settings.console.hosts.clone(),
             is_read_only: settings.console.read_only,
             path_prefix: settings.console_path_prefix(),
+            redirect_url: settings.console.oidc_redirect_url.clone(),
+            decimal_strings: match settings.console.decimal_strings.as_str() {
+                "bytes" => DecimalStrings::Bytes,
+                "numerals" => DecimalStrings::Numerals,
+                _ => DecimalStrings::Reject,
+            },
             connections_max: shares.http,
             borrowed_connections_max: (shares.connections / 2).min(memory::scaled(BORROWED_CONNECTIONS_MAX)),
         };
         let cluster = Box::new(Node {
             view: self.view.clone(),
             forwarder,
+            controller: node.server.controller.clone(),
             acceptor: listeners.acceptor.clone(),
             scope: scope.clone(),
         });
-        Ok(Some(Console::new(options, Seams { cluster, login, clock, workers, scope })))
+        Ok(Some(Console::new(options, Seams { cluster, login, clock, entropy, workers, scope })))
     }
 }
 
@@ -115,6 +129,11 @@ impl Cluster for Node {
 
     fn lend_connection(&self) -> Option<LentConnection> {
         self.acceptor.lend()
+    }
+
+    fn note_logout(&self, logout: Logout) -> BoxFuture<'_, bool> {
+        let add = move |image: &Image| Some(logout.add_to(image.console_logouts()));
+        Box::pin(async move { self.controller.update_setting(CONSOLE_LOGOUTS, LOGOUT_TIMEOUT, add).await.is_ok() })
     }
 
     fn respond(&self, method: &Method, path: &str) -> Option<BoxFuture<'static, Response>> {

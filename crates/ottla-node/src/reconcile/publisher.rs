@@ -28,7 +28,7 @@ use super::log_history::{Expected, awaits_election};
 use super::partition_config::balancing_rate;
 use super::removal::{Disposal, RemovedReplica};
 use super::replica_store::{ReplicaStore, no_space};
-use super::roles::{Roles, may_change_roles, only_reserves_schema_id, seal};
+use super::roles::{Roles, is_only_bookkeeping, may_change_roles, seal};
 use crate::context::NodeContext;
 use crate::logs::{PlacementError, Recorded, Storage};
 use crate::quorum::Quorum;
@@ -128,7 +128,7 @@ impl MetadataPublisher {
             self.roles.announce_unclean_elections(older, topic);
             missing.extend(self.change_topic(&image, older, topic));
         }
-        if are_settings_new && !only_reserves_schema_id(&before, &image) {
+        if are_settings_new && !is_only_bookkeeping(&before, &image) {
             self.store.logs.keep_free(self.store.settings.get().storage.log_dir_min_free_bytes);
             self.store.workers.set_io_threads(self.store.settings.io_threads());
             self.reconfigure_all(&image);

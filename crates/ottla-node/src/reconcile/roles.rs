@@ -176,15 +176,17 @@ pub(super) fn may_change_roles(older: &Image, newer: &Image) -> bool {
     !are_brokers_alike || !configs_of_replicas(older).eq(configs_of_replicas(newer))
 }
 
-/// True if the settings differ only by a reserved schema id, which concerns no replica.
-pub(super) fn only_reserves_schema_id(older: &Image, newer: &Image) -> bool {
-    older.schema_id_min() != newer.schema_id_min()
+/// True if the settings differ only by a reserved schema id or a logout, which concern no replica.
+pub(super) fn is_only_bookkeeping(older: &Image, newer: &Image) -> bool {
+    (older.schema_id_min(), older.console_logouts()) != (newer.schema_id_min(), newer.console_logouts())
         && older.features == newer.features
         && !may_change_roles(older, newer)
 }
 
-/// The dynamic settings of brokers, without the one that changes with each new schema.
+/// The dynamic settings of brokers, without those that change with each new schema and each logout.
 fn configs_of_replicas(image: &Image) -> impl Iterator<Item = (&Option<BrokerId>, (&String, &String))> {
     let all = image.broker_configs.iter().flat_map(|(owner, configs)| configs.iter().map(move |it| (owner, it)));
-    all.filter(|(_, (name, _))| *name != ottla_metadata::SCHEMA_ID_MIN)
+    all.filter(|(_, (name, _))| {
+        ![ottla_metadata::SCHEMA_ID_MIN, ottla_metadata::CONSOLE_LOGOUTS].contains(&name.as_str())
+    })
 }

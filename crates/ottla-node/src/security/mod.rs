@@ -128,6 +128,13 @@ impl Security {
         Ok(ottla_http::Login { tls, users: self.sasl.http_login(listener, images) })
     }
 
+    /// The same with the console's sessions and identity provider.
+    pub(crate) fn console_login(&self, listener: &str) -> anyhow::Result<ottla_http::Login> {
+        let login = self.http_login(listener)?;
+        let users = login.users.for_console(&self.settings.console, &self.live_settings.layers().of_listener(listener));
+        Ok(ottla_http::Login { users, ..login })
+    }
+
     /// The login of the Redis clients of `listener`. Call it after [`Security::on_joined`].
     pub(crate) fn redis_login(&self, listener: &str) -> anyhow::Result<sasl::PasswordLogin> {
         let images = self.images.get().context("the node has not joined its cluster")?.clone();

@@ -5,10 +5,10 @@ use num_bigint::{BigInt, Sign};
 use crate::json_value::{Json, canonical_number};
 
 /// The most digits of a decimal that is converted. Conversions take quadratic time.
-pub(super) const DIGITS_MAX: u32 = 1000;
+pub(crate) const DIGITS_MAX: u32 = 1000;
 
 /// The digits of a number, or of a string that holds one.
-pub(super) fn digits_of(json: &Json) -> Option<&str> {
+pub(crate) fn digits_of(json: &Json) -> Option<&str> {
     match json {
         Json::Number(number) => Some(number),
         Json::String(text) => {
@@ -20,7 +20,7 @@ pub(super) fn digits_of(json: &Json) -> Option<&str> {
 }
 
 /// A JSON number times ten to the power of `scale`, if that is whole and has at most `precision` digits.
-pub(super) fn unscaled(number: &str, precision: u32, scale: i64) -> Option<BigInt> {
+pub(crate) fn unscaled(number: &str, precision: u32, scale: i64) -> Option<BigInt> {
     let canonical = canonical_number(number);
     if canonical == "0" {
         return Some(BigInt::ZERO);
@@ -35,14 +35,14 @@ pub(super) fn unscaled(number: &str, precision: u32, scale: i64) -> Option<BigIn
 }
 
 /// The number of digits behind the point of a JSON number, trailing zeros included.
-pub(super) fn scale_of(number: &str) -> Option<i64> {
+pub(crate) fn scale_of(number: &str) -> Option<i64> {
     let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
     let fraction = mantissa.split_once('.').map_or("", |(_, fraction)| fraction);
     Some((fraction.len() as i64 - i64::from(exponent.parse::<i16>().ok()?)).max(0))
 }
 
 /// The bytes of `unscaled`: `size` of them for a fixed, and otherwise as few as possible.
-pub(super) fn to_bytes(unscaled: &BigInt, size: Option<usize>) -> Option<Vec<u8>> {
+pub(crate) fn to_bytes(unscaled: &BigInt, size: Option<usize>) -> Option<Vec<u8>> {
     let significant = unscaled.to_signed_bytes_be();
     let padding = size.map_or(Some(0), |size| size.checked_sub(significant.len()))?;
     let sign = if unscaled.sign() == Sign::Minus { 0xff } else { 0 };
@@ -50,7 +50,7 @@ pub(super) fn to_bytes(unscaled: &BigInt, size: Option<usize>) -> Option<Vec<u8>
 }
 
 /// The JSON number for `bytes`; `None` if there are none, or it has more digits than `precision`.
-pub(super) fn show(bytes: &[u8], precision: u32, scale: u32) -> Option<String> {
+pub(crate) fn show(bytes: &[u8], precision: u32, scale: u32) -> Option<String> {
     let unscaled = BigInt::from_signed_bytes_be(bytes);
     if bytes.is_empty() || unscaled.bits() > 4 * u64::from(DIGITS_MAX) || scale > DIGITS_MAX {
         return None;

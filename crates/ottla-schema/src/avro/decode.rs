@@ -1,19 +1,20 @@
 //! Reads Avro's binary encoding, to check it or to print it as JSON. A check allocates nothing.
 //!
-//! The JSON is meant for people: a union is just its value, unless that would be encoded as another branch. Logical types are as
-//! in `logical.rs`. Bytes are a string
-//! with one character for each, as in Avro's own JSON. A float that is not finite is `"NaN"`, `"Infinity"` or `"-Infinity"`.
+//! The JSON is meant for people: a union is just its value, unless that would be encoded as another branch, or as a tombstone.
+//! Logical types are as in `logical.rs`. Bytes are a string with one character for each, as in Avro's own JSON. A float that
+//! is not finite is `"NaN"`, `"Infinity"` or `"-Infinity"`.
 
 use std::fmt::{self, Write};
 
 use super::encode::is_ambiguous;
-use super::logical::{BYTES_KEY, Logical, is_like_text};
+use super::logical::{BYTES_KEY, Logical, NUMBER_KEY};
+use super::readings::is_like_text;
 use super::types::{Record, Type, TypeId, Types, Union};
 use super::{Schema, excerpt};
-use crate::Error;
 use crate::fault::Fault;
 use crate::json_value::Quoted;
 use crate::limits::{DEPTH_MAX, JSON_BYTES_MAX};
+use crate::{Error, View};
 
 /// Nulls and records take no bytes, so a few bytes could stand for any number of them. A payload can have this many
 /// values, and [`VALUES_PER_BYTE_MAX`] more for each of its bytes.
@@ -23,20 +24,20 @@ const VALUES_PER_BYTE_MAX: usize = 32;
 /// The work that a payload may spend on finding ambiguous values of unions. Later ones name their branch anyway.
 const UNION_STEPS_MAX: usize = 2 * JSON_BYTES_MAX;
 
-pub(super) fn to_json(schema: &Schema, payload: &[u8]) -> Result<String, Error> {
+pub(super) fn to_json(schema: &Schema, payload: &[u8], view: View) -> Result<String, Error> {
     let mut json = String::new();
-    read(schema, payload, Some(&mut json))?;
+    read(schema, payload, Some(&mut json), view)?;
     Ok(json)
 }
 
 pub(super) fn validate(schema: &Schema, payload: &[u8]) -> Result<(), Error> {
-    read(schema, payload, None)
+    read(schema, payload, None, View::Values)
 }
 
-fn read(schema: &Schema, payload: &[u8], json: Option<&mut String>) -> Result<(), Error> {
+fn read(schema: &Schema, payload: &[u8], json: Option<&mut String>, view: View) -> Result<(), Error> {
     let values_left = payload.len().saturating_mul(VALUES_PER_BYTE_MAX).saturating_add(FREE_VALUES_MAX);
     let mut decoder =
-        Decoder { types: &schema.types, rest: payload, values_left, union_steps_left: UNION_STEPS_MAX, json };
+        Decoder { types: &schema.types, rest: payload, values_left, union_steps_left: UNION_STEPS_MAX, json, view };
     decoder.value(schema.root, 0).map_err(|fault| fault.into_error(schema.root_name()))?;
     match decoder.rest.len() {
         0 => Ok(()),
@@ -55,6 +56,7 @@ struct Decoder<'a> {
     union_steps_left: usize,
     /// `None` if the payload is only checked.
     json: Option<&'a mut String>,
+    view: View,
 }
 
 impl<'a> Decoder<'a> {
@@ -113,11 +115,13 @@ impl<'a> Decoder<'a> {
         let start = self.json.as_ref().map_or(0, |json| json.len());
         self.value(union.branches[position], depth)?;
 
-        let Some(json) = &mut self.json else { return Ok(()) };
+        let (Some(json), View::Lossless) = (&mut self.json, self.view) else { return Ok(()) };
         let value = &json[start..];
-        if !may_be_ambiguous(self.types, union, value)
-            || !is_ambiguous(self.types, union, position, value, &mut self.union_steps_left)
-        {
+        let is_like_tombstone = depth == 0 && value == "null";
+        let needs_name = is_like_tombstone
+            || may_be_ambiguous(self.types, union, value)
+                && is_ambiguous(self.types, union, position, value, &mut self.union_steps_left);
+        if !needs_name {
             return Ok(());
         }
 
@@ -189,14 +193,19 @@ impl<'a> Decoder<'a> {
     }
 
     fn print_integer(&mut self, value: i64, logical: Option<Logical>) -> Result<(), Fault> {
+        let is_lossless = self.view == View::Lossless;
         self.print(fmt::from_fn(|f| match logical.and_then(|logical| logical.show_integer(value)) {
             Some(json) => f.write_str(&json),
+            None if is_lossless && logical.is_some_and(|it| it.is_implausible(value)) => {
+                write!(f, "{{\"{NUMBER_KEY}\":{value}}}")
+            }
             None => write!(f, "{value}"),
         }))
     }
 
     fn print_bytes(&mut self, bytes: &[u8], logical: Option<Logical>) -> Result<(), Fault> {
-        self.print(fmt::from_fn(|f| match logical.and_then(|logical| logical.show_bytes(bytes)) {
+        let show = if self.view == View::Lossless { Logical::show_bytes } else { Logical::show_value };
+        self.print(fmt::from_fn(|f| match logical.and_then(|logical| show(logical, bytes)) {
             Some(json) => f.write_str(&json),
             None => match String::from_iter(bytes.iter().copied().map(char::from)) {
                 text if logical.is_some() && is_like_text(&text) => write!(f, "{{\"{BYTES_KEY}\":{}}}", Quoted(&text)),

@@ -3,13 +3,14 @@
 //! In a union, an object whose only key names a branch, such as `{"long": 5}`, selects that branch if its value fits.
 //! Any other value goes to a branch that it fits, preferably to one from which it is decoded unchanged.
 
-use super::logical::{BYTES_KEY, Logical, hyphenated_uuid, is_like_text};
+use super::logical::{BYTES_KEY, Logical, NUMBER_KEY, hyphenated_uuid};
+use super::readings::{self, Reading};
 use super::types::{Field, Record, Type, TypeId, Types, Union};
 use super::{Schema, decimal, excerpt, put_bytes, put_long, some_of};
-use crate::Error;
 use crate::fault::Fault;
 use crate::json_value::Json;
 use crate::limits::{DEPTH_MAX, JSON_BYTES_MAX, STEPS_MAX};
+use crate::{DecimalStrings, Error};
 
 /// Defaults can contain defaults, and unions are tried branch by branch, so the work can be exponential. A step is a value
 /// or one of its bytes. [`STEPS_MAX`] are allowed, and this many for each byte of JSON.
@@ -22,9 +23,14 @@ const MISMATCH_STEPS: usize = 8;
 const DECIMAL_BYTES_MAX: usize = decimal::DIGITS_MAX as usize + 1;
 
 /// Encodes `json`, whose text had `json_bytes`.
-pub(super) fn from_json(schema: &Schema, json: &Json, json_bytes: usize) -> Result<Vec<u8>, Error> {
+pub(super) fn from_json(
+    schema: &Schema,
+    json: &Json,
+    json_bytes: usize,
+    decimals: DecimalStrings,
+) -> Result<Vec<u8>, Error> {
     let steps_left = json_bytes.saturating_mul(STEPS_PER_BYTE_MAX).saturating_add(STEPS_MAX);
-    let mut encoder = Encoder::new(&schema.types, steps_left);
+    let mut encoder = Encoder { decimals, ..Encoder::new(&schema.types, steps_left) };
     encoder.value(schema.root, json, 0).map_err(|fault| fault.into_error(schema.root_name()))?;
     Ok(encoder.payload)
 }
@@ -48,6 +54,9 @@ struct Encoder<'a> {
     steps_left: usize,
     /// True within a default, which has the form of the underlying type for every reader.
     is_in_default: bool,
+    decimals: DecimalStrings,
+    /// True once a string has had two readings. No other branch may take it then.
+    has_met_ambiguity: bool,
 }
 
 /// A way to write a value of a union.
@@ -61,7 +70,14 @@ struct Choice<'j> {
 
 impl Encoder<'_> {
     fn new(types: &Types, steps_left: usize) -> Encoder<'_> {
-        Encoder { types, payload: Vec::new(), steps_left, is_in_default: false }
+        Encoder {
+            types,
+            payload: Vec::new(),
+            steps_left,
+            is_in_default: false,
+            decimals: DecimalStrings::Numerals,
+            has_met_ambiguity: false,
+        }
     }
 
     /// Writes a value that is within `depth` records, arrays and maps.
@@ -84,12 +100,8 @@ impl Encoder<'_> {
                 encoder.put_bytes(key.as_bytes());
                 encoder.value(*value_type, value, depth + 1).map_err(|fault| fault.in_field(&excerpt(key)))
             }),
-            (scalar, _) => {
-                if let Type::Fixed(fixed) = scalar {
-                    self.spend(fixed.size)?;
-                }
-                self.scalar(scalar, json).ok_or_else(|| mismatch(&expectation(scalar), json))
-            }
+            (Type::Bytes(_) | Type::Fixed(_), _) => self.bytes(&self.types[id], json, false),
+            (scalar, _) => self.scalar(scalar, json).ok_or_else(|| scalar_mismatch(scalar, json)),
         }
     }
 
@@ -175,6 +187,10 @@ impl Encoder<'_> {
         let mut furthest: Option<Fault> = None;
         for choice in choices {
             let Err(fault) = self.branch(union, choice, depth) else { return Ok(choice) };
+            if self.has_met_ambiguity {
+                return Err(fault);
+            }
+
             self.payload.truncate(start);
             self.spend(MISMATCH_STEPS)?;
             if furthest.as_ref().is_none_or(|furthest| fault.steps.len() > furthest.steps.len()) {
@@ -196,12 +212,13 @@ impl Encoder<'_> {
         let id = union.branches[position];
         self.put_long(position as i64);
 
-        // Avro's own JSON has the bytes of a decimal here, and short ones often look like text.
-        let is_decimal = matches!(self.types[id].logical(), Some(Logical::Decimal { .. }));
-        if is_named && is_decimal && value.as_str().is_some() && decimal::digits_of(value).is_none() {
-            return self.value(id, &Json::Object(vec![(BYTES_KEY.to_owned(), value.clone())]), depth);
+        match (&self.types[id], value) {
+            (bytes @ (Type::Bytes(_) | Type::Fixed(_)), Json::String(text)) => {
+                self.spend(1 + text.len())?;
+                self.bytes(bytes, value, is_named)
+            }
+            _ => self.value(id, value, depth),
         }
-        self.value(id, value, depth)
     }
 
     /// Writes a value that contains no others. `None` if it does not fit.
@@ -209,16 +226,14 @@ impl Encoder<'_> {
         match (scalar, json) {
             (Type::Null, Json::Null) => {}
             (Type::Boolean, Json::Bool(value)) => self.payload.push(u8::from(*value)),
-            (Type::Int(logical), _) => self.put_long(i32::try_from(integer(json, *logical)?).ok()?.into()),
-            (Type::Long(logical), _) => self.put_long(integer(json, *logical)?),
+            (Type::Int(logical), _) => self.put_long(i32::try_from(self.integer(json, *logical)?).ok()?.into()),
+            (Type::Long(logical), _) => self.put_long(self.integer(json, *logical)?),
             (Type::Float, _) => self.payload.extend(float::<f32>(json)?.to_le_bytes()),
             (Type::Double, _) => self.payload.extend(float::<f64>(json)?.to_le_bytes()),
             (Type::String(Some(Logical::Uuid)), Json::String(text)) if !self.is_in_default => {
                 self.put_bytes(hyphenated_uuid(text)?.as_bytes())
             }
             (Type::String(_), Json::String(text)) => self.put_bytes(text.as_bytes()),
-            (Type::Bytes(logical), _) => self.put_bytes(&self.bytes(json, *logical, None)?),
-            (Type::Fixed(fixed), _) => self.payload.extend(self.bytes(json, fixed.logical, Some(fixed.size))?),
             (Type::Enum(enumeration), Json::String(symbol)) => {
                 self.put_long(*enumeration.positions.get(symbol)? as i64)
             }
@@ -227,14 +242,50 @@ impl Encoder<'_> {
         Some(())
     }
 
-    fn bytes(&self, json: &Json, logical: Option<Logical>, size: Option<usize>) -> Option<Vec<u8>> {
-        let Some(logical) = logical else { return plain_bytes(json, size) };
+    fn integer(&self, json: &Json, logical: Option<Logical>) -> Option<i64> {
+        let Some(logical) = logical else { return whole_number(json) };
         match json {
-            Json::Object(members) if members.len() == 1 => plain_bytes(json.get(BYTES_KEY)?, size),
-            Json::String(text) if !is_like_text(text) => plain_bytes(json, size),
-            _ if self.is_in_default => plain_bytes(json, size).or_else(|| logical.parse_bytes(json, size)),
-            _ => logical.parse_bytes(json, size),
+            Json::String(text) => logical.parse_integer(text),
+            Json::Object(members) if members.len() == 1 => whole_number(json.get(NUMBER_KEY)?),
+            _ => whole_number(json).filter(|value| self.is_in_default || !logical.is_implausible(*value)),
         }
+    }
+
+    /// Writes a bytes or a fixed. `is_named` is true if `json` stood under the name of its branch.
+    fn bytes(&mut self, of: &Type, json: &Json, is_named: bool) -> Result<(), Fault> {
+        let size = if let Type::Fixed(fixed) = of { Some(fixed.size) } else { None };
+        self.spend(size.unwrap_or(0))?;
+
+        let bytes = match (of.logical(), json) {
+            (None, _) => plain_bytes(json, size),
+            (Some(_), Json::Object(members)) if members.len() == 1 => {
+                json.get(BYTES_KEY).and_then(|bytes| plain_bytes(bytes, size))
+            }
+            (Some(logical), _) if self.is_in_default => {
+                plain_bytes(json, size).or_else(|| logical.parse_bytes(json, size))
+            }
+            (Some(logical), _) => match readings::of(json, logical, size, self.decimals, is_named) {
+                Reading::Text => logical.parse_bytes(json, size),
+                Reading::Bytes => plain_bytes(json, size).filter(|bytes| self.admits(logical, bytes)),
+                Reading::Ambiguous(problem) => {
+                    self.has_met_ambiguity = true;
+                    return Err(Fault::new(problem));
+                }
+            },
+        };
+
+        let bytes = bytes.ok_or_else(|| mismatch(&expectation(of), json))?;
+        match size {
+            Some(_) => self.payload.extend(bytes),
+            None => self.put_bytes(&bytes),
+        }
+        Ok(())
+    }
+
+    /// Where any text counts as bytes, a typed amount must not pass as a decimal beyond the precision.
+    fn admits(&self, logical: Logical, bytes: &[u8]) -> bool {
+        let is_checked = self.decimals != DecimalStrings::Numerals && matches!(logical, Logical::Decimal { .. });
+        !is_checked || logical.show_bytes(bytes).is_some()
     }
 
     fn put_bytes(&mut self, bytes: &[u8]) {
@@ -263,7 +314,7 @@ fn rank(branch: &Type, json: &Json) -> Option<u8> {
             Some(if members.len() == record.fields.len() { 0 } else { 2 })
         }
         (Json::Object(_), Type::Map(_), _) => Some(1),
-        (Json::Object(_), Type::Bytes(_) | Type::Fixed(_), Some(_)) => Some(3),
+        (Json::Object(_), Type::Bytes(_) | Type::Fixed(_) | Type::Int(_) | Type::Long(_), Some(_)) => Some(3),
         (Json::Number(number), _, _) => rank_for_number(branch, logical, number),
         (Json::String(_), Type::Enum(_), _) => Some(0),
         (Json::String(_), Type::String(_), _) => Some(1),
@@ -294,12 +345,9 @@ fn rank_for_number(branch: &Type, logical: Option<Logical>, number: &str) -> Opt
     }
 }
 
-fn integer(json: &Json, logical: Option<Logical>) -> Option<i64> {
-    match json {
-        Json::Number(number) => number.parse().ok().or_else(|| decimal::unscaled(number, 19, 0)?.try_into().ok()),
-        Json::String(text) => logical?.parse_integer(text),
-        _ => None,
-    }
+fn whole_number(json: &Json) -> Option<i64> {
+    let Json::Number(number) = json else { return None };
+    number.parse().ok().or_else(|| decimal::unscaled(number, 19, 0)?.try_into().ok())
 }
 
 fn float<T: std::str::FromStr + Into<f64> + Copy>(json: &Json) -> Option<T> {
@@ -330,6 +378,19 @@ fn expectation(expected: &Type) -> String {
         Type::Enum(enumeration) => format!("one of the symbols {}", some_of(enumeration.symbols.iter())),
         _ => expected.to_string(),
     }
+}
+
+/// A [`mismatch`] with the reason, if the value is nearly right.
+fn scalar_mismatch(expected: &Type, json: &Json) -> Fault {
+    let mut fault = mismatch(&expectation(expected), json);
+    let (Type::Int(Some(logical)) | Type::Long(Some(logical))) = expected else { return fault };
+
+    if json.as_str().is_some_and(|text| logical.is_too_precise(text)) {
+        fault.problem += &format!(", which is more precise than {logical}: round it, or use a finer type");
+    } else if whole_number(json).is_some() {
+        fault.problem += &format!(", which is out of range as {}", logical.counts());
+    }
+    fault
 }
 
 fn mismatch(expected: &str, json: &Json) -> Fault {

@@ -1,8 +1,8 @@
 //! [`Logical`]: the logical types that have a more readable JSON than their underlying type.
 //!
 //! Dates and times are ISO 8601 strings, decimals are numbers, and a UUID in a fixed is its usual string. A value that is
-//! out of range is shown in the form of the underlying type, which is accepted too. Bytes that [look like text](is_like_text) could
-//! be a misspelled value, so they need the key [`BYTES_KEY`].
+//! out of range is shown in the form of the underlying type, which is accepted too. If that form could be a mistake, it needs
+//! a key: [`BYTES_KEY`] for bytes that look like text, and [`NUMBER_KEY`] for a number such as the date 20250131.
 
 use std::fmt;
 
@@ -22,6 +22,9 @@ const DAY: i64 = 86_400 * SECOND;
 
 /// The only key of an object that gives the bytes of a logical type as they are.
 pub(super) const BYTES_KEY: &str = "@bytes";
+
+/// The only key of an object that gives the number of a date or a time as it is.
+pub(super) const NUMBER_KEY: &str = "@number";
 
 /// A logical type. The units of times are in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,6 +105,35 @@ impl Logical {
         }
     }
 
+    /// True if `value` is out of range, unless it is one of the limits that stand for "never".
+    pub(super) fn is_implausible(self, value: i64) -> bool {
+        let is_limit = match self {
+            Logical::Date => [i32::MIN, i32::MAX].map(i64::from).contains(&value),
+            _ => [i64::MIN, i64::MAX].contains(&value),
+        };
+        !is_limit && self.show_integer(value).is_none()
+    }
+
+    /// The meaning of the type's number, for a message.
+    pub(super) fn counts(self) -> String {
+        match self {
+            Logical::Time { unit } => format!("{} since midnight", unit_name(unit)),
+            Logical::Timestamp { unit } | Logical::LocalTimestamp { unit } => format!("{} since 1970", unit_name(unit)),
+            _ => "days since 1970".to_owned(),
+        }
+    }
+
+    /// True if `text` is a time of this kind with more digits than the type keeps.
+    pub(super) fn is_too_precise(self, text: &str) -> bool {
+        let finest = match self {
+            Logical::Time { .. } => Logical::Time { unit: 1 },
+            Logical::Timestamp { .. } => Logical::Timestamp { unit: 1 },
+            Logical::LocalTimestamp { .. } => Logical::LocalTimestamp { unit: 1 },
+            _ => return false,
+        };
+        self.parse_integer(text).is_none() && finest.parse_integer(text).is_some()
+    }
+
     /// The int or long for `text`. `None` also if the text is more precise than the type.
     pub(super) fn parse_integer(self, text: &str) -> Option<i64> {
         let since_epoch = |time: DateTime| time.duration_since(EPOCH).as_nanos();
@@ -135,6 +167,21 @@ impl Logical {
             Logical::Uuid => Some(format!("\"{}\"", Uuid::from_slice(bytes).ok()?)),
             _ => None,
         }
+    }
+
+    /// The same for a comparison, in which a big-decimal is a number too.
+    pub(super) fn show_value(self, mut bytes: &[u8]) -> Option<String> {
+        if self != Logical::BigDecimal {
+            return self.show_bytes(bytes);
+        }
+
+        let take_count = |bytes: &mut &[u8]| {
+            let zigzag = prost::encoding::decode_varint(bytes).ok().filter(|zigzag| zigzag % 2 == 0)?;
+            u32::try_from(zigzag >> 1).ok()
+        };
+        let length = take_count(&mut bytes)?;
+        let unscaled = bytes.split_off(..length as usize)?;
+        decimal::show(unscaled, decimal::DIGITS_MAX, take_count(&mut bytes)?)
     }
 
     /// The bytes for `json`; `size` is that of a fixed.
@@ -171,9 +218,12 @@ impl fmt::Display for Logical {
     }
 }
 
-/// True if a person could have typed `text` for an amount, an id or a duration.
-pub(super) fn is_like_text(text: &str) -> bool {
-    text.chars().all(|it| it.is_ascii_graphic() || it.is_whitespace() || "¢£¤¥°±¼½¾".contains(it))
+fn unit_name(unit: i64) -> &'static str {
+    match unit {
+        MILLISECOND => "milliseconds",
+        MICROSECOND => "microseconds",
+        _ => "nanoseconds",
+    }
 }
 
 /// A UUID with hyphens, which is the only form that Java's reader takes.

@@ -2,7 +2,9 @@
 //!
 //! - `parse.rs` turns a schema's JSON into the graph of `types.rs`; `spelling.rs` decides which spellings are equal.
 //! - `compatibility.rs` compares a reader with a writer, and `warnings.rs` has what Avro's rules overlook.
+//!   `ignored.rs` explains the logical types that have no effect.
 //! - `decode.rs` and `encode.rs` convert records, and `logical.rs` the dates, decimals and UUIDs in them.
+//!   `readings.rs` decides whether a string is such a value, or its bytes.
 //!
 //! The crate apache-avro (0.23) is not used, because a guard against users' input would have to parse and decode it
 //! first. Its parser rejects schemas that registries hold (the type `error`, a default of the wrong type, a hyphen in a
@@ -10,13 +12,15 @@
 //! allocates a tree of values, which is too slow for a produce request, and its limits are global to the process.
 
 mod compatibility;
-mod decimal;
+pub(crate) mod decimal;
 mod decode;
 mod encode;
 #[cfg(test)]
 mod generator;
+mod ignored;
 mod logical;
 mod parse;
+mod readings;
 #[cfg(test)]
 mod round_trip;
 mod spelling;
@@ -29,7 +33,7 @@ use self::parse::Parser;
 use self::types::{TypeId, Types};
 use crate::json_value::Json;
 use crate::limits::TEXT_BYTES_MAX;
-use crate::{Error, Incompatibility};
+use crate::{DecimalStrings, Error, Incompatibility, View};
 
 /// An Avro schema with the types that it imports.
 #[derive(Debug)]
@@ -82,21 +86,37 @@ impl Schema {
         compatibility::warn(self, writer)
     }
 
-    pub(crate) fn decode(&self, payload: &[u8]) -> Result<String, Error> {
-        decode::to_json(self, payload)
+    /// Those of the schema's own text. A reference is checked when it is registered.
+    pub(crate) fn ignored_logical_types(&self) -> Vec<String> {
+        Json::parse(&self.text).map_or_else(|_| Vec::new(), |json| ignored::find(&json, self.root_name()))
+    }
+
+    pub(crate) fn decode_as(&self, payload: &[u8], view: View) -> Result<String, Error> {
+        decode::to_json(self, payload, view)
     }
 
     pub(crate) fn validate(&self, payload: &[u8]) -> Result<(), Error> {
         decode::validate(self, payload)
     }
 
-    pub(crate) fn encode(&self, json: &str) -> Result<Vec<u8>, Error> {
-        encode::from_json(self, &Json::parse(json)?, json.len())
+    pub(crate) fn encode_as(&self, json: &str, decimals: DecimalStrings) -> Result<Vec<u8>, Error> {
+        encode::from_json(self, &Json::parse(json)?, json.len(), decimals)
     }
 
     /// The first part of every path: the name of the outermost type, if it has one.
     fn root_name(&self) -> &str {
         self.types[self.root].named().map_or("", |named| &named.name.simple)
+    }
+}
+
+#[cfg(test)]
+impl Schema {
+    fn decode(&self, payload: &[u8]) -> Result<String, Error> {
+        self.decode_as(payload, View::Lossless)
+    }
+
+    fn encode(&self, json: &str) -> Result<Vec<u8>, Error> {
+        self.encode_as(json, DecimalStrings::Numerals)
     }
 }
 

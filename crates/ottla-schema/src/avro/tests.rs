@@ -172,6 +172,7 @@ fn values_have_readable_json() {
         ("'double'", &f64::NEG_INFINITY.to_le_bytes(), "'-Infinity'"),
         ("'bytes'", b"\x06a\0\xff", "'a\\u0000ÿ'"),
         ("['null','string']", b"\x02\x02x", "'x'"),
+        ("['null','string']", b"\0", "{'null':null}"),
         ("['int','long']", b"\x02\x02", "{'long':1}"),
         ("['string','bytes']", b"\x02\x02x", "{'bytes':'x'}"),
         ("['string','bytes']", b"\0\x02x", "'x'"),
@@ -181,6 +182,7 @@ fn values_have_readable_json() {
         (&record("{'name':'z','type':'int'},{'name':'a','type':'null'}"), b"\x01", "{'z':-1,'a':null}"),
         (&logical("int", "date"), b"\x01", "'1969-12-31'"),
         (&logical("int", "date"), b"\xfe\xff\xff\xff\x0f", "2147483647"),
+        (&logical("int", "date"), b"\xa6\xf8\xa7\x13", "{'@number':20250131}"),
         (&logical("int", "time-millis"), b"\x02", "'00:00:00.001'"),
         (&logical("long", "timestamp-micros"), b"\x01", "'1969-12-31T23:59:59.999999Z'"),
         (&logical("long", "local-timestamp-millis"), b"\0", "'1970-01-01T00:00:00'"),
@@ -299,6 +301,49 @@ fn times_of_another_kind_or_precision_are_rejected() {
 }
 
 #[test]
+fn a_time_that_is_nearly_right_gets_the_reason() {
+    let of = |of: &str, logical: &str| parse(&format!("['null',{{'type':'{of}','logicalType':'{logical}'}}]"));
+    assert_fails(of("int", "date").encode("20250131"), "out of range as days since 1970");
+    assert_fails(of("int", "date").encode(r#"{"int":20250131}"#), "out of range as days since 1970");
+
+    let millis = of("long", "timestamp-millis");
+    assert_fails(millis.encode("1738367940123456"), "out of range as milliseconds since 1970");
+    assert_fails(millis.encode(r#""2025-01-31T23:59:00.123456Z""#), "more precise than timestamp-millis");
+}
+
+#[test]
+fn a_decimal_in_a_string_has_the_reading_that_the_front_has_chosen() {
+    let decimal = "{'type':'bytes','logicalType':'decimal','precision':20,'scale':2}";
+    let (plain, union) = (parse(decimal), parse(&format!("['null',{decimal},{{'type':'map','values':'string'}}]")));
+    let read = |schema: &Schema, json: &str, decimals| {
+        let payload = schema.encode_as(&quoted(json), decimals).map_err(|error| error.0)?;
+        Ok::<_, String>(schema.decode(&payload).unwrap())
+    };
+
+    for (schema, json) in [(&plain, "'1'"), (&union, "{'bytes':'1'}")] {
+        assert_eq!(read(schema, json, DecimalStrings::Bytes).unwrap(), "0.49");
+        assert_eq!(read(schema, json, DecimalStrings::Numerals).unwrap(), "1.00");
+        assert!(read(schema, json, DecimalStrings::Reject).unwrap_err().contains("it is 0.49 in Avro's JSON"));
+    }
+    for (json, shown) in [("'09'", "123.45"), ("'\\u0004Î'", "12.30"), ("12.30", "12.30"), ("{'@bytes':'1'}", "0.49")]
+    {
+        assert_eq!(read(&plain, json, DecimalStrings::Reject).unwrap(), shown);
+    }
+    for typed in ["'1´234.50'", "'1,50'", "'about twelve euros'"] {
+        assert!(read(&plain, typed, DecimalStrings::Reject).is_err(), "{typed}");
+    }
+}
+
+#[test]
+fn values_for_a_comparison_name_nothing() {
+    let schema = parse(&record(
+        "{'name':'a','type':['int','long']},{'name':'b','type':{'type':'bytes','logicalType':'big-decimal'}}",
+    ));
+    let payload = schema.encode(&quoted("{'a':{'long':5},'b':12.30}")).unwrap();
+    assert_eq!(schema.decode_as(&payload, View::Values).unwrap(), quoted("{'a':5,'b':12.30}"));
+}
+
+#[test]
 fn encoding_is_bounded() {
     assert_fails(parse_with("'T60'", &[&doubling(60)]).unwrap().encode("{}"), "too complex");
     assert_fails(parse(&record("{'name':'a','type':'R','default':{}}")).encode("{}"), "nested deeper");
@@ -345,7 +390,9 @@ fn logical_types_take_their_usual_spellings_and_no_other_text() {
     assert_eq!(parse(duration).encode("\"P1Y2M1WT0.005S\"").unwrap(), [14, 0, 0, 0, 7, 0, 0, 0, 5, 0, 0, 0]);
 
     for text in [decimal, uuid, fixed_uuid, duration, big] {
-        for typed in ["", "nope", "12,30", "£12", "12.30\\n", "09", "NaN", "twelve hours", "not-a-valid-uuid"] {
+        for typed in
+            ["", "nope", "12,30", "£12", "1´234.50", "12.30\\n", "09", "NaN", "twelve hours", "not-a-valid-uuid"]
+        {
             assert_fails(parse(text).encode(&format!("\"{typed}\"")), "expected a");
         }
     }

@@ -1,7 +1,8 @@
 //! Converts an encoded message to proto3's JSON, with the field names of the `.proto` file, in the order of the numbers.
 //!
-//! The JSON is for people, so it shows what the mapping would reject: an `Any` of an unknown type and a `Value` with NaN have their
-//! bytes in `@bytes`, and a time that is out of range is an object of its fields. Unknown fields are left out.
+//! The JSON is for people, so it shows what the mapping would reject: an `Any` of an unknown type, a `Value` with NaN and a
+//! string that is not UTF-8 have their bytes in `@bytes`, and a time that is out of range is an object of its fields. Unknown
+//! fields are in `@unknown`.
 
 use std::collections::BTreeMap;
 
@@ -11,14 +12,16 @@ use prost::encoding::WireType;
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::{DescriptorPool, DynamicMessage};
 
-use super::encode::encoded_message;
+use super::encode::{UNKNOWN_KEY, escaped_bytes};
 use super::encoding::{Raw, check_depth, take_field};
 use super::types::{Field, Label, Message, Types};
+use super::{decimal, selection};
+use crate::View;
 use crate::fault::Fault;
 use crate::limits::JSON_BYTES_MAX;
 
-pub(super) fn decode(types: &Types, message: &Message, bytes: &[u8]) -> Result<String, Fault> {
-    let mut decoder = Decoder { types, out: String::new() };
+pub(super) fn decode(types: &Types, message: &Message, bytes: &[u8], view: View) -> Result<String, Fault> {
+    let mut decoder = Decoder { types, view, out: String::new() };
     decoder.message(message, bytes, 0)?;
     decoder.check_size()?;
     Ok(decoder.out)
@@ -26,21 +29,38 @@ pub(super) fn decode(types: &Types, message: &Message, bytes: &[u8]) -> Result<S
 
 struct Decoder<'a> {
     types: &'a Types,
+    view: View,
     out: String,
 }
 
-/// The occurrences of the known fields of a message, by number.
-type Occurrences<'a> = BTreeMap<u32, (&'a Field, Vec<Raw<'a>>)>;
+/// The fields of an encoded message.
+#[derive(Default)]
+struct Occurrences<'a> {
+    /// The values of each field that the schema has, by number.
+    known: BTreeMap<u32, (&'a Field, Vec<Raw<'a>>)>,
+    /// The other fields, still encoded.
+    unknown: Vec<u8>,
+}
 
 impl Decoder<'_> {
     fn message(&mut self, message: &Message, bytes: &[u8], depth: usize) -> Result<(), Fault> {
         check_depth(depth)?;
         if let Some(json) = well_known(message, bytes) {
-            self.out.push_str(&json);
+            let is_number = self.view == View::Values && message.name.ends_with("Int64Value");
+            self.out.push_str(if is_number { json.trim_matches('"') } else { &json });
             return Ok(());
         }
+
         let fields = occurrences(message, bytes)?;
+        if let Some(number) = self.decimal(message, &fields) {
+            self.out.push_str(&number);
+            return Ok(());
+        }
+
         self.out.push('{');
+        if depth == 0 && self.view == View::Lossless && message.is_plain() {
+            self.name_if_needed(message, &fields);
+        }
 
         let written = match (last_bytes(&fields, 1), last_bytes(&fields, 2)) {
             // An object of its fields would be read back as a `Struct`.
@@ -48,12 +68,28 @@ impl Decoder<'_> {
                 self.encoded(bytes);
                 Ok(())
             }
-            (url, value) if message.is_any() && !fields.is_empty() => self.any(url, value, depth),
-            _ => self.fields(&fields, depth),
+            (url, value) if message.is_any() && !fields.known.is_empty() => self.any(url, value, depth),
+            _ => self.fields(message, fields, depth),
         };
 
         self.out.push('}');
         written
+    }
+
+    fn decimal(&self, message: &Message, fields: &Occurrences<'_>) -> Option<String> {
+        if self.view != View::Values || message.full_name != decimal::NAME {
+            return None;
+        }
+        let scale = fields.known.get(&3).and_then(|(_, raws)| raws.last()).map_or(0, |raw| bits(*raw) as i32);
+        decimal::show(last_bytes(fields, 1), scale)
+    }
+
+    fn name_if_needed(&mut self, message: &Message, fields: &Occurrences<'_>) {
+        let keys = Vec::from_iter(fields.known.values().map(|(field, _)| field.name.as_str()));
+        if selection::needs_name(self.types, message, &keys) {
+            self.key(selection::TYPE_KEY);
+            self.string(&message.full_name);
+        }
     }
 
     fn any(&mut self, url: &[u8], value: &[u8], depth: usize) -> Result<(), Fault> {
@@ -66,7 +102,7 @@ impl Decoder<'_> {
                 self.key("value");
                 return self.message(message, value, depth + 1);
             }
-            self.fields(&occurrences(message, value)?, depth + 1)
+            self.fields(message, occurrences(message, value)?, depth + 1)
         });
         if !matches!(decoded, Some(Ok(()))) {
             // Going on after the limit would let each of many values write up to it again.
@@ -82,8 +118,15 @@ impl Decoder<'_> {
         self.string(&STANDARD.encode(message));
     }
 
-    fn fields(&mut self, fields: &Occurrences<'_>, depth: usize) -> Result<(), Fault> {
-        for (field, raws) in fields.values() {
+    fn fields<'m>(&mut self, message: &'m Message, mut fields: Occurrences<'m>, depth: usize) -> Result<(), Fault> {
+        if self.view == View::Values {
+            for field in message.fields.iter().filter(|field| matches!(field.label, Label::Implicit | Label::Repeated))
+            {
+                fields.known.entry(field.number).or_insert((field, Vec::new()));
+            }
+        }
+
+        for (field, raws) in fields.known.values() {
             self.key(&field.name);
             let written = match self.types.map_of(field) {
                 Some((key, value)) => self.map(field, key, value, raws, depth),
@@ -91,6 +134,11 @@ impl Decoder<'_> {
                 None => self.singular(field, raws, depth),
             };
             written.map_err(|fault| fault.in_field(&field.name))?;
+        }
+
+        if self.view == View::Lossless && !fields.unknown.is_empty() {
+            self.key(UNKNOWN_KEY);
+            self.string(&STANDARD.encode(&fields.unknown));
         }
         Ok(())
     }
@@ -112,9 +160,11 @@ impl Decoder<'_> {
         let mut entries = BTreeMap::new();
         for raw in raws {
             field.unpack(*raw, |raw| {
-                let mut parts = occurrences(&self.types.messages[field.target], contents(raw))?;
+                let mut parts = occurrences(&self.types.messages[field.target], contents(raw))?.known;
                 let mut take = |field: &Field| parts.remove(&field.number).map(|(_, raws)| raws).unwrap_or_default();
-                entries.insert(plain(key.kind, last(key, &take(key))?), take(value));
+                let name = last(key, &take(key))?;
+                str::from_utf8(contents(name)).map_err(|_| Fault::new("a key is not UTF-8"))?;
+                entries.insert(plain(key.kind, name), take(value));
                 Ok(())
             })?;
         }
@@ -149,8 +199,16 @@ impl Decoder<'_> {
                     None => self.out.push_str(&number.to_string()),
                 },
             },
+            Type::String if str::from_utf8(contents(raw)).is_err() => {
+                self.out.push('{');
+                self.encoded(contents(raw));
+                self.out.push('}');
+            }
+            Type::String | Type::Bytes => self.string(&plain(field.kind, raw)),
             // JSON's numbers lose the precision of 64 bits in many parsers.
-            Type::Int64 | Type::Uint64 | Type::Sint64 | Type::Fixed64 | Type::Sfixed64 | Type::String | Type::Bytes => {
+            Type::Int64 | Type::Uint64 | Type::Sint64 | Type::Fixed64 | Type::Sfixed64
+                if self.view == View::Lossless =>
+            {
                 self.string(&plain(field.kind, raw));
             }
             _ => match plain(field.kind, raw).as_str() {
@@ -194,21 +252,25 @@ fn well_known(message: &Message, bytes: &[u8]) -> Option<String> {
     let json = serde_json::to_string(&DynamicMessage::decode(descriptor?, bytes).ok()?).ok()?;
     // A `Struct` whose only key is this one would be read back as the bytes.
     let is_ambiguous = json.starts_with(r#"{"@bytes":"#)
-        && serde_json::from_str(&json).is_ok_and(|json| encoded_message(&json).is_some());
+        && serde_json::from_str(&json).is_ok_and(|json| escaped_bytes(&json).is_some());
     (!is_ambiguous).then_some(json)
 }
 
 /// Groups the fields by number. Of the fields of a oneof, the last one stays.
 fn occurrences<'a>(message: &'a Message, mut bytes: &'a [u8]) -> Result<Occurrences<'a>, Fault> {
-    let mut fields = Occurrences::new();
+    let mut fields = Occurrences::default();
     let mut chosen = BTreeMap::new();
     while !bytes.is_empty() {
         let (number, raw) = take_field(&mut bytes)?;
-        let Some(field) = message.field(number) else { continue };
+        let Some(field) = message.field(number) else {
+            raw.put_field(number, &mut fields.unknown);
+            continue;
+        };
+
         if let Some(other) = field.oneof.and_then(|oneof| chosen.insert(oneof, number)).filter(|it| *it != number) {
-            fields.remove(&other);
+            fields.known.remove(&other);
         }
-        fields.entry(number).or_insert((field, Vec::new())).1.push(raw);
+        fields.known.entry(number).or_insert((field, Vec::new())).1.push(raw);
     }
     Ok(fields)
 }
@@ -221,7 +283,7 @@ fn last<'a>(field: &Field, raws: &[Raw<'a>]) -> Result<Raw<'a>, Fault> {
 }
 
 fn last_bytes<'a>(fields: &Occurrences<'a>, number: u32) -> &'a [u8] {
-    fields.get(&number).and_then(|(_, raws)| raws.last()).map_or(&[], |raw| contents(*raw))
+    fields.known.get(&number).and_then(|(_, raws)| raws.last()).map_or(&[], |raw| contents(*raw))
 }
 
 fn contents(raw: Raw<'_>) -> &[u8] {

@@ -9,17 +9,25 @@ use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::{DescriptorPool, DynamicMessage};
 use serde_json::{Map, Value};
 
-use super::encoding::Raw;
+use super::decimal;
+use super::encoding::{Raw, take_field};
 use super::literal::keyword;
 use super::types::{Field, Label, Message, Types};
 use crate::fault::Fault;
 
+/// The key for the encoded fields that the schema lacks.
+pub(super) const UNKNOWN_KEY: &str = "@unknown";
+
 /// Encodes `json`, whose parser has bounded its depth.
 pub(super) fn encode(types: &Types, message: &Message, json: &Value) -> Result<Vec<u8>, Fault> {
     if message.holds_json()
-        && let Some(encoded) = encoded_message(json)
+        && let Some(encoded) = escaped_bytes(json)
     {
         return Ok(encoded);
+    }
+
+    if message.full_name == decimal::NAME && !json.is_object() {
+        return decimal::encode(json);
     }
 
     // One that is out of range is decoded as an object of its fields.
@@ -32,7 +40,7 @@ pub(super) fn encode(types: &Types, message: &Message, json: &Value) -> Result<V
 }
 
 /// The bytes of an object whose only key is `@bytes`.
-pub(super) fn encoded_message(json: &Value) -> Option<Vec<u8>> {
+pub(super) fn escaped_bytes(json: &Value) -> Option<Vec<u8>> {
     bytes(json.as_object().filter(|object| object.len() == 1)?.get("@bytes")?)
 }
 
@@ -71,8 +79,14 @@ fn fields<'a>(
 ) -> Result<Vec<u8>, Fault> {
     let mut present = BTreeMap::new();
     let mut chosen = BTreeMap::new();
+    let mut unknown = Vec::new();
     for (name, json) in members {
         let fault = |problem: String| Fault::new(problem).in_field(name);
+        if name == UNKNOWN_KEY {
+            unknown = unknown_fields(message, json).map_err(|fault| fault.in_field(name))?;
+            continue;
+        }
+
         let field = message.field_named(name).ok_or_else(|| fault(format!("{} has no such field", message.name)))?;
         if json.is_null() && !takes_null(types, field) {
             continue;
@@ -88,7 +102,20 @@ fn fields<'a>(
     for (field, json) in present.into_values() {
         put_field(types, field, json, &mut out).map_err(|fault| fault.in_field(&field.name))?;
     }
+    out.extend(unknown);
     Ok(out)
+}
+
+/// Another version of the schema may have these fields, and they would then override those in the JSON.
+fn unknown_fields(message: &Message, json: &Value) -> Result<Vec<u8>, Fault> {
+    let encoded = bytes(json).ok_or_else(|| expected("base64", json))?;
+    let mut rest = encoded.as_slice();
+    while !rest.is_empty() {
+        if let Some(field) = message.field(take_field(&mut rest)?.0) {
+            return Err(Fault::new(format!("it has the number of the field {}", field.name)));
+        }
+    }
+    Ok(encoded)
 }
 
 /// Returns true if `null` is a value of the field, and not its absence.
@@ -142,6 +169,9 @@ fn with_raw(types: &Types, field: &Field, json: &Value, put: impl FnOnce(Raw<'_>
         Type::Message => put(Raw::Bytes(&encode(types, &types.messages[field.target], json)?)),
         Type::Group => put(Raw::Group(&encode(types, &types.messages[field.target], json)?)),
         Type::Bytes => put(Raw::Bytes(&bytes(json).ok_or_else(|| expected("base64", json))?)),
+        Type::String if json.is_object() => {
+            put(Raw::Bytes(&escaped_bytes(json).ok_or_else(|| expected("string", json))?));
+        }
         Type::Enum => {
             let enumeration = &types.enums[field.target];
             let named = json.as_str().and_then(|name| enumeration.numbers.get(name)).copied();

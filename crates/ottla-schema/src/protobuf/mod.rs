@@ -7,10 +7,11 @@
 //! ```
 //!
 //! protox parses the text, and prost-reflect resolves names and options. Both trust their input more than a server can,
-//! so `guard.rs` checks it first. Comments are not kept.
+//! so `guard.rs` checks it first. Comments are not kept. `selection.rs` finds the message of a record's JSON.
 
 mod builtin;
 mod compatibility;
+mod decimal;
 mod decode;
 mod encode;
 mod encoding;
@@ -20,6 +21,7 @@ mod link;
 mod literal;
 mod names;
 mod print;
+mod selection;
 mod source;
 #[cfg(test)]
 mod tests;
@@ -33,7 +35,7 @@ use self::link::{File, Linker};
 use self::print::Order;
 use self::types::Types;
 use crate::json_value::Json;
-use crate::{Error, Incompatibility};
+use crate::{Error, Incompatibility, View};
 
 /// A file with the types that it imports. The pool is not kept, since it is several times larger than all of this.
 #[derive(Debug)]
@@ -94,9 +96,14 @@ impl Schema {
         compatibility::check(&self.types, &writer.types)
     }
 
-    pub(crate) fn decode(&self, indexes: &[usize], payload: &[u8]) -> Result<String, Error> {
+    pub(crate) fn decode_as(&self, indexes: &[usize], payload: &[u8], view: View) -> Result<String, Error> {
         let message = self.types.at(indexes)?;
-        decode::decode(&self.types, message, payload).map_err(|fault| fault.into_error(&message.name))
+        decode::decode(&self.types, message, payload, view).map_err(|fault| fault.into_error(&message.name))
+    }
+
+    #[cfg(test)]
+    fn decode(&self, indexes: &[usize], payload: &[u8]) -> Result<String, Error> {
+        self.decode_as(indexes, payload, View::Lossless)
     }
 
     pub(crate) fn validate(&self, indexes: &[usize], payload: &[u8]) -> Result<(), Error> {
@@ -105,8 +112,8 @@ impl Schema {
     }
 
     pub(crate) fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, Error> {
-        let (indexes, message) = self.types.find(message)?;
-        let json = Json::parse(json)?.to_value(&str::to_owned);
+        let mut json = Json::parse(json)?.to_value(&str::to_owned);
+        let (indexes, message) = selection::select(&self.types, &mut json, message)?;
         let payload = encode::encode(&self.types, message, &json).map_err(|fault| fault.into_error(&message.name))?;
         self.validate(&indexes, &payload)?;
         let mut bytes = Vec::new();

@@ -1,5 +1,6 @@
 //! [`Source`]: one file of either form, parsed but not linked to its imports.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use base64::Engine;
@@ -54,7 +55,7 @@ pub(super) enum ImportKind {
 
 impl Source {
     pub(super) fn parse(text: &str) -> Result<Source, Error> {
-        let text = text.trim_start_matches('\u{feff}');
+        let text = &*with_line_feeds(text.trim_start_matches('\u{feff}'));
         let (mut file, encoded) = match text.trim() {
             "" => return Err(Error("the schema is empty".to_owned())),
             trimmed if is_base64(trimmed) => parse_descriptor(trimmed).map(|(file, bytes)| (file, Some(bytes)))?,
@@ -180,6 +181,11 @@ fn has_similar_field_names(message: &DescriptorProto) -> bool {
     let mut seen = BTreeSet::new();
     message.field.iter().any(|field| !seen.insert(field.name().replace('_', "").to_ascii_lowercase()))
         || message.nested_type.iter().any(has_similar_field_names)
+}
+
+/// A comment ends only at a line feed, so the first one would swallow a file whose lines end in a carriage return.
+fn with_line_feeds(text: &str) -> Cow<'_, str> {
+    if text.trim_end().contains('\n') { text.into() } else { text.replace('\r', "\n").into() }
 }
 
 /// Every declaration in a text has a brace or a semicolon, so the two forms cannot be confused.

@@ -2,7 +2,7 @@
 //!
 //! Records are checked on the produce path. prost-reflect's descriptors would update a shared counter for each field.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use prost::encoding::WireType;
 use prost_reflect::prost_types::FieldDescriptorProto;
@@ -20,6 +20,8 @@ pub(super) struct Types {
     pub(super) enums: Vec<Enum>,
     /// The top-level messages of the schema's own file.
     roots: Vec<usize>,
+    /// The indexes in `roots` of those that are no part of another message.
+    unused_roots: Vec<usize>,
     /// The position of each message and enum in its table, by full name.
     positions: BTreeMap<String, usize>,
 }
@@ -77,12 +79,23 @@ impl Types {
         let messages = pool.all_messages().map(|message| message.full_name().to_owned()).zip(0..);
         let enums = pool.all_enums().map(|enumeration| enumeration.full_name().to_owned()).zip(0..);
         let positions: BTreeMap<String, usize> = messages.chain(enums).collect();
-        Types {
-            messages: pool.all_messages().map(|message| Message::new(&message, file, &positions)).collect(),
-            enums: pool.all_enums().map(|enumeration| Enum::new(&enumeration)).collect(),
-            roots: file.descriptor.messages().map(|message| positions[message.full_name()]).collect(),
-            positions,
+        let messages = Vec::from_iter(pool.all_messages().map(|message| Message::new(&message, file, &positions)));
+        let enums = pool.all_enums().map(|enumeration| Enum::new(&enumeration)).collect();
+
+        let mut used = BTreeSet::new();
+        for (position, message) in messages.iter().enumerate() {
+            let parts = message.fields.iter().filter(|field| field.kind == Type::Message);
+            used.extend(parts.map(|field| field.target).filter(|target| *target != position));
         }
+        let roots = Vec::from_iter(file.descriptor.messages().map(|message| positions[message.full_name()]));
+        let unused_roots = (0..roots.len()).filter(|index| !used.contains(&roots[*index])).collect();
+
+        Types { messages, enums, roots, unused_roots, positions }
+    }
+
+    /// The top-level messages that are no part of another, each with its index.
+    pub(super) fn record_types(&self) -> impl Iterator<Item = (usize, &Message)> {
+        self.unused_roots.iter().map(|index| (*index, &self.messages[self.roots[*index]]))
     }
 
     /// The message that a record's indexes name.
@@ -193,6 +206,11 @@ impl Message {
 
     pub(super) fn field_named(&self, name: &str) -> Option<&Field> {
         self.field(*self.numbers.get(name)?)
+    }
+
+    /// Returns true if its JSON is an object of its fields.
+    pub(super) fn is_plain(&self) -> bool {
+        !self.is_any() && !self.has_own_json()
     }
 
     pub(super) fn is_any(&self) -> bool {

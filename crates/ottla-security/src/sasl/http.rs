@@ -1,7 +1,8 @@
 //! [`HttpLogin`]: checks the passwords and tokens of HTTP clients as a SASL listener does, and issues [`Ticket`]s for their sessions.
 //!
 //! No node stores a session. A ticket is signed with the cluster's secret, so every node accepts it. The signature also covers the user's
-//! credentials, so a new password or the user's deletion ends it. A single node has no such secret: its tickets end with its process.
+//! credentials, so a new password or the user's deletion ends it, as does a [`Logout`]. A single node has no such secret: its tickets end
+//! with its process.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,20 +10,23 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use ottla_base::{Principal, Timestamp};
-use ottla_metadata::ScramMechanism;
+use ottla_metadata::{Image, ScramMechanism};
 use ottla_net::{ConnectionInfo, timer};
+use ottla_settings::{Console, Properties};
 use parking_lot::Mutex;
 use ring::hmac;
 use subtle::ConstantTimeEq;
 
 use super::listener::{Listener, Verifier};
+use super::logouts::{self, Logout};
+use super::oauth::openid::{Attempt, Callback, Failure, Provider};
 use super::server::Context;
 use super::users::Users;
 use super::{Identity, LoginFailure};
 use crate::audit::{Actor, Refusal};
 
 /// The longest session.
-const SESSION_MAX: Duration = Duration::from_secs(12 * 3600);
+pub(super) const SESSION_MAX: Duration = Duration::from_secs(12 * 3600);
 
 /// The most credentials that are remembered, so that a client that sends its password with each request has it salted only once.
 const REMEMBERED_MAX: usize = 1024;
@@ -33,6 +37,8 @@ const TOKEN_MEMORY: Duration = Duration::from_secs(60);
 /// The least time that a failed login takes, which hides the time of the check.
 const FAILURE_DELAY: Duration = Duration::from_millis(100);
 
+const OPENID: &str = "OpenID Connect";
+
 type Signature = [u8; 32];
 
 /// The login of HTTP clients.
@@ -41,13 +47,20 @@ pub struct HttpLogin {
     context: Context,
     /// The ticket for each keyed hash of credentials that were right, and the time until which it stands for them.
     remembered: Mutex<BTreeMap<Signature, (Ticket, Timestamp)>>,
+    /// `console.session.ms`.
+    session_max: Duration,
+    provider: Option<Provider>,
 }
 
 /// The proof of a login. It is as secret as a password.
 #[derive(Clone)]
 pub struct Ticket {
     principal: Principal,
+    /// The beginning of a browser's session; `None` for credentials that come with each request, which no logout ends.
+    began_at: Option<Timestamp>,
     expires_at: Timestamp,
+    /// The expiry of the token behind it, if there is one. Cookies do not have it.
+    credential_end: Option<Timestamp>,
     signature: Signature,
 }
 
@@ -66,11 +79,24 @@ pub enum LoginError {
     /// No token can be checked for now.
     #[error("the identity provider's keys cannot be fetched")]
     NoKeys,
+    /// The node's log has the cause.
+    #[error("the identity provider is unavailable, or does not accept this console: the node's log has the cause")]
+    Provider,
 }
 
 impl HttpLogin {
     pub(super) fn new(listener: Listener, context: Context) -> HttpLogin {
-        HttpLogin { listener, context, remembered: Mutex::default() }
+        HttpLogin { listener, context, remembered: Mutex::default(), session_max: SESSION_MAX, provider: None }
+    }
+
+    /// Adds the sessions and the identity provider of `console`. `listener` has the settings of this login's listener.
+    pub fn for_console(self, console: &Console, listener: &Properties) -> HttpLogin {
+        HttpLogin { session_max: console.session_max, provider: Provider::new(console, listener), ..self }
+    }
+
+    /// Returns true if users can log in with OpenID Connect.
+    pub fn has_provider(&self) -> bool {
+        self.provider.is_some()
     }
 
     /// Returns true if users can log in with a password.
@@ -109,10 +135,83 @@ impl HttpLogin {
         self.log_in(client, "HTTP Bearer", &[token], TOKEN_MEMORY, check).await
     }
 
-    /// Returns true if `ticket` is of this cluster, has not expired, and its user's credentials have not changed.
+    /// Begins a login with OpenID Connect that leads to the page `next`. Returns the provider's URL for the browser too.
+    pub async fn begin_attempt(&self, next: String, redirect_url: &str) -> Result<(Attempt, String), LoginError> {
+        let (provider, seams) = (self.provider()?, &self.context.seams);
+        let attempt = Attempt::new(&*seams.entropy, seams.clock.wall(), next);
+
+        let secrets = attempt.secrets(&self.secret(&self.context.image()));
+        match provider.login_url(seams, &secrets, redirect_url).await {
+            Ok(url) => Ok((attempt, url)),
+            Err(Failure::Provider(error)) => Err(report_provider(&error)),
+            Err(Failure::Rejected(why)) => Err(LoginError::Token(why)),
+        }
+    }
+
+    /// Ends the login for which the browser has `attempt`. A failure goes to the audit log or the node's log.
+    pub async fn end_attempt(
+        &self,
+        client: &ConnectionInfo,
+        attempt: Option<&Attempt>,
+        redirect_url: &str,
+        callback: &Callback,
+    ) -> Result<Ticket, LoginError> {
+        let (provider, seams) = (self.provider()?, &self.context.seams);
+        let mut of_provider = None;
+        let check = async {
+            let attempt = attempt.filter(|attempt| !attempt.is_expired(seams.clock.wall()));
+            let attempt =
+                attempt.ok_or(LoginFailure::Invalid("the login has taken too long, or began in another browser"))?;
+
+            let secrets = attempt.secrets(&self.secret(&self.context.image()));
+            match provider.identify(seams, &secrets, redirect_url, callback).await {
+                Ok(principal) => Ok(Identity { principal, stored: None, expires_at: None }),
+                Err(Failure::Rejected(why)) => Err(LoginFailure::Invalid(why)),
+                Err(Failure::Provider(error)) => {
+                    of_provider = Some(error);
+                    Err(LoginFailure::NoKeys)
+                }
+            }
+        };
+
+        let checked = self.check_in_turn(client, check).await;
+        checked.map_err(|failure| match of_provider {
+            Some(error) => report_provider(&error),
+            None => self.report(client, OPENID, failure),
+        })
+    }
+
+    /// The ticket for a browser that has just proved `login`.
+    pub fn begin_session(&self, login: &Ticket) -> Ticket {
+        let (image, now) = (self.context.image(), self.context.seams.clock.wall());
+
+        // The node that has noted the last logout may have a clock that is ahead.
+        let logout = logouts::ended_until(image.console_logouts(), login.principal.name());
+        let began_at = logout.map_or(now, |at| now.max(Timestamp(at.0.saturating_add(1))));
+
+        // Remembered credentials have the ticket of an earlier login, and only that of a token has to end with it.
+        let session_end = after(now, self.session_max);
+        let expires_at = login.credential_end.map_or(session_end, |end| end.min(session_end));
+        self.issue(login.principal.clone(), Some(began_at), expires_at)
+    }
+
+    /// The logout that ends the session of `ticket`, and the others of its user.
+    pub fn logout_of(&self, ticket: &Ticket) -> Logout {
+        let now = self.context.seams.clock.wall();
+        Logout { user: ticket.principal.name().to_owned(), at: ticket.began_at.map_or(now, |at| at.max(now)) }
+    }
+
+    /// Returns true if `ticket` is of this cluster, has not expired or been ended, and its user's credentials have not changed.
     pub fn is_valid(&self, ticket: &Ticket) -> bool {
-        let is_signed = self.sign(&ticket.principal, ticket.expires_at).ct_eq(&ticket.signature);
-        bool::from(is_signed) && self.context.seams.clock.wall() < ticket.expires_at
+        let Ticket { principal, began_at, expires_at, signature, .. } = ticket;
+        let is_signed = self.sign(principal, *began_at, *expires_at).ct_eq(signature);
+        let is_ended = began_at.is_some()
+            && logouts::ended_until(self.context.image().console_logouts(), principal.name()) >= *began_at;
+        bool::from(is_signed) && !is_ended && self.context.seams.clock.wall() < *expires_at
+    }
+
+    fn provider(&self) -> Result<&Provider, LoginError> {
+        self.provider.as_ref().ok_or(LoginError::Token("this console has no identity provider"))
     }
 
     async fn log_in(
@@ -165,8 +264,13 @@ impl HttpLogin {
             return Err(LoginFailure::Credentials { user: principal.name().to_owned() });
         }
         let session_end = after(self.context.seams.clock.wall(), SESSION_MAX);
-        let expires_at = expires_at.map_or(session_end, |end| end.min(session_end));
-        Ok(Ticket { signature: self.sign(&principal, expires_at), principal, expires_at })
+        let ticket = self.issue(principal, None, expires_at.map_or(session_end, |end| end.min(session_end)));
+        Ok(Ticket { credential_end: expires_at, ..ticket })
+    }
+
+    fn issue(&self, principal: Principal, began_at: Option<Timestamp>, expires_at: Timestamp) -> Ticket {
+        let signature = self.sign(&principal, began_at, expires_at);
+        Ticket { principal, began_at, expires_at, credential_end: None, signature }
     }
 
     fn report(&self, client: &ConnectionInfo, mechanism: &'static str, failure: LoginFailure) -> LoginError {
@@ -192,13 +296,17 @@ impl HttpLogin {
         })
     }
 
-    fn sign(&self, principal: &Principal, expires_at: Timestamp) -> Signature {
-        let (image, name, expiry) = (self.context.image(), principal.name(), expires_at.0.to_be_bytes());
-        let secret = image.generation.as_ref().map_or(&self.context.own_secret, |generation| &generation.secret.0);
+    fn sign(&self, principal: &Principal, began_at: Option<Timestamp>, expires_at: Timestamp) -> Signature {
+        let (image, name) = (self.context.image(), principal.name());
+        let times = Vec::from_iter(began_at.into_iter().chain([expires_at]).flat_map(|time| time.0.to_be_bytes()));
         let stored = image.credentials.user(name).into_iter().flatten().map(|(_, it)| &it.stored_key[..]);
         let listed = self.users().filter_map(|(_, users)| users.listed_password(name)).map(str::as_bytes);
-        let subject = [b"ottla: session of the console", principal.kind().as_bytes(), name.as_bytes(), &expiry];
-        signature(secret, subject.into_iter().chain(stored).chain(listed))
+        let subject = [b"ottla: session of the console", principal.kind().as_bytes(), name.as_bytes(), &times];
+        signature(&self.secret(&image), subject.into_iter().chain(stored).chain(listed))
+    }
+
+    fn secret(&self, image: &Image) -> [u8; 32] {
+        image.generation.as_ref().map_or(self.context.own_secret, |generation| generation.secret.0)
     }
 }
 
@@ -208,20 +316,23 @@ impl Ticket {
         &self.principal
     }
 
-    /// The ticket as a cookie's value.
+    /// The ticket of a [session](HttpLogin::begin_session) as a cookie's value.
     pub fn encode(&self) -> String {
-        let Ticket { principal, expires_at, signature } = self;
+        let times = [self.began_at.unwrap_or(self.expires_at), self.expires_at].map(|time| time.0.to_be_bytes());
         BASE64_URL_SAFE_NO_PAD
-            .encode([signature, &expires_at.0.to_be_bytes()[..], principal.to_string().as_bytes()].concat())
+            .encode([&self.signature, times.as_flattened(), self.principal.to_string().as_bytes()].concat())
     }
 
     /// Reads a cookie's value, and does not check it: see [`HttpLogin::is_valid`].
     pub fn decode(text: &str) -> Option<Ticket> {
         let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok()?;
         let (signature, rest) = bytes.split_first_chunk()?;
+        let (began_at, rest) = rest.split_first_chunk()?;
         let (expires_at, principal) = rest.split_first_chunk()?;
+
         let principal = str::from_utf8(principal).ok()?.parse().ok()?;
-        Some(Ticket { principal, expires_at: Timestamp(i64::from_be_bytes(*expires_at)), signature: *signature })
+        let [began_at, expires_at] = [began_at, expires_at].map(|time| Timestamp(i64::from_be_bytes(*time)));
+        Some(Ticket { principal, began_at: Some(began_at), expires_at, credential_end: None, signature: *signature })
     }
 }
 
@@ -231,8 +342,13 @@ impl fmt::Debug for Ticket {
     }
 }
 
+fn report_provider(error: &str) -> LoginError {
+    tracing::warn!(code = "oidc-provider-failed", error, "a login to the console has failed at the identity provider");
+    LoginError::Provider
+}
+
 /// The HMAC of `parts`, each with its length, so that no two lists have the same.
-fn signature<'a>(secret: &[u8; 32], parts: impl Iterator<Item = &'a [u8]>) -> Signature {
+pub(super) fn signature<'a>(secret: &[u8; 32], parts: impl Iterator<Item = &'a [u8]>) -> Signature {
     let mut context = hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, secret));
     for part in parts {
         context.update(&(part.len() as u64).to_be_bytes());

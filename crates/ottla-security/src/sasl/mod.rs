@@ -5,6 +5,7 @@
 //!   limits wrong passwords.
 //! - `plain.rs`, `scram.rs`, `oauth/`: both sides of each mechanism. `users.rs` finds the users that have passwords.
 //! - `http.rs`: [`HttpLogin`], the same users and tokens for the console. `password.rs`: [`PasswordLogin`], for Redis clients.
+//! - `logouts.rs`: [`Logout`], the end of a user's sessions in the console.
 //! - `login/`: [`Login`], the client's side, for the command line and between nodes.
 //! - `jaas.rs`: Java's syntax for credentials.
 
@@ -15,6 +16,7 @@ mod jaas;
 mod lease;
 mod listener;
 mod login;
+mod logouts;
 mod oauth;
 mod password;
 mod plain;
@@ -36,6 +38,8 @@ use self::lease::Stored;
 pub(crate) use self::listener::unverified_claims;
 pub use self::listener::{Event, LoginCount};
 pub use self::login::Login;
+pub use self::logouts::Logout;
+pub use self::oauth::openid::{Attempt, Callback};
 pub use self::password::{Grant, PasswordLogin};
 pub use self::server::{Seams, Server};
 

@@ -84,6 +84,12 @@ enum Outcome {
     Redirect(String),
 }
 
+impl Request<'_> {
+    fn has_secret(&self) -> bool {
+        self.authorization.is_some() || self.form.is_some()
+    }
+}
+
 impl Web {
     /// `None` unless `url` is one of HTTPS or HTTP without a user. An error in `tls` counts when HTTPS is needed.
     pub fn new(url: &str, tls: Result<tls::Connector, tls::Error>) -> Option<Web> {
@@ -118,10 +124,8 @@ impl Web {
     /// that is meant for other programs, and cannot reach a provider next door.
     async fn ask(&self, transport: &dyn Transport, page: &Page, request: &Request<'_>) -> Result<Outcome, Failure> {
         // Without a tunnel, the proxy would read the secret.
-        let proxy = self
-            .proxies
-            .find(&page.uri, &page.endpoint.host)
-            .filter(|_| page.is_https || request.authorization.is_none());
+        let proxy =
+            self.proxies.find(&page.uri, &page.endpoint.host).filter(|_| page.is_https || !request.has_secret());
         let Some(proxy) = proxy else { return self.exchange(transport, page, None, request).await };
         let of_proxy = match timer::timeout(PROXY_MAX, self.exchange(transport, page, Some(&proxy), request)).await {
             Ok(Ok(response)) => return Ok(response),
@@ -146,8 +150,7 @@ impl Web {
         let exchange = async {
             let response = sender.send_request(message).await?;
             // A secret is not sent on, because it is for this server alone.
-            let is_redirect =
-                matches!(response.status().as_u16(), 301..=303 | 307 | 308) && request.authorization.is_none();
+            let is_redirect = matches!(response.status().as_u16(), 301..=303 | 307 | 308) && !request.has_secret();
             if let Some(target) = response.headers().get(LOCATION).filter(|_| is_redirect) {
                 return Ok(Outcome::Redirect(target.to_str()?.to_owned()));
             }

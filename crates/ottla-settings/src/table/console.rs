@@ -1,7 +1,10 @@
 //! The web console and the HTTP API.
 
+use std::time::Duration;
+
 use super::settings;
 use crate::spec::Setting;
+use crate::typed::Password;
 
 settings! {
     /// The web console and the HTTP API, which brokers serve on `admin.listeners`.
@@ -25,5 +28,40 @@ settings! {
         /// Path under which the console and the HTTP API are served, such as `/ottla`. It does not apply to `/metrics`, `/healthz` and
         /// `/readyz`.
         path_prefix: String = Setting::string("console.path.prefix").default("").ours();
+
+        /// Meaning of a string such as "17" for an Avro decimal, in the REST proxy's produce call. `bytes`: its bytes, as in Avro's
+        /// own JSON. `numerals`: the number 17. `reject`: an error, while a string that is no numeral counts as bytes.
+        decimal_strings: String = Setting::string("console.rest.proxy.decimal.strings").default("reject")
+            .one_of(&["reject", "bytes", "numerals"]).ours();
+
+        /// Time after which a login to the console expires.
+        session_max: Duration = Setting::long("console.session.ms").default("43200000").between(1000, 43_200_000).ours();
+
+        /// Issuer of an OpenID Connect provider, such as `https://login.example.com/realms/main`. If set, the console offers its login.
+        oidc_issuer: Option<String> = Setting::string("console.oidc.issuer.url").non_empty().ours();
+
+        /// Client id of the console at the OpenID Connect provider.
+        oidc_client_id: Option<String> = Setting::string("console.oidc.client.id").non_empty().ours();
+
+        /// Secret of `console.oidc.client.id`. A public client has none.
+        oidc_client_secret: Password = Setting::password("console.oidc.client.secret").ours();
+
+        /// Address to which the provider sends the browser back. If unset, it is `/login/callback` at the host that the browser has
+        /// requested. Set it behind a proxy that rewrites the `Host` header.
+        oidc_redirect_url: Option<String> = Setting::string("console.oidc.redirect.url").non_empty().ours();
+
+        /// Scopes that the console requests besides `openid`, such as `email`.
+        oidc_scopes: Vec<String> = Setting::list("console.oidc.scopes").default("").ours();
+
+        /// Claim that has the name of the Kafka user. If unset, it is `sasl.oauthbearer.sub.claim.name` of the console's listener.
+        oidc_user_claim: Option<String> = Setting::string("console.oidc.user.claim").non_empty().ours();
+
+        /// PEM file of the authority that has signed the provider's certificate. If unset, the system's authorities are trusted.
+        oidc_ca_location: Option<String> = Setting::string("console.oidc.ssl.ca.location").non_empty().ours();
+    }
+
+    names {
+        /// Users whose sessions in the console have been ended, each with the time of that. The console maintains it.
+        _ = Setting::list("console.logouts").default("").dynamic_only().ours();
     }
 }

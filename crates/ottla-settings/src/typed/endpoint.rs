@@ -45,16 +45,23 @@ fn is_host(text: &str) -> bool {
     text.chars().all(|c| c.is_ascii_alphanumeric() || "-%._:".contains(c))
 }
 
-/// Reads the address of another node, `host:port`. A scheme before it and brackets around the host are allowed and count for nothing.
-/// Source: Kafka `Utils.HOST_PORT_PATTERN`.
-fn node_address(text: &str) -> Option<(&str, u16)> {
-    let (scheme, address) = text.split_once("://").unwrap_or(("", text));
-    let (host, port) = address.rsplit_once(':')?;
+/// Reads the address of a server to connect to: `host:port`, or a host alone if there is a `default_port`. The host may be empty.
+/// A protocol before it and brackets around the host count for nothing. Source: Kafka `Utils.HOST_PORT_PATTERN`.
+pub fn parse_server(text: &str, default_port: Option<u16>) -> Option<(&str, u16)> {
+    let text = text.trim();
+    let (protocol, address) = text.split_once("://").unwrap_or(("", text));
+    let is_bare_ipv6 = !address.starts_with('[') && address.matches(':').count() > 1;
+
+    let (host, port) = match (address.rsplit_once(':'), default_port) {
+        (_, Some(port)) if is_bare_ipv6 || address.ends_with(']') => (address, port),
+        (Some((host, port)), _) if port.bytes().all(|byte| byte.is_ascii_digit()) => (host, port.parse().ok()?),
+        (None, Some(port)) => (address, port),
+        _ => return None,
+    };
+
     let host = host.strip_prefix('[').unwrap_or(host);
     let host = host.strip_suffix(']').unwrap_or(host);
-    let port = port.parse().ok().filter(|_| port.bytes().all(|byte| byte.is_ascii_digit()))?;
-    let is_address = is_host(scheme) && !scheme.contains(':') && is_host(host);
-    is_address.then_some((host, port))
+    (is_host(protocol) && !protocol.contains(':') && is_host(host)).then_some((host, port))
 }
 
 /// The address of a controller, as the settings of a node name it.
@@ -77,7 +84,7 @@ impl ControllerAddress {
 
     /// Reads an entry of `controller.quorum.bootstrap.servers`: `host:port`.
     pub(crate) fn of_server(text: &str) -> Option<ControllerAddress> {
-        let (host, port) = node_address(text)?;
+        let (host, port) = parse_server(text, None)?;
         Some(ControllerAddress { node_id: None, host: host.to_owned(), port })
     }
 }
@@ -261,6 +268,24 @@ mod tests {
         {
             check(bad, None);
         }
+    }
+
+    #[test]
+    fn a_server_may_have_a_protocol_and_lack_its_port() {
+        for (text, host, port) in [
+            ("localhost:9093", "localhost", 9093),
+            (" SASL_SSL://a.example:9093", "a.example", 9093),
+            ("PLAINTEXT://localhost", "localhost", 9092),
+            ("[::1]:9093", "::1", 9093),
+            ("[::1]", "::1", 9092),
+            ("fe80::1", "fe80::1", 9092),
+        ] {
+            assert_eq!(parse_server(text, Some(9092)), Some((host, port)), "{text}");
+        }
+        for wrong in ["localhost:", "localhost:port", "localhost:99999", "me@localhost:1", "a/b:1"] {
+            assert_eq!(parse_server(wrong, Some(9092)), None, "{wrong}");
+        }
+        assert_eq!(parse_server("localhost", None), None);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 pub use choices::{CleanupPolicy, CompressionType, ProcessRoles, TimestampType};
-pub use endpoint::{ControllerAddress, Endpoint, HttpEndpoint, SecurityProtocol};
+pub use endpoint::{ControllerAddress, Endpoint, HttpEndpoint, SecurityProtocol, parse_server};
 pub use password::Password;
 
 use crate::value::Value;

@@ -72,7 +72,14 @@ fn commands(page: &str) -> Vec<Vec<String>> {
     for line in script.lines().filter(|line| line.contains("ottla ")) {
         let words = words(line);
         for command in words.split(|word| OPERATORS.contains(&word.as_str())) {
-            let command: Vec<String> = command.iter().skip_while(|word| is_prefix(word.as_str())).cloned().collect();
+            let mut command: Vec<String> =
+                command.iter().skip_while(|word| is_prefix(word.as_str())).cloned().collect();
+            // A variable is no address.
+            if let Some(option) = command.iter().position(|word| word == "--bootstrap-server")
+                && let Some(address) = command.get_mut(option + 1).filter(|address| address.starts_with('$'))
+            {
+                "localhost:9092".clone_into(address);
+            }
             if command.first().is_some_and(|program| program == "ottla") {
                 found.push(command);
             }

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use anyhow::ensure;
-use ottla_admin::quotas::{EntityName, QuotaEntity, QuotaKind, Quotas};
+use ottla_admin::quotas::{self, EntityName, QuotaEntity, QuotaKind, Quotas};
 use ottla_base::CollectMap as _;
 use serde::Serialize;
 
 use super::args::name_value;
 use super::connect::Connect;
-use super::moves::parse_rate;
 use super::terminal::confirm::Unprompted;
 use super::terminal::output::Output;
 use super::terminal::table::Table;
@@ -199,13 +198,7 @@ fn parse_kind(name: &str) -> Result<QuotaKind, String> {
 fn parse_quota(text: &str) -> Result<(QuotaKind, f64), String> {
     let (name, value) = name_value::parse(text)?;
     let kind = parse_kind(&name)?;
-    match value.parse() {
-        Ok(number) if number > 0.0 => Ok((kind, number)),
-        Err(_) if name.ends_with("_byte_rate") => {
-            Ok((kind, parse_rate(&value).map_err(|error| error.to_string())? as f64))
-        }
-        _ => Err("expected a number above 0; only byte rates take a unit".to_owned()),
-    }
+    Ok((kind, quotas::parse_value(kind, &value)?))
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, ensure};
 use ottla_admin::users::{self, SaltedPassword};
 use ottla_admin::{Error, Rejection};
-use ottla_base::{CollectMap as _, Entropy as _, OsEntropy};
+use ottla_base::{CollectMap as _, OsEntropy};
 use ottla_metadata::{ScramCredential, ScramMechanism};
 use ottla_protocol::ErrorCode;
 use ottla_security::credentials;
@@ -143,9 +143,9 @@ pub(super) fn run(user: User) -> anyhow::Result<()> {
     }
 }
 
-/// A password of 128 random bits, which needs no quotes in any file.
+/// A password from the system's entropy.
 pub(super) fn random_password() -> String {
-    format!("{:016x}{:016x}", OsEntropy.next_u64(), OsEntropy.next_u64())
+    credentials::random_password(&OsEntropy)
 }
 
 fn add(add: &Add) -> anyhow::Result<()> {

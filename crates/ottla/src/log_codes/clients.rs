@@ -31,6 +31,13 @@ pub(super) const CODES: &[Explanation] = &[
         page: Some("operating/security.md"),
     },
     Explanation {
+        code: "oidc-provider-failed",
+        meaning: "A login to the console failed at the OpenID Connect provider. It did not respond, or not as expected. \
+                  Passwords still work.",
+        remedy: "Check that the node reaches `console.oidc.issuer.url`, and the client's id and secret at the provider.",
+        page: Some("operating/single-sign-on.md"),
+    },
+    Explanation {
         code: "acls-not-enforced",
         meaning: "The cluster has ACLs, but this node allows all requests.",
         remedy: "Set `authorizer.class.name` as on the other nodes, and restart this one.",

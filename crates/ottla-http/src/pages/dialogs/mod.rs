@@ -5,18 +5,23 @@
 //!          ▲───────────── step=edit ──┘
 //! ```
 
+pub(crate) mod acls;
 pub(crate) mod add_job;
 pub(crate) mod groups;
 pub(crate) mod jobs;
 pub(crate) mod queue_settings;
 pub(crate) mod queues;
+pub(crate) mod quotas;
 pub(crate) mod rebalance;
 pub(crate) mod records;
 pub(crate) mod schedules;
+pub(crate) mod schemas;
 pub(crate) mod topics;
+pub(crate) mod users;
 
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use futures_util::TryFutureExt as _;
 use hyper::{Method, StatusCode};
 use maud::{Markup, html};
 use ottla_settings::parse_span;
@@ -26,6 +31,12 @@ use crate::error::{Error, Result};
 use crate::html::layout::Layout;
 use crate::html::{Tone, notice, sentence};
 use crate::produce::plain;
+
+/// The id of a preview's form, for an input among its details.
+const CONFIRMATION: &str = "confirmation";
+
+/// The field that no page repeats.
+const PASSWORD: &str = "password";
 
 /// An action with a form, a preview and a confirmation.
 struct Dialog<'a> {
@@ -55,15 +66,24 @@ struct Outcome {
 impl Dialog<'_> {
     /// Responds with the step that the request is at. `run` gets true for a preview.
     async fn respond<F: Future<Output = Result<Outcome>>>(self, run: impl FnOnce(bool) -> F) -> Result<Response> {
+        self.respond_or_object(|dry_run| run(dry_run).map_ok(Ok)).await
+    }
+
+    /// Like [`Dialog::respond`], but `run` can return the reasons against the change, which are shown above the form.
+    async fn respond_or_object<F>(self, run: impl FnOnce(bool) -> F) -> Result<Response>
+    where
+        F: Future<Output = Result<Result<Outcome, Markup>>>,
+    {
         let step =
             if self.call.head.method == Method::POST { field(self.call, "step") } else { Some("edit".to_owned()) };
         let is_confirmed = step.as_deref() == Some("confirm");
         if step.as_deref() == Some("edit") && self.fields.is_some() {
             return Ok(self.form(html! {}));
         }
-        match run(!is_confirmed).await {
-            Ok(outcome) if is_confirmed => Ok(self.result(outcome)),
-            Ok(outcome) => Ok(self.preview(outcome)),
+        match run(!is_confirmed).await.map_err(|error| error.naming_acls(self.call.needs)) {
+            Ok(Ok(outcome)) if is_confirmed => Ok(self.result(outcome)),
+            Ok(Ok(outcome)) => Ok(self.preview(outcome)),
+            Ok(Err(objection)) => Ok((StatusCode::CONFLICT, self.form(objection)).into_response()),
             Err(error) if error.status == StatusCode::UNAUTHORIZED => Err(error),
             Err(error) => Ok((error.status, self.form(notice(Tone::Bad, sentence(&error.message)))).into_response()),
         }
@@ -86,13 +106,14 @@ impl Dialog<'_> {
     }
 
     fn preview(self, Outcome { summary, details, pinned, .. }: Outcome) -> Response {
-        let is_kept = |name: &str| name != "step" && pinned.iter().all(|(pinned, _)| *pinned != name);
+        let is_kept =
+            |name: &str| name != "step" && name != PASSWORD && pinned.iter().all(|(pinned, _)| *pinned != name);
         let cancel = self.way_back();
         self.layout.render(html! {
             div.dialog {
                 (notice(if self.is_destructive { Tone::Warning } else { Tone::Plain }, html! { strong { "Preview. " } (summary) }))
                 (details)
-                form.buttons method="post" {
+                form.buttons id=(CONFIRMATION) method="post" {
                     @for (name, value) in form_urlencoded::parse(&self.call.body).filter(|(name, _)| is_kept(name)) {
                         input type="hidden" name=(name) value=(value);
                     }
@@ -128,6 +149,23 @@ fn input(call: &Call, label: &str, name: &str, kind: &str, placeholder: &str, hi
             @if !hint.is_empty() { small { (hint) } }
         }
     }
+}
+
+/// A labelled choice among `options`, each a value with its label. The first is the default.
+fn select<'a>(call: &Call, label: &str, name: &str, options: impl IntoIterator<Item = (&'a str, &'a str)>) -> Markup {
+    let chosen = field(call, name);
+    html! {
+        label { (label) select name=(name) {
+            @for (value, label) in options { option value=(value) selected[chosen.as_deref() == Some(value)] { (label) } }
+        } }
+    }
+}
+
+/// A dialog below the tab `tab` of the section Security, which is at `path`.
+fn of_security<'a>(call: &'a Call, (tab, path): (&str, &str), verb: &'a str) -> Dialog<'a> {
+    let back = call.links().to(path);
+    let layout = call.layout("Security", verb).under(tab, back.clone());
+    Dialog { call, layout, verb, is_destructive: false, back, fields: None }
 }
 
 /// A labelled text area, which has `initial` until it is posted.

@@ -105,7 +105,7 @@ async fn subject_inputs(call: &Call) -> Markup {
                         autocomplete="off" autocapitalize="none" spellcheck="false";
                 }
             }
-            (input(call, "Protobuf message of the value", "message_type", "text", "the first", ""))
+            (input(call, "Protobuf message of the value", "message_type", "text", "by its fields", ""))
         }
         small { "With a subject, type JSON as text. The subject's latest schema encodes it." }
     }

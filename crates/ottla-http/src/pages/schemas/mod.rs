@@ -17,7 +17,7 @@ use crate::html::layout::Layout;
 use crate::html::{Tone, badge, table, text};
 
 /// The frame of a page below the list of subjects.
-fn layout(call: &Call, title: impl ToString) -> Layout<'_> {
+pub(super) fn layout(call: &Call, title: impl ToString) -> Layout<'_> {
     call.layout("Schemas", title).under("Schemas", call.links().to("/subjects"))
 }
 
@@ -50,7 +50,7 @@ fn deleted_badge(is_deleted: bool) -> Markup {
     html! { @if is_deleted { (badge(Tone::Warning, "deleted")) " " } }
 }
 
-fn format_name(format: Format) -> &'static str {
+pub(super) fn format_name(format: Format) -> &'static str {
     match format {
         Format::Avro => "Avro",
         Format::Protobuf => "Protobuf",

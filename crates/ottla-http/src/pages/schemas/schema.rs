@@ -57,7 +57,7 @@ pub(super) async fn sections(call: &Call, heading: Markup, definition: Definitio
 }
 
 /// All that counts for the identity of a schema, as lines to compare.
-pub(super) fn as_lines(definition: &Definition) -> String {
+pub(in crate::pages) fn as_lines(definition: &Definition) -> String {
     let mut lines = indented(&definition.text, definition.format).trim_end().to_owned();
     for Reference { name, subject, version } in &definition.references {
         lines += &format!("\nReference {name}: version {version} of {subject}");
@@ -93,7 +93,7 @@ fn block(schema: &str, format: Format) -> Markup {
     }
 }
 
-fn indented(schema: &str, format: Format) -> Cow<'_, str> {
+pub(in crate::pages) fn indented(schema: &str, format: Format) -> Cow<'_, str> {
     match is_indented(schema, format) {
         true => json::indent(schema, |out, token, _| out.push_str(token)).into(),
         false => schema.into(),

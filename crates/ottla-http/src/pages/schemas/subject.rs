@@ -93,7 +93,8 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
     let heading = html! { (deleted_badge(is_deleted)) "Version " (version) " " span.faint { "schema " (schema.id) } };
     let definition = schema::sections(&call, heading, schema.definition).await;
     let versions = Listed::new(&call, &COLUMNS, rows(versions), |_| Vec::new())?;
-    Ok(layout(&call, &name).render(html! {
+    let evolve = call.action("primary", "New version", call.links().register(&name));
+    Ok(layout(&call, &name).with_tools(evolve).render(html! {
         dl.tiles { (tiles) }
         div.columns.versions { div { (definition) } section { h2 { "Versions" } (versions.table("versions")) } }
     }))

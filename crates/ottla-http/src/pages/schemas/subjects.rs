@@ -35,6 +35,7 @@ pub(crate) async fn list(call: Call) -> Result<Response> {
         form.filter role="search" {
             input type="search" name="prefix" value=(prefix) placeholder="Subjects that begin with" aria-label="Filter subjects";
         }
+        (call.action("primary", "Register schema", call.links().to("/subject/register")))
     };
     Ok(call.layout("Schemas", "Schemas").with_tools(filter).render(html! {
         @if !subjects.is_empty() {
@@ -58,10 +59,12 @@ pub(crate) async fn of_topic(call: Call) -> Result<Response> {
     let topic = call.param("topic");
     call.views().topic(topic).await?;
     let subjects = Vec::from_iter(topic_subjects(&call, topic).await?.into_iter().flatten());
+    let missing = Some(Part::Value.subject(topic)).filter(|own| subjects.iter().all(|it| it.subject != *own));
     let similar = call.links().to(&format!("/subjects?prefix={}", encode(topic)));
     let content = html! {
         @if subjects.is_empty() { (empty("No subject for its keys or values", advice(&Part::Value.subject(topic)))) }
         @else { (versions_table(&call, "subjects", "Latest version", &subjects)) }
+        @if let Some(subject) = &missing { p { (call.action("", "Register schema", call.links().register(subject))) } }
         p { a href=(similar) { "All subjects that begin with the topic's name" } }
     };
     Ok(crate::pages::topic::frame(&call, "Schemas", content))

@@ -132,7 +132,7 @@ async fn encoder(call: &Call, format: Format, part: Part, source: Option<Source>
             encoder.format()
         )));
     }
-    Ok(Some(encoder))
+    Ok(Some(encoder.with_decimals(call.console.options.decimal_strings)))
 }
 
 /// A registration is a change, so it gets the time of one.

@@ -103,9 +103,11 @@ proptest! {
             match schema.decode(&[0], &payload) {
                 Ok(json) => {
                     assert!(serde_json::from_str::<serde_json::Value>(&json).is_ok(), "{json}");
-                    // Encoding leaves out zeros that the damage has made.
-                    let again = schema.encode(&json, None).unwrap_or_else(|error| panic!("{error}: {json}"));
-                    assert_eq!(schema.encode(&schema.decode(&[0], &again[1..]).unwrap(), None), Ok(again));
+                    match schema.encode(&json, None) {
+                        // Encoding leaves out zeros that the damage has made.
+                        Ok(again) => assert_eq!(schema.encode(&schema.decode(&[0], &again[1..]).unwrap(), None), Ok(again)),
+                        Err(error) => assert!(schema.validate(&[0], &payload).is_err(), "{error}: {json}"),
+                    }
                 }
                 Err(_) => assert!(schema.validate(&[0], &payload).is_err()),
             }

@@ -1,4 +1,5 @@
 use super::*;
+use crate::View;
 use crate::protobuf::encoding::Raw;
 
 fn field(number: u32, bytes: &[u8]) -> Vec<u8> {
@@ -91,7 +92,7 @@ fn encoding_errors_name_the_field() {
 fn decoding_shows_what_the_mapping_would_reject() {
     let schema = parse(ORDER);
     for (payload, expected) in [
-        (b"\x40\x09\xf8\x07\x01".to_vec(), r#"{"state":9}"#),
+        (b"\x40\x09\xf8\x07\x01".to_vec(), r#"{"state":9,"@unknown":"+AcB"}"#),
         (field(7, &[field(1, b"a/b"), field(2, b"hi")].concat()), r#"{"detail":{"@type":"a/b","@bytes":"aGk="}}"#),
         (field(6, b"\x10\xff\xff\xff\xff\x07\x08\xff\xff\xff\xff\xff\x7f"), r#"{"placed_at":{"seconds":"#),
         ([field(4, b"a"), field(5, b"b")].concat(), r#"{"token":"Yg=="}"#),
@@ -175,4 +176,61 @@ fn a_value_without_its_own_json_round_trips() {
         let json = schema.decode(&[0], &payload).unwrap();
         assert_eq!(schema.encode(&json, None).unwrap()[1..], payload, "{json}");
     }
+}
+
+#[test]
+fn each_message_at_the_top_keeps_its_type() {
+    let schema = parse(&proto3(
+        "message Debit { int32 cents = 1; Place at = 2; } message Credit { int32 cents = 1; string why = 2; }
+         message Place { string city = 1; }",
+    ));
+    for (index, json) in [
+        (0, r#"{"cents":1}"#),
+        (1, r#"{"@type":"Credit","cents":1}"#),
+        (1, r#"{"cents":1,"why":"refund"}"#),
+        (2, r#"{"@type":"Place","city":"Bern"}"#),
+    ] {
+        let encoded = schema.encode(json, None).unwrap();
+        let (indexes, payload) = encoded.split_at(if index == 0 { 1 } else { 2 });
+        assert_eq!(usize::from(indexes[indexes.len() - 1]), 2 * index, "{json}");
+        assert_eq!(schema.decode(&[index], payload).unwrap(), json);
+    }
+
+    assert!(schema.encode(r#"{"city":"Bern"}"#, None).unwrap_err().0.contains("Debit has no such field"));
+    assert!(schema.encode(r#"{"@type":"Credit"}"#, Some("Debit")).is_err());
+}
+
+#[test]
+fn unknown_fields_and_strings_that_are_not_utf8_round_trip() {
+    let schema = parse("message M { optional string s = 1; optional M m = 2; }");
+    let payload = [field(1, b"\xff"), field(2, &field(9, b"a")), field(8, b"b")].concat();
+    let json = schema.decode(&[0], &payload).unwrap();
+
+    assert_eq!(json, r#"{"s":{"@bytes":"/w=="},"m":{"@unknown":"SgFh"},"@unknown":"QgFi"}"#);
+    assert_eq!(schema.encode(&json, None).unwrap()[1..], payload);
+    assert!(schema.encode(r#"{"@unknown":"CgFh"}"#, None).unwrap_err().0.contains("number of the field s"));
+}
+
+#[test]
+fn values_for_a_comparison_have_numbers_and_defaults() {
+    let schema = parse(&proto3(
+        "import 'confluent/type/decimal.proto'; import 'google/protobuf/wrappers.proto'; enum E { NONE = 0; }
+         message M { int64 n = 1; bool b = 2; E e = 3; repeated int32 r = 4; optional int32 o = 5;
+           confluent.type.Decimal d = 6; google.protobuf.UInt64Value w = 7; }",
+    ));
+    let payload = &schema.encode(r#"{"n":"7","d":"-12.30","w":"8"}"#, None).unwrap()[1..];
+
+    assert_eq!(
+        schema.decode(&[0], payload).unwrap(),
+        r#"{"n":"7","d":{"value":"+zI=","precision":4,"scale":2},"w":"8"}"#
+    );
+    let values = schema.decode_as(&[0], payload, View::Values).unwrap();
+    assert_eq!(values, r#"{"n":7,"b":false,"e":"NONE","r":[],"d":-12.30,"w":8}"#);
+    assert!(schema.encode(r#"{"d":12.30}"#, None).unwrap_err().0.contains("in quotes"));
+}
+
+#[test]
+fn lines_may_end_in_a_carriage_return() {
+    let lines = ["// A comment.", "message M { optional int32 a = 1; }", ""];
+    assert_eq!(parse(&lines.join("\r")).identity(), parse(&lines.join("\n")).identity());
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::sasl::{Identity, LoginFailure, Settings};
 
 /// The default of `sasl.oauthbearer.clock.skew.seconds`.
-const SKEW: Duration = Duration::from_secs(30);
+pub(super) const SKEW: Duration = Duration::from_secs(30);
 
 /// The settings of a listener that concern claims.
 pub(super) struct Expectations {
@@ -84,7 +84,7 @@ pub(super) fn time(claim: &Value) -> Option<Timestamp> {
 }
 
 /// The texts of a claim that may be one or a list of them.
-fn texts(claim: &Value) -> impl Iterator<Item = &str> {
+pub(super) fn texts(claim: &Value) -> impl Iterator<Item = &str> {
     claim.as_array().map_or(std::slice::from_ref(claim), Vec::as_slice).iter().filter_map(Value::as_str)
 }
 

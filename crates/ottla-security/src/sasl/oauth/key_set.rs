@@ -30,7 +30,10 @@ enum PublicKey {
 impl KeySet {
     /// Reads a set, without the keys for other purposes or algorithms.
     pub(super) fn parse(json: &str) -> Result<KeySet, String> {
-        let set = plain_json::parse(json.as_bytes()).unwrap_or_default();
+        KeySet::of(&plain_json::parse(json.as_bytes()).unwrap_or_default())
+    }
+
+    pub(super) fn of(set: &Value) -> Result<KeySet, String> {
         match (set["keys"].as_array(), set["jwks_uri"].as_str()) {
             (Some(keys), _) => Ok(KeySet(keys.iter().filter_map(Key::parse).collect())),
             (None, Some(uri)) => Err(format!("this is the provider's discovery document; its JWKS is at {uri:?}")),

@@ -1,12 +1,13 @@
 //! OAUTHBEARER (RFC 7628, KIP-768): a client shows a token that an identity provider has signed.
 //!
 //! [`Validator`] checks a token's signature with the provider's keys (`keys.rs`, `key_set.rs`), and then its claims (`claims.rs`).
-//! [`Tokens`] gets the tokens of a client. Both reach the provider through `location.rs`.
+//! [`Tokens`] gets the tokens of a client. Both reach the provider through `location.rs`. `openid/` has the console's login.
 
 mod claims;
 mod key_set;
 mod keys;
 mod location;
+pub(super) mod openid;
 #[cfg(test)]
 mod tests;
 mod tokens;
@@ -98,4 +99,9 @@ impl Jwt<'_> {
 
 fn decode(base64: &str) -> Option<Vec<u8>> {
     BASE64_URL_SAFE_NO_PAD.decode(base64.trim_end_matches('=')).ok()
+}
+
+pub(super) fn url_encoded(text: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
+    text.bytes().map(|byte| if is_plain(byte) { char::from(byte).into() } else { format!("%{byte:02X}") }).collect()
 }

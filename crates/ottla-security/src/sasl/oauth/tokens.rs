@@ -11,7 +11,7 @@ use ottla_protocol::plain_json;
 use tokio::sync::Mutex;
 
 use super::location::{Form, Location};
-use super::{Jwt, claims};
+use super::{Jwt, claims, url_encoded};
 use crate::sasl::{Error, Seams, Settings, jaas};
 use crate::web::REQUEST_MAX;
 
@@ -120,9 +120,4 @@ fn form(settings: Settings<'_>, options: &jaas::Options) -> Result<Form, Error> 
         authorization: format!("Basic {}", BASE64_STANDARD.encode(credentials)),
         body: format!("grant_type=client_credentials{}", scope.unwrap_or_default()),
     })
-}
-
-fn url_encoded(text: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
-    text.bytes().map(|byte| if is_plain(byte) { char::from(byte).into() } else { format!("%{byte:02X}") }).collect()
 }

@@ -99,9 +99,7 @@ impl Connect {
             return Ok(self.bootstrap_server.clone());
         }
         let addresses = settings.get("bootstrap.servers").unwrap_or("localhost").split_terminator(',');
-        // Kafka's clients ignore a protocol before the address.
-        let addresses = addresses.map(|text| text.split_once("://").map_or(text, |(_, address)| address));
-        addresses.map(|address| endpoint(address.trim()).context("bootstrap.servers")).collect()
+        addresses.map(|address| endpoint(address).context("bootstrap.servers")).collect()
     }
 }
 
@@ -144,21 +142,8 @@ impl Session {
 
 /// Reads `HOST:PORT`, or a host alone.
 pub(super) fn endpoint(text: &str) -> anyhow::Result<Endpoint> {
-    let (host, port) = match text.rsplit_once(':') {
-        // An IPv6 address without brackets, and so without a port.
-        Some((host, _)) if host.contains(':') && !host.starts_with('[') => (text, None),
-        Some((_, port)) if port.ends_with(']') => (text, None),
-        Some((host, port)) => (host, Some(port)),
-        None => (text, None),
-    };
-    let port = match port {
-        None => DEFAULT_PORT,
-        Some(port) => port.parse().with_context(|| format!("invalid port {port:?}: expected HOST:PORT"))?,
-    };
-    let host = host.trim_start_matches('[').trim_end_matches(']');
-    if host.is_empty() {
-        bail!("missing host: expected HOST:PORT");
-    }
+    let server = ottla_settings::parse_server(text, Some(DEFAULT_PORT)).filter(|(host, _)| !host.is_empty());
+    let (host, port) = server.context("expected HOST:PORT, such as localhost:9092")?;
     Ok(Endpoint::new(host, port))
 }
 
@@ -176,18 +161,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_read_as_kafkas_tools_read_them() {
-        let check =
-            |text: &str, host: &str, port| assert_eq!(endpoint(text).unwrap(), Endpoint::new(host, port), "{text}");
-        check("localhost:9093", "localhost", 9093);
-        check("localhost", "localhost", 9092);
-        check("10.0.0.1:9092", "10.0.0.1", 9092);
-        check("[::1]:9093", "::1", 9093);
-        check("[::1]", "::1", 9092);
-        check("fe80::1", "fe80::1", 9092);
-        for wrong in ["", ":9092", "localhost:", "localhost:port", "localhost:99999"] {
-            assert!(endpoint(wrong).is_err(), "{wrong:?}");
-        }
+    fn an_address_needs_a_host_but_no_port() {
+        assert_eq!(endpoint("PLAINTEXT://broker").unwrap(), Endpoint::new("broker", 9092));
+        assert!(endpoint("").is_err() && endpoint(":9092").is_err());
     }
 
     #[test]

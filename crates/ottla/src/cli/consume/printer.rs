@@ -1,9 +1,10 @@
 //! [`Printer`]: formats records, up to the number that `--max-messages` allows.
 
+use std::io::{self, IsTerminal as _};
 use std::ops::ControlFlow;
 
 use anyhow::ensure;
-use ottla_admin::schemas::Decoded;
+use ottla_admin::schemas::{Decoded, Part, names_schema};
 use ottla_admin::text::counted;
 use ottla_records::Record;
 
@@ -20,12 +21,16 @@ pub(super) struct Printer<'a> {
     left: u64,
     /// Number of records that `--decode` has failed on.
     undecoded: u64,
+    /// True until a person has been told that `--decode` exists.
+    may_advise: bool,
 }
 
 impl<'a> Printer<'a> {
     /// A printer with the options of `consume`.
     pub(super) fn new(consume: &'a Consume) -> Printer<'a> {
-        Printer { consume, format: consume.format(), left: consume.max_messages.unwrap_or(u64::MAX), undecoded: 0 }
+        let left = consume.max_messages.unwrap_or(u64::MAX);
+        let may_advise = consume.console.is_none() && io::stdout().is_terminal();
+        Printer { consume, format: consume.format(), left, undecoded: 0, may_advise }
     }
 
     /// Returns true if no more records are to be printed.
@@ -40,6 +45,10 @@ impl<'a> Printer<'a> {
         partition: i32,
         record: &Record,
     ) -> anyhow::Result<ControlFlow<()>> {
+        if self.may_advise && has_schema(record) {
+            self.may_advise = false;
+            note("these records seem to have a schema: add --decode to print them as JSON");
+        }
         self.write(out, partition, record, [None, None])
     }
 
@@ -93,4 +102,9 @@ impl<'a> Printer<'a> {
         self.left += records;
         self.consume.console.iter().for_each(|console| console.uncount(records));
     }
+}
+
+fn has_schema(record: &Record) -> bool {
+    let has_header = record.headers.iter().any(|header| header.key == Part::Value.header());
+    has_header || record.value.as_deref().is_some_and(names_schema)
 }

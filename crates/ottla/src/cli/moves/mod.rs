@@ -2,7 +2,6 @@
 
 mod events;
 mod preview;
-mod rate;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use ottla_admin::reassignments::{self, Execution, Goal, Outcomes, Topology};
@@ -11,11 +10,11 @@ use ottla_admin::{Admin, Error};
 
 pub(super) use self::events::report;
 use self::preview::Preview;
-pub(super) use self::rate::parse_rate;
 use super::connect::Session;
 use super::terminal::confirm::confirm;
 use super::terminal::output::{Output, note, write_to_stdout};
 use super::terminal::stop_signal::StopSignal;
+pub(super) use ottla_admin::text::parse_rate;
 
 const STILL_RUNNING: &str = "the reassignments continue: run the same command again to track them and remove their throttle, or cancel \
                              them with `ottla partition reassign --cancel`";

@@ -20,7 +20,7 @@ pub(super) struct Encoding {
     #[arg(long, value_name = "SUBJECT[:VERSION]", require_equals = true, value_parser = parse_with_subject)]
     encode_key: Option<Option<SubjectVersion>>,
 
-    /// The Protobuf message of the values [default: the first of the schema]
+    /// The Protobuf message of the values [default: the one that has their fields, or that "@type" names]
     #[arg(long, value_name = "NAME", requires = "encode")]
     message: Option<String>,
 
@@ -67,6 +67,19 @@ impl Encoding {
 }
 
 impl Encoders {
+    /// Errors: the value of a line is `null`, and its schema allows that. `ottla consume` prints a tombstone so.
+    pub(super) fn check_not_null(&self, record: &ProducerRecord) -> anyhow::Result<()> {
+        let is_null = record.value.as_ref().is_some_and(|value| value.trim_ascii() == b"null");
+        let is_ambiguous = is_null && self.value.as_ref().is_some_and(|encoder| encoder.encode("null").is_ok());
+        anyhow::ensure!(
+            !is_ambiguous,
+            "line {}: null can be a tombstone or a value: with --from-json, write \"value\": null for the former, and \
+             \"value_json\": null for the latter",
+            record.id
+        );
+        Ok(())
+    }
+
     /// Replaces the JSON in `record`. A null key or value stays null.
     pub(super) fn apply(&self, mut record: ProducerRecord) -> anyhow::Result<ProducerRecord> {
         let parts =

@@ -314,14 +314,9 @@ impl Produce {
             }
             let (key, value) = self.key_and_value(&line)?;
             let (id, partition, headers) = (line.number, self.partition, headers.clone());
-            records.push(encoders.apply(ProducerRecord {
-                id,
-                partition,
-                timestamp,
-                key,
-                value: Some(value),
-                headers,
-            })?);
+            let record = ProducerRecord { id, partition, timestamp, key, value: Some(value), headers };
+            encoders.check_not_null(&record)?;
+            records.push(encoders.apply(record)?);
         }
         Ok(())
     }

@@ -27,6 +27,7 @@ const INPUT_BYTES_MAX: u64 = 100 << 20;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Without JOB, each line of standard input that is not empty is a job. Jobs are on disk when the command succeeds.
+JSON that spans lines is rejected, unless you add --whole-input or --raw.
 
 Examples:
     ottla queue add mail '{\"to\": \"ann@example.com\"}'
@@ -197,6 +198,13 @@ impl Add {
         let workers = ThreadWorkers::new(1);
         let mut lines = Lines::read(io::stdin(), if self.raw { Mode::Raw } else { Mode::Text }, &workers);
         while let Some(available) = lines.next().await? {
+            if *added == 0 && !self.raw && available.first().is_some_and(|line| begins_document(&line.text)) {
+                bail!(
+                    "the input is JSON that spans lines, and each line would be a job: add --whole-input for one job, \
+                     or put each on one line with `jq -c`"
+                );
+            }
+
             let values = available.into_iter().map(|line| line.text).filter(|text| !text.is_empty());
             *added += self.add(admin, producer, values.collect()).await?.len();
         }
@@ -249,6 +257,12 @@ impl Add {
     }
 }
 
+/// Returns true if `line` is the beginning of a JSON object or array that goes on.
+fn begins_document(line: &[u8]) -> bool {
+    let is_open = matches!(line.trim_ascii_start(), [b'{' | b'[', ..]);
+    is_open && serde_json::from_slice::<serde::de::IgnoredAny>(line).is_err_and(|error| error.is_eof())
+}
+
 fn whole_input() -> anyhow::Result<Bytes> {
     let mut input = Vec::new();
     io::stdin().take(INPUT_BYTES_MAX + 1).read_to_end(&mut input).context("read standard input")?;
@@ -262,4 +276,15 @@ fn due_time(text: &str) -> Result<Timestamp, &'static str> {
         return Err("this is a span: use --delay");
     }
     time::parse_absolute(text).ok_or("write a time as in 2030-01-31T10:00:00Z, or @ and the milliseconds since 1970")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_unfinished_json_begins_a_document() {
+        assert!(["{", " [", r#"{"to": "ann","#].iter().all(|line| begins_document(line.as_bytes())));
+        assert!(!["{}", "[INFO] started", "{name}", "\"a", ""].iter().any(|line| begins_document(line.as_bytes())));
+    }
 }

@@ -57,9 +57,12 @@ impl CandidateArgs {
         let candidate =
             Candidate { subject: self.subject.clone(), definition, normalize: self.normalize.then_some(true) };
 
-        let imports =
-            if self.proto_path.is_empty() { Imports::default() } else { Imports::read(&candidate, &self.proto_path)? };
+        let imports = Imports::read(&candidate, &self.proto_path)?;
         Ok((candidate, imports))
+    }
+
+    pub(super) fn has_proto_path(&self) -> bool {
+        !self.proto_path.is_empty()
     }
 
     fn format(&self, text: &str) -> anyhow::Result<Format> {

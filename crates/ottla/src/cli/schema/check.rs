@@ -8,6 +8,7 @@ use ottla_protocol::registry::{ErrorKind, VersionSelector};
 use serde::Serialize;
 
 use super::candidate::{CandidateArgs, warn};
+use super::imports::MissingImport;
 use super::{version, with_registry};
 use crate::cli::connect::Connect;
 use crate::cli::terminal::output::Output;
@@ -16,7 +17,7 @@ use crate::cli::terminal::output::Output;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Applies the subject's compatibility level, as a registration would. A new subject accepts any valid schema.
-An Avro change that the registry accepts, but that breaks readers, gets a warning.
+An Avro change that the registry accepts, but that breaks readers, gets a warning. So does a logical type without effect.
 
 Exit codes:
     0  the schema is compatible
@@ -80,7 +81,15 @@ pub(super) fn run(check: &Check) -> anyhow::Result<()> {
 }
 
 fn judge(check: &Check) -> anyhow::Result<Verdict<'_>> {
-    let (mut candidate, imports) = check.candidate.read()?;
+    let (mut candidate, imports) = match check.candidate.read() {
+        // Without a directory to look in, the schema is invalid as it stands.
+        Err(error) if error.is::<MissingImport>() && !check.candidate.has_proto_path() => {
+            let (subject, problems) = (&check.candidate.subject, vec![error.to_string()]);
+            return Ok(Verdict { subject, compatible: false, problems, warnings: Vec::new() });
+        }
+        read => read?,
+    };
+
     with_registry(&check.connect, async |admin| {
         let find_import = async |import| {
             Ok(admin

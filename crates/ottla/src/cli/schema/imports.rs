@@ -1,5 +1,6 @@
 //! [`Imports`]: the files that a `.proto` file imports. Each has its import path as its subject, as with Confluent's serializers.
 
+use std::fmt;
 use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
@@ -14,6 +15,18 @@ const DEPTH_MAX: usize = 100;
 /// The imported files that no `--reference` names, each after those that it imports.
 #[derive(Debug, Default)]
 pub(super) struct Imports(Vec<Candidate>);
+
+/// An import that neither a reference nor a directory has.
+#[derive(Debug)]
+pub(super) struct MissingImport(String);
+
+impl fmt::Display for MissingImport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the import {} was not found: add --proto-path with its directory, or a --reference", self.0)
+    }
+}
+
+impl std::error::Error for MissingImport {}
 
 impl Imports {
     /// Reads the imports of `root` from `folders`.
@@ -36,8 +49,7 @@ impl Imports {
             }
             ensure!(depth < DEPTH_MAX, "the imports of {name} are circular, or more than {DEPTH_MAX} levels deep");
 
-            let path =
-                find(&name, folders).with_context(|| format!("the import {name} was not found: add --proto-path"))?;
+            let path = find(&name, folders).ok_or_else(|| MissingImport(name.clone()))?;
             let definition =
                 Definition { format: Format::Protobuf, text: read_schema(&path)?, ..Definition::default() };
             self.add_all(root, &definition, folders, depth + 1)?;

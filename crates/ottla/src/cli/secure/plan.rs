@@ -238,7 +238,6 @@ mod tests {
             ("a:65534", "the port must be"),
             ("0.0.0.0", "not a host name or address"),
             ("3", "not a host name or address"),
-            ("SSL://a:9092", "not a host name or address"),
         ] {
             assert!(plan(addresses).unwrap_err().to_string().contains(words), "{addresses}");
         }

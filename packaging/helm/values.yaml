@@ -62,6 +62,12 @@ console:
   enabled: false
   # Permits the console without them. It then has no login.
   allowUnauthenticated: false
+  # Single sign-on with OpenID Connect. Its other settings, such as console.oidc.user.claim, go in `config`.
+  oidc:
+    issuerUrl: ""
+    clientId: ""
+    # A Secret with the key client-secret. A public client has none.
+    existingSecret: ""
 
 # The schema registry, on port 8081 of each pod and of the clients' Service. Further names for it go in `config`, as registry.hosts.
 registry:

@@ -89,6 +89,13 @@ super.users=User:admin;User:node{{ with get $config "super.users" }};{{ include 
 {{- if (.Values.console).enabled }}
 console.access={{ eq $protocol "SASL_SSL" | ternary "login" "open" }}
 {{- end }}
+{{- with ((.Values.console).oidc).issuerUrl }}
+console.oidc.issuer.url={{ include "ottla.propertyValue" . }}
+console.oidc.client.id={{ include "ottla.propertyValue" $.Values.console.oidc.clientId }}
+{{- if $.Values.console.oidc.existingSecret }}
+console.oidc.client.secret=${env:OIDC_CLIENT_SECRET}
+{{- end }}
+{{- end }}
 {{- if (.Values.registry).enabled }}
 {{- if .Values.sasl.existingSecret }}
 registry.access=login

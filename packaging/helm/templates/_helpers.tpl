@@ -54,6 +54,9 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if and (.Values.console).enabled (ne $protocol "SASL_SSL") (not (.Values.console).allowUnauthenticated) }}
   {{- fail "the console's login needs TLS and SASL: set tls.existingSecret and sasl.existingSecret, or console.allowUnauthenticated" }}
 {{- end }}
+{{- if and ((.Values.console).oidc).issuerUrl (not (and .Values.console.enabled (eq $protocol "SASL_SSL") .Values.console.oidc.clientId)) }}
+  {{- fail "console.oidc needs its clientId, console.enabled, tls.existingSecret and sasl.existingSecret" }}
+{{- end }}
 {{- if and (.Values.registry).enabled (has $protocol (list "SSL" "SASL_PLAINTEXT")) (not (.Values.registry).allowUnencrypted) }}
   {{- fail "the registry's HTTPS needs TLS and SASL: set tls.existingSecret and sasl.existingSecret, or registry.allowUnencrypted" }}
 {{- end }}

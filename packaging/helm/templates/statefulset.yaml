@@ -96,6 +96,13 @@ spec:
                   name: {{ quote . }}
                   key: node-password
             {{- end }}
+            {{- with ((.Values.console).oidc).existingSecret }}
+            - name: OIDC_CLIENT_SECRET
+              valueFrom:
+                secretKeyRef:
+                  name: {{ quote . }}
+                  key: client-secret
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}

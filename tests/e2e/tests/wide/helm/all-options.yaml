@@ -17,7 +17,10 @@ external:
   serviceType: LoadBalancer
   annotations: {example.test/hostname: "node-{id}.example.test"}
   allowUnauthenticated: false
-console: {enabled: true, allowUnauthenticated: false}
+console:
+  enabled: true
+  allowUnauthenticated: false
+  oidc: {issuerUrl: "https://localhost:1", clientId: ottla, existingSecret: passwords}
 registry: {enabled: true, allowUnencrypted: false}
 redis: {enabled: true, allowUnencrypted: false}
 backup: {bucket: "", existingSecret: passwords}

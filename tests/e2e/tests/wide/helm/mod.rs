@@ -93,6 +93,7 @@ fn the_chart_with_all_options_serves_authenticated_clients() {
             pods.exec("cat /etc/ottla/server.properties").contains("super.users=User:admin;User:node;User:operator\n")
         );
         assert!(pods.exec("cat /etc/ottla/server.properties").contains("\nconsole.access=login\n"));
+        assert!(config.contains("console.oidc.client.secret"), "{config}");
         // A response, though not to plain HTTP, shows that the Service leads to the registry with its login.
         let ask = |target| Page::get(target, "/subjects").expect("the registry responds").body.contains("needs TLS");
         assert_eq!(Vec::from_iter(pods.endpoints("ottla", "tcp-registry").into_iter().map(ask)), [true; 4]);
@@ -157,6 +158,7 @@ fn invalid_values_are_rejected(api: &ApiServer) {
         ("external.addresses={a:1}", "an address for each"),
         ("external.addresses={a:1,b:1,c:1}", "set sasl.existingSecret"),
         ("console.enabled=true", "needs TLS and SASL"),
+        ("console.oidc.issuerUrl=https://login.example.test", "console.oidc needs its clientId"),
         (r"config.node\.id=7", "which the chart sets"),
     ] {
         let error = api.helm(&format!("upgrade ottla packaging/helm --set {values}")).expect_err(values);
@@ -179,7 +181,10 @@ fn create_secrets(api: &ApiServer, authority: &Authority) {
         [issued.certificate, issued.key, authority.path()].map(|path| fs::read_to_string(path).expect("a PEM file"));
     for (name, data) in [
         ("tls", json!({ "tls.crt": certificate, "tls.key": key, "ca.crt": ca })),
-        ("passwords", json!({ "admin-password": ADMIN_PASSWORD, "node-password": "f,g]h=$i j;#/+" })),
+        (
+            "passwords",
+            json!({ "admin-password": ADMIN_PASSWORD, "node-password": "f,g]h=$i j;#/+", "client-secret": "k,l $m" }),
+        ),
     ] {
         let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": name }, "stringData": data });
         api.create(&secret).expect("the Secret is valid");

@@ -17,6 +17,7 @@ from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, Proto
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
 
+import fronts
 import lines
 
 HEADER = "__value_schema_id"
@@ -78,6 +79,9 @@ def read(client, request):
 def main():
     for line in sys.stdin:
         request = SimpleNamespace(**json.loads(line))
+        if request.command == "fronts":
+            lines.print_line(**fronts.check(request))
+            continue
         try:
             with connect(request.registry) as client:
                 lines.print_line(**{"write": write, "read": read}[request.command](client, request))

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 
 import { MARKUP, hostile, shown } from "./fixture.js";
+import { changesSecurity, isDenied } from "./security.js";
 
 const PASSWORD = "correct horse";
 
@@ -22,7 +23,8 @@ export async function login(tab, fixture) {
     ...["shared", "secret"].map((topic) => fixture.createTopic(topic, 1, 1)),
   ]);
 
-  await tab.open("/users");
+  // Without an identity provider, its two pages are the form.
+  for (const path of ["/login/provider", "/login/callback", "/users"]) await tab.open(path);
   tab.expectFailure(401);
   await logIn(tab, READER, "wrong");
   await tab.page.getByRole("alert").waitFor();
@@ -36,6 +38,7 @@ export async function login(tab, fixture) {
   await tab.shows([`User:${READER}`, shown("group")]);
   await tab.follow("Quotas");
   await tab.shows([shown("user"), shown("client"), "producer_byte_rate"]);
+  await changesSecurity(tab, fixture);
 
   // The script's requests and the forms have the prefix and the session too.
   await tab.follow("Topics");
@@ -70,6 +73,8 @@ export async function login(tab, fixture) {
   tab.expectFailure(403);
   await tab.open("/topics/secret/records");
   await tab.shows("Not allowed");
+  await fixture.ottla(["acl", "add", "--user", READER, "--operation", "describe,describe-configs", "--cluster"]);
+  await isDenied(tab, fixture);
   await tab.press("Log out");
   assert.deepEqual(await tab.page.context().cookies(), []);
 }

@@ -9,7 +9,7 @@ import { Fixture } from "./fixture.js";
 import { login } from "./login.js";
 import { emptyStates, lists, mirrors, pages, refreshes } from "./pages.js";
 import { queues } from "./queues.js";
-import { hostileRecords, records, stopAndContinue } from "./records.js";
+import { hostileRecords, inPlace, records, stopAndContinue } from "./records.js";
 import { schemas } from "./schemas.js";
 import { withTab } from "./tab.js";
 
@@ -26,6 +26,7 @@ const scenarios = {
     await records(tab, fixture);
     await stopAndContinue(tab);
     await hostileRecords(tab);
+    await inPlace(tab);
     await dialogs(tab, fixture, 1);
     await queues(tab, fixture);
     await withKeyboard(tab, fixture);
@@ -57,7 +58,9 @@ if (command === "check-types") {
   execFileSync(tsc, [...options.split(" "), ...rest], { stdio: "inherit" });
 } else {
   const [url, bootstrap, argument] = rest;
-  const visits = await withTab(url, (tab) => scenarios[command](tab, new Fixture(url, bootstrap), argument));
+  const run = (tab) => scenarios[command](tab, new Fixture(url, bootstrap), argument);
+  const signOn = async () => (await import("./sign-on.js")).singleSignOn(...rest);
+  const visits = await (command === "single-sign-on" ? signOn() : withTab(url, run));
   // The clients' connections would keep the process alive.
   process.stdout.write(visits.map((visit) => `${visit}\n`).join(""), () => process.exit(0));
 }

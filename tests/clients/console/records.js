@@ -119,6 +119,40 @@ export async function hostileRecords(tab) {
   await tab.shows(`{ "${quoted}": "${quoted}\\u{202e}" }`);
 }
 
+/** A record opens below its row, and its fields become columns. */
+export async function inPlace(tab) {
+  const opened = tab.page.locator("tr.opened");
+  const addColumn = async (path) => {
+    await tab.page.locator("tr.record td.size").first().click();
+    await tab.follow(path);
+  };
+
+  await tab.open("/topics/hostile/records?partition=0&from=0");
+  await tab.button("Open offset 0").click();
+  await tab.shows(["Key 00000000 6b 65 79 22", shown("header"), "Value 00000000 76 61 6c 75 65 22"], opened);
+  await tab.check();
+  await tab.button("Open offset 0").click();
+  assert.equal(await opened.count(), 0);
+
+  const path = `[${JSON.stringify(MARKUP)}]`;
+  await tab.button("Open offset 1").click();
+  await tab.follow(path);
+  await tab.shows(path, tab.page.locator("thead"));
+  const quoted = JSON.stringify(MARKUP).slice(1, -1);
+  assert.deepEqual((await tab.rows("Records")).slice(0, 2).map((row) => row[4]), ["–", `"${quoted}\\u{202e}"`]);
+
+  await tab.open("/topics/orders/records?partition=1&from=0");
+  await addColumn("account");
+  await addColumn("number");
+  await tab.follow("Newer");
+  assert.equal(new URL(tab.page.url()).searchParams.get("columns"), "account,number");
+  assert.deepEqual((await tab.rows("Records"))[0].slice(3, 6), ["order-151", BIG_NUMBER, "151"]);
+
+  tab.expectFailure(400);
+  await show(tab, { Columns: MARKUP });
+  await tab.shows("A column is a field such as");
+}
+
 async function liveTail(tab, fixture) {
   const produce = (body) => fixture.api("/topics/live/records", { method: "POST", body });
   const has = (expected) => eventually(async () => assert.deepEqual((await tab.rows("Records")).map((row) => row[4]), expected));

@@ -30,6 +30,7 @@ export async function schemas(tab, fixture, registry) {
   await produce(tab, fixture, ids);
   await records(tab, fixture, ids);
   await liveTail(tab, fixture, ids);
+  await evolve(tab, registry);
 }
 
 const post = (fixture, body, query = "") => fixture.api(`/topics/users/records${query}`, { method: "POST", body });
@@ -53,6 +54,10 @@ async function withoutRegistry(tab, fixture) {
     await tab.open(path);
     await tab.shows("There are no schemas yet");
   }
+  await tab.open("/subject/register");
+  await tab.fill({ Subject: "a", Schema: '{"type": "int", "logicalType": "Date"}' });
+  await tab.press("Preview");
+  await tab.shows(["first version", 'did you mean "date"']);
   assert.deepEqual((await fixture.api("/topics")).items.map(({ topic }) => topic), ["copied", "users"]);
 }
 
@@ -115,6 +120,37 @@ async function versions(tab) {
   await tab.fill({ "From version": 2 });
   await tab.press("Compare");
   await tab.shows("No differences");
+}
+
+async function evolve(tab, registry) {
+  const subject = `made${MARKUP}`;
+  const state = async () => {
+    const response = await fetch(`${registry}/subjects/${encodeURIComponent(subject)}/versions`);
+    return response.ok ? response.json() : [];
+  };
+  const rejects = async (status, schema, texts) => {
+    await tab.fill({ Schema: typeof schema === "string" ? schema : JSON.stringify(schema) });
+    tab.expectFailure(status);
+    await tab.press("Preview");
+    await tab.shows(texts);
+    assert.equal(await tab.button("Register schema").count(), 0);
+  };
+
+  await tab.open("/subjects");
+  await tab.follow("Register schema");
+  const first = { Subject: subject, Schema: JSON.stringify(user(FIELDS)) };
+  await complete(tab, { fields: first, preview: [subject, QUOTED], verb: "Register schema", state, before: [], after: [1] });
+
+  await tab.follow("Open the subject");
+  await tab.follow("New version");
+  assert.deepEqual(JSON.parse(await tab.field("Schema").inputValue()), user(FIELDS));
+  await rejects(409, user(FIELDS), "Version 1 has this schema already");
+  await rejects(400, `"${QUOTED}"`, ["The schema is invalid", MARKUP]);
+  await rejects(409, user([...FIELDS, { name: "age", type: "int" }]), ["Incompatible at the level BACKWARD", "User.age", '+ "name": "age"']);
+
+  const second = { Schema: JSON.stringify(user([...FIELDS, HOME])), References: "Address=address:1" };
+  const preview = ["Compatible at the level BACKWARD", '+ "name": "home"', "+ Reference Address"];
+  await complete(tab, { fields: second, preview, verb: "Register schema", state, before: [1], after: [1, 2] });
 }
 
 async function produce(tab, fixture, ids) {

@@ -46,7 +46,8 @@ export async function withTab(base, use) {
   }
 }
 
-function watch(context, base, { visits, complaints, expectedFailures }) {
+function watch(context, base, log) {
+  const { visits, complaints, expectedFailures } = log;
   // Chromium reports violations of the content security policy in its console too.
   context.on("console", (message) => {
     const expected = expectedFailures.findIndex((failure) => message.text().match(`^Failed to load resource: .*${failure}`));
@@ -59,7 +60,8 @@ function watch(context, base, { visits, complaints, expectedFailures }) {
     return dialog.dismiss();
   });
   context.on("request", (request) => {
-    if (!request.url().startsWith(`${base}/`)) complaints.push(`a request leaves the console: ${request.url()}`);
+    const isAllowed = [base, log.otherOrigin].some((allowed) => request.url().startsWith(`${allowed}/`));
+    if (!isAllowed) complaints.push(`a request leaves the console: ${request.url()}`);
   });
   context.on("response", (response) => {
     if (response.status() < 400) visits.add(`${response.request().method()} ${response.url().slice(base.length).split("?")[0]}`);
@@ -82,7 +84,7 @@ class Tab {
   table = (name) => this.page.getByRole("region", { name, exact: true });
 
   /** The text of each cell of a table, without its head. */
-  rows = (name) => this.table(name).locator("tbody tr").evaluateAll((rows) => rows.map((row) => [...row.cells].map((it) => it.innerText)));
+  rows = (name) => this.table(name).locator(":scope > table > tbody > tr").evaluateAll((rows) => rows.map((row) => [...row.cells].map((it) => it.innerText)));
 
   open = (path) => this.navigate(() => this.page.goto(this.base + path));
   follow = (name) => this.navigate(() => this.link(name).first().click());

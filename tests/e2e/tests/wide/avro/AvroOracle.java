@@ -67,8 +67,8 @@ public class AvroOracle {
         return switch (schema.getType()) {
             case NULL -> null;
             case BOOLEAN -> (Object) random.nextBoolean();
-            case INT -> (Object) (random.nextInt() >> random.nextInt(32));
-            case LONG -> (Object) (random.nextLong() >> random.nextInt(64));
+            case INT -> (Object) (int) plausible(schema, random.nextInt() >> random.nextInt(32));
+            case LONG -> (Object) plausible(schema, random.nextLong() >> random.nextInt(64));
             case FLOAT -> (Object) (float) (random.nextGaussian() * 1e6);
             case DOUBLE -> (Object) (random.nextGaussian() * Math.pow(10, random.nextInt(-30, 30)));
             case STRING -> "uuid".equals(schema.getProp("logicalType"))
@@ -100,6 +100,11 @@ public class AvroOracle {
                 yield record;
             }
         };
+    }
+
+    /** Ottla rejects the number of a date or a time that is out of range. */
+    private static long plausible(Schema schema, long number) {
+        return schema.getProp("logicalType") == null ? number : Math.floorMod(number, 2_000_000);
     }
 
     private static <T> T oneOf(List<T> choices, Random random) {

@@ -26,6 +26,9 @@ const NO_RECEIPT: &str = "0-0-0-0";
 /// A schedule that adds no job during a test.
 const RARELY: &str = r#"{"cron":"0 0 29 2 *"}"#;
 
+/// The query for the ACL of [`prepare_security`].
+const OLD_ACL: &str = "?principal=User:old&permission=ALLOW&operation=READ&resource_type=GROUP&resource_name={topic}&pattern_type=LITERAL&host=*";
+
 /// The routes whose request has a query or a body, or is about another topic: the route, the suffix of its name, the
 /// query, the body. Each change has an effect after all that come before it in the table of routes.
 #[rustfmt::skip]
@@ -113,6 +116,19 @@ const DETAILED: &[(&str, &str, &str, &str)] = &[
     ("POST /queues/{topic}/job/remove", "-jobs", "?id=0:32", "step=confirm"),
     ("POST /queues/{topic}/schedules/create", "-jobs", "", "step=confirm&name=new-2&cron=0+0+29+2+*"),
     ("POST /queues/{topic}/schedules/delete", "-jobs", "?name=old", "step=confirm"),
+    ("GET /users/password", "", "?name=old-{topic}", ""),
+    ("GET /users/delete", "", "?name=old-{topic}", ""),
+    ("GET /acls/delete", "", OLD_ACL, ""),
+    ("GET /quotas/delete", "", "?user=old-{topic}", ""),
+    ("POST /subject/register", "", "", "step=confirm&subject={topic}-key&schema=%22long%22"),
+    ("POST /users/add", "", "", "step=confirm&name=new-{topic}"),
+    ("POST /users/password", "", "?name=old-{topic}", "step=confirm&password=another"),
+    ("POST /users/logout", "", "", "step=confirm&name=old-{topic}"),
+    ("POST /users/delete", "", "?name=old-{topic}", "step=confirm"),
+    ("POST /acls/add", "", "", "step=confirm&user=new&permission=ALLOW&operation=READ&resource_type=GROUP&resource_name={topic}&pattern_type=LITERAL"),
+    ("POST /acls/delete", "", OLD_ACL, "step=confirm"),
+    ("POST /quotas/set", "", "", "step=confirm&user=new-{topic}&producer_byte_rate=1M"),
+    ("POST /quotas/delete", "", "?user=old-{topic}", "step=confirm"),
     ("POST /rebalance", "", "", "step=confirm&throttle_mib=100&min_replication_factor=3"),
 ];
 
@@ -150,6 +166,8 @@ const PLAIN: &[&str] = &[
     "POST /api/v1/receipts/{receipt}/defer",
     "GET /assets/{file}",
     "GET /login",
+    "GET /login/provider",
+    "GET /login/callback",
     "POST /logout",
     "GET /",
     "GET /topics",
@@ -176,6 +194,11 @@ const PLAIN: &[&str] = &[
     "GET /topics/{topic}/delete",
     "GET /topics/{topic}/produce",
     "GET /topics/{topic}/partitions/{partition}/records/{offset}/resend",
+    "GET /subject/register",
+    "GET /users/add",
+    "GET /users/logout",
+    "GET /acls/add",
+    "GET /quotas/set",
     "GET /rebalance",
 ];
 
@@ -292,6 +315,29 @@ pub(super) fn prepare(nodes: &[HttpClient], subject: &str, ottla: impl Fn(&str) 
     ottla(&format!("queue add {subject}-purged job"))?;
     ottla(&format!("queue add {subject}-purged later --delay 1h"))?;
     Ok(())
+}
+
+/// Adds the user, the ACL and the quota of `subject`, and waits until each of `nodes` shows them.
+pub(super) fn prepare_security(
+    nodes: &[HttpClient],
+    subject: &str,
+    ottla: impl Fn(&str) -> Result<String>,
+) -> Result<()> {
+    ottla(&format!("user add old-{subject} --iterations 8192"))?;
+    ottla(&format!("acl add --user old --operation read --group {subject}"))?;
+    ottla(&format!("quota set --user old-{subject} producer_byte_rate=1M"))?;
+    for node in nodes {
+        wait::until("the node has the quota", || {
+            node.get("/api/v1/quotas").ok().filter(|it| it.body.contains(subject))
+        });
+    }
+    Ok(())
+}
+
+/// The users, ACLs, quotas and subjects. Logouts are in the cluster's settings.
+pub(super) fn security_state(admin: &HttpClient, ottla: impl Fn(&str) -> Result<String>) -> Result<Value> {
+    let lists = ["/api/v1/users", "/api/v1/acls", "/api/v1/quotas", "/subjects"].map(|path| Ok(admin.get(path)?.body));
+    Ok(json!([lists.into_iter().collect::<Result<Vec<_>>>()?, ottla("config describe --cluster")?]))
 }
 
 /// All that the cases of `subject` can change. `api` is the path of the API.

@@ -41,6 +41,7 @@ pub(super) fn check(secured: &Secured) -> Result<()> {
     create_transactional_id(secured)?;
     let ottla = |command: &str| secured.ottla(command, "");
     cases::prepare(&secured.everywhere("admin"), SHARED, ottla)?;
+    cases::prepare_security(&secured.everywhere("admin"), SHARED, ottla)?;
     let leader = leader_of_first_partition(secured, SHARED)?;
     let other = leader % 3 + 1;
     the_audit_log_of_another_broker_names_the_client(secured, leader, other)?;
@@ -54,6 +55,7 @@ pub(super) fn check(secured: &Secured) -> Result<()> {
     secured.wait_for_audit("changes.jsonl", &change);
 
     cases::prepare(&secured.everywhere("admin"), PRIVATE, ottla)?;
+    cases::prepare_security(&secured.everywhere("admin"), PRIVATE, ottla)?;
     lists_show_what_the_user_may_describe(secured)?;
     all_requests_succeed(secured, leader, PRIVATE, |_| "admin".to_owned())?;
     a_quota_throttles_its_user(secured)
@@ -134,7 +136,9 @@ fn the_audit_log_of_another_broker_names_the_client(secured: &Secured, leader: u
 }
 
 fn anonymous_and_denied_requests_change_nothing(secured: &Secured) -> Result<()> {
-    let state = || cases::state(&secured.user(1, "admin"), "/api/v1", SHARED);
+    let admin = secured.user(1, "admin");
+    let security = || cases::security_state(&admin, |command| secured.ottla(command, ""));
+    let state = || anyhow::Ok([cases::state(&admin, "/api/v1", SHARED)?, security()?]);
     let mut cases = Vec::from_iter(cases::all(SHARED).into_iter().zip(NODES.into_iter().cycle()));
     for (case, node) in &mut cases {
         case.set_up(&secured.user(*node, "admin"), SHARED)?;
@@ -165,8 +169,13 @@ fn anonymous_and_denied_requests_change_nothing(secured: &Secured) -> Result<()>
 /// Sends the requests to `node`, and reads of the API to all nodes.
 fn all_requests_succeed(secured: &Secured, node: u8, subject: &str, user: fn(&Route) -> String) -> Result<()> {
     let (admin, document, mut faults) = (secured.user(node, "admin"), document(secured)?, Vec::new());
-    let state = || cases::state(&admin, "/api/v1", subject);
     for mut case in cases::all(subject) {
+        let is_of_security =
+            ["/users/", "/acls/", "/quotas/", "/subject/"].iter().any(|it| case.target.starts_with(it));
+        let state = || match is_of_security {
+            true => cases::security_state(&admin, |command| secured.ottla(command, "")),
+            false => cases::state(&admin, "/api/v1", subject),
+        };
         let user = user(&case.route);
         case.set_up(&secured.user(node, &user), subject).with_context(|| case.name.clone())?;
         // A renewal changes no number.
@@ -201,6 +210,9 @@ fn is_success(case: &Case, page: &Page) -> bool {
     match &*case.name {
         "POST /login" => destination == Some("/"),
         "POST /logout" => destination == Some("/login"),
+        // The identity provider is down, and no browser has begun a login there.
+        "GET /login/provider" => page.status == 503 && page.body.contains(r#"name="password""#),
+        "GET /login/callback" => page.status == 401,
         "GET /" => page.status == 200 || destination == Some("/topics"),
         // A mirror would need a second cluster.
         "GET /mirrors/{name}" | "GET /api/v1/mirrors/{name}" => page.status == 404,

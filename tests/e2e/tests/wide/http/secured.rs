@@ -6,9 +6,9 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use anyhow::{Result, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use ottla_protocol::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
-use testkit::{Client, Cluster, ClusterPlan, HttpClient, OttlaCli, Page, TlsClient, wait};
+use testkit::{Browser, Client, Cluster, ClusterPlan, HttpClient, OttlaCli, Page, TlsClient, free_port, wait};
 
 use super::{cases, rights, sessions};
 pub(super) use crate::security::sasl::support::PASSWORD;
@@ -34,13 +34,20 @@ pub(super) struct Secured {
 
 #[test]
 fn a_secured_cluster_applies_its_users_acls_quotas_and_audit_log_to_http() -> Result<()> {
-    let secured = Secured::start(rights::users())?;
+    let issuer = format!("http://localhost:{}", free_port()?);
+    let mut secured = Secured::start(rights::users(), &issuer)?;
     rights::check(&secured)?;
-    sessions::check(&secured)
+    sessions::check(&secured)?;
+
+    // The program runs the provider and a load balancer.
+    let consoles = NODES.map(|node| secured.cluster.node(node).admin_address().to_string()).join(",");
+    Browser::get()?.run(&["single-sign-on", &consoles, &issuer, PASSWORD])?;
+    secured.wait_for_audit("refusals.jsonl", &json!({"event": "authentication_failed", "mechanism": "OpenID Connect"}));
+    Ok(())
 }
 
 impl Secured {
-    fn start(users: impl IntoIterator<Item = String>) -> Result<Secured> {
+    fn start(users: impl IntoIterator<Item = String>, issuer: &str) -> Result<Secured> {
         let (provider, audit_logs) = (Provider::start(3600)?, tempfile::tempdir()?);
         let users = users.into_iter().chain(["admin", "nobody"].map(str::to_owned));
         let users = String::from_iter(users.map(|user| format!(" user_{user}={PASSWORD:?}")));
@@ -52,6 +59,11 @@ impl Secured {
             .fold(ClusterPlan::combined(3), |plan, (name, value)| plan.setting(name, value))
             .with_admin_pages()
             .setting("console.access", "login")
+            .setting("console.oidc.issuer.url", issuer)
+            .setting("console.oidc.client.id", "console")
+            .setting("console.oidc.client.secret", "a secret: 100%")
+            .setting("console.oidc.scopes", "email")
+            .setting("console.oidc.user.claim", "email")
             .setting("listener.security.protocol.map", "PLAINTEXT:SASL_SSL,CONTROLLER:SASL_PLAINTEXT")
             .setting("ssl.keystore.type", "PEM")
             .setting("ssl.keystore.location", authority.issue("node").keystore.display())

@@ -16,6 +16,7 @@ const TOPICS: &str = "/api/v1/topics";
 
 pub(super) fn check(secured: &Secured) -> Result<()> {
     a_cookie_works_on_every_node_until_the_password_changes(secured)?;
+    a_logout_ends_the_sessions_of_its_user_on_every_node(secured)?;
     a_token_has_the_rights_of_its_subject(secured)?;
     plain_http_serves_only_health_and_metrics(secured)?;
     wrong_passwords_are_limited_by_address(secured)
@@ -59,6 +60,20 @@ fn a_cookie_works_on_every_node_until_the_password_changes(secured: &Secured) ->
 
     secured.ottla("user delete carol", "")?;
     until_all_respond(&second, 401);
+    Ok(())
+}
+
+fn a_logout_ends_the_sessions_of_its_user_on_every_node(secured: &Secured) -> Result<()> {
+    let session = |node, user| log_in(&secured.anonymous(node), &format!("user={user}&password={PASSWORD}"));
+    let status = |node, cookie: &str| Some(secured.anonymous(node).header("Cookie", cookie).get(TOPICS).ok()?.status);
+    let (first, second, of_another) = (session(1, "nobody")?, session(2, "nobody")?, session(2, "admin")?);
+
+    assert_eq!(secured.anonymous(3).header("Cookie", &first).call("POST", "/logout", "")?.status, 303);
+    for node in NODES {
+        wait::until("the session has ended", || status(node, &first).filter(|it| *it == 401));
+        let later = session(node, "nobody")?;
+        assert_eq!([&second, &of_another, &later].map(|cookie| status(node, cookie)), [401, 200, 200].map(Some));
+    }
     Ok(())
 }
 

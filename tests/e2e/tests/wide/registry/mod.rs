@@ -2,6 +2,7 @@
 
 mod commands;
 mod example;
+mod fronts;
 mod schemas;
 mod secured;
 mod serializers;

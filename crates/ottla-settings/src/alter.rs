@@ -94,7 +94,12 @@ pub fn alter(
     warnings.extend(changes.iter().filter_map(|(name, value)| {
         Some(format!("{name} has no effect: {}", owner.without_effect(layers, name, value.as_ref()?)?))
     }));
-    let summary: Vec<_> = changes.iter().map(|(name, value)| owner.show(layers, name, value.as_deref())).collect();
+    let show = |(name, value): (&String, &Option<String>)| match &operations[name] {
+        // The whole list would hide what is new.
+        Operation::Append(elements) => owner.show(layers, name, "+=", Some(elements)),
+        _ => owner.show(layers, name, "=", value.as_deref()),
+    };
+    let summary = Vec::from_iter(changes.iter().map(show));
     Ok(Alteration { changes, summary: summary.join(", "), warnings })
 }
 
@@ -279,11 +284,13 @@ impl Owner {
         }
     }
 
-    fn show(self, layers: &Layers, name: &str, value: Option<&str>) -> String {
+    fn show(self, layers: &Layers, name: &str, operator: &str, value: Option<&str>) -> String {
         match value {
             None => format!("{name} deleted"),
-            Some(_) if self.setting(layers, name).is_none_or(Setting::is_sensitive) => format!("{name}=[hidden]"),
-            Some(text) => format!("{name}={text}"),
+            Some(_) if self.setting(layers, name).is_none_or(Setting::is_sensitive) => {
+                format!("{name}{operator}[hidden]")
+            }
+            Some(text) => format!("{name}{operator}{text}"),
         }
     }
 }

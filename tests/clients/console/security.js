@@ -40,7 +40,8 @@ async function users(tab, fixture) {
   await tab.follow("Show the users");
   await tab.follow("End sessions");
   const hasEnded = async () => (await fixture.ottla(["config", "describe", "--cluster"])).stdout.includes("new%22");
-  await complete(tab, { fields: { Name: NAME }, preview: [NAME], verb: "End sessions", state: hasEnded, before: false, after: true });
+  const fields = { Name: `User:${NAME}` };
+  await complete(tab, { fields, preview: [`of ${NAME}`], verb: "End sessions", state: hasEnded, before: false, after: true });
 
   await tab.follow("Show the users");
   await followInRow(tab, NAME, "Delete");

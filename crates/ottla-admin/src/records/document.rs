@@ -28,7 +28,8 @@ impl<'a> Document<'a> {
         };
 
         let (values, format) = schemas.values(record).unzip();
-        let numerals = if format == Some(Format::Protobuf) { Numerals::InPath } else { Numerals::Text };
+        let numerals =
+            if matches!(format, Some(Format::Avro | Format::Protobuf)) { Numerals::InPath } else { Numerals::Text };
         Document { printed: &json.bytes, values, numerals }
     }
 

@@ -11,6 +11,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use jiff::Timestamp;
+use jiff::tz::Offset;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
@@ -45,7 +46,7 @@ pub(super) enum Numerals {
     Text,
     /// Redis has only strings.
     InValue,
-    /// Protobuf's JSON prints 64 bits in quotes, so people type them that way.
+    /// People type the decimals of a schema in quotes, and Protobuf's JSON prints 64 bits that way.
     InPath,
 }
 
@@ -181,8 +182,10 @@ impl Scalar {
     }
 }
 
+/// A time without an offset is in UTC, as the console shows it.
 fn as_time(text: &[u8]) -> Option<Timestamp> {
-    str::from_utf8(text).ok()?.parse().ok()
+    let text = str::from_utf8(text).ok().filter(|text| text.contains(':'))?;
+    text.parse().ok().or_else(|| Offset::UTC.to_timestamp(text.parse().ok()?).ok())
 }
 
 /// The text of a JSON string. Reading it as a `String` would fail at half a surrogate pair.
@@ -307,7 +310,12 @@ mod tests {
 
     #[test]
     fn timestamps_compare_as_times() {
-        for path in ["$ > '2025-01-31T23:59:00Z'", "$ == '2025-02-01T00:59:00.5+01:00'", "$ > '2025-01'"] {
+        for path in [
+            "$ > '2025-01-31T23:59:00Z'",
+            "$ == '2025-02-01T00:59:00.5+01:00'",
+            "$ > '2025-01'",
+            "$ < '2025-01-31 23:59:30'",
+        ] {
             assert!(
                 path.parse::<JsonPath>().unwrap().matches(br#""2025-01-31T23:59:00.500Z""#, Numerals::Text),
                 "{path}"

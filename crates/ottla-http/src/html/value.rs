@@ -15,6 +15,9 @@ const PREVIEW_BYTES: usize = 300;
 /// The most bytes of a hex dump.
 const HEX_BYTES_MAX: usize = 64 << 10;
 
+/// The longest JSON that gets colours, whose markup can be twenty times as long.
+const COLOURED_BYTES_MAX: usize = 32 << 10;
+
 /// A way to show bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -79,7 +82,7 @@ fn readable(bytes: &[u8], chosen: Option<View>) -> Vec<u8> {
     json.map_or_else(|| bytes.to_vec(), |json| escapes::normalize(json).into_bytes())
 }
 
-/// Valid JSON, indented and in colour.
+/// Valid JSON, indented.
 pub(crate) fn indented(text: &str) -> Markup {
     maud::PreEscaped(json::indent(text, |out, token, is_name| {
         let class = match token.starts_with('"') {
@@ -87,7 +90,9 @@ pub(crate) fn indented(text: &str) -> Markup {
             true => "string",
             false => "literal",
         };
-        out.push_str(&html! { span class=(class) { (text::line(escapes::normalize(token))) } }.into_string());
+        let token = text::line(escapes::normalize(token));
+        let is_coloured = text.len() <= COLOURED_BYTES_MAX;
+        out.push_str(&html! { @if is_coloured { span class=(class) { (token) } } @else { (token) } }.into_string());
     }))
 }
 
@@ -120,6 +125,12 @@ mod tests {
             shown,
             "{\n  \"id\": 12345678901234567890123,\n  \"a\": [],\n  \"b\": [\n    1.10,\n    {\n      \"c\": null\n    }\n  ]\n}"
         );
+    }
+
+    #[test]
+    fn long_json_is_indented_without_markup() {
+        let json = format!("[{}1]", "1,".repeat(100_000));
+        assert!(indented(&json).into_string() == format!("[\n{}  1\n]", "  1,\n".repeat(100_000)));
     }
 
     #[test]

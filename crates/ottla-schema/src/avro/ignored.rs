@@ -82,7 +82,7 @@ fn of_type(json: &Json) -> Option<String> {
     let size = json.get("size").and_then(whole_number).map(|size| size as usize);
     let has_bytes = matches!(json.get("type")?.as_str()?, "bytes" | "fixed");
     match Logical::of(json, size) {
-        Some(Logical::Decimal { precision, .. }) => of_precision(json, precision, size),
+        Some(Logical::Decimal { precision, .. }) => of_precision(json, precision, size).or_else(|| of_scale(json)),
         Some(_) => None,
         None if name == "decimal" && has_bytes => Some(of_decimal(json)),
         None => Some(format!("{name} needs {bases}")),
@@ -92,6 +92,13 @@ fn of_type(json: &Json) -> Option<String> {
 /// A name that resembles none of Avro's may be one that the application defines.
 fn of_unknown(name: &str) -> Option<String> {
     let folded = name.trim().to_lowercase().replace('_', "-");
+    let folded = match folded.rsplit_once('-').unwrap_or((&folded, "")) {
+        (kind @ ("time" | "timestamp"), "") | (kind, "ms") => format!("{kind}-millis"),
+        (kind, "us") | (kind @ "time", "ns" | "nanos") => format!("{kind}-micros"),
+        (kind, "ns") => format!("{kind}-nanos"),
+        _ => folded.clone(),
+    };
+
     let is_near = |known: &str| {
         let edits_max = if known.len() < 8 { 1 } else { 2 };
         let is_typo =
@@ -111,6 +118,13 @@ fn of_decimal(json: &Json) -> String {
         _ => "its \"scale\" is above its \"precision\"",
     }
     .to_owned()
+}
+
+/// Without its scale, a decimal is a whole number.
+fn of_scale(json: &Json) -> Option<String> {
+    let is_meant = |key: &str| key.len() <= 6 && strsim::osa_distance(&key.to_lowercase(), "scale") <= 1;
+    let (key, _) = json.as_object()?.iter().find(|(key, _)| is_meant(key)).filter(|_| json.get("scale").is_none())?;
+    Some(format!("\"{key}\" is not \"scale\""))
 }
 
 /// Ottla applies such a decimal, but Java's library does not.
@@ -152,7 +166,9 @@ mod tests {
             (r#""type":["null",{"type":"int","logicalType":"timestamp-millis"}]"#, "needs a long"),
             (r#""type":{"type":"array","items":{"type":"int","logical_type":"date"}}"#, "is not \"logicalType\""),
             (r#""type":{"type":"long","logicalType":"timestamp_milis"}"#, "\"timestamp-millis\"?"),
-            (r#""type":{"type":"long","logicalType":"timestamp"}"#, "did you mean \"timestamp-"),
+            (r#""type":{"type":"long","logicalType":"timestamp"}"#, "\"timestamp-millis\"?"),
+            (r#""type":{"type":"long","logicalType":"timestamp_us"}"#, "\"timestamp-micros\"?"),
+            (r#""type":{"type":"bytes","logicalType":"decimal","precision":4,"scal":2}"#, "is not \"scale\""),
             (r#""type":{"type":"int","logicalType":"Date"}"#, "\"date\"?"),
         ] {
             let found = reasons(field);

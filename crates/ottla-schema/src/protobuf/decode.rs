@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use prost::Message as _;
 use prost::encoding::WireType;
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::{DescriptorPool, DynamicMessage};
@@ -245,15 +246,18 @@ impl Decoder<'_> {
     }
 }
 
-/// The JSON of a well-known type that has a form of its own, if its value is in range.
+/// The JSON of a well-known type that has a form of its own, if that form can say all that it holds.
 fn well_known(message: &Message, bytes: &[u8]) -> Option<String> {
     let descriptor =
-        message.has_own_json().then(|| DescriptorPool::global().get_message_by_name(&message.full_name))?;
-    let json = serde_json::to_string(&DynamicMessage::decode(descriptor?, bytes).ok()?).ok()?;
+        message.has_own_json().then(|| DescriptorPool::global().get_message_by_name(&message.full_name))??;
+    let decoded = DynamicMessage::decode(descriptor.clone(), bytes).ok()?;
+    let json = serde_json::to_string(&decoded).ok()?;
+
+    let again = DynamicMessage::deserialize(descriptor, &mut serde_json::Deserializer::from_str(&json)).ok()?;
     // A `Struct` whose only key is this one would be read back as the bytes.
     let is_ambiguous = json.starts_with(r#"{"@bytes":"#)
         && serde_json::from_str(&json).is_ok_and(|json| escaped_bytes(&json).is_some());
-    (!is_ambiguous).then_some(json)
+    (!is_ambiguous && again.encoded_len() == decoded.encoded_len()).then_some(json)
 }
 
 /// Groups the fields by number. Of the fields of a oneof, the last one stays.

@@ -13,7 +13,7 @@ use ottla_base::Principal;
 use ottla_security::acl::Hosts;
 use serde::Deserialize;
 
-use super::{Dialog, Outcome, input, of_security, select, tense};
+use super::{Dialog, Outcome, input, of_security, select, tense, user_name};
 use crate::call::Call;
 use crate::error::{Error, Result};
 use crate::html::{Tone, notice, table, text};
@@ -116,7 +116,7 @@ impl Fields {
         let Fields { user, permission, resource_type, resource_name, pattern_type, host } = self;
         check_operations(resource_type, operations)?;
 
-        let user = user.trim().strip_prefix("User:").unwrap_or(user.trim());
+        let user = user_name(&user);
         let (resource_name, pattern_type) = match resource_type {
             AclResourceType::Cluster => (CLUSTER_NAME, PatternType::Literal),
             _ => (resource_name.trim(), pattern_type),
@@ -183,14 +183,14 @@ fn explain(mistake: Mistake) -> &'static str {
 }
 
 fn outcome(call: &Call, summary: Markup, acls: &BTreeSet<Acl>) -> Outcome {
-    let head = html! { th { "Principal" } th { "Permission" } th { "Operation" } th { "Resource" } th { "Host" } };
+    let head = html! { th { "Principal" } th { "Resource" } th { "Permission" } th { "Operation" } th { "Host" } };
     let rows = html! {
         @for acl in acls {
             tr {
                 td.name { (text::name(&acl.principal.to_string())) }
+                td.name { span.faint { (acl.resource_type) } " " (text::name(&acl.resource_name)) " " span.faint { (acl.pattern_type) } }
                 td { (acl.permission) }
                 td { (acl.operation) }
-                td.name { span.faint { (acl.resource_type) } " " (text::name(&acl.resource_name)) " " span.faint { (acl.pattern_type) } }
                 td.mono { (text::name(&acl.host)) }
             }
         }

@@ -189,6 +189,11 @@ fn span_millis(text: &str) -> Result<u64> {
     millis.ok_or_else(|| Error::invalid(format_args!("{text:?} is no span of time: write 30s, 5m or 1h")))
 }
 
+/// The name of a user, whom people also write as a principal.
+fn user_name(typed: &str) -> &str {
+    typed.trim().strip_prefix("User:").unwrap_or(typed.trim())
+}
+
 /// The verb of a summary: `will_be` in a preview, and else `was`.
 fn tense<'a>(dry_run: bool, will_be: &'a str, was: &'a str) -> &'a str {
     if dry_run { will_be } else { was }

@@ -9,7 +9,7 @@ use hyper::StatusCode;
 use maud::{Markup, html};
 use ottla_admin::quotas::{self, EntityName, QuotaEntity, QuotaKind, Quotas};
 
-use super::{Dialog, Outcome, field, of_security, tense};
+use super::{Dialog, Outcome, field, of_security, tense, user_name};
 use crate::call::Call;
 use crate::error::{Error, Result};
 use crate::html::links::encode;
@@ -162,6 +162,9 @@ fn typed_entity(call: &Call) -> Result<QuotaEntity> {
         return Err(Error::invalid("the quota of an IP address has no user and no client id"));
     }
 
+    if let Some(EntityName::Named(user)) = &mut entity.user {
+        *user = user_name(user).to_owned();
+    }
     if let Some(EntityName::Named(ip)) = &mut entity.ip {
         let address: IpAddr = ip.trim().parse().map_err(|_| Error::invalid("the IP address is invalid"))?;
         *ip = address.to_canonical().to_string();

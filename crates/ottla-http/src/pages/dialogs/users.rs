@@ -11,7 +11,7 @@ use ottla_security::credentials;
 use ottla_security::sasl::Logout;
 use serde::Deserialize;
 
-use super::{CONFIRMATION, Dialog, Outcome, PASSWORD, field, input, of_security, tense};
+use super::{CONFIRMATION, Dialog, Outcome, PASSWORD, field, input, of_security, tense, user_name};
 use crate::call::Call;
 use crate::error::{Error, Result};
 use crate::html::{Tone, notice, text};
@@ -74,10 +74,10 @@ pub(crate) async fn delete(call: Call) -> Result<Response> {
 
 pub(crate) async fn log_out(call: Call) -> Result<Response> {
     let call = &call;
-    let fields = Some(input(call, "Name", "name", "text", "", "Also a user of the identity provider, without User:."));
+    let fields = Some(input(call, "Name", "name", "text", "", "Also a user of the identity provider."));
 
     let run = |dry_run| async move {
-        let name = typed_name(call)?;
+        let name = user_name(&typed_name(call)?).to_owned();
         let entry = Logout { user: name.clone(), at: call.console.now() }.entry();
         let change = [(CONSOLE_LOGOUTS.to_owned(), Operation::Append(entry))];
         call.changes().alter_configs(&Resource::Cluster, &change, dry_run).await?;

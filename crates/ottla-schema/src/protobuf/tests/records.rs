@@ -169,10 +169,14 @@ fn values_at_the_edge_of_their_type_round_trip() {
 
 #[test]
 fn a_value_without_its_own_json_round_trips() {
-    let schema = parse(&proto3("import 'google/protobuf/struct.proto'; message M { google.protobuf.Value v = 1; }"));
+    let schema = parse(&proto3(
+        "import 'google/protobuf/struct.proto'; import 'google/protobuf/timestamp.proto';
+         message M { google.protobuf.Value v = 1; google.protobuf.Timestamp t = 2; }",
+    ));
     let nan = [&b"\x0a\x09\x11"[..], &f64::NAN.to_le_bytes()].concat();
     let struct_with_the_key = b"\x0a\x14\x2a\x12\x0a\x10\x0a\x06@bytes\x12\x06\x1a\x04AAAA".to_vec();
-    for payload in [nan, struct_with_the_key] {
+    let (without_a_kind, with_unknown_field) = (field(1, b""), field(2, b"\x08\x01\xf8\x07\x05"));
+    for payload in [nan, struct_with_the_key, without_a_kind, with_unknown_field] {
         let json = schema.decode(&[0], &payload).unwrap();
         assert_eq!(schema.encode(&json, None).unwrap()[1..], payload, "{json}");
     }

@@ -12,6 +12,7 @@ use ottla_admin::queues::{AddedJob, BackoffType, JobId, JobProducer, NewJob, Pla
 use ottla_admin::text::{counted, size, time};
 use ottla_base::{Clock as _, SystemClock, ThreadWorkers, Timestamp, queue_headers};
 use serde::Serialize;
+use serde::de::IgnoredAny;
 
 use super::advise;
 use crate::cli::args::{duration, name_value};
@@ -198,15 +199,15 @@ impl Add {
         let workers = ThreadWorkers::new(1);
         let mut lines = Lines::read(io::stdin(), if self.raw { Mode::Raw } else { Mode::Text }, &workers);
         while let Some(available) = lines.next().await? {
-            if *added == 0 && !self.raw && available.first().is_some_and(|line| begins_document(&line.text)) {
+            let values = Vec::from_iter(available.into_iter().map(|line| line.text).filter(|text| !text.is_empty()));
+            if !self.raw && has_spanning_document(&values) {
                 bail!(
                     "the input is JSON that spans lines, and each line would be a job: add --whole-input for one job, \
                      or put each on one line with `jq -c`"
                 );
             }
 
-            let values = available.into_iter().map(|line| line.text).filter(|text| !text.is_empty());
-            *added += self.add(admin, producer, values.collect()).await?.len();
+            *added += self.add(admin, producer, values).await?.len();
         }
         Ok(())
     }
@@ -257,10 +258,22 @@ impl Add {
     }
 }
 
-/// Returns true if `line` is the beginning of a JSON object or array that goes on.
-fn begins_document(line: &[u8]) -> bool {
-    let is_open = matches!(line.trim_ascii_start(), [b'{' | b'[', ..]);
-    is_open && serde_json::from_slice::<serde::de::IgnoredAny>(line).is_err_and(|error| error.is_eof())
+/// Returns true if one of `lines` begins a JSON object or array that the next ones continue. More lines may follow.
+fn has_spanning_document(lines: &[Bytes]) -> bool {
+    let text = lines.join(&b'\n');
+    let mut rest = &text[..];
+    lines.iter().any(|line| {
+        let mut documents = serde_json::Deserializer::from_slice(rest).into_iter::<IgnoredAny>();
+        rest = rest.get(line.len() + 1..).unwrap_or_default();
+        if !matches!(line.trim_ascii_start(), [b'{' | b'[', ..]) {
+            return false;
+        }
+
+        match documents.next() {
+            Some(Err(error)) => error.is_eof() && (!rest.is_empty() || line.trim_ascii().len() == 1),
+            _ => documents.byte_offset() > line.len(),
+        }
+    })
 }
 
 fn whole_input() -> anyhow::Result<Bytes> {
@@ -283,8 +296,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_unfinished_json_begins_a_document() {
-        assert!(["{", " [", r#"{"to": "ann","#].iter().all(|line| begins_document(line.as_bytes())));
-        assert!(!["{}", "[INFO] started", "{name}", "\"a", ""].iter().any(|line| begins_document(line.as_bytes())));
+    fn only_json_that_goes_on_spans_lines() {
+        let spans = |text: &'static str| has_spanning_document(&Vec::from_iter(text.lines().map(Bytes::from)));
+        for text in ["{", " [\n1\n]", "{\"a\": 1,\n\"b\": 2", " \n{}\n{\n\"a\": 1\n}\n{}"] {
+            assert!(spans(text), "{text}");
+        }
+        for text in ["{}\n[1] ", "[INFO] started", "{\nfoo", "{\"a\":1\n{\"a\":2}", "{}\n{\"a\":", "\"a", ""] {
+            assert!(!spans(text), "{text}");
+        }
     }
 }

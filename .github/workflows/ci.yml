@@ -36,3 +36,14 @@ jobs:
             target/suites
           key: clients-${{ hashFiles('tests/clients/**', 'tests/suites/**', 'tests/testkit/src/**') }}
       - run: .ci/run
+
+  # The wide tests download programs for x86-64.
+  arm:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo test --locked --no-fail-fast

@@ -6,14 +6,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// The operating system's clock for [`Clock::boot_time`].
-#[cfg(target_os = "linux")]
-const BOOT_CLOCK: libc::clockid_t = libc::CLOCK_BOOTTIME;
-
-/// On macOS, this one advances during sleep. The standard library's `Instant` uses `CLOCK_UPTIME_RAW`, which does not.
-#[cfg(not(target_os = "linux"))]
-const BOOT_CLOCK: libc::clockid_t = libc::CLOCK_MONOTONIC;
-
 /// A point in monotonic time, as the time since an origin that each clock chooses. Only differences between two of them have a meaning.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Instant(pub Duration);
@@ -156,7 +148,7 @@ impl Clock for SystemClock {
     fn boot_time(&self) -> Instant {
         let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
         // SAFETY: the call only writes to `time`, which outlives it.
-        let result = unsafe { libc::clock_gettime(BOOT_CLOCK, &raw mut time) };
+        let result = unsafe { libc::clock_gettime(libc::CLOCK_BOOTTIME, &raw mut time) };
         assert_eq!(result, 0, "every supported system has this clock");
         Instant(Duration::new(time.tv_sec as u64, time.tv_nsec as u32))
     }

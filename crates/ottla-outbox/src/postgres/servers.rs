@@ -11,7 +11,7 @@ use super::parameters::{Parameters, label};
 const DEFAULT_PORT: u16 = 5432;
 
 /// The directory of the socket in the usual builds of libpq.
-pub(super) const DEFAULT_DIRECTORY: &str = if cfg!(target_os = "linux") { "/var/run/postgresql" } else { "/tmp" };
+pub(super) const DEFAULT_DIRECTORY: &str = "/var/run/postgresql";
 
 #[derive(Clone)]
 pub(super) struct Servers {

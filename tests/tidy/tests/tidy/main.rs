@@ -11,3 +11,4 @@ mod links;
 mod log_codes;
 mod seams;
 mod settings;
+mod systems;

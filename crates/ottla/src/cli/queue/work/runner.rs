@@ -192,10 +192,7 @@ async fn is_topic_recreated(cluster: &ClusterClient, job: &AcquiredRecord) -> an
 
 /// A file without a name that has all of `data`. A pipe would end early, and look complete, if the worker were killed.
 fn input_file(data: &[u8]) -> io::Result<OwnedFd> {
-    #[cfg(target_os = "linux")]
     let file = rustix::fs::memfd_create("job", rustix::fs::MemfdFlags::CLOEXEC)?;
-    #[cfg(not(target_os = "linux"))]
-    let file = OwnedFd::from(tempfile::tempfile()?);
 
     let mut written = 0;
     while written < data.len() {

@@ -214,7 +214,7 @@ fn raft_config(options: &Options) -> Config {
         // Until `Handle::update_candidacy` has looked at the membership.
         enable_elect: false,
         enable_pre_vote: Some(true),
-        // After a loss of unsynced entries a leader must not continue its old term, or it would write other entries at the same indexes.
+        // A former leader would campaign at its start, even one that must abstain.
         enable_leader_restore: Some(false),
         // A voter whose log was damaged comes back without it.
         allow_log_reversion: Some(true),

@@ -4,7 +4,7 @@
 //! It is in the request's `ReplicaState`, and covers the fields there. Kafka has no such field: it authorizes brokers by their principal.
 
 use bytes::Bytes;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 

@@ -17,8 +17,7 @@ use crate::{Failure, Handle, Options};
 pub(crate) async fn keep_up(raft: Raft, options: Options, mut upkeep: watch::Receiver<LogUsage>) {
     loop {
         let LogUsage { record_bytes, members } = *upkeep.borrow_and_update();
-        // A sole member exchanges no messages and needs no tick: it wakes up for requests only. A voter that has not applied any membership
-        // yet must listen.
+        // A sole member sends no heartbeats: it wakes up for requests only.
         raft.runtime_config().tick(members != 1);
         if record_bytes >= options.snapshot_record_bytes && raft.trigger().snapshot().await.is_err() {
             return;

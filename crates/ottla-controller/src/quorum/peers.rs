@@ -7,15 +7,14 @@ use std::future::Future;
 use std::pin::Pin;
 
 use bytes::Bytes;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
-    VoteResponse,
-};
+use openraft::errors::RaftError;
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse};
 use ottla_base::{BrokerId, DirectoryId};
 use ottla_net::timer;
 
 use crate::Handle;
 use crate::raft::encoding::Malformed;
+use crate::raft::messages::{AppendReply, Candidacy};
 use crate::raft::snapshot_transfer::{Chunk, ChunkReply, Progress};
 use crate::raft::types::TypeConfig;
 use crate::raft::{heartbeat, wire};
@@ -57,15 +56,15 @@ pub struct Reply(pub(crate) Response);
 #[derive(Debug)]
 pub(crate) enum Request {
     AppendEntries(AppendEntriesRequest<TypeConfig>),
-    Vote(VoteRequest<TypeConfig>),
-    PreVote(VoteRequest<TypeConfig>),
+    Vote(Candidacy),
+    PreVote(Candidacy),
     SnapshotChunk(Chunk),
     TransferLeader(TransferLeaderRequest<TypeConfig>),
 }
 
 #[derive(Debug)]
 pub(crate) enum Response {
-    AppendEntries(AppendEntriesResponse<TypeConfig>),
+    AppendEntries(AppendReply),
     Vote(VoteResponse<TypeConfig>),
     SnapshotChunk(ChunkReply),
     TransferLeader(TransferLeaderResponse<TypeConfig>),
@@ -180,10 +179,10 @@ impl Handle {
                 }
                 let shows_all_committed = shows_all_committed(&request);
                 let response = heartbeat::append_entries(raft, request).await;
-                if shows_all_committed && matches!(response, Ok(AppendEntriesResponse::Success)) {
+                if shows_all_committed && matches!(response, Ok(AppendReply::Success)) {
                     self.end_abstention();
                 }
-                if response.as_ref().is_ok_and(|response| !matches!(response, AppendEntriesResponse::HigherVote(_))) {
+                if response.as_ref().is_ok_and(|response| !matches!(response, AppendReply::HigherVote(_))) {
                     *self.inner.called_at.lock() = Some(timer::now());
                 }
                 response.map(Response::AppendEntries).map_err(|error| error.to_string())
@@ -191,14 +190,14 @@ impl Handle {
             Request::Vote(_) | Request::PreVote(_) | Request::TransferLeader(_) if self.is_abstaining() => {
                 Err("its metadata log was corrupt and has not been restored yet".to_owned())
             }
-            Request::Vote(request) => {
-                self.inner.backoff.lock().on_election(request.vote.leader_id.term, timer::now());
-                raft.vote(request).await.map(Response::Vote).map_err(|error| error.to_string())
+            Request::Vote(candidacy) => {
+                self.vote(candidacy).await.map(Response::Vote).map_err(|error| error.to_string())
             }
-            Request::PreVote(request) if request.leadership_transfer => {
-                Ok(Response::Vote(self.vote_on_takeover(request).await))
+            Request::PreVote(candidacy) if candidacy.is_transfer => {
+                Ok(Response::Vote(self.vote_on_takeover(candidacy).await))
             }
-            Request::PreVote(request) => {
+            Request::PreVote(Candidacy { vote, last_log_id, .. }) => {
+                let request = VoteRequest::new(vote, last_log_id);
                 raft.pre_vote(request).await.map(Response::Vote).map_err(|error| error.to_string())
             }
             Request::SnapshotChunk(chunk) => {
@@ -217,5 +216,11 @@ impl Handle {
             }
         };
         response.map(Reply).map_err(|reason| CallError::Failed { node_id, reason })
+    }
+
+    async fn vote(&self, candidacy: Candidacy) -> Result<VoteResponse<TypeConfig>, RaftError<TypeConfig>> {
+        self.inner.backoff.lock().on_election(candidacy.vote.leader_id.term, timer::now());
+        let own = self.inner.raft.with_raft_state(|state| *state.vote_ref()).await?;
+        self.inner.raft.vote(candidacy.to_request(own)).await
     }
 }

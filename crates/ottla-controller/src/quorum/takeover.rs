@@ -13,12 +13,13 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use openraft::async_runtime::WatchReceiver;
-use openraft::raft::{TransferLeaderRequest, VoteRequest, VoteResponse};
+use openraft::raft::{TransferLeaderRequest, VoteResponse};
 use ottla_base::BrokerId;
 use ottla_net::timer;
 
 use crate::handle::broker_id;
 use crate::quorum::peers::{Call, Reply, Request, Response, Target};
+use crate::raft::messages::Candidacy;
 use crate::raft::types::{LogId, TypeConfig, Vote};
 use crate::start::raft_id;
 use crate::{Contact, Handle};
@@ -36,7 +37,7 @@ impl Handle {
     }
 
     /// Responds to a voter that wants to take over. All ask at the same time, so only the one with the best log and id gets its way.
-    pub(crate) async fn vote_on_takeover(&self, request: VoteRequest<TypeConfig>) -> VoteResponse<TypeConfig> {
+    pub(crate) async fn vote_on_takeover(&self, request: Candidacy) -> VoteResponse<TypeConfig> {
         let (candidate, last_log_id) = (request.vote.leader_id, self.last_log_id());
         let is_better = (request.last_log_id, candidate.node_id) > (last_log_id, raft_id(self.inner.options.node_id));
         let vote_granted = match self.followed() {
@@ -77,14 +78,13 @@ impl Handle {
         if !membership.voter_ids().any(|voter| voter == own) {
             return false;
         }
-        let mut request = VoteRequest::new(Vote::new(leader.leader_id.term + 1, own), self.last_log_id());
-        request.leadership_transfer = true;
+        let vote = Vote::new(leader.leader_id.term + 1, own);
+        let request = Candidacy { vote, last_log_id: self.last_log_id(), is_transfer: true };
 
         let mut replies = FuturesUnordered::new();
         for (node_id, directory_id) in self.voters() {
             if ![own, leader.leader_id.node_id].contains(&raft_id(node_id)) {
-                let reply =
-                    self.inner.peers.call(Target { node_id, directory_id }, Call(Request::PreVote(request.clone())));
+                let reply = self.inner.peers.call(Target { node_id, directory_id }, Call(Request::PreVote(request)));
                 replies.push(async move { (raft_id(node_id), reply.await) });
             }
         }

@@ -182,7 +182,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn payload() -> impl Strategy<Value = EntryPayload<Proposal, u64, Voter>> {
+    fn payload() -> impl Strategy<Value = EntryPayload<Proposal, Membership>> {
         let records = prop::collection::vec(any::<u8>(), 0..32);
         let proposal = (any::<i64>(), records).prop_map(|(decided_on, records)| {
             EntryPayload::Normal(Proposal { decided_on: Offset(decided_on), records: records.into() })

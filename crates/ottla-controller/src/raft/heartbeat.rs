@@ -7,11 +7,12 @@ use std::future::pending;
 use std::time::Duration;
 
 use openraft::errors::RaftError;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::AppendEntriesRequest;
 use openraft::type_config::TypeConfigExt;
 use openraft::type_config::alias::InstantOf;
 use ottla_net::timer;
 
+use super::messages::AppendReply;
 use super::types::{LogId, Raft, TypeConfig, Vote};
 
 /// The time that openraft gets to reply by itself.
@@ -21,7 +22,7 @@ const PATIENCE: Duration = Duration::from_millis(20);
 pub(crate) async fn append_entries(
     raft: &Raft,
     request: AppendEntriesRequest<TypeConfig>,
-) -> Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConfig>> {
+) -> Result<AppendReply, RaftError<TypeConfig>> {
     let (vote, previous, received_at) = (request.vote, request.prev_log_id, TypeConfig::now());
     let is_heartbeat = request.entries.is_empty();
     let accepted = async {
@@ -32,8 +33,8 @@ pub(crate) async fn append_entries(
     };
     tokio::select! {
         biased;
-        response = raft.append_entries(request) => response,
-        () = accepted, if is_heartbeat => Ok(AppendEntriesResponse::Success),
+        result = raft.append_entries(request) => result.map(AppendReply::from),
+        () = accepted, if is_heartbeat => Ok(AppendReply::Success),
     }
 }
 

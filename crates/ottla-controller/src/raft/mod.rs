@@ -6,6 +6,7 @@ pub(crate) mod entry_batch;
 pub(crate) mod heartbeat;
 pub(crate) mod job;
 pub(crate) mod log_store;
+pub(crate) mod messages;
 pub(crate) mod network;
 pub(crate) mod quorum_state;
 mod runtime;

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use openraft::{AnyError, OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use ottla_net::timer;
@@ -114,10 +114,11 @@ impl RaftNetworkV2<TypeConfig> for Client {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         let deadline = if rpc.entries.is_empty() { self.network.lease / 2 } else { ENTRIES_MAX };
+        let (previous, last) = (rpc.prev_log_id, rpc.last_log_id());
         self.call(RPCTypes::AppendEntries, deadline, Request::AppendEntries(rpc), |response| match response {
-            Response::AppendEntries(response) => Some(response),
+            Response::AppendEntries(reply) => reply.to_result(previous, last),
             _ => None,
         })
         .await
@@ -129,7 +130,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
         _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         self.network.backoff.lock().on_election(rpc.vote.leader_id.term, timer::now());
-        self.call(RPCTypes::Vote, VOTE_MAX, Request::Vote(rpc), vote_of).await
+        self.call(RPCTypes::Vote, VOTE_MAX, Request::Vote(rpc.into()), vote_of).await
     }
 
     /// Every election that a timeout starts begins here, so this is where a voter backs off.
@@ -141,7 +142,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
         if self.network.backoff.lock().is_waiting(timer::now()) {
             return Err(RPCError::Network(NetworkError::new(&AnyError::error("the last election may still succeed"))));
         }
-        self.call(RPCTypes::Vote, VOTE_MAX, Request::PreVote(rpc), vote_of).await
+        self.call(RPCTypes::Vote, VOTE_MAX, Request::PreVote(rpc.into()), vote_of).await
     }
 
     async fn full_snapshot(

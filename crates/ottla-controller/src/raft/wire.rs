@@ -12,7 +12,7 @@
 //!   kind 3, snapshot chunk:   vote, last log id?, log id of the membership?, membership, length u64, crc u32, position u64, bytes
 //!   kind 4, transfer leader:  vote, node id u64, last log id?
 //! replies
-//!   kind 0, append entries:   outcome u8: 0 success, 1 partial success (log id?), 2 conflict, 3 higher vote (vote)
+//!   kind 0, append entries:   outcome u8: 0 success, 2 conflict, 3 higher vote (vote)
 //!   kind 1, vote or pre-vote: vote, granted u8, last log id?
 //!   kind 2, snapshot chunk:   outcome u8: 0 received (bytes u64), 1 installed (vote)
 //!   kind 3, transfer leader:  outcome u8: 0 accepted, 1 vote changed (vote, vote), 2 log not flushed (log id?, log id?)
@@ -22,14 +22,14 @@
 
 use bytes::{Buf, BufMut, Bytes};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderError, TransferLeaderRequest, VoteResponse,
 };
 
 use super::encoding::{
     Malformed, decode_entry, encode_entry, get_log_id, get_membership, get_option, get_vote, put_log_id,
     put_membership, put_option, put_vote,
 };
+use super::messages::{AppendReply, Candidacy};
 use super::snapshot_transfer::{Chunk, ChunkReply, SnapshotHead};
 use super::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::quorum::peers::{Request, Response};
@@ -46,11 +46,11 @@ pub(crate) fn encode_request(request: &Request) -> Vec<u8> {
         }
         Request::Vote(request) => {
             out.put_u8(1);
-            put_vote_request(request, &mut out);
+            put_candidacy(request, &mut out);
         }
         Request::PreVote(request) => {
             out.put_u8(2);
-            put_vote_request(request, &mut out);
+            put_candidacy(request, &mut out);
         }
         Request::SnapshotChunk(chunk) => {
             out.put_u8(3);
@@ -71,8 +71,8 @@ pub(crate) fn decode_request(frame: &Bytes) -> Result<Request, Malformed> {
     let bytes = &mut &frame[..];
     let request = match get_kind(bytes)? {
         0 => Request::AppendEntries(get_append_entries(frame, bytes)?),
-        1 => Request::Vote(get_vote_request(bytes)?),
-        2 => Request::PreVote(get_vote_request(bytes)?),
+        1 => Request::Vote(get_candidacy(bytes)?),
+        2 => Request::PreVote(get_candidacy(bytes)?),
         3 => Request::SnapshotChunk(get_chunk(frame, bytes)?),
         4 => {
             let (from, to) = (get_vote(bytes)?, bytes.try_get_u64()?);
@@ -90,13 +90,9 @@ pub(crate) fn encode_response(response: &Response) -> Vec<u8> {
         Response::AppendEntries(response) => {
             out.put_u8(0);
             match response {
-                AppendEntriesResponse::Success => out.put_u8(0),
-                AppendEntriesResponse::PartialSuccess(last) => {
-                    out.put_u8(1);
-                    put_last(last.as_ref(), &mut out);
-                }
-                AppendEntriesResponse::Conflict => out.put_u8(2),
-                AppendEntriesResponse::HigherVote(vote) => {
+                AppendReply::Success => out.put_u8(0),
+                AppendReply::Conflict => out.put_u8(2),
+                AppendReply::HigherVote(vote) => {
                     out.put_u8(3);
                     put_vote(vote, &mut out);
                 }
@@ -142,10 +138,9 @@ pub(crate) fn decode_response(mut frame: &[u8]) -> Result<Response, Malformed> {
     let kind = get_kind(bytes)?;
     let response = match kind {
         0 => Response::AppendEntries(match bytes.try_get_u8()? {
-            0 => AppendEntriesResponse::Success,
-            1 => AppendEntriesResponse::PartialSuccess(get_last(bytes)?),
-            2 => AppendEntriesResponse::Conflict,
-            3 => AppendEntriesResponse::HigherVote(get_vote(bytes)?),
+            0 => AppendReply::Success,
+            2 => AppendReply::Conflict,
+            3 => AppendReply::HigherVote(get_vote(bytes)?),
             kind => return Err(Malformed::Kind { kind }),
         }),
         1 => {
@@ -213,16 +208,14 @@ fn get_append_entries(frame: &Bytes, bytes: &mut &[u8]) -> Result<AppendEntriesR
     Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
 }
 
-fn put_vote_request(request: &VoteRequest<TypeConfig>, out: &mut Vec<u8>) {
+fn put_candidacy(request: &Candidacy, out: &mut Vec<u8>) {
     put_vote(&request.vote, out);
     put_last(request.last_log_id.as_ref(), out);
-    out.put_u8(request.leadership_transfer.into());
+    out.put_u8(request.is_transfer.into());
 }
 
-fn get_vote_request(bytes: &mut &[u8]) -> Result<VoteRequest<TypeConfig>, Malformed> {
-    let mut request = VoteRequest::new(get_vote(bytes)?, get_last(bytes)?);
-    request.leadership_transfer = bytes.try_get_u8()? != 0;
-    Ok(request)
+fn get_candidacy(bytes: &mut &[u8]) -> Result<Candidacy, Malformed> {
+    Ok(Candidacy { vote: get_vote(bytes)?, last_log_id: get_last(bytes)?, is_transfer: bytes.try_get_u8()? != 0 })
 }
 
 fn put_chunk(chunk: &Chunk, out: &mut Vec<u8>) {

@@ -134,7 +134,7 @@ fn a_call_to_another_directory_is_refused() {
         let cluster = Cluster::of_three(4).await;
         let (node_id, directory_id) = (BrokerId(1), DirectoryId(Uuid([99; 16])));
         let vote = openraft::raft::VoteRequest::new(crate::raft::types::Vote::new(99, 2), None);
-        let call = Call(crate::quorum::peers::Request::Vote(vote));
+        let call = Call(crate::quorum::peers::Request::Vote(vote.into()));
         let answer = cluster.nodes[&1].handle.answer(Target { node_id, directory_id }, call).await;
         assert!(matches!(answer, Err(CallError::OtherVoter { .. })), "it has forgotten whom it voted for");
     });

@@ -44,7 +44,7 @@ impl Proxies {
         http.as_ref().or(https.as_ref())?;
         let exempt = property("http.nonProxyHosts").unwrap_or_default().replace("*.", ".").replace('|', ",");
         Some(Proxies(
-            Matcher::builder().http(http.unwrap_or_default()).https(https.unwrap_or_default()).no(exempt).build(),
+            Matcher::builder().http(http.unwrap_or_default()).https(https.unwrap_or_default()).no(exempt).build_lossy(),
         ))
     }
 

@@ -7,7 +7,7 @@ use tidy::{assert_none, metadata, sources};
 
 /// The crates from ground to roof. A crate uses only crates on earlier lines; crates on the same line do not use each other.
 const LAYERS: &[&[&str]] = &[
-    &["ottla-base", "base2histogram"],
+    &["ottla-base"],
     &["ottla-records", "ottla-protocol", "ottla-settings"],
     &[
         "ottla-storage",

@@ -5,18 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use openraft::EntryPayload;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderError, TransferLeaderRequest, VoteResponse,
 };
 use openraft::vote::RaftLeaderId;
 use ottla_base::{DirectoryId, Offset, Uuid};
 use proptest::prelude::*;
 
 use crate::quorum::peers::{Request, Response};
+use crate::raft::messages::{AppendReply, Candidacy};
 use crate::raft::snapshot_transfer::{Chunk, ChunkReply, SnapshotHead};
-use crate::raft::types::{
-    Entry, LeaderId, LogId, Membership, Proposal, SnapshotMeta, StoredMembership, TypeConfig, Vote, Voter,
-};
+use crate::raft::types::{Entry, LeaderId, LogId, Membership, Proposal, SnapshotMeta, StoredMembership, Vote, Voter};
 use crate::raft::wire::{decode_request, decode_response, encode_request, encode_response};
 
 fn leader_id() -> impl Strategy<Value = LeaderId> {
@@ -76,10 +74,10 @@ fn request() -> impl Strategy<Value = Request> {
         },
     );
     let vote_request = || {
-        (vote(), last(), any::<bool>()).prop_map(|(vote, last_log_id, leadership_transfer)| {
-            let mut request = VoteRequest::<TypeConfig>::new(vote, last_log_id);
-            request.leadership_transfer = leadership_transfer;
-            request
+        (vote(), last(), any::<bool>()).prop_map(|(vote, last_log_id, is_transfer)| Candidacy {
+            vote,
+            last_log_id,
+            is_transfer,
         })
     };
     let transfer = (vote(), any::<u64>(), last())
@@ -94,12 +92,8 @@ fn request() -> impl Strategy<Value = Request> {
 }
 
 fn response() -> impl Strategy<Value = Response> {
-    let append = prop_oneof![
-        Just(AppendEntriesResponse::Success),
-        last().prop_map(AppendEntriesResponse::PartialSuccess),
-        Just(AppendEntriesResponse::Conflict),
-        vote().prop_map(AppendEntriesResponse::HigherVote),
-    ];
+    let append =
+        prop_oneof![Just(AppendReply::Success), Just(AppendReply::Conflict), vote().prop_map(AppendReply::HigherVote),];
     let vote_response = (vote(), any::<bool>(), last()).prop_map(|(vote, vote_granted, last_log_id)| VoteResponse {
         vote,
         vote_granted,

@@ -15,7 +15,7 @@ use crate::charge::PRODUCE_OVERHEAD_MAX;
 use crate::header::decode_response_header;
 use crate::metered::Metered;
 use crate::splice::Splicer;
-use crate::{Encoded, Malformed, RequestHeader, Unencodable, intended_node, manual_codec, share_codec};
+use crate::{Encoded, Malformed, RequestHeader, Unencodable};
 
 /// An API key that Kafka does not have, or that this crate cannot decode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -36,8 +36,8 @@ pub trait Request: fmt::Debug + Clone + PartialEq + Default + Send + Sync + Size
     /// Decodes `body`, the part of the frame that [`RequestHeader::decode`] leaves. Bytes after the message are ignored, as in Kafka:
     /// librdkafka sends three too many when it asks for all topics (Metadata, from version 9).
     ///
-    /// Never panics. An array with a forged length makes the codec *reserve* (not touch) up to 400 GB before it notices the missing bytes:
-    /// the process needs an allocator that allows this, such as jemalloc.
+    /// Never panics. For an array with a forged length, the codec *reserves* (and does not touch) up to one element for each byte that is
+    /// left, before it notices that bytes are missing.
     fn decode(version: i16, body: Bytes) -> Result<Self, Malformed>;
 
     /// Encodes header and message, in the version of the header. Panics if the header is of another API.
@@ -86,23 +86,6 @@ impl ApiKey {
         let is_of_shares = matches!(self, ShareGroupDescribe | DescribeShareGroupOffsets);
         is_of_groups || is_of_shares || is_of_settings || is_of_transactions || is_other
     }
-
-    /// The version in which the codec reads and writes the messages of `version`. It is an older one where the codec does not know a
-    /// version that has changed no field, or only those of `intended_node.rs`, `manual_codec.rs` and `share_codec.rs`.
-    const fn layout(self, version: i16) -> i16 {
-        match (self, version) {
-            (ApiKey::ListOffsets, 11) => 10,
-            (ApiKey::ApiVersions, 5) => 4,
-            (ApiKey::WriteTxnMarkers | ApiKey::ShareFetch | ApiKey::ShareAcknowledge, 2) => 1,
-            (ApiKey::DescribeShareGroupOffsets, 1) => 0,
-            _ => version,
-        }
-    }
-
-    /// The newest version that can be read and written, if the codec itself knows those up to `max`.
-    const fn newest_version(self, max: i16) -> i16 {
-        if self.layout(max + 1) == max || manual_codec::has(self, max + 1) { max + 1 } else { max }
-    }
 }
 
 impl fmt::Display for ApiKey {
@@ -114,8 +97,7 @@ impl fmt::Display for ApiKey {
 macro_rules! apis {
     ($(
         $(#[$doc:meta])*
-        $api:ident = $key:literal, $request:ident $([$sent:ident])? $({$newer:ident})?
-            => $response:ident $([$answered:ident])? $({$newer_response:ident})? $(, $exception:ident)?;
+        $api:ident = $key:literal, $request:ident $([$sent:ident])? => $response:ident $([$answered:ident])? $(, $exception:ident)?;
     )*) => {
         /// One of Kafka's APIs, by its key.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -138,7 +120,7 @@ macro_rules! apis {
             /// The versions that the codec can read and write. The server decides which of them it serves.
             pub const fn codec_versions(self) -> RangeInclusive<i16> {
                 match self {
-                    $(ApiKey::$api => wire::$request::VERSIONS.min..=self.newest_version(wire::$request::VERSIONS.max),)*
+                    $(ApiKey::$api => wire::$request::VERSIONS.min..=wire::$request::VERSIONS.max,)*
                 }
             }
 
@@ -179,9 +161,6 @@ macro_rules! apis {
                 type Response = wire::$response;
 
                 fn decode(version: i16, body: Bytes) -> Result<Self, Malformed> {
-                    $(if $newer::has(ApiKey::$api, version) {
-                        return $newer::decode(ApiKey::$api, version, body);
-                    })?
                     decode_request(ApiKey::$api, version, body)
                 }
 
@@ -189,10 +168,7 @@ macro_rules! apis {
                     assert_eq!(header.api_key, ApiKey::$api, "the header is this request's");
                     let mut out = Splicer::new(apis!(@records self $(, $sent)?));
                     header.encode(&mut out);
-                    $(if $newer::has(ApiKey::$api, header.api_version) {
-                        return $newer::encode(ApiKey::$api, header.api_version, self, out);
-                    })?
-                    encode_request(ApiKey::$api, header.api_version, self, out)
+                    encode_body(ApiKey::$api, header.api_version, self, out)
                 }
             }
 
@@ -205,19 +181,13 @@ macro_rules! apis {
                     if wire::$response::header_version(version) >= 1 {
                         out.put_u8(0);
                     }
-                    $(if $newer_response::has(ApiKey::$api, version) {
-                        return $newer_response::encode(ApiKey::$api, version, self, out);
-                    })?
                     encode_body(ApiKey::$api, version, self, out)
                 }
 
                 fn decode(version: i16, mut frame: Bytes) -> Result<(i32, Self), Malformed> {
                     let flexible = wire::$response::header_version(version) >= 1;
                     let correlation_id = decode_response_header(&mut frame, flexible).ok_or(Malformed::Header)?;
-                    $(if $newer_response::has(ApiKey::$api, version) {
-                        return Ok((correlation_id, decode_response(ApiKey::$api, version, frame, $newer_response::take)?));
-                    })?
-                    Ok((correlation_id, decode_response(ApiKey::$api, version, frame, decode_message)?))
+                    Ok((correlation_id, decode_response(ApiKey::$api, version, frame)?))
                 }
 
                 fn set_throttle_time_ms(&mut self, millis: i32) {
@@ -242,9 +212,9 @@ apis! {
     /// Lists brokers, topics, partitions and their leaders.
     Metadata = 3, MetadataRequest => MetadataResponse;
     /// Commits a group's offsets.
-    OffsetCommit = 8, OffsetCommitRequest {manual_codec} => OffsetCommitResponse;
+    OffsetCommit = 8, OffsetCommitRequest => OffsetCommitResponse;
     /// Returns a group's committed offsets.
-    OffsetFetch = 9, OffsetFetchRequest {manual_codec} => OffsetFetchResponse;
+    OffsetFetch = 9, OffsetFetchRequest => OffsetFetchResponse;
     /// Finds the broker that coordinates a group or a transactional id.
     FindCoordinator = 10, FindCoordinatorRequest => FindCoordinatorResponse;
     /// Makes a client a member of a group, and starts or joins a rebalance.
@@ -280,7 +250,7 @@ apis! {
     /// Commits or aborts a transaction (KIP-98).
     EndTxn = 26, EndTxnRequest => EndTxnResponse;
     /// Appends the markers that end transactions in partitions (KIP-98).
-    WriteTxnMarkers = 27, WriteTxnMarkersRequest {manual_codec} => WriteTxnMarkersResponse, without_throttle_time;
+    WriteTxnMarkers = 27, WriteTxnMarkersRequest => WriteTxnMarkersResponse, without_throttle_time;
     /// Commits a group's offsets as part of a transaction (KIP-98, KIP-447).
     TxnOffsetCommit = 28, TxnOffsetCommitRequest => TxnOffsetCommitResponse;
     /// Lists the ACLs that match a filter (KIP-140).
@@ -360,15 +330,15 @@ apis! {
     /// Returns the members of share groups (KIP-932).
     ShareGroupDescribe = 77, ShareGroupDescribeRequest => ShareGroupDescribeResponse;
     /// Acquires records for a member of a share group, and acknowledges earlier ones (KIP-932).
-    ShareFetch = 78, ShareFetchRequest {share_codec} => ShareFetchResponse [acquired_records];
+    ShareFetch = 78, ShareFetchRequest => ShareFetchResponse [acquired_records];
     /// Accepts, releases or rejects acquired records, or renews their locks (KIP-932, KIP-1222).
-    ShareAcknowledge = 79, ShareAcknowledgeRequest {share_codec} => ShareAcknowledgeResponse {share_codec};
+    ShareAcknowledge = 79, ShareAcknowledgeRequest => ShareAcknowledgeResponse;
     /// Adds a controller to the metadata quorum (KIP-853).
     AddRaftVoter = 80, AddRaftVoterRequest => AddRaftVoterResponse;
     /// Removes a controller from the metadata quorum (KIP-853).
     RemoveRaftVoter = 81, RemoveRaftVoterRequest => RemoveRaftVoterResponse;
     /// Returns the start offsets and the lag of share groups (KIP-932, KIP-1226).
-    DescribeShareGroupOffsets = 90, DescribeShareGroupOffsetsRequest => DescribeShareGroupOffsetsResponse {share_codec};
+    DescribeShareGroupOffsets = 90, DescribeShareGroupOffsetsRequest => DescribeShareGroupOffsetsResponse;
     /// Sets the start offsets of a share group that has no members (KIP-932).
     AlterShareGroupOffsets = 91, AlterShareGroupOffsetsRequest => AlterShareGroupOffsetsResponse;
     /// Deletes the progress in some topics of a share group that has no members (KIP-932).
@@ -390,14 +360,7 @@ fn acquired_records(response: &wire::ShareFetchResponse) -> impl Iterator<Item =
     response.responses.iter().flat_map(|topic| &topic.partitions).filter_map(|partition| partition.records.as_ref())
 }
 
-fn decode_request<M: Message + Decodable>(api: ApiKey, version: i16, mut body: Bytes) -> Result<M, Malformed> {
-    if intended_node::is_in(api, version) {
-        body = intended_node::from_wire(body).ok_or_else(|| Malformed::Body {
-            api,
-            version,
-            reason: "unexpected end of data".to_owned(),
-        })?;
-    }
+fn decode_request<M: Message + Decodable>(api: ApiKey, version: i16, body: Bytes) -> Result<M, Malformed> {
     let allowance = if api.carries_records() { PRODUCE_OVERHEAD_MAX } else { usize::MAX };
     let mut body = Metered::new(body, allowance);
     let decoded = decode_message(api, version, &mut body);
@@ -408,13 +371,8 @@ fn decode_request<M: Message + Decodable>(api: ApiKey, version: i16, mut body: B
     decoded
 }
 
-fn decode_response<M>(
-    api: ApiKey,
-    version: i16,
-    mut body: Bytes,
-    take: impl FnOnce(ApiKey, i16, &mut Bytes) -> Result<M, Malformed>,
-) -> Result<M, Malformed> {
-    let message = take(api, version, &mut body)?;
+fn decode_response<M: Message + Decodable>(api: ApiKey, version: i16, mut body: Bytes) -> Result<M, Malformed> {
+    let message = decode_message(api, version, &mut body)?;
     match body.remaining() {
         0 => Ok(message),
         bytes => Err(Malformed::Trailing { api, version, bytes }),
@@ -422,29 +380,14 @@ fn decode_response<M>(
 }
 
 fn decode_message<M: Message + Decodable>(api: ApiKey, version: i16, body: &mut impl ByteBuf) -> Result<M, Malformed> {
-    if !(M::VERSIONS.min..=M::VERSIONS.max).contains(&api.layout(version)) {
+    if !(M::VERSIONS.min..=M::VERSIONS.max).contains(&version) {
         return Err(Malformed::UnknownVersion { api, version });
     }
-    M::decode(body, api.layout(version)).map_err(|e| Malformed::Body { api, version, reason: e.to_string() })
-}
-
-fn encode_request<M: Encodable>(
-    api: ApiKey,
-    version: i16,
-    message: &M,
-    mut out: Splicer,
-) -> Result<Encoded, Unencodable> {
-    if !intended_node::is_in(api, version) {
-        return encode_body(api, version, message, out);
-    }
-    let body = encode_body(api, version, message, Splicer::new(std::iter::empty()))?.into_bytes();
-    let unknown = || Unencodable { api, version, reason: "it has unknown tagged fields".to_owned() };
-    out.put_slice(&intended_node::to_wire(body).ok_or_else(unknown)?);
-    Ok(out.finish())
+    M::decode(body, version).map_err(|e| Malformed::Body { api, version, reason: e.to_string() })
 }
 
 fn encode_body<M: Encodable>(api: ApiKey, version: i16, message: &M, mut out: Splicer) -> Result<Encoded, Unencodable> {
-    match message.encode(&mut out, api.layout(version)) {
+    match message.encode(&mut out, version) {
         Ok(()) => Ok(out.finish()),
         Err(e) => Err(Unencodable { api, version, reason: e.to_string() }),
     }

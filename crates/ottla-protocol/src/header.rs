@@ -77,7 +77,7 @@ fn decode_client_id(frame: &mut Bytes) -> Result<Option<StrBytes>, Malformed> {
 }
 
 /// Skips the tagged fields (KIP-482); Kafka defines none for a header. Returns `None` if they are malformed.
-pub(crate) fn skip_tagged_fields(frame: &mut Bytes) -> Option<()> {
+fn skip_tagged_fields(frame: &mut Bytes) -> Option<()> {
     for _ in 0..unsigned_varint(frame)? {
         unsigned_varint(frame)?;
         let size = unsigned_varint(frame)? as usize;
@@ -89,7 +89,7 @@ pub(crate) fn skip_tagged_fields(frame: &mut Bytes) -> Option<()> {
     Some(())
 }
 
-pub(crate) fn unsigned_varint(frame: &mut Bytes) -> Option<u32> {
+fn unsigned_varint(frame: &mut Bytes) -> Option<u32> {
     let mut value = 0_u32;
     for shift in (0..35).step_by(7) {
         let byte = frame.try_get_u8().ok()?;
@@ -99,22 +99,6 @@ pub(crate) fn unsigned_varint(frame: &mut Bytes) -> Option<u32> {
         }
     }
     None
-}
-
-/// Takes a string that may be null.
-pub(crate) fn compact_string(bytes: &mut Bytes) -> Option<Option<Bytes>> {
-    match (unsigned_varint(bytes)? as usize).checked_sub(1) {
-        Some(length) => (length <= bytes.len()).then(|| Some(bytes.split_to(length))),
-        None => Some(None),
-    }
-}
-
-pub(crate) fn put_unsigned_varint(out: &mut impl BufMut, mut number: usize) {
-    while number >= 0x80 {
-        out.put_u8(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.put_u8(number as u8);
 }
 
 #[cfg(test)]

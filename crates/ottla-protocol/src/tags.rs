@@ -97,21 +97,6 @@ registry! {
     MIRRORED_PRODUCERS = 10_000 in describe_producers_response::PartitionResponse;
     /// An empty field that asks to set only the offsets that the group lacks. The group may then have members.
     ONLY_MISSING_OFFSETS = 10_000 in AlterShareGroupOffsetsRequest;
-
-    // These are never on the wire. In a decoded message they hold Kafka's fields of versions that are newer than the codec.
-
-    /// The fields of ApiVersions 5: [`IntendedNode`](crate::IntendedNode).
-    INTENDED_NODE = 10_000 in ApiVersionsRequest;
-    /// The field of WriteTxnMarkers 2: [`transaction_version`](crate::transaction_version).
-    TRANSACTION_VERSION = 10_000 in write_txn_markers_request::WritableTxnMarker;
-    /// A field of ShareFetch 2: [`AcquireMode`](crate::share::AcquireMode).
-    ACQUIRE_MODE = 10_101 in ShareFetchRequest;
-    /// A field of ShareFetch 2 and ShareAcknowledge 2: [`RenewAck`](crate::share::RenewAck).
-    IS_RENEW_ACK = 10_100 in ShareFetchRequest, ShareAcknowledgeRequest;
-    /// The field of the response to ShareAcknowledge 2: [`LockTimeout`](crate::share::LockTimeout).
-    LOCK_TIMEOUT = 10_100 in ShareAcknowledgeResponse;
-    /// The field of the response to DescribeShareGroupOffsets 1: [`Lag`](crate::share::Lag).
-    LAG = 10_100 in describe_share_group_offsets_response::DescribeShareGroupOffsetsResponsePartition;
 }
 
 #[cfg(test)]

@@ -9,9 +9,9 @@ use crate::cgroup;
 /// Number of open files below which a broker with many partitions and clients spends its time reopening files.
 const OPEN_FILES_COMFORTABLE: u64 = 4096;
 
-/// Memory, in bytes, that a forged array length makes the codec reserve, without touching it, before the missing bytes are noticed (ADR
-/// 0002).
-const LARGEST_RESERVATION: usize = 400 << 30;
+/// Memory, in bytes, that a forged array length in a Produce request of 100 MiB makes the codec reserve, without touching it, before the
+/// missing bytes are noticed (ADR 0002).
+const LARGEST_RESERVATION: usize = 16 << 30;
 
 /// Sizes buffers and caches for the memory limit of the container, if there is one.
 pub(crate) fn follow_memory_limit() {

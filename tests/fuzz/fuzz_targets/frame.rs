@@ -1,7 +1,6 @@
 #![no_main]
 
-/// The allocator of the real binary. A forged array length reserves up to 200 GB, which jemalloc grants and releases without touching the
-/// memory (ADR 0002). The sanitizer's allocator would refuse the reservation, or use the memory.
+/// The allocator of the real binary, which releases untouched what a forged array length has reserved (ADR 0002).
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{GroupId, ShareAcknowledgeRequest, ShareFetchRequest, StrBytes, Uuid};
 use ottla_protocol::messages::{share_acknowledge_request as acknowledge, share_fetch_request as fetch};
-use ottla_protocol::share::{AcquireMode as _, BATCH_OPTIMIZED, RECORD_LIMIT};
+use ottla_protocol::share::{BATCH_OPTIMIZED, RECORD_LIMIT};
 use ottla_records::Record;
 
 use crate::{Client, requests, wait};
@@ -135,7 +135,7 @@ impl ShareSession {
             .with_max_bytes(records_max * RECORD_BYTES)
             .with_max_records(records_max)
             .with_batch_size(records_max)
-            .with_acquire_mode(self.acquire_mode)
+            .with_share_acquire_mode(self.acquire_mode)
             .with_topics(vec![topic])
     }
 

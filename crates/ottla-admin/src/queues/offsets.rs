@@ -12,7 +12,6 @@ use ottla_protocol::messages::describe_share_group_offsets_request::DescribeShar
 use ottla_protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest,
 };
-use ottla_protocol::share::Lag;
 use ottla_protocol::{ApiKey, ErrorCode, tags};
 
 use crate::partition::by_topic;
@@ -58,7 +57,7 @@ impl Admin {
                         name: TopicPartition::new(topic.topic_name.as_str(), partition.partition_index),
                         start_offset: is_known.then_some(partition.start_offset),
                         leader_epoch: Some(partition.leader_epoch).filter(|epoch| is_known && *epoch >= 0),
-                        lag: Some(partition.lag()).filter(|lag| is_known && *lag >= 0),
+                        lag: Some(partition.lag).filter(|lag| is_known && *lag >= 0),
                     });
                 }
             }

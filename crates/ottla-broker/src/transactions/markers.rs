@@ -11,9 +11,9 @@ use futures_util::stream::FuturesUnordered;
 use ottla_base::{BrokerId, Lane, LeaderEpoch, TopicPartition};
 use ottla_metadata::Image;
 use ottla_net::{Backoff, offload, timer};
+use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use ottla_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
-use ottla_protocol::{ErrorCode, with_transaction_version};
 use ottla_records::TransactionResult;
 use ottla_replica::{AppendResult, Marker, MarkerTerms, Partition};
 
@@ -234,7 +234,7 @@ impl TransactionItem for WriteMarker {
                 .with_transaction_result(marker.result == TransactionResult::Commit)
                 .with_coordinator_epoch(marker.coordinator_epoch)
                 .with_topics(targets.iter().map(topic).collect());
-            with_transaction_version(written, if marker.has_raised_epoch { 2 } else { 0 })
+            written.with_transaction_version(if marker.has_raised_epoch { 2 } else { 0 })
         };
         WriteTxnMarkersRequest::default().with_markers(items.iter().map(marker).collect())
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 #[path = "../../../../tests/fuzz/src/frame.rs"]
 mod frame;
 
-/// The broker's allocator. It can make the huge reservation that a forged array length asks for.
+/// The broker's allocator.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

@@ -31,8 +31,7 @@ use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use ottla_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use ottla_protocol::messages::update_features_request::FeatureUpdateKey;
 use ottla_protocol::messages::*;
-use ottla_protocol::share::{AcquireMode, RenewAck};
-use ottla_protocol::{ApiKey, Request, RequestHeader, with_transaction_version};
+use ottla_protocol::{ApiKey, Request, RequestHeader};
 
 /// An encoded request.
 #[derive(Clone, Debug)]
@@ -432,7 +431,7 @@ fn write_txn_markers(version: i16) -> WriteTxnMarkersRequest {
     use write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
     let topic = WritableTxnMarkerTopic::default().with_name(topic()).with_partition_indexes(vec![1]);
     let marker = WritableTxnMarker::default().with_producer_id(ProducerId(7)).with_topics(vec![topic]);
-    let marker = if version >= 2 { with_transaction_version(marker, 2) } else { marker };
+    let marker = if version >= 2 { marker.with_transaction_version(2) } else { marker };
     WriteTxnMarkersRequest::default().with_markers(vec![marker])
 }
 
@@ -478,7 +477,7 @@ fn share_fetch(version: i16) -> ShareFetchRequest {
     ShareFetchRequest::default()
         .with_group_id(Some(group()))
         .with_member_id(Some(text("i")))
-        .with_acquire_mode(i8::from(version >= 2))
+        .with_share_acquire_mode(i8::from(version >= 2))
         .with_is_renew_ack(version >= 2)
         .with_topics(vec![FetchTopic::default().with_topic_id(topic_id()).with_partitions(vec![partition])])
         .with_forgotten_topics_data(vec![ForgottenTopic::default().with_partitions(vec![4])])

@@ -1,10 +1,10 @@
-//! The messages of share groups, whose newer versions the codec does not know.
+//! The messages of share groups: the fields that differ between their versions, and those that Ottla adds.
 
 use bytes::Bytes;
 use ottla_protocol::messages::describe_share_group_offsets_response::*;
 use ottla_protocol::messages::share_fetch_response::{PartitionData, ShareFetchableTopicResponse};
 use ottla_protocol::messages::*;
-use ottla_protocol::share::{AcquireMode, Lag, LockTimeout, RECORD_LIMIT, RenewAck};
+use ottla_protocol::share::RECORD_LIMIT;
 use ottla_protocol::{ApiKey, Malformed, Request, RequestHeader, Response, tags};
 
 fn body_of<R: Request>(request: &R, api_version: i16) -> Option<Bytes> {
@@ -22,19 +22,19 @@ fn sent_and_read<R: Response>(response: &R, version: i16) -> R {
 fn the_new_fields_of_requests_have_their_place_in_kafkas_schemas() {
     let body = Bytes::from([&b"\x02g\x02m"[..], &[0; 20], b"\0\0\0\x09\x01\x01\x01\x01\0"].concat());
     let fetch = ShareFetchRequest::decode(2, body.clone()).expect("it is well-formed");
-    assert_eq!((fetch.batch_size, fetch.acquire_mode(), fetch.is_renew_ack()), (9, RECORD_LIMIT, true));
+    assert_eq!((fetch.batch_size, fetch.share_acquire_mode, fetch.is_renew_ack), (9, RECORD_LIMIT, true));
     assert_eq!(body_of(&fetch, 2), Some(body));
 
     let body = Bytes::from_static(b"\x02g\x02m\0\0\0\x07\x01\x01\0");
     let acknowledge = ShareAcknowledgeRequest::decode(2, body.clone()).expect("it is well-formed");
-    assert_eq!((acknowledge.share_session_epoch, acknowledge.is_renew_ack()), (7, true));
+    assert_eq!((acknowledge.share_session_epoch, acknowledge.is_renew_ack), (7, true));
     assert_eq!(body_of(&acknowledge, 2), Some(body));
 }
 
 #[test]
 fn version_1_leaves_out_the_acquire_mode_and_cannot_renew() {
     let plain = ShareFetchRequest::default();
-    assert_eq!(body_of(&plain.clone().with_acquire_mode(RECORD_LIMIT), 1), body_of(&plain, 1));
+    assert_eq!(body_of(&plain.clone().with_share_acquire_mode(RECORD_LIMIT), 1), body_of(&plain, 1));
     assert_eq!(body_of(&plain.with_is_renew_ack(true), 1), None);
     assert_eq!(body_of(&ShareAcknowledgeRequest::default().with_is_renew_ack(true), 1), None);
 }
@@ -55,7 +55,7 @@ fn the_new_fields_of_responses_are_only_in_the_versions_that_have_them() {
         let group = DescribeShareGroupOffsetsResponseGroup::default().with_topics(vec![topic]);
         DescribeShareGroupOffsetsResponse::default().with_groups(vec![group])
     };
-    assert_eq!(sent_and_read(&described(7), 1).groups[0].topics[0].partitions[0].lag(), 7);
+    assert_eq!(sent_and_read(&described(7), 1).groups[0].topics[0].partitions[0].lag, 7);
     assert_eq!(sent_and_read(&described(7), 0), described(-1));
 }
 

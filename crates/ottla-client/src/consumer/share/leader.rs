@@ -9,7 +9,6 @@ use std::time::Duration;
 use ottla_net::timer;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{BrokerId, ShareAcknowledgeResponse, ShareFetchResponse};
-use ottla_protocol::share::LockTimeout;
 use tokio::sync::{mpsc, oneshot};
 
 use super::acknowledge::{Acknowledgement, Ranges, rejection_of};
@@ -166,7 +165,7 @@ impl Task {
         let session = self.open().await?;
         let response = within(timeout, session.acknowledge(batches)).await;
         self.has_failed = response.is_err();
-        response.inspect(|response| self.context.note_lock_duration(response.acquisition_lock_timeout_ms()))
+        response.inspect(|response| self.context.note_lock_duration(response.acquisition_lock_timeout_ms))
     }
 }
 

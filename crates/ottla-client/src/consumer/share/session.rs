@@ -10,7 +10,7 @@ use ottla_protocol::messages::share_fetch_request::{self, FetchPartition, FetchT
 use ottla_protocol::messages::{
     ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse, Uuid,
 };
-use ottla_protocol::share::{AcquireMode, RECORD_LIMIT, RenewAck};
+use ottla_protocol::share::RECORD_LIMIT;
 use ottla_protocol::tags;
 
 use super::acknowledge::Acknowledgement;
@@ -115,7 +115,7 @@ impl Session {
             .with_max_bytes(i32::try_from(bytes_max).unwrap_or(i32::MAX))
             .with_max_records(records_max)
             .with_batch_size(records_max)
-            .with_acquire_mode(RECORD_LIMIT)
+            .with_share_acquire_mode(RECORD_LIMIT)
             .with_topics(topics.collect())
             .with_forgotten_topics_data(forgotten.collect())
             .with_unknown_tagged_field(tags::DELIVERY_LIMIT, Bytes::new())

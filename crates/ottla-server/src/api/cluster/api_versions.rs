@@ -15,7 +15,7 @@ use ottla_metadata::{Image, supported_features};
 use ottla_net::ServiceOutcome;
 use ottla_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use ottla_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
-use ottla_protocol::{ApiKey, ErrorCode, ForwardedClient, IntendedNode, Response};
+use ottla_protocol::{ApiKey, ErrorCode, ForwardedClient, Response};
 
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
@@ -40,7 +40,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ApiVersionsRequest) -> 
     let software =
         (call.version >= 3).then(|| format!("{} {}", request.client_software_name, request.client_software_version));
     call.connection.client.introduce(call.client_id.as_deref(), software.as_deref());
-    if let Err(error) = check_node(broker, &call, IntendedNode::of(&request)) {
+    if let Err(error) = check_node(broker, &call, &request) {
         return Outcome::Done(ApiVersionsResponse::default().with_error_code(error.code()));
     }
     tracing::debug!(
@@ -62,8 +62,8 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ApiVersionsRequest) -> 
 }
 
 /// Errors: REBOOTSTRAP_REQUIRED if the client means another node; INVALID_REQUEST if it names only one of the two ids.
-fn check_node(broker: &Broker, call: &Call<'_>, intended: IntendedNode) -> Result<(), ErrorCode> {
-    let (cluster_id, node_id) = match (intended.cluster_id, intended.node_id) {
+fn check_node(broker: &Broker, call: &Call<'_>, request: &ApiVersionsRequest) -> Result<(), ErrorCode> {
+    let (cluster_id, node_id) = match (request.cluster_id.as_deref(), Some(request.node_id).filter(|id| *id != -1)) {
         (None, None) => return Ok(()),
         (Some(cluster_id), Some(node_id)) => (cluster_id, node_id),
         _ => return Err(ErrorCode::InvalidRequest),
@@ -154,7 +154,8 @@ mod tests {
                 let request = ApiVersionsRequest::default()
                     .with_client_software_name("a".into())
                     .with_client_software_version("1".into());
-                let response = broker.call(5, IntendedNode { cluster_id, node_id }.add_to(request)).await;
+                let request = request.with_cluster_id(cluster_id.map(Into::into)).with_node_id(node_id.unwrap_or(-1));
+                let response = broker.call(5, request).await;
                 assert_eq!(response.error_code, expected.code());
             }
         });

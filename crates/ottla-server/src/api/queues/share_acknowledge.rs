@@ -13,7 +13,6 @@ use ottla_protocol::messages::share_acknowledge_response::{
     LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeTopicResponse,
 };
 use ottla_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
-use ottla_protocol::share::{LockTimeout, RenewAck};
 use ottla_protocol::{ErrorCode, tags};
 
 use super::member_request::{acknowledgements, by_topic, member_of, partition_id};
@@ -78,7 +77,7 @@ fn serve_member(broker: &Arc<Broker>, call: Call<'_>, request: &ShareAcknowledge
             (partition_id(topic.topic_id, partition.partition_index), batches)
         })
     });
-    let acks = acknowledgements(batches, request.is_renew_ack());
+    let acks = acknowledgements(batches, request.is_renew_ack);
     let is_strict = request.unknown_tagged_fields.contains_key(&tags::STRICT_ACKNOWLEDGEMENT);
     let lock_ms =
         queues::settings_of(&broker.queues, member.0).lock_duration.as_millis().try_into().unwrap_or(i32::MAX);

@@ -20,7 +20,7 @@ use ottla_protocol::messages::share_fetch_response::{
     AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchableTopicResponse,
 };
 use ottla_protocol::messages::{ShareFetchRequest, ShareFetchResponse};
-use ottla_protocol::share::{AcquireMode, RECORD_LIMIT, RenewAck};
+use ottla_protocol::share::RECORD_LIMIT;
 use ottla_protocol::worker::WorkerCall;
 use ottla_protocol::{ErrorCode, tags};
 use ottla_queue::Acquired;
@@ -90,7 +90,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: ShareFetchRequest) -> O
             }),
         )
     });
-    let acks = acknowledgements(batches, request.is_renew_ack());
+    let acks = acknowledgements(batches, request.is_renew_ack);
     let is_strict = request.unknown_tagged_fields.contains_key(&tags::STRICT_ACKNOWLEDGEMENT);
     let host = broker.queues.clone();
     let closes = request.share_session_epoch == FINAL_EPOCH;
@@ -188,7 +188,7 @@ fn open(
 ) -> Result<(Arc<ShareSession>, FetchTerms), Failure> {
     let member = member_of(broker, &call.rights, request.group_id.as_ref(), request.member_id.as_ref())?;
     let limits = [request.max_wait_ms, request.min_bytes, request.max_bytes, request.max_records];
-    if request.is_renew_ack() && limits != [0; 4] {
+    if request.is_renew_ack && limits != [0; 4] {
         let message = "If IsRenewAck is true, MaxWaitMs, MinBytes, MaxBytes and MaxRecords must be zero.";
         return Err(Failure::new(ErrorCode::InvalidRequest, message));
     }
@@ -225,7 +225,7 @@ pub(super) fn terms_of(broker: &Broker, call: &Call<'_>, request: &ShareFetchReq
     FetchTerms {
         settings: queues::settings_of(&broker.queues, group_id),
         records_max: if bytes_max == 0 { 0 } else { u64::try_from(request.max_records).unwrap_or(0) },
-        rounds_up: request.acquire_mode() != RECORD_LIMIT,
+        rounds_up: request.share_acquire_mode != RECORD_LIMIT,
         bytes_max: bytes_max.min(call.fetch_bytes_max(&broker.quotas)).max(1),
         wait_max: wire::millis(request.max_wait_ms),
         added: BTreeSet::new(),

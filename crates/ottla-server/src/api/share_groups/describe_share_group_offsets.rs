@@ -20,7 +20,6 @@ use ottla_protocol::messages::describe_share_group_offsets_response::{
 };
 use ottla_protocol::messages::{DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse};
 use ottla_protocol::queue::{QueueAction, QueueCommand, QueueReply};
-use ottla_protocol::share::Lag;
 use ottla_security::acl::{Resource, Rights};
 
 use crate::api::access::Access;

@@ -53,7 +53,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: TxnOffsetCommitRequest)
         group_id: request.group_id.to_string(),
         member_id: request.member_id.to_string(),
         group_instance_id: request.group_instance_id.map(|id| id.to_string()),
-        generation_id: request.generation_id,
+        generation_id: request.generation_id_or_member_epoch,
         retention: None,
         offsets,
     };

@@ -13,12 +13,12 @@ use ottla_broker::transactions::{Stamp, markers};
 use ottla_broker::{Broker, wire};
 use ottla_metadata::AclOperation;
 use ottla_net::timer;
+use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use ottla_protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
 use ottla_protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
-use ottla_protocol::{ErrorCode, transaction_version};
 use ottla_records::{EndTxnMarker, TransactionResult};
 use ottla_replica::{AppendResult, Marker, MarkerTerms, Partition};
 use ottla_security::acl::Resource;
@@ -86,7 +86,7 @@ async fn append(
         producer_epoch: ProducerEpoch(marker.producer_epoch),
         result: if marker.transaction_result { TransactionResult::Commit } else { TransactionResult::Abort },
         coordinator_epoch: marker.coordinator_epoch,
-        has_raised_epoch: transaction_version(marker) >= 2,
+        has_raised_epoch: marker.transaction_version >= 2,
     };
     let terms = MarkerTerms { leader_epoch: stamp.map(|it| it.leader_epoch), sender: stamp.map(|it| it.sender) };
     let appended = markers::write(&broker.transactions, &partition, marker, terms).await?;

@@ -13,7 +13,7 @@ use ottla_protocol::messages::share_fetch_response::PartitionData;
 use ottla_protocol::messages::{
     GroupId, ShareAcknowledgeRequest, ShareFetchRequest, StrBytes, Uuid, share_acknowledge_request, share_fetch_request,
 };
-use ottla_protocol::share::{AcquireMode, BATCH_OPTIMIZED, RECORD_LIMIT, RenewAck};
+use ottla_protocol::share::{BATCH_OPTIMIZED, RECORD_LIMIT};
 use ottla_records::{Malformed, Record, batches};
 
 use super::{group_id, job, nanos};
@@ -134,7 +134,7 @@ impl Sender {
             .with_batch_size(appetite.records_max)
             .with_topics(Vec::from_iter(topic))
             .with_forgotten_topics_data(Vec::from_iter(forgotten))
-            .with_acquire_mode(if appetite.is_limit_exact { RECORD_LIMIT } else { BATCH_OPTIMIZED })
+            .with_share_acquire_mode(if appetite.is_limit_exact { RECORD_LIMIT } else { BATCH_OPTIMIZED })
             .with_is_renew_ack(renews(verdicts))
     }
 

@@ -10,7 +10,6 @@ use ottla_net::timer;
 use ottla_net::transport::Endpoint;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{ShareFetchResponse, StrBytes, Uuid};
-use ottla_protocol::share::LockTimeout as _;
 use ottla_protocol::worker::{Verdict, WorkerCall, WorkerReply, holder};
 
 use super::super::acknowledge::Acknowledgement;
@@ -47,7 +46,7 @@ pub(super) async fn call(
     let mut response = ShareFetchResponse::default();
     for verdict in &call.verdicts {
         let acknowledged = open(verdict.delivery.take).await?.acknowledge(&[acknowledgement(verdict)]).await?;
-        response.acquisition_lock_timeout_ms = acknowledged.acquisition_lock_timeout_ms();
+        response.acquisition_lock_timeout_ms = acknowledged.acquisition_lock_timeout_ms;
         let partition = acknowledged.responses.first().and_then(|topic| topic.partitions.first());
         let outcome = partition.map(|it| (it.error_code, it.error_message.as_ref().map(ToString::to_string)));
         reply.outcomes.push(outcome.unwrap_or((ErrorCode::UnknownServerError.code(), None)));

@@ -343,6 +343,8 @@ apis! {
     AlterShareGroupOffsets = 91, AlterShareGroupOffsetsRequest => AlterShareGroupOffsetsResponse;
     /// Deletes the progress in some topics of a share group that has no members (KIP-932).
     DeleteShareGroupOffsets = 92, DeleteShareGroupOffsetsRequest => DeleteShareGroupOffsetsResponse;
+    /// Removes a controller that has no vote and is gone for good.
+    UnregisterController = 94, UnregisterControllerRequest => UnregisterControllerResponse;
 }
 
 /// The record data of a Produce request, in encoding order.

@@ -12,8 +12,9 @@ use crate::subject::Subject;
 use crate::value::Value;
 use crate::versions::Versions;
 
-/// Served versions that are newer than the Kafka that is asked.
-const NOT_IN_KAFKA: &[(&str, i16)] = &[("ApiVersions", 5)];
+/// Served versions that are newer than the Kafka that is asked. An API that it lacks altogether has its key in place of a name.
+const NOT_IN_KAFKA: &[(&str, i16)] =
+    &[("ApiVersions", 5), ("DeleteGroups", 3), ("TxnOffsetCommit", 6), ("API 94 in version", 0)];
 
 #[derive(Debug)]
 pub(crate) struct Served {

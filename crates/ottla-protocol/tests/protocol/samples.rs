@@ -79,7 +79,7 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::AddOffsetsToTxn => (encoded(version, AddOffsetsToTxnRequest::default().with_group_id(group())), 0),
         ApiKey::EndTxn => (encoded(version, EndTxnRequest::default().with_transactional_id(transaction())), 0),
         ApiKey::WriteTxnMarkers => (encoded(version, write_txn_markers(version)), 3),
-        ApiKey::TxnOffsetCommit => (encoded(version, txn_offset_commit()), 2),
+        ApiKey::TxnOffsetCommit => (encoded(version, txn_offset_commit(version)), 2),
         ApiKey::DescribeAcls => (encoded(version, DescribeAclsRequest::default()), 0),
         ApiKey::CreateAcls => {
             (encoded(version, CreateAclsRequest::default().with_creations(vec![Default::default()])), 1)
@@ -130,6 +130,7 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         ApiKey::DescribeShareGroupOffsets => (encoded(version, describe_share_group_offsets()), 3),
         ApiKey::AlterShareGroupOffsets => (encoded(version, alter_share_group_offsets()), 2),
         ApiKey::DeleteShareGroupOffsets => (encoded(version, delete_share_group_offsets()), 1),
+        ApiKey::UnregisterController => (encoded(version, UnregisterControllerRequest::default()), 0),
     };
     let mut body = frame.clone();
     RequestHeader::decode(&mut body).expect("the sample begins with one");
@@ -435,10 +436,11 @@ fn write_txn_markers(version: i16) -> WriteTxnMarkersRequest {
     WriteTxnMarkersRequest::default().with_markers(vec![marker])
 }
 
-fn txn_offset_commit() -> TxnOffsetCommitRequest {
+fn txn_offset_commit(version: i16) -> TxnOffsetCommitRequest {
     use txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
     let partition = TxnOffsetCommitRequestPartition::default().with_committed_metadata(Some(text("m")));
-    let topic = TxnOffsetCommitRequestTopic::default().with_name(topic()).with_partitions(vec![partition]);
+    let topic = TxnOffsetCommitRequestTopic::default().with_partitions(vec![partition]);
+    let topic = if version >= 6 { topic.with_topic_id(topic_id()) } else { topic.with_name(self::topic()) };
     let request = TxnOffsetCommitRequest::default().with_transactional_id(transaction());
     request.with_group_id(group()).with_topics(vec![topic])
 }

@@ -14,7 +14,7 @@ use ottla_protocol::{ApiKey, Request};
 
 use super::cluster::{
     add_raft_voter, alter_replica_log_dirs, api_versions, describe_cluster, describe_log_dirs, describe_quorum,
-    remove_raft_voter, unregister_broker, update_features,
+    remove_raft_voter, unregister_broker, unregister_controller, update_features,
 };
 use super::configs::{
     alter_client_quotas, alter_configs, describe_client_quotas, describe_configs, incremental_alter_configs,
@@ -72,21 +72,21 @@ pub(crate) static TABLE: &[Api] = &[
     Api::new::<add_offsets_to_txn::AddOffsetsToTxn>(0..=4),
     Api::new::<end_txn::EndTxn>(0..=5),
     Api::new::<write_txn_markers::WriteTxnMarkers>(1..=2),
-    Api::new::<txn_offset_commit::TxnOffsetCommit>(0..=5),
+    Api::new::<txn_offset_commit::TxnOffsetCommit>(0..=6),
     Api::new::<describe_acls::DescribeAcls>(1..=3),
     Api::new::<create_acls::CreateAcls>(1..=3),
     Api::new::<delete_acls::DeleteAcls>(1..=3),
     Api::new::<describe_configs::DescribeConfigs>(1..=4),
     Api::new::<alter_configs::AlterConfigs>(0..=2),
     Api::new::<alter_replica_log_dirs::AlterReplicaLogDirs>(1..=2),
-    Api::new::<describe_log_dirs::DescribeLogDirs>(1..=4),
+    Api::new::<describe_log_dirs::DescribeLogDirs>(1..=5),
     Api::new::<sasl::SaslAuthenticate>(0..=2),
     Api::new::<create_partitions::CreatePartitions>(0..=3),
     Api::new::<create_delegation_token::CreateDelegationToken>(1..=3),
     Api::new::<renew_delegation_token::RenewDelegationToken>(1..=2),
     Api::new::<expire_delegation_token::ExpireDelegationToken>(1..=2),
     Api::new::<describe_delegation_token::DescribeDelegationToken>(1..=3),
-    Api::new::<delete_groups::DeleteGroups>(0..=2),
+    Api::new::<delete_groups::DeleteGroups>(0..=3),
     Api::new::<elect_leaders::ElectLeaders>(0..=2),
     Api::new::<incremental_alter_configs::IncrementalAlterConfigs>(0..=1),
     Api::new::<alter_partition_reassignments::AlterPartitionReassignments>(0..=1),
@@ -113,11 +113,12 @@ pub(crate) static TABLE: &[Api] = &[
     Api::new::<share_group_describe::ShareGroupDescribe>(1..=1),
     Api::new::<share_fetch::ShareFetch>(1..=2),
     Api::new::<share_acknowledge::ShareAcknowledge>(1..=2),
-    Api::new::<add_raft_voter::AddRaftVoter>(0..=0),
+    Api::new::<add_raft_voter::AddRaftVoter>(0..=1),
     Api::new::<remove_raft_voter::RemoveRaftVoter>(0..=0),
     Api::new::<describe_share_group_offsets::DescribeShareGroupOffsets>(0..=1),
     Api::new::<alter_share_group_offsets::AlterShareGroupOffsets>(0..=0),
     Api::new::<delete_share_group_offsets::DeleteShareGroupOffsets>(0..=0),
+    Api::new::<unregister_controller::UnregisterController>(0..=0),
 ];
 
 /// One row of [`TABLE`].

@@ -35,8 +35,8 @@ const REPLACEMENTS: &[Replacement] = &[
     replace(ApiKey::OffsetCommit, 9, ErrorCode::StaleMemberEpoch, IllegalGeneration),
     // The codes that a producer knows for a member that has lost its partitions. Source: Kafka
     // `OffsetMetadataManager.validateTransactionalOffsetCommit`.
-    replace(ApiKey::TxnOffsetCommit, NEVER, GroupIdNotFound, IllegalGeneration),
-    replace(ApiKey::TxnOffsetCommit, NEVER, ErrorCode::StaleMemberEpoch, IllegalGeneration),
+    replace(ApiKey::TxnOffsetCommit, 6, GroupIdNotFound, IllegalGeneration),
+    replace(ApiKey::TxnOffsetCommit, 6, ErrorCode::StaleMemberEpoch, IllegalGeneration),
     // Older Java producers give up (KAFKA-7296).
     replace(ApiKey::TxnOffsetCommit, 2, CoordinatorLoadInProgress, CoordinatorNotAvailable),
     // The client knows nothing of the coordinator's partition.
@@ -184,6 +184,8 @@ mod tests {
         check(ApiKey::Produce, [3, 4], KafkaStorageError, NotLeaderOrFollower);
         check(ApiKey::Fetch, [5, 6], KafkaStorageError, NotLeaderOrFollower);
         check(ApiKey::ListOffsets, [2, 3], KafkaStorageError, NotLeaderOrFollower);
+        check(ApiKey::TxnOffsetCommit, [5, 6], GroupIdNotFound, IllegalGeneration);
+        check(ApiKey::TxnOffsetCommit, [5, 6], ErrorCode::StaleMemberEpoch, IllegalGeneration);
         check(ApiKey::ListOffsets, [4, 5], OffsetNotAvailable, LeaderNotAvailable);
     }
 }

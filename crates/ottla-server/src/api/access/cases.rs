@@ -195,8 +195,8 @@ fn of_groups() -> Vec<Case> {
         case!([(Read, GROUP), (Read, TOPIC)], |_, id| OffsetCommitRequest {
             group_id = group(); topics [name = topic(); topic_id = id; partitions []]
         }),
-        case!([(Write, Resource::transactional_id("payments")), (Read, GROUP), (Read, TOPIC)], TxnOffsetCommitRequest {
-            transactional_id = text("payments").into(); group_id = group(); topics [name = topic(); partitions []]
+        case!([(Write, Resource::transactional_id("payments")), (Read, GROUP), (Read, TOPIC)], |_, id| TxnOffsetCommitRequest {
+            transactional_id = text("payments").into(); group_id = group(); topics [name = topic(); topic_id = id; partitions []]
         }),
         case!([(Delete, GROUP), (Read, TOPIC)], OffsetDeleteRequest { group_id = group(); topics [name = topic(); partitions []] }),
         case!([(Describe, GROUP), (Describe, TOPIC)], |version, id| OffsetFetchRequest {
@@ -331,6 +331,7 @@ fn of_cluster() -> Vec<Case> {
         }),
         case!([(Alter, CLUSTER)], UpdateFeaturesRequest {}),
         case!([(Alter, CLUSTER)], UnregisterBrokerRequest {}),
+        case!([(Alter, CLUSTER)], UnregisterControllerRequest {}),
         case!([(Alter, CLUSTER)], AddRaftVoterRequest {}),
         case!([(Alter, CLUSTER)], RemoveRaftVoterRequest {}),
     ]

@@ -1,6 +1,7 @@
 //! AddRaftVoter (key 80): gives a controller a vote in the metadata quorum (KIP-853).
 //!
-//! Version 0. The controller has to run. Its addresses are those that it has registered, not those in the request.
+//! Versions 0 and 1. The controller has to run. Its addresses are those that it has registered, not those in the request. 1 can ask for the
+//! response before the change is committed (KIP-1186). A controller that joins here needs no such response, so it always comes afterwards.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! DescribeLogDirs (key 35): the log directories of this broker, with the size of each replica in them (KIP-113).
 //!
-//! Versions 1 to 4. 2 is flexible, 3 adds an error for the whole response, 4 the size and the free space of each disk (KIP-827). Partitions
-//! without a replica here are left out. Source: Kafka `ReplicaManager.describeLogDirs`.
+//! Versions 1 to 5. 2 is flexible, 3 adds an error for the whole response, 4 the size and the free space of each disk (KIP-827), 5 tells if
+//! a directory is cordoned (KIP-1066). Partitions without a replica here are left out. Source: Kafka `ReplicaManager.describeLogDirs`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,8 +40,9 @@ fn handle(broker: &Arc<Broker>, _: Call<'_>, request: DescribeLogDirsRequest) ->
     let broker = broker.clone();
     Outcome::LaterAlone(Box::pin(async move {
         broker.log_dirs.measure_disk_space().await;
+        let is_cordoned = broker.image().is_cordoned(broker.broker_id());
         let results = broker.log_dirs.all().iter().map(|directory| describe(directory, &replicas));
-        let mut results = Vec::from_iter(results);
+        let mut results = Vec::from_iter(results.map(|result| result.with_is_cordoned(is_cordoned)));
         if wants_findings {
             broker.log_dirs.inspect(Some(broker.partitions.replicas().all().into())).await;
             broker.log_dirs.findings().zip(&mut results).for_each(|((_, findings), result)| findings.add_to(result));

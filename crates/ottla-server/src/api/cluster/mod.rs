@@ -9,4 +9,5 @@ pub(crate) mod describe_quorum;
 pub(crate) mod quorum_change;
 pub(crate) mod remove_raft_voter;
 pub(crate) mod unregister_broker;
+pub(crate) mod unregister_controller;
 pub(crate) mod update_features;

@@ -1,6 +1,7 @@
 //! DeleteGroups (key 42): deletes groups that have no members, with their offsets (KIP-229).
 //!
-//! Versions 0 to 2; 2 is flexible. For a share group, the response waits until the leaders have deleted its queues.
+//! Versions 0 to 3. 2 is flexible; 3 has an error message, which Kafka sets only if a plug-in fails. For a share group, the response waits
+//! until the leaders have deleted its queues.
 
 use std::sync::Arc;
 

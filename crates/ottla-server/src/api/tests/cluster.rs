@@ -220,6 +220,19 @@ fn a_broker_that_is_gone_can_be_unregistered() {
 }
 
 #[test]
+fn only_a_registered_controller_without_a_vote_can_be_unregistered() {
+    run(async {
+        let broker = TestBroker::start(&[]).await;
+        let unregister = async |id| {
+            let request = messages::UnregisterControllerRequest::default().with_controller_id(id);
+            code(broker.call(0, request).await.error_code)
+        };
+        assert_eq!(unregister(7).await, ErrorCode::ControllerIdNotRegistered);
+        assert_eq!(unregister(1).await, ErrorCode::InvalidRequest, "it is the active one");
+    });
+}
+
+#[test]
 fn clients_see_the_levels_of_features_and_can_raise_them() {
     run(async {
         let broker = TestBroker::start(&[]).await;

@@ -1,8 +1,9 @@
 //! TxnOffsetCommit (key 28): commits a group's offsets as part of a transaction. They count once the transaction commits (KIP-98).
 //!
-//! Versions 0 to 5. 2 adds the leader epoch (KIP-320); 3 is flexible and names the member, so that one that has lost its partitions is
+//! Versions 0 to 6. 2 adds the leader epoch (KIP-320); 3 is flexible and names the member, so that one that has lost its partitions is
 //! fenced (KIP-447); 4 knows TRANSACTION_ABORTABLE. With 5 the broker adds the group's partition of `__consumer_offsets` to the
-//! transaction; with earlier ones it verifies that the producer has done so with AddOffsetsToTxn (KIP-890).
+//! transaction; with earlier ones it verifies that the producer has done so with AddOffsetsToTxn (KIP-890). 6 names topics by id, and knows
+//! GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH (KIP-1319).
 
 use std::sync::Arc;
 
@@ -17,13 +18,16 @@ use ottla_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequestP
 use ottla_protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
-use ottla_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
-use ottla_security::acl::{Resource, Rights};
+use ottla_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse, Uuid};
+use ottla_security::acl::Resource;
 
 use crate::api::access::Access;
 use crate::api::common::by_partition::RequestedPartitions;
 use crate::api::common::queries::respond;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+
+/// The first version that names topics by id.
+const TOPIC_IDS_FROM: i16 = 6;
 
 pub(crate) struct TxnOffsetCommit;
 
@@ -40,13 +44,14 @@ impl Handler for TxnOffsetCommit {
 }
 
 fn handle(broker: &Arc<Broker>, call: Call<'_>, request: TxnOffsetCommitRequest) -> Outcome<TxnOffsetCommitResponse> {
-    let (partitions, offsets) = read(&broker.image(), &call.rights, &request);
+    let (partitions, offsets) = read(&broker.image(), &call, &request);
+    let topic_ids = Vec::from_iter(request.topics.iter().map(|topic| topic.topic_id));
     if offsets.is_empty() {
-        return Outcome::Done(response(partitions, Ok(Vec::new())));
+        return Outcome::Done(response(partitions, topic_ids, Ok(Vec::new())));
     }
     let shard = match broker.coordinators.groups.of_key(&broker.cluster, &request.group_id) {
         Ok(shard) => shard,
-        Err(code) => return Outcome::Done(response(partitions, Err(code))),
+        Err(code) => return Outcome::Done(response(partitions, topic_ids, Err(code))),
     };
     let producer = Producer { id: ProducerId(request.producer_id.0), epoch: ProducerEpoch(request.producer_epoch) };
     let commit = CommitOffsets {
@@ -58,7 +63,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: TxnOffsetCommitRequest)
         offsets,
     };
     let finish = |query: Query<ItemResults>| {
-        respond(query, move |reply| response(partitions, reply.map_err(|failure| failure.code)))
+        respond(query, move |reply| response(partitions, topic_ids, reply.map_err(|failure| failure.code)))
     };
     let partition = shard.leadership().partition.clone();
     if partition.is_in_transaction(producer.id, producer.epoch) {
@@ -96,18 +101,23 @@ fn generation(version: i16) -> Generation {
 /// The partitions of the request, and the offsets of those that exist and that the client may commit.
 fn read(
     image: &Image,
-    rights: &Rights,
+    call: &Call<'_>,
     request: &TxnOffsetCommitRequest,
 ) -> (RequestedPartitions, Vec<OffsetToCommit>) {
+    let rights = &call.rights;
     let allowed = rights
         .check(AclOperation::Write, Resource::transactional_id(&request.transactional_id))
         .and_then(|()| rights.check(AclOperation::Read, Resource::group(&request.group_id)));
     RequestedPartitions::read(request.topics.iter().map(|topic| {
-        let allowed = allowed.and_then(|()| rights.check(AclOperation::Read, Resource::topic(&topic.name)));
-        let topic_id = image.topics.by_name(&topic.name).map(|topic| topic.topic_id);
+        let name = allowed.and_then(|()| match call.version {
+            ..TOPIC_IDS_FROM => Ok(topic.name.as_str()),
+            _ => wire::name_of_topic(image, topic.topic_id),
+        });
+        let name = name.and_then(|name| rights.check(AclOperation::Read, Resource::topic(name)).map(|()| name));
+        let topic_id = name.ok().and_then(|name| image.topics.by_name(name)).map(|topic| topic.topic_id);
         let offset = |requested: &TxnOffsetCommitRequestPartition| {
             let index = PartitionIndex(requested.partition_index);
-            let partition = allowed.and_then(|()| wire::existing_partition(image, &topic.name, index));
+            let partition = name.and_then(|name| wire::existing_partition(image, name, index));
             let offset = partition.map(|topic_partition| OffsetToCommit {
                 topic_partition,
                 topic_id,
@@ -123,14 +133,16 @@ fn read(
 
 fn response(
     partitions: RequestedPartitions,
+    topic_ids: Vec<Uuid>,
     replies: Result<Vec<Result<(), ottla_coordinator::Error>>, ErrorCode>,
 ) -> TxnOffsetCommitResponse {
-    let topics = partitions.codes(replies).map(|(name, partitions)| {
+    let topics = partitions.codes(replies).zip(topic_ids).map(|((name, partitions), topic_id)| {
         let partition = |(index, code): (PartitionIndex, ErrorCode)| {
             TxnOffsetCommitResponsePartition::default().with_partition_index(index.0).with_error_code(code.code())
         };
         TxnOffsetCommitResponseTopic::default()
             .with_name(wire::topic_name(name))
+            .with_topic_id(topic_id)
             .with_partitions(partitions.into_iter().map(partition).collect())
     });
     TxnOffsetCommitResponse::default().with_topics(topics.collect())

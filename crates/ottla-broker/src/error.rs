@@ -153,6 +153,7 @@ impl From<ottla_coordinator::Error> for Failure {
             Error::MemberIdRequired { .. } => ErrorCode::MemberIdRequired,
             Error::FencedInstance => ErrorCode::FencedInstanceId,
             Error::IllegalGeneration { .. } => ErrorCode::IllegalGeneration,
+            Error::CommitVersionTooOld => ErrorCode::UnsupportedVersion,
             Error::InconsistentProtocol => ErrorCode::InconsistentGroupProtocol,
             Error::InvalidSessionTimeout { .. } => ErrorCode::InvalidSessionTimeout,
             Error::GroupFull => ErrorCode::GroupMaxSizeReached,

@@ -10,8 +10,7 @@ pub enum Error {
     /// `INVALID_GROUP_ID`: an operation on members, or OffsetDelete, names no group.
     #[error("the group id is empty")]
     EmptyGroupId,
-    /// `GROUP_ID_NOT_FOUND`; for OffsetCommit below version 9 `ILLEGAL_GENERATION`, for DescribeGroups below version 6 no error but
-    /// a group in the state `Dead`.
+    /// `GROUP_ID_NOT_FOUND`; for DescribeGroups below version 6 no error but a group in the state `Dead`.
     #[error("there is no such group")]
     GroupNotFound,
     /// `GROUP_ID_NOT_FOUND`: the request is for one type of group, and this is a group of another: classic, consumer or share.
@@ -44,6 +43,9 @@ pub enum Error {
         /// The group's generation.
         current: i32,
     },
+    /// `UNSUPPORTED_VERSION`: a member of the consumer protocol commits in a version that has no member epochs.
+    #[error("a member of the consumer protocol needs OffsetCommit 9")]
+    CommitVersionTooOld,
     /// `UNRELEASED_INSTANCE_ID`: a static member joins a consumer group while its predecessor has neither left nor timed out.
     #[error("a running member has the group instance id")]
     UnreleasedInstance,

@@ -30,9 +30,6 @@ const REPLACEMENTS: &[Replacement] = &[
     replace(ApiKey::ListOffsets, 5, OffsetNotAvailable, LeaderNotAvailable),
     // After the replacement, admin clients ask for the leader and try again.
     replace(ApiKey::DeleteRecords, NEVER, OffsetNotAvailable, NotLeaderOrFollower),
-    // Source: Kafka `OffsetMetadataManager.validateOffsetCommit`.
-    replace(ApiKey::OffsetCommit, 9, GroupIdNotFound, IllegalGeneration),
-    replace(ApiKey::OffsetCommit, 9, ErrorCode::StaleMemberEpoch, IllegalGeneration),
     // The codes that a producer knows for a member that has lost its partitions. Source: Kafka
     // `OffsetMetadataManager.validateTransactionalOffsetCommit`.
     replace(ApiKey::TxnOffsetCommit, 6, GroupIdNotFound, IllegalGeneration),
@@ -133,7 +130,7 @@ mod tests {
 
         check(Error::EmptyGroupId, ErrorCode::InvalidGroupId, &[]);
         // DescribeGroups below version 6 describes a dead group instead.
-        check(Error::GroupNotFound, GroupIdNotFound, &[(ApiKey::OffsetCommit, 9, IllegalGeneration)]);
+        check(Error::GroupNotFound, GroupIdNotFound, &[]);
         check(Error::NonEmptyGroup, ErrorCode::NonEmptyGroup, &[]);
         check(Error::UnknownMember, ErrorCode::UnknownMemberId, &[]);
         check(Error::MemberIdRequired { member_id: String::new() }, ErrorCode::MemberIdRequired, &[]);

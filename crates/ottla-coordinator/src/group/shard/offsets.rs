@@ -24,6 +24,20 @@ impl<W: PartitionWriter> GroupShard<W> {
         self.outcome(result, Vec::new())
     }
 
+    /// OffsetCommit below version 9, whose clients know only generations. Like [`GroupShard::commit_offsets`], but with
+    /// `IllegalGeneration` for `GroupNotFound`, and also `CommitVersionTooOld`. Source: Kafka `OffsetMetadataManager.validateOffsetCommit`.
+    pub fn commit_classic_offsets(&mut self, request: &CommitOffsets, now: Now) -> Outcome<ItemResults> {
+        let member = self.consumer_group(&request.group_id).ok().and_then(|group| group.member(&request.member_id));
+        if member.is_some_and(|member| member.classic.is_none()) {
+            return self.outcome(Err(Error::CommitVersionTooOld), Vec::new());
+        }
+
+        self.commit_offsets(request, now).map(|result| match result {
+            Err(Error::GroupNotFound) => Err(Error::IllegalGeneration { current: -1 }),
+            result => result,
+        })
+    }
+
     fn try_commit(&mut self, request: &CommitOffsets, now: Now) -> ItemResults {
         self.check_not_shared(&request.group_id)?;
         self.admit_commit(request, false, now)?;

@@ -13,7 +13,7 @@ use ottla_base::{Offset, PartitionIndex, TopicPartition};
 use ottla_broker::audit::Attempts;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_coordinator::{CommitOffsets, FetchedOffset, OffsetToCommit};
+use ottla_coordinator::{CommitOffsets, FetchedOffset, GroupShard, OffsetToCommit};
 use ottla_metadata::{AclOperation, Image};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::offset_commit_request::OffsetCommitRequestPartition;
@@ -27,6 +27,9 @@ use crate::api::access::Access;
 use crate::api::common::by_partition::RequestedPartitions;
 use crate::api::common::queries::respond;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
+
+/// The first version that knows the members of consumer groups.
+const MEMBER_EPOCHS_FROM: i16 = 9;
 
 /// The first version that names topics by id.
 const TOPIC_IDS_FROM: i16 = 10;
@@ -73,8 +76,10 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetCommitRequest) ->
         retention: u64::try_from(request.retention_time_ms).ok().map(Duration::from_millis),
         offsets,
     };
+    let apply =
+        if call.version < MEMBER_EPOCHS_FROM { GroupShard::commit_classic_offsets } else { GroupShard::commit_offsets };
     let Some(queue) = group_of_place(&commit.group_id) else {
-        let query = broker.query_group(&commit.group_id, |shard, now| shard.commit_offsets(&commit, now));
+        let query = broker.query_group(&commit.group_id, |shard, now| apply(shard, &commit, now));
         return respond(query, move |reply| response(partitions, topic_ids, reply.map_err(|failure| failure.code)));
     };
 
@@ -83,7 +88,7 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: OffsetCommitRequest) ->
         let partitions = Vec::from_iter(commit.offsets.iter().map(|it| it.topic_partition.clone()));
         let stored = shard.fetch_offsets(&commit.group_id, Some(&partitions)).response;
         let offsets = commit.offsets.iter().zip(stored).map(|(it, stored)| merged_place(it, stored)).collect();
-        shard.commit_offsets(&CommitOffsets { offsets, ..commit.clone() }, now)
+        apply(shard, &CommitOffsets { offsets, ..commit.clone() }, now)
     });
     let mut attempts = Attempts::new(&broker.authorization, call.connection);
     commit.offsets.iter().for_each(|it| {
@@ -152,7 +157,7 @@ fn response(
             .with_topic_id(topic_id)
             .with_partitions(partitions.into_iter().map(partition).collect())
     });
-    OffsetCommitResponse::default().with_topics(topics.collect())
+    OffsetCommitResponse::default().with_topics(topics.filter(|topic| !topic.partitions.is_empty()).collect())
 }
 
 fn refusal(request: &OffsetCommitRequest, failure: Failure, _: i16) -> OffsetCommitResponse {

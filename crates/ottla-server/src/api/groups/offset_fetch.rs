@@ -173,7 +173,7 @@ fn read(image: &Image, version: i16, request: OffsetFetchRequest) -> Vec<GroupRe
     };
     let group = |group: OffsetFetchRequestGroup| GroupRequest {
         group_id: group.group_id.to_string(),
-        member: (group.member_id.filter(|id| !id.is_empty()).map(|id| id.to_string()), group.member_epoch),
+        member: (group.member_id.map(|id| id.to_string()), group.member_epoch),
         topics: group.topics.map(|topics| distinct_partitions(topics.into_iter().map(topic))),
     };
     wire::distinct_by(request.groups, |group| group.group_id.clone()).into_iter().map(group).collect()

@@ -163,10 +163,6 @@ fn dense(api: ApiKey, version: i16) -> Bytes {
             compact(&mut out);
             (&[1, 0, 0, 0, 0, 0, 0, 0], &[0, 0])
         }
-        (ApiKey::WriteTxnMarkers, 2) => {
-            compact(&mut out);
-            (&[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 2, 0], &[0])
-        }
         (ApiKey::DeleteGroups, 2) | (ApiKey::DescribeTransactions, 0) => {
             compact(&mut out);
             (&[1], &[0])
@@ -215,7 +211,6 @@ fn a_decoded_request_takes_no_more_memory_than_it_is_charged() {
     check(ApiKey::OffsetFetch, 8, charged);
     check(ApiKey::OffsetCommit, 8, charged);
     check(ApiKey::OffsetFetch, 10, charged);
-    check(ApiKey::WriteTxnMarkers, 2, charged);
     check(ApiKey::DeleteGroups, 2, charged);
     check(ApiKey::DescribeTransactions, 0, charged);
     check(ApiKey::ShareAcknowledge, 2, |size| memory_charge(ApiKey::ShareAcknowledge.code(), size));

@@ -148,6 +148,7 @@ impl From<ottla_coordinator::Error> for Failure {
             Error::FencedMemberEpoch { .. } => ErrorCode::FencedMemberEpoch,
             Error::StaleMemberEpoch { .. } => ErrorCode::StaleMemberEpoch,
             Error::UnsupportedAssignor { .. } => ErrorCode::UnsupportedAssignor,
+            Error::InvalidTopology { .. } => ErrorCode::StreamsInvalidTopology,
             Error::NonEmptyGroup => ErrorCode::NonEmptyGroup,
             Error::UnknownMember => ErrorCode::UnknownMemberId,
             Error::MemberIdRequired { .. } => ErrorCode::MemberIdRequired,

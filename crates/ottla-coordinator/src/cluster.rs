@@ -1,4 +1,4 @@
-//! [`Cluster`]: the metadata and the settings on which the assignment of a consumer group or a share group depends.
+//! [`Cluster`]: the metadata and the settings on which the assignment of a consumer, share or streams group depends.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -9,7 +9,7 @@ use ottla_base::{LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId};
 use ottla_protocol::consumer::NamedPartitions;
 
 use crate::partitions::{PartitionId, Partitions, by_topic};
-use crate::{ConsumerConfig, ShareConfig};
+use crate::{ConsumerConfig, ShareConfig, StreamsConfig};
 
 /// The cluster, as this node knows it. Its methods are called under a shard's lock, and do not wait.
 pub trait Cluster: Debug + Send + Sync {
@@ -21,6 +21,9 @@ pub trait Cluster: Debug + Send + Sync {
 
     /// The settings that are in effect for a share group.
     fn share_config(&self, group_id: &str) -> ShareConfig;
+
+    /// The settings that are in effect for a streams group.
+    fn streams_config(&self, group_id: &str) -> StreamsConfig;
 
     /// Time for which an offset is kept after its group has lost its last member, or after its commit:
     /// `offsets.retention.minutes`.

@@ -22,7 +22,7 @@ pub struct Config {
     pub offset_metadata_max: usize,
     /// Interval between two searches for expired offsets: `offsets.retention.check.interval.ms`.
     pub offsets_retention_check_interval: Duration,
-    /// The topics, and the settings of consumer and share groups.
+    /// The topics, and the settings of consumer, share and streams groups.
     pub cluster: Arc<dyn Cluster>,
 }
 
@@ -60,4 +60,21 @@ pub struct ShareConfig {
     pub has_priorities: bool,
     /// True if the group has `share.assign.all.partitions`.
     pub assigns_all_partitions: bool,
+}
+
+/// The settings of one streams group. Their names begin with `group.streams.`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StreamsConfig {
+    /// The time that a member may be silent before it is removed: `session.timeout.ms`.
+    pub session_timeout: Duration,
+    /// The time between the heartbeats of a member: `heartbeat.interval.ms`.
+    pub heartbeat_interval: Duration,
+    /// The shortest time between two target assignments: `assignment.interval.ms`.
+    pub assignment_interval: Duration,
+    /// The time that a group without members waits for more once the first has joined: `initial.rebalance.delay.ms`.
+    pub initial_rebalance_delay: Duration,
+    /// The most members: `max.size`.
+    pub members_max: usize,
+    /// The number of standbys of each task with state: `num.standby.replicas`.
+    pub standby_replicas: usize,
 }

@@ -13,7 +13,7 @@ pub enum Error {
     /// `GROUP_ID_NOT_FOUND`; for DescribeGroups below version 6 no error but a group in the state `Dead`.
     #[error("there is no such group")]
     GroupNotFound,
-    /// `GROUP_ID_NOT_FOUND`: the request is for one type of group, and this is a group of another: classic, consumer or share.
+    /// `GROUP_ID_NOT_FOUND`: the request is for one type of group, and this is a group of another: classic, consumer, share or streams.
     #[error("the group is of another type")]
     OtherGroupType,
     /// `GROUP_ID_NOT_FOUND`: a member of the newer protocol cannot join a classic group.
@@ -66,6 +66,12 @@ pub enum Error {
     InvalidHeartbeat {
         /// What is wrong with it.
         flaw: &'static str,
+    },
+    /// `STREAMS_INVALID_TOPOLOGY`: a topology contradicts itself, or is too large.
+    #[error("{flaw}")]
+    InvalidTopology {
+        /// The first flaw that was found.
+        flaw: String,
     },
     /// `UNSUPPORTED_ASSIGNOR`: not one of `group.consumer.assignors`.
     #[error("the assignor {name} is not one of {supported}")]

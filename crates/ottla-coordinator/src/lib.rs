@@ -8,6 +8,7 @@
 //! - `group/consumer/`: groups whose coordinator assigns the partitions (KIP-848), with an [`Assignor`] of `assignor/`.
 //! - `queue_state/`: [`QueueStateShard`], which stores the state of queues for the leaders of their partitions.
 //! - `group/share/`: share groups (KIP-932): their members, and the topics in which they have queues.
+//! - `group/streams/`: streams groups (KIP-1071): the topology of a Kafka Streams application, and the tasks of its threads.
 //! - `record/`: the records, in Kafka's schemas.
 //! - [`registry`]: subjects, versions and ids of schemas.
 //!
@@ -30,6 +31,7 @@ mod queue_state;
 mod record;
 pub mod registry;
 mod runtime;
+mod tasks;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
@@ -38,7 +40,7 @@ mod transaction;
 
 pub use assignor::Assignor;
 pub use cluster::{Cluster, Topics};
-pub use config::{Config, ConsumerConfig, ShareConfig};
+pub use config::{Config, ConsumerConfig, ShareConfig, StreamsConfig};
 pub use error::{AppendError, Error};
 pub use group::classic::{
     DescribedGroup, DescribedMember, GroupState, Heartbeat, JoinGroup, JoinedGroup, JoinedMember, LeaveGroup,
@@ -52,6 +54,10 @@ pub use group::shard::{
     Completion, GroupProgress, GroupShard, ItemResults, Outcome, ParkedReply, PartitionProgress, Ticket,
 };
 pub use group::share::{DescribedShareGroup, DescribedShareMember, QueueChange, QueueWork, ShareHeartbeat};
+pub use group::streams::{
+    ChangelogOffsets, DescribedStreamsGroup, DescribedStreamsMember, EndpointPartitions, Endpoints, StatusCode,
+    StreamsHeartbeat, StreamsReply, StreamsStatus,
+};
 pub use ottla_base::Now;
 pub use partitions::{PartitionId, Partitions, by_topic};
 pub use queue_state::{LeasedState, QueueStateError, QueueStateShard, StateWrite, split_state_key};
@@ -60,8 +66,11 @@ pub use record::consumer::{
     TargetEpoch,
 };
 pub use record::share::{KnownTopic, QueueTopics, ShareAssignment, ShareMember, ShareRecord};
+pub use record::streams::{CurrentTasks, Endpoint, HeldTasks, StreamsEpoch, StreamsMember, StreamsRecord};
+pub use record::topology::{CopartitionGroup, InternalTopic, Subtopology, Topology};
 pub use record::{CommittedOffset, DecodeError, Encoded, GroupMetadata, MemberMetadata, Record, TransactionRecord};
 pub use runtime::{LoadError, LoadReport, PartitionWriter, Producer, ReadError, SkippedRecord, partition_for};
+pub use tasks::{Role, Task, TaskOffsets, Tasks, by_subtopology};
 pub use transaction::{
     AddPartitions, EndTransaction, Ending, InitProducer, NewProducerId, Reply, Tally, Transaction, TransactionConfig,
     TransactionError, TransactionShard, TransactionState, TransactionVersion,

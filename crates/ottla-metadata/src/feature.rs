@@ -37,6 +37,9 @@ pub const GROUP_FEATURE: &str = "group.version";
 /// The feature of share groups (KIP-932), whose records older nodes cannot load. Level 2 adds dead letters (KIP-1191).
 pub const SHARE_FEATURE: &str = "share.version";
 
+/// The feature of streams groups (KIP-1071), whose records older nodes cannot load.
+pub const STREAMS_FEATURE: &str = "streams.version";
+
 /// The feature of what older nodes would ignore in a queue. Level 1 has cancellations, schedules, pauses, order by key, and the
 /// history of jobs. Level 2 has priorities, ids, and schedules that skip ticks. Level 3 has the limit on active jobs, and
 /// dead jobs that the leader tracks.
@@ -66,7 +69,8 @@ pub const QUEUE_STATE_TOPIC: &str = "__queue_state";
 pub(crate) const REGISTRY_TOPIC_FEATURE: &str = "ottla.registry.topic";
 
 /// Kafka's features that this version has, each with its highest level. A new cluster begins at these levels.
-const KAFKA_FEATURES: &[(&str, i16)] = &[(GROUP_FEATURE, 1), (SHARE_FEATURE, 2), (TRANSACTION_FEATURE, 2)];
+const KAFKA_FEATURES: &[(&str, i16)] =
+    &[(GROUP_FEATURE, 1), (SHARE_FEATURE, 2), (STREAMS_FEATURE, 1), (TRANSACTION_FEATURE, 2)];
 
 impl LevelRange {
     /// Returns true if the range has `level`.

@@ -57,7 +57,7 @@ pub use error::{Error, InvalidAssignment};
 pub use feature::{
     BACKUP_FEATURE, FOUNDING_FEATURE, GROUP_FEATURE, LevelRange, LevelRanges, METADATA_FEATURE, METADATA_LEVELS,
     MIRROR_FEATURE, QUEUE_FEATURE, QUEUE_STATE_TOPIC, REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE, STORAGE_FEATURE,
-    TRANSACTION_FEATURE, supported_features,
+    STREAMS_FEATURE, TRANSACTION_FEATURE, supported_features,
 };
 pub use image::recovered_starts::SeenStart;
 pub use image::{

@@ -82,7 +82,8 @@ impl ApiKey {
         let is_of_settings =
             matches!(self, DescribeConfigs | ListConfigResources | DescribeClientQuotas | DescribeAcls | DeleteAcls);
         let is_of_transactions = matches!(self, DescribeProducers | DescribeTransactions | ListTransactions);
-        let is_other = matches!(self, Metadata | CreateTopics | DescribeLogDirs | ConsumerGroupDescribe);
+        let is_other =
+            matches!(self, Metadata | CreateTopics | DescribeLogDirs | ConsumerGroupDescribe | StreamsGroupDescribe);
         let is_of_shares = matches!(self, ShareGroupDescribe | DescribeShareGroupOffsets);
         is_of_groups || is_of_shares || is_of_settings || is_of_transactions || is_other
     }
@@ -337,6 +338,10 @@ apis! {
     AddRaftVoter = 80, AddRaftVoterRequest => AddRaftVoterResponse;
     /// Removes a controller from the metadata quorum (KIP-853).
     RemoveRaftVoter = 81, RemoveRaftVoterRequest => RemoveRaftVoterResponse;
+    /// Keeps a thread of a Kafka Streams application in its group, and tells it its tasks (KIP-1071).
+    StreamsGroupHeartbeat = 88, StreamsGroupHeartbeatRequest => StreamsGroupHeartbeatResponse;
+    /// Returns the topologies and the members of streams groups (KIP-1071).
+    StreamsGroupDescribe = 89, StreamsGroupDescribeRequest => StreamsGroupDescribeResponse;
     /// Returns the start offsets and the lag of share groups (KIP-932, KIP-1226).
     DescribeShareGroupOffsets = 90, DescribeShareGroupOffsetsRequest => DescribeShareGroupOffsetsResponse;
     /// Sets the start offsets of a share group that has no members (KIP-932).

@@ -38,6 +38,7 @@ pub use kafka_protocol::messages::{
     offset_for_leader_epoch_request, offset_for_leader_epoch_response, produce_request, produce_response,
     remove_raft_voter_request, remove_raft_voter_response, share_acknowledge_request, share_acknowledge_response,
     share_fetch_request, share_fetch_response, share_group_describe_response, share_group_heartbeat_response,
+    streams_group_describe_response, streams_group_heartbeat_request, streams_group_heartbeat_response,
     sync_group_request, sync_group_response, txn_offset_commit_request, txn_offset_commit_response,
     unregister_broker_request, unregister_broker_response, update_features_request, update_features_response,
     write_txn_markers_request, write_txn_markers_response,

@@ -28,6 +28,7 @@ use crate::table::remote::Tiering;
 use crate::table::replication::Replication;
 use crate::table::share_groups::ShareGroups;
 use crate::table::storage::Storage;
+use crate::table::streams_groups::StreamsGroups;
 use crate::table::topics::Topics;
 use crate::table::transactions::Transactions;
 use crate::typed::{ControllerAddress, Endpoint, SecurityProtocol};
@@ -51,6 +52,8 @@ pub struct BrokerSettings {
     pub consumer_groups: ConsumerGroups,
     /// Share groups and their queues.
     pub share_groups: ShareGroups,
+    /// Groups of Kafka Streams clients.
+    pub streams_groups: StreamsGroups,
     /// Transactions and their coordinators.
     pub transactions: Transactions,
     /// SCRAM users and delegation tokens.
@@ -97,6 +100,7 @@ impl BrokerSettings {
             groups: Groups::read(view)?,
             consumer_groups: ConsumerGroups::read(view)?,
             share_groups: ShareGroups::read(view)?,
+            streams_groups: StreamsGroups::read(view)?,
             transactions: Transactions::read(view)?,
             credentials: Credentials::read(view)?,
             quorum: Quorum::read(view)?,

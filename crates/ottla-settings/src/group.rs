@@ -9,6 +9,7 @@ use crate::rules::Values;
 use crate::share_group;
 use crate::table::GROUP;
 use crate::table::consumer_groups::ConsumerGroups;
+use crate::table::streams_groups::StreamsGroups;
 use crate::value::Value;
 
 /// The fewest heartbeats in a session. Kafka's default bounds of both times allow no fewer, so this only helps a shortened session.
@@ -36,6 +37,43 @@ impl ConsumerGroups {
             heartbeat_interval: interval.min(session_timeout / HEARTBEATS_PER_SESSION),
             assignment_interval: own("consumer.assignment.interval.ms")
                 .unwrap_or(self.group_consumer_assignment_interval),
+        }
+    }
+}
+
+/// The settings that a streams group may have of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StreamsGroupSettings {
+    /// `streams.session.timeout.ms`.
+    pub session_timeout: Duration,
+    /// `streams.heartbeat.interval.ms`.
+    pub heartbeat_interval: Duration,
+    /// `streams.assignment.interval.ms`.
+    pub assignment_interval: Duration,
+    /// `streams.initial.rebalance.delay.ms`.
+    pub initial_rebalance_delay: Duration,
+    /// `streams.num.standby.replicas`.
+    pub standby_replicas: usize,
+}
+
+impl StreamsGroups {
+    /// The settings of a group with these configs of its own.
+    pub fn of_group(&self, configs: Option<&BTreeMap<String, String>>) -> StreamsGroupSettings {
+        let own = |name: &str| configs?.get(name)?.trim().parse::<u32>().ok();
+        let time = |name, default| own(name).map_or(default, |millis| Duration::from_millis(millis.into()));
+
+        let session_timeout = time("streams.session.timeout.ms", self.group_streams_session_timeout);
+        let interval = time("streams.heartbeat.interval.ms", self.group_streams_heartbeat_interval);
+        StreamsGroupSettings {
+            session_timeout,
+            heartbeat_interval: interval.min(session_timeout / HEARTBEATS_PER_SESSION),
+            assignment_interval: time("streams.assignment.interval.ms", self.group_streams_assignment_interval),
+            initial_rebalance_delay: time(
+                "streams.initial.rebalance.delay.ms",
+                self.group_streams_initial_rebalance_delay,
+            ),
+            standby_replicas: own("streams.num.standby.replicas")
+                .map_or(self.group_streams_num_standby_replicas, |it| it as usize),
         }
     }
 }

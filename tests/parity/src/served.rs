@@ -13,8 +13,14 @@ use crate::value::Value;
 use crate::versions::Versions;
 
 /// Served versions that are newer than the Kafka that is asked. An API that it lacks altogether has its key in place of a name.
-const NOT_IN_KAFKA: &[(&str, i16)] =
-    &[("ApiVersions", 5), ("DeleteGroups", 3), ("TxnOffsetCommit", 6), ("API 94 in version", 0)];
+const NOT_IN_KAFKA: &[(&str, i16)] = &[
+    ("ApiVersions", 5),
+    ("DeleteGroups", 3),
+    ("StreamsGroupDescribe", 1),
+    ("StreamsGroupHeartbeat", 1),
+    ("TxnOffsetCommit", 6),
+    ("API 94 in version", 0),
+];
 
 #[derive(Debug)]
 pub(crate) struct Served {

@@ -12,7 +12,7 @@ use testkit::{
 /// Installs all that is not there yet, with the package managers side by side.
 pub(crate) fn install() -> anyhow::Result<()> {
     let with_maven = || {
-        KafkaTools::get().and_then(|_| Java.install())?;
+        KafkaTools::get().and_then(|_| KafkaTools::with_applications()).and_then(|_| Java.install())?;
         Example::Java.command().and_then(|_| RedisProgram::Lettuce.command()).map(drop)
     };
     let mut others = ClientProgram::ALL.into_iter().filter(|program| ![Java, FranzGo, Sarama].contains(program));

@@ -94,6 +94,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("unclean-loss-unreported", Judge::World { name: "cluster_accidents" }),
     ("snapshot-without-acls", Judge::World { name: "cluster_accidents" }),
     ("deposed-leader-goes-on", Judge::Script { test: "only_its_clients", verdict: "a deposed leader takes records" }),
+    ("tasks-before-high-watermark", Judge::Script { test: "of_a_streams_group", verdict: "assignment was taken back" }),
     ("created-before-served", Judge::Script { test: "a_broker_that_lags", verdict: "that node 4 knows" }),
     ("isr-from-the-answer", Judge::Script { test: "min_isr_is_raised", verdict: "lacks an acknowledged record" }),
     ("loss-forgotten-at-restart", Judge::Script { test: "lost_its_folder", verdict: "an empty replica leads" }),

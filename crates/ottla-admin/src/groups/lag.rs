@@ -59,7 +59,7 @@ pub struct PartitionLag {
 }
 
 impl Admin {
-    /// Describes a group. A streams group has [`GroupType::Other`] and no members. Errors:
+    /// Describes a group. One of an unknown type has [`GroupType::Other`] and no members. Errors:
     /// [`Error::UnknownGroup`](crate::Error::UnknownGroup).
     pub async fn describe_group(&self, group: &str) -> Result<GroupDescription> {
         let mut membership = self.group_membership(group).await?;

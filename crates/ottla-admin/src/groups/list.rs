@@ -20,7 +20,7 @@ pub struct GroupListing {
     pub state: String,
     /// `consumer`, or the type of other members, such as `connect`.
     pub protocol_type: String,
-    /// The rebalance protocol in lower case: `classic`, `consumer` (KIP-848), `share`, or another one that the broker knows.
+    /// The rebalance protocol in lower case: `classic`, `consumer` (KIP-848), `share`, `streams`, or another one that the broker knows.
     pub group_type: String,
 }
 

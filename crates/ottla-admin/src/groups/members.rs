@@ -1,14 +1,15 @@
 //! [`Membership`]: the state and the members of a group, as its coordinator describes them.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use ottla_base::CollectMap as _;
-use ottla_client::{BrokerClient, group_id};
+use ottla_client::{BrokerClient, Topics, group_id};
 use ottla_protocol::consumer::Assignment;
 use ottla_protocol::messages::describe_groups_response::DescribedGroupMember;
 use ottla_protocol::messages::{
-    ConsumerGroupDescribeRequest, DescribeGroupsRequest, ShareGroupDescribeRequest, consumer_group_describe_response,
-    share_group_describe_response,
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, ShareGroupDescribeRequest, StreamsGroupDescribeRequest,
+    consumer_group_describe_response, share_group_describe_response, streams_group_describe_response,
 };
 use ottla_protocol::{ApiKey, ErrorCode};
 use schemars::JsonSchema;
@@ -23,13 +24,16 @@ const CONSUMER_VERSIONS: RangeInclusive<i16> = 0..=1;
 
 const SHARE_VERSIONS: RangeInclusive<i16> = 1..=1;
 
+const STREAMS_VERSIONS: RangeInclusive<i16> = 0..=1;
+
 /// The state that DescribeGroups reports for a group that does not exist or is not classic.
 const DEAD: &str = "Dead";
 
 /// The state and the members of a group.
 #[derive(Debug)]
 pub struct Membership {
-    /// Kafka's name of the state: `Empty`, `Stable`, `PreparingRebalance`, `CompletingRebalance`, `Assigning`, `Reconciling` or `Dead`.
+    /// Kafka's name of the state: `Empty`, `Stable`, `PreparingRebalance`, `CompletingRebalance`, `Assigning`, `Reconciling`, `NotReady` or
+    /// `Dead`.
     pub state: String,
     /// The rebalance protocol.
     pub group_type: GroupType,
@@ -51,7 +55,9 @@ pub enum GroupType {
     Consumer,
     /// The members take single records of the partitions that they share (KIP-932).
     Share,
-    /// A streams group.
+    /// The coordinator assigns the tasks of a Kafka Streams application (KIP-1071).
+    Streams,
+    /// A type that this version does not know.
     Other,
 }
 
@@ -66,7 +72,7 @@ pub struct Member {
     pub client_id: String,
     /// The member's IP address.
     pub host: String,
-    /// The assigned partitions; empty while a classic group rebalances.
+    /// The assigned partitions; empty while a classic group rebalances. In a streams group, those that its active tasks read.
     pub partitions: Partitions,
 }
 
@@ -75,7 +81,30 @@ impl Admin {
     pub async fn group_membership(&self, group: &str) -> Result<Membership> {
         let mut membership = self.retrying(|| self.fetch_membership(group)).await?;
         membership.members.sort_by(|one, other| one.member_id.cmp(&other.member_id));
+        if membership.group_type == GroupType::Streams {
+            self.drop_missing_partitions(&mut membership.members).await?;
+        }
         Ok(membership)
+    }
+
+    /// A subtopology has as many tasks as its widest input has partitions, so some tasks have none in its other inputs.
+    async fn drop_missing_partitions(&self, members: &mut [Member]) -> Result<()> {
+        let names = BTreeSet::from_iter(members.iter().flat_map(|member| member.partitions.keys()).map(String::as_str));
+        if names.is_empty() {
+            return Ok(());
+        }
+        let topics = self.metadata(Topics::Named(&Vec::from_iter(names))).await?.topics;
+        let sizes =
+            topics.iter().filter_map(|it| Some((it.name.as_ref()?.as_str(), it.partitions.len()))).collect_map();
+
+        for member in members {
+            member.partitions.retain(|topic, numbers| {
+                let size = sizes.get(topic.as_str()).copied().unwrap_or(0);
+                numbers.retain(|number| usize::try_from(*number).is_ok_and(|number| number < size));
+                !numbers.is_empty()
+            });
+        }
+        Ok(())
     }
 
     async fn fetch_membership(&self, group: &str) -> Result<Membership> {
@@ -84,25 +113,32 @@ impl Admin {
         if !classic.is_dead() {
             return Ok(classic);
         }
-        match describe_consumer_group(&coordinator, group).await {
-            Ok(Some(membership)) => Ok(membership),
-            Ok(None) => match describe_share_group(&coordinator, group).await {
-                Ok(Some(membership)) => Ok(membership),
-                Err(error) if !error.is_unsupported() => Err(error),
-                // The group may have been downgraded to classic between the requests.
-                _ => describe_classic_group(&coordinator, group).await,
-            },
-            Err(error) if error.is_unsupported() => Ok(classic),
-            Err(error) => Err(error),
+
+        if let Some(membership) = if_supported(describe_consumer_group(&coordinator, group).await)? {
+            return Ok(membership);
         }
+        if let Some(membership) = if_supported(describe_share_group(&coordinator, group).await)? {
+            return Ok(membership);
+        }
+        if let Some(membership) = if_supported(describe_streams_group(&coordinator, group).await)? {
+            return Ok(membership);
+        }
+
+        // The group may have become a classic one between the requests.
+        describe_classic_group(&coordinator, group).await
     }
 }
 
 impl Membership {
-    /// Returns true if the group does not exist, or is a streams group.
+    /// Returns true if the group does not exist, or is of an unknown type.
     pub fn is_dead(&self) -> bool {
         self.state == DEAD
     }
+}
+
+/// A broker that lacks a type of group has no group of that type.
+fn if_supported(described: Result<Option<Membership>>) -> Result<Option<Membership>> {
+    described.or_else(|error| if error.is_unsupported() { Ok(None) } else { Err(error) })
 }
 
 async fn describe_classic_group(coordinator: &BrokerClient, group: &str) -> Result<Membership> {
@@ -155,6 +191,26 @@ async fn describe_share_group(coordinator: &BrokerClient, group: &str) -> Result
     }))
 }
 
+/// Returns `None` if the coordinator has no streams group with this id.
+async fn describe_streams_group(coordinator: &BrokerClient, group: &str) -> Result<Option<Membership>> {
+    let request = StreamsGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
+    let response = coordinator.call(STREAMS_VERSIONS, &request).await?;
+    let described = response.groups.first().ok_or(Error::InvalidResponse(ApiKey::StreamsGroupDescribe))?;
+    if described.error_code == ErrorCode::GroupIdNotFound.code() {
+        return Ok(None);
+    }
+    Rejection::check(described.error_code, described.error_message.as_ref())?;
+
+    let subtopologies = described.topology.as_ref().and_then(|it| it.subtopologies.as_deref()).unwrap_or_default();
+    Ok(Some(Membership {
+        state: described.group_state.to_string(),
+        group_type: GroupType::Streams,
+        protocol_type: "streams".to_owned(),
+        protocol: described.assignor_name.as_deref().unwrap_or_default().to_owned(),
+        members: described.members.iter().map(|member| Member::read_streams(member, subtopologies)).collect(),
+    }))
+}
+
 impl Member {
     /// Returns true if the partition is assigned to this member.
     pub(super) fn owns(&self, name: &TopicPartition) -> bool {
@@ -184,6 +240,30 @@ impl Member {
             client_id: member.client_id.to_string(),
             host: host(&member.client_host),
             partitions: member.assignment.topic_partitions.iter().map(topic).collect_map(),
+        }
+    }
+
+    fn read_streams(
+        member: &streams_group_describe_response::Member,
+        subtopologies: &[streams_group_describe_response::Subtopology],
+    ) -> Member {
+        let mut partitions = Partitions::new();
+        for tasks in &member.assignment.active_tasks {
+            let Some(subtopology) = subtopologies.iter().find(|it| it.subtopology_id == tasks.subtopology_id) else {
+                continue;
+            };
+            let mut numbers = tasks.partitions.clone();
+            numbers.sort_unstable();
+            let inputs =
+                subtopology.source_topics.iter().chain(subtopology.repartition_source_topics.iter().map(|it| &it.name));
+            partitions.extend(inputs.map(|name| (name.to_string(), numbers.clone())));
+        }
+        Member {
+            member_id: member.member_id.to_string(),
+            group_instance_id: member.instance_id.as_ref().map(|id| id.to_string()),
+            client_id: member.client_id.to_string(),
+            host: host(&member.client_host),
+            partitions,
         }
     }
 

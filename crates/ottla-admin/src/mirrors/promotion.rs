@@ -122,7 +122,11 @@ impl Admin {
     /// The consumer groups that a mirror leaves alone. It reports them only while it can compare them with its source.
     async fn used_groups(&self) -> Vec<String> {
         let Ok(Ok(groups)) = timer::timeout(LISTING_MAX, self.list_groups()).await else { return Vec::new() };
-        groups.into_iter().filter(|it| it.protocol_type == "consumer").map(|it| it.group).collect()
+        groups
+            .into_iter()
+            .filter(|it| matches!(it.protocol_type.as_str(), "consumer" | "streams"))
+            .map(|it| it.group)
+            .collect()
     }
 
     async fn await_promotion(

@@ -1,12 +1,11 @@
-//! [`NodeCluster`]: the metadata and the settings of this node, as the coordinators of consumer and share groups read
-//! them.
+//! [`NodeCluster`]: the metadata and the settings of this node, as the coordinators of groups read them.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use ottla_base::{Clock, LeaderEpoch, Offset, Timestamp, TopicId};
-use ottla_coordinator::{Assignor, Cluster, ConsumerConfig, PartitionId, ShareConfig, Topics};
+use ottla_coordinator::{Assignor, Cluster, ConsumerConfig, PartitionId, ShareConfig, StreamsConfig, Topics};
 use ottla_metadata::Image;
 use ottla_settings::{LiveSettings, Pattern};
 
@@ -101,6 +100,21 @@ impl Cluster for NodeCluster {
             members_max: broker.share_groups.group_share_max_size,
             has_priorities: !own.topic_priorities.is_empty(),
             assigns_all_partitions: own.assigns_all_partitions,
+        }
+    }
+
+    fn streams_config(&self, group_id: &str) -> StreamsConfig {
+        let (published, settings) = self.sources();
+        let image = published.get();
+        let broker = settings.get();
+        let own = broker.streams_groups.of_group(image.group_configs.get(group_id).map(Arc::as_ref));
+        StreamsConfig {
+            session_timeout: own.session_timeout,
+            heartbeat_interval: own.heartbeat_interval,
+            assignment_interval: own.assignment_interval,
+            initial_rebalance_delay: own.initial_rebalance_delay,
+            members_max: broker.streams_groups.group_streams_max_size,
+            standby_replicas: own.standby_replicas,
         }
     }
 }

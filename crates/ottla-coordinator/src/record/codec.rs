@@ -15,7 +15,7 @@ pub enum DecodeError {
     /// A record without a key.
     #[error("it has no key")]
     NoKey,
-    /// A kind of record that this broker does not know: of streams groups (KIP-1071), or newer.
+    /// A kind of record that this broker does not know.
     #[error("its key has unknown version {version}")]
     UnknownKeyVersion {
         /// The number of the key's schema.

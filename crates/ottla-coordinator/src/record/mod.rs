@@ -8,6 +8,7 @@
 //! | 2 | GroupMetadata | 0–4 | 3 |
 //! | 3, 5–8, 16 | those of consumer groups: `consumer.rs` | 0 | 0 |
 //! | 10–15 | those of share groups: `share.rs` | 0 | 0 |
+//! | 17, 19–23 | those of streams groups: `streams.rs`, `topology.rs` | 0 | 0 |
 //!
 //! The written versions are those of Kafka 4.3 (`GroupCoordinatorRecordHelpers`), so that its tools can read them. A record without a value
 //! is a tombstone. A record that cannot be decoded is refused with a [`DecodeError`].
@@ -17,6 +18,8 @@ pub(crate) mod consumer;
 mod group_metadata;
 mod offset_commit;
 pub(crate) mod share;
+pub(crate) mod streams;
+pub(crate) mod topology;
 mod transaction_log;
 
 use std::sync::Arc;
@@ -33,6 +36,10 @@ pub(crate) use consumer::{
 pub use group_metadata::{GroupMetadata, MemberMetadata};
 pub use offset_commit::CommittedOffset;
 pub(crate) use share::{KnownTopic, QueueTopics, ShareAssignment, ShareMember, ShareRecord};
+pub(crate) use streams::{
+    CurrentTasks, Endpoint, HeldTasks, StreamsEpoch, StreamsMember, StreamsRecord, without_epochs,
+};
+pub(crate) use topology::{CopartitionGroup, InternalTopic, Subtopology, Topology};
 pub use transaction_log::TransactionRecord;
 
 const LEGACY_OFFSET_COMMIT: i16 = 0;
@@ -74,6 +81,13 @@ pub enum Record {
         /// The part.
         record: ShareRecord,
     },
+    /// A part of a streams group.
+    Streams {
+        /// The group.
+        group_id: Arc<str>,
+        /// The part.
+        record: StreamsRecord,
+    },
 }
 
 /// The key and the value of a record, as bytes.
@@ -112,6 +126,11 @@ impl Record {
         records.into_iter().map(|record| Record::Share { group_id: group_id.clone(), record }).collect()
     }
 
+    /// The records of a streams group.
+    pub(crate) fn of_streams(group_id: &Arc<str>, records: Vec<StreamsRecord>) -> Vec<Record> {
+        records.into_iter().map(|record| Record::Streams { group_id: group_id.clone(), record }).collect()
+    }
+
     /// Encodes the record, in the versions that the module's table names.
     pub fn encode(&self) -> Encoded {
         match self {
@@ -125,6 +144,7 @@ impl Record {
             },
             Record::Consumer { group_id, record } => record.encode(group_id),
             Record::Share { group_id, record } => record.encode(group_id),
+            Record::Streams { group_id, record } => record.encode(group_id),
         }
     }
 
@@ -149,6 +169,10 @@ impl Record {
             schema if share::SCHEMAS.contains(&schema) => {
                 let group_id = reader.string()?;
                 Ok(Record::Share { group_id, record: ShareRecord::decode(schema, &mut reader, value)? })
+            }
+            schema if streams::SCHEMAS.contains(&schema) => {
+                let group_id = reader.string()?;
+                Ok(Record::Streams { group_id, record: StreamsRecord::decode(schema, &mut reader, value)? })
             }
             version => Err(DecodeError::UnknownKeyVersion { version }),
         }
@@ -179,6 +203,8 @@ mod tests {
                 .prop_map(|(group_id, record)| Record::Consumer { group_id: group_id.into(), record }),
             (".{0,20}", share::tests::records())
                 .prop_map(|(group_id, record)| Record::Share { group_id: group_id.into(), record }),
+            (".{0,20}", streams::tests::records())
+                .prop_map(|(group_id, record)| Record::Streams { group_id: group_id.into(), record }),
         ]
     }
 
@@ -194,7 +220,7 @@ mod tests {
 
     #[test]
     fn decode_refuses_unknown_key_versions() {
-        for version in [-1, 4, 9, 17, i16::MAX] {
+        for version in [-1, 4, 9, 18, 24, i16::MAX] {
             let key = [&version.to_be_bytes()[..], b"anything"].concat();
             assert_eq!(Record::decode(Some(&key), None), Err(DecodeError::UnknownKeyVersion { version }));
         }
@@ -214,7 +240,7 @@ mod tests {
 
         #[test]
         fn arbitrary_bytes_are_refused_or_round_trip(
-            version in 0_i16..17,
+            version in 0_i16..24,
             key in prop::collection::vec(any::<u8>(), 0..40),
             value in prop::option::of(prop::collection::vec(any::<u8>(), 0..200)),
         ) {

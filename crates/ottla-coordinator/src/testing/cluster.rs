@@ -7,7 +7,7 @@ use std::time::Duration;
 use ottla_base::{LeaderEpoch, Offset, Timestamp, TopicId, Uuid};
 
 use super::{RETENTION, SESSION};
-use crate::{Assignor, Cluster, ConsumerConfig, PartitionId, ShareConfig, Topics};
+use crate::{Assignor, Cluster, ConsumerConfig, PartitionId, ShareConfig, StreamsConfig, Topics};
 
 pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -16,6 +16,7 @@ pub(crate) struct TestCluster {
     topics: Mutex<TestTopics>,
     config: Mutex<ConsumerConfig>,
     share_config: Mutex<ShareConfig>,
+    streams_config: Mutex<StreamsConfig>,
 }
 
 /// Partition `n` of every topic is in the rack `r{n % 2}`. An expression is a prefix followed by `.*`.
@@ -48,7 +49,20 @@ impl Default for TestCluster {
             has_priorities: false,
             assigns_all_partitions: false,
         };
-        TestCluster { topics: Mutex::default(), config: Mutex::new(config), share_config: Mutex::new(share_config) }
+        let streams_config = StreamsConfig {
+            session_timeout: SESSION,
+            heartbeat_interval: 4 * HEARTBEAT_INTERVAL,
+            assignment_interval: Duration::ZERO,
+            initial_rebalance_delay: Duration::ZERO,
+            members_max: 100,
+            standby_replicas: 0,
+        };
+        TestCluster {
+            topics: Mutex::default(),
+            config: Mutex::new(config),
+            share_config: Mutex::new(share_config),
+            streams_config: Mutex::new(streams_config),
+        }
     }
 }
 
@@ -91,6 +105,10 @@ impl TestCluster {
         change(&mut self.config.lock().unwrap());
     }
 
+    pub(crate) fn configure_streams(&self, change: impl FnOnce(&mut StreamsConfig)) {
+        change(&mut self.streams_config.lock().unwrap());
+    }
+
     /// Changes the settings of share groups, which are part of the metadata.
     pub(crate) fn configure_shares(&self, change: impl FnOnce(&mut ShareConfig)) {
         change(&mut self.share_config.lock().unwrap());
@@ -125,6 +143,10 @@ impl Cluster for TestCluster {
 
     fn share_config(&self, _: &str) -> ShareConfig {
         self.share_config.lock().unwrap().clone()
+    }
+
+    fn streams_config(&self, _: &str) -> StreamsConfig {
+        self.streams_config.lock().unwrap().clone()
     }
 }
 

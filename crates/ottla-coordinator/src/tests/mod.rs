@@ -10,4 +10,5 @@ mod offsets;
 mod retention;
 mod shares;
 mod static_members;
+mod streams;
 mod transactional_offsets;

@@ -120,6 +120,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
             (notice(Tone::Plain, "No record waits. The lag counts offsets, such as those of transaction markers and aborted records."))
         }
         dl.tiles {
+            @if group.group_type == GroupType::Streams { (tile("Type", "Streams group")) }
             (tile("State", super::groups::state(&group.state)))
             (tile("Members", count(group.members.len())))
             (tile("Lag", or_dash(group.lag.map(count))))

@@ -38,22 +38,17 @@ pub(crate) async fn plan(
         listed.failures.first().map(|it| format!("groups may be missing: {}", problem::of_client(it).message));
     let mut plan = GroupPlan::default();
     let mut unreadable = Vec::new();
-    let mut streams = Vec::new();
     for (id, group) in listed.groups {
         match (group.offsets, group.listing.kind) {
             (Err(rejection), _) => unreadable.push(format!("{id} ({rejection})")),
             (Ok(offsets), _) if offsets.positions.is_empty() => {}
             (Ok(_), Kind::Share) => plan.share_groups.push(id),
-            (Ok(_), kind) => {
-                streams.extend((kind == Kind::Streams).then(|| id.clone()));
-                plan.consumer_groups.push(id);
-            }
+            (Ok(_), _) => plan.consumer_groups.push(id),
         }
     }
     let caveats = [
         unlisted,
         caveat("the offsets of these groups cannot be read, which blocks a promotion", &unreadable),
-        caveat("Ottla has no streams groups, so these applications need group.protocol=classic", &streams),
         caveat(
             "these share groups resume at their lowest unfinished offset, and get the later records again",
             &plan.share_groups,

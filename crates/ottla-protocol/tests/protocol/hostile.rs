@@ -163,6 +163,11 @@ fn dense(api: ApiKey, version: i16) -> Bytes {
             compact(&mut out);
             (&[1, 0, 0, 0, 0, 0, 0, 0], &[0, 0])
         }
+        (ApiKey::StreamsGroupHeartbeat, 1) => {
+            out.put_slice(&[1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0]);
+            compact(&mut out);
+            (&[1, 1, 1, 1, 1, 1, 1, 0], &[0, 0, 0, 0, 0, 0xff, 0, 0, 0, 0, 0])
+        }
         (ApiKey::DeleteGroups, 2) | (ApiKey::DescribeTransactions, 0) => {
             compact(&mut out);
             (&[1], &[0])
@@ -211,6 +216,7 @@ fn a_decoded_request_takes_no_more_memory_than_it_is_charged() {
     check(ApiKey::OffsetFetch, 8, charged);
     check(ApiKey::OffsetCommit, 8, charged);
     check(ApiKey::OffsetFetch, 10, charged);
+    check(ApiKey::StreamsGroupHeartbeat, 1, charged);
     check(ApiKey::DeleteGroups, 2, charged);
     check(ApiKey::DescribeTransactions, 0, charged);
     check(ApiKey::ShareAcknowledge, 2, |size| memory_charge(ApiKey::ShareAcknowledge.code(), size));

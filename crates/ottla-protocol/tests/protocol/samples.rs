@@ -127,6 +127,10 @@ fn sample(api: ApiKey, version: i16) -> Sample {
         }
         ApiKey::ShareFetch => (encoded(version, share_fetch(version)), 6),
         ApiKey::ShareAcknowledge => (encoded(version, share_acknowledge(version)), 4),
+        ApiKey::StreamsGroupHeartbeat => (encoded(version, streams_group_heartbeat()), 13),
+        ApiKey::StreamsGroupDescribe => {
+            (encoded(version, StreamsGroupDescribeRequest::default().with_group_ids(vec![group()])), 1)
+        }
         ApiKey::DescribeShareGroupOffsets => (encoded(version, describe_share_group_offsets()), 3),
         ApiKey::AlterShareGroupOffsets => (encoded(version, alter_share_group_offsets()), 2),
         ApiKey::DeleteShareGroupOffsets => (encoded(version, delete_share_group_offsets()), 1),
@@ -465,6 +469,15 @@ fn consumer_group_heartbeat() -> ConsumerGroupHeartbeatRequest {
 
 fn consumer_group_describe() -> ConsumerGroupDescribeRequest {
     ConsumerGroupDescribeRequest::default().with_group_ids(vec![group()])
+}
+
+fn streams_group_heartbeat() -> StreamsGroupHeartbeatRequest {
+    use streams_group_heartbeat_request::{Subtopology, Topology};
+    let subtopology = Subtopology::default().with_subtopology_id(text("0")).with_source_topics(vec![topic()]);
+    StreamsGroupHeartbeatRequest::default()
+        .with_group_id(group())
+        .with_member_id(text("i"))
+        .with_topology(Some(Topology::default().with_subtopologies(vec![subtopology])))
 }
 
 fn share_group_heartbeat() -> ShareGroupHeartbeatRequest {

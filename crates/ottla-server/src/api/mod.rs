@@ -4,8 +4,8 @@
 //! - `handler.rs`: [`handler::Handler`], which each API implements, and how a request is decoded, handled and answered.
 //! - `internal_calls.rs`: the table of Ottla's own calls between brokers.
 //! - `access/`: the rights that an API needs.
-//! - `records/`, `topics/`, `groups/`, `share_groups/`, `queues/`, `transactions/`, `cluster/`, `configs/`, `security/`,
-//!   `telemetry/`: the handlers.
+//! - `records/`, `topics/`, `groups/`, `share_groups/`, `streams_groups/`, `queues/`, `transactions/`, `cluster/`, `configs/`,
+//!   `security/`, `telemetry/`: the handlers.
 //! - `common/`: the parts that handlers of several subjects share.
 
 mod access;
@@ -19,6 +19,7 @@ pub(crate) mod queues;
 pub(crate) mod records;
 pub(crate) mod security;
 pub(crate) mod share_groups;
+pub(crate) mod streams_groups;
 pub(crate) mod table;
 pub(crate) mod telemetry;
 #[cfg(test)]

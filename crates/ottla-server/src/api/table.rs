@@ -35,6 +35,7 @@ use super::share_groups::{
     alter_share_group_offsets, delete_share_group_offsets, describe_share_group_offsets, share_group_describe,
     share_group_heartbeat,
 };
+use super::streams_groups::{streams_group_describe, streams_group_heartbeat};
 use super::telemetry::{get_telemetry_subscriptions, push_telemetry};
 use super::topics::{
     alter_partition_reassignments, create_partitions, create_topics, delete_topics, describe_topic_partitions,
@@ -115,6 +116,8 @@ pub(crate) static TABLE: &[Api] = &[
     Api::new::<share_acknowledge::ShareAcknowledge>(1..=2),
     Api::new::<add_raft_voter::AddRaftVoter>(0..=1),
     Api::new::<remove_raft_voter::RemoveRaftVoter>(0..=0),
+    Api::new::<streams_group_heartbeat::StreamsGroupHeartbeat>(0..=1),
+    Api::new::<streams_group_describe::StreamsGroupDescribe>(0..=1),
     Api::new::<describe_share_group_offsets::DescribeShareGroupOffsets>(0..=1),
     Api::new::<alter_share_group_offsets::AlterShareGroupOffsets>(0..=0),
     Api::new::<delete_share_group_offsets::DeleteShareGroupOffsets>(0..=0),

@@ -58,6 +58,7 @@ const REPLACEMENTS: &[Replacement] = &[
     replace(ApiKey::SyncGroup, NEVER, KafkaStorageError, NotCoordinator),
     replace(ApiKey::ConsumerGroupHeartbeat, NEVER, KafkaStorageError, CoordinatorLoadInProgress),
     replace(ApiKey::ShareGroupHeartbeat, NEVER, KafkaStorageError, CoordinatorLoadInProgress),
+    replace(ApiKey::StreamsGroupHeartbeat, NEVER, KafkaStorageError, CoordinatorLoadInProgress),
     // A classic member of a consumer group, whose heartbeat is due to record an assignment, keeps its partitions and goes on.
     replace(ApiKey::Heartbeat, NEVER, KafkaStorageError, ErrorCode::None),
     // The disk has no room for the topic that the client would create. At other codes librdkafka gives up the records that wait for the

@@ -1,6 +1,6 @@
 //! The settings of a group. As in Kafka, none of them concerns groups of the classic protocol.
 
-use super::reasons::NO_STREAMS_GROUPS;
+use super::reasons::{NO_CLIENT_TAGS, ONLY_STICKY};
 use super::settings;
 use crate::share_group::{are_topic_names, is_dead_letter_topic, is_offset_reset};
 use crate::spec::{Setting, same};
@@ -99,31 +99,26 @@ settings! {
         _ = Setting::boolean("errors.deadletterqueue.copy.record.enable").default("true").of_group(&[]).ours();
 
         /// Time without a heartbeat after which a member is removed from the streams group.
-        _ = Setting::int("streams.session.timeout.ms").at_least(1).of_group(&[same("group.streams.session.timeout.ms")])
-            .without_effect(NO_STREAMS_GROUPS);
+        _ = Setting::int("streams.session.timeout.ms").at_least(1).of_group(&[same("group.streams.session.timeout.ms")]);
 
         /// Time between the heartbeats of a member of the streams group.
-        _ = Setting::int("streams.heartbeat.interval.ms").at_least(1).of_group(&[same("group.streams.heartbeat.interval.ms")])
-            .without_effect(NO_STREAMS_GROUPS);
+        _ = Setting::int("streams.heartbeat.interval.ms").at_least(1).of_group(&[same("group.streams.heartbeat.interval.ms")]);
 
         /// Minimum time between two assignments of the streams group.
-        _ = Setting::int("streams.assignment.interval.ms").at_least(0).of_group(&[same("group.streams.assignment.interval.ms")])
-            .without_effect(NO_STREAMS_GROUPS);
+        _ = Setting::int("streams.assignment.interval.ms").at_least(0).of_group(&[same("group.streams.assignment.interval.ms")]);
 
         /// Standby copies of each task.
-        _ = Setting::int("streams.num.standby.replicas").at_least(0).of_group(&[same("group.streams.num.standby.replicas")])
-            .without_effect(NO_STREAMS_GROUPS);
+        _ = Setting::int("streams.num.standby.replicas").at_least(0).of_group(&[same("group.streams.num.standby.replicas")]);
 
         /// Time that a new streams group waits for more members.
-        _ = Setting::int("streams.initial.rebalance.delay.ms").at_least(0).of_group(&[same("group.streams.initial.rebalance.delay.ms")])
-            .without_effect(NO_STREAMS_GROUPS);
+        _ = Setting::int("streams.initial.rebalance.delay.ms").at_least(0).of_group(&[same("group.streams.initial.rebalance.delay.ms")]);
 
         /// Assignor of the streams group's tasks.
         _ = Setting::string("streams.assignor.name").of_group(&[]).hidden()
-            .without_effect(NO_STREAMS_GROUPS);
+            .without_effect(ONLY_STICKY);
 
         /// Client tags over which standby tasks are spread.
         _ = Setting::list("streams.rack.aware.assignment.tags").default("").of_group(&[]).hidden()
-            .without_effect(NO_STREAMS_GROUPS);
+            .without_effect(NO_CLIENT_TAGS);
     }
 }

@@ -50,7 +50,7 @@ settings! {
         /// Maximum number of members in a group.
         group_max_size: usize = Setting::int("group.max.size").default("2147483647").at_least(1);
 
-        /// Enabled group protocols. Only `consumer` can be disabled.
+        /// Enabled group protocols. Only `consumer` and `streams` can be disabled.
         group_coordinator_rebalance_protocols: Vec<String> = Setting::list("group.coordinator.rebalance.protocols")
             .default("classic,consumer,streams").one_of(&["consumer", "classic", "share", "streams"]);
     }

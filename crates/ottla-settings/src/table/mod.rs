@@ -39,7 +39,7 @@ mod sasl;
 mod security;
 pub(crate) mod share_groups;
 pub(crate) mod storage;
-mod streams_groups;
+pub(crate) mod streams_groups;
 mod subscription;
 mod tls;
 pub(crate) mod topic;
@@ -119,7 +119,7 @@ pub(crate) const BROKER: &[Subject] = &[
     Subject { title: "Groups", fields: groups::FIELDS, names: groups::NAMES },
     Subject { title: "Consumer group protocol", fields: consumer_groups::FIELDS, names: consumer_groups::NAMES },
     Subject { title: "Share groups", fields: share_groups::FIELDS, names: share_groups::NAMES },
-    Subject { title: "Streams groups", fields: &[], names: streams_groups::NAMES },
+    Subject { title: "Streams groups", fields: streams_groups::FIELDS, names: streams_groups::NAMES },
     Subject { title: "Transactions", fields: transactions::FIELDS, names: transactions::NAMES },
     Subject { title: "Authorization", fields: authorization::FIELDS, names: authorization::NAMES },
     Subject { title: "Security plug-ins", fields: &[], names: security::NAMES },

@@ -20,6 +20,8 @@ pub enum GroupState {
     Assigning,
     /// Members of a consumer group are giving up partitions, or waiting for some.
     Reconciling,
+    /// Topics of a streams group are missing, or have the wrong number of partitions.
+    NotReady,
     /// Every member has its assignment.
     Stable,
     /// A share group is deleted, but not all its queues yet. DescribeGroups below version 6 also reports this if there is no such group.
@@ -35,6 +37,7 @@ impl GroupState {
             GroupState::CompletingRebalance => "CompletingRebalance",
             GroupState::Assigning => "Assigning",
             GroupState::Reconciling => "Reconciling",
+            GroupState::NotReady => "NotReady",
             GroupState::Stable => "Stable",
             GroupState::Dead => "Dead",
         }
@@ -52,7 +55,7 @@ impl fmt::Display for GroupState {
 pub struct ListedGroup {
     /// The group id.
     pub group_id: Arc<str>,
-    /// Kafka's name of the group's type: `classic`, `consumer` or `share`.
+    /// Kafka's name of the group's type: `classic`, `consumer`, `share` or `streams`.
     pub group_type: &'static str,
     /// The protocol type; empty for a group that only commits offsets.
     pub protocol_type: Arc<str>,

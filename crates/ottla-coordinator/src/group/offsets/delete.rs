@@ -8,7 +8,7 @@ use ottla_base::{TopicId, TopicPartition};
 
 use super::{Decision, Offsets};
 use crate::Error;
-use crate::group::Group;
+use crate::group::{Group, Kind};
 use crate::record::Record;
 
 /// An OffsetDelete request.
@@ -58,9 +58,10 @@ impl Group {
     /// A predicate that is true if the group reads a partition's topic. A consumer group whose subscriptions are not known counts as
     /// reading all topics.
     pub(super) fn subscriptions(&self) -> impl Fn(&TopicPartition) -> bool + use<> {
-        let (topics, is_consumer_group) = match &self.consumer {
-            Some(consumer) => (consumer.subscribed_topics(), true),
-            None => (self.classic.subscribed_topics(), self.classic.is_consumer_group()),
+        let (topics, is_consumer_group) = match self.kind() {
+            Kind::Consumer(group) => (group.subscribed_topics(), true),
+            Kind::Streams(group) => (Some(group.subscribed_topics()), true),
+            Kind::Classic(_) | Kind::Share(_) => (self.classic.subscribed_topics(), self.classic.is_consumer_group()),
         };
         move |partition| match &topics {
             Some(topics) => topics.contains(partition.topic.as_str()),

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use ottla_base::{Timestamp, TopicPartition};
 
-use crate::group::Group;
+use crate::group::{Group, Kind};
 use crate::record::{CommittedOffset, Record};
 
 /// The time from which an offset's retention counts.
@@ -46,10 +46,13 @@ impl Group {
     }
 
     fn retention(&self) -> Retention {
-        let classic = &self.classic;
-        if let Some(consumer) = &self.consumer {
-            consumer.empty_since().map_or(Retention::OfCommit, Retention::OfCommitOr)
-        } else if classic.is_simple() {
+        let once_empty = |since: Option<Timestamp>| since.map_or(Retention::OfCommit, Retention::OfCommitOr);
+        let classic = match self.kind() {
+            Kind::Consumer(group) => return once_empty(group.empty_since()),
+            Kind::Streams(group) => return once_empty(group.empty_since()),
+            Kind::Classic(_) | Kind::Share(_) => &self.classic,
+        };
+        if classic.is_simple() {
             Retention::OfCommit
         } else if classic.is_empty() {
             // Old records have no state timestamp.

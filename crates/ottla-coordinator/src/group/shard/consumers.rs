@@ -9,6 +9,7 @@ use super::steps::Steps;
 use super::{Completions, GroupShard, ItemResults, Outcome};
 use crate::group::classic::{ClassicGroup, Effects};
 use crate::group::consumer::{self, ConsumerGroup, JOIN_EPOCH, LEAVE_EPOCH, PAUSE_EPOCH};
+use crate::group::{Group, Kind};
 use crate::record::Record;
 use crate::{
     ConsumerHeartbeat, ConsumerReply, DescribedConsumerGroup, Error, GroupState, Heartbeat, JoinGroup, JoinedGroup,
@@ -20,7 +21,7 @@ impl<W: PartitionWriter> GroupShard<W> {
     ///
     /// A member that joins creates the group, or makes a consumer group of a classic one. Errors: `InvalidHeartbeat`, `FieldTooLong`,
     /// `UnsupportedAssignor`, `CannotUpgrade`, `GroupFull`, `MemberMemoryFull`, `UnreleasedInstance`, `UnknownMember`, `FencedInstance`,
-    /// `FencedMemberEpoch`, `Append`; `OtherGroupType` for a share group; for a member that leaves also `GroupNotFound`, `OtherGroupType`.
+    /// `FencedMemberEpoch`, `Append`; `OtherGroupType` for a share or streams group; for a member that leaves also `GroupNotFound`.
     pub fn consumer_heartbeat(
         &mut self,
         request: &ConsumerHeartbeat,
@@ -35,6 +36,9 @@ impl<W: PartitionWriter> GroupShard<W> {
         let mut steps = Steps::new(self, &request.group_id, now);
         let result = request.check(&steps.config).and_then(|()| {
             steps.shard.check_not_shared(&request.group_id)?;
+            if steps.shard.streams_group(&request.group_id).is_ok() {
+                return Err(Error::OtherGroupType);
+            }
             match (steps.shard.consumer_group(&request.group_id), request.member_epoch) {
                 (Ok(_), _) => {}
                 (Err(_), JOIN_EPOCH) => completed = upgrade(&mut steps)?,
@@ -59,12 +63,14 @@ impl<W: PartitionWriter> GroupShard<W> {
         self.outcome(self.consumer_group(group_id).map(describe), Vec::new())
     }
 
-    /// Checks the member that an OffsetFetch names. Only consumer groups do. Errors: `UnknownMember`, `StaleMemberEpoch`,
+    /// Checks the member that an OffsetFetch names. Only consumer and streams groups do. Errors: `UnknownMember`, `StaleMemberEpoch`,
     /// `IllegalGeneration`.
     pub fn check_fetching_member(&self, group_id: &str, member_id: Option<&str>, epoch: i32) -> Result<(), Error> {
-        match self.consumer_group(group_id) {
-            Ok(group) if member_id.is_some() || epoch >= 0 => group.check_epoch(member_id.unwrap_or_default(), epoch),
-            _ => Ok(()),
+        let named = self.groups.get(group_id).filter(|_| member_id.is_some() || epoch >= 0);
+        match named.map(Group::kind) {
+            Some(Kind::Consumer(group)) => group.check_epoch(member_id.unwrap_or_default(), epoch),
+            Some(Kind::Streams(group)) => group.check_epoch(member_id.unwrap_or_default(), epoch),
+            Some(Kind::Classic(_) | Kind::Share(_)) | None => Ok(()),
         }
     }
 

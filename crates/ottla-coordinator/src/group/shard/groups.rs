@@ -7,10 +7,11 @@ use ottla_base::{Offset, ProducerId};
 use ottla_records::TransactionResult;
 
 use super::transactions::OpenTransactions;
-use crate::group::Group;
 use crate::group::classic::{ClassicGroup, Context};
 use crate::group::consumer::ConsumerGroup;
 use crate::group::share::ShareGroup;
+use crate::group::streams::StreamsGroup;
+use crate::group::{Group, Kind};
 use crate::record::{DecodeError, Encoded, Record};
 use crate::runtime::{Producer, StateMachine};
 
@@ -36,6 +37,10 @@ impl Groups {
 
     pub(super) fn share_mut(&mut self, group_id: &str) -> Option<&mut ShareGroup> {
         self.by_id.get_mut(group_id)?.share.as_deref_mut()
+    }
+
+    pub(super) fn streams_mut(&mut self, group_id: &str) -> Option<&mut StreamsGroup> {
+        self.by_id.get_mut(group_id)?.streams.as_deref_mut()
     }
 
     pub(super) fn get_key_value(&self, group_id: &str) -> Option<(&Arc<str>, &Group)> {
@@ -65,7 +70,7 @@ impl Groups {
     }
 
     fn remove_if_unrecorded(&mut self, group_id: &str) {
-        let has_members_recorded = |it: &Group| it.is_recorded || it.consumer.is_some() || it.share.is_some();
+        let has_members_recorded = |it: &Group| it.is_recorded || !matches!(it.kind(), Kind::Classic(_));
         if self.get(group_id).is_some_and(|it| !has_members_recorded(it) && it.offsets.is_empty()) {
             self.by_id.remove(group_id);
         }
@@ -83,6 +88,10 @@ impl Groups {
             if let Some(share) = &mut group.share {
                 share.on_loaded(&context.config.cluster.share_config(group_id), context.now.monotonic);
                 share.recharge(group_id, &context.config.member_memory);
+            }
+            if let Some(streams) = &mut group.streams {
+                streams.on_loaded(&context.config.cluster.streams_config(group_id), context.now.monotonic);
+                streams.recharge(&context.config.member_memory);
             }
         }
     }
@@ -150,6 +159,13 @@ impl StateMachine for Groups {
                 let group = self.by_id.entry(group_id.clone()).or_default();
                 group.share.get_or_insert_default().apply(record, record_offset);
                 if group.share.take_if(|share| share.is_gone()).is_some() {
+                    self.remove_if_unrecorded(&group_id);
+                }
+            }
+            Record::Streams { group_id, record } => {
+                let group = self.by_id.entry(group_id.clone()).or_default();
+                group.streams.get_or_insert_default().apply(record, record_offset);
+                if group.streams.take_if(|streams| streams.is_deleted()).is_some() {
                     self.remove_if_unrecorded(&group_id);
                 }
             }

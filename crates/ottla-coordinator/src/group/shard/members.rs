@@ -8,6 +8,7 @@ use super::{Completions, GroupShard, ItemResults, Outcome, ParkedReply, Ticket};
 use crate::group::classic::{
     ClassicGroup, Context, DescribedGroup, Effects, Heartbeat, JoinGroup, LeaveGroup, ListedGroup, SyncGroup,
 };
+use crate::group::{Group, Kind};
 use crate::record::Record;
 use crate::{Error, Now, PartitionWriter};
 
@@ -26,21 +27,31 @@ impl<W: PartitionWriter> GroupShard<W> {
 
     /// True if a JoinGroup goes to a classic group, which it may have to create.
     pub fn joins_classic_group(&self, group_id: &str) -> bool {
-        !self.has_consumers(group_id) && self.check_not_shared(group_id).is_ok()
+        !self.has_consumers(group_id) && self.admits_classic_members(group_id)
+    }
+
+    fn admits_classic_members(&self, group_id: &str) -> bool {
+        match self.groups.get(group_id).map(Group::kind) {
+            None | Some(Kind::Classic(_) | Kind::Consumer(_)) => true,
+            Some(Kind::Streams(group)) => group.is_empty(),
+            Some(Kind::Share(_)) => false,
+        }
     }
 
     fn try_join(&mut self, request: &JoinGroup, ticket: Ticket, now: Now) -> Result<Completions, Error> {
         request.check(self.config())?;
-        self.check_not_shared(&request.group_id).map_err(|_| Error::InconsistentProtocol)?;
+        if !self.admits_classic_members(&request.group_id) {
+            return Err(Error::InconsistentProtocol);
+        }
         if self.has_consumers(&request.group_id) {
             let joined = self.join_consumers(request, now);
             return Ok(vec![(ticket, ParkedReply::Join(joined))]);
         }
         let (group_id, mut next, records) = match self.groups.get_key_value(&request.group_id) {
-            Some((group_id, group)) if group.consumer.is_none() => {
+            Some((group_id, group)) if matches!(group.kind(), Kind::Classic(_)) => {
                 (group_id.clone(), group.classic.clone(), Vec::new())
             }
-            // A classic group takes the place of a consumer group without members, and keeps its offsets.
+            // A classic group takes the place of a consumer or streams group without members, and keeps its offsets.
             replaced if request.member_id.is_empty() => {
                 let (group_id, group) = (Arc::<str>::from(request.group_id.as_str()), ClassicGroup::new(now));
                 let mut records = replaced.map_or_else(Vec::new, |(_, replaced)| replaced.own_tombstones(&group_id));
@@ -135,9 +146,9 @@ impl<W: PartitionWriter> GroupShard<W> {
 
     /// DescribeGroups. Errors: `GroupNotFound`, `OtherGroupType`.
     pub fn describe_group(&self, group_id: &str) -> Outcome<Result<DescribedGroup, Error>> {
-        let described = match self.groups.get(group_id) {
-            Some(group) if group.consumer.is_none() && group.share.is_none() => Ok(group.classic.describe()),
-            Some(_) => Err(Error::OtherGroupType),
+        let described = match self.groups.get(group_id).map(Group::kind) {
+            Some(Kind::Classic(group)) => Ok(group.describe()),
+            Some(Kind::Consumer(_) | Kind::Share(_) | Kind::Streams(_)) => Err(Error::OtherGroupType),
             None => Err(Error::GroupNotFound),
         };
         self.outcome(described, Vec::new())

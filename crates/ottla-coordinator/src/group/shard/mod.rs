@@ -3,6 +3,7 @@
 //! - `members.rs`, `offsets.rs`: one method for each request. `outcome.rs`: their results.
 //! - `consumers.rs`: the requests for consumer groups, which consist of the steps in `steps.rs`.
 //! - `shares.rs`, `share_queues.rs`: the requests for share groups, and their work for the leaders of their queues.
+//! - `streams.rs`: the requests for streams groups.
 //! - `groups.rs`: the state machine, with the effect of each record. `transactions.rs`: its index of pending offsets.
 
 mod consumers;
@@ -16,6 +17,7 @@ mod replay;
 mod share_queues;
 mod shares;
 mod steps;
+mod streams;
 mod transactions;
 
 use std::sync::Arc;
@@ -30,6 +32,7 @@ pub use progress::{GroupProgress, PartitionProgress};
 use share_queues::GroupsWithWork;
 
 use crate::group::classic::{ClassicGroup, Context, Effects};
+use crate::group::{Group, Kind};
 use crate::record::Record;
 use crate::runtime::{Deadlines, Journal, RETRY_DELAY};
 use crate::{AppendError, Config, Error, LoadError, LoadReport, Now, PartitionWriter};
@@ -111,26 +114,16 @@ impl<W: PartitionWriter> GroupShard<W> {
     pub fn on_time(&mut self, now: Now) -> Outcome<()> {
         let mut completed = Vec::new();
         while let Some(group_id) = self.deadlines.pop_due(now.monotonic) {
-            if self.has_consumers(&group_id) {
-                if self.expire_consumers(&group_id, now).is_err() {
-                    self.deadlines.set(&group_id, Some(now.monotonic + RETRY_DELAY));
-                }
-                continue;
-            }
-            if self.share_group(&group_id).is_ok() {
-                if self.expire_share_members(&group_id, now).is_err() {
-                    self.deadlines.set(&group_id, Some(now.monotonic + RETRY_DELAY));
-                }
-                continue;
-            }
-            let on_time = |classic: &mut ClassicGroup, context: Context<'_>, effects: &mut Effects| {
-                classic.on_time(context, effects);
-            };
-            match self.change_members(&group_id, now, on_time) {
-                Some(Ok(((), completions))) => completed.extend(completions),
-                Some(Err(_)) => self.deadlines.set(&group_id, Some(now.monotonic + RETRY_DELAY)),
+            let expired = match self.groups.get(&group_id).map(Group::kind) {
+                Some(Kind::Classic(_)) => self.expire_classic_members(&group_id, now).map(|it| completed.extend(it)),
+                Some(Kind::Consumer(_)) => self.expire_consumers(&group_id, now),
+                Some(Kind::Share(_)) => self.expire_share_members(&group_id, now),
+                Some(Kind::Streams(_)) => self.expire_streams_members(&group_id, now),
                 // The group has been deleted since.
-                None => {}
+                None => Ok(()),
+            };
+            if expired.is_err() {
+                self.deadlines.set(&group_id, Some(now.monotonic + RETRY_DELAY));
             }
         }
         if self.next_expiry <= now.monotonic {
@@ -138,6 +131,12 @@ impl<W: PartitionWriter> GroupShard<W> {
             self.next_expiry = now.monotonic + self.config.offsets_retention_check_interval;
         }
         self.outcome((), completed)
+    }
+
+    fn expire_classic_members(&mut self, group_id: &str, now: Now) -> Result<Completions, Error> {
+        let ((), completed) =
+            self.change_members(group_id, now, ClassicGroup::on_time).ok_or(Error::GroupNotFound)??;
+        Ok(completed)
     }
 
     /// Deletes the offsets and the groups whose retention is over. Those whose tombstones cannot be appended are left for the next check.
@@ -195,8 +194,9 @@ impl<W: PartitionWriter> GroupShard<W> {
             Err(_) if effects.persist && next.is_empty() => next.return_to_join_phase(now.monotonic + RETRY_DELAY),
             appended => appended?,
         }
-        self.deadlines.set(group_id, next.next_deadline());
         self.groups.install(group_id, next);
+        // A classic request may also reach a group of another kind, which keeps its own deadline.
+        self.deadlines.set(group_id, self.groups.get(group_id).and_then(Group::next_deadline));
         Ok(effects.completions)
     }
 

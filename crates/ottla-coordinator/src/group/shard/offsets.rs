@@ -93,6 +93,9 @@ impl<W: PartitionWriter> GroupShard<W> {
             Some(Group { consumer: Some(consumer), .. }) => {
                 consumer.check_commit(&request.member_id, request.generation_id, &request.offsets)?;
             }
+            Some(Group { streams: Some(streams), .. }) => {
+                streams.check_commit(&request.member_id, request.generation_id, &request.offsets)?;
+            }
             Some(group) => {
                 let instance_id = request.group_instance_id.as_deref();
                 group.classic.check_commit(&request.member_id, instance_id, request.generation_id, is_transactional)?;

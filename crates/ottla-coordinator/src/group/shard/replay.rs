@@ -61,6 +61,11 @@ fn assert_same(group_id: &Arc<str>, live: &Group, replayed: &Group, wall: Timest
         assert!(!live.is_recorded && live.consumer.is_none() && live.offsets.is_empty(), "{group_id} is of one type");
         share.assert_same(replayed);
     }
+    assert_eq!(live.streams.is_some(), replayed.streams.is_some(), "{group_id}");
+    if let (Some(streams), Some(replayed)) = (&live.streams, &replayed.streams) {
+        assert!(!live.is_recorded && live.consumer.is_none() && live.share.is_none(), "{group_id} is of one type");
+        streams.assert_same(replayed);
+    }
     let expired_after =
         |group: &Group, after_ms: i64| group.expire(group_id, RETENTION, Timestamp(wall.0.saturating_add(after_ms)));
     let retention_ms = RETENTION.as_millis() as i64;

@@ -7,8 +7,8 @@ use super::cap::Cap;
 use crate::admin::NodeView;
 
 /// Kafka's names of a group's states.
-const STATES: [&str; 7] =
-    ["Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable", "Dead"];
+const STATES: [&str; 8] =
+    ["Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady", "Stable", "Dead"];
 
 /// A family by group and topic: its name, its help text, and the function that reads its value, if there is one.
 type LagFamily = (&'static str, &'static str, fn(&Lag) -> Option<String>);

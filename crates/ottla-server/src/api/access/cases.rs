@@ -222,6 +222,11 @@ fn of_groups() -> Vec<Case> {
             group_id = group(); subscribed_topic_names = Some(vec![topic()])
         }),
         case!([(Describe, GROUP)], ConsumerGroupDescribeRequest { group_ids = vec![group()] }),
+        case!([(Read, GROUP), (Describe, TOPIC)], StreamsGroupHeartbeatRequest {
+            group_id = group();
+            topology = Some(message!(streams_group_heartbeat_request::Topology { subtopologies [source_topics = vec![topic()]] }))
+        }),
+        case!([(Describe, GROUP)], StreamsGroupDescribeRequest { group_ids = vec![group()] }),
         case!([(Describe, GROUP)], ListGroupsRequest {}).hiding(GROUP),
         case!([(Describe, CLUSTER)], ListGroupsRequest {}).hiding(GROUP),
         case!([(Delete, GROUP)], DeleteGroupsRequest { groups_names = vec![group()] }),

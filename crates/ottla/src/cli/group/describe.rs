@@ -36,7 +36,7 @@ pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
         let groups = admin.for_each(&describe.groups, async |group| admin.describe_group(group).await).await;
         for other in groups.iter().flatten().filter(|group| group.group_type == GroupType::Other) {
             note(format_args!(
-                "group {} is not a classic, consumer or share group, so its members are not shown",
+                "group {} is not a classic, consumer, share or streams group, so its members are not shown",
                 other.group
             ));
         }
@@ -45,7 +45,11 @@ pub(super) fn run(describe: &Describe) -> anyhow::Result<()> {
 }
 
 fn render(group: &GroupDescription) -> String {
-    let kind = if group.group_type == GroupType::Share { "share group" } else { "group" };
+    let kind = match group.group_type {
+        GroupType::Share => "share group",
+        GroupType::Streams => "streams group",
+        GroupType::Classic | GroupType::Consumer | GroupType::Other => "group",
+    };
     let mut text =
         format!("{kind} {}: {}, {}", group.group, group.state, counted(group.members.len(), "member", "members"));
     if !group.protocol.is_empty() {

@@ -175,9 +175,14 @@ impl ConsumerGroups {
     }
 }
 
-/// All groups but share groups, which have a tool of their own.
+/// All groups but share and streams groups, which have tools of their own.
 async fn consumer_groups(admin: &Admin) -> anyhow::Result<Vec<GroupListing>> {
-    Ok(admin.list_groups().await?.into_iter().filter(|listing| !listing.is_share_group()).collect())
+    Ok(admin
+        .list_groups()
+        .await?
+        .into_iter()
+        .filter(|listing| !listing.is_share_group() && listing.group_type != "streams")
+        .collect())
 }
 
 /// Deletes `groups`, and returns the output for this `kind` of group. `failures` are other groups, each with the reason that it stays.

@@ -140,10 +140,10 @@ fn settings_are_altered_and_described() {
     assert!(code == Some(1) && errors.contains("must not be specified with --describe of topics"), "{errors}");
 
     let (code, _, notes) =
-        tools.run("kafka-configs.sh", "--alter --group g --add-config streams.num.standby.replicas=1", "");
+        tools.run("kafka-configs.sh", "--alter --group g --add-config streams.assignor.name=sticky", "");
     assert!(code == Some(0) && notes.contains("has no effect"), "{notes}");
     let groups = configs("--describe --entity-type groups");
-    assert!(groups.starts_with("Dynamic configs for group g are:\n  streams.num.standby.replicas=1 "), "{groups}");
+    assert!(groups.starts_with("Dynamic configs for group g are:\n  streams.assignor.name=sticky "), "{groups}");
     let (code, _, errors) = tools.run("kafka-configs.sh", "--alter --broker 1 --add-config log.dirs=/a", "");
     assert!(code == Some(1) && errors.contains("InvalidRequestException: Cannot update these configs"), "{errors}");
 }

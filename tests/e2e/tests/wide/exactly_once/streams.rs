@@ -1,13 +1,14 @@
-//! A word count on Kafka Streams with `exactly_once_v2`, while brokers are killed.
+//! Word counts on Kafka Streams with `exactly_once_v2`: in a streams group that loses an instance, and while brokers are killed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use testkit::{KafkaApplication, KafkaTools, proof, wait};
+use testkit::{ClusterPlan, KafkaApplication, KafkaTools, OttlaCli, proof, wait};
 
 use super::support::{self, Key, Reader};
 
 const APPLICATION: &str = "word-count";
+const STREAMS_GROUPS_TOOL: &str = "org.apache.kafka.tools.streams.StreamsGroupCommand";
 const LINES_A_ROUND: u64 = 100_000;
 
 /// The time for a JVM to start on a small machine, and to restore its state after a failed transaction.
@@ -16,13 +17,61 @@ const PATIENCE: Duration = Duration::from_secs(240);
 type Counts = BTreeMap<String, u64>;
 
 #[test]
+fn a_standby_in_a_streams_group_takes_over_the_count() {
+    let plan = ClusterPlan::combined(1).setting("group.streams.heartbeat.interval.ms", 500);
+    let plan =
+        plan.setting("group.streams.initial.rebalance.delay.ms", 0).setting("num.partitions", support::PARTITIONS);
+    let cluster = plan.start().expect("the node starts");
+    let ottla = |line: &str| OttlaCli::new(cluster.bootstrap()).run(&Vec::from_iter(line.split(' ')), b"");
+    let alter = format!("config alter --group {APPLICATION} --set streams.num.standby.replicas=1");
+    for line in ["topic create lines", "topic create counts", &alter] {
+        ottla(line).expect(line);
+    }
+
+    let tools = KafkaTools::with_applications().expect("Kafka's applications");
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/wide/exactly_once/TwoCounters.java");
+    let mut streams =
+        KafkaApplication::start(&tools, source, &settings(&cluster.bootstrap(), "streams")).expect("it starts");
+    let await_that = |what: &str, holds: &mut dyn FnMut() -> bool| {
+        assert!(wait::for_up_to(PATIENCE, || holds().then_some(())).is_some(), "{what}\n{}", streams.log());
+    };
+    let is_described_as =
+        |words: &str| ottla(&format!("group describe {APPLICATION}")).is_ok_and(|it| it.contains(words));
+    await_that("standbys run", &mut || streams.log().contains("interactive queries find a standby"));
+    await_that("both have their tasks", &mut || is_described_as("streams group word-count: Stable, 2 members"));
+
+    let (mut reader, mut counts) = (Reader::new(&cluster, "counts", "read_committed"), Counts::new());
+    for (round, last) in [(1, "leave"), (2, "stay")] {
+        support::write(&cluster, "lines", (0..100).map(|line| format!("w{}", line % 20)).chain([last.to_owned()]));
+        await_that("all words are counted", &mut || {
+            reader.read(|value| note(&mut counts, value));
+            total(&counts) >= round * 101
+        });
+        await_that("one has all tasks", &mut || is_described_as("Stable, 1 member"));
+    }
+    assert!(counts.iter().all(|(word, count)| *count == if word.starts_with('w') { 10 } else { 1 }), "{counts:?}");
+
+    let arguments = ["--bootstrap-server", &cluster.bootstrap(), "--describe", "--members", "--group", APPLICATION];
+    let members = tools.run_class(STREAMS_GROUPS_TOOL, &arguments, b"").expect("Kafka's tool describes the group");
+    assert!(members.contains("ACTIVE: 0:[0,1,2,3,4,5]; 1:[0,1,2,3,4,5]"), "{members}");
+    streams.assert_healthy();
+}
+
+#[test]
 #[ignore = "takes a minute: `cargo xtask soak streams`"]
 fn a_word_count_through_two_kills_equals_a_recount() {
+    count_through_two_kills("classic");
+}
+
+#[test]
+#[ignore = "takes a minute: `cargo xtask soak streams`"]
+fn a_word_count_in_a_streams_group_through_two_kills_equals_a_recount() {
+    count_through_two_kills("streams");
+}
+
+fn count_through_two_kills(protocol: &str) {
     let mut cluster = support::start(&["lines", "counts"]);
-    let settings = format!(
-        "bootstrap.servers={}\napplication.id={APPLICATION}\nprocessing.guarantee=exactly_once_v2",
-        cluster.bootstrap()
-    );
+    let settings = settings(&cluster.bootstrap(), protocol);
     let tools = KafkaTools::with_applications().expect("Kafka's applications");
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/wide/moving/WordCount.java");
     let streams = KafkaApplication::start(&tools, source, &settings).expect("it starts");
@@ -59,6 +108,12 @@ fn a_word_count_through_two_kills_equals_a_recount() {
     reader.read(|value| note(&mut counts, value));
     assert_eq!(counts, recount);
     proof::report("words counted", total(&recount).into());
+}
+
+fn settings(bootstrap: &str, protocol: &str) -> String {
+    format!(
+        "bootstrap.servers={bootstrap}\napplication.id={APPLICATION}\nprocessing.guarantee=exactly_once_v2\ngroup.protocol={protocol}"
+    )
 }
 
 fn note(counts: &mut Counts, value: &str) {

@@ -193,9 +193,19 @@ impl Cluster {
 
     /// Sends a client's request to a node. No cut affects the client.
     pub(crate) async fn call<R: Request>(&mut self, id: i32, version: i16, request: &R) -> R::Response {
+        self.try_call(id, version, request).await.expect("the node answers")
+    }
+
+    /// Like [`Cluster::call`], for a node that may close the connection.
+    pub(crate) async fn try_call<R: Request>(
+        &mut self,
+        id: i32,
+        version: i16,
+        request: &R,
+    ) -> Result<R::Response, String> {
         let (host, node) = (self.world.network.host("client", [10, 0, 2, 1].into()), self.node(id).address());
         let mut client = Connection::new(host, node, self.world.clients.clone(), self.world.entropy.fork());
-        client.call(version, request, PATIENCE).await.expect("the node answers")
+        client.call(version, request, PATIENCE).await.map_err(|error| format!("{error:?}"))
     }
 
     /// Creates the topic. The first of `replicas` leads.

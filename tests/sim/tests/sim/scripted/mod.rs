@@ -4,6 +4,7 @@
 
 mod climate;
 mod cluster;
+mod controllers;
 mod disks;
 mod last_copies;
 mod leaders;
@@ -12,4 +13,5 @@ mod newcomers;
 mod recovery;
 mod registry;
 mod storage;
+mod streams_groups;
 mod transactions;

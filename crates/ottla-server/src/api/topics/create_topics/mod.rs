@@ -75,7 +75,12 @@ fn partitions(broker: &Broker, topic: &NewTopic) -> usize {
 
 /// Checks the name and the configs, which the controller does not. The checks are in Kafka's order, so that a request with two mistakes
 /// gets the same error.
-fn new_topic(layers: &Layers, image: &Image, rights: &Rights, topic: &CreatableTopic) -> Result<NewTopic, Failure> {
+pub(crate) fn new_topic(
+    layers: &Layers,
+    image: &Image,
+    rights: &Rights,
+    topic: &CreatableTopic,
+) -> Result<NewTopic, Failure> {
     let name = topic.name.as_str();
     if name == CLUSTER_METADATA {
         let message = format!("Creation of internal topic {CLUSTER_METADATA} is prohibited.");

@@ -59,6 +59,15 @@ test("the backend refuses Ottla 0.5", async (t) => {
   assert.deepEqual(node.sent("POST /jobs"), []);
 });
 
+test("closing a queue does not fail the check that waitUntilFinished has left running", async (t) => {
+  const node = await MockNode.start(t);
+  const queue = new Queue("mail", { connection: {} }, ottlaBackend(node.address));
+
+  const check = queue.backend.isFinished("1", true);
+  await queue.backend.close();
+  assert.deepEqual(await check, [0, ""]);
+});
+
 test("ottla/bullmq repeats a reject without the rule that Ottla 0.5 lacks", async (t) => {
   const node = await MockNode.start(t);
   node.intercept = ({ body }) => body?.acknowledge?.[0].keep && [400, { message: "unknown field `keep`" }];

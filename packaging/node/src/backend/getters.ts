@@ -33,8 +33,12 @@ export abstract class Getters extends Missing {
     return (await this.getState(jobId)) === (state === "wait" ? "waiting" : state);
   }
 
+  /** Does not fail if the queue closes meanwhile: `waitUntilFinished` may have got its event first, and catches nothing. */
   async isFinished(jobId: string, withResult = false): Promise<number | [number, string]> {
-    const end = await this.#endOf(jobId);
+    const end = await this.#endOf(jobId).catch((error): [number, string] => {
+      if (this.store.api.cluster.isClosed) return [0, ""];
+      throw error;
+    });
     return withResult ? end : end[0];
   }
 

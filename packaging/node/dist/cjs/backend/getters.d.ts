@@ -5,6 +5,7 @@ export declare abstract class Getters extends Missing {
     getJobData(jobId: string): Promise<JobJson | undefined>;
     getState(jobId: string): Promise<JobState | "unknown">;
     isJobInState(state: string, jobId: string): Promise<boolean>;
+    /** Does not fail if the queue closes meanwhile: `waitUntilFinished` may have got its event first, and catches nothing. */
     isFinished(jobId: string, withResult?: boolean): Promise<number | [number, string]>;
     getDeduplicationJobId(id: string): Promise<string | null>;
     /** With `dueBefore`, only the delayed jobs that are due before that time count. */

@@ -27,8 +27,13 @@ class Getters extends missing_js_1.Missing {
     async isJobInState(state, jobId) {
         return (await this.getState(jobId)) === (state === "wait" ? "waiting" : state);
     }
+    /** Does not fail if the queue closes meanwhile: `waitUntilFinished` may have got its event first, and catches nothing. */
     async isFinished(jobId, withResult = false) {
-        const end = await this.#endOf(jobId);
+        const end = await this.#endOf(jobId).catch((error) => {
+            if (this.store.api.cluster.isClosed)
+                return [0, ""];
+            throw error;
+        });
         return withResult ? end : end[0];
     }
     getDeduplicationJobId(id) {

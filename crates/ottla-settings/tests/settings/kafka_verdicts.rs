@@ -26,6 +26,8 @@ const ACCEPTED_HERE: &[(&str, &str)] = &[
     ("less than group.consumer.session.timeout.ms", "a node that has started with this goes on starting"),
     ("than or equal to group.share.", "the same; the bounds hold for the values of single groups"),
     ("less than group.share.session.timeout.ms", "a node that has started with this goes on starting"),
+    ("than or equal to group.streams.", "the same; the bounds hold for the values of single groups"),
+    ("less than group.streams.session.timeout.ms", "a node that has started with this goes on starting"),
     ("'group.consumer.assignors' must not be empty", "the same; the assignor is uniform then"),
     ("'group.coordinator.rebalance.protocols' must not be empty", "the same; the classic protocol is always served"),
     ("Disabling the 'classic' protocol", "the same"),

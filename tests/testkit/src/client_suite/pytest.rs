@@ -13,7 +13,7 @@ const PACKAGE: &str = "kafka-python==3.0.12";
 const FOLDER: &str = "kafka_python-3.0.12";
 
 /// The Kafka version that the client and its tests assume. It is the one that the client infers from the versions of our APIs.
-const KAFKA_VERSION: &str = "4.2.0";
+const KAFKA_VERSION: &str = "4.3.0";
 
 /// Far longer than any test takes; one of them waits for ten seconds.
 const TEST_LIMIT_SECONDS: &str = "60";

@@ -5,7 +5,7 @@ use testkit::network::in_own_network;
 
 use super::engine::Engine;
 
-const IMAGE: &str = "ottla:0.5.0";
+const IMAGE: &str = "ottla:0.6.0";
 
 /// `$0` is the broker's address. Node's module returns before any image listens, and only `kcat -L` retries.
 const ROUND_TRIP: &str = "kcat -b $0 -L -m 30 && echo hello | kcat -b $0 -P -t events \

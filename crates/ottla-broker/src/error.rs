@@ -170,7 +170,7 @@ impl From<ottla_coordinator::Error> for Failure {
             }
             Error::Append(AppendError::DiskFull) => ErrorCode::KafkaStorageError,
             Error::Append(AppendError::NotEnoughReplicas) => ErrorCode::CoordinatorNotAvailable,
-            Error::Append(AppendError::TooLarge) | Error::MalformedSubscription => ErrorCode::UnknownServerError,
+            Error::Append(AppendError::TooLarge) => ErrorCode::UnknownServerError,
         };
         Failure::new(code, error)
     }

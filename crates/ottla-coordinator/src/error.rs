@@ -81,12 +81,10 @@ pub enum Error {
         /// The names that it could send.
         supported: String,
     },
-    /// `INCONSISTENT_GROUP_PROTOCOL`: another protocol type than the group's, or no protocol that all members share.
+    /// `INCONSISTENT_GROUP_PROTOCOL`: another protocol type than the group's, no protocol that all members share, or a subscription that a
+    /// consumer group cannot decode.
     #[error("the member's protocols are incompatible with the group's")]
     InconsistentProtocol,
-    /// `UNKNOWN_SERVER_ERROR`, as in Kafka: a classic member joins a consumer group, which cannot decode its subscription.
-    #[error("the member's subscription is malformed")]
-    MalformedSubscription,
     /// `INVALID_SESSION_TIMEOUT`: outside `group.min.session.timeout.ms` to `group.max.session.timeout.ms`.
     #[error("a session timeout of {session_timeout_ms} ms is out of range")]
     InvalidSessionTimeout {

@@ -33,7 +33,7 @@ impl ConsumerGroup {
     }
 
     /// Checks an admitted join. Returns the member that it describes, and the partitions that this reads. Errors:
-    /// `UnknownMember`, `FencedInstance`, `MalformedSubscription`.
+    /// `UnknownMember`, `FencedInstance`, `InconsistentProtocol`.
     pub(crate) fn check_join(
         &self,
         request: &JoinGroup,
@@ -43,7 +43,7 @@ impl ConsumerGroup {
             self.find_member(&request.member_id, request.group_instance_id.as_deref())?;
         }
         let subscription = request.protocols.first().and_then(|it| Subscription::decode(&it.metadata).ok());
-        let subscription = subscription.ok_or(Error::MalformedSubscription)?;
+        let subscription = subscription.ok_or(Error::InconsistentProtocol)?;
         let classic =
             ClassicMember { session_timeout_ms: request.session_timeout_ms, protocols: request.copy_protocols() };
         let member = ConsumerMember {

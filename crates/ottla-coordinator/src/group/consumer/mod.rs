@@ -100,6 +100,10 @@ impl ConsumerGroup {
                     self.unconfirmed.remove(&member_id);
                 }
                 index.replace(&mut recorded.members, member_id, value);
+                if recorded.members.is_empty() {
+                    // As in a new group, the next member does not wait for the assignment interval.
+                    self.assigned_at = None;
+                }
             }
             ConsumerRecord::Target(member_id, value) => index.replace(&mut recorded.targets, member_id, value),
             ConsumerRecord::Current(member_id, value) => index.replace(&mut recorded.currents, member_id, value),

@@ -17,7 +17,7 @@ impl<W: PartitionWriter> GroupShard<W> {
     ///
     /// A client without a member id creates the group if it does not exist, and the new group is recorded. Errors: `EmptyGroupId`,
     /// `InvalidSessionTimeout`, `FieldTooLong`, `InconsistentProtocol`, `MemberIdRequired`, `UnknownMember`, `FencedInstance`, `GroupFull`,
-    /// `MalformedSubscription`, `Append`; and from a parked join also `Superseded`, `NotCoordinator`.
+    /// `Append`; and from a parked join also `Superseded`, `NotCoordinator`.
     pub fn join_group(&mut self, request: &JoinGroup, now: Now) -> Outcome<Ticket> {
         let ticket = self.new_ticket();
         let completed =

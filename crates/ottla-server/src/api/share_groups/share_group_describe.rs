@@ -73,7 +73,8 @@ fn described(group: DescribedShareGroup, rights: &Rights) -> Result<DescribedGro
     Ok(DescribedGroup::default()
         .with_group_state(wire::text(group.state))
         .with_group_epoch(group.group_epoch)
-        .with_assignment_epoch(group.assignment_epoch)
+        // An empty group has nothing to assign, so its assignment is up to date.
+        .with_assignment_epoch(if group.members.is_empty() { group.group_epoch } else { group.assignment_epoch })
         .with_assignor_name(wire::text("simple"))
         .with_members(group.members.into_iter().map(member).collect()))
 }

@@ -88,7 +88,8 @@ fn described(group: DescribedStreamsGroup, rights: &Rights) -> Result<DescribedG
     Ok(DescribedGroup::default()
         .with_group_state(wire::text(group.state))
         .with_group_epoch(group.group_epoch)
-        .with_assignment_epoch(group.assignment_epoch)
+        // An empty group has nothing to assign, so its assignment is up to date.
+        .with_assignment_epoch(if group.members.is_empty() { group.group_epoch } else { group.assignment_epoch })
         .with_assignor_name(Some(wire::text(group.assignor)))
         .with_topology(topology)
         .with_members(group.members.iter().map(member).collect()))

@@ -216,7 +216,7 @@ mod tests {
         assert!(!described.iter().any(|entry| entry.name == "internal.segment.bytes"));
     }
 
-    // The expected rows are those that kafka-configs --describe --all prints for Apache Kafka 4.3.
+    // The expected rows are those that kafka-configs --describe --all prints for Apache Kafka 4.4.
     #[test]
     fn broker_configs_are_described_as_in_kafka() {
         let rows = describe_broker(&layers(&["log.retention.hours=2", "node.id=3"])).unwrap();
@@ -248,7 +248,7 @@ mod tests {
         let segment_bytes = "2000000 Topic {Topic:segment.bytes=2000000, Static:log.segment.bytes=3000000, \
                              Default:log.segment.bytes=1073741824}";
         check("segment.bytes", segment_bytes);
-        assert_eq!(rows.len(), 47);
+        assert_eq!(rows.len(), 50);
     }
 
     #[test]

@@ -25,8 +25,8 @@ import org.apache.kafka.storage.internals.log.LogConfig;
  * Kafka's message. A broker's settings are added to those in the first line. The cases are the values on both sides of
  * every bound: of each setting alone, of two numbers that bound each other, and the combinations that are written out here.
  *
- * Run it, with the jars of Apache Kafka 4.3.1 in LIBS, in this folder. The empty file of hosts keeps names from being looked up:
- * java -Djdk.net.hosts.file=/dev/null -cp "LIBS/*" KafkaVerdicts.java > kafka-4.3.1-verdicts.tsv
+ * Run it, with the jars of Apache Kafka 4.4.0 in LIBS, in this folder. The empty file of hosts keeps names from being looked up:
+ * java -Djdk.net.hosts.file=/dev/null -cp "LIBS/*" KafkaVerdicts.java > kafka-4.4.0-verdicts.tsv
  */
 class KafkaVerdicts {
     private static final Map<String, String> BASE = settings("controller.listener.names=CONTROLLER; "

@@ -20,6 +20,9 @@ pub(super) type SourceSettings<'a> = BTreeMap<&'a str, SourceValue<'a>>;
 const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
 const TIMESTAMP_LIMITS: [&str; 2] = ["message.timestamp.after.max.ms", "message.timestamp.before.max.ms"];
 
+/// A limit that only brokers have here. Its default differs from Kafka's, which is no reason to give every copy a config.
+const DECOMPRESSED_BYTES: &str = "max.decompressed.message.bytes";
+
 /// The lowest values here of the settings that can be lower in an older Kafka.
 const MINIMUMS: [(&str, i64); 2] = [("retention.ms", -1), ("segment.bytes", 1 << 20)];
 
@@ -66,7 +69,8 @@ impl Translator {
         let mut translation = Translation { configs: current.clone(), deviations: Vec::new() };
         let mut wanted = Configs::new();
         for (name, SourceValue { text, is_own }) in source {
-            let is_notable = is_own || self.defaults.get(name).is_some_and(|default| default != text);
+            let differs = self.defaults.get(name).is_some_and(|default| default != text);
+            let is_notable = is_own || (differs && name != DECOMPRESSED_BYTES);
             if let Some(reason) = self.reason_to_skip(name) {
                 translation.deviations.extend(is_notable.then(|| format!("{name} is not copied: {reason}")));
                 continue;
@@ -163,6 +167,12 @@ mod tests {
         let copy = translate("cleanup.policy=delete", "retention.ms=604800000 retention.bytes=-1", "", false);
         assert_eq!(copy.configs, configs("cleanup.policy=delete retention.ms=604800000"));
         assert!(copy.deviations.is_empty());
+    }
+
+    #[test]
+    fn kafkas_default_limit_of_decompression_is_not_copied() {
+        let copy = translate("", "max.decompressed.message.bytes=2147483639", "", false);
+        assert!(copy.configs.is_empty() && copy.deviations.is_empty());
     }
 
     #[test]

@@ -93,10 +93,10 @@ settings! {
 
         /// Topic for records that were rejected or have used up their attempts. It needs `errors.deadletterqueue.group.enable=true`. If
         /// this is empty, such records are only counted.
-        _ = Setting::string("errors.deadletterqueue.topic.name").default("").fitting(is_dead_letter_topic).of_group(&[]).ours();
+        _ = Setting::string("errors.deadletterqueue.topic.name").default("").fitting(is_dead_letter_topic).of_group(&[]);
 
         /// Copies a record's key, value and headers to its dead letter. Otherwise the dead letter only says where the record is.
-        _ = Setting::boolean("errors.deadletterqueue.copy.record.enable").default("true").of_group(&[]).ours();
+        _ = Setting::boolean("errors.deadletterqueue.copy.record.enable").default("true").of_group(&[]);
 
         /// Time without a heartbeat after which a member is removed from the streams group.
         _ = Setting::int("streams.session.timeout.ms").at_least(1).of_group(&[same("group.streams.session.timeout.ms")]);

@@ -4,6 +4,8 @@ use super::reasons::{INTERNAL, NO_JVM, NO_PLUG_IN, NO_QUEUE_SNAPSHOTS};
 use super::settings;
 use crate::spec::Setting;
 
+const NO_WARMUP: &str = "there are no warm-up tasks";
+
 settings! {
     names {
         /// Serves versions of requests that are not released yet.
@@ -59,6 +61,40 @@ settings! {
         _ = Setting::string("group.share.persister.class.name")
             .default("org.apache.kafka.server.share.persister.DefaultStatePersister").hidden()
             .without_effect(NO_JVM);
+
+        /// Java class that writes the dead letters of share groups.
+        _ = Setting::string("group.share.dlq.manager.class.name")
+            .default("org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager").hidden().without_effect(NO_JVM);
+
+        /// Computes the assignments of consumer groups on other threads.
+        _ = Setting::boolean("group.consumer.assignor.offload.enable").default("true").cluster_wide().hidden()
+            .without_effect(INTERNAL);
+
+        /// Computes the assignments of share groups on other threads.
+        _ = Setting::boolean("group.share.assignor.offload.enable").default("true").cluster_wide().hidden()
+            .without_effect(INTERNAL);
+
+        /// Computes the assignments of streams groups on other threads.
+        _ = Setting::boolean("group.streams.assignor.offload.enable").default("true").cluster_wide().hidden()
+            .without_effect(INTERNAL);
+
+        /// Lag up to which a warm-up task has caught up.
+        _ = Setting::long("group.streams.acceptable.recovery.lag").default("10000").at_least(0).hidden()
+            .without_effect(NO_WARMUP);
+
+        /// Number of warm-up tasks that a streams group has at a time.
+        _ = Setting::int("group.streams.num.warmup.replicas").default("2").at_least(0).hidden().without_effect(NO_WARMUP);
+
+        /// Maximum number of warm-up tasks that a streams group may ask for.
+        _ = Setting::int("group.streams.max.warmup.replicas").default("20").at_least(0).hidden().without_effect(NO_WARMUP);
+
+        /// Interval at which a member reports the offsets of its tasks.
+        _ = Setting::int("group.streams.task.offset.interval.ms").default("60000").at_least(1).hidden()
+            .without_effect(INTERNAL);
+
+        /// Minimum interval of these reports that a streams group may ask for.
+        _ = Setting::int("group.streams.min.task.offset.interval.ms").default("15000").at_least(1).hidden()
+            .without_effect(INTERNAL);
 
         /// Interval at which the state of partitions that do not change is rewritten.
         _ = Setting::int("share.coordinator.cold.partition.snapshot.interval.ms").default("300000").at_least(1)

@@ -59,10 +59,10 @@ settings! {
         _ = Setting::long("log.local.retention.ms").default("-2").at_least(-2).cluster_wide();
 
         /// Age at which a tiered topic's closed segment is copied into chunks; -1 means the local retention.
-        _ = Setting::long("log.remote.copy.lag.ms").default("0").at_least(-1).hidden();
+        _ = Setting::long("log.remote.copy.lag.ms").default("0").at_least(-1).cluster_wide();
 
         /// Bytes behind a tiered topic's closed segment at which it is copied into chunks; -1 means the local retention.
-        _ = Setting::long("log.remote.copy.lag.bytes").default("-1").at_least(-1).hidden();
+        _ = Setting::long("log.remote.copy.lag.bytes").default("-1").at_least(-1).cluster_wide();
 
         /// Maximum time that a record stays uncompacted.
         _ = Setting::long("log.cleaner.max.compaction.lag.ms").default("9223372036854775807").at_least(1)

@@ -44,10 +44,10 @@ settings! {
         _ = Setting::string("sasl.oauthbearer.expected.issuer");
 
         /// Accepts any audience if `sasl.oauthbearer.expected.audience` is unset, and suppresses the warning about it.
-        _ = Setting::boolean("sasl.oauthbearer.allow.unverified.audience").default("false").hidden();
+        _ = Setting::boolean("sasl.oauthbearer.allow.unverified.audience").default("false");
 
         /// Suppresses the warning that `sasl.oauthbearer.expected.issuer` is unset.
-        _ = Setting::boolean("sasl.oauthbearer.allow.unverified.issuer").default("false").hidden();
+        _ = Setting::boolean("sasl.oauthbearer.allow.unverified.issuer").default("false");
 
         /// Required scopes; a token must have all of them.
         _ = Setting::list("sasl.oauthbearer.expected.scope").default("").ours();

@@ -71,7 +71,7 @@ settings! {
             Setting::int("share.coordinator.write.timeout.ms").default("5000").at_least(1);
 
         /// Prefix that a group's new `errors.deadletterqueue.topic.name` must have. If it is empty, any name is allowed.
-        dead_letter_prefix: String = Setting::string("errors.deadletterqueue.topic.name.prefix").default("dlq.").cluster_wide().ours();
+        dead_letter_prefix: String = Setting::string("errors.deadletterqueue.topic.name.prefix").default("dlq.").cluster_wide();
     }
 
     names {
@@ -133,7 +133,7 @@ settings! {
             .cluster_wide().without_effect(NO_GATHERING);
 
         /// Creates a dead-letter topic that does not exist.
-        _ = Setting::boolean("errors.deadletterqueue.auto.create.topics.enable").default("false").hidden()
+        _ = Setting::boolean("errors.deadletterqueue.auto.create.topics.enable").default("false").cluster_wide()
             .without_effect("`ottla queue create` creates the topic, and jobs are kept until it exists");
     }
 }

@@ -84,7 +84,7 @@ settings! {
         /// Maximum size of a batch after decompression; a larger one is rejected with MESSAGE_TOO_LARGE. If unset, it is at least
         /// `message.max.bytes`.
         max_decompressed_message_bytes: usize = Setting::int("max.decompressed.message.bytes").default("134217728")
-            .at_least(1024).ours();
+            .at_least(1024).kafka_has(Some("2147483639"), "a small batch must not be able to take up the node's memory");
     }
 
     names {

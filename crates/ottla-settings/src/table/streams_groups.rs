@@ -57,15 +57,13 @@ settings! {
         _ = Setting::int("group.streams.max.standby.replicas").default("2").at_least(0);
 
         /// Assignors of tasks.
-        _ = Setting::list("group.streams.assignors").default("sticky").hidden()
-            .without_effect(ONLY_STICKY);
+        _ = Setting::list("group.streams.assignors").default("sticky").without_effect(ONLY_STICKY);
 
         /// Client tags over which standby tasks are spread.
-        _ = Setting::list("group.streams.rack.aware.assignment.tags").default("").hidden()
-            .without_effect(NO_CLIENT_TAGS);
+        _ = Setting::list("group.streams.rack.aware.assignment.tags").default("").without_effect(NO_CLIENT_TAGS);
 
         /// Java class that stores the descriptions of topologies.
-        _ = Setting::class("group.streams.topology.description.plugin.class").hidden()
+        _ = Setting::class("group.streams.topology.description.plugin.class")
             .without_effect("topology descriptions are not stored");
     }
 }

@@ -114,7 +114,7 @@ settings! {
 
         /// Allows share groups to write their dead letters to the topic.
         errors_deadletterqueue_group_enable: bool =
-            Setting::boolean("errors.deadletterqueue.group.enable").default("false").of_topic(&[]).ours();
+            Setting::boolean("errors.deadletterqueue.group.enable").default("false").of_topic(&[]);
 
         /// Pauses the topic's retention and compaction. A mirror's failover sets it to its time, in milliseconds since 1970, if it cannot
         /// confirm the source's settings. So does `ottla topic restore`. `ottla cluster resume-deletion` removes it, and so does a request
@@ -134,11 +134,11 @@ settings! {
 
         /// Age at which a tiered topic's closed segment is copied into chunks; -1 means the local retention.
         remote_copy_lag_ms: Option<u64> = Setting::long("remote.copy.lag.ms").at_least(-1)
-            .of_topic(&[same("log.remote.copy.lag.ms")]).hidden();
+            .of_topic(&[same("log.remote.copy.lag.ms")]);
 
         /// Bytes behind a tiered topic's closed segment at which it is copied into chunks; -1 means the local retention.
         remote_copy_lag_bytes: Option<u64> = Setting::long("remote.copy.lag.bytes").at_least(-1)
-            .of_topic(&[same("log.remote.copy.lag.bytes")]).hidden();
+            .of_topic(&[same("log.remote.copy.lag.bytes")]);
 
         /// Keeps all further segments of a tiered topic on the brokers' disks. Its backup continues.
         remote_log_copy_disable: bool = Setting::boolean("remote.log.copy.disable").default("false").of_topic(&[]);
@@ -219,7 +219,7 @@ settings! {
         _ = Setting::int("internal.segment.bytes").of_topic(&[]).hidden().without_effect(INTERNAL);
 
         /// Maximum size of a record after decompression.
-        _ = Setting::int("max.decompressed.message.bytes").default("2147483639").at_least(1).of_topic(&[]).hidden()
+        _ = Setting::int("max.decompressed.message.bytes").at_least(1).of_topic(&[same("max.decompressed.message.bytes")])
             .without_effect("the broker's setting of that name limits the batches of all topics");
     }
 }

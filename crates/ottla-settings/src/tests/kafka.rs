@@ -1,4 +1,4 @@
-//! Comparison of the table with Kafka's. `testdata/kafka-4.3.1.tsv` lists every setting of Apache Kafka as its `ConfigDef`s
+//! Comparison of the table with Kafka's. `testdata/kafka-4.4.0.tsv` lists every setting of Apache Kafka as its `ConfigDef`s
 //! define it; an end-to-end test checks that file against a real Kafka. `docs/differences.md` must list every default that
 //! differs, and `tests/parity/differences.md` every other difference, each with its reason, and nothing else.
 
@@ -9,7 +9,7 @@ use crate::spec::{Allowed, Kind, Setting, Update};
 use crate::table::Table;
 use crate::value::Value;
 
-const FACTS: &str = include_str!("../../testdata/kafka-4.3.1.tsv");
+const FACTS: &str = include_str!("../../testdata/kafka-4.4.0.tsv");
 const MANUAL: &str = include_str!("../../../../docs/differences.md");
 const MINOR: &str = include_str!("../../../../tests/parity/differences.md");
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ottla_settings::{TopicSettings, load};
 
 /// One case a line: settings of a broker, configs of a topic, and `accepted` or Kafka's message.
-const VERDICTS: &str = include_str!("../../testdata/kafka-4.3.1-verdicts.tsv");
+const VERDICTS: &str = include_str!("../../testdata/kafka-4.4.0-verdicts.tsv");
 const ACCEPTED: &str = "accepted";
 
 /// The page that lists the settings whose range differs from Kafka's, each with its reason.
@@ -32,8 +32,8 @@ const ACCEPTED_HERE: &[(&str, &str)] = &[
     ("'group.coordinator.rebalance.protocols' must not be empty", "the same; the classic protocol is always served"),
     ("Disabling the 'classic' protocol", "the same"),
     ("1MB per cleaner thread", "compaction makes do with less, in more rounds"),
-    ("log.cleaner.threads=0\t\tnull", "Kafka fails without a message; here it turns compaction off"),
-    ("/ by zero", "the same"),
+    ("/ by zero", "log.cleaner.threads=0 turns compaction off"),
+    ("no more than 2147483639", "the bound is that of Java's arrays"),
     ("be found", "a name of a Java class is not looked up, because there is no JVM to load it"),
     (
         "No security protocol defined",

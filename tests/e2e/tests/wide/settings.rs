@@ -10,7 +10,7 @@ use ottla_protocol::messages::{DescribeConfigsRequest, StrBytes};
 use testkit::{Broker, KafkaTools, Launcher, OttlaCli, requests};
 
 /// Kafka's settings, with which Ottla's are compared, and the page that gives the reason for each difference.
-const FACTS: &str = include_str!("../../../../crates/ottla-settings/testdata/kafka-4.3.1.tsv");
+const FACTS: &str = include_str!("../../../../crates/ottla-settings/testdata/kafka-4.4.0.tsv");
 const DIFFERENCES: &str = include_str!("../../../../docs/differences.md");
 
 /// Values of Kafka's `ConfigResource.Type`, of `ConfigDef.Type` as `DescribeConfigsResponse` numbers it, and of `ConfigSource`.
@@ -117,13 +117,11 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "console.session.ms",
         "deletion.paused",
         "deletion.resumed.at",
-        "errors.deadletterqueue.topic.name.prefix",
         "first.producer.id",
         "java.security.auth.login.config",
         "log.dir.min.free.bytes",
         "log.journal.bytes",
         "log.write.caching",
-        "max.decompressed.message.bytes",
         "queue.max.open.records",
         "recovered.at",
         "recovered.point",
@@ -158,7 +156,6 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "confluent.key.subject.name.strategy",
         "confluent.value.schema.validation",
         "confluent.value.subject.name.strategy",
-        "errors.deadletterqueue.group.enable",
         "queue.delay.max.ms",
         "queue.headers",
         "queue.unique.window.ms",

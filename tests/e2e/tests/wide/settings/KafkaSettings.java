@@ -9,7 +9,7 @@ import org.apache.kafka.storage.internals.log.LogConfig;
 /**
  * Prints every setting of Kafka's brokers and topics, one per line: scope, name, type, whether it is public, when a
  * running broker accepts a new value, the valid values, and the default after an equals sign. The output is stored as
- * crates/ottla-settings/testdata/kafka-4.3.1.tsv.
+ * crates/ottla-settings/testdata/kafka-4.4.0.tsv.
  */
 class KafkaSettings {
     public static void main(String[] arguments) {

@@ -6,7 +6,7 @@ import java.util.List;
 import org.apache.kafka.common.errors.RetriableException;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
-import org.apache.kafka.common.utils.AppInfoParser;
+import org.apache.kafka.common.utils.internals.AppInfoParser;
 
 /** {@code Protocol API...} prints protocol.txt: Kafka's error codes, and the fields of these APIs. src/protocol.rs has the format. */
 final class Protocol {

@@ -10,7 +10,7 @@ import java.util.Arrays;
 import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
-import org.apache.kafka.common.utils.Exit;
+import org.apache.kafka.common.utils.internals.Exit;
 
 /**
  * Runs Kafka's console tools in this JVM, which saves a second for each command. A line of standard input is a command,
@@ -24,7 +24,7 @@ final class Tools {
         Map.entry("kafka-broker-api-versions", PACKAGE + "BrokerApiVersionsCommand"),
         Map.entry("kafka-client-metrics", PACKAGE + "ClientMetricsCommand"),
         Map.entry("kafka-cluster", PACKAGE + "ClusterTool"),
-        Map.entry("kafka-configs", "kafka.admin.ConfigCommand"),
+        Map.entry("kafka-configs", PACKAGE + "ConfigCommand"),
         Map.entry("kafka-console-consumer", PACKAGE + "consumer.ConsoleConsumer"),
         Map.entry("kafka-console-producer", PACKAGE + "ConsoleProducer"),
         Map.entry("kafka-console-share-consumer", PACKAGE + "consumer.ConsoleShareConsumer"),

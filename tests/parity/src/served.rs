@@ -12,16 +12,6 @@ use crate::subject::Subject;
 use crate::value::Value;
 use crate::versions::Versions;
 
-/// Served versions that are newer than the Kafka that is asked. An API that it lacks altogether has its key in place of a name.
-const NOT_IN_KAFKA: &[(&str, i16)] = &[
-    ("ApiVersions", 5),
-    ("DeleteGroups", 3),
-    ("StreamsGroupDescribe", 1),
-    ("StreamsGroupHeartbeat", 1),
-    ("TxnOffsetCommit", 6),
-    ("API 94 in version", 0),
-];
-
 #[derive(Debug)]
 pub(crate) struct Served {
     by_key: BTreeMap<i16, Versions>,
@@ -56,7 +46,7 @@ impl Served {
         protocol: &Protocol,
         conversations: impl Iterator<Item = &'c Conversation>,
     ) -> Result<Vec<String>> {
-        let mut covered = BTreeSet::from_iter(NOT_IN_KAFKA.iter().copied());
+        let mut covered = BTreeSet::new();
         for conversation in conversations {
             let subject = Subject::of(conversation, protocol)?;
             let mut answered = conversation.steps.iter().filter(|step| !step.answer.is_empty());

@@ -12,14 +12,13 @@ use rustix::fs::{FlockOperation, flock};
 use crate::build::target_dir;
 use crate::home::{Home, text_files};
 
-const VERSION: &str = "4.3.1";
+const VERSION: &str = "4.4.0";
+/// The newest release for which Maven finds `connect-file` and `connect-mirror`.
+const CONNECT_KAFKA_VERSION: &str = "4.3.1";
 /// The last line of releases that runs with ZooKeeper.
 const ZOOKEEPER_KAFKA_VERSION: &str = "3.9.1";
-/// The release whose tiered storage is compared with Ottla's.
-const TIERING_KAFKA_VERSION: &str = "4.4.0";
 /// Artifacts of `org.apache.kafka`; Maven adds their dependencies.
 const ARTIFACTS: [&str; 2] = ["kafka-tools", "kafka_2.13"];
-const APPLICATIONS: [&str; 3] = ["connect-file", "connect-mirror", "kafka-streams"];
 const AVRO_VERSION: &str = "1.12.1";
 /// Longer than any tool takes that talks to a broker.
 const LIMIT_SECONDS: &str = "60";
@@ -44,13 +43,14 @@ impl KafkaTools {
         Self::download(version, &ARTIFACTS.map(|artifact| dependency("org.apache.kafka", artifact, version)).concat())
     }
 
-    /// The tools with MirrorMaker, Connect's file connectors and Streams. Unlike the tools alone, they write their log to standard error.
+    /// The tools with Streams. Unlike the tools alone, they write their log to standard error.
     pub fn with_applications() -> Result<Self> {
-        let kafkas: String = ARTIFACTS.into_iter().chain(APPLICATIONS).map(of_kafka).collect();
-        Self::download(
-            &format!("{VERSION}-applications"),
-            &(kafkas + &dependency("org.slf4j", "slf4j-simple", "1.7.36")),
-        )
+        Self::with_log(VERSION, &["kafka-streams"])
+    }
+
+    /// Like [`KafkaTools::with_applications`], and with MirrorMaker and Connect's file connectors. All are of an earlier release.
+    pub fn with_connect() -> Result<Self> {
+        Self::with_log(CONNECT_KAFKA_VERSION, &["connect-file", "connect-mirror", "kafka-streams"])
     }
 
     /// The broker of Kafka 3.9, and ZooKeeper.
@@ -58,18 +58,23 @@ impl KafkaTools {
         Self::download(ZOOKEEPER_KAFKA_VERSION, &dependency("org.apache.kafka", "kafka_2.13", ZOOKEEPER_KAFKA_VERSION))
     }
 
-    /// The broker of Kafka 4.4, and its test fixtures, which have `LocalTieredStorage`.
+    /// Kafka's broker, and its test fixtures, which have `LocalTieredStorage`.
     pub(crate) fn with_tiered_storage() -> Result<Self> {
-        let of_release = |artifact| dependency("org.apache.kafka", artifact, TIERING_KAFKA_VERSION);
         let fixtures =
-            of_release("kafka-storage").replace("</version>", "</version><classifier>test-fixtures</classifier>");
-        let dependencies = of_release("kafka_2.13") + &fixtures;
-        Self::download(&format!("{TIERING_KAFKA_VERSION}-tiering"), &dependencies)
+            of_kafka("kafka-storage").replace("</version>", "</version><classifier>test-fixtures</classifier>");
+        Self::download(&format!("{VERSION}-tiering"), &(of_kafka("kafka_2.13") + &fixtures))
     }
 
     /// Apache Avro's library in place of Kafka's classes, for [`KafkaTools::program`].
     pub fn avro() -> Result<Self> {
         Self::download(&format!("avro-{AVRO_VERSION}"), &dependency("org.apache.avro", "avro", AVRO_VERSION))
+    }
+
+    fn with_log(version: &str, applications: &[&str]) -> Result<Self> {
+        let artifacts = ARTIFACTS.iter().chain(applications);
+        let kafkas: String = artifacts.map(|artifact| dependency("org.apache.kafka", artifact, version)).collect();
+        let log = dependency("org.slf4j", "slf4j-simple", "1.7.36");
+        Self::download(&format!("{version}-applications"), &(kafkas + &log))
     }
 
     fn download(name: &str, dependencies: &str) -> Result<Self> {

@@ -193,7 +193,7 @@ fn transactions_on_disk(tools: &KafkaTools, data_dir: &Path) {
     };
     let values: Vec<Value> = words.lines().filter_map(record).map(value).collect();
     let states: Vec<_> = values.iter().map(|value| &value["transactionStatus"]).collect();
-    assert_eq!(states[..3], [0, 1, 2], "Empty, Ongoing, PrepareCommit: {words}");
+    assert_eq!(states[..3], ["Empty", "Ongoing", "PrepareCommit"], "{words}");
     assert_eq!(values[1]["transactionPartitions"][0]["topic"], OFFSETS_TOPIC);
 }
 

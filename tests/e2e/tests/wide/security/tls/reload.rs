@@ -41,7 +41,7 @@ fn kafka_configs_names_another_file_which_outlasts_a_restart() {
             "--bootstrap-server {address} --command-config {properties} --broker 1 --alter \
                             --add-config listener.name.ssl.ssl.keystore.location={file}"
         );
-        KafkaTools::get()?.run_class("kafka.admin.ConfigCommand", &line.split(' ').collect::<Vec<_>>(), b"")
+        KafkaTools::get()?.run_class("org.apache.kafka.tools.ConfigCommand", &line.split(' ').collect::<Vec<_>>(), b"")
     };
     let own = next.issue("node");
     let refused = alter(&own.certificate).unwrap_err().to_string();

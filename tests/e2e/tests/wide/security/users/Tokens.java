@@ -13,9 +13,10 @@ import org.apache.kafka.clients.admin.RenewDelegationTokenOptions;
 import org.apache.kafka.common.KafkaFuture;
 import org.apache.kafka.common.security.auth.KafkaPrincipal;
 import org.apache.kafka.common.security.token.delegation.DelegationToken;
-import org.apache.kafka.common.utils.Exit;
 import org.apache.kafka.common.utils.Utils;
+import org.apache.kafka.common.utils.internals.Exit;
 import org.apache.kafka.tools.AclCommand;
+import org.apache.kafka.tools.ConfigCommand;
 import org.apache.kafka.tools.DelegationTokenCommand;
 
 /**
@@ -31,7 +32,7 @@ public final class Tokens {
         bootstrap = "127.0.0.1:" + arguments[0];
         Exit.setExitProcedure((code, message) -> check(0, code));
         for (String user : List.of("alice", "bob")) {
-            kafka.admin.ConfigCommand.main(line("admin", "--alter --user " + user + " --add-config SCRAM-SHA-256=[password=" + user + "]"));
+            ConfigCommand.main(line("admin", "--alter --user " + user + " --add-config SCRAM-SHA-256=[password=" + user + "]"));
         }
         DelegationTokenCommand.main(line("alice", "--create --max-life-time-period -1"));
         try (Admin admin = client(login("admin")); Admin alice = client(login("alice")); Admin bob = client(login("bob"))) {

@@ -15,7 +15,7 @@ use crate::journal::Journal;
 const ID_SUFFIX_LEN: usize = 37;
 
 /// Time within which a coordinator notices that another node has replaced it: a broker's session, and the interval of its checks.
-const REPLACEMENT_MAX: Duration = Duration::from_secs(4);
+pub(crate) const REPLACEMENT_MAX: Duration = Duration::from_secs(4);
 
 /// The metadata and leader epoch that were committed with an offset.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use ottla_base::{Entropy, SeededEntropy};
 
+use crate::client::group::ThreadId;
 use crate::client::group::messages::{PROTOCOLS, Versions};
+use crate::group_ledger::REPLACEMENT_MAX;
 use crate::nemesis::Fault;
 use crate::options::Options;
 
@@ -17,11 +19,22 @@ const CLOCK_JUMPS: Duration = Duration::from_secs(4 * 3600);
 /// The requests that can pass between a member's heartbeat and its next join: that heartbeat, a commit, a fetch and another heartbeat.
 const REQUESTS_BEFORE_REJOIN: u32 = 4;
 
+/// The id of the streams group.
+pub(crate) const APPLICATION: &str = "application";
+
+/// `group.streams.heartbeat.interval.ms`.
+pub(crate) const STREAMS_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The time after a stream thread's heartbeat in which no coordinator may give its tasks to another.
+pub(crate) const STREAMS_LEASE: Duration = Duration::from_secs(4);
+
 /// The groups of a world, and the clients that commit without being members.
 #[derive(Clone, Debug)]
 pub struct GroupsPlan {
     /// Groups with members.
     pub groups: Vec<GroupPlan>,
+    /// The streams group, in a world that has one.
+    pub(crate) application: Option<ApplicationPlan>,
     /// Clients that commit for a group of their own without members, each with the retention that it requests, if any.
     pub committers: Vec<Option<Duration>>,
     /// True if a client deletes topics that have committed offsets.
@@ -60,6 +73,22 @@ pub struct MemberPlan {
     pub versions: Versions,
 }
 
+/// A Kafka Streams application with the streams protocol.
+#[derive(Clone, Debug)]
+pub(crate) struct ApplicationPlan {
+    /// The threads of two or three processes.
+    pub(crate) threads: Vec<ThreadPlan>,
+    /// The session timeout, which is also the rebalance timeout.
+    pub(crate) timeout: Duration,
+}
+
+/// A member of a streams group.
+#[derive(Clone, Debug)]
+pub(crate) struct ThreadPlan {
+    pub(crate) id: ThreadId,
+    pub(crate) is_static: bool,
+}
+
 impl MemberPlan {
     /// The maximum time in which a group of such members recovers from the loss of one.
     pub(crate) fn takeover(&self) -> Duration {
@@ -91,8 +120,8 @@ impl GroupsPlan {
 }
 
 impl Options {
-    /// Draws a world of groups with `nodes` nodes from `entropy`: few records, and many members.
-    pub fn draw_with_groups(entropy: &SeededEntropy, nodes: u8) -> Options {
+    /// Draws a world of groups with `nodes` nodes from `entropy`: few records, and many members. Half of the seeds have a streams group.
+    pub fn draw_with_groups(seed: u64, entropy: &SeededEntropy, nodes: u8) -> Options {
         let mut options = Options::draw(entropy, nodes);
         options.producers.truncate(1);
         for producer in &mut options.producers {
@@ -124,6 +153,7 @@ impl Options {
         let own_retention = |_| entropy.one_in(2).then(|| Duration::from_secs(3 + entropy.below(10)));
         options.groups = Some(GroupsPlan {
             groups: groups.collect(),
+            application: (seed % 4 >= 2).then(|| draw_application(entropy, nodes, &mut options.node.settings)),
             committers: (0..1 + entropy.below(2)).map(own_retention).collect(),
             deletes_topics: entropy.one_in(2),
             retention,
@@ -138,6 +168,24 @@ impl Options {
         }
         options
     }
+}
+
+fn draw_application(entropy: &SeededEntropy, nodes: u8, settings: &mut Vec<String>) -> ApplicationPlan {
+    // A coordinator that has been replaced still answers heartbeats for a moment.
+    let timeout = if nodes > 1 { STREAMS_LEASE + REPLACEMENT_MAX } else { STREAMS_LEASE };
+    settings.extend([
+        format!("group.streams.session.timeout.ms={}", timeout.as_millis()),
+        format!("group.streams.heartbeat.interval.ms={}", STREAMS_HEARTBEAT_INTERVAL.as_millis()),
+        format!("group.streams.initial.rebalance.delay.ms={}", 1000 * entropy.below(2)),
+        format!("group.streams.assignment.interval.ms={}", 1000 * entropy.below(2)),
+        "group.streams.num.standby.replicas=1".to_owned(),
+        "group.streams.min.session.timeout.ms=1000".to_owned(),
+        "group.streams.min.heartbeat.interval.ms=100".to_owned(),
+    ]);
+
+    let of_process = |process| (0..=entropy.below(2) as usize).map(move |number| ThreadId { process, number });
+    let ids = (0..2 + entropy.below(2) as usize).flat_map(of_process);
+    ApplicationPlan { threads: ids.map(|id| ThreadPlan { id, is_static: entropy.one_in(3) }).collect(), timeout }
 }
 
 fn draw_group(entropy: &SeededEntropy, number: u64) -> GroupPlan {

@@ -8,10 +8,12 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::client::group::messages::Versions;
-use crate::client::group::{Behaviour, Committer, Coordinator, Member, Observer, TopicDeleter, TopicPartition};
+use crate::client::group::{
+    Behaviour, Committer, Coordinator, Holdings, Member, Observer, StreamThread, TopicDeleter, TopicPartition,
+};
 use crate::client::{ClientContext, Phase, topics};
 use crate::group_ledger::GroupLedger;
-use crate::group_options::GroupsPlan;
+use crate::group_options::{APPLICATION, GroupsPlan};
 use crate::invariants::Monitor;
 use crate::world::World;
 
@@ -55,7 +57,8 @@ impl GroupRun {
     /// The groups with members, followed by those without.
     pub(crate) fn group_names(&self) -> Vec<String> {
         let alone = (0..self.plan.committers.len()).map(alone);
-        self.plan.groups.iter().map(|group| group.name.clone()).chain(alone).collect()
+        let application = self.plan.application.as_ref().map(|_| APPLICATION.to_owned());
+        self.plan.groups.iter().map(|group| group.name.clone()).chain(application).chain(alone).collect()
     }
 
     /// The partition whose committed offset outlives the run in every group with members. Without it, a group would be deleted when its
@@ -88,6 +91,16 @@ impl GroupRun {
                     self.coordinator(world, (&name, &group.name), phase.subscribe(), plan.versions, retention_min);
                 let member = Member::new(coordinator, plan.clone(), Behaviour::Erratic);
                 clients.push((name, member.address(), world.clients.spawn(member.run())));
+            }
+        }
+        if let Some(application) = &self.plan.application {
+            let holdings = Holdings::new(world.journal.clone());
+            for plan in &application.threads {
+                let name = format!("thread-{}-{}", plan.id.process, plan.id.number);
+                let coordinator =
+                    self.coordinator(world, (&name, APPLICATION), phase.subscribe(), Versions::NEWEST, retention_min);
+                let thread = StreamThread::new(coordinator, holdings.clone(), application, plan);
+                clients.push((name, thread.address(), world.clients.spawn(thread.run())));
             }
         }
         for (number, retention) in self.plan.committers.iter().enumerate() {

@@ -173,7 +173,7 @@ pub fn run(workload: Workload, seed: u64, prints: bool) -> Outcome {
             Kind::Records | Kind::StorageRecords | Kind::TieredRecords => Options::draw(&entropy, workload.nodes),
             Kind::Moves | Kind::StorageMoves | Kind::TieredMoves => Operator::draw_options(&entropy, workload.nodes),
             Kind::Balancing => balancing_run::draw_options(&entropy, workload.nodes),
-            Kind::Groups => Options::draw_with_groups(&entropy, workload.nodes),
+            Kind::Groups => Options::draw_with_groups(seed, &entropy, workload.nodes),
             Kind::Transactions | Kind::StorageTransactions | Kind::TieredTransactions => {
                 Options::draw_with_transactions(&entropy, workload.nodes)
             }

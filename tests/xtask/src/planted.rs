@@ -44,6 +44,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("end-before-bytes", Judge::Unit { package: "ottla-storage", module: "log::tests::appending" }),
     ("commit-before-high-watermark", GROUPS),
     ("static-slot-for-ever", GROUPS),
+    ("task-moves-before-release", GROUPS),
     // The coordinator's property test, which replays the log after every step, finds this bug too.
     ("expiry-anew-after-load", GROUPS),
     ("late-end-in-next-epoch", TRANSACTIONS),

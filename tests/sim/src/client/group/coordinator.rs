@@ -6,12 +6,14 @@ use std::time::Duration;
 use history::Outcome;
 use history::groups::{CommitNumber, Generation, Group, GroupAction, JoinResponse, Membership, SyncResponse};
 use ottla_base::Entropy;
+use ottla_protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use ottla_protocol::{ErrorCode, Request};
 
 use super::messages::{Actor, Assignment, Commit, PROTOCOLS, Versions};
 use super::{TopicPartition, messages};
 use crate::client::{ClientContext, messages as client_messages};
 use crate::group_ledger::{CommitMetadata, GroupLedger};
+use crate::group_options::APPLICATION;
 
 /// Time limit for responses that do not depend on other clients.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -155,12 +157,16 @@ impl Coordinator {
     /// Maps an error code to the client's reaction, and reports errors that the coordinator must not return.
     fn check_error_code(&mut self, code: i16, what: &str) -> Result<(), Refusal> {
         let code = ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError);
+        let is_streams = self.name == APPLICATION;
         let refusal = match code {
             ErrorCode::None => return Ok(()),
             ErrorCode::UnknownMemberId => Refusal::UnknownMember,
             ErrorCode::FencedInstanceId => Refusal::FencedInstance,
             ErrorCode::IllegalGeneration => Refusal::IllegalGeneration,
             ErrorCode::RebalanceInProgress => Refusal::RebalanceInProgress,
+            ErrorCode::GroupIdNotFound if is_streams => Refusal::UnknownMember,
+            ErrorCode::UnreleasedInstanceId if is_streams => Refusal::FencedInstance,
+            ErrorCode::FencedMemberEpoch | ErrorCode::StaleMemberEpoch if is_streams => Refusal::IllegalGeneration,
             // A node that stops or has a full disk answers with these codes.
             ErrorCode::BrokerNotAvailable | ErrorCode::KafkaStorageError => Refusal::NotNow,
             code if code.is_retriable() => Refusal::NotNow,
@@ -278,6 +284,15 @@ impl Coordinator {
         }
         self.record_if_expelled(begun, identity, &judged);
         judged
+    }
+
+    pub(crate) async fn streams_heartbeat(
+        &mut self,
+        request: &StreamsGroupHeartbeatRequest,
+    ) -> Result<StreamsGroupHeartbeatResponse, Refusal> {
+        let response = self.ask(messages::STREAMS_HEARTBEAT, request, RESPONSE_TIMEOUT).await?;
+        self.check_error_code(response.error_code, "StreamsGroupHeartbeat")?;
+        Ok(response)
     }
 
     /// Records that the coordinator has removed a member. A request without a member id cannot show that.

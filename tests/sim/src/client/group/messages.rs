@@ -20,6 +20,9 @@ use super::TopicPartition;
 /// DescribeGroups with group instance ids.
 pub(crate) const DESCRIBE_GROUPS: i16 = 4;
 
+/// The newest StreamsGroupHeartbeat.
+pub(crate) const STREAMS_HEARTBEAT: i16 = 1;
+
 /// The assignment protocols that members support.
 pub(crate) const PROTOCOLS: [&str; 3] = ["range", "roundrobin", "sticky"];
 

@@ -2,19 +2,24 @@
 //!
 //! - `messages.rs`: their requests. `coordinator.rs`: sending a request once and recording the result.
 //! - `member.rs`: a group member. `committer.rs`: commits offsets for a group without members.
+//! - `stream_thread.rs`: a member of a streams group. `holdings.rs`: the check of its tasks.
 //! - `observer.rs`: fetches the offsets of all groups. `topic_deleter.rs`: deletes topics that have committed offsets.
 
 mod committer;
 mod coordinator;
+mod holdings;
 mod member;
 pub(crate) mod messages;
 mod observer;
+mod stream_thread;
 mod topic_deleter;
 
 pub(crate) use committer::Committer;
 pub(crate) use coordinator::{Coordinator, Refusal};
+pub(crate) use holdings::{Holdings, ThreadId};
 pub(crate) use member::{Behaviour, Member, MemberStatus};
 pub(crate) use observer::Observer;
+pub(crate) use stream_thread::StreamThread;
 pub(crate) use topic_deleter::TopicDeleter;
 
 use history::Key;

@@ -25,7 +25,7 @@ pub(crate) enum Subject {
     Topics,
     Settings,
     Groups,
-    ShareGroups,
+    GroupSettings,
     /// The state of queues and streams.
     State,
     Acls,

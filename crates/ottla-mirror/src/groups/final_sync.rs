@@ -34,7 +34,7 @@ pub(crate) async fn sync_finally(
     round.requires_stable = !ignores_active_groups;
     let outcome = round.run().await?;
     // The mirror has reported the settings that are not valid here. Only one that loses jobs is an obstacle.
-    let rejected = settings::copy(context, mirror, &outcome.share_groups).await?;
+    let rejected = settings::copy(context, mirror, &outcome.configured).await?;
     let mut obstacles = Vec::from_iter(outcome.problems.into_iter().map(Obstacle::Problem));
     obstacles.extend(rejected.into_iter().filter(settings::drops_dead_jobs).map(Obstacle::Problem));
     if ignores_active_groups {

@@ -1,6 +1,6 @@
 //! Copies the offsets of consumer groups and share groups. A group may read records again, but skips none.
 //!
-//! - `round.rs`: one copy of all offsets, with the decisions of `rules.rs`. `settings.rs`: those of share groups.
+//! - `round.rs`: one copy of all offsets, with the decisions of `rules.rs`. `settings.rs`: those of share and streams groups.
 //! - `listing.rs`: the groups of either cluster. `fetch.rs`: their offsets. `members.rs`: the topics that they read.
 //! - `local.rs`: the requests to this cluster. `renewal.rs`: keeps copied offsets usable without the source.
 //! - `plan.rs`: the dry run. `final_sync.rs`: the groups' part in a promotion.
@@ -39,7 +39,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// The time after which a round or a renewal is dropped, because its offsets are old.
 const ROUND_MAX: Duration = Duration::from_secs(60);
 
-/// The interval at which the settings of share groups are copied while no group is new.
+/// The interval at which the settings of groups are copied while no group is new.
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Copies the groups of a mirror for as long as the future lives.
@@ -57,7 +57,7 @@ pub(crate) async fn run(context: Arc<Context>, mirror_id: Uuid) {
 /// The state that one round leaves to the next.
 struct Copier {
     context: Arc<Context>,
-    /// The share groups whose settings were last copied, and the time at which that is due again.
+    /// The groups whose settings were last copied, and the time at which that is due again.
     configured: Option<(BTreeSet<String>, Instant)>,
     renew_at: Instant,
 }
@@ -73,7 +73,7 @@ impl Copier {
             problems.extend(self.copy(mirror, &topics).await.unwrap_or_else(|problem| vec![problem]));
         } else {
             self.configured = None;
-            self.context.health.set_problems(mirror.mirror_id, Subject::ShareGroups, Vec::new());
+            self.context.health.set_problems(mirror.mirror_id, Subject::GroupSettings, Vec::new());
         }
         // The round may have waited for a source that a failover has left behind.
         if !problems.is_empty() && mirroring_topics(&self.context, mirror).is_empty() {
@@ -93,11 +93,12 @@ impl Copier {
         if outcome.problems.is_empty() {
             self.context.health.on_groups_copied(mirror.mirror_id, outcome.followed);
         }
-        let groups = outcome.share_groups;
-        if self.configured.as_ref().is_none_or(|(known, due)| !groups.is_subset(known) || timer::now() >= *due) {
+        let groups = outcome.configured;
+        let has_new = |known: &BTreeSet<String>| groups.keys().any(|group| !known.contains(group));
+        if self.configured.as_ref().is_none_or(|(known, due)| has_new(known) || timer::now() >= *due) {
             let problems = in_time(settings::copy(&self.context, mirror, &groups)).await?;
-            self.context.health.set_problems(mirror.mirror_id, Subject::ShareGroups, problems);
-            self.configured = Some((groups, timer::now() + SETTINGS_INTERVAL));
+            self.context.health.set_problems(mirror.mirror_id, Subject::GroupSettings, problems);
+            self.configured = Some((groups.into_keys().collect(), timer::now() + SETTINGS_INTERVAL));
         }
         Ok(outcome.problems.into_iter().chain(outcome.in_use.keys().map(|group| in_use(group))).collect())
     }

@@ -45,8 +45,8 @@ pub(super) struct Outcome {
     pub(super) followed: usize,
     /// Those of them whose offsets had to change.
     pub(super) changed: BTreeSet<String>,
-    /// Those of them that are share groups, and have no queues here in which clients write.
-    pub(super) share_groups: BTreeSet<String>,
+    /// Those of them whose settings follow too: streams groups, and share groups without queues here in which clients write.
+    pub(super) configured: BTreeMap<String, Kind>,
     /// The groups that differ and are left alone, each with a partition in which it is behind or ahead.
     pub(super) in_use: BTreeMap<String, Option<GroupObstacle>>,
     /// The groups with copied offsets that the source no longer has. Only a round that `requires_stable` finds all.
@@ -212,8 +212,8 @@ impl Pass<'_> {
                 self.outcome.in_use.insert(id.to_owned(), behind.or_else(ahead));
             }
             None => {
-                if kind == Kind::Share && self.are_mirrored(&present.other_topics) {
-                    self.outcome.share_groups.insert(id.to_owned());
+                if kind == Kind::Streams || (kind == Kind::Share && self.are_mirrored(&present.other_topics)) {
+                    self.outcome.configured.insert(id.to_owned(), kind);
                 }
                 self.follow(id, kind, if local.is_some() { Presence::Listed } else { Presence::Unlisted }, changes);
             }

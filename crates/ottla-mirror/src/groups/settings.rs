@@ -1,6 +1,6 @@
-//! Copies the settings of share groups. Effective values are compared, because the defaults of the clusters may differ.
+//! Copies the settings of share and streams groups. Effective values are compared, because the defaults of the clusters may differ.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use ottla_admin::Admin;
@@ -15,7 +15,7 @@ use ottla_protocol::messages::{DescribeConfigsRequest, StrBytes};
 use ottla_protocol::{ApiKey, ErrorCode};
 
 use super::about;
-use super::listing::BATCH_MAX;
+use super::listing::{BATCH_MAX, Kind};
 use super::local::failure;
 use crate::context::Context;
 use crate::problem;
@@ -25,10 +25,9 @@ const VERSIONS: RangeInclusive<i16> = 1..=4;
 /// The source of a value that is set for the group. Source: Kafka `ConfigEntry.ConfigSource`.
 const GROUP_OVERRIDE: i8 = 8;
 
-const PREFIXES: [&str; 2] = ["share.", "errors.deadletterqueue."];
-
-/// The settings whose defaults suit a cluster and do not change deliveries. They are copied only if the group has them.
-const TUNING: [&str; 3] = ["share.session.timeout.ms", "share.heartbeat.interval.ms", "share.assignment.interval.ms"];
+/// The ends of the settings whose defaults suit a cluster and do not change deliveries. They are copied only if the group has them.
+const TUNING: [&str; 4] =
+    [".session.timeout.ms", ".heartbeat.interval.ms", ".assignment.interval.ms", ".initial.rebalance.delay.ms"];
 
 /// The end of the problem of a dead-letter topic that cannot be set here.
 const DROPS_DEAD_JOBS: &str = "; dead jobs would be dropped, so mirror that topic too";
@@ -45,19 +44,21 @@ type Settings = BTreeMap<String, Value>;
 pub(super) async fn copy(
     context: &Context,
     mirror: &Mirror,
-    groups: &BTreeSet<String>,
+    groups: &BTreeMap<String, Kind>,
 ) -> Result<Vec<Problem>, Problem> {
     let source = context.sources.admin(&mirror.spec.source)?;
     let local = context.local(&mirror.name);
-    let groups = Vec::from_iter(groups.iter().cloned());
+    let ids = Vec::from_iter(groups.keys().cloned());
     let mut rejected = Vec::new();
     let mut unread = None;
-    for batch in groups.chunks(BATCH_MAX) {
+    for batch in ids.chunks(BATCH_MAX) {
         let wanted = describe(source.client(), batch).await.map_err(|error| problem::of_client(&error))?;
         let present = describe(local.client(), batch).await.map_err(|error| failure("read group settings", error))?;
         for (index, group) in batch.iter().enumerate() {
             match (&wanted[index], &present[index]) {
-                (Ok(wanted), Ok(present)) => rejected.extend(alter(&local, group, changes(wanted, present)).await?),
+                (Ok(wanted), Ok(present)) => {
+                    rejected.extend(alter(&local, group, changes(groups[group], wanted, present)).await?);
+                }
                 (Ok(_), Err(error)) => unread = Some(failure(&format!("read the settings of group {group}"), error)),
                 (Err(error), _) => unread = Some(about(group, problem::of_client(&error.clone().into()))),
             }
@@ -88,8 +89,7 @@ async fn describe(client: &ClusterClient, groups: &[String]) -> Result<Vec<Resul
 
 fn read(result: &DescribeConfigsResult) -> Result<Settings, Rejection> {
     Rejection::check(result.error_code, result.error_message.as_ref())?;
-    let configs = result.configs.iter().filter(|config| PREFIXES.iter().any(|prefix| config.name.starts_with(prefix)));
-    let values = configs.filter_map(|config| {
+    let values = result.configs.iter().filter_map(|config| {
         let text = config.value.as_ref()?.to_string();
         Some((config.name.to_string(), Value { text, is_override: config.config_source == GROUP_OVERRIDE }))
     });
@@ -97,10 +97,13 @@ fn read(result: &DescribeConfigsResult) -> Result<Settings, Rejection> {
 }
 
 /// An override that this cluster does not know is among them, so that its rejection is reported.
-fn changes(wanted: &Settings, present: &Settings) -> Vec<(String, Operation)> {
-    let differing = wanted.iter().filter(|(name, value)| match present.get(*name) {
+fn changes(kind: Kind, wanted: &Settings, present: &Settings) -> Vec<(String, Operation)> {
+    let prefixes: &[&str] = if kind == Kind::Streams { &["streams."] } else { &["share.", "errors.deadletterqueue."] };
+    let relevant = wanted.iter().filter(|(name, _)| prefixes.iter().any(|prefix| name.starts_with(prefix)));
+
+    let differing = relevant.filter(|(name, value)| match present.get(*name) {
         Some(present) if present.text == value.text => false,
-        Some(present) if present.is_override || !TUNING.contains(&name.as_str()) => true,
+        Some(present) if present.is_override || !TUNING.iter().any(|end| name.ends_with(end)) => true,
         Some(_) | None => value.is_override,
     });
     differing.map(|(name, value)| (name.clone(), Operation::Set(value.text.clone()))).collect()
@@ -155,14 +158,19 @@ mod tests {
             ("share.new.default", "1", false),
             ("share.new.override", "1", true),
             ("share.session.timeout.ms", "50000", false),
+            ("streams.num.standby.replicas", "1", false),
+            ("streams.session.timeout.ms", "50000", false),
         ]);
         let present = settings(&[
             ("share.auto.offset.reset", "latest", false),
             ("share.delivery.count.limit", "5", false),
             ("share.isolation.level", "read_committed", true),
             ("share.session.timeout.ms", "45000", false),
+            ("streams.num.standby.replicas", "0", false),
+            ("streams.session.timeout.ms", "45000", false),
         ]);
-        let names = Vec::from_iter(changes(&wanted, &present).into_iter().map(|(name, _)| name));
-        assert_eq!(names, ["share.auto.offset.reset", "share.delivery.count.limit", "share.new.override"]);
+        let names = |kind| Vec::from_iter(changes(kind, &wanted, &present).into_iter().map(|(name, _)| name));
+        assert_eq!(names(Kind::Share), ["share.auto.offset.reset", "share.delivery.count.limit", "share.new.override"]);
+        assert_eq!(names(Kind::Streams), ["streams.num.standby.replicas"]);
     }
 }

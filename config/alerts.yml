@@ -127,6 +127,14 @@ groups:
           summary: "Records of {{ $labels.topic }} take {{ $value | humanizeDuration }} until {{ $labels.group }} commits them."
           description: The consumers work, but do not keep up. Add some, and partitions if each has only one.
 
+      - alert: OttlaStreamsGroupNotReady
+        expr: sum by (job, namespace) (ottla_groups{state="NotReady"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} streams groups run no task: find them with `ottla group list`."
+          description: A topic is missing, or has the wrong number of partitions. `ottla group describe` has the remedy.
+
       - alert: OttlaGroupNearRetention
         expr: max by (job, namespace, group, topic) (ottla_group_retention_used_ratio) >= 0.8
         for: 1m

@@ -127,6 +127,8 @@ tests:
     input_series:
       - {series: 'ottla_group_processing_latency_seconds{instance="a", group="slow"}', values: 300x9 301x70}
       - {series: 'ottla_queue_processing_latency_seconds{instance="a", group="slow"}', values: 300x9 301x70}
+      - {series: 'ottla_groups{instance="a", state="NotReady"}', values: 0x9 1x70}
+      - {series: 'ottla_groups{instance="a", state="Stable"}', values: 1x80}
       - {series: 'ottla_queue_dead_jobs{instance="a", group="slow"}', values: 0x9 1x70}
       - {series: 'ottla_queue_skipping_schedules{instance="a", group="slow"}', values: 0x9 1x70}
       - {series: 'ottla_redis_group_lag_seconds{instance="a", group="slow"}', values: 900x9 901x70}
@@ -140,6 +142,7 @@ tests:
         eval_time: 70m
         exp_samples:
           - {labels: '{alertname="OttlaGroupSlow", group="slow"}', value: 1}
+          - {labels: '{alertname="OttlaStreamsGroupNotReady"}', value: 1}
           - {labels: '{alertname="OttlaQueueSlow", group="slow"}', value: 1}
           - {labels: '{alertname="OttlaQueueDeadLettersWaiting", group="slow"}', value: 1}
           - {labels: '{alertname="OttlaScheduleSkipping", group="slow"}', value: 1}

@@ -37,6 +37,9 @@ pub struct GroupDescription {
     pub partitions: Vec<PartitionLag>,
     /// The members, sorted by id.
     pub members: Vec<Member>,
+    /// The reason for which a streams group runs no task, with its remedy.
+    #[serde(skip)]
+    pub obstacle: Option<String>,
 }
 
 /// The progress of a group in one partition.
@@ -98,6 +101,7 @@ impl Admin {
             history: report.history.into_iter().map(LagPoint::from).collect(),
             partitions,
             members: membership.members,
+            obstacle: membership.obstacle,
         })
     }
 

@@ -1,6 +1,5 @@
 //! [`Membership`]: the state and the members of a group, as its coordinator describes them.
 
-use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use ottla_base::CollectMap as _;
@@ -15,6 +14,7 @@ use ottla_protocol::{ApiKey, ErrorCode};
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use super::topology::{NeededTopics, Sizes};
 use crate::{Admin, Error, Partitions, Rejection, Result, TopicPartition};
 
 /// In these versions a group that does not exist has the state `Dead`; in later ones it is an error.
@@ -28,6 +28,9 @@ const STREAMS_VERSIONS: RangeInclusive<i16> = 0..=1;
 
 /// The state that DescribeGroups reports for a group that does not exist or is not classic.
 const DEAD: &str = "Dead";
+
+/// The state of a streams group whose topics are missing or have the wrong sizes.
+const NOT_READY: &str = "NotReady";
 
 /// The state and the members of a group.
 #[derive(Debug)]
@@ -43,6 +46,8 @@ pub struct Membership {
     pub protocol: String,
     /// The members, sorted by id.
     pub members: Vec<Member>,
+    /// The reason for which a streams group runs no task, with its remedy.
+    pub obstacle: Option<String>,
 }
 
 /// The rebalance protocol of a group.
@@ -81,30 +86,7 @@ impl Admin {
     pub async fn group_membership(&self, group: &str) -> Result<Membership> {
         let mut membership = self.retrying(|| self.fetch_membership(group)).await?;
         membership.members.sort_by(|one, other| one.member_id.cmp(&other.member_id));
-        if membership.group_type == GroupType::Streams {
-            self.drop_missing_partitions(&mut membership.members).await?;
-        }
         Ok(membership)
-    }
-
-    /// A subtopology has as many tasks as its widest input has partitions, so some tasks have none in its other inputs.
-    async fn drop_missing_partitions(&self, members: &mut [Member]) -> Result<()> {
-        let names = BTreeSet::from_iter(members.iter().flat_map(|member| member.partitions.keys()).map(String::as_str));
-        if names.is_empty() {
-            return Ok(());
-        }
-        let topics = self.metadata(Topics::Named(&Vec::from_iter(names))).await?.topics;
-        let sizes =
-            topics.iter().filter_map(|it| Some((it.name.as_ref()?.as_str(), it.partitions.len()))).collect_map();
-
-        for member in members {
-            member.partitions.retain(|topic, numbers| {
-                let size = sizes.get(topic.as_str()).copied().unwrap_or(0);
-                numbers.retain(|number| usize::try_from(*number).is_ok_and(|number| number < size));
-                !numbers.is_empty()
-            });
-        }
-        Ok(())
     }
 
     async fn fetch_membership(&self, group: &str) -> Result<Membership> {
@@ -120,12 +102,42 @@ impl Admin {
         if let Some(membership) = if_supported(describe_share_group(&coordinator, group).await)? {
             return Ok(membership);
         }
-        if let Some(membership) = if_supported(describe_streams_group(&coordinator, group).await)? {
+        if let Some(membership) = if_supported(self.describe_streams_group(&coordinator, group).await)? {
             return Ok(membership);
         }
 
         // The group may have become a classic one between the requests.
         describe_classic_group(&coordinator, group).await
+    }
+
+    /// Returns `None` if the coordinator has no streams group with this id.
+    async fn describe_streams_group(&self, coordinator: &BrokerClient, group: &str) -> Result<Option<Membership>> {
+        let request = StreamsGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
+        let response = coordinator.call(STREAMS_VERSIONS, &request).await?;
+        let described = response.groups.first().ok_or(Error::InvalidResponse(ApiKey::StreamsGroupDescribe))?;
+        if described.error_code == ErrorCode::GroupIdNotFound.code() {
+            return Ok(None);
+        }
+        Rejection::check(described.error_code, described.error_message.as_ref())?;
+
+        let subtopologies = described.topology.as_ref().and_then(|it| it.subtopologies.as_deref()).unwrap_or_default();
+        let needed = NeededTopics::read(subtopologies);
+        let topics = self.metadata(Topics::Named(&needed.names())).await?.topics;
+        let existing = topics.iter().filter(|topic| !topic.partitions.is_empty());
+        let sizes = existing.filter_map(|it| Some((it.name.as_ref()?.as_str(), it.partitions.len()))).collect_map();
+
+        Ok(Some(Membership {
+            state: described.group_state.to_string(),
+            group_type: GroupType::Streams,
+            protocol_type: "streams".to_owned(),
+            protocol: described.assignor_name.as_deref().unwrap_or_default().to_owned(),
+            members: described
+                .members
+                .iter()
+                .map(|member| Member::read_streams(member, subtopologies, &sizes))
+                .collect(),
+            obstacle: (described.group_state.as_str() == NOT_READY).then(|| needed.obstacle(&sizes)),
+        }))
     }
 }
 
@@ -152,6 +164,7 @@ async fn describe_classic_group(coordinator: &BrokerClient, group: &str) -> Resu
         protocol_type: described.protocol_type.to_string(),
         protocol: described.protocol_data.to_string(),
         members: described.members.iter().map(Member::read_classic).collect(),
+        obstacle: None,
     })
 }
 
@@ -170,6 +183,7 @@ async fn describe_consumer_group(coordinator: &BrokerClient, group: &str) -> Res
         protocol_type: "consumer".to_owned(),
         protocol: described.assignor_name.to_string(),
         members: described.members.iter().map(Member::read_consumer).collect(),
+        obstacle: None,
     }))
 }
 
@@ -188,26 +202,7 @@ async fn describe_share_group(coordinator: &BrokerClient, group: &str) -> Result
         protocol_type: "share".to_owned(),
         protocol: described.assignor_name.to_string(),
         members: described.members.iter().map(Member::read_share).collect(),
-    }))
-}
-
-/// Returns `None` if the coordinator has no streams group with this id.
-async fn describe_streams_group(coordinator: &BrokerClient, group: &str) -> Result<Option<Membership>> {
-    let request = StreamsGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
-    let response = coordinator.call(STREAMS_VERSIONS, &request).await?;
-    let described = response.groups.first().ok_or(Error::InvalidResponse(ApiKey::StreamsGroupDescribe))?;
-    if described.error_code == ErrorCode::GroupIdNotFound.code() {
-        return Ok(None);
-    }
-    Rejection::check(described.error_code, described.error_message.as_ref())?;
-
-    let subtopologies = described.topology.as_ref().and_then(|it| it.subtopologies.as_deref()).unwrap_or_default();
-    Ok(Some(Membership {
-        state: described.group_state.to_string(),
-        group_type: GroupType::Streams,
-        protocol_type: "streams".to_owned(),
-        protocol: described.assignor_name.as_deref().unwrap_or_default().to_owned(),
-        members: described.members.iter().map(|member| Member::read_streams(member, subtopologies)).collect(),
+        obstacle: None,
     }))
 }
 
@@ -246,6 +241,7 @@ impl Member {
     fn read_streams(
         member: &streams_group_describe_response::Member,
         subtopologies: &[streams_group_describe_response::Subtopology],
+        sizes: &Sizes<'_>,
     ) -> Member {
         let mut partitions = Partitions::new();
         for tasks in &member.assignment.active_tasks {
@@ -256,8 +252,15 @@ impl Member {
             numbers.sort_unstable();
             let inputs =
                 subtopology.source_topics.iter().chain(subtopology.repartition_source_topics.iter().map(|it| &it.name));
-            partitions.extend(inputs.map(|name| (name.to_string(), numbers.clone())));
+            for name in inputs {
+                // A subtopology has as many tasks as its widest input has partitions, so some tasks have none in its other inputs.
+                let size = sizes.get(name.as_str()).copied().unwrap_or(0);
+                let existing = numbers.iter().filter(|number| usize::try_from(**number).is_ok_and(|it| it < size));
+                partitions.insert(name.to_string(), existing.copied().collect());
+            }
         }
+        partitions.retain(|_, numbers| !numbers.is_empty());
+
         Member {
             member_id: member.member_id.to_string(),
             group_instance_id: member.instance_id.as_ref().map(|id| id.to_string()),

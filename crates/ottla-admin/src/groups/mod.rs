@@ -8,6 +8,7 @@ mod members;
 mod reset;
 mod selection;
 mod skip;
+mod topology;
 
 pub use self::lag::{GroupDescription, PartitionLag};
 pub use self::list::GroupListing;

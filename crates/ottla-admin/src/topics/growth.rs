@@ -23,6 +23,8 @@ pub struct Growth {
     topic: String,
     added: Range<i32>,
     redis_groups: Vec<String>,
+    /// The ids of Kafka Streams applications that have internal topics.
+    applications: Vec<String>,
     has_queue: bool,
     /// False if a broker has not reported its groups.
     is_complete: bool,
@@ -56,6 +58,7 @@ impl Admin {
             topic: topic.to_owned(),
             added,
             redis_groups: Vec::new(),
+            applications: Vec::new(),
             has_queue: false,
             is_complete,
         };
@@ -71,6 +74,11 @@ impl Admin {
             }
         }
         growth.redis_groups.dedup();
+
+        let topics = if growth.groups.is_empty() { Vec::new() } else { self.list_topics().await? };
+        let ids = growth.groups.iter().map(|it| &it.group);
+        let applications = ids.filter(|id| topics.iter().any(|topic| is_internal_topic_of(&topic.name, id)));
+        growth.applications = applications.map(|id| id.escape_debug().to_string()).collect();
         Ok(Some(growth))
     }
 
@@ -139,6 +147,13 @@ impl Growth {
                 first_few(&self.redis_groups)
             )
         });
+        let streams = (!self.applications.is_empty()).then(|| {
+            format!(
+                "the internal topics of these Kafka Streams applications do not grow, so they may fail until they are reset with \
+                 kafka-streams-application-reset.sh: {}",
+                first_few(&self.applications)
+            )
+        });
         let queue = self.has_queue.then(|| {
             format!(
                 "{topic} is a queue: with order by key, a moved key's new jobs may run before or beside its old ones; and a \
@@ -147,7 +162,7 @@ impl Growth {
         });
         let unknown =
             (!self.is_complete).then(|| "not all brokers reported their groups, so more may be at risk".to_owned());
-        [Some(keys), queue, stopped, active, redis, unknown].into_iter().flatten().collect()
+        [Some(keys), streams, queue, stopped, active, redis, unknown].into_iter().flatten().collect()
     }
 
     /// A sentence for each group that [`Admin::start_groups`] has failed for.
@@ -168,6 +183,12 @@ impl GroupAtRisk {
     pub fn can_start(&self) -> bool {
         !self.active && !self.started
     }
+}
+
+/// True for the names that Kafka Streams gives to the topics of an application, whatever its group protocol.
+fn is_internal_topic_of(topic: &str, application_id: &str) -> bool {
+    let own = topic.strip_prefix(application_id).and_then(|rest| rest.strip_prefix('-'));
+    own.is_some_and(|own| own.ends_with("-changelog") || own.ends_with("-repartition"))
 }
 
 /// The share of hashes whose remainder changes with the partition count. Of every `after`, `gcd(before, after)` keep

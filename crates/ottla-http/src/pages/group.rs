@@ -113,6 +113,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
     let reset = call.action("", "Reset offsets", call.links().group(&group.group, "/reset"));
     let tools = html! { (reset) (delete(&call, &group)) };
     Ok(call.layout("Groups", &group.group).under("Groups", call.links().to("/groups")).with_tools(tools).render(live(html! {
+        @if let Some(obstacle) = &group.obstacle { (notice(Tone::Bad, sentence(obstacle))) }
         @if let Some(warning) = group.delay.retention_warning() {
             (notice(if group.delay.lost_records > Some(0) { Tone::Bad } else { Tone::Warning }, sentence(&warning)))
         }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_coordinator::{Endpoints, Role, StatusCode, StreamsReply, StreamsStatus, Tasks, by_subtopology};
+use ottla_coordinator::{Endpoints, Error, Role, StatusCode, StreamsReply, StreamsStatus, Tasks, by_subtopology};
 use ottla_metadata::{AclOperation, STREAMS_FEATURE};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::streams_group_heartbeat_response::{
@@ -54,9 +54,11 @@ fn handle(
     let mutations = Mutations::new(&broker.quotas, &call, 0);
     let (broker, rights, group_id, member_id) = (broker.clone(), call.rights, beat.group_id, beat.member_id);
     Outcome::begun(async move {
-        let mut reply = match query.acknowledged().await.map_err(Failure::from).and_then(|reply| Ok(reply?)) {
-            Ok(reply) => reply,
-            Err(failure) => return rejection(failure),
+        let mut reply = match query.acknowledged().await {
+            Ok(Ok(reply)) => reply,
+            Ok(Err(Error::OtherGroupType)) => return rejection(other_type(&group_id)),
+            Ok(Err(error)) => return rejection(error.into()),
+            Err(code) => return rejection(code.into()),
         };
         if !reply.missing_topics.is_empty()
             && let Err(reason) = internal_topics::create(&broker, &rights, mutations, &reply.missing_topics).await
@@ -70,13 +72,18 @@ fn handle(
 /// Checks that the cluster has streams groups. It has none while it may have nodes that cannot load their records.
 pub(super) fn check_served(broker: &Broker) -> Result<(), Failure> {
     let reason = if broker.image().feature_level(STREAMS_FEATURE) < 1 {
-        "the feature streams.version is not at level 1"
+        "run `ottla cluster upgrade`"
     } else if !broker.settings().groups.group_coordinator_rebalance_protocols.iter().any(|it| it == "streams") {
         "group.coordinator.rebalance.protocols lacks it"
     } else {
         return Ok(());
     };
     Err(Failure::new(ErrorCode::UnsupportedVersion, format!("the streams protocol is disabled: {reason}")))
+}
+
+fn other_type(group_id: &str) -> Failure {
+    let remedy = "To switch from the classic protocol, stop all instances and wait until the group is Empty";
+    Failure::new(ErrorCode::GroupIdNotFound, format!("Group {group_id} is not a streams group. {remedy}."))
 }
 
 /// Tells the member why its topics are still missing. Its next heartbeat tries again, so that comes no sooner than usual.

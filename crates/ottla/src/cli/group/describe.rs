@@ -56,7 +56,7 @@ fn render(group: &GroupDescription) -> String {
         text += &format!(", assignor {}", group.protocol);
     }
     text += &group.lag.map_or_else(|| ", lag unknown\n".to_owned(), |lag| format!(", lag {lag}\n"));
-    if let Some(warning) = group.delay.retention_warning() {
+    for warning in group.obstacle.iter().chain(&group.delay.retention_warning()) {
         text += &format!("warning: {warning}\n");
     }
     if !group.partitions.is_empty() {

@@ -141,11 +141,13 @@ impl ConsumerGroups {
     }
 
     async fn describe(&self, admin: &Admin) -> anyhow::Result<String> {
-        let existing = consumer_groups(admin).await?;
+        let existing = admin.list_groups().await?;
         let mut output = String::new();
         for group in self.groups(admin).await? {
-            if !existing.iter().any(|existing| existing.group == group) {
-                return Err(ApiException::new(ErrorCode::GroupIdNotFound, format!("Group {group} not found.")).into());
+            let listing = existing.iter().find(|existing| existing.group == group);
+            if !listing.is_some_and(is_consumer_group) {
+                let flaw = if listing.is_some() { "is not a consumer group" } else { "not found" };
+                return Err(ApiException::new(ErrorCode::GroupIdNotFound, format!("Group {group} {flaw}.")).into());
             }
             let membership = admin.group_membership(&group).await?;
             let members = &membership.members;
@@ -175,14 +177,13 @@ impl ConsumerGroups {
     }
 }
 
-/// All groups but share and streams groups, which have tools of their own.
 async fn consumer_groups(admin: &Admin) -> anyhow::Result<Vec<GroupListing>> {
-    Ok(admin
-        .list_groups()
-        .await?
-        .into_iter()
-        .filter(|listing| !listing.is_share_group() && listing.group_type != "streams")
-        .collect())
+    Ok(admin.list_groups().await?.into_iter().filter(is_consumer_group).collect())
+}
+
+/// False for share and streams groups, which have tools of their own.
+fn is_consumer_group(listing: &GroupListing) -> bool {
+    !listing.is_share_group() && listing.group_type != "streams"
 }
 
 /// Deletes `groups`, and returns the output for this `kind` of group. `failures` are other groups, each with the reason that it stays.

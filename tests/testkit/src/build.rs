@@ -12,14 +12,14 @@ use crate::home::run_text;
 /// The variable that names another binary than that of the working tree.
 pub(crate) const OTTLA_BIN: &str = "OTTLA_BIN";
 
-/// The commit of the last release.
-const RELEASED_COMMIT: &str = "1997eb2c";
+/// The commit of the last release, which is also the last one without manifests.
+const RELEASED_COMMIT: &str = "b438e408";
 
 /// The commit of the last release that had no journal.
 const BEFORE_JOURNAL_COMMIT: &str = "e4668d7";
 
-/// The commit of the last release that had no manifest.
-const BEFORE_MANIFEST_COMMIT: &str = "b438e408";
+/// The commit of the last release with the older marker of a promotion.
+const OLD_MARKER_COMMIT: &str = "1997eb2c";
 
 /// The binary under test: `OTTLA_BIN`, or else the debug build, which is brought up to date first.
 ///
@@ -53,9 +53,9 @@ pub fn binary_before_journal() -> Result<PathBuf> {
     binary_of(BEFORE_JOURNAL_COMMIT)
 }
 
-/// Like [`released_binary`], for the last release that had no manifest.
-pub fn binary_before_manifest() -> Result<PathBuf> {
-    binary_of(BEFORE_MANIFEST_COMMIT)
+/// Like [`released_binary`], for the last release with the older marker of a promotion.
+pub fn binary_with_old_marker() -> Result<PathBuf> {
+    binary_of(OLD_MARKER_COMMIT)
 }
 
 fn binary_of(commit: &str) -> Result<PathBuf> {

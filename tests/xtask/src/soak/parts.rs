@@ -1,6 +1,6 @@
 //! The parts of `cargo xtask soak` and of `cargo xtask bench limits`. `docs/internals/proof.md` says what each promises.
 
-use testkit::build::{binary_before_journal, binary_before_manifest, released_binary};
+use testkit::build::{binary_before_journal, binary_with_old_marker, released_binary};
 
 use self::Role::{Benchmark, Fresh, Named, Once};
 use super::method::Method;
@@ -34,8 +34,12 @@ pub(super) const SOAK: &[Part] = &[
     // Too long for `.ci/run`.
     part("upgrade", Once, Method::WithRelease { prefix: "cluster::upgrade::", build: released_binary }).cases(3, 1),
     part("downgrade", Once, Method::WithRelease { prefix: "journal::a_release_without", build: binary_before_journal }),
-    part("rollback", Once, Method::WithRelease { prefix: "cluster::rollback::", build: binary_before_manifest }),
-    part("stored-marker", Once, Method::WithRelease { prefix: "mirror::marker::a_marker_of", build: released_binary }),
+    part("rollback", Once, Method::WithRelease { prefix: "cluster::rollback::", build: released_binary }),
+    part(
+        "stored-marker",
+        Once,
+        Method::WithRelease { prefix: "mirror::marker::a_marker_of", build: binary_with_old_marker },
+    ),
     wide("migration", Once, "migration::"),
     wide("azurite", Once, "backup::manual::on_azurite"),
     wide("minio-versions", Once, "backup::manual::with_versioning"),
@@ -43,7 +47,7 @@ pub(super) const SOAK: &[Part] = &[
     wide("tiering-kafka", Once, "backup::tiering_kafka::"),
     wide("moving-in", Once, "moving::applications::"),
     wide("bullmq-guide", Once, "queues::node_package::bullmq_on_redis"),
-    wide("streams", Once, "exactly_once::streams::"),
+    wide("streams", Once, "exactly_once::streams::").cases(8, 8),
     wide("rolling-security", Once, "security::tls::rolling::").cases(5, 1),
     wide("offsets-size", Once, "offsets_size::"),
     wide("helm", Once, "helm::"),

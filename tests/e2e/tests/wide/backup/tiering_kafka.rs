@@ -193,6 +193,8 @@ fn responses(client: Client, earlier: Responses) -> Result<Responses> {
     session.delete_records(10)?;
     session.observe("6 trimmed within transactions")?;
     session.delete_records(local_start + 4)?;
+    // Kafka finds no record until it has deleted the remote segments.
+    wait::until("a search finds a record", || Some(session.list_offset(11, 0, EPOCH)).filter(|it| it.offset >= 0));
     session.observe("7 trimmed on disk")?;
     Ok(session.responses)
 }

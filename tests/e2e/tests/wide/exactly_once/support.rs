@@ -20,7 +20,12 @@ pub(crate) enum Key {
 
 /// Starts three nodes that have `topics`.
 pub(crate) fn start(topics: &[&str]) -> Cluster {
-    let mut cluster = ClusterPlan::combined(3).start().expect("the cluster starts");
+    start_as(ClusterPlan::combined(3), topics)
+}
+
+/// Like [`start`], for nodes with settings.
+pub(crate) fn start_as(plan: ClusterPlan, topics: &[&str]) -> Cluster {
+    let mut cluster = plan.start().expect("the cluster starts");
     for topic in topics {
         requests::make_replicated_topic(&mut cluster.node(1).client().expect("it listens"), topic, PARTITIONS, 3, &[]);
         cluster.wait_until_in_sync(topic);

@@ -47,9 +47,9 @@ fn every_client_reads_across_the_marker() -> Result<()> {
 }
 
 #[test]
-#[ignore = "builds the last release: cargo xtask soak stored-marker"]
-fn a_marker_of_the_last_release_is_read_across() -> Result<()> {
-    let (mut copy, operator) = promote(Launcher::default().binary(&build::released_binary()?))?;
+#[ignore = "builds an earlier release: cargo xtask soak stored-marker"]
+fn a_marker_of_an_earlier_release_is_read_across() -> Result<()> {
+    let (mut copy, operator) = promote(Launcher::default().binary(&build::binary_with_old_marker()?))?;
     copy.stop()?;
     copy.upgrade();
     copy.start()?;
@@ -57,9 +57,9 @@ fn a_marker_of_the_last_release_is_read_across() -> Result<()> {
 }
 
 #[test]
-#[ignore = "builds the last release: cargo xtask soak stored-marker"]
-fn a_marker_of_the_source_that_the_last_release_has_copied_is_read_across() -> Result<()> {
-    let released = build::released_binary()?;
+#[ignore = "builds an earlier release: cargo xtask soak stored-marker"]
+fn a_marker_of_the_source_that_an_earlier_release_has_copied_is_read_across() -> Result<()> {
+    let released = build::binary_with_old_marker()?;
     let (first, _) = promote(Launcher::default().binary(&released))?;
     let (mut second, operator) = start_copy(Launcher::default().binary(&released), &first)?;
     operator.run("copy mirror create main; copy mirror promote main");

@@ -8,9 +8,14 @@ use rdkafka::config::ClientConfig;
 use crate::{Recorder, config};
 
 /// Clients reconnect quickly, since a broker is away only for a moment. They give up a request after some seconds: a broker that falls
-/// silent closes no connection, and with the default they would wait a minute for its answer.
-const SETTINGS: [(&str, &str); 3] =
-    [("reconnect.backoff.ms", "10"), ("reconnect.backoff.max.ms", "50"), ("socket.timeout.ms", "3000")];
+/// silent closes no connection, and with the default they would wait a minute for its answer. They never bootstrap again, after
+/// which a consumer can stay with a dead leader (`docs/using/clients.md`).
+const SETTINGS: [(&str, &str); 4] = [
+    ("reconnect.backoff.ms", "10"),
+    ("reconnect.backoff.max.ms", "50"),
+    ("socket.timeout.ms", "3000"),
+    ("metadata.recovery.strategy", "none"),
+];
 
 /// The clients' target, their recorder, and the flags that stop them.
 #[derive(Debug)]

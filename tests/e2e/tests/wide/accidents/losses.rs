@@ -194,11 +194,12 @@ fn a_segment_that_is_put_into_a_running_node_is_kept_until_the_restart() -> Resu
         if is_acknowledged {
             assert_rejected(&format!("partition relocate t --broker 1 --to {b}"));
             run("topic alter t --set cleanup.policy=compact --yes", "")?;
-            broker.wait_for_log("was put back while the node was running");
+            broker.wait_for_log("the file was put back while the node was running");
+            wait::until("the node exits", || (!broker.is_running()).then_some(()));
         } else {
             assert_rejected("partition acknowledge-loss t");
+            broker.stop()?;
         }
-        broker.stop()?;
         broker.start()?;
         assert_eq!(cli.run(&CONSUME, b"")?, "1\n2\n3\n4\n");
     }

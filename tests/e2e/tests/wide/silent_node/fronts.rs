@@ -64,7 +64,10 @@ pub(super) fn worker(scene: &Scene) -> Result<Step<'_>> {
             ensure!(log.contains(value), "{value} has not run: {:?}", workers.each_ref().map(Process::stderr));
             Ok(log)
         })?;
-        ensure!(!log.contains("twice"), "{log}{:?}", workers.each_ref().map(Process::stderr));
+
+        // A partition without a leader renews no lock, so its job may be delivered again.
+        let ran_twice = |partition: &u32| log.contains(&format!("twice: {}:{partition}:", scene.topic));
+        ensure!(!scene.partitions.iter().any(ran_twice), "{log}{:?}", workers.each_ref().map(Process::stderr));
         Ok(())
     };
     (0..3).try_for_each(|partition| step(partition, &format!("long-{partition}")))?;

@@ -1,9 +1,9 @@
 # The image. `docker build -t ottla .` needs nothing but Docker. `cargo xtask image` and the tests make the same image from a binary that
 # is built outside of a container: packaging/image/context.sh reads the last stage of this file.
 
-FROM rust:1.95.0-bookworm AS build
+FROM rust:1.100.1-bookworm AS build
 # Without this, rustup would first get what only development needs.
-ENV RUSTUP_TOOLCHAIN=1.95.0
+ENV RUSTUP_TOOLCHAIN=1.100.1
 RUN apt-get update && apt-get install --yes --no-install-recommends busybox-static ca-certificates
 WORKDIR /ottla
 COPY . .

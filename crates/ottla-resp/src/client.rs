@@ -121,7 +121,7 @@ impl<'a> Client<'a> {
     pub(crate) fn streams(&mut self) -> &mut StreamClient {
         self.streams.get_or_insert_with(|| {
             let software = format!("{} {}", self.library_name, self.library_version);
-            self.info.client.introduce(Some(&self.name), Some(&*software).filter(|_| !self.library_name.is_empty()));
+            self.info.client.introduce(Some(&self.name), (!self.library_name.is_empty()).then_some(&software));
             let mut streams = StreamClient::new(self.service.broker.streams.clone(), self.info.clone());
             streams.set_client_id(&self.name);
             streams

@@ -74,7 +74,8 @@ fn dynamic_entry(layers: &Layers, name: &str, dynamic: &[(Source, &Layer)]) -> C
     let setting = layers.table.broker_or_prefixed(name);
     let is_sensitive = setting.is_none_or(Setting::is_sensitive);
     let synonym = |(source, layer): &(Source, &Layer)| {
-        let value = Some(layer.get(name)?.text.clone()).filter(|_| !is_sensitive);
+        let text = &layer.get(name)?.text;
+        let value = (!is_sensitive).then(|| text.clone());
         Some(ConfigSynonym { name: name.to_owned(), value, source: *source })
     };
     let synonyms: Vec<_> = dynamic.iter().filter_map(synonym).collect();

@@ -290,7 +290,7 @@ fn check(table: &Table, name: &str, value: &RawValue) -> Verdict {
 fn shadowed(table: &Table, statics: &Layer) -> Vec<Warning> {
     let mut shadowed = Vec::new();
     for setting in table.topic_settings().chain(table.broker_settings()) {
-        let itself = Some(setting.name).filter(|_| setting.scope == Scope::Broker);
+        let itself = (setting.scope == Scope::Broker).then_some(setting.name);
         let names = itself.into_iter().chain(setting.synonyms.iter().map(|synonym| synonym.name));
         let mut configured = names.filter_map(|name| statics.get(name).map(|value| (name, value)));
         if let Some((winner, _)) = configured.next() {

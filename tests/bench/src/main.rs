@@ -32,6 +32,8 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 use clap::{Parser, Subcommand};
+#[cfg(test)]
+use features as _;
 
 use crate::options::Options;
 use crate::runner::Runner;

@@ -7,7 +7,9 @@
 
 use std::process::ExitCode;
 
+// With it, the tests can reuse the dependencies of this build.
 use clap::Parser;
+use features as _;
 
 mod bench;
 mod clients;

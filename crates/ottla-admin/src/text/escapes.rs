@@ -57,7 +57,7 @@ fn replace(mut json: &[u8], write: impl Fn(&mut Vec<u8>, char)) -> Cow<'_, [u8]>
 fn first_escape(json: &[u8]) -> Option<(char, usize)> {
     let character = match json.get(1)? {
         b'u' => {
-            let character = char::decode_utf16(json.chunks_exact(6).map_while(code_unit)).next()?.ok()?;
+            let character = char::decode_utf16(json.as_chunks().0.iter().map_while(code_unit)).next()?.ok()?;
             return Some((character, 6 * character.len_utf16()));
         }
         b'b' => '\u{8}',
@@ -71,7 +71,7 @@ fn first_escape(json: &[u8]) -> Option<(char, usize)> {
     Some((character, 2))
 }
 
-fn code_unit(escape: &[u8]) -> Option<u16> {
+fn code_unit(escape: &[u8; 6]) -> Option<u16> {
     let digits = escape.strip_prefix(b"\\u")?;
     digits.iter().try_fold(0, |unit, digit| Some(unit * 16 + char::from(*digit).to_digit(16)? as u16))
 }

@@ -20,7 +20,7 @@ pub(crate) struct Client {
 
 impl Client {
     pub(crate) async fn run(self) {
-        for start in 1.. {
+        for start in 1..u64::MAX {
             while !self.register(start).await {
                 timer::sleep(Duration::from_millis(20)).await;
             }

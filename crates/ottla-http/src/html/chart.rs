@@ -1,6 +1,6 @@
 //! [`Chart`]: curves over time, as SVG that the server draws.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::text::{span, time};
 use ottla_base::Timestamp;
 
@@ -33,7 +33,7 @@ pub(crate) struct Series<'a> {
 }
 
 impl Chart<'_> {
-    pub(crate) fn render(&self) -> Markup {
+    pub(crate) fn render(&self) -> Html {
         let points = || self.series.iter().flat_map(|series| &series.points);
         let age_ms = points().map(|(at, _)| self.now.0 - at).max().unwrap_or(0);
         let window_ms = 60_000
@@ -65,7 +65,7 @@ impl Chart<'_> {
     }
 
     /// An invisible column whose tooltip has the highest values within it.
-    fn column(&self, scale: &Scale, column: i64) -> Markup {
+    fn column(&self, scale: &Scale, column: i64) -> Html {
         let [start, end] = [column, column + 1].map(|edge| scale.start + scale.window_ms * edge / COLUMNS);
         let values = Vec::from_iter(self.series.iter().filter_map(|series| {
             let within = series.points.iter().filter(|(at, _)| (start + 1..=end).contains(at));
@@ -95,7 +95,7 @@ impl Scale {
         format!("{:.1}", ((at - self.start) as f64 / self.window_ms as f64).clamp(0.0, 1.0) * WIDTH)
     }
 
-    fn curve(&self, series: &Series<'_>) -> Markup {
+    fn curve(&self, series: &Series<'_>) -> Html {
         let (mut line, mut area) = (String::new(), String::new());
         for run in series.points.split(|(_, value)| value.is_none()).filter(|run| !run.is_empty()) {
             let corner = |(at, value): &(i64, Option<f64>)| {

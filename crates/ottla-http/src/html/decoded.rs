@@ -1,6 +1,6 @@
 //! A key or a value that has a schema: its JSON with a link to the schema, or its bytes with the reason for that.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::records::{Decoded, Part};
 
 use super::links::Links;
@@ -13,7 +13,7 @@ pub(crate) fn json(decoded: Option<&Decoded>, view: Option<View>) -> Option<&Par
 }
 
 /// The mark before a field in a list.
-pub(crate) fn mark(links: Links<'_>, decoded: Option<&Decoded>) -> Markup {
+pub(crate) fn mark(links: Links<'_>, decoded: Option<&Decoded>) -> Html {
     let Some(decoded) = decoded else { return html! {} };
     html! {
         @match &decoded.json {
@@ -26,12 +26,12 @@ pub(crate) fn mark(links: Links<'_>, decoded: Option<&Decoded>) -> Markup {
 }
 
 /// The link to the schema, if the registry has returned it.
-pub(crate) fn link(links: Links<'_>, decoded: &Decoded) -> Markup {
+pub(crate) fn link(links: Links<'_>, decoded: &Decoded) -> Html {
     html! { @if let Some(id) = decoded.id { a.badge.plain href=(links.schema(id)) { "schema " (id) } } }
 }
 
 /// The reason why a field is shown as bytes.
-pub(crate) fn failure(decoded: Option<&Decoded>) -> Option<Markup> {
+pub(crate) fn failure(decoded: Option<&Decoded>) -> Option<Html> {
     decoded?.json.as_ref().err().map(|reason| sentence(&format!("not decoded: {reason}")))
 }
 

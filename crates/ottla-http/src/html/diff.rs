@@ -1,6 +1,6 @@
 //! The differences between two texts, line by line.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::text::counted;
 use similar::{Algorithm, ChangeTag};
 
@@ -20,7 +20,7 @@ enum Line<'a> {
 }
 
 /// The changed lines with those around them; `None` if the texts have the same lines.
-pub(crate) fn show(old: &str, new: &str) -> Option<Markup> {
+pub(crate) fn show(old: &str, new: &str) -> Option<Html> {
     let lines = compare(&Vec::from_iter(old.lines()), &Vec::from_iter(new.lines()));
     let is_change = |line: &Line<'_>| !matches!(line, Line::Kept(_));
     if !lines.iter().any(is_change) {
@@ -37,7 +37,7 @@ pub(crate) fn show(old: &str, new: &str) -> Option<Markup> {
 }
 
 /// One line, or a run of hidden ones. The sign says what the colour does.
-fn row(run: &[Option<Line<'_>>]) -> Markup {
+fn row(run: &[Option<Line<'_>>]) -> Html {
     match run[0] {
         Some(Line::Kept(line)) => html! { span { "  " (text::block(line)) } },
         Some(Line::Removed(line)) => html! { del.bad { "- " (text::block(line)) } },

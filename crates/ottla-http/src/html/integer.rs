@@ -3,11 +3,11 @@
 //!
 //! The bytes do not name their type, so a field counts as an integer if it has the size of one and is not text.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::records::Part;
 
 /// The number with its type; `None` if `part` does not look like one.
-pub(crate) fn show(part: &Part) -> Option<Markup> {
+pub(crate) fn show(part: &Part) -> Option<Html> {
     let number = read(&part.bytes).filter(|_| !part.is_truncated())?;
     Some(html! { (number) " " span.faint { "int" (part.len * 8) } })
 }

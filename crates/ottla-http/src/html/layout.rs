@@ -1,7 +1,7 @@
 //! [`Layout`]: the frame of every page, with the navigation.
 
-use axum::response::{Html, IntoResponse, Response};
-use maud::{DOCTYPE, Markup, html};
+use axum::response::{IntoResponse, Response};
+use maud::{DOCTYPE, Html, html};
 
 use super::links::Links;
 use super::{Tone, badge, text};
@@ -32,7 +32,7 @@ pub(crate) struct Layout<'a> {
     title: String,
     /// The pages above this one, each with its URL.
     parents: Vec<(String, String)>,
-    tools: Markup,
+    tools: Html,
 }
 
 impl Call {
@@ -46,7 +46,7 @@ impl Call {
     }
 
     /// A button that leads to a change, unless the console is read-only.
-    pub(crate) fn action(&self, class: &str, label: &str, url: String) -> Markup {
+    pub(crate) fn action(&self, class: &str, label: &str, url: String) -> Html {
         html! { @if !self.console.options.is_read_only { a class={ "button " (class) } href=(url) { (label) } } }
     }
 }
@@ -67,11 +67,11 @@ impl<'a> Layout<'a> {
     }
 
     /// Puts `tools` beside the title.
-    pub(crate) fn with_tools(self, tools: Markup) -> Layout<'a> {
+    pub(crate) fn with_tools(self, tools: Html) -> Layout<'a> {
         Layout { tools, ..self }
     }
 
-    pub(crate) fn render(self, content: Markup) -> Response {
+    pub(crate) fn render(self, content: Html) -> Response {
         let links = Links(&self.console.options.path_prefix);
         let page = html! {
             (DOCTYPE)
@@ -101,10 +101,10 @@ impl<'a> Layout<'a> {
                 }
             }
         };
-        Html(page.into_string()).into_response()
+        axum::response::Html(page.into_string()).into_response()
     }
 
-    fn bar(&self, links: Links<'_>) -> Markup {
+    fn bar(&self, links: Links<'_>) -> Html {
         let (options, has_login) = (&self.console.options, self.console.seams.login.is_some());
         html! {
             header.bar {
@@ -130,7 +130,7 @@ impl<'a> Layout<'a> {
 }
 
 /// Links to the pages of one subject, each with its label and URL. `current` is the label of this one.
-pub(crate) fn tabs(current: &str, tabs: &[(&str, String)]) -> Markup {
+pub(crate) fn tabs(current: &str, tabs: &[(&str, String)]) -> Html {
     html! {
         nav.tabs aria-label="Views" {
             @for (label, url) in tabs { a href=(url) aria-current=[(*label == current).then_some("page")] { (label) } }
@@ -139,6 +139,6 @@ pub(crate) fn tabs(current: &str, tabs: &[(&str, String)]) -> Markup {
 }
 
 /// Content that the script replaces every few seconds.
-pub(crate) fn live(content: Markup) -> Markup {
+pub(crate) fn live(content: Html) -> Html {
     html! { div #live { (content) } }
 }

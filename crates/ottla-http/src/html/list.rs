@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use super::count;
@@ -21,12 +21,12 @@ pub(crate) struct Column<T> {
     pub(crate) class: &'static str,
     /// The order after the first click. Numbers begin with the highest.
     pub(crate) order: fn(&T, &T) -> Ordering,
-    pub(crate) cell: fn(&T, &Call) -> Markup,
+    pub(crate) cell: fn(&T, &Call) -> Html,
 }
 
 impl<T> Column<T> {
     /// A column of buttons, which has no heading and no order.
-    pub(crate) const fn actions(cell: fn(&T, &Call) -> Markup) -> Column<T> {
+    pub(crate) const fn actions(cell: fn(&T, &Call) -> Html) -> Column<T> {
         Column { key: "", label: "", class: "number", order: |_, _| Ordering::Equal, cell }
     }
 }
@@ -72,7 +72,7 @@ impl<'a, T> Listed<'a, T> {
     }
 
     /// The form that filters the list. `noun` is the plural of its items.
-    pub(crate) fn filter(&self, noun: &str) -> Markup {
+    pub(crate) fn filter(&self, noun: &str) -> Html {
         html! {
             form.filter role="search" {
                 input type="search" name="q" value=(self.choices.q) placeholder={ "Filter " (noun) } aria-label={ "Filter " (noun) };
@@ -82,7 +82,7 @@ impl<'a, T> Listed<'a, T> {
     }
 
     /// The table, with links to the other pages.
-    pub(crate) fn table(&self, noun: &str) -> Markup {
+    pub(crate) fn table(&self, noun: &str) -> Html {
         if self.items.is_empty() {
             return super::empty(&format!("No {noun} match"), html! { p { a href="?" { "Clear the filter" } } });
         }
@@ -107,7 +107,7 @@ impl<'a, T> Listed<'a, T> {
         }
     }
 
-    fn heading(&self, column: &Column<T>) -> Markup {
+    fn heading(&self, column: &Column<T>) -> Html {
         if column.key.is_empty() {
             return html! { th aria-label="Actions" {} };
         }

@@ -12,7 +12,7 @@ pub(crate) mod value;
 
 use std::time::Duration;
 
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use ottla_admin::reports::Delay;
 use ottla_admin::text::{size, span, time};
 use ottla_base::Timestamp;
@@ -26,9 +26,9 @@ pub(crate) enum Tone {
     Bad,
 }
 
-impl Render for Tone {
-    fn render_to(&self, out: &mut String) {
-        out.push_str(match self {
+impl ToHtml for Tone {
+    fn append_html_to(&self, out: &mut maud::Output) {
+        out.push(match self {
             Tone::Plain => "plain",
             Tone::Good => "good",
             Tone::Warning => "warning",
@@ -37,38 +37,38 @@ impl Render for Tone {
     }
 }
 
-pub(crate) fn badge(tone: Tone, label: impl Render) -> Markup {
+pub(crate) fn badge(tone: Tone, label: impl ToHtml) -> Html {
     html! { span class={ "badge " (tone) } { (label) } }
 }
 
-pub(crate) fn notice(tone: Tone, content: impl Render) -> Markup {
+pub(crate) fn notice(tone: Tone, content: impl ToHtml) -> Html {
     html! { div class={ "notice " (tone) } role=(if tone == Tone::Bad { "alert" } else { "status" }) { (content) } }
 }
 
 /// Names the brokers whose part of a page is missing.
-pub(crate) fn unresponsive(brokers: &[i32]) -> Markup {
+pub(crate) fn unresponsive(brokers: &[i32]) -> Html {
     let ids = Vec::from_iter(brokers.iter().map(i32::to_string)).join(", ");
     let noun = if brokers.len() == 1 { "Broker" } else { "Brokers" };
     html! { @if !brokers.is_empty() { (notice(Tone::Warning, format!("{noun} {ids} did not respond, so this page may be incomplete."))) } }
 }
 
 /// A list without items, and what to do next.
-pub(crate) fn empty(title: &str, advice: Markup) -> Markup {
+pub(crate) fn empty(title: &str, advice: Html) -> Html {
     html! { div.empty { h2 { (title) } (advice) } }
 }
 
 /// One number of a row of them, which is a `dl.tiles`.
-pub(crate) fn tile(label: &str, value: impl Render) -> Markup {
+pub(crate) fn tile(label: &str, value: impl ToHtml) -> Html {
     html! { div { dt { (label) } dd { (value) } } }
 }
 
 /// A table that scrolls sideways on a narrow screen.
-pub(crate) fn table(label: &str, head: Markup, rows: Markup) -> Markup {
+pub(crate) fn table(label: &str, head: Html, rows: Html) -> Html {
     html! { div.table role="region" aria-label=(label) tabindex="0" { table { thead { tr { (head) } } tbody { (rows) } } } }
 }
 
 /// A value, or a dash if it is unknown.
-pub(crate) fn or_dash(value: Option<impl Render>) -> Markup {
+pub(crate) fn or_dash(value: Option<impl ToHtml>) -> Html {
     html! { @if let Some(value) = value { (value) } @else { span.faint { "–" } } }
 }
 
@@ -94,12 +94,12 @@ pub(crate) fn byte_rate(per_second: f32) -> String {
 }
 
 /// A time in UTC, or a dash for a record without one.
-pub(crate) fn timestamp(ms: i64) -> Markup {
+pub(crate) fn timestamp(ms: i64) -> Html {
     let text = time::format(Timestamp(ms));
     or_dash((ms >= 0).then(|| html! { time datetime=(text) { (text.replace('T', " ").trim_end_matches('Z')) } }))
 }
 
-pub(crate) fn seconds(seconds: Option<f64>) -> Markup {
+pub(crate) fn seconds(seconds: Option<f64>) -> Html {
     or_dash(seconds.map(span))
 }
 
@@ -112,14 +112,14 @@ pub(crate) fn exact_span(span: Duration) -> String {
 }
 
 /// A mark for a group that retention threatens or has overtaken.
-pub(crate) fn retention_badge(delay: &Delay) -> Markup {
+pub(crate) fn retention_badge(delay: &Delay) -> Html {
     let (tone, label) =
         if delay.lost_records > Some(0) { (Tone::Bad, "records lost") } else { (Tone::Warning, "near retention") };
     html! { @if let Some(warning) = delay.retention_warning() { " " span title=(warning) { (badge(tone, label)) } } }
 }
 
 /// A message of ours as a sentence. Its parts in backticks are commands.
-pub(crate) fn sentence(message: &str) -> Markup {
+pub(crate) fn sentence(message: &str) -> Html {
     let first_len = message.chars().next().map_or(0, char::len_utf8);
     let first_word = message.split(' ').next().unwrap_or_default();
     // The first word may be the name of a topic or a setting.

@@ -2,50 +2,56 @@
 
 use std::fmt::Write as _;
 
-use maud::{Markup, PreEscaped, Render};
+use maud::{Html, Output, ToHtml, html};
 
 /// The most characters of a name in a list.
 const NAME_CHARS_MAX: usize = 120;
 
 /// `bytes` on one line.
-pub(crate) fn line(bytes: impl AsRef<[u8]>) -> Markup {
-    escape(bytes.as_ref(), false)
+pub(crate) fn line(bytes: impl AsRef<[u8]>) -> Html {
+    Escaped { bytes: bytes.as_ref(), keeps_lines: false }.to_html()
 }
 
 /// `bytes` with their line breaks and tabs.
-pub(crate) fn block(bytes: impl AsRef<[u8]>) -> Markup {
-    escape(bytes.as_ref(), true)
+pub(crate) fn block(bytes: impl AsRef<[u8]>) -> Html {
+    Escaped { bytes: bytes.as_ref(), keeps_lines: true }.to_html()
 }
 
 /// A name that a client has chosen, which may be empty, long, or written from right to left.
-pub(crate) fn name(name: &str) -> Markup {
+pub(crate) fn name(name: &str) -> Html {
     let (shown, is_cut) =
         name.char_indices().nth(NAME_CHARS_MAX).map_or((name, false), |(end, _)| (&name[..end], true));
-    maud::html! { @if name.is_empty() { span.faint { "(empty)" } } @else { bdi { (line(shown)) @if is_cut { "…" } } } }
+    html! { @if name.is_empty() { span.faint { "(empty)" } } @else { bdi { (line(shown)) @if is_cut { "…" } } } }
 }
 
-fn escape(bytes: &[u8], keeps_lines: bool) -> Markup {
-    let mut out = String::with_capacity(bytes.len());
-    // Escapes that follow each other share one element.
-    let mut escapes = String::new();
-    let flush = |escapes: &mut String, out: &mut String| {
-        if !escapes.is_empty() {
-            out.extend(["<span class=\"escape\">", &std::mem::take(escapes), "</span>"]);
-        }
-    };
-    for chunk in bytes.utf8_chunks() {
-        for character in chunk.valid().chars() {
-            if is_hidden(character) && !(keeps_lines && matches!(character, '\n' | '\t')) {
-                escapes.extend(character.escape_default());
-            } else {
-                flush(&mut escapes, &mut out);
-                character.encode_utf8(&mut [0; 4]).render_to(&mut out);
+struct Escaped<'a> {
+    bytes: &'a [u8],
+    keeps_lines: bool,
+}
+
+impl ToHtml for Escaped<'_> {
+    fn append_html_to(&self, out: &mut Output) {
+        // Escapes that follow each other share one element.
+        let mut escapes = String::new();
+        let flush = |escapes: &mut String, out: &mut Output| {
+            if !escapes.is_empty() {
+                out.push(html! { span.escape { (std::mem::take(escapes)) } });
             }
+        };
+
+        for chunk in self.bytes.utf8_chunks() {
+            for character in chunk.valid().chars() {
+                if is_hidden(character) && !(self.keeps_lines && matches!(character, '\n' | '\t')) {
+                    escapes.extend(character.escape_default());
+                } else {
+                    flush(&mut escapes, out);
+                    out.push(&*character.encode_utf8(&mut [0; 4]));
+                }
+            }
+            chunk.invalid().iter().for_each(|byte| write!(escapes, "\\x{byte:02x}").expect("a string takes all"));
         }
-        chunk.invalid().iter().for_each(|byte| write!(escapes, "\\x{byte:02x}").expect("a string takes all"));
+        flush(&mut escapes, out);
     }
-    flush(&mut escapes, &mut out);
-    PreEscaped(out)
 }
 
 /// The joiners U+200C and U+200D stay, because scripts and emoji need them.

@@ -1,6 +1,6 @@
 //! A key or a value as text, as indented JSON, or as a hex dump.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::records::Part;
 use ottla_admin::text::{escapes, size};
 use serde::Deserialize;
@@ -43,7 +43,7 @@ impl View {
 }
 
 /// The start of a field on one line.
-pub(crate) fn preview(part: Option<&Part>, view: Option<View>) -> Markup {
+pub(crate) fn preview(part: Option<&Part>, view: Option<View>) -> Html {
     let Some(part) = part else { return html! { span.faint { "null" } } };
     let is_hex = view == Some(View::Hex);
     let limit = if is_hex { PREVIEW_BYTES / 3 } else { PREVIEW_BYTES };
@@ -58,7 +58,7 @@ pub(crate) fn preview(part: Option<&Part>, view: Option<View>) -> Markup {
 }
 
 /// All that was read of a field. JSON that is not valid is shown as text.
-pub(crate) fn full(part: Option<&Part>, chosen: Option<View>) -> Markup {
+pub(crate) fn full(part: Option<&Part>, chosen: Option<View>) -> Html {
     let Some(part) = part else { return html! { p.faint { "null" } } };
     let view = chosen.unwrap_or_else(|| View::of(part));
     let indentable = as_text(part)
@@ -83,8 +83,8 @@ fn readable(bytes: &[u8], chosen: Option<View>) -> Vec<u8> {
 }
 
 /// Valid JSON, indented.
-pub(crate) fn indented(text: &str) -> Markup {
-    maud::PreEscaped(json::indent(text, |out, token, is_name| {
+pub(crate) fn indented(text: &str) -> Html {
+    Html::from_already_escaped(json::indent(text, |out, token, is_name| {
         let class = match token.starts_with('"') {
             true if is_name => "name",
             true => "string",
@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     /// The text of `markup`, which has no entities but for quotes.
-    fn text_of(markup: Markup) -> String {
+    fn text_of(markup: Html) -> String {
         markup.into_string().split(['<', '>']).step_by(2).collect::<String>().replace("&quot;", "\"")
     }
 

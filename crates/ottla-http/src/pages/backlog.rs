@@ -1,7 +1,7 @@
 //! The waiting, the delayed and the completed jobs of a queue. Each links to its page.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::queues::{Job, JobList, JobPage, QueueName};
 use ottla_admin::text::counted;
 
@@ -87,7 +87,7 @@ async fn page(call: &Call, list: JobList) -> Result<Response> {
     Ok(frame(call, &queue, wording.tab, content))
 }
 
-fn row(call: &Call, name: &QueueName, job: &Job) -> Markup {
+fn row(call: &Call, name: &QueueName, job: &Job) -> Html {
     let record = job.record.as_ref();
     html! {
         tr {

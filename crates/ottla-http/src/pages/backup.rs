@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::backup::{BackupState, BackupStatus, RestorePoints, RestoreProgress};
 use ottla_admin::text::{size, span};
 use ottla_net::timer;
@@ -53,7 +53,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
     })))
 }
 
-fn tiles(status: &BackupStatus) -> Markup {
+fn tiles(status: &BackupStatus) -> Html {
     let tone = match status.state {
         BackupState::Running => Tone::Good,
         BackupState::Failing => Tone::Bad,
@@ -72,7 +72,7 @@ fn tiles(status: &BackupStatus) -> Markup {
     }
 }
 
-fn progress(restore: &RestoreProgress) -> Markup {
+fn progress(restore: &RestoreProgress) -> Html {
     html! {
         @for delay in &restore.delays { (notice(Tone::Warning, sentence(delay))) }
         section.card.rebalance {
@@ -83,7 +83,7 @@ fn progress(restore: &RestoreProgress) -> Markup {
     }
 }
 
-fn points(listed: &RestorePoints) -> Markup {
+fn points(listed: &RestorePoints) -> Html {
     let head = html! {
         th { "Point" } th { "Time" } th { "State" } th.wide { "Written by" } th.number.wide { "Topics" } th.number { "Size" }
     };

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::groups::{GroupDescription, GroupType, Member, PartitionLag};
 use ottla_admin::queues::QueueName;
 use ottla_admin::reports::LagPoint;
@@ -164,7 +164,7 @@ fn share_group(call: &Call, group: &GroupDescription) -> Response {
     }))
 }
 
-fn delete(call: &Call, group: &GroupDescription) -> Markup {
+fn delete(call: &Call, group: &GroupDescription) -> Html {
     call.action("danger", "Delete", call.links().group(&group.group, "/delete"))
 }
 
@@ -173,7 +173,7 @@ fn has_unread(partition: &PartitionLag) -> bool {
     partition.lag > Some(0) && partition.delay.lag_seconds != Some(0.0)
 }
 
-fn charts(call: &Call, group: &GroupDescription) -> Markup {
+fn charts(call: &Call, group: &GroupDescription) -> Html {
     let now = call.console.now();
     let chart = |title, value: fn(&LagPoint) -> f64, current: Option<f64>, format| {
         let mut points: Vec<(i64, Option<f64>)> = Vec::new();
@@ -193,7 +193,7 @@ fn charts(call: &Call, group: &GroupDescription) -> Markup {
     }
 }
 
-pub(super) fn members(members: &[Member]) -> Markup {
+pub(super) fn members(members: &[Member]) -> Html {
     let rows = html! {
         @for member in members {
             tr {

@@ -1,7 +1,7 @@
 //! The list of groups.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::reports::GroupSummary;
 use ottla_admin::text::first_few;
 
@@ -79,7 +79,7 @@ pub(crate) async fn list(call: Call) -> Result<Response> {
     })))
 }
 
-pub(super) fn state(state: &str) -> Markup {
+pub(super) fn state(state: &str) -> Html {
     match state {
         "Stable" => badge(Tone::Good, state),
         "Empty" | "Dead" => badge(Tone::Plain, state),

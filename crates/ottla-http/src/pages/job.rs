@@ -1,7 +1,7 @@
 //! The page of one job: its state, the reason for its last failure or its result, and its record.
 
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::queues::{Job, JobId, JobState, QueueName};
 use percent_encoding::percent_decode_str;
 use serde::Deserialize;
@@ -54,7 +54,7 @@ async fn find(call: &Call, queue: &QueueName) -> Result<JobId> {
 }
 
 /// All that is known of `job`, with its record.
-pub(super) fn details(call: &Call, job: &Job) -> Markup {
+pub(super) fn details(call: &Call, job: &Job) -> Html {
     let until = match job.state {
         JobState::Active => "Lock ends (UTC)",
         _ => "Due (UTC)",
@@ -81,7 +81,7 @@ pub(super) fn details(call: &Call, job: &Job) -> Markup {
 }
 
 /// The buttons for the changes that the state of `job` allows.
-pub(super) fn actions(call: &Call, name: &QueueName, job: &Job, class: &str) -> Markup {
+pub(super) fn actions(call: &Call, name: &QueueName, job: &Job, class: &str) -> Html {
     let all = [(JobChange::Promote, "Run now", "/promote"), (JobChange::Cancel, "Cancel job", "/cancel")];
     html! {
         @for (_, label, rest) in all.into_iter().filter(|(change, ..)| change.affects(job.state)) {
@@ -96,7 +96,7 @@ pub(super) fn actions(call: &Call, name: &QueueName, job: &Job, class: &str) -> 
     }
 }
 
-pub(super) fn state_badge(state: JobState) -> Markup {
+pub(super) fn state_badge(state: JobState) -> Html {
     let tone = match state {
         JobState::Waiting | JobState::Delayed | JobState::Cancelled | JobState::Skipped | JobState::Finished => {
             Tone::Plain

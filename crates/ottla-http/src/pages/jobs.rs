@@ -1,7 +1,7 @@
 //! The open and the dead jobs of a queue. Each links to its page.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::queues::{DeadJob, DeadPage, JobState, OpenJob, QueueName};
 use ottla_admin::text::counted;
 
@@ -124,7 +124,7 @@ pub(crate) async fn dead(call: Call) -> Result<Response> {
     Ok(frame(&call, &queue.summary, "Dead jobs", content))
 }
 
-fn dead_row(call: &Call, name: &QueueName, dead_letter_topic: &str, job: &DeadJob) -> Markup {
+fn dead_row(call: &Call, name: &QueueName, dead_letter_topic: &str, job: &DeadJob) -> Html {
     let (links, letter) = (call.links(), job.letter);
     html! {
         tr {
@@ -148,7 +148,7 @@ fn dead_row(call: &Call, name: &QueueName, dead_letter_topic: &str, job: &DeadJo
 }
 
 /// The first and the last line of a reason. The cause of a stack trace is in one of them.
-fn short_reason(reason: &str) -> Markup {
+fn short_reason(reason: &str) -> Html {
     let mut lines = reason.lines().map(str::trim).filter(|line| !line.is_empty());
     html! {
         (text::name(lines.next().unwrap_or_default()))
@@ -157,11 +157,11 @@ fn short_reason(reason: &str) -> Markup {
 }
 
 /// The link to the page of a job.
-pub(super) fn link(call: &Call, name: &QueueName, partition: i32, offset: i64) -> Markup {
+pub(super) fn link(call: &Call, name: &QueueName, partition: i32, offset: i64) -> Html {
     html! { a href=(call.links().job(name, partition, offset, "")) { (partition) ":" (offset) } }
 }
 
-fn button(call: &Call, name: &QueueName, label: &str, dialog: &str, partition: i32, offset: i64) -> Markup {
+fn button(call: &Call, name: &QueueName, label: &str, dialog: &str, partition: i32, offset: i64) -> Html {
     let place = [("partition", partition.to_string()), ("offset", offset.to_string())];
     call.action("small", label, call.links().queue(name, dialog, &place))
 }

@@ -2,7 +2,7 @@
 
 use axum::response::{IntoResponse, Redirect, Response};
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::cluster::{BrokerHealth, DiskUsage};
 use ottla_admin::quorum::{Controller, Quorum};
 use ottla_admin::reports::Sample;
@@ -52,7 +52,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
     })))
 }
 
-fn verdict(Cluster { problems, health, .. }: &Cluster) -> Markup {
+fn verdict(Cluster { problems, health, .. }: &Cluster) -> Html {
     let reachable = health.brokers.iter().filter(|broker| broker.is_reachable).count();
     html! {
         section.verdict.good[problems.is_empty()].bad[!problems.is_empty()] {
@@ -65,7 +65,7 @@ fn verdict(Cluster { problems, health, .. }: &Cluster) -> Markup {
     }
 }
 
-fn charts(call: &Call, samples: &[Sample]) -> Markup {
+fn charts(call: &Call, samples: &[Sample]) -> Html {
     let series = |label, value: fn(&Sample) -> Option<f32>| Series {
         label,
         points: samples.iter().map(|sample| (sample.timestamp, value(sample).map(f64::from))).collect(),
@@ -85,7 +85,7 @@ fn charts(call: &Call, samples: &[Sample]) -> Markup {
     }
 }
 
-fn brokers(brokers: &[BrokerHealth]) -> Markup {
+fn brokers(brokers: &[BrokerHealth]) -> Html {
     let rows = html! {
         @for BrokerHealth { broker, is_reachable, .. } in brokers {
             tr {
@@ -103,7 +103,7 @@ fn brokers(brokers: &[BrokerHealth]) -> Markup {
     table("Brokers", html! { th { "ID" } th { "State" } th { "Inter-broker address" } th.wide { "Rack" } }, rows)
 }
 
-fn controllers(quorum: &Quorum) -> Markup {
+fn controllers(quorum: &Quorum) -> Html {
     let role = |controller: &Controller| match controller {
         Controller { id, .. } if *id == quorum.leader => badge(Tone::Good, "active"),
         Controller { voter: true, .. } => badge(Tone::Plain, "voter"),
@@ -126,7 +126,7 @@ fn controllers(quorum: &Quorum) -> Markup {
     table("Controllers", html! { th { "ID" } th { "Role" } th.number { "Lag" } th.number { "Last seen" } }, rows)
 }
 
-fn disks(call: &Call, disks: &[DiskUsage]) -> Markup {
+fn disks(call: &Call, disks: &[DiskUsage]) -> Html {
     let rows = html! {
         @for disk in disks {
             @let used = disk.free_bytes.zip(disk.capacity_bytes).map(|(free, all)| 1.0 - free as f64 / all.max(1) as f64);

@@ -1,7 +1,7 @@
 //! The page of one queue: its jobs by state, their attempts and processing latency, its partitions, members and settings.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::queues::{
     HttpWorker, QueueDescription, QueueName, QueuePartition, QueueSettings, QueueSummary, QueueTotals,
 };
@@ -94,7 +94,7 @@ pub(super) fn layout<'a>(call: &'a Call, title: &str) -> Layout<'a> {
 }
 
 /// A page of `queue`, under the tab `tab`.
-pub(super) fn frame(call: &Call, queue: &QueueSummary, tab: &str, content: Markup) -> Response {
+pub(super) fn frame(call: &Call, queue: &QueueSummary, tab: &str, content: Html) -> Response {
     let name = &queue.name;
     let tabs = tabs(tab, &TABS.map(|(label, rest)| (label, call.links().queue(name, rest, &[]))));
     let content = html! {
@@ -104,7 +104,7 @@ pub(super) fn frame(call: &Call, queue: &QueueSummary, tab: &str, content: Marku
     layout(call, &title(name)).with_tools(tools(call, queue)).render(html! { (tabs) (live(content)) })
 }
 
-fn tools(call: &Call, QueueSummary { name, paused, .. }: &QueueSummary) -> Markup {
+fn tools(call: &Call, QueueSummary { name, paused, .. }: &QueueSummary) -> Html {
     let links = call.links();
     let switch = paused.map(|paused| if paused { ("Resume", "/resume") } else { ("Pause", "/pause") });
     html! {
@@ -172,13 +172,13 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
 }
 
 /// Names the partitions whose part of a page is missing.
-pub(super) fn unavailable(partitions: &[i32]) -> Markup {
+pub(super) fn unavailable(partitions: &[i32]) -> Html {
     let message =
         format!("the jobs of these partitions are left out, because they are unavailable: {}", first_few(partitions));
     html! { @if !partitions.is_empty() { (notice(Tone::Warning, sentence(&message))) } }
 }
 
-fn problems(summary: &QueueSummary, totals: &QueueTotals) -> Markup {
+fn problems(summary: &QueueSummary, totals: &QueueTotals) -> Html {
     let jobs = |number: u64| counted(count(number), "job", "jobs");
     html! {
         (unavailable(&summary.unavailable_partitions))
@@ -210,7 +210,7 @@ fn by_latency(totals: &QueueTotals) -> Vec<(String, u64)> {
 }
 
 /// A table with a bar for each class.
-fn distribution(title: &str, class: &str, rows: &[(String, u64)]) -> Markup {
+fn distribution(title: &str, class: &str, rows: &[(String, u64)]) -> Html {
     let total = rows.iter().map(|(_, jobs)| jobs).sum::<u64>().max(1);
     let rows = html! {
         @for (label, jobs) in rows {
@@ -225,7 +225,7 @@ fn distribution(title: &str, class: &str, rows: &[(String, u64)]) -> Markup {
     html! { section { h2 { (title) } (table(title, html! { th colspan="2" { (class) } th.number { "Jobs" } th.number { "Share" } }, rows)) } }
 }
 
-fn settings_of(call: &Call, settings: &QueueSettings) -> Markup {
+fn settings_of(call: &Call, settings: &QueueSettings) -> Html {
     let millis = |ms: Option<u64>| seconds(ms.map(|ms| ms as f64 / 1000.0));
     let topic = |topic: &String| html! { a href=(call.links().topic(topic, "/records")) { (text::name(topic)) } };
     html! {
@@ -242,7 +242,7 @@ fn settings_of(call: &Call, settings: &QueueSettings) -> Markup {
     }
 }
 
-fn workers_table(workers: &[HttpWorker]) -> Markup {
+fn workers_table(workers: &[HttpWorker]) -> Html {
     let rows = html! {
         @for HttpWorker { name, host, seen_at } in workers {
             tr { td.mono.name { (or_dash(name.as_deref().map(text::name))) } td.mono { (text::name(host)) } td { (timestamp(*seen_at)) } }

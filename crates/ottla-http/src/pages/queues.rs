@@ -1,7 +1,7 @@
 //! The list of queues.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::queues::{JobCounts, QueueSummary};
 
 use crate::call::Call;
@@ -90,7 +90,7 @@ pub(crate) async fn list(call: Call) -> Result<Response> {
 }
 
 /// The age of the oldest waiting job.
-pub(super) fn oldest(call: &Call, jobs: &JobCounts) -> Markup {
+pub(super) fn oldest(call: &Call, jobs: &JobCounts) -> Html {
     let age = |since: i64| call.console.now().0.saturating_sub(since).max(0) as f64 / 1000.0;
     seconds(jobs.oldest_waiting_timestamp.map(age))
 }

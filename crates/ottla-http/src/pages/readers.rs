@@ -1,6 +1,6 @@
 //! The table of a topic's readers: groups, queues and Redis groups.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::queues::QueueName;
 use ottla_admin::reports::{Reader, ReaderKind};
 
@@ -12,7 +12,7 @@ use crate::html::{count, or_dash, retention_badge, seconds, table, text};
 const READERS_MAX: usize = 100;
 
 /// The `readers` of a topic with `partition_count` partitions, those with the most lag first.
-pub(super) fn list(call: &Call, readers: &[Reader], partition_count: usize) -> Markup {
+pub(super) fn list(call: &Call, readers: &[Reader], partition_count: usize) -> Html {
     let mut readers = Vec::from_iter(readers);
     readers.sort_by(|one, other| highest_first(one.lag, other.lag));
     let head = html! {
@@ -45,7 +45,7 @@ pub(super) fn list(call: &Call, readers: &[Reader], partition_count: usize) -> M
     }
 }
 
-pub(super) fn name(call: &Call, Reader { kind, topic, group, .. }: &Reader) -> Markup {
+pub(super) fn name(call: &Call, Reader { kind, topic, group, .. }: &Reader) -> Html {
     let url = match kind {
         ReaderKind::Group => call.links().group(group, ""),
         ReaderKind::Queue => call.links().queue(&QueueName::new(topic, Some(group)), "", &[]),

@@ -1,7 +1,7 @@
 //! The page of one record.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::records::{Decoded, Part, Record, Visibility};
 use ottla_admin::text::size;
 use serde::Deserialize;
@@ -58,7 +58,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
 }
 
 /// For each field of a JSON value, a link to the topic's records with that column.
-fn column_links(links: Links<'_>, topic: &str, record: &Record) -> Markup {
+fn column_links(links: Links<'_>, topic: &str, record: &Record) -> Html {
     let json = decoded::json(record.decoded_value.as_ref(), None).or(record.value.as_ref()).and_then(as_text);
     let paths = json.map_or_else(Vec::new, |json| json::field_paths(json, COLUMN_LINKS_MAX));
     html! {
@@ -74,7 +74,7 @@ fn column_links(links: Links<'_>, topic: &str, record: &Record) -> Markup {
 }
 
 /// The key, the headers and the value of `record`.
-pub(super) fn fields(links: Links<'_>, record: &Record, view: Option<View>) -> Markup {
+pub(super) fn fields(links: Links<'_>, record: &Record, view: Option<View>) -> Html {
     if let Some(fault) = &record.fault {
         return notice(Tone::Warning, sentence(&format!("the record cannot be shown: {fault}")));
     }
@@ -93,7 +93,7 @@ pub(super) fn fields(links: Links<'_>, record: &Record, view: Option<View>) -> M
 }
 
 /// A mark for a record that `read_committed` consumers do not get.
-pub(super) fn transaction_badge(record: &Record) -> Markup {
+pub(super) fn transaction_badge(record: &Record) -> Html {
     html! { @if let Some((tone, label, explanation)) = mark(record) { span title=(explanation) { (badge(tone, label)) } " " } }
 }
 
@@ -112,13 +112,7 @@ fn mark(record: &Record) -> Option<(Tone, &'static str, &'static str)> {
 }
 
 /// A key or a value: its JSON if it has a schema, and else its bytes.
-fn field(
-    links: Links<'_>,
-    heading: Markup,
-    part: Option<&Part>,
-    decoded: Option<&Decoded>,
-    view: Option<View>,
-) -> Markup {
+fn field(links: Links<'_>, heading: Html, part: Option<&Part>, decoded: Option<&Decoded>, view: Option<View>) -> Html {
     html! {
         section {
             h2 { (heading) @if let Some(decoded) = decoded { " " (decoded::link(links, decoded)) } }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::offsets::OffsetSpec;
 use ottla_admin::records::{Columns, FilterKind, Query, Record};
 use ottla_admin::text::{counted, list, size};
@@ -100,7 +100,7 @@ fn parameters(call: &Call) -> Result<Parameters> {
     Ok(Parameters { from, limit: Some(PAGE_LEN), decode: Some(true), ..parameters })
 }
 
-fn form(call: &Call, parameters: &Parameters, partition_count: usize, state: &State, view: Option<View>) -> Markup {
+fn form(call: &Call, parameters: &Parameters, partition_count: usize, state: &State, view: Option<View>) -> Html {
     let is_live = state.live;
     let kinds = [
         (FilterKind::Text, "text", "Text", "user-42"),
@@ -156,7 +156,7 @@ fn form(call: &Call, parameters: &Parameters, partition_count: usize, state: &St
     }
 }
 
-fn results(table: Table<'_>, parameters: &Parameters, total: Option<i64>, step: &Step) -> Markup {
+fn results(table: Table<'_>, parameters: &Parameters, total: Option<i64>, step: &Step) -> Html {
     let call = table.call;
     let Step { page, offsets_before, offline_partitions } = step;
     let (total, is_search) = (total.unwrap_or(*offsets_before), parameters.q.is_some());
@@ -190,12 +190,12 @@ fn results(table: Table<'_>, parameters: &Parameters, total: Option<i64>, step: 
 }
 
 /// The first reason why the registry has not returned a schema. A row has its own only as a tooltip.
-fn missing_schema(records: &[Record]) -> Option<Markup> {
+fn missing_schema(records: &[Record]) -> Option<Html> {
     let mut decoded = records.iter().flat_map(|record| record.decoded_key.iter().chain(&record.decoded_value));
     decoded::failure(decoded.find(|decoded| decoded.id.is_none()))
 }
 
-fn nothing(call: &Call, parameters: &Parameters) -> Markup {
+fn nothing(call: &Call, parameters: &Parameters) -> Html {
     if !parameters.is_newest() || parameters.partition.is_some() || parameters.cursor.is_some() {
         return empty("No records here", html! { p { a href="?" { "Show the newest records of all partitions" } } });
     }
@@ -209,7 +209,7 @@ fn nothing(call: &Call, parameters: &Parameters) -> Markup {
 }
 
 /// The frame of the live tail, once it is clear that its events can be read.
-async fn live(table: Table<'_>, parameters: &Parameters) -> Result<Markup> {
+async fn live(table: Table<'_>, parameters: &Parameters) -> Result<Html> {
     let call = table.call;
     parameters.query(call, ROW_BYTES).await?;
     call.reader().check_access(0).await?;
@@ -260,7 +260,7 @@ async fn follow(call: &Call, sink: &mut Sink) -> Result<()> {
 }
 
 impl Table<'_> {
-    fn frame(self, rows: Markup) -> Markup {
+    fn frame(self, rows: Html) -> Html {
         html! {
             div.table.records.fields-chosen[self.columns.is_some()] role="region" aria-label="Records" tabindex="0" {
                 table {
@@ -278,7 +278,7 @@ impl Table<'_> {
         }
     }
 
-    fn rows(self, records: &[Record]) -> Markup {
+    fn rows(self, records: &[Record]) -> Html {
         html! {
             @for record in records {
                 @match &record.fault {
@@ -289,7 +289,7 @@ impl Table<'_> {
         }
     }
 
-    fn row(self, record: &Record) -> Markup {
+    fn row(self, record: &Record) -> Html {
         let Table { call, view, .. } = self;
         let url = call.links().record(call.param("topic"), record.partition, record.offset, "");
         html! {
@@ -307,7 +307,7 @@ impl Table<'_> {
         }
     }
 
-    fn value_cells(self, record: &Record) -> Markup {
+    fn value_cells(self, record: &Record) -> Html {
         let decoded = record.decoded_value.as_ref();
         let Some(columns) = self.columns else {
             let shown = value::preview(decoded::json(decoded, self.view).or(record.value.as_ref()), self.view);
@@ -327,13 +327,13 @@ impl Table<'_> {
         }
     }
 
-    fn note(self, text: &str) -> Markup {
+    fn note(self, text: &str) -> Html {
         let column_count = 5 + self.columns.map_or(1, |columns| columns.names().len());
         html! { tr.note { td colspan=(column_count) { (sentence(text)) } } }
     }
 }
 
-fn key(record: &Record, view: Option<View>) -> Markup {
+fn key(record: &Record, view: Option<View>) -> Html {
     if let Some(json) = decoded::json(record.decoded_key.as_ref(), view) {
         return value::preview(Some(json), view);
     }

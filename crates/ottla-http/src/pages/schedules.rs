@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::response::Response;
 use bytes::Bytes;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::queues::ScheduleDescription;
 use ottla_admin::records::{Part, Record};
 
@@ -96,7 +96,7 @@ pub(crate) async fn list(call: Call) -> Result<Response> {
 }
 
 /// The ticks of `schedule`, and the record of its jobs.
-pub(super) fn details(call: &Call, schedule: &ScheduleDescription) -> Markup {
+pub(super) fn details(call: &Call, schedule: &ScheduleDescription) -> Html {
     let mut job = Record::default();
     job.key = Some(part(&schedule.name));
     job.value = Some(part(&schedule.value));
@@ -110,7 +110,7 @@ pub(super) fn details(call: &Call, schedule: &ScheduleDescription) -> Markup {
     }
 }
 
-fn timing(schedule: &ScheduleDescription) -> Markup {
+fn timing(schedule: &ScheduleDescription) -> Html {
     html! {
         @if let Some(cron) = &schedule.cron { code { (text::name(cron)) } }
         @if let Some(zone) = &schedule.zone { " " (text::name(zone)) }

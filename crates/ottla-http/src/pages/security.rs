@@ -1,7 +1,7 @@
 //! The lists of users, ACLs and quotas.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::text::size;
 
 use super::dialogs::quotas::query_of;
@@ -173,7 +173,7 @@ pub(crate) async fn quotas(call: Call) -> Result<Response> {
     render(&call, tab, &QUOTAS, list_quotas(&call).await?, texts, empty("No quotas yet", advice))
 }
 
-fn advice(text: &str, command: &str) -> Markup {
+fn advice(text: &str, command: &str) -> Html {
     html! { p { (text) } pre { code { (command) } } }
 }
 
@@ -183,7 +183,7 @@ fn render<T>(
     columns: &[Column<T>],
     items: Vec<T>,
     texts: fn(&T) -> Vec<&str>,
-    without: Markup,
+    without: Html,
 ) -> Result<Response> {
     let (is_empty, links) = (items.is_empty(), call.links());
     let listed = Listed::new(call, columns, items, texts)?;

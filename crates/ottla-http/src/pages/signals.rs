@@ -1,6 +1,6 @@
 //! The part of the overview about the cluster's work: the worst reader of each kind, and mirrors and schedules in trouble.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::mirrors::MirrorSummary;
 use ottla_admin::reports::{Reader, ReaderKind};
 use ottla_admin::text::{counted, span};
@@ -29,7 +29,7 @@ const SIGNALS: [Signal; 4] = [
     Signal { label: "Most retries", value: |it| it.retrying.map(|jobs| jobs as f64), is_time: false },
 ];
 
-pub(super) fn notices(call: &Call, readers: &[Reader], mirrors: &[MirrorSummary]) -> Markup {
+pub(super) fn notices(call: &Call, readers: &[Reader], mirrors: &[MirrorSummary]) -> Html {
     let problems = mirrors.iter().filter_map(|mirror| Some((&mirror.name, mirror.problems.first()?)));
     let of_mirrors = problems.map(|(mirror, problem)| html! {
         "Mirror " a href=(call.links().mirror(mirror)) { (text::name(mirror)) } " has a problem. " (sentence(&problem.message))
@@ -43,7 +43,7 @@ pub(super) fn notices(call: &Call, readers: &[Reader], mirrors: &[MirrorSummary]
     html! { (first_notices(of_mirrors.collect(), "mirrors")) (first_notices(of_schedules.collect(), "queues")) }
 }
 
-fn first_notices(all: Vec<Markup>, subjects: &str) -> Markup {
+fn first_notices(all: Vec<Html>, subjects: &str) -> Html {
     let omitted = all.len().saturating_sub(NOTICES_MAX);
     html! {
         @for message in all.into_iter().take(NOTICES_MAX) { (notice(Tone::Warning, message)) }
@@ -52,7 +52,7 @@ fn first_notices(all: Vec<Markup>, subjects: &str) -> Markup {
 }
 
 /// A row for each kind of reader that the cluster has.
-pub(super) fn worst_readers(call: &Call, readers: &[Reader]) -> Markup {
+pub(super) fn worst_readers(call: &Call, readers: &[Reader]) -> Html {
     let head = html! { th { "Kind" } @for signal in &SIGNALS { th.wide[!signal.is_time] { (signal.label) } } };
     let rows = html! {
         @for (kind, label) in KINDS {
@@ -65,7 +65,7 @@ pub(super) fn worst_readers(call: &Call, readers: &[Reader]) -> Markup {
     html! { @if !readers.is_empty() { section { h2 { "Readers" } (table("Readers", head, rows)) } } }
 }
 
-fn worst(call: &Call, readers: &[&Reader], signal: &Signal) -> Option<Markup> {
+fn worst(call: &Call, readers: &[&Reader], signal: &Signal) -> Option<Html> {
     let values = readers.iter().filter_map(|reader| Some(((signal.value)(reader)?, reader)));
     let (value, reader) = values.max_by(|one, other| one.0.total_cmp(&other.0))?;
     Some(html! {

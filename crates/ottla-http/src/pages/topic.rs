@@ -1,7 +1,7 @@
 //! The pages of one topic: its partitions and readers, and its settings.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::configs::{Config, Source};
 use ottla_admin::text::{size, span};
 use ottla_admin::topics::Hazard;
@@ -80,7 +80,7 @@ const COLUMNS: [Column<Partition>; 6] = [
 ];
 
 /// A page of the topic in the path, under the tab `tab`.
-pub(super) fn frame(call: &Call, tab: &str, content: Markup) -> Response {
+pub(super) fn frame(call: &Call, tab: &str, content: Html) -> Response {
     let (links, topic) = (call.links(), call.param("topic"));
     let tools = html! {
         (call.action("primary", "Produce", links.topic(topic, "/produce")))
@@ -146,7 +146,7 @@ fn in_units(config: &Config) -> Option<String> {
     }
 }
 
-fn source(source: Source) -> Markup {
+fn source(source: Source) -> Html {
     match source {
         Source::Topic => badge(Tone::Good, "topic"),
         Source::DynamicBroker => badge(Tone::Plain, "broker, dynamic"),

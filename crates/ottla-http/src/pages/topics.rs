@@ -1,7 +1,7 @@
 //! The list of topics.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::reports::TopicSummary;
 use ottla_admin::text::size;
 
@@ -105,7 +105,7 @@ pub(crate) async fn list(call: Call) -> Result<Response> {
 }
 
 /// The marks of a topic that is internal or not healthy.
-pub(super) fn badges(topic: &TopicSummary) -> Markup {
+pub(super) fn badges(topic: &TopicSummary) -> Html {
     html! {
         @if topic.internal { " " (badge(Tone::Plain, "internal")) }
         @if topic.offline_partitions > 0 { " " (badge(Tone::Bad, format!("{} offline", topic.offline_partitions))) }

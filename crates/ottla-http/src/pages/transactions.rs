@@ -1,7 +1,7 @@
 //! The list of transactional ids, and the page of one.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::text::{list as id_list, span};
 use ottla_admin::transactions::{TransactionFilter, TransactionListing};
 
@@ -79,6 +79,6 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
     })))
 }
 
-fn state(state: &str) -> Markup {
+fn state(state: &str) -> Html {
     badge(if state == "Ongoing" { Tone::Good } else { Tone::Plain }, state)
 }

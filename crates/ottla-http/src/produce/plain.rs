@@ -35,7 +35,7 @@ pub(crate) struct Parameters {
 
 pub(crate) async fn produce(call: Call) -> Result<Written> {
     let Parameters { key, partition, header, timestamp, tombstone } = Parameters::parse(call.query_string())?;
-    let value = Some(call.body.clone()).filter(|_| tombstone != Some(true));
+    let value = (tombstone != Some(true)).then(|| call.body.clone());
     if value.is_none() && !call.body.is_empty() {
         return Err(Error::invalid("a tombstone has no body"));
     }

@@ -50,7 +50,7 @@ impl Origin {
     /// The source's leader of `epoch` has responded, to a copy that `is_empty` or not.
     pub(super) fn on_response(&mut self, epoch: LeaderEpoch, is_empty: bool) {
         if !self.has_caught_up {
-            self.sole_leader = Some(epoch).filter(|_| is_empty || self.sole_leader == Some(epoch));
+            self.sole_leader = (is_empty || self.sole_leader == Some(epoch)).then_some(epoch);
         }
     }
 

@@ -79,7 +79,7 @@ fn registration(start: u64) -> RegisterBroker {
 
 /// Registers one start after the other with the active controller, wherever that is. `acknowledged` has the newest start that was.
 pub(crate) async fn register_for_ever(entrances: &Mutex<Vec<Arc<dyn Submit>>>, acknowledged: &Mutex<(u64, Offset)>) {
-    for start in 1.. {
+    for start in 1..u64::MAX {
         while !register(entrances, start, acknowledged).await {
             timer::sleep(Duration::from_millis(20)).await;
         }

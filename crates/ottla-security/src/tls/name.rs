@@ -37,7 +37,7 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
 
 /// The text of a string; `None` if it is none or is malformed, so that no two names get one spelling.
 fn text(value: &Any<'_>) -> Option<String> {
-    match Some(value.tag()).filter(|_| value.class() == Class::Universal)? {
+    match (value.class() == Class::Universal).then_some(value.tag())? {
         Tag::Utf8String | Tag::PrintableString | Tag::Ia5String | Tag::GeneralString => {
             String::from_utf8(value.data.to_vec()).ok()
         }

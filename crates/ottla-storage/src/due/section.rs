@@ -148,7 +148,7 @@ impl<E: Entry> Section<E> {
     pub(super) fn open(file: &Arc<RunFile>, position: u64, count: usize, fences: &mut &[u8]) -> Section<E> {
         let (own, rest) = fences.split_at(page_count(count) * Fence::LEN);
         *fences = rest;
-        let fences = own.chunks_exact(Fence::LEN).map(Fence::decode).collect();
+        let fences = own.as_chunks::<{ Fence::LEN }>().0.iter().map(|bytes| Fence::decode(bytes)).collect();
         Section { file: file.clone(), position, count, fences, cached: Mutex::default() }
     }
 

@@ -168,7 +168,7 @@ impl Drop for FullPieceLease {
 /// Adds `bytes` to `used`; `None` if that would exceed `max`.
 fn add_up_to(used: &AtomicUsize, bytes: usize, max: usize) -> Option<()> {
     let added = |used: usize| Some(used + bytes).filter(|sum| *sum <= max);
-    used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, added).ok().map(drop)
+    used.try_update(Ordering::Relaxed, Ordering::Relaxed, added).ok().map(drop)
 }
 
 #[cfg(test)]

@@ -111,8 +111,9 @@ impl Resp {
 
     /// The value of `key` in a map, or in an array of keys and values.
     pub fn get(&self, key: &str) -> Result<&Resp> {
-        let pair = self.items()?.chunks_exact(2).find(|pair| pair[0].text().is_ok_and(|text| text == key));
-        Ok(&pair.with_context(|| format!("{self:?} has no {key}"))?[1])
+        let (pairs, _) = self.items()?.as_chunks();
+        let pair = pairs.iter().find(|[name, _]| name.text().is_ok_and(|text| text == key));
+        pair.map(|[_, value]| value).with_context(|| format!("{self:?} has no {key}"))
     }
 
     /// The entries in the reply to XRANGE or XCLAIM.

@@ -174,7 +174,8 @@ fn every_crate_takes_lints_licence_and_name_from_the_workspace() {
         }
         let manifest =
             tidy::read(package.manifest_path.strip_prefix(tidy::root()).expect("a member lies in the tree").as_str());
-        if !manifest.contains("[lints]\nworkspace = true") {
+        // `features` has no code, and uses none of its dependencies.
+        if package.name != "features" && !manifest.contains("[lints]\nworkspace = true") {
             found.push(format!("{} does not take the workspace's lints", package.name));
         }
         if package.description.is_none() {

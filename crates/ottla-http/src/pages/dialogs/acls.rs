@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use axum::response::Response;
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::acls::{
     Acl, AclFilter, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, Mistake, PatternType,
 };
@@ -79,7 +79,7 @@ pub(crate) async fn delete(call: Call) -> Result<Response> {
     Dialog { is_destructive: true, ..of_security(call, TAB, "Delete ACL") }.respond(run).await
 }
 
-fn form(call: &Call) -> Markup {
+fn form(call: &Call) -> Html {
     let checked = operations(call);
     let resource_types = AclResourceType::ALL.iter().map(|it| (it.name(), it.name()));
     html! {
@@ -182,7 +182,7 @@ fn explain(mistake: Mistake) -> &'static str {
     }
 }
 
-fn outcome(call: &Call, summary: Markup, acls: &BTreeSet<Acl>) -> Outcome {
+fn outcome(call: &Call, summary: Html, acls: &BTreeSet<Acl>) -> Outcome {
     let head = html! { th { "Principal" } th { "Resource" } th { "Permission" } th { "Operation" } th { "Host" } };
     let rows = html! {
         @for acl in acls {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::queues::NewJob;
 use serde::Deserialize;
 
@@ -45,7 +45,7 @@ pub(crate) async fn dialog(call: Call) -> Result<Response> {
     Dialog { fields: Some(inputs(call)), ..of_queue(call, name, "Add job", "") }.respond(run).await
 }
 
-fn inputs(call: &Call) -> Markup {
+fn inputs(call: &Call) -> Html {
     html! {
         (text_area(call, "Value", "value", 6, "", ""))
         div.row {
@@ -58,7 +58,7 @@ fn inputs(call: &Call) -> Markup {
     }
 }
 
-fn options(job: &NewJob) -> Markup {
+fn options(job: &NewJob) -> Html {
     html! {
         dl.tiles {
             (tile("Id", or_dash(job.id.as_deref().map(text::name))))

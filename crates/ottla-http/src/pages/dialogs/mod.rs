@@ -23,7 +23,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::TryFutureExt as _;
 use hyper::{Method, StatusCode};
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_settings::parse_span;
 
 use crate::call::Call;
@@ -49,14 +49,14 @@ struct Dialog<'a> {
     /// The page to return to.
     back: String,
     /// The inputs of the form; `None` if there is nothing to enter, so that the dialog begins with its preview.
-    fields: Option<Markup>,
+    fields: Option<Html>,
 }
 
 /// The result of a preview or of the change.
 struct Outcome {
     /// The effect in one sentence.
-    summary: Markup,
-    details: Markup,
+    summary: Html,
+    details: Html,
     /// Fields that the confirmation sends, so that it changes only what the preview has shown.
     pinned: Vec<(&'static str, String)>,
     /// The label and the URL of the page that shows the result.
@@ -72,7 +72,7 @@ impl Dialog<'_> {
     /// Like [`Dialog::respond`], but `run` can return the reasons against the change, which are shown above the form.
     async fn respond_or_object<F>(self, run: impl FnOnce(bool) -> F) -> Result<Response>
     where
-        F: Future<Output = Result<Result<Outcome, Markup>>>,
+        F: Future<Output = Result<Result<Outcome, Html>>>,
     {
         let step =
             if self.call.head.method == Method::POST { field(self.call, "step") } else { Some("edit".to_owned()) };
@@ -90,11 +90,11 @@ impl Dialog<'_> {
     }
 
     /// The link that leaves the dialog. Beside a verb such as "Cancel job", the usual label would be ambiguous.
-    fn way_back(&self) -> Markup {
+    fn way_back(&self) -> Html {
         html! { a.button href=(self.back) { @if self.verb.starts_with("Cancel") { "Back" } @else { "Cancel" } } }
     }
 
-    fn form(self, failure: Markup) -> Response {
+    fn form(self, failure: Html) -> Response {
         let cancel = self.way_back();
         self.layout.render(html! {
             div.dialog {
@@ -140,7 +140,7 @@ fn field(call: &Call, name: &str) -> Option<String> {
 }
 
 /// A labelled input with a hint below it.
-fn input(call: &Call, label: &str, name: &str, kind: &str, placeholder: &str, hint: &str) -> Markup {
+fn input(call: &Call, label: &str, name: &str, kind: &str, placeholder: &str, hint: &str) -> Html {
     html! {
         label {
             (label)
@@ -152,7 +152,7 @@ fn input(call: &Call, label: &str, name: &str, kind: &str, placeholder: &str, hi
 }
 
 /// A labelled choice among `options`, each a value with its label. The first is the default.
-fn select<'a>(call: &Call, label: &str, name: &str, options: impl IntoIterator<Item = (&'a str, &'a str)>) -> Markup {
+fn select<'a>(call: &Call, label: &str, name: &str, options: impl IntoIterator<Item = (&'a str, &'a str)>) -> Html {
     let chosen = field(call, name);
     html! {
         label { (label) select name=(name) {
@@ -169,7 +169,7 @@ fn of_security<'a>(call: &'a Call, (tab, path): (&str, &str), verb: &'a str) -> 
 }
 
 /// A labelled text area, which has `initial` until it is posted.
-fn text_area(call: &Call, label: &str, name: &str, rows: u32, initial: &str, hint: &str) -> Markup {
+fn text_area(call: &Call, label: &str, name: &str, rows: u32, initial: &str, hint: &str) -> Html {
     let text = field(call, name).unwrap_or_else(|| initial.to_owned());
     // A browser drops the first line break of a text area.
     html! { label { (label) textarea name=(name) rows=(rows) spellcheck="false" { "\n" (text) } @if !hint.is_empty() { small { (hint) } } } }
@@ -199,6 +199,6 @@ fn tense<'a>(dry_run: bool, will_be: &'a str, was: &'a str) -> &'a str {
     if dry_run { will_be } else { was }
 }
 
-fn warnings(warnings: &[String]) -> Markup {
+fn warnings(warnings: &[String]) -> Html {
     html! { @for warning in warnings { (notice(Tone::Warning, sentence(warning))) } }
 }

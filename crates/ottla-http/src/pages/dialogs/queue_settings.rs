@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::queues::Rate;
 use serde::Deserialize;
 
@@ -50,7 +50,7 @@ pub(crate) async fn alter(call: Call) -> Result<Response> {
     Dialog { fields: Some(inputs(call)), ..of_queue(call, name, "Alter queue", "") }.respond(run).await
 }
 
-fn inputs(call: &Call) -> Markup {
+fn inputs(call: &Call) -> Html {
     let chosen = field(call, "order_by_key");
     html! {
         div.row {
@@ -70,7 +70,7 @@ fn inputs(call: &Call) -> Markup {
 }
 
 /// The values that `settings` names; `None` if there are none.
-fn changes(settings: &CreateQueue) -> Option<Markup> {
+fn changes(settings: &CreateQueue) -> Option<Html> {
     let span = |millis: Option<u64>| millis.map(Duration::from_millis).map(exact_span);
     let all = [
         ("Attempts", settings.attempts.map(|attempts| attempts.to_string())),

@@ -2,7 +2,7 @@
 //! names one job, or else it is about all.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::queues::{LetterId, QueueName};
 use ottla_admin::records::Record;
 use ottla_admin::text::{counted, list};
@@ -124,7 +124,7 @@ fn choice(call: &Call) -> Result<JobChoice> {
     call.query().map(|Place { partition, offset }| JobChoice { partition, offset })
 }
 
-fn outcome(call: &Call, name: &QueueName, summary: Markup, record: Option<Record>) -> Outcome {
+fn outcome(call: &Call, name: &QueueName, summary: Html, record: Option<Record>) -> Outcome {
     let details = html! { @if let Some(record) = &record { (record::fields(call.links(), record, None)) } };
     Outcome { summary, details, pinned: Vec::new(), next: ("Show the queue", call.links().queue(name, "", &[])) }
 }

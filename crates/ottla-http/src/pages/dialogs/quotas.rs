@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use axum::response::Response;
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::quotas::{self, EntityName, QuotaEntity, QuotaKind, Quotas};
 
 use super::{Dialog, Outcome, field, of_security, tense, user_name};
@@ -94,7 +94,7 @@ async fn change(call: &Call, entity: &QuotaEntity, before: &Quotas, after: &Quot
     })
 }
 
-fn form(call: &Call, linked: Option<&QuotaEntity>, current: &Quotas) -> Markup {
+fn form(call: &Call, linked: Option<&QuotaEntity>, current: &Quotas) -> Html {
     let kinds = QuotaKind::ALL.into_iter().filter(|kind| linked.is_none_or(|entity| entity.can_have(*kind)));
     html! {
         @if let Some(entity) = linked { p { (show(entity)) } } @else {
@@ -129,7 +129,7 @@ fn unit(kind: QuotaKind) -> &'static str {
     }
 }
 
-fn show(entity: &QuotaEntity) -> Markup {
+fn show(entity: &QuotaEntity) -> Html {
     html! {
         @for (index, (part, name)) in entity.parts().enumerate() {
             @if index > 0 { " with " }

@@ -3,7 +3,7 @@
 use axum::response::Response;
 use bytes::Bytes;
 use hyper::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::records::{Decoded, Part, Record};
 use ottla_admin::schemas::Selector;
 use ottla_client::ProducerRecord;
@@ -88,7 +88,7 @@ pub(crate) async fn produce(call: Call) -> Result<Response> {
 }
 
 /// The inputs for subjects, if the registry is in use. A new form has the topic's own subjects.
-async fn subject_inputs(call: &Call) -> Markup {
+async fn subject_inputs(call: &Call) -> Html {
     if !call.schemas().is_registry_in_use().await.unwrap_or(false) {
         return html! {};
     }
@@ -161,7 +161,7 @@ pub(crate) async fn resend(call: Call) -> Result<Response> {
         .await
 }
 
-fn outcome(call: &Call, Resent { topic, partition, offset }: &Resent, details: Markup, dry_run: bool) -> Outcome {
+fn outcome(call: &Call, Resent { topic, partition, offset }: &Resent, details: Html, dry_run: bool) -> Outcome {
     let summary = html! {
         "This record " (super::tense(dry_run, "will be", "was")) " written to " code { (topic) }
         @if let Some(partition) = partition { ", partition " (partition) }

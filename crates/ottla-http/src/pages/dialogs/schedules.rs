@@ -1,7 +1,7 @@
 //! The dialogs that create a schedule, and delete the schedule `?name=`.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::queues::{DEFAULT_ZONE, QueueName};
 use serde::Deserialize;
 
@@ -77,7 +77,7 @@ pub(crate) async fn delete(call: Call) -> Result<Response> {
     Dialog { is_destructive: true, ..of_queue(call, queue, "Delete schedule", "/schedules") }.respond(run).await
 }
 
-fn outcome(call: &Call, queue: &QueueName, summary: Markup, details: Markup) -> Outcome {
+fn outcome(call: &Call, queue: &QueueName, summary: Html, details: Html) -> Outcome {
     let next = ("Show the schedules", call.links().queue(queue, "/schedules", &[]));
     Outcome { summary, details, pinned: Vec::new(), next }
 }

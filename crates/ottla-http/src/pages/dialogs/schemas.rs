@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::schemas::FromReply as _;
 use ottla_protocol::registry::{
     self, Candidate, Definition, Deleted, ErrorKind, Format, Imported, Reference, Version, VersionSelector,
@@ -53,7 +53,7 @@ pub(crate) async fn register(call: Call) -> Result<Response> {
     dialog.respond_or_object(|dry_run| run(call, linked, dry_run)).await
 }
 
-fn form(call: &Call, asks_for_subject: bool, shown: Definition) -> Markup {
+fn form(call: &Call, asks_for_subject: bool, shown: Definition) -> Html {
     let chosen = field(call, "format").unwrap_or_else(|| shown.format.name().to_owned());
     let references = shown.references.iter().map(|it| format!("{}={}:{}\n", it.name, it.subject, it.version));
     let hint = "One NAME=SUBJECT:VERSION on each line, for an Avro name, an import or a $ref.";
@@ -69,7 +69,7 @@ fn form(call: &Call, asks_for_subject: bool, shown: Definition) -> Markup {
     }
 }
 
-async fn run(call: &Call, linked: Option<String>, dry_run: bool) -> Result<Result<Outcome, Markup>> {
+async fn run(call: &Call, linked: Option<String>, dry_run: bool) -> Result<Result<Outcome, Html>> {
     let fields: Fields = call.form()?;
     let subject = linked.unwrap_or_else(|| fields.subject.trim().to_owned());
     if subject.is_empty() {
@@ -93,7 +93,7 @@ async fn run(call: &Call, linked: Option<String>, dry_run: bool) -> Result<Resul
 }
 
 /// Changes nothing, so it does not ask a registry that is not in use: that would create its topic.
-async fn preview(call: &Call, candidate: Candidate, old: Option<Definition>) -> Result<Result<Outcome, Markup>> {
+async fn preview(call: &Call, candidate: Candidate, old: Option<Definition>) -> Result<Result<Outcome, Html>> {
     let registry = call.schemas();
     if !candidate.definition.references.is_empty() {
         crate::pages::schemas::check_in_use(call).await?;

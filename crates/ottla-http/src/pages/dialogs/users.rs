@@ -4,7 +4,7 @@
 
 use axum::response::Response;
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::configs::{Operation, Resource};
 use ottla_admin::users::{self, CONSOLE_LOGOUTS, SaltedPassword, ScramCredential, ScramMechanism};
 use ottla_security::credentials;
@@ -91,7 +91,7 @@ pub(crate) async fn log_out(call: Call) -> Result<Response> {
 }
 
 /// Asks for the password in a preview. Otherwise sets it, and shows it if it is a random one.
-async fn password_step(call: &Call, name: &str, dry_run: bool) -> Result<Markup> {
+async fn password_step(call: &Call, name: &str, dry_run: bool) -> Result<Html> {
     if dry_run {
         return Ok(html! {
             div.card.fields { label {
@@ -139,14 +139,14 @@ async fn exists(call: &Call, name: &str) -> Result<bool> {
     Ok(call.changes().describe_users().await?.contains_key(name))
 }
 
-fn own_warning(call: &Call, name: &str) -> Markup {
+fn own_warning(call: &Call, name: &str) -> Html {
     html! { @if call.principal().name() == name { (notice(Tone::Warning, "This is your own user, so this ends your session.")) } }
 }
 
-fn code(name: &str) -> Markup {
+fn code(name: &str) -> Html {
     html! { code { (text::name(name)) } }
 }
 
-fn outcome(call: &Call, summary: Markup, details: Markup) -> Outcome {
+fn outcome(call: &Call, summary: Html, details: Html) -> Outcome {
     Outcome { summary, details, pinned: Vec::new(), next: ("Show the users", call.links().to(TAB.1)) }
 }

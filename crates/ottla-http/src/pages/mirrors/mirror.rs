@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::mirrors::{CopyState, MirrorDescription, MirrorSummary, PartitionCopy, TopicCopy};
 use ottla_admin::text::{counted, span};
 use serde::Deserialize;
@@ -162,7 +162,7 @@ fn layout<'a>(call: &'a Call, title: &str) -> Layout<'a> {
     call.layout("Mirrors", title).under("Mirrors", call.links().to("/mirrors"))
 }
 
-fn problems(MirrorSummary { name, state, problems, .. }: &MirrorSummary) -> Markup {
+fn problems(MirrorSummary { name, state, problems, .. }: &MirrorSummary) -> Html {
     let tone = if *state == CopyState::Failed { Tone::Bad } else { Tone::Warning };
     html! {
         @for problem in problems.iter().take(PROBLEMS_MAX) {
@@ -174,7 +174,7 @@ fn problems(MirrorSummary { name, state, problems, .. }: &MirrorSummary) -> Mark
     }
 }
 
-fn origin(MirrorDescription { summary, group_count, groups_age_ms, .. }: &MirrorDescription) -> Markup {
+fn origin(MirrorDescription { summary, group_count, groups_age_ms, .. }: &MirrorDescription) -> Html {
     html! {
         p.faint {
             (counted(summary.topic_count, "topic", "topics")) " with " (counted(summary.partition_count, "partition", "partitions"))

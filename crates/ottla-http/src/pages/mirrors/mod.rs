@@ -3,7 +3,7 @@
 pub(crate) mod mirror;
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::mirrors::{CopyState, MirrorSummary};
 use ottla_admin::text::{counted, span};
 
@@ -84,7 +84,7 @@ pub(crate) async fn list(call: Call) -> Result<Response> {
     })))
 }
 
-fn state_badge(state: CopyState) -> Markup {
+fn state_badge(state: CopyState) -> Html {
     let tone = match state {
         CopyState::Mirroring => Tone::Good,
         CopyState::Paused | CopyState::Stopping => Tone::Warning,
@@ -94,22 +94,22 @@ fn state_badge(state: CopyState) -> Markup {
     badge(tone, state.to_string())
 }
 
-fn progress(state: CopyState, percent: Option<u8>) -> Markup {
+fn progress(state: CopyState, percent: Option<u8>) -> Html {
     known(
         state,
         percent.map(|percent| html! { progress max="100" value=(percent) aria-label="Copied" {} (percent) "%" }),
     )
 }
 
-fn records(state: CopyState, lag: Option<u64>) -> Markup {
+fn records(state: CopyState, lag: Option<u64>) -> Html {
     known(state, lag.map(|lag| html! { (count(lag)) }))
 }
 
-fn millis(state: CopyState, millis: Option<u64>) -> Markup {
+fn millis(state: CopyState, millis: Option<u64>) -> Html {
     known(state, millis.map(|millis| html! { (span(millis as f64 / 1000.0)) }))
 }
 
 /// `value`, or the word that it is unknown. A copy that has ended has a dash.
-fn known(state: CopyState, value: Option<Markup>) -> Markup {
+fn known(state: CopyState, value: Option<Html>) -> Html {
     value.unwrap_or_else(|| html! { span.faint { @if state.has_ended() { "–" } @else { "unknown" } } })
 }

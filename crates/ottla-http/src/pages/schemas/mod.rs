@@ -8,7 +8,7 @@ pub(crate) mod subject;
 pub(crate) mod subjects;
 
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_protocol::registry::{Format, Summary};
 
 use crate::call::Call;
@@ -30,7 +30,7 @@ pub(super) async fn check_in_use(call: &Call) -> Result<()> {
 }
 
 /// A table of versions of several subjects. `version_label` is the heading of their numbers.
-fn versions_table(call: &Call, label: &str, version_label: &str, versions: &[Summary]) -> Markup {
+fn versions_table(call: &Call, label: &str, version_label: &str, versions: &[Summary]) -> Html {
     let head = html! { th { "Subject" } th { "Format" } th.number { (version_label) } th.number.wide { "Schema id" } };
     let rows = html! {
         @for version in versions {
@@ -46,7 +46,7 @@ fn versions_table(call: &Call, label: &str, version_label: &str, versions: &[Sum
     table(label, head, rows)
 }
 
-fn deleted_badge(is_deleted: bool) -> Markup {
+fn deleted_badge(is_deleted: bool) -> Html {
     html! { @if is_deleted { (badge(Tone::Warning, "deleted")) " " } }
 }
 

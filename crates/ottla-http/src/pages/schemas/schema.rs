@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_protocol::registry::{self, Definition, Deleted, Format, Reference, SchemaId, SchemaKey, Stored, Summary};
 use serde::Deserialize;
 
@@ -44,7 +44,7 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
 }
 
 /// The text of a schema under `heading`, its references, and what else it has.
-pub(super) async fn sections(call: &Call, heading: Markup, definition: Definition) -> Markup {
+pub(super) async fn sections(call: &Call, heading: Html, definition: Definition) -> Html {
     let references = references(call, &definition.references);
     let render = move || {
         html! {
@@ -68,7 +68,7 @@ pub(in crate::pages) fn as_lines(definition: &Definition) -> String {
     lines
 }
 
-fn references(call: &Call, references: &[Reference]) -> Markup {
+fn references(call: &Call, references: &[Reference]) -> Html {
     let rows = html! {
         @for Reference { name, subject, version } in references {
             tr {
@@ -87,7 +87,7 @@ fn extras(definition: &Definition) -> impl Iterator<Item = (&'static str, String
     extras.into_iter().filter_map(|(label, json)| Some((label, json.as_ref()?.to_string())))
 }
 
-fn block(schema: &str, format: Format) -> Markup {
+fn block(schema: &str, format: Format) -> Html {
     html! {
         pre tabindex="0" { code { @if is_indented(schema, format) { (value::indented(schema)) } @else { (text::block(schema)) } } }
     }

@@ -1,7 +1,7 @@
 //! The pages of one subject: its versions with the schema of one, and the differences between two.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_protocol::registry::{Deleted, Summary, Version, VersionSelector};
 use serde::Deserialize;
 
@@ -115,7 +115,7 @@ pub(crate) async fn differences(call: Call) -> Result<Response> {
     }))
 }
 
-fn comparison_form(name: &str, from: i32, to: i32) -> Markup {
+fn comparison_form(name: &str, from: i32, to: i32) -> Html {
     html! {
         form.toolbar {
             input type="hidden" name="name" value=(name);

@@ -1,7 +1,7 @@
 //! The lists of subjects: all of them, and those of a topic.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use ottla_admin::schemas::Part;
 use ottla_protocol::registry::{self, Deleted, Page, Summary};
 use serde::Deserialize;
@@ -88,7 +88,7 @@ async fn latest_versions(call: &Call, prefix: &str, page: Page) -> Result<Vec<Su
     Ok(call.schemas().registry_as(list).await?)
 }
 
-fn advice(subject: &str) -> Markup {
+fn advice(subject: &str) -> Html {
     html! {
         p { "Register an Avro, Protobuf or JSON schema, and records that use it are shown as JSON:" }
         pre { code { "ottla schema register " (subject) " schema.avsc" } }

@@ -244,7 +244,7 @@ impl State {
         let link = self.link(from, to);
         let now = timer::now();
         let arrival = now + latency + link.queueing(size, now);
-        let arrival = Some(arrival).filter(|_| !link.cut);
+        let arrival = (!link.cut).then_some(arrival);
         let pipe = self.pipe(connection, side);
         pipe.send(payload, arrival);
         wakers.extend(pipe.reader.take());

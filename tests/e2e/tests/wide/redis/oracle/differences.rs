@@ -118,7 +118,7 @@ fn errors_quote_whole_names(_: &Command, reply: &mut Resp) {
 
 /// Visits the members of all maps in `reply`, which are arrays in RESP2.
 fn for_each_member(reply: &mut Resp, visit: &dyn Fn(&[u8], &mut Resp)) {
-    for pair in items(reply).chunks_exact_mut(2) {
+    for pair in items(reply).as_chunks_mut::<2>().0 {
         if let [Resp::Bulk(name), value] = pair {
             visit(name, value);
         }

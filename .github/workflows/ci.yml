@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       # The wide tests make network namespaces, mount small disks and run Docker's engine, whose files cannot lie on an overlay.
       options: --privileged --init --cgroupns=host --volume /tmp
     steps:
@@ -26,8 +26,7 @@ jobs:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: Swatinem/rust-cache@v2
-      # It installs Redis. `.ci/run` installs everything else.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: ./.github/actions/toolchains
       - uses: actions/cache@v4
         with:
           path: |

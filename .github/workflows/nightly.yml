@@ -14,7 +14,7 @@ jobs:
     # The builds come on top of the soak's 45 minutes.
     timeout-minutes: 240
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --privileged --init --cgroupns=host --volume /tmp
     steps:
       - uses: actions/checkout@v4
@@ -28,7 +28,7 @@ jobs:
         with:
           path: target/released
           key: released-${{ hashFiles('tests/testkit/src/build.rs') }}
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: ./.github/actions/toolchains
       - run: cargo xtask soak --yes
       - if: failure()
         uses: actions/upload-artifact@v4
@@ -42,7 +42,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
@@ -81,11 +81,26 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: docker build --tag ottla . && docker save --output "$RUNNER_TEMP/ottla.tar" ottla
-      - uses: mamba-org/setup-micromamba@v2
-      - name: Run the compose files with it
-        run: |
-          docker run --rm --privileged --init --cgroupns=host --volume /tmp --volume "$PWD:/ottla" --workdir /ottla \
-            --volume "$RUNNER_TEMP/ottla.tar:/ottla.tar:ro" --env OTTLA_IMAGE=/ottla.tar \
-            --volume "$(command -v micromamba):/usr/local/bin/micromamba:ro" \
-            rust:1.95.0-bookworm cargo xtask test --yes compose::
+      - run: docker build --tag ottla . && docker save --output ottla.tar ottla
+      - uses: actions/upload-artifact@v4
+        with:
+          name: image
+          path: ottla.tar
+          retention-days: 1
+
+  compose:
+    needs: release-image
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: rust:1.100.1-bookworm
+      options: --privileged --init --cgroupns=host --volume /tmp
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: image
+      - uses: ./.github/actions/toolchains
+      - run: OTTLA_IMAGE="$PWD/ottla.tar" cargo xtask test --yes 'compose::'

@@ -10,8 +10,8 @@ use rustix::fs::{FlockOperation, flock};
 
 use crate::build::target_dir;
 
-/// Debian's Python. Another one that comes first on the path would have none of Debian's packages.
-pub(crate) const PYTHON: &str = "/usr/bin/python3";
+/// Debian's Python, for Debian's packages and for old clients.
+pub(crate) const DEBIAN_PYTHON: &str = "/usr/bin/python3";
 
 /// The path of a source file, relative to the folder of sources, and its text.
 pub(crate) type SourceFile = (PathBuf, String);
@@ -50,7 +50,12 @@ impl Home {
 
     /// Creates a virtual environment in the folder, with the packages that the file `requirements` lists.
     pub(crate) fn python_packages(&self, requirements: &Path) -> Result<()> {
-        run(Command::new(PYTHON).args(["-m", "venv"]).arg(self.path.join("venv")))?;
+        self.packages_of("python3", requirements)
+    }
+
+    /// Like [`Home::python_packages`], with another `interpreter`.
+    pub(crate) fn packages_of(&self, interpreter: &str, requirements: &Path) -> Result<()> {
+        run(Command::new(interpreter).args(["-m", "venv"]).arg(self.path.join("venv")))?;
         run(Command::new(self.path.join("venv/bin/pip"))
             .args(["install", "--quiet", "--disable-pip-version-check", "-r"])
             .arg(requirements))

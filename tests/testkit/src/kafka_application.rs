@@ -18,7 +18,7 @@ pub struct KafkaApplication {
 
 impl KafkaApplication {
     /// Starts `main`, a class or a source file, with a file of `settings` as its argument, in a small JVM. `tools` are those of
-    /// [`KafkaTools::with_applications`] or [`KafkaTools::with_connect`].
+    /// [`KafkaTools::with_applications`].
     pub fn start(tools: &KafkaTools, main: &str, settings: &str) -> Result<KafkaApplication> {
         KafkaApplication::start_in(tools, &QUICK, main, settings)
     }

@@ -13,20 +13,18 @@ use crate::build::target_dir;
 use crate::home::{Home, text_files};
 
 const VERSION: &str = "4.4.0";
-/// The newest release for which Maven finds `connect-file` and `connect-mirror`.
-const CONNECT_KAFKA_VERSION: &str = "4.3.1";
 /// The last line of releases that runs with ZooKeeper.
 const ZOOKEEPER_KAFKA_VERSION: &str = "3.9.1";
 /// Artifacts of `org.apache.kafka`; Maven adds their dependencies.
 const ARTIFACTS: [&str; 2] = ["kafka-tools", "kafka_2.13"];
-const AVRO_VERSION: &str = "1.12.1";
+const AVRO_VERSION: &str = "1.12.2";
 /// Longer than any tool takes that talks to a broker.
 const LIMIT_SECONDS: &str = "60";
 /// The options of a JVM that does little work: a cheap collector and a quick compiler.
 pub(crate) const QUICK: [&str; 3] = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx256m"];
 const DUMP_LOG: &str = "org.apache.kafka.tools.DumpLogSegments";
 
-/// The folder with the tools' jars. The first use needs Maven, every use Java 17 or later.
+/// The folder with the tools' jars. The first use needs Maven, every use Java.
 #[derive(Debug)]
 pub struct KafkaTools {
     libs: PathBuf,
@@ -43,14 +41,12 @@ impl KafkaTools {
         Self::download(version, &ARTIFACTS.map(|artifact| dependency("org.apache.kafka", artifact, version)).concat())
     }
 
-    /// The tools with Streams. Unlike the tools alone, they write their log to standard error.
+    /// The tools with Streams, MirrorMaker and Connect's file connectors. Unlike the tools alone, they write their log to standard error.
     pub fn with_applications() -> Result<Self> {
-        Self::with_log(VERSION, &["kafka-streams"])
-    }
-
-    /// Like [`KafkaTools::with_applications`], and with MirrorMaker and Connect's file connectors. All are of an earlier release.
-    pub fn with_connect() -> Result<Self> {
-        Self::with_log(CONNECT_KAFKA_VERSION, &["connect-file", "connect-mirror", "kafka-streams"])
+        let artifacts = ARTIFACTS.into_iter().chain(["connect-file", "connect-mirror", "kafka-streams"]);
+        let kafkas: String = artifacts.map(of_kafka).collect();
+        let log = dependency("org.slf4j", "slf4j-simple", "1.7.36");
+        Self::download(&format!("{VERSION}-applications"), &(kafkas + &log))
     }
 
     /// The broker of Kafka 3.9, and ZooKeeper.
@@ -68,13 +64,6 @@ impl KafkaTools {
     /// Apache Avro's library in place of Kafka's classes, for [`KafkaTools::program`].
     pub fn avro() -> Result<Self> {
         Self::download(&format!("avro-{AVRO_VERSION}"), &dependency("org.apache.avro", "avro", AVRO_VERSION))
-    }
-
-    fn with_log(version: &str, applications: &[&str]) -> Result<Self> {
-        let artifacts = ARTIFACTS.iter().chain(applications);
-        let kafkas: String = artifacts.map(|artifact| dependency("org.apache.kafka", artifact, version)).collect();
-        let log = dependency("org.slf4j", "slf4j-simple", "1.7.36");
-        Self::download(&format!("{version}-applications"), &(kafkas + &log))
     }
 
     fn download(name: &str, dependencies: &str) -> Result<Self> {

@@ -1,4 +1,4 @@
-//! The Debian packages that the wide tests need, and their installation.
+//! The toolchains and Debian packages that the wide tests need, and the installation of the packages.
 
 use std::io::{IsTerminal, Write};
 
@@ -20,6 +20,15 @@ const PROMETHEUS: &str = "prometheus";
 /// The package with PostgreSQL's server, and the name of the service that its installation starts.
 const POSTGRESQL: &str = "postgresql";
 
+/// The toolchains that must be on the PATH, because Debian's are too old: the name, the least version, and the command that prints it.
+const TOOLCHAINS: &[(&str, &str, &[&str])] = &[
+    ("Go", "1.27", &["go", "version"]),
+    ("Java", "25", &["javac", "--version"]),
+    ("Maven", "3.10", &["mvn", "--batch-mode", "--version"]),
+    ("Node.js", "26", &["node", "--version"]),
+    ("Python", "3.15", &["python3", "--version"]),
+];
+
 const REQUIRED: &[RequiredPackage] = &[
     RequiredPackage { package: "kcat", purpose: "a client on an older librdkafka", probe: &["kcat", "-V"] },
     RequiredPackage { package: "curl", purpose: "a client of HTTP and HTTPS", probe: &["curl", "--version"] },
@@ -29,16 +38,10 @@ const REQUIRED: &[RequiredPackage] = &[
         purpose: "makes key stores, and speaks old TLS",
         probe: &["openssl", "version"],
     },
-    RequiredPackage {
-        package: "default-jdk-headless",
-        purpose: "runs Kafka's own tools",
-        probe: &["javac", "-version"],
-    },
-    RequiredPackage { package: "maven", purpose: "gets Kafka's own tools and client", probe: &["mvn", "--version"] },
     // The full path matters: another Python that comes first on the path has none of Debian's packages.
     RequiredPackage {
         package: "python3-venv",
-        purpose: "gets the clients in Python, and Go",
+        purpose: "runs a client that needs an older Python",
         probe: &["/usr/bin/python3", "-c", "import ensurepip, venv"],
     },
     RequiredPackage {
@@ -78,8 +81,6 @@ const REQUIRED: &[RequiredPackage] = &[
     RequiredPackage { package: "strace", purpose: "makes syncs slow", probe: &["strace", "-V"] },
     RequiredPackage { package: "git", purpose: "applies the planted bugs", probe: &["git", "--version"] },
     RequiredPackage { package: "g++", purpose: "builds node-rdkafka for its suite", probe: &["g++", "--version"] },
-    RequiredPackage { package: "nodejs", purpose: "runs the client in JavaScript", probe: &["node", "--version"] },
-    RequiredPackage { package: "npm", purpose: "gets the client in JavaScript", probe: &["npm", "--version"] },
     RequiredPackage {
         package: "chromium-headless-shell",
         purpose: "uses the web console",
@@ -88,14 +89,14 @@ const REQUIRED: &[RequiredPackage] = &[
 ];
 
 /// The missing packages, once the user has agreed to their installation. Nobody is asked with `yes`, or under `CI=true`. Errors: they may
-/// not be installed.
+/// not be installed, or a toolchain is missing.
 pub(crate) fn confirm_missing(yes: bool) -> anyhow::Result<Vec<&'static str>> {
+    check_toolchains()?;
+
     println!("The wide tests download once, into the target directory:");
     println!("  Apache Kafka (about 75 MB) and its client, with Maven");
     println!("  Redis, with micromamba, which must be on the PATH");
-    println!(
-        "  client libraries for Python, JavaScript and Go, and Go itself (about 500 MB unpacked), with pip, npm and go"
-    );
+    println!("  client libraries for Python, JavaScript and Go, with pip, npm and go");
     let missing: Vec<&RequiredPackage> = REQUIRED.iter().filter(|required| !is_installed(required)).collect();
     let names: Vec<&'static str> = missing.iter().map(|required| required.package).collect();
     if missing.is_empty() {
@@ -131,6 +132,20 @@ pub(crate) fn install(packages: &[&str]) -> anyhow::Result<()> {
     Ok(())
 }
 
+fn check_toolchains() -> anyhow::Result<()> {
+    for (name, least, probe) in TOOLCHAINS {
+        let found = output(&mut command(probe[0], &probe[1..])).unwrap_or_default();
+        ensure!(version(&found) >= version(least), "the wide tests need {name} {least} or later on the PATH");
+    }
+    Ok(())
+}
+
+/// The parts of the first version number in `text`.
+fn version(text: &str) -> Vec<u32> {
+    let number = text.trim_start_matches(|character: char| !character.is_ascii_digit());
+    number.split(['.', ' ', '\n']).map_while(|part| part.parse().ok()).collect()
+}
+
 fn is_installed(required: &RequiredPackage) -> bool {
     let (program, arguments) = required.probe.split_first().expect("a probe names a program");
     output(command(program, arguments).stdin(std::process::Stdio::null())).is_some()
@@ -146,4 +161,17 @@ fn confirm(question: &str) -> anyhow::Result<bool> {
     let mut answer = String::new();
     std::io::stdin().read_line(&mut answer)?;
     Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::version;
+
+    #[test]
+    fn versions_compare_by_their_numbers() {
+        assert!(version("go version go1.27.5 linux/amd64") >= version("1.27"));
+        assert!(version("Apache Maven 3.9.16 (2bdd9fd)") < version("3.10"));
+        assert!(version("v26.0.0\n") >= version("26"));
+        assert!(version("") < version("25"));
+    }
 }

@@ -24,7 +24,7 @@ export function tickAfter(pattern: string, zone: string, time: number): number |
   const start = time - (time % 1000) + 1000;
   const offset = offsetOf(zone, start);
   // The search is in local time, written as UTC.
-  for (let local = start + offset; local < start + HORIZON_MS; ) {
+  for (let local = start + offset; local < start + HORIZON_MS;) {
     const step = stepOf(new Date(local));
     if (step === 0) return local - offsetOf(zone, local - offset);
     local += step - (local % step);

@@ -48,7 +48,7 @@ export class Finished {
   }
 
   async #read(): Promise<void> {
-    for (let isAtEnd = false; !isAtEnd; ) {
+    for (let isAtEnd = false; !isAtEnd;) {
       const query = { cursor: this.#cursor, limit: PAGE_JOBS };
       const { items, cursor } = await this.#api.call<wire.Changes>("GET", "/changes", undefined, query);
       for (const status of items) this.#apply(status);

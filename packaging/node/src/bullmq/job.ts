@@ -179,7 +179,7 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
   /** Resolves with the job's result, or rejects with its reason, or after `ttl` milliseconds. */
   async waitUntilFinished(queueEvents: QueueEvents, ttl?: number): Promise<Result> {
     const deadline = performance.now() + (ttl || Infinity);
-    for (let status = await this.#store.locate(this.id); ; ) {
+    for (let status = await this.#store.locate(this.id); ;) {
       if (status?.state === "cancelled") status = await this.#store.locate(this.id);
       const state = status && finishedState(status);
       if (status && state === "failed") throw new Error(endingOf(status).failedReason);

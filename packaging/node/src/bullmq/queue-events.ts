@@ -70,7 +70,7 @@ export class QueueEvents<Result = Untyped> extends QueueBase<QueueEventsListener
 
   async #follow(): Promise<void> {
     const { api } = this.#store;
-    for (let failures = 0; !this.closing; ) {
+    for (let failures = 0; !this.closing;) {
       try {
         for (const event of await this.#feed.next(WAIT)) this.#onEvent(event);
         failures = 0;

@@ -46,7 +46,7 @@ const STATE: &str = r#"
 #[test]
 #[ignore = "takes minutes: `cargo xtask soak migration`"]
 fn clients_move_from_kafka_4_and_back() {
-    let tools = KafkaTools::with_connect().expect("Kafka's applications");
+    let tools = KafkaTools::with_applications().expect("Kafka's applications");
     let kafka = Kafka::start_small_cluster(&tools, 1, &kafka_settings()).expect("Kafka starts").remove(0);
     assert_each_record_is_read_once(&kafka, &tools);
 }
@@ -54,7 +54,7 @@ fn clients_move_from_kafka_4_and_back() {
 #[test]
 #[ignore = "takes minutes: `cargo xtask soak migration`"]
 fn clients_move_from_kafka_3_with_zookeeper_and_back() {
-    let tools = KafkaTools::with_connect().expect("Kafka's applications");
+    let tools = KafkaTools::with_applications().expect("Kafka's applications");
     // The last line for a setting counts.
     let settings = kafka_settings() + "authorizer.class.name=kafka.security.authorizer.AclAuthorizer";
     assert_each_record_is_read_once(&Kafka::start_with_zookeeper(&settings).expect("Kafka starts"), &tools);
@@ -64,7 +64,7 @@ fn clients_move_from_kafka_3_with_zookeeper_and_back() {
 #[test]
 #[ignore = "takes a minute: `cargo xtask soak migration`"]
 fn a_source_with_a_quota_is_copied_and_verified() -> anyhow::Result<()> {
-    let kafka = Kafka::start_small_cluster(&KafkaTools::with_connect()?, 1, "")?.remove(0);
+    let kafka = Kafka::start_small_cluster(&KafkaTools::with_applications()?, 1, "")?.remove(0);
     let copy = Launcher::default().setting("mirror.source.kafka.bootstrap.servers", kafka.bootstrap()).start()?;
     let operator = Operator::new(&kafka.bootstrap(), &copy.bootstrap());
     operator.run("original quota set --client ottla-mirror consumer_byte_rate=40000; original topic create events --partitions 2");

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result};
 
 use super::sources;
-use crate::home::{Home, PYTHON, run, text_files};
+use crate::home::{DEBIAN_PYTHON, Home, run, text_files};
 
 /// The folder that holds the programs' homes.
 pub(super) const KIND: &str = "clients";
@@ -30,15 +30,24 @@ impl Program {
 
 /// A Python program with the packages that the file `requirements` in its folder lists.
 pub(super) fn python(folder: &str, requirements: &str) -> Result<Program> {
+    python_with("python3", folder, requirements)
+}
+
+/// Like [`python`], for packages that do not run on the current Python.
+pub(super) fn old_python(folder: &str, requirements: &str) -> Result<Program> {
+    python_with(DEBIAN_PYTHON, folder, requirements)
+}
+
+fn python_with(interpreter: &str, folder: &str, requirements: &str) -> Result<Program> {
     let home = Home::new(KIND, &format!("{folder}-{}", requirements.trim_end_matches(".txt")));
     let source = sources().join(folder);
-    home.install(&text_files(&source, &["txt"])?, || home.python_packages(&source.join(requirements)))?;
+    home.install(&text_files(&source, &["txt"])?, || home.packages_of(interpreter, &source.join(requirements)))?;
     Ok(python_program(home.path.join("venv/bin/python"), folder))
 }
 
 /// A Python program that uses Debian's packages, which must be installed on the machine.
 pub(super) fn debian_python(folder: &str) -> Program {
-    python_program(PYTHON.into(), folder)
+    python_program(DEBIAN_PYTHON.into(), folder)
 }
 
 fn python_program(interpreter: PathBuf, folder: &str) -> Program {
@@ -81,13 +90,12 @@ pub(super) fn go(program: &str) -> Result<Program> {
     go_module("go", program)
 }
 
-/// A program of the Go module in `folder`. Go itself is installed as a Python package, since Debian's version is too old.
+/// A program of the Go module in `folder`.
 pub(super) fn go_module(folder: &str, program: &str) -> Result<Program> {
     let home = Home::new(KIND, folder);
     let source = sources().join(folder);
-    home.install(&text_files(&source, &["go", "mod", "sum", "txt"])?, || {
-        home.python_packages(&source.join("requirements.txt"))?;
-        let mut build = Command::new(home.path.join("venv/bin/go"));
+    home.install(&text_files(&source, &["go", "mod", "sum"])?, || {
+        let mut build = Command::new("go");
         build.arg("build").arg("-o").arg(home.path.join("bin/")).arg("./...").current_dir(&source);
         run(build.envs([("GOTOOLCHAIN", "local"), ("CGO_ENABLED", "0"), ("GOFLAGS", "-mod=readonly -buildvcs=false")]))
     })?;
@@ -118,9 +126,10 @@ pub(super) fn maven_project(home: &Home, source: &Path, main: &str) -> Result<Pr
     Ok(Program { command: "java".into(), arguments, variables: Vec::new() })
 }
 
-/// A program of the tests' own crate. Cargo builds it together with the tests, into the folder above theirs.
+/// A program of the tests' own crate. Cargo builds it together with the tests, into the folder of their profile.
 pub(super) fn beside_the_tests(program: &str) -> Result<Program> {
     let test = std::env::current_exe().context("find this test")?;
-    let folder = test.ancestors().nth(2).context("a test lies in a folder of its profile's")?;
+    let folder = test.ancestors().find(|folder| folder.join("build").is_dir());
+    let folder = folder.context("a test lies below the folder of its profile")?;
     Ok(Program { command: folder.join(program), arguments: Vec::new(), variables: Vec::new() })
 }

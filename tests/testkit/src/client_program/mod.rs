@@ -18,7 +18,7 @@ use anyhow::{Context as _, Result, ensure};
 
 pub use browser::Browser;
 pub use example::Example;
-use install::{Program, beside_the_tests, debian_python, go, java, node, python};
+use install::{Program, beside_the_tests, debian_python, go, java, node, old_python, python};
 pub use node_package::NodePackage;
 pub use python_package::PythonPackage;
 pub use redis::RedisProgram;
@@ -136,7 +136,7 @@ impl ClientProgram {
             Self::ConfluentKafka => python("confluent-kafka", "requirements.txt"),
             Self::ConfluentKafkaOfDebian => Ok(debian_python("confluent-kafka")),
             Self::KafkaPython => python("kafka-python", "requirements.txt"),
-            Self::KafkaPython2 => python("kafka-python", "requirements-2.0.2.txt"),
+            Self::KafkaPython2 => old_python("kafka-python", "requirements-2.0.2.txt"),
             Self::Aiokafka => python("aiokafka", "requirements.txt"),
             Self::Kafkajs => node("kafkajs"),
             Self::FranzGo => go("franz-go"),

@@ -9,8 +9,8 @@ use super::{ClientSuite, Outcomes, limited};
 use crate::binary;
 use crate::home::{Home, make_folder, read_file, run as run_to_end, text_files, write_file};
 
-const PACKAGE: &str = "kafka-python==3.0.12";
-const FOLDER: &str = "kafka_python-3.0.12";
+const PACKAGE: &str = "kafka-python==3.0.13";
+const FOLDER: &str = "kafka_python-3.0.13";
 
 /// The Kafka version that the client and its tests assume. It is the one that the client infers from the versions of our APIs.
 const KAFKA_VERSION: &str = "4.3.0";

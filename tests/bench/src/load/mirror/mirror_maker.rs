@@ -57,7 +57,7 @@ pub(super) fn start(
         format!("topics={topic}"),
         format!("tasks.max={tasks}"),
     ];
-    KafkaApplication::start_in(&KafkaTools::with_connect()?, &JVM, MAIN, &settings.join("\n"))
+    KafkaApplication::start_in(&KafkaTools::with_applications()?, &JVM, MAIN, &settings.join("\n"))
 }
 
 /// The last lines of its log, which explain a failed turn.

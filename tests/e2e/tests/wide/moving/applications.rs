@@ -26,7 +26,7 @@ type Counts = BTreeMap<String, u64>;
 #[ignore = "takes minutes: `cargo xtask soak moving-in`"]
 fn mirror_maker_connect_and_streams_count_every_word_and_log_no_error() {
     let seconds = if proof::is_full_size() { 300 } else { 30 };
-    let tools = KafkaTools::with_connect().expect("Kafka's applications");
+    let tools = KafkaTools::with_applications().expect("Kafka's applications");
     let (old, cluster) = (
         Kafka::start_small_cluster(&tools, 1, "").expect("Kafka starts").remove(0),
         ClusterPlan::combined(3).start().expect("it starts"),

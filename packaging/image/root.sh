@@ -13,8 +13,12 @@ mkdir -p "$root/bin" "$root/usr/bin" "$root/opt/kafka/bin" "$root/etc/kafka/dock
 # Installs the program $1 at $2, with the libraries that it needs. The shipped ottla needs none.
 add() {
     install -m 755 "$1" "$root$2"
-    for library in $(ldd "$1" 2>/dev/null | grep -o '/[^ ]*'); do
-        install -D -m 755 "$library" "$root$library"
+    # The image has no ld.so.conf, so the libraries go where the loader looks by itself. The loader keeps its path.
+    ldd "$1" 2>/dev/null | while read -r name _ path _; do
+        case $name:$path in
+        /*) install -D -m 755 "$name" "$root$name" ;;
+        *:/*) install -D -m 755 "$path" "$root/lib/$name" ;;
+        esac
     done
 }
 add "$ottla" /usr/bin/ottla

@@ -42,5 +42,5 @@ fn rskafka() {
 #[test]
 #[ignore = "builds librdkafka: `cargo xtask soak suites` runs it"]
 fn node_rdkafka() {
-    assert_all_but_the_listed_pass(ClientSuite::NodeRdkafka, 42);
+    assert_all_but_the_listed_pass(ClientSuite::NodeRdkafka, 43);
 }

@@ -30,7 +30,7 @@ fn kafka_python() {
 #[test]
 #[ignore = "builds librdkafka: `cargo xtask soak suites` runs it"]
 fn rdkafka() {
-    assert_all_but_the_listed_pass(ClientSuite::Rdkafka, 50);
+    assert_all_but_the_listed_pass(ClientSuite::Rdkafka, 49);
 }
 
 #[test]

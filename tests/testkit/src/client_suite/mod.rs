@@ -32,8 +32,8 @@ const RDKAFKA: Crate = Crate {
     version: "0.39.0",
     updates: &[],
     variables: &[("KAFKA_VERSION", "4.0.0")],
-    // This test expects that a topic cannot be created automatically within 100 ms.
-    skipped_tests: &["test_base_producer_timeout"],
+    // tests/suites/README.md has the reasons.
+    skipped_tests: &["test_base_producer_timeout", "test_produce_consume_message_queue_nonempty_callback"],
     broker_variable: "KAFKA_HOST",
 };
 

@@ -147,9 +147,14 @@ impl Header {
 
     /// The last record's sequence number; [`NO_SEQUENCE`] if the batch has none.
     pub fn last_sequence(&self) -> i32 {
+        self.sequence_at(self.last_offset_delta)
+    }
+
+    /// The sequence number of the record at `offset_delta`; [`NO_SEQUENCE`] if the batch has none.
+    pub(crate) fn sequence_at(&self, offset_delta: i32) -> i32 {
         match self.base_sequence {
             NO_SEQUENCE => NO_SEQUENCE,
-            base_sequence => increment_sequence(base_sequence, self.last_offset_delta),
+            base_sequence => increment_sequence(base_sequence, offset_delta),
         }
     }
 }

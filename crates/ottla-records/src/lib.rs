@@ -7,7 +7,7 @@
 //! - [`scan_records`]: keys, values and headers as slices, for further checks of a produced batch.
 //! - [`read_queue_headers`], [`check_queue_headers`]: the record headers that queues obey.
 //! - [`BatchBuilder`], [`EndTxnMarker`]: new batches. [`compress`], [`decompress`]: the four codecs.
-//! - [`DecodedBatch`]: batches without some of their records, for compaction.
+//! - [`DecodedBatch`]: batches with only some of their records, for compaction and for queues.
 //! - [`increment_sequence`]: the arithmetic of idempotent producers (KIP-98).
 //!
 //! ```text

@@ -14,7 +14,7 @@ use ottla_base::{Instant, Now, Offset, RetryOverride, Timestamp};
 use ottla_coordinator::PartitionId;
 use ottla_protocol::ErrorCode;
 use ottla_queue::{Acquired, Cursors, Policy, Queue, Suspicion, Ticket, Want};
-use ottla_records::{Batch, DecodedBatch, batches, retry_overrides};
+use ottla_records::{Batch, batches, retry_overrides};
 use ottla_replica::OffsetLookup;
 use ottla_settings::OffsetReset;
 use ottla_storage::AbortedTxn;
@@ -22,20 +22,15 @@ use ottla_storage::AbortedTxn;
 use super::ShareSession;
 use super::fetch::{Delivery, RESPONSE_BYTES_MAX};
 use super::keys::read_keys;
+use super::large_batches::{cut_down, is_worth_cutting, read_ahead_bytes};
 use super::leader::{LeaderQueues, isolation_of};
 use super::measure::follow_log_start;
-use super::read_ahead::{ReadAhead, is_light};
+use super::read_ahead::{LastClaim, ReadAhead};
 use crate::error::Failure;
 use crate::partitions::is_void;
 
 /// The age of a grant from which the stored lock is corrected at the delivery.
 const GRANT_AGE_MAX: Duration = Duration::from_secs(1);
-
-/// A batch of this size is cut down to the claimed records if those are at most a quarter of it.
-const CUT_BYTES_MIN: usize = 8 << 10;
-
-/// The most bytes to which a batch is decompressed to cut it down. A larger one is sent whole.
-const CUT_DECODED_BYTES_MAX: usize = 16 << 20;
 
 /// The records that an ordered queue takes in at a time, so that one read finds many keys.
 const ORDERED_INTAKE: u64 = 512;
@@ -84,8 +79,8 @@ struct Scan {
     void: Vec<Range<Offset>>,
     /// The offset up to which all reserved ones are read.
     end: Offset,
-    /// True if a batch was too much work for a read-ahead.
-    has_heavy_batch: bool,
+    /// The bytes that their records would take in a read-ahead.
+    read_ahead_bytes: usize,
     /// The records with retry settings of their own, or with a priority.
     retries: Vec<(Offset, RetryOverride)>,
 }
@@ -169,12 +164,9 @@ impl Claim {
         });
         match (self.read_ahead.take(), self.record_count) {
             (Some(_), 0) => self.leader.set_read_ahead(&self.group_id, None),
-            (None, records @ 1..)
-                if !scan.has_heavy_batch && self.leader.read_ahead(&self.group_id, records).is_none() =>
-            {
-                let is_wanted = |batch: &Batch| is_light(batch, CUT_BYTES_MIN);
-                let next = ReadAhead::read(&self.leader, &self.group_id, (records, self.batches.len()), is_wanted);
-                self.leader.set_read_ahead(&self.group_id, next);
+            (None, records @ 1..) if self.leader.read_ahead(&self.group_id, records).is_none() => {
+                let last = LastClaim { records, bytes: scan.read_ahead_bytes, rounds_up: terms.rounds_up };
+                self.leader.set_read_ahead(&self.group_id, ReadAhead::read(&self.leader, &self.group_id, last));
             }
             _ => (),
         }
@@ -338,7 +330,6 @@ impl Claim {
             let (batches, aborted) = self.batches_of(wanted.clone(), bytes_max, terms)?;
             scan.end = wanted.start;
             for batch in batches {
-                scan.has_heavy_batch |= !is_light(&batch, CUT_BYTES_MIN);
                 let offsets = batch.header().base_offset..batch.header().next_offset();
                 if is_void(batch.header(), &aborted) {
                     scan.void.push(scan.end..offsets.end);
@@ -385,10 +376,10 @@ impl Claim {
         if count == 0 {
             return Ok(true);
         }
-        let is_worth_cutting =
-            batch.size_in_bytes() >= CUT_BYTES_MIN && count * 4 <= batch.header().record_count.into();
-        let cut = is_worth_cutting.then(|| self.cut_down(batch)).flatten();
-        let batch = cut.as_ref().unwrap_or(batch);
+
+        let cut = is_worth_cutting(batch, count).then(|| cut_down(batch, |offset| self.is_reserved(offset))).flatten();
+        scan.read_ahead_bytes = scan.read_ahead_bytes.saturating_add(read_ahead_bytes(batch, cut.as_ref()));
+        let batch = cut.as_ref().map_or(batch, |cut| &cut.batch);
         let bytes = batch.bytes();
         if self.batches.len() + bytes.len() > terms.bytes_max && (terms.has_others || !self.batches.is_empty()) {
             return Ok(false);
@@ -429,15 +420,6 @@ impl Claim {
         }
         self.has_advanced |= !outranked.is_empty();
         outranked.len() as u64
-    }
-
-    /// `batch` with the reserved records only; `None` if it cannot be decoded here, or has none of them.
-    fn cut_down(&self, batch: &Batch) -> Option<Batch> {
-        let decoded = DecodedBatch::new(batch, CUT_DECODED_BYTES_MAX).ok()?;
-        let is_kept: Vec<_> =
-            decoded.records().map(|record| Some(self.is_reserved(record.ok()?.offset))).collect::<Option<_>>()?;
-        let cut = decoded.filtered(&is_kept, batch.header().delete_horizon()).ok()?;
-        (cut.header().record_count > 0).then_some(cut)
     }
 
     fn is_reserved(&self, offset: Offset) -> bool {

@@ -7,7 +7,7 @@
 //! - `driver.rs`: their task, which loads and writes them and keeps their deadlines.
 //! - `sessions.rs`: share sessions. `acknowledge.rs`: applies a request's acknowledgements.
 //! - `fetch.rs`: the long poll of ShareFetch. `claim.rs`: reserves and reads records for it, if possible from
-//!   `read_ahead.rs`. `keys.rs`: reads the keys of an ordered queue.
+//!   `read_ahead.rs`. `large_batches.rs`: cuts batches down for both. `keys.rs`: reads the keys of an ordered queue.
 //! - `takes.rs`: serves workers without a session, and `roster.rs` lists them.
 //! - `dead_letters.rs`: writes dead letters, and `forged_letters.rs` checks those of clients. `commands.rs`: the commands of operators.
 //! - `dead_jobs.rs`: those on dead jobs. `letter_log.rs` keeps them in step with their letters.
@@ -25,6 +25,7 @@ mod fetch;
 mod forged_letters;
 mod jobs;
 mod keys;
+mod large_batches;
 mod leader;
 mod letter_log;
 mod measure;

@@ -1,24 +1,26 @@
 //! [`ReadAhead`]: the next batches of a queue with a backlog, in memory.
 //!
-//! A worker that takes one job at a time would otherwise cost a change of threads and a search of the log for each.
+//! A worker that takes one job at a time would otherwise cost a change of threads and a search of the log for each, and the
+//! whole of a large batch would be read again for each of its jobs.
 
 use std::ops::Range;
 
+use bytes::Bytes;
 use ottla_base::{Lookahead, Now, Offset, RetryOverride};
 use ottla_queue::{Cursors, Queue};
-use ottla_records::{Batch, Compression, batches, retry_overrides};
+use ottla_records::{Batch, batches, retry_overrides};
 use ottla_replica::Isolation;
 use ottla_storage::AbortedTxn;
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::large_batches::{is_light, split};
 use super::leader::{LeaderQueues, isolation_of};
 
 /// The most read-aheads of a broker.
 pub(super) const READ_AHEADS_MAX: usize = 512;
 
-/// The size of one, and of the largest batch in it.
+/// The most bytes of batches in one.
 const BYTES_MAX: usize = 64 << 10;
-const BATCH_BYTES_MAX: usize = 16 << 10;
 
 /// The most marks of the due index in one.
 const MARKS_MAX: usize = 256;
@@ -42,50 +44,46 @@ pub(super) struct ReadAhead {
     _permit: OwnedSemaphorePermit,
 }
 
-/// Returns true if a connection's thread can afford to cut `batch` down. Compressed ones are sent whole below
-/// `cut_bytes_min`.
-pub(super) fn is_light(batch: &Batch, cut_bytes_min: usize) -> bool {
-    let is_plain = batch.header().attributes.compression() == Ok(Compression::None);
-    batch.size_in_bytes() < cut_bytes_min || (is_plain && batch.size_in_bytes() <= BATCH_BYTES_MAX)
+/// The latest claim of a queue, which the next ones probably resemble.
+#[derive(Clone, Copy)]
+pub(super) struct LastClaim {
+    pub(super) records: u64,
+    /// The bytes that they would take in a read-ahead.
+    pub(super) bytes: usize,
+    /// True if it could exceed its size up to the end of a batch.
+    pub(super) rounds_up: bool,
 }
 
 impl ReadAhead {
-    /// Reads the next batches that fulfil `is_wanted`, if the group has a backlog of several claims like one of
-    /// `records` and `bytes`. Blocks. Errors are left to the claim that needs the records.
-    pub(super) fn read(
-        leader: &LeaderQueues,
-        group_id: &str,
-        (records, bytes): (u64, usize),
-        is_wanted: impl Fn(&Batch) -> bool,
-    ) -> Option<ReadAhead> {
+    /// Reads the next batches, if the group has a backlog of several claims like the `last`. Blocks. Errors are left to the claim that
+    /// needs the records.
+    pub(super) fn read(leader: &LeaderQueues, group_id: &str, last: LastClaim) -> Option<ReadAhead> {
         let facts = leader.with_queue(group_id, |queue, now| {
-            Some((next_offset(queue, records, now)?, queue.cursors(), *queue.policy(), needs_index(queue)))
+            Some((next_offset(queue, last.records, now)?, queue.cursors(), *queue.policy(), needs_index(queue)))
         });
         let (from, cursors, policy, needs_index) = facts.flatten()?;
         let isolation = isolation_of(&policy);
         let mut end = leader.partition.visible_end(isolation);
-        if end - from < records.cast_signed() * CLAIMS_MIN || bytes > BYTES_MAX / CLAIMS_MIN as usize {
+        if end - from < last.records.cast_signed() * CLAIMS_MIN || last.bytes > BYTES_MAX / CLAIMS_MIN as usize {
             return None;
         }
         let _permit = leader.read_ahead_permits.clone().try_acquire_owned().ok()?;
+
         let look_ahead = || leader.partition.look_ahead(from, MARKS_MAX, cursors.time, 1);
         let lookahead = needs_index.then(look_ahead).transpose().ok()?;
         end = lookahead.as_ref().map_or(end, |lookahead| end.min(lookahead.marks_end));
+        let index = lookahead.map(|it| (cursors, it));
+
         let (bytes, aborted) = leader.partition.read_batches(from..end, BYTES_MAX, isolation).ok()?;
-        let batches: Vec<_> = batches(bytes).map_while(Result::ok).take_while(is_wanted).collect();
+        let batches = light_batches(bytes, from, last);
         let offsets = from..end.min(batches.last()?.header().next_offset());
+
         let with_headers = batches.iter().filter(|_| policy.obeys_headers);
         let retries: Vec<_> = with_headers.flat_map(retry_overrides).take(RETRIES_MAX + 1).collect();
-        let index = lookahead.map(|it| (cursors, it));
-        (retries.len() <= RETRIES_MAX).then_some(ReadAhead {
-            isolation,
-            offsets,
-            batches,
-            aborted,
-            index,
-            retries,
-            _permit,
-        })
+        if retries.len() > RETRIES_MAX {
+            return None;
+        }
+        Some(ReadAhead { isolation, offsets, batches, aborted, index, retries, _permit })
     }
 
     /// The end of the offsets that were read.
@@ -111,6 +109,16 @@ impl ReadAhead {
         let rest = &self.batches[self.batches.partition_point(|batch| batch.header().next_offset() <= offsets.start)..];
         let count = rest.partition_point(|batch| batch.header().base_offset < offsets.end).max(1);
         self.offsets.contains(&offsets.start).then(|| rest[..count].to_vec())
+    }
+}
+
+/// The batches at the start of `stored` that a connection's thread can serve. A large first batch is split, unless the last claim could
+/// round up to whole batches.
+fn light_batches(stored: Bytes, from: Offset, last: LastClaim) -> Vec<Batch> {
+    let mut stored = batches(stored).map_while(Result::ok).peekable();
+    match stored.next_if(|first| !is_light(first) && !last.rounds_up) {
+        Some(large) => split(&large, from, BYTES_MAX),
+        None => stored.take_while(is_light).collect(),
     }
 }
 

@@ -2,16 +2,17 @@
 
 use std::time::Duration;
 
-use ottla_base::{BrokerId, LeaderEpoch, Timestamp};
+use ottla_base::{BrokerId, LeaderEpoch, Timestamp, fnv1a};
 use ottla_broker::topics::internal::QUEUE_STATE;
 use ottla_broker::wire;
 use ottla_net::timer;
 use ottla_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use ottla_protocol::messages::share_fetch_request::{FetchPartition, FetchTopic};
+use ottla_protocol::messages::share_fetch_response::PartitionData;
 use ottla_protocol::messages::{GroupId, ProduceRequest, ShareFetchRequest};
 use ottla_protocol::worker::WorkerCall;
 use ottla_protocol::{ErrorCode, tags};
-use ottla_records::BatchBuilder;
+use ottla_records::{BatchBuilder, Compression, batches};
 
 use crate::testing::{LedPartition, TestBroker, run};
 
@@ -38,13 +39,16 @@ impl Story {
 
         // The first take creates the queue, at the log's end.
         assert_eq!(story.state.syncing(story.take(1)).await, Ok(vec![]));
-        story.add_job().await;
+        story.add_jobs(Compression::None, &["job".to_owned()]).await;
         story
     }
 
-    async fn add_job(&self) {
-        let mut batch = BatchBuilder::default();
-        batch.append(Timestamp(5), None, Some(b"job"));
+    /// Adds `jobs` in one batch.
+    async fn add_jobs(&self, compression: Compression, jobs: &[String]) {
+        let mut batch = BatchBuilder::new(compression);
+        for job in jobs {
+            batch.append(Timestamp(5), None, Some(job.as_bytes()));
+        }
         let partition = PartitionProduceData::default().with_records(Some(batch.build().bytes()));
         let topic =
             TopicProduceData::default().with_name(wire::topic_name("jobs")).with_partition_data(vec![partition]);
@@ -56,8 +60,19 @@ impl Story {
 
     /// Makes a take, always under the same number. Returns the offset and the attempt of each job, or the partition's error.
     async fn take(&self, jobs_max: i32) -> Result<Vec<(i64, i16)>, ErrorCode> {
+        let Some(partition) = self.call(7, jobs_max).await else { return Ok(Vec::new()) };
+        match ErrorCode::from_code(partition.error_code).unwrap() {
+            ErrorCode::None => {
+                Ok(partition.acquired_records.iter().map(|it| (it.first_offset, it.delivery_count)).collect())
+            }
+            code => Err(code),
+        }
+    }
+
+    /// Makes the take with `number`, and returns the response for the partition.
+    async fn call(&self, number: u64, jobs_max: i32) -> Option<PartitionData> {
         let topic = FetchTopic::default().with_topic_id(wire::topic_id(self.jobs.partition.topic_id()));
-        let call = WorkerCall { take: 7, is_repeatable: true, may_create: true, ..WorkerCall::default() };
+        let call = WorkerCall { take: number, is_repeatable: true, may_create: true, ..WorkerCall::default() };
         let request = ShareFetchRequest::default()
             .with_group_id(Some(GroupId(wire::text("g"))))
             .with_max_bytes(10_000)
@@ -67,15 +82,7 @@ impl Story {
 
         let response = self.broker.call(2, request).await;
         assert_eq!(response.error_code, 0);
-        let Some(partition) = response.responses.first().map(|topic| &topic.partitions[0]) else {
-            return Ok(Vec::new());
-        };
-        match ErrorCode::from_code(partition.error_code).unwrap() {
-            ErrorCode::None => {
-                Ok(partition.acquired_records.iter().map(|it| (it.first_offset, it.delivery_count)).collect())
-            }
-            code => Err(code),
-        }
+        response.responses.first().map(|topic| topic.partitions[0].clone())
     }
 
     /// Returns a take whose grant is durable, and which has not been polled since.
@@ -117,4 +124,38 @@ fn repeat_denies_the_jobs_of_a_cancelled_take_only_once_their_revocation_is_dura
         assert_eq!(story.take(0).await, Ok(vec![]));
         assert_eq!(story.state.syncing(story.take(1)).await, Ok(vec![(0, 1)]));
     });
+}
+
+#[test]
+fn jobs_of_a_large_batch_are_delivered_once_and_mostly_from_its_pieces() {
+    // Hashes keep the compressed batch large.
+    let job = |number: u32| format!("{:x}", fnv1a(number.to_string().repeat(9).bytes())).repeat(6);
+    let jobs = Vec::from_iter((0..1400).map(job));
+
+    for compression in [Compression::None, Compression::Lz4] {
+        run(async {
+            let story = Story::begin().await;
+            story.state.syncing(story.take(1)).await.unwrap();
+            story.add_jobs(compression, &jobs).await;
+
+            let mut delivered = Vec::new();
+            let mut cut_from_the_log = 0;
+            for number in 100..300 {
+                let partition = story.state.syncing(story.call(number, 7)).await.unwrap();
+                let is_acquired = |offset| {
+                    partition.acquired_records.iter().any(|it| (it.first_offset..=it.last_offset).contains(&offset))
+                };
+
+                for batch in batches(partition.records.clone().unwrap()).map(Result::unwrap) {
+                    // A batch that is cut down keeps its offsets, unlike a piece.
+                    cut_from_the_log += usize::from(batch.header().last_offset_delta == 1399);
+                    let records = batch.records(1 << 20).map(Result::unwrap).filter(|it| is_acquired(it.offset.0));
+                    delivered.extend(records.map(|it| it.value.unwrap()));
+                }
+            }
+
+            assert_eq!(delivered, jobs, "{compression:?}");
+            assert!(cut_from_the_log <= 4, "{cut_from_the_log} of 200 takes have read the whole batch");
+        });
+    }
 }

@@ -88,8 +88,10 @@ pub(crate) fn check(layers: &Layers, name: &str, text: &str) -> Result<(), Error
     {
         let bound = format!("group.{protocol}.{end}.{}", rest.trim_start_matches("num."));
         let limit = layers.table.broker(&bound).and_then(|_| Values::of_broker(layers).number(&bound));
-        if limit.is_some_and(|limit| !is_within(&number, &limit)) {
-            return Err(Error::Conflict(format!("{name} must be {relation} than or equal to {bound}")));
+        if let Some(limit) = limit
+            && !is_within(&number, &limit)
+        {
+            return Err(Error::Conflict(format!("{name} must be {relation} than or equal to {bound} ({limit})")));
         }
     }
     Ok(())

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
-use ottla_admin::Error;
-use ottla_admin::queues::{self, NewQueue, Rate};
+use ottla_admin::queues::{self, NewQueue, QueueName, Rate};
 use ottla_admin::text::counted;
+use ottla_admin::{Error, Rejection};
 use ottla_protocol::ErrorCode;
 
 use super::describe::settings_text;
@@ -113,10 +113,7 @@ pub(super) fn run(create: &Create) -> anyhow::Result<()> {
         may_convert: true,
     };
     create.connect.run(async |admin| {
-        let created = admin.create_queue(&queue).await.map_err(|error| match blame_option(&error) {
-            Some(message) => anyhow!(message),
-            None => advise(error, &queue.name),
-        })?;
+        let created = admin.create_queue(&queue).await.map_err(|error| explain(error, &queue.name))?;
         let (topic, partitions, factor) = (&queue.name.topic, created.partitions, created.replication_factor);
         if create.partitions.is_some_and(|wanted| usize::try_from(wanted) != Ok(partitions)) {
             note(format_args!(
@@ -145,10 +142,22 @@ pub(super) fn run(create: &Create) -> anyhow::Result<()> {
     })
 }
 
-/// The message of `error` in the terms of the options, if a broker has rejected a config that one of them sets.
-fn blame_option(error: &Error) -> Option<String> {
-    let message = error.rejection().filter(|it| it.code() == Some(ErrorCode::InvalidConfig))?.message()?;
-    OPTIONS.iter().any(|(config, _)| message.contains(*config)).then(|| with_options(message))
+/// Names the option whose value a broker has rejected, or the ACLs that may be missing.
+fn explain(error: Error, name: &QueueName) -> anyhow::Error {
+    let QueueName { topic, group } = name;
+    let message = error.rejection().and_then(Rejection::message).unwrap_or_default();
+    let names_option = OPTIONS.iter().any(|(config, _)| message.contains(*config));
+
+    match error.code() {
+        Some(ErrorCode::InvalidConfig) if names_option => anyhow!(with_options(message)),
+        Some(ErrorCode::GroupAuthorizationFailed) => {
+            anyhow!("{error}: you need READ and ALTER_CONFIGS on group {group}")
+        }
+        Some(ErrorCode::TopicAuthorizationFailed) => anyhow!(
+            "{error}: you need CREATE and ALTER_CONFIGS on topic {topic} and its dead-letter topic, and READ on {topic}"
+        ),
+        _ => advise(error, name),
+    }
 }
 
 /// A broker's `message`, which has Kafka's words, with options in place of configs and spans in place of milliseconds.
@@ -184,8 +193,8 @@ mod tests {
     fn a_rejected_config_is_named_by_its_option() {
         for (message, expected) in [
             (
-                "share.delivery.count.limit must be less than or equal to group.share.max.delivery.count.limit",
-                "--attempts must be less than or equal to the broker setting group.share.max.delivery.count.limit",
+                "share.delivery.count.limit must be less than or equal to group.share.max.delivery.count.limit (10)",
+                "--attempts must be less than or equal to the broker setting group.share.max.delivery.count.limit (10)",
             ),
             (
                 "share.retry.backoff.ms (3660000) must be at most share.retry.backoff.max.ms (3600000)",
@@ -198,5 +207,14 @@ mod tests {
         ] {
             assert_eq!(with_options(message), expected);
         }
+    }
+
+    #[test]
+    fn a_denial_names_the_acls_and_their_resource() {
+        let name = QueueName::new("mail", Some("senders"));
+        let explained = |code| explain(Rejection::from(code).into(), &name).to_string();
+
+        assert!(explained(ErrorCode::GroupAuthorizationFailed).ends_with("ALTER_CONFIGS on group senders"));
+        assert!(explained(ErrorCode::TopicAuthorizationFailed).contains("ALTER_CONFIGS on topic mail and"));
     }
 }

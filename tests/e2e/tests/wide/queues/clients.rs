@@ -12,6 +12,10 @@ use super::worker::Worker;
 const QUEUE: &str = "jobs";
 const PASSWORD: &str = "correct-horse";
 
+/// With them a new member gets its partitions at once.
+const QUICK_HEARTBEATS: [&str; 2] =
+    ["group.share.min.heartbeat.interval.ms=200", "group.share.heartbeat.interval.ms=200"];
+
 /// The start of a JVM and a few requests, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(90);
 
@@ -39,6 +43,44 @@ fn librdkafka_consumes_releases_and_rejects() -> Result<()> {
     plain_and_secured(ClientProgram::ConfluentKafka, &JOBS[..4])
 }
 
+/// Each fetch is far smaller than the producer's batches, so the broker splits those.
+#[test]
+fn each_client_gets_the_jobs_of_large_batches_once() -> Result<()> {
+    let values = Vec::from_iter((0..600).map(|number| format!("{number:0100} accept")));
+    let jobs = Vec::from_iter(values.iter().map(|value| (value.as_str(), &["accept"][..])));
+
+    for program in [ClientProgram::Java, ClientProgram::FranzGo, ClientProgram::ConfluentKafka] {
+        let broker = Launcher::default().settings(QUICK_HEARTBEATS).start()?;
+        let bootstrap = broker.bootstrap();
+        ottla(&bootstrap, &format!("queue create {QUEUE}"), "")?;
+        ottla(&bootstrap, &format!("config alter --group {QUEUE} --set share.fetch.max.records=20"), "")?;
+        add(&bootstrap, &jobs)?;
+
+        finishes(&broker, Worker::start(program, &bootstrap, QUEUE, &[])?, 0, &jobs)?;
+    }
+    Ok(())
+}
+
+/// Kafka's first response has only the partition whose state is loaded first.
+#[test]
+fn the_first_poll_of_librdkafka_has_the_records_of_both_partitions() -> Result<()> {
+    let broker = Launcher::default().settings(QUICK_HEARTBEATS).start()?;
+    let bootstrap = broker.bootstrap();
+    ottla(&bootstrap, &format!("topic create {QUEUE} --partitions 2"), "")?;
+    ottla(&bootstrap, &format!("config alter --group {QUEUE} --set share.auto.offset.reset=earliest"), "")?;
+    for partition in 0..2 {
+        ottla(&bootstrap, &format!("produce {QUEUE} --partition {partition}"), &"job accept\n".repeat(50))?;
+    }
+
+    let mut worker = Worker::start(ClientProgram::ConfluentKafka, &bootstrap, QUEUE, &[])?;
+    let first_at = wait::for_up_to(PATIENCE, || worker.events().0.first().map(|record| record.at_ns));
+    worker.stop()?;
+
+    let (received, _) = worker.events();
+    assert_eq!(received.iter().filter(|record| Some(record.at_ns) == first_at).count(), 100, "{received:?}");
+    Ok(())
+}
+
 fn plain_and_secured(program: ClientProgram, jobs: &[(&str, &[&str])]) -> Result<()> {
     let authority = Authority::new();
     let (plain, secure) = (format!("127.0.0.1:{}", free_port()?), format!("127.0.0.1:{}", free_port()?));
@@ -51,7 +93,7 @@ fn plain_and_secured(program: ClientProgram, jobs: &[(&str, &[&str])]) -> Result
         .setting("sasl.scram.initial.users", users.join(";"))
         .setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
         .setting("super.users", "User:ANONYMOUS")
-        .settings(["group.share.min.heartbeat.interval.ms=200", "group.share.heartbeat.interval.ms=200"])
+        .settings(QUICK_HEARTBEATS)
         .start()?;
     ottla(&plain, &format!("topic create {QUEUE} --partitions 1"), "")?;
     let settings = "--set share.auto.offset.reset=earliest --set share.delivery.count.limit=3";

@@ -97,8 +97,7 @@ fn compaction_lags(values: Values<'_>) -> Option<String> {
 fn remote_storage(values: Values<'_>, is_enabled: bool) -> Option<String> {
     if !is_enabled {
         return Some(
-            "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage. \
-             Start all brokers with a bucket and remote.log.storage.system.enable=true."
+            "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."
                 .to_owned(),
         );
     }

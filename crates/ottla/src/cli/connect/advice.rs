@@ -10,6 +10,9 @@ use ottla_net::CallError;
 use ottla_net::transport::Endpoint;
 use ottla_protocol::ApiKey;
 
+/// The beginning of the message with which a broker rejects `remote.storage.enable`. These are Kafka's words, and name no remedy.
+const TIERING_DISABLED: &str = "Tiered Storage functionality is disabled";
+
 /// Turns an error of the cluster into one line that says what to do. Other errors stay as they are. `bootstrap` holds the addresses that
 /// the user gave; all others were advertised by a broker. `protocol` is the client's `security.protocol`.
 pub(super) fn advise(error: Error, bootstrap: &[Endpoint], protocol: &str) -> Error {
@@ -63,6 +66,9 @@ fn remedy(error: &AdminError, protocol: &str) -> Option<String> {
         AdminError::ActiveGroup(_) => "stop them first".to_owned(),
         AdminError::UnknownTransactionalId(_) => "see `ottla transaction list`".to_owned(),
         AdminError::NotHanging { transactional_id: id } => format!("`ottla transaction abort {id}` aborts all of it"),
+        _ if error.rejection()?.message()?.starts_with(TIERING_DISABLED) => {
+            "start all brokers with a --bucket and remote.log.storage.system.enable=true".to_owned()
+        }
         _ => return None,
     })
 }
@@ -152,6 +158,9 @@ fn no_broker_there(endpoint: &Endpoint, source: &CallError) -> Error {
 
 #[cfg(test)]
 mod tests {
+    use ottla_client::Rejection;
+    use ottla_protocol::ErrorCode;
+
     use super::*;
 
     fn unreachable(kind: io::ErrorKind) -> BrokerError {
@@ -214,6 +223,15 @@ mod tests {
             let text = advice(ClusterError::NoBroker(failures));
             assert!(text.contains("starting or waiting for the controller quorum; see its log"), "{text}");
         }
+    }
+
+    #[test]
+    fn a_topic_that_cannot_be_tiered_names_the_broker_setting() {
+        let message = format!("{TIERING_DISABLED} in the broker.").into();
+        let rejection = Rejection::of(ErrorCode::InvalidConfig.code(), Some(&message)).unwrap();
+
+        let text = advise(AdminError::from(rejection).into(), &[], "PLAINTEXT").to_string();
+        assert!(text.ends_with("remote.log.storage.system.enable=true"), "{text}");
     }
 
     #[test]

@@ -58,7 +58,7 @@ worlds! {
     cluster_registry: Registry on 3, found_bugs [7, 11], planted [], first 2;
     clusters_mirror: Mirror on 3, found_bugs [133, 208, 237, 243], planted [], first 5;
     clusters_backup: Backup on 3, found_bugs [5, 6, 7], planted [5, 6], first 5;
-    clusters_tiering: Tiering on 3, found_bugs [12], planted [], first 5;
+    clusters_tiering: Tiering on 3, found_bugs [12], planted [], first 20;
     node_tiering: Tiering on 1, found_bugs [5, 1_799_059_008_080], planted [5], first 4;
     power_cut: PowerCut on 3, found_bugs [62], planted [], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], planted [], first 10;

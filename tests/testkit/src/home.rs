@@ -13,6 +13,9 @@ use crate::build::target_dir;
 /// Debian's Python, for Debian's packages and for old clients.
 pub(crate) const DEBIAN_PYTHON: &str = "/usr/bin/python3";
 
+/// The options for a JVM that runs for seconds only: a cheap collector and a quick compiler.
+pub(crate) const QUICK_JVM: [&str; 2] = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
+
 /// The path of a source file, relative to the folder of sources, and its text.
 pub(crate) type SourceFile = (PathBuf, String);
 
@@ -59,6 +62,20 @@ impl Home {
         run(Command::new(self.path.join("venv/bin/pip"))
             .args(["install", "--quiet", "--disable-pip-version-check", "-r"])
             .arg(requirements))
+    }
+
+    /// Runs `goals` of the Maven project in the folder, and copies its dependencies to [`Home::jars`].
+    pub(crate) fn maven(&self, goals: &[&str]) -> Result<()> {
+        write_file(&self.path.join(".mvn/jvm.config"), &QUICK_JVM.join("\n"))?;
+        let mut maven = Command::new("mvn");
+        maven.args(["--batch-mode", "--quiet"]).args(goals);
+        maven.args(["dependency:copy-dependencies", "-DincludeScope=runtime"]);
+        run(maven.arg(format!("-DoutputDirectory={}", self.jars().display())).current_dir(&self.path))
+    }
+
+    /// The folder with the dependencies of a Maven project.
+    pub(crate) fn jars(&self) -> PathBuf {
+        self.path.join("libs")
     }
 
     /// Installs `packages` of conda-forge if necessary, and returns the folder with their programs. `what` names them for people.

@@ -10,7 +10,8 @@ use ottla_protocol::messages::MetadataRequest;
 use tempfile::TempDir;
 
 use crate::broker::free_port;
-use crate::kafka_tools::{QUICK, run, write_file};
+use crate::home::{run, write_file};
+use crate::kafka_tools::QUICK;
 use crate::{Client, KafkaApplication, KafkaTools, wait};
 
 /// The JVM options of Kafka's own start script.

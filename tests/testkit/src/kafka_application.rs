@@ -6,7 +6,8 @@ use anyhow::{Context as _, Result};
 use tempfile::TempDir;
 
 use crate::KafkaTools;
-use crate::kafka_tools::{QUICK, make_file, write_file};
+use crate::home::{make_file, write_file};
+use crate::kafka_tools::QUICK;
 
 /// A JVM, and a folder for its log and its temporary files. Dropping it kills the process.
 #[derive(Debug)]

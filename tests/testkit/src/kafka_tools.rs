@@ -1,16 +1,13 @@
 //! [`KafkaTools`]: Apache Kafka's command-line tools and classes, including its broker. Maven downloads them once into the target
 //! directory.
 
-use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
-use rustix::fs::{FlockOperation, flock};
 
-use crate::build::target_dir;
-use crate::home::{Home, text_files};
+use crate::home::{Home, QUICK_JVM, run, run_text, text_files};
 
 const VERSION: &str = "4.4.0";
 /// The last line of releases that runs with ZooKeeper.
@@ -20,8 +17,8 @@ const ARTIFACTS: [&str; 2] = ["kafka-tools", "kafka_2.13"];
 const AVRO_VERSION: &str = "1.12.2";
 /// Longer than any tool takes that talks to a broker.
 const LIMIT_SECONDS: &str = "60";
-/// The options of a JVM that does little work: a cheap collector and a quick compiler.
-pub(crate) const QUICK: [&str; 3] = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx256m"];
+/// The options of a JVM that does little work.
+pub(crate) const QUICK: [&str; 3] = [QUICK_JVM[0], QUICK_JVM[1], "-Xmx256m"];
 const DUMP_LOG: &str = "org.apache.kafka.tools.DumpLogSegments";
 
 /// The folder with the tools' jars. The first use needs Maven, every use Java.
@@ -67,17 +64,9 @@ impl KafkaTools {
     }
 
     fn download(name: &str, dependencies: &str) -> Result<Self> {
-        let folder = target_dir().join("kafka").join(name);
-        let tools = Self { libs: folder.join("libs") };
-        make_folder(&folder)?;
-        let lock = make_file(&folder.join("lock"))?;
-        flock(&lock, FlockOperation::LockExclusive).context("wait for another test that gets the tools")?;
-        let complete = folder.join("complete");
-        if !complete.exists() {
-            fetch(&folder, &tools.libs, dependencies)?;
-            make_file(&complete)?;
-        }
-        Ok(tools)
+        let (home, files) = (Home::new("kafka", name), [("pom.xml".into(), pom(dependencies))]);
+        home.install(&files, || home.copy(&files).and_then(|()| home.maven(&[]))).context("get Kafka")?;
+        Ok(Self { libs: home.jars() })
     }
 
     /// Runs `kafka-dump-log` over `files` and returns its output. The exit code is success even for damaged files; only the output shows
@@ -86,7 +75,7 @@ impl KafkaTools {
         let mut command = self.java();
         command.arg(DUMP_LOG).args(arguments).arg("--files");
         command.arg(files.iter().map(|file| file.display().to_string()).collect::<Vec<_>>().join(","));
-        run(&mut command)
+        run_text(&mut command)
     }
 
     /// Runs the tool `class` with `input`, and returns its standard output.
@@ -112,7 +101,7 @@ impl KafkaTools {
     pub fn run_source(&self, file: &Path) -> Result<String> {
         let mut command = self.java();
         command.arg(file);
-        run(&mut command)
+        run_text(&mut command)
     }
 
     /// Compiles the Java files in `sources`, unless they are unchanged, and returns the command that runs their class `main`.
@@ -122,7 +111,7 @@ impl KafkaTools {
         home.install(&files, || {
             let mut javac = Command::new("javac");
             javac.args(QUICK.map(|option| format!("-J{option}"))).args(["-proc:none", "-cp", &class_path, "-d"]);
-            run(javac.arg(&home.path).args(files.iter().map(|(path, _)| sources.join(path)))).map(drop)
+            run(javac.arg(&home.path).args(files.iter().map(|(path, _)| sources.join(path))))
         })?;
         let mut command = self.java();
         // The last class path counts.
@@ -153,12 +142,9 @@ fn dependency(group: &str, artifact: &str, version: &str) -> String {
     )
 }
 
-fn fetch(folder: &Path, libs: &Path, dependencies: &str) -> Result<()> {
-    let pom = folder.join("pom.xml");
-    write_file(
-        &pom,
-        &format!(
-            r#"<project xmlns="http://maven.apache.org/POM/4.0.0">
+fn pom(dependencies: &str) -> String {
+    format!(
+        r#"<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>local</groupId>
   <artifactId>kafka-here</artifactId>
@@ -167,36 +153,5 @@ fn fetch(folder: &Path, libs: &Path, dependencies: &str) -> Result<()> {
   <dependencies>{dependencies}</dependencies>
 </project>
 "#
-        ),
-    )?;
-    let mut command = Command::new("mvn");
-    command.args(["--batch-mode", "--quiet", "--file"]).arg(&pom).arg("dependency:copy-dependencies");
-    command.arg("-DincludeScope=runtime").arg(format!("-DoutputDirectory={}", libs.display()));
-    run(&mut command).context("get Kafka")?;
-    Ok(())
-}
-
-/// Runs `command` and returns its standard output. Errors: the command failed; the error contains all its output.
-pub(crate) fn run(command: &mut Command) -> Result<String> {
-    let program = command.get_program().display().to_string();
-    let output = command.output().with_context(|| format!("run {program}"))?;
-    let words = String::from_utf8_lossy(&output.stdout).into_owned();
-    let complaints = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{program} ended with {}:\n{words}{complaints}", output.status);
-    Ok(words)
-}
-
-#[expect(clippy::disallowed_methods, reason = "a cache of the tests' own, outside of any simulation")]
-fn make_folder(path: &Path) -> Result<()> {
-    fs::create_dir_all(path).with_context(|| format!("make {}", path.display()))
-}
-
-#[expect(clippy::disallowed_methods, reason = "a cache of the tests' own, outside of any simulation")]
-pub(crate) fn make_file(path: &Path) -> Result<File> {
-    File::create(path).with_context(|| format!("make {}", path.display()))
-}
-
-#[expect(clippy::disallowed_methods, reason = "a cache of the tests' own, outside of any simulation")]
-pub(crate) fn write_file(path: &Path, text: &str) -> Result<()> {
-    fs::write(path, text).with_context(|| format!("write {}", path.display()))
+    )
 }

@@ -49,6 +49,12 @@ const REQUIRED: &[RequiredPackage] = &[
         purpose: "a client in Python that is some years old",
         probe: &["/usr/bin/python3", "-c", "import confluent_kafka"],
     },
+    RequiredPackage { package: "pkgconf", purpose: "finds LZ4 for pip", probe: &["pkgconf", "--version"] },
+    RequiredPackage {
+        package: "liblz4-dev",
+        purpose: "saves pip a minute, since Python's lz4 has no wheel",
+        probe: &["pkgconf", "--exists", "liblz4"],
+    },
     RequiredPackage { package: "docker.io", purpose: "runs the image", probe: &["dockerd", "--version"] },
     RequiredPackage {
         package: "docker-compose",

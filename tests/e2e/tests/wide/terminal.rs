@@ -32,11 +32,12 @@ impl Terminal {
         let own = binary.parent().expect("a binary lies in a folder").to_owned();
         let others = std::env::var_os("PATH").unwrap_or_default();
         let path = std::env::join_paths(std::iter::once(own).chain(std::env::split_paths(&others)));
-        // A background job ignores SIGINT, and the shell would inherit that.
+        let path = format!("PATH={}", path.expect("paths without colons").display());
+
+        // A background job ignores SIGINT, and the shell would inherit that. With PATH in `Command::env`, this large process would fork.
         let shell = Command::new("env")
-            .args(["--default-signal=INT", "bash", "-e", "-c", commands])
+            .args(["--default-signal=INT", &path, "bash", "-e", "-c", commands])
             .current_dir(folder)
-            .env("PATH", path.expect("paths without colons"))
             .stdin(Stdio::null())
             .stdout(output())
             .stderr(output())

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result};
 
 use super::sources;
-use crate::home::{DEBIAN_PYTHON, Home, run, text_files};
+use crate::home::{DEBIAN_PYTHON, Home, QUICK_JVM, run, text_files};
 
 /// The folder that holds the programs' homes.
 pub(super) const KIND: &str = "clients";
@@ -81,7 +81,8 @@ pub(super) fn npm_project(home: &Home, source: &Path, main: &str) -> Result<Prog
 
 /// Installs the dependencies of the JavaScript package in `folder`, and runs its script `check` if it has one.
 pub(super) fn npm_install_and_check(folder: &Path) -> Result<()> {
-    run(Command::new("npm").args(["ci", "--no-audit", "--no-fund"]).current_dir(folder))?;
+    // The dependencies' scripts would only compile optional add-ons.
+    run(Command::new("npm").args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]).current_dir(folder))?;
     run(Command::new("npm").args(["run", "check", "--if-present"]).current_dir(folder))
 }
 
@@ -96,7 +97,9 @@ pub(super) fn go_module(folder: &str, program: &str) -> Result<Program> {
     let source = sources().join(folder);
     home.install(&text_files(&source, &["go", "mod", "sum"])?, || {
         let mut build = Command::new("go");
-        build.arg("build").arg("-o").arg(home.path.join("bin/")).arg("./...").current_dir(&source);
+        // Optimising takes longer than all runs of the programs, and the compiler spends much time collecting garbage.
+        build.args(["build", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-w"]).env("GOGC", "400");
+        build.arg("-o").arg(home.path.join("bin/")).arg("./...").current_dir(&source);
         run(build.envs([("GOTOOLCHAIN", "local"), ("CGO_ENABLED", "0"), ("GOFLAGS", "-mod=readonly -buildvcs=false")]))
     })?;
     Ok(Program { command: home.path.join("bin").join(program), arguments: Vec::new(), variables: Vec::new() })
@@ -110,19 +113,14 @@ pub(super) fn java(folder: &str) -> Result<Program> {
 /// The class `main` of a Maven project. It is built from a copy, because Maven writes next to the sources.
 pub(super) fn maven_project(home: &Home, source: &Path, main: &str) -> Result<Program> {
     let files = text_files(source, &["java", "xml"])?;
-    let (classes, libs) = (home.path.join("target/classes"), home.path.join("libs"));
-    home.install(&files, || {
-        home.copy(&files)?;
-        let mut maven = Command::new("mvn");
-        maven.args(["--batch-mode", "--quiet", "compile", "dependency:copy-dependencies", "-DincludeScope=runtime"]);
-        run(maven.arg(format!("-DoutputDirectory={}", libs.display())).current_dir(&home.path))
-    })?;
-    let class_path = format!("{}:{}/*", classes.display(), libs.display());
-    // The program runs for seconds only, so it gets a cheap collector and a quick compiler. Performance data are off: the JVM keeps them in
-    // a file named after its process id, and complains on standard output if the file exists, which happens where containers share a /tmp.
-    let options = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx128m", "-XX:-UsePerfData"];
+    home.install(&files, || home.copy(&files).and_then(|()| home.maven(&["compile"])))?;
+
+    let class_path = format!("{}/target/classes:{}/*", home.path.display(), home.jars().display());
+    // Performance data are off: the JVM keeps them in a file named after its process id, and complains on standard output if the file
+    // exists, which happens where containers share a /tmp.
+    let options = QUICK_JVM.into_iter().chain(["-Xmx128m", "-XX:-UsePerfData"]);
     let quiet = "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn";
-    let arguments = options.into_iter().chain([quiet, "-cp", &class_path, main]).map(str::to_owned).collect();
+    let arguments = options.chain([quiet, "-cp", &class_path, main]).map(str::to_owned).collect();
     Ok(Program { command: "java".into(), arguments, variables: Vec::new() })
 }
 

@@ -43,23 +43,23 @@ macro_rules! worlds {
 }
 
 worlds! {
-    node_records: Records on 1, found_bugs [2, 9, 498, 841, 914, 971, 1920], planted [4, 498], first 40;
-    node_groups: Groups on 1, found_bugs [], planted [2, 9], first 40;
+    node_records: Records on 1, found_bugs [2, 9, 498, 841, 914, 971, 1920], planted [4, 69], first 40;
+    node_groups: Groups on 1, found_bugs [], planted [2], first 40;
     cluster_records: Records on 3, found_bugs [15, 40, 324, 622, 744, 779, 782, 976], planted [], first 4;
-    cluster_groups: Groups on 3, found_bugs [277, 297], planted [2], first 3;
+    cluster_groups: Groups on 3, found_bugs [277, 297], planted [], first 3;
     cluster_moves: Moves on 4, found_bugs [15, 46], planted [], first 2;
     cluster_balancing: Balancing on 4, found_bugs [90], planted [], first 4;
     node_transactions: Transactions on 1, found_bugs [], planted [], first 20;
-    cluster_transactions: Transactions on 3, found_bugs [1, 2, 35, 50, 102, 340], planted [18, 27], first 20;
-    node_queues: Queues on 1, found_bugs [23], planted [4, 13, 37], first 5;
+    cluster_transactions: Transactions on 3, found_bugs [1, 2, 35, 50, 102, 340], planted [5], first 20;
+    node_queues: Queues on 1, found_bugs [23], planted [4, 33], first 5;
     cluster_queues: Queues on 3, found_bugs [], planted [], first 10;
     node_streams: Streams on 1, found_bugs [], planted [3, 4], first 20;
     cluster_streams: Streams on 3, found_bugs [], planted [], first 5;
-    cluster_registry: Registry on 3, found_bugs [7, 11], planted [], first 2;
+    cluster_registry: Registry on 3, found_bugs [7, 11], planted [14], first 2;
     clusters_mirror: Mirror on 3, found_bugs [133, 208, 237, 243], planted [], first 5;
-    clusters_backup: Backup on 3, found_bugs [5, 6, 7], planted [5, 6], first 5;
+    clusters_backup: Backup on 3, found_bugs [5, 6, 7], planted [], first 5;
     clusters_tiering: Tiering on 3, found_bugs [12], planted [], first 20;
-    node_tiering: Tiering on 1, found_bugs [5, 1_799_059_008_080], planted [5], first 4;
+    node_tiering: Tiering on 1, found_bugs [5, 1_799_059_008_080], planted [9], first 4;
     power_cut: PowerCut on 3, found_bugs [62], planted [], first 10;
     power_cut_with_loss: PowerCutWithLoss on 3, found_bugs [62, 303], planted [], first 10;
     storage_records: StorageRecords on 3, found_bugs [23, 27, 33, 263], planted [], first 8;

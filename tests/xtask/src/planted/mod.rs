@@ -1,14 +1,19 @@
-//! `cargo xtask planted`: checks the tests. It applies each known bug of `tests/sim/planted` to a copy of the committed tree, and a test
-//! that `.ci/run` runs must find the bug; otherwise the chore fails. `PLANTED=NAME,NAME` chooses some of the patches.
+//! `cargo xtask planted`: checks the tests. It plants the known bugs of `tests/sim/planted` in a copy of the committed tree, and a test
+//! that `.ci/run` runs must find each; otherwise the chore fails. `PLANTED=NAME,NAME` chooses some of the patches.
+//!
+//! The patches that change only the bodies of functions share one build, and are switched on one at a time. Each other one has its own.
 //!
 //! One patch is no bug: `next-version` adds a field to the metadata, and nodes with and without it must work as one cluster.
 
-use std::path::Path;
+mod switches;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 
-use crate::command::{cargo, command, execute, execute_reading};
+use crate::command::{cargo, command, execute, execute_reading, output};
 use crate::workspace;
 
 /// The test that must find a bug.
@@ -145,9 +150,16 @@ pub(crate) fn run() -> anyhow::Result<()> {
     // Removes the copy that an interrupted run may have left. An error means that there is none.
     let _ = execute(&mut command("git", &["worktree", "remove", "--force", &folder]));
     execute(&mut command("git", &["worktree", "add", "--detach", &folder, "HEAD"]))?;
-    let failure = |name: &str| check(name, &tree).err().map(|error| format!("{name}: {error:#}"));
-    let failures: Vec<_> = chosen.into_iter().filter_map(failure).collect();
+
+    let switched = plant_behind_switches(&chosen, &tree)?;
+    let mut outcomes = Vec::from_iter(switched.iter().map(|name| (name, check(name, &tree))));
+    for name in chosen.iter().filter(|name| !switched.contains(name)) {
+        outcomes.push((name, check_in_own_build(name, &tree)));
+    }
     execute(&mut command("git", &["worktree", "remove", "--force", &folder]))?;
+
+    let failures = outcomes.into_iter().filter_map(|(name, outcome)| Some(format!("{name}: {:#}", outcome.err()?)));
+    let failures = Vec::from_iter(failures);
     ensure!(failures.is_empty(), "{}", failures.join("\n"));
     Ok(())
 }
@@ -156,16 +168,59 @@ fn names<'a>() -> impl Iterator<Item = &'a str> {
     PLANTED.iter().map(|(name, _)| *name).chain([NEXT_VERSION])
 }
 
+/// Plants those of the `chosen` bugs that can be switched, and returns their names.
+#[expect(clippy::disallowed_methods, reason = "chores work on real files")]
+fn plant_behind_switches<'a>(chosen: &[&'a str], tree: &Path) -> anyhow::Result<Vec<&'a str>> {
+    let read = |path: &Path| std::fs::read_to_string(path).with_context(|| format!("read {}", path.display()));
+    let mut switched = Vec::new();
+    let mut bugs_by_file = BTreeMap::<PathBuf, Vec<_>>::new();
+    for &name in chosen.iter().filter(|name| **name != NEXT_VERSION) {
+        apply(name, tree)?;
+        let changed =
+            output(in_copy(tree, &mut command("git", &["diff", "--name-only"]))).context("list the changes")?;
+        let files = Vec::from_iter(changed.lines().map(|file| tree.join(file)));
+        let patched: Vec<_> = files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
+        restore(tree)?;
+        let originals: Vec<_> = files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
+
+        if originals.iter().zip(&patched).all(|(original, patched)| switches::can_switch(original, patched)) {
+            switched.push(name);
+            for (file, text) in files.into_iter().zip(patched) {
+                bugs_by_file.entry(file).or_default().push((name, text));
+            }
+        }
+    }
+
+    for (file, bugs) in bugs_by_file {
+        let merged = switches::merge(&read(&file)?, &bugs);
+        std::fs::write(&file, merged).with_context(|| format!("write {}", file.display()))?;
+    }
+    Ok(switched)
+}
+
+fn check_in_own_build(name: &str, tree: &Path) -> anyhow::Result<()> {
+    restore(tree)?;
+    if name == NEXT_VERSION {
+        return check_next_version(tree);
+    }
+    apply(name, tree)?;
+    check(name, tree)
+}
+
+/// Runs the judge of a bug that is planted in `tree`.
 fn check(name: &str, tree: &Path) -> anyhow::Result<()> {
     println!("\n== {name}");
-    restore(tree)?;
-    let Some((_, judge)) = PLANTED.iter().find(|(bug, _)| *bug == name) else { return check_next_version(tree) };
-    apply(name, tree)?;
+    let (_, judge) = PLANTED.iter().find(|(bug, _)| *bug == name).expect("the names were checked");
+    let mut test = judge.command();
+    test.env(switches::SWITCH, name);
+    // A case that proptest saves must not help the judge of the next bug.
+    test.env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
+
     let mut is_found = false;
-    let outcome = execute_reading(in_copy(tree, &mut judge.command()), |line| is_found |= judge.is_verdict(line));
+    let outcome = execute_reading(in_copy(tree, &mut test), |line| is_found |= judge.is_verdict(line));
     ensure!(
         outcome.is_err(),
-        "no test found the bug; if `cargo run -p sim -- --until-found` does, add its seed to the world's planted ones"
+        "no test found the bug; if `cargo run -p sim -- --until-found` does with its patch, add its seed to the world's planted ones"
     );
     ensure!(is_found, "the run failed without a verdict of the judge");
     println!("found: {name}");
@@ -174,6 +229,7 @@ fn check(name: &str, tree: &Path) -> anyhow::Result<()> {
 
 /// Builds the binary without the patch and with it, and runs the test that needs both.
 fn check_next_version(tree: &Path) -> anyhow::Result<()> {
+    println!("\n== {NEXT_VERSION}");
     let built = workspace::target_dir().join("planted/debug/ottla");
     let unpatched = built.with_file_name("ottla-unpatched");
     let build = || execute(in_copy(tree, &mut cargo(&["test", "--no-run", "--package", "ottla", "--test", "binary"])));

@@ -24,8 +24,12 @@ pub fn of_settings(settings: &BrokerSettings, layers: &Layers) -> BTreeSet<Strin
         }
         if settings.protocol(listener).is_some_and(SecurityProtocol::has_sasl) {
             problems.extend(unverified_claims(&properties).into_iter().map(|claim| {
+                let consequence = match claim {
+                    "audience" => "rejects the tokens that name one",
+                    _ => "accepts those of any issuer with the same keys",
+                };
                 format!(
-                    "listener {listener} does not verify the {claim} of OAuth tokens, so it accepts tokens issued for other services: \
+                    "listener {listener} does not verify the {claim} of OAuth tokens, so it {consequence}: \
                      set sasl.oauthbearer.expected.{claim}, or sasl.oauthbearer.allow.unverified.{claim}=true"
                 )
             }));
@@ -51,7 +55,7 @@ mod tests {
     #[test]
     fn oauth_is_a_problem_until_issuer_and_audience_are_expected_or_waived() {
         check("", &["expected.audience", "expected.issuer"]);
-        check("sasl.oauthbearer.expected.issuer=a", &["expected.audience"]);
+        check("sasl.oauthbearer.expected.issuer=a", &["rejects the tokens that name one"]);
         check("sasl.oauthbearer.expected.issuer=a sasl.oauthbearer.expected.audience=b", &[]);
         check(
             "sasl.oauthbearer.allow.unverified.issuer=true sasl.oauthbearer.allow.unverified.audience=false",

@@ -1,11 +1,13 @@
-//! The commands of the guides that need only one node, run one after the other on the same node.
+//! The commands of the guides for applications. Most run one after the other on the same node.
 
 use std::path::Path;
 
 use testkit::Redis;
+use testkit::build::workspace_dir;
+use testkit::certificates::Authority;
 use testkit::network::in_own_network_with_hosts;
 
-use crate::manual::{blocks, commands, run};
+use crate::manual::{blocks, commands, run, shell_blocks};
 use crate::terminal::Terminal;
 
 const COMPACTION: &str = include_str!("../../../../docs/using/compaction.md");
@@ -13,6 +15,7 @@ const CONSUMING: &str = include_str!("../../../../docs/using/consuming.md");
 const GROUPS: &str = include_str!("../../../../docs/using/groups.md");
 const HTTP: &str = include_str!("../../../../docs/using/http.md");
 const PRODUCING: &str = include_str!("../../../../docs/using/producing.md");
+const QUEUES: &str = include_str!("../../../../docs/using/queues.md");
 const QUOTAS: &str = include_str!("../../../../docs/operating/quotas.md");
 const REDIS_STREAMS: &str = include_str!("../../../../docs/using/redis-streams.md");
 const RETENTION: &str = include_str!("../../../../docs/using/retention.md");
@@ -20,21 +23,27 @@ const SCHEMAS: &str = include_str!("../../../../docs/using/schemas.md");
 const TRANSACTIONS: &str = include_str!("../../../../docs/using/transactions.md");
 const TROUBLESHOOTING: &str = include_str!("../../../../docs/operating/troubleshooting.md");
 
-/// Shell functions that stand in for the reader, who confirms a question, ends a consumer, and notices an error response.
+/// Shell functions that stand in for the reader, who confirms a question, ends a consumer, worker or stream, and notices an error response.
 const READER: &str = r#"
     ottla() {
         case "$*" in
             *--exit*) ;;
             consume*) set -- "$@" --exit ;;
-            'group skip'* | 'schema delete'*) set -- "$@" --yes ;;
+            'queue work'*) set -- queue work --exit "${@:3}" ;;
+            'group skip'* | 'schema delete'* | 'queue purge'* | 'queue delete'*) set -- "$@" --yes ;;
         esac
         command ottla "$@"
     }
-    curl() { command curl -sS --fail "$@"; }
+    curl() {
+        case $1 in
+            -N) grep -m 1 ^data: <(command curl -sS --fail "$@") ;;
+            *) command curl -sS --fail "$@" ;;
+        esac
+    }
     redis-cli() { "$REDIS_CLI" -e "$@"; }
 "#;
 
-const WITHOUT_THE_STREAM: &str = "ottla topic delete orders --yes";
+const WITHOUT_ORDERS: &str = "ottla topic delete orders --yes";
 
 const RECORDS_TO_SKIP: &str = "seq 3 | ottla produce orders --partition 1; seq 3 | ottla produce orders --partition 3";
 
@@ -54,26 +63,64 @@ const SCHEMA_FILES: &str = r#"
     echo 'syntax = "proto3"; import "money.proto"; message Order { Money total = 1; }' > order.proto
     ottla schema register money money.proto"#;
 
-/// The page, the heading, the commands that prepare the section, and the number of its first blocks that run.
-const SECTIONS: &[(&str, &str, &str, usize)] = &[
-    (PRODUCING, "# Producing", WITHOUT_THE_STREAM, 1),
-    (CONSUMING, "# Consuming", RECORDS_TO_SKIP, 1),
-    (CONSUMING, "Offsets and lag", "", 3),
-    (CONSUMING, "Adding partitions", "", 1),
-    (GROUPS, "# Consumer groups", "", 1),
-    (GROUPS, "The consumer protocol", "", 1),
-    (TROUBLESHOOTING, "A consumer group lags", "", 1),
-    (TROUBLESHOOTING, "Consumers do not advance", "", 1),
-    (COMPACTION, "# Compaction", "", 1),
-    (RETENTION, "# Retention", "", 1),
-    (RETENTION, "Deleting records", "", 1),
-    (TRANSACTIONS, "When consumers are stuck", OPEN_TRANSACTION, 1),
-    (HTTP, "Producing", "echo {} > order.json", 3),
-    (HTTP, "Consuming", "seq 20 | ottla produce greetings", 1),
-    (HTTP, "Administration", GROUP_WITHOUT_ORDERS, 1),
-    (SCHEMAS, "The command line", SCHEMA_FILES, 1),
-    (SCHEMAS, "Compatibility", "", 1),
-    (QUOTAS, "# Quotas", "", 1),
+const OLD_REGISTRY: [&str; 5] = [
+    "listeners=PLAINTEXT://127.0.0.1:19092,SASL_SSL://127.0.0.1:19093",
+    "admin.listeners=",
+    "log.dirs=old",
+    "sasl.enabled.mechanisms=SCRAM-SHA-256",
+    "sasl.scram.initial.users=SCRAM-SHA-256=[name=reader,password=a-long-secret]",
+];
+
+/// The old registry first gets the schemas of the earlier sections, so that the id of its own is free in the new one.
+const OLD_SCHEMA: &str = r#"
+    echo a-long-secret > password.txt
+    ottla schema export | ottla schema import - -b 127.0.0.1:19092
+    echo '"long"' | ottla schema register old - --format avro -b 127.0.0.1:19092"#;
+
+const MAIL_PROGRAMS: &str = r"
+    printf '#!/bin/sh\necho sent to $(cat)\n' | tee send-mail.py send-email
+    chmod +x send-mail.py send-email";
+
+const DEAD_JOBS: &str = "
+    ottla queue delete mail
+    ottla queue create mail
+    seq 20 | ottla queue add mail
+    ottla queue work mail --concurrency 10 -- sh -c 'exit 65'";
+
+/// The guides that run in the tests of their subjects.
+const OTHER_GUIDES: [&str; 2] = ["first-hour.md", "outbox.md"];
+
+/// The sections that need a second terminal or node, and have steps of their own below.
+const OTHER_SECTIONS: [(&str, &str); 3] =
+    [(REDIS_STREAMS, "# Redis Streams"), (HTTP, "Queues"), (SCHEMAS, "Moving from another registry")];
+
+/// The page, the heading, and the commands that prepare the section.
+const SECTIONS: &[(&str, &str, &str)] = &[
+    (PRODUCING, "# Producing", WITHOUT_ORDERS),
+    (CONSUMING, "# Consuming", RECORDS_TO_SKIP),
+    (CONSUMING, "Offsets and lag", ""),
+    (CONSUMING, "Adding partitions", ""),
+    (GROUPS, "# Consumer groups", ""),
+    (GROUPS, "The consumer protocol", ""),
+    (GROUPS, "Streams groups", "ottla consume orders --group word-count --from beginning"),
+    (TROUBLESHOOTING, "A consumer group lags", ""),
+    (TROUBLESHOOTING, "Consumers do not advance", ""),
+    (COMPACTION, "# Compaction", ""),
+    (RETENTION, "# Retention", ""),
+    (RETENTION, "Deleting records", ""),
+    (TRANSACTIONS, "When consumers are stuck", OPEN_TRANSACTION),
+    (HTTP, "Producing", "echo {} > order.json"),
+    (HTTP, "Consuming", "seq 20 | ottla produce greetings"),
+    (HTTP, "Administration", GROUP_WITHOUT_ORDERS),
+    (SCHEMAS, "The command line", SCHEMA_FILES),
+    (SCHEMAS, "Compatibility", ""),
+    (QUEUES, "# Queues", MAIL_PROGRAMS),
+    (QUEUES, "Adding jobs", ""),
+    (QUEUES, "Single jobs", "seq 20 | ottla queue add mail --delay 1h"),
+    (QUEUES, "Dead jobs", DEAD_JOBS),
+    (QUEUES, "Order by key", WITHOUT_ORDERS),
+    (QUEUES, "Operating", ""),
+    (QUOTAS, "# Quotas", ""),
 ];
 
 #[test]
@@ -87,7 +134,7 @@ fn the_commands_of_the_guides_succeed() {
             let outcome = run(directory.path(), &variables, &format!("{READER}{script}"));
             outcome.unwrap_or_else(|output| panic!("{script}\n{output}"))
         };
-        succeed(r#"printf '127.0.0.1 localhost broker\n::1 localhost\n' > "$HOSTS""#);
+        succeed(r#"printf '127.0.0.1 localhost broker old-registry\n::1 localhost\n' > "$HOSTS""#);
 
         let [streams] = commands(REDIS_STREAMS, "# Redis Streams");
         let (start, write_and_read) = streams.split_once('\n').expect("the first line starts the node");
@@ -96,10 +143,55 @@ fn the_commands_of_the_guides_succeed() {
         let output = succeed(write_and_read);
         assert!(output.contains(r#""item":"tea""#), "{output}");
 
-        for &(page, heading, set_up, count) in SECTIONS {
-            succeed(&format!("{set_up}\n{}", blocks(page, heading)[..count].concat()));
+        for &(page, heading, set_up) in SECTIONS {
+            succeed(&format!("{set_up}\n{}", blocks(page, heading).concat()));
         }
+
+        let [add_and_take, work] = commands(HTTP, "Queues");
+        let taken = succeed(&format!("ottla queue create emails\n{add_and_take}"));
+        assert!(taken.contains(r#""value":"ada@example.com""#), "{taken}");
+
+        let worker = Terminal::run(directory.path(), work);
+        let ended = succeed("ottla queue job $(ottla queue add emails eve@example.com --ids) --wait 20s");
+        assert!(ended.contains("completed"), "{ended}");
+        worker.wait_for("sent to eve@example.com");
+        worker.interrupt();
+
+        let authority = Authority::new();
+        let _old_registry = start_old_registry(directory.path(), &authority);
+        let [import] = commands(SCHEMAS, "Moving from another registry");
+        let imported = succeed(&format!("export SSL_CERT_FILE={}\n{OLD_SCHEMA}\n{import}", authority.path().display()));
+        assert!(imported.contains("1 imported"), "{imported}");
         node.interrupt();
     };
     in_own_network_with_hosts(|| (), test);
+}
+
+/// Starts a second node, whose registry has TLS and the user `reader`.
+fn start_old_registry(directory: &Path, authority: &Authority) -> Terminal {
+    let mut settings = authority.issue_for("old", &["old-registry"], 1).settings();
+    settings.extend(OLD_REGISTRY.map(str::to_owned));
+    let overrides = String::from_iter(settings.iter().map(|setting| format!(" --override '{setting}'")));
+
+    let node = Terminal::run(directory, &format!("ottla start --registry=127.0.0.1:8081{overrides}"));
+    node.wait_for("listening on");
+    node
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "reads the manual, outside of any simulation")]
+fn every_command_of_the_guides_for_applications_is_run() -> anyhow::Result<()> {
+    let sections = SECTIONS.iter().map(|&(page, heading, _)| (page, heading)).chain(OTHER_SECTIONS);
+    let run_blocks = Vec::from_iter(sections.flat_map(|(page, heading)| blocks(page, heading)));
+
+    for entry in workspace_dir().join("docs/using").read_dir()? {
+        let path = entry?.path();
+        if OTHER_GUIDES.iter().any(|name| path.ends_with(name)) {
+            continue;
+        }
+        for block in shell_blocks(&std::fs::read_to_string(&path)?) {
+            assert!(run_blocks.contains(&block), "add its section of {} to SECTIONS:\n{block}", path.display());
+        }
+    }
+    Ok(())
 }

@@ -7,8 +7,12 @@ use crate::terminal::Terminal;
 /// The blocks of shell commands in the section `heading` of `page`.
 pub(crate) fn blocks(page: &'static str, heading: &str) -> Vec<&'static str> {
     let section = page.split("\n## ").find(|section| section.starts_with(heading));
-    let section = section.unwrap_or_else(|| panic!("the page has no section {heading}"));
-    section.split("```").filter_map(|block| block.strip_prefix("sh\n")).collect()
+    shell_blocks(section.unwrap_or_else(|| panic!("the page has no section {heading}")))
+}
+
+/// The blocks of shell commands in `text`.
+pub(crate) fn shell_blocks(text: &str) -> Vec<&str> {
+    text.split("```").filter_map(|block| block.strip_prefix("sh\n")).collect()
 }
 
 /// Like [`blocks`], for a section that has exactly `N` blocks.

@@ -7,7 +7,7 @@
 
 mod switches;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -17,6 +17,7 @@ use crate::command::{cargo, command, execute, execute_reading, output};
 use crate::workspace;
 
 /// The test that must find a bug.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Judge {
     /// The fixed seeds of a random world of `tests/sim`.
     World { name: &'static str },
@@ -151,12 +152,19 @@ pub(crate) fn run() -> anyhow::Result<()> {
     let _ = execute(&mut command("git", &["worktree", "remove", "--force", &folder]));
     execute(&mut command("git", &["worktree", "add", "--detach", &folder, "HEAD"]))?;
 
-    let switched = plant_behind_switches(&chosen, &tree)?;
-    let mut outcomes = Vec::from_iter(switched.iter().map(|name| (name, check(name, &tree))));
-    for name in chosen.iter().filter(|name| !switched.contains(name)) {
-        outcomes.push((name, check_in_own_build(name, &tree)));
-    }
+    let outcome = check_all(&chosen, &tree);
     execute(&mut command("git", &["worktree", "remove", "--force", &folder]))?;
+    outcome
+}
+
+fn check_all(chosen: &[&str], tree: &Path) -> anyhow::Result<()> {
+    let switched = plant_behind_switches(chosen, tree)?;
+    check_judges_pass(chosen, tree)?;
+
+    let mut outcomes = Vec::from_iter(switched.iter().map(|name| (name, check(name, tree))));
+    for name in chosen.iter().filter(|name| !switched.contains(name)) {
+        outcomes.push((name, check_in_own_build(name, tree)));
+    }
 
     let failures = outcomes.into_iter().filter_map(|(name, outcome)| Some(format!("{name}: {:#}", outcome.err()?)));
     let failures = Vec::from_iter(failures);
@@ -175,7 +183,10 @@ fn plant_behind_switches<'a>(chosen: &[&'a str], tree: &Path) -> anyhow::Result<
     let mut switched = Vec::new();
     let mut bugs_by_file = BTreeMap::<PathBuf, Vec<_>>::new();
     for &name in chosen.iter().filter(|name| **name != NEXT_VERSION) {
-        apply(name, tree)?;
+        // The check in its own build reports a stale patch.
+        if apply(name, tree).is_err() {
+            continue;
+        }
         let changed =
             output(in_copy(tree, &mut command("git", &["diff", "--name-only"]))).context("list the changes")?;
         let files = Vec::from_iter(changed.lines().map(|file| tree.join(file)));
@@ -196,6 +207,15 @@ fn plant_behind_switches<'a>(chosen: &[&'a str], tree: &Path) -> anyhow::Result<
         std::fs::write(&file, merged).with_context(|| format!("write {}", file.display()))?;
     }
     Ok(switched)
+}
+
+/// Runs the judges of the `chosen` bugs with all switches off. A judge that fails anyway would seem to find each of its bugs.
+fn check_judges_pass(chosen: &[&str], tree: &Path) -> anyhow::Result<()> {
+    let judges = PLANTED.iter().filter(|(name, _)| chosen.contains(name)).map(|(_, judge)| judge);
+    for judge in BTreeSet::from_iter(judges) {
+        execute(in_copy(tree, &mut judge.command())).context("run a judge without any bug")?;
+    }
+    Ok(())
 }
 
 fn check_in_own_build(name: &str, tree: &Path) -> anyhow::Result<()> {
@@ -220,7 +240,7 @@ fn check(name: &str, tree: &Path) -> anyhow::Result<()> {
     let outcome = execute_reading(in_copy(tree, &mut test), |line| is_found |= judge.is_verdict(line));
     ensure!(
         outcome.is_err(),
-        "no test found the bug; if `cargo run -p sim -- --until-found` does with its patch, add its seed to the world's planted ones"
+        "no test found the bug: apply its patch, search with `cargo run -p sim -- --until-found`, and add the seed to `worlds.rs`"
     );
     ensure!(is_found, "the run failed without a verdict of the judge");
     println!("found: {name}");

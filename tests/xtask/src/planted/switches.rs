@@ -19,9 +19,11 @@ struct Piece {
 pub(super) fn can_switch(original: &str, patched: &str) -> bool {
     let (original, patched) = (pieces(original), pieces(patched));
     let is_switchable = |(old, new): (&Piece, &Piece)| {
-        let signature = old.head.lines().rfind(|line| begins_function(line)).unwrap_or_default();
-        // Two closures never have the same type.
-        let needs_one_body = signature.contains("const fn") || signature.contains("-> impl");
+        let last_function = old.head.lines().rfind(|line| begins_function(line));
+        let signature = last_function.and_then(|line| old.head.rfind(line)).map_or("", |start| &old.head[start..]);
+        // A constant cannot read the switch, and two bodies need not return the same type for an `impl`.
+        let returns_impl = signature.split_once("->").is_some_and(|(_, returned)| returned.contains("impl "));
+        let needs_one_body = signature.contains("const fn") || returns_impl;
         old.head == new.head && (old.body == new.body || !needs_one_body)
     };
 
@@ -100,8 +102,10 @@ trait Log {
     }
 }
 
-pub(crate) fn offsets() -> impl Iterator<Item = u8> {
-    0..LIMIT
+pub(crate) fn offsets(
+    log: &impl Log,
+) -> Option<impl Iterator<Item = u8>> {
+    Some(0..LIMIT)
 }
 ";
 

@@ -1,5 +1,5 @@
-//! Finds the settings with which a node starts, but lets in other clients than its operator is likely to expect. The node logs them, and
-//! `ottla cluster describe` lists them as problems.
+//! Finds the settings with which a node starts, but admits or rejects other clients than its operator is likely to expect. The node logs
+//! them, and `ottla cluster describe` lists them as problems.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,12 +24,12 @@ pub fn of_settings(settings: &BrokerSettings, layers: &Layers) -> BTreeSet<Strin
         }
         if settings.protocol(listener).is_some_and(SecurityProtocol::has_sasl) {
             problems.extend(unverified_claims(&properties).into_iter().map(|claim| {
-                let consequence = match claim {
-                    "audience" => "rejects the tokens that name one",
-                    _ => "accepts those of any issuer with the same keys",
+                let problem = match claim {
+                    "audience" => "expects no audience in OAuth tokens, so it rejects every token that names one",
+                    _ => "does not verify the issuer of OAuth tokens, so it accepts any issuer with the same keys",
                 };
                 format!(
-                    "listener {listener} does not verify the {claim} of OAuth tokens, so it {consequence}: \
+                    "listener {listener} {problem}: \
                      set sasl.oauthbearer.expected.{claim}, or sasl.oauthbearer.allow.unverified.{claim}=true"
                 )
             }));
@@ -55,7 +55,7 @@ mod tests {
     #[test]
     fn oauth_is_a_problem_until_issuer_and_audience_are_expected_or_waived() {
         check("", &["expected.audience", "expected.issuer"]);
-        check("sasl.oauthbearer.expected.issuer=a", &["rejects the tokens that name one"]);
+        check("sasl.oauthbearer.expected.issuer=a", &["rejects every token that names one"]);
         check("sasl.oauthbearer.expected.issuer=a sasl.oauthbearer.expected.audience=b", &[]);
         check(
             "sasl.oauthbearer.allow.unverified.issuer=true sasl.oauthbearer.allow.unverified.audience=false",

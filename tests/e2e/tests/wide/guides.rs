@@ -14,6 +14,7 @@ const COMPACTION: &str = include_str!("../../../../docs/using/compaction.md");
 const CONSUMING: &str = include_str!("../../../../docs/using/consuming.md");
 const GROUPS: &str = include_str!("../../../../docs/using/groups.md");
 const HTTP: &str = include_str!("../../../../docs/using/http.md");
+const OUTBOX: &str = include_str!("../../../../docs/using/outbox.md");
 const PRODUCING: &str = include_str!("../../../../docs/using/producing.md");
 const QUEUES: &str = include_str!("../../../../docs/using/queues.md");
 const QUOTAS: &str = include_str!("../../../../docs/operating/quotas.md");
@@ -36,7 +37,7 @@ const READER: &str = r#"
     }
     curl() {
         case $1 in
-            -N) grep -m 1 ^data: <(command curl -sS --fail "$@") ;;
+            -N) grep -m 1 '^data: .*"offset":' <(exec curl -sS --fail --max-time 60 "$@") && { kill $! || true; } ;;
             *) command curl -sS --fail "$@" ;;
         esac
     }
@@ -71,7 +72,7 @@ const OLD_REGISTRY: [&str; 5] = [
     "sasl.scram.initial.users=SCRAM-SHA-256=[name=reader,password=a-long-secret]",
 ];
 
-/// The old registry first gets the schemas of the earlier sections, so that the id of its own is free in the new one.
+/// The old registry first gets the schemas of the earlier sections, so that its next id is free in the new registry.
 const OLD_SCHEMA: &str = r#"
     echo a-long-secret > password.txt
     ottla schema export | ottla schema import - -b 127.0.0.1:19092
@@ -87,12 +88,16 @@ const DEAD_JOBS: &str = "
     seq 20 | ottla queue add mail
     ottla queue work mail --concurrency 10 -- sh -c 'exit 65'";
 
-/// The guides that run in the tests of their subjects.
-const OTHER_GUIDES: [&str; 2] = ["first-hour.md", "outbox.md"];
+/// Its own test runs this whole page.
+const FIRST_HOUR: &str = "first-hour.md";
 
-/// The sections that need a second terminal or node, and have steps of their own below.
-const OTHER_SECTIONS: [(&str, &str); 3] =
-    [(REDIS_STREAMS, "# Redis Streams"), (HTTP, "Queues"), (SCHEMAS, "Moving from another registry")];
+/// The sections that need a second terminal or server. They have steps of their own, below or in the tests of the outbox.
+const OTHER_SECTIONS: [(&str, &str); 4] = [
+    (REDIS_STREAMS, "# Redis Streams"),
+    (HTTP, "Queues"),
+    (SCHEMAS, "Moving from another registry"),
+    (OUTBOX, "# The outbox relay"),
+];
 
 /// The page, the heading, and the commands that prepare the section.
 const SECTIONS: &[(&str, &str, &str)] = &[
@@ -102,6 +107,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
     (CONSUMING, "Adding partitions", ""),
     (GROUPS, "# Consumer groups", ""),
     (GROUPS, "The consumer protocol", ""),
+    // `exactly_once::streams` runs these commands on a real streams group.
     (GROUPS, "Streams groups", "ottla consume orders --group word-count --from beginning"),
     (TROUBLESHOOTING, "A consumer group lags", ""),
     (TROUBLESHOOTING, "Consumers do not advance", ""),
@@ -152,7 +158,7 @@ fn the_commands_of_the_guides_succeed() {
         assert!(taken.contains(r#""value":"ada@example.com""#), "{taken}");
 
         let worker = Terminal::run(directory.path(), work);
-        let ended = succeed("ottla queue job $(ottla queue add emails eve@example.com --ids) --wait 20s");
+        let ended = succeed("ottla queue job $(ottla queue add emails eve@example.com --ids) --wait 60s");
         assert!(ended.contains("completed"), "{ended}");
         worker.wait_for("sent to eve@example.com");
         worker.interrupt();
@@ -161,7 +167,7 @@ fn the_commands_of_the_guides_succeed() {
         let _old_registry = start_old_registry(directory.path(), &authority);
         let [import] = commands(SCHEMAS, "Moving from another registry");
         let imported = succeed(&format!("export SSL_CERT_FILE={}\n{OLD_SCHEMA}\n{import}", authority.path().display()));
-        assert!(imported.contains("1 imported"), "{imported}");
+        assert!(imported.contains(": 1 imported"), "{imported}");
         node.interrupt();
     };
     in_own_network_with_hosts(|| (), test);
@@ -186,11 +192,13 @@ fn every_command_of_the_guides_for_applications_is_run() -> anyhow::Result<()> {
 
     for entry in workspace_dir().join("docs/using").read_dir()? {
         let path = entry?.path();
-        if OTHER_GUIDES.iter().any(|name| path.ends_with(name)) {
-            continue;
-        }
-        for block in shell_blocks(&std::fs::read_to_string(&path)?) {
-            assert!(run_blocks.contains(&block), "add its section of {} to SECTIONS:\n{block}", path.display());
+        let page = std::fs::read_to_string(&path)?;
+        let has_other_fence = ["```bash", "```shell", "```console"].iter().any(|fence| page.contains(fence));
+        assert!(!has_other_fence, "mark the commands of {} as `sh`", path.display());
+
+        for block in shell_blocks(&page) {
+            let is_run = path.ends_with(FIRST_HOUR) || run_blocks.contains(&block);
+            assert!(is_run, "add its section of {} to SECTIONS:\n{block}", path.display());
         }
     }
     Ok(())

@@ -34,7 +34,8 @@ impl Terminal {
         let path = std::env::join_paths(std::iter::once(own).chain(std::env::split_paths(&others)));
         let path = format!("PATH={}", path.expect("paths without colons").display());
 
-        // A background job ignores SIGINT, and the shell would inherit that. With PATH in `Command::env`, this large process would fork.
+        // A background job ignores SIGINT, and the shell would inherit that. `env` also sets PATH, because with `Command::env` std would
+        // fork this large process instead of using posix_spawn.
         let shell = Command::new("env")
             .args(["--default-signal=INT", &path, "bash", "-e", "-c", commands])
             .current_dir(folder)

@@ -54,7 +54,7 @@ mod tests {
 
     #[test]
     fn oauth_is_a_problem_until_issuer_and_audience_are_expected_or_waived() {
-        check("", &["expected.audience", "expected.issuer"]);
+        check("", &["expected.issuer", "expected.audience"]);
         check("sasl.oauthbearer.expected.issuer=a", &["rejects every token that names one"]);
         check("sasl.oauthbearer.expected.issuer=a sasl.oauthbearer.expected.audience=b", &[]);
         check(

@@ -10,19 +10,19 @@ use testkit::network::in_own_network_with_hosts;
 use crate::manual::{blocks, commands, run, shell_blocks};
 use crate::terminal::Terminal;
 
-const COMPACTION: &str = include_str!("../../../../docs/using/compaction.md");
-const CONSUMING: &str = include_str!("../../../../docs/using/consuming.md");
-const GROUPS: &str = include_str!("../../../../docs/using/groups.md");
-const HTTP: &str = include_str!("../../../../docs/using/http.md");
-const OUTBOX: &str = include_str!("../../../../docs/using/outbox.md");
-const PRODUCING: &str = include_str!("../../../../docs/using/producing.md");
-const QUEUES: &str = include_str!("../../../../docs/using/queues.md");
-const QUOTAS: &str = include_str!("../../../../docs/operating/quotas.md");
-const REDIS_STREAMS: &str = include_str!("../../../../docs/using/redis-streams.md");
-const RETENTION: &str = include_str!("../../../../docs/using/retention.md");
-const SCHEMAS: &str = include_str!("../../../../docs/using/schemas.md");
-const TRANSACTIONS: &str = include_str!("../../../../docs/using/transactions.md");
-const TROUBLESHOOTING: &str = include_str!("../../../../docs/operating/troubleshooting.md");
+const COMPACTION: &str = include_str!("../../../../../docs/using/compaction.md");
+const CONSUMING: &str = include_str!("../../../../../docs/using/consuming.md");
+const GROUPS: &str = include_str!("../../../../../docs/using/groups.md");
+const HTTP: &str = include_str!("../../../../../docs/using/http.md");
+const OUTBOX: &str = include_str!("../../../../../docs/using/outbox.md");
+const PRODUCING: &str = include_str!("../../../../../docs/using/producing.md");
+const QUEUES: &str = include_str!("../../../../../docs/using/queues.md");
+const QUOTAS: &str = include_str!("../../../../../docs/operating/quotas.md");
+const REDIS_STREAMS: &str = include_str!("../../../../../docs/using/redis-streams.md");
+const RETENTION: &str = include_str!("../../../../../docs/using/retention.md");
+const SCHEMAS: &str = include_str!("../../../../../docs/using/schemas.md");
+const TRANSACTIONS: &str = include_str!("../../../../../docs/using/transactions.md");
+const TROUBLESHOOTING: &str = include_str!("../../../../../docs/operating/troubleshooting.md");
 
 /// Shell functions that stand in for the reader, who confirms a question, ends a consumer, worker or stream, and notices an error response.
 const READER: &str = r#"

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use testkit::Redis;
-use testkit::build::workspace_dir;
 use testkit::certificates::Authority;
 use testkit::network::in_own_network_with_hosts;
 
+use super::{Block, blocks_missing_from};
 use crate::manual::{blocks, commands, run, shell_blocks};
 use crate::terminal::Terminal;
 
@@ -89,7 +89,7 @@ const DEAD_JOBS: &str = "
     ottla queue work mail --concurrency 10 -- sh -c 'exit 65'";
 
 /// Its own test runs this whole page.
-const FIRST_HOUR: &str = "first-hour.md";
+const FIRST_HOUR: &str = include_str!("../../../../../docs/using/first-hour.md");
 
 /// The sections that need a second terminal or server. They have steps of their own, below or in the tests of the outbox.
 const OTHER_SECTIONS: [(&str, &str); 4] = [
@@ -185,21 +185,14 @@ fn start_old_registry(directory: &Path, authority: &Authority) -> Terminal {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "reads the manual, outside of any simulation")]
-fn every_command_of_the_guides_for_applications_is_run() -> anyhow::Result<()> {
+fn every_command_of_the_guides_for_applications_is_run() {
+    let missing = blocks_missing_from(&run_blocks(), "docs/using");
+    assert!(missing.is_empty(), "add the sections of these commands to SECTIONS:\n{}", missing.concat());
+}
+
+/// The blocks that the tests of the guides for applications run. A few are in pages for operators.
+pub(super) fn run_blocks() -> Vec<Block> {
     let sections = SECTIONS.iter().map(|&(page, heading, _)| (page, heading)).chain(OTHER_SECTIONS);
-    let run_blocks = Vec::from_iter(sections.flat_map(|(page, heading)| blocks(page, heading)));
-
-    for entry in workspace_dir().join("docs/using").read_dir()? {
-        let path = entry?.path();
-        let page = std::fs::read_to_string(&path)?;
-        let has_other_fence = ["```bash", "```shell", "```console"].iter().any(|fence| page.contains(fence));
-        assert!(!has_other_fence, "mark the commands of {} as `sh`", path.display());
-
-        for block in shell_blocks(&page) {
-            let is_run = path.ends_with(FIRST_HOUR) || run_blocks.contains(&block);
-            assert!(is_run, "add its section of {} to SECTIONS:\n{block}", path.display());
-        }
-    }
-    Ok(())
+    let first_hour = shell_blocks(FIRST_HOUR).into_iter().map(|commands| Block { page: FIRST_HOUR, commands });
+    sections.flat_map(|(page, heading)| Block::all_in(page, heading)).chain(first_hour).collect()
 }

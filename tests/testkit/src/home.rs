@@ -9,12 +9,10 @@ use anyhow::{Context as _, Result, ensure};
 use rustix::fs::{FlockOperation, flock};
 
 use crate::build::target_dir;
+use crate::jvm::QUICK_JVM;
 
 /// Debian's Python, for Debian's packages and for old clients.
 pub(crate) const DEBIAN_PYTHON: &str = "/usr/bin/python3";
-
-/// The options for a JVM that runs for seconds only: a cheap collector and a quick compiler.
-pub(crate) const QUICK_JVM: [&str; 2] = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 
 /// The path of a source file, relative to the folder of sources, and its text.
 pub(crate) type SourceFile = (PathBuf, String);
@@ -58,10 +56,18 @@ impl Home {
 
     /// Like [`Home::python_packages`], with another `interpreter`.
     pub(crate) fn packages_of(&self, interpreter: &str, requirements: &Path) -> Result<()> {
-        run(Command::new(interpreter).args(["-m", "venv"]).arg(self.path.join("venv")))?;
-        run(Command::new(self.path.join("venv/bin/pip"))
-            .args(["install", "--quiet", "--disable-pip-version-check", "-r"])
-            .arg(requirements))
+        run(Command::new(interpreter).args(["-m", "venv", "--without-pip"]).arg(self.path.join("venv")))?;
+        run(self.pip()?.args(["install", "-r"]).arg(requirements))
+    }
+
+    /// pip for the folder's virtual environment. All share one, because installing it takes longer than most packages do.
+    pub(crate) fn pip(&self) -> Result<Command> {
+        let shared = Home::new("python", "pip");
+        shared.install(&[], || run(Command::new("python3").args(["-m", "venv"]).arg(&shared.path)))?;
+
+        let mut pip = Command::new(shared.path.join("bin/pip"));
+        pip.args(["--quiet", "--disable-pip-version-check", "--python"]).arg(self.path.join("venv"));
+        Ok(pip)
     }
 
     /// Runs `goals` of the Maven project in the folder, and copies its dependencies to [`Home::jars`].

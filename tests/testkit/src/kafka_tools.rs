@@ -7,8 +7,11 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::home::{Home, QUICK_JVM, run, run_text, text_files};
+use crate::home::{Home, run, run_text, text_files};
+use crate::jvm::{QUICK_JVM, class_archive};
 
+/// The folder that holds the releases.
+const KIND: &str = "kafka";
 const VERSION: &str = "4.4.0";
 /// The last line of releases that runs with ZooKeeper.
 const ZOOKEEPER_KAFKA_VERSION: &str = "3.9.1";
@@ -25,12 +28,15 @@ const DUMP_LOG: &str = "org.apache.kafka.tools.DumpLogSegments";
 #[derive(Debug)]
 pub struct KafkaTools {
     libs: PathBuf,
+    /// Further options of the JVM of a tool.
+    tool_options: Vec<String>,
 }
 
 impl KafkaTools {
     /// Returns the tools, after downloading them if necessary.
     pub fn get() -> Result<Self> {
-        Self::of_release(VERSION)
+        let tools = Self::of_release(VERSION)?;
+        Ok(Self { tool_options: class_archive(&Home::new(KIND, VERSION))?.into(), ..tools })
     }
 
     /// The tools of another release than the tests use.
@@ -64,9 +70,9 @@ impl KafkaTools {
     }
 
     fn download(name: &str, dependencies: &str) -> Result<Self> {
-        let (home, files) = (Home::new("kafka", name), [("pom.xml".into(), pom(dependencies))]);
+        let (home, files) = (Home::new(KIND, name), [("pom.xml".into(), pom(dependencies))]);
         home.install(&files, || home.copy(&files).and_then(|()| home.maven(&[]))).context("get Kafka")?;
-        Ok(Self { libs: home.jars() })
+        Ok(Self { libs: home.jars(), tool_options: Vec::new() })
     }
 
     /// Runs `kafka-dump-log` over `files` and returns its output. The exit code is success even for damaged files; only the output shows
@@ -107,7 +113,7 @@ impl KafkaTools {
     /// Compiles the Java files in `sources`, unless they are unchanged, and returns the command that runs their class `main`.
     pub fn program(&self, sources: &Path, main: &str) -> Result<Command> {
         let (home, files) = (Home::new("java", main), text_files(sources, &["java"])?);
-        let class_path = format!("{}:{}/*", home.path.display(), self.libs.display());
+        let class_path = format!("{}/*:{}", self.libs.display(), home.path.display());
         home.install(&files, || {
             let mut javac = Command::new("javac");
             javac.args(QUICK.map(|option| format!("-J{option}"))).args(["-proc:none", "-cp", &class_path, "-d"]);
@@ -120,7 +126,9 @@ impl KafkaTools {
     }
 
     pub(crate) fn java(&self) -> Command {
-        self.jvm(&QUICK)
+        let mut java = self.jvm(&QUICK);
+        java.args(&self.tool_options);
+        java
     }
 
     /// A JVM with `options` and Kafka's classes. Performance data are off, because the JVM prints problems with their file among the tool's

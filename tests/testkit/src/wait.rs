@@ -26,7 +26,7 @@ pub fn now() -> Instant {
 }
 
 /// Notes that this thread starts a program, so that a wait does not start it again at once.
-pub(crate) fn on_program_started() {
+pub fn on_program_started() {
     PROGRAMS_STARTED.set(PROGRAMS_STARTED.get() + 1);
 }
 

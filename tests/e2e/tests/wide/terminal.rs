@@ -34,6 +34,8 @@ impl Terminal {
         let path = std::env::join_paths(std::iter::once(own).chain(std::env::split_paths(&others)));
         let path = format!("PATH={}", path.expect("paths without colons").display());
 
+        wait::on_program_started();
+
         // A background job ignores SIGINT, and the shell would inherit that. `env` also sets PATH, because with `Command::env` std would
         // fork this large process instead of using posix_spawn.
         let shell = Command::new("env")

@@ -7,7 +7,8 @@ use std::process::Command;
 use anyhow::{Context as _, Result};
 
 use super::sources;
-use crate::home::{DEBIAN_PYTHON, Home, QUICK_JVM, run, text_files};
+use crate::home::{DEBIAN_PYTHON, Home, run, text_files};
+use crate::jvm::{QUICK_JVM, class_archive};
 
 /// The folder that holds the programs' homes.
 pub(super) const KIND: &str = "clients";
@@ -110,12 +111,19 @@ pub(super) fn java(folder: &str) -> Result<Program> {
     maven_project(&Home::new(KIND, folder), &sources().join(folder), "Program")
 }
 
+/// A Java program on Kafka's client that many tests start.
+pub(super) fn java_with_archive(folder: &str) -> Result<Program> {
+    let mut program = java(folder)?;
+    program.arguments.splice(..0, class_archive(&Home::new(KIND, folder))?);
+    Ok(program)
+}
+
 /// The class `main` of a Maven project. It is built from a copy, because Maven writes next to the sources.
 pub(super) fn maven_project(home: &Home, source: &Path, main: &str) -> Result<Program> {
     let files = text_files(source, &["java", "xml"])?;
     home.install(&files, || home.copy(&files).and_then(|()| home.maven(&["compile"])))?;
 
-    let class_path = format!("{}/target/classes:{}/*", home.path.display(), home.jars().display());
+    let class_path = format!("{}/*:{}/target/classes", home.jars().display(), home.path.display());
     // Performance data are off: the JVM keeps them in a file named after its process id, and complains on standard output if the file
     // exists, which happens where containers share a /tmp.
     let options = QUICK_JVM.into_iter().chain(["-Xmx128m", "-XX:-UsePerfData"]);

@@ -18,7 +18,7 @@ use anyhow::{Context as _, Result, ensure};
 
 pub use browser::Browser;
 pub use example::Example;
-use install::{Program, beside_the_tests, debian_python, go, java, node, old_python, python};
+use install::{Program, beside_the_tests, debian_python, go, java_with_archive, node, old_python, python};
 pub use node_package::NodePackage;
 pub use python_package::PythonPackage;
 pub use redis::RedisProgram;
@@ -141,7 +141,7 @@ impl ClientProgram {
             Self::Kafkajs => node("kafkajs"),
             Self::FranzGo => go("franz-go"),
             Self::Sarama => go("sarama"),
-            Self::Java => java("java"),
+            Self::Java => java_with_archive("java"),
             Self::Rdkafka => beside_the_tests("rdkafka-program"),
         };
         installed.with_context(|| format!("install the client program of {}", self.name()))

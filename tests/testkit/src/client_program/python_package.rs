@@ -37,6 +37,8 @@ impl PythonPackage {
         let install = || {
             home.copy(&files)?;
             home.python_packages(&program.join("requirements.txt"))?;
+            // The script builds and installs the wheel with the environment's own pip.
+            run(home.pip()?.args(["install", "pip"]))?;
             run(Command::new("sh").arg(program.join("install.sh")).args(["venv", PACKAGE]).current_dir(&home.path))
         };
         home.install(&files, install).with_context(|| format!("install {PACKAGE}"))?;

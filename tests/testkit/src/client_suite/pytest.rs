@@ -69,9 +69,8 @@ pub(super) fn install(suite: ClientSuite, home: &Home) -> Result<()> {
     let sources = suite.sources();
     home.install(&text_files(&sources, &["txt", "py"])?, || {
         home.python_packages(&sources.join("requirements.txt"))?;
-        let mut download = Command::new(home.path.join("venv/bin/pip"));
-        download.args(["download", "--quiet", "--disable-pip-version-check", "--no-deps", "--no-binary", ":all:"]);
-        run_to_end(download.arg(PACKAGE).current_dir(&home.path))?;
+        let download = ["download", "--no-deps", "--no-binary", ":all:", PACKAGE];
+        run_to_end(home.pip()?.args(download).current_dir(&home.path))?;
         run_to_end(Command::new("tar").args(["-xzf", &format!("{FOLDER}.tar.gz")]).current_dir(&home.path))?;
         // These files are missing in the distribution.
         let tests = home.path.join(FOLDER).join("test");

@@ -31,7 +31,9 @@ impl Engine {
     pub(crate) fn start() -> Result<Self> {
         let folder = tempfile::tempdir().context("make a folder for the engine")?;
         let path = |name: &str| folder.path().join(name);
-        run(Command::new(workspace_dir().join("packaging/image/context.sh")).arg(binary()).arg(path(CONTEXT)))?;
+        // The symbols are half of the binary, which the engine copies and hashes several times.
+        run(Command::new("strip").arg("-o").arg(path("ottla")).arg(binary()))?;
+        run(Command::new(workspace_dir().join("packaging/image/context.sh")).arg(path("ottla")).arg(path(CONTEXT)))?;
         let log = std::fs::File::create(path("log")).context("make the engine's log")?;
         let mut command = Command::new("unshare");
         command.args(["--pid", "--mount", "--mount-proc", "--fork", "sh", "-c", RUN, "dockerd"]);
@@ -153,6 +155,7 @@ fn socket(folder: &Path) -> String {
 
 /// Runs `command` and returns its output. Errors: it failed; the error contains what it wrote to standard error.
 fn run(command: &mut Command) -> Result<String> {
+    wait::on_program_started();
     let output = command.stdin(Stdio::null()).output().with_context(|| format!("run {command:?}"))?;
     let words = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "{command:?}: {}\n{words}", output.status);

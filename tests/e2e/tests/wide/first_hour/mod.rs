@@ -5,6 +5,7 @@
 mod script;
 
 use script::Step;
+use testkit::QUICK_JVM;
 
 use crate::terminal::Terminal;
 
@@ -14,6 +15,7 @@ const PAGE: &str = include_str!("../../../../../docs/using/first-hour.md");
 fn the_first_hour_works_as_written() {
     let _ports = crate::default_ports();
     let folder = tempfile::tempdir().expect("an empty folder");
+    let quick_jvm = format!("export JAVA_TOOL_OPTIONS='{}'", QUICK_JVM.join(" "));
     let mut terminals = Vec::new();
     for step in script::steps(PAGE) {
         match step {
@@ -22,7 +24,7 @@ fn the_first_hour_works_as_written() {
             }
             Step::InterruptLast => terminals.pop().map(Terminal::interrupt).expect("something runs in a terminal"),
             Step::Run { commands, in_own_terminal, exit_code, prints } => {
-                let mut terminal = Terminal::run(folder.path(), &commands);
+                let mut terminal = Terminal::run(folder.path(), &format!("{quick_jvm}\n{commands}"));
                 if !in_own_terminal {
                     assert_eq!(terminal.end(), exit_code, "{commands}\n{}", terminal.output());
                 }

@@ -73,3 +73,7 @@ pub use stream_options::StreamPlan;
 pub use transaction_options::{ApplicationPlan, TransactionsPlan};
 pub use workers::SimWorkers;
 pub use world::{World, simulate};
+
+/// The nodes' own allocator, with which a seed takes less time than with the system's.
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;

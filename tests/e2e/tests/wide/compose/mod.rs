@@ -28,6 +28,12 @@ const PAUSE_MAX: Duration = Duration::from_secs(25);
 /// The file that adds the schema registry to either of ours.
 const WITH_REGISTRY: &str = "docker-compose.registry.yml";
 
+/// The pages and sections that start a single node with `docker run`.
+const DOCKER_RUN: [(&str, &str); 2] = [
+    (include_str!("../../../../../README.md"), "In Docker"),
+    (include_str!("../../../../../docs/operating/docker.md"), "# Docker"),
+];
+
 /// Compose files with three brokers.
 struct Cluster {
     files: Vec<PathBuf>,
@@ -81,7 +87,9 @@ fn compose_files_start_nodes_that_clients_can_use() {
                 survives_the_loss_of_a_node(&engine, cluster);
             }
             serves_alone(&engine, of_kafka("single-node-plaintext.yml"));
-            serves_localhost_as_the_readme_says(&engine);
+            for (page, heading) in DOCKER_RUN {
+                serves_localhost_as_written(&engine, page, heading);
+            }
         },
     );
 }
@@ -94,20 +102,21 @@ fn serves_alone(engine: &Engine, file: PathBuf) {
     assert_eq!(read, "one\ntwo\n", "{}", services.logs().unwrap_or_default());
 }
 
-fn serves_localhost_as_the_readme_says(engine: &Engine) {
-    let [block] = crate::manual::commands(include_str!("../../../../../README.md"), "In Docker");
-    let options = block.lines().find_map(|line| line.strip_prefix("docker run ")).expect("the block runs the image");
-    let run = Vec::from_iter(["run", "--detach", "--name=readme"].into_iter().chain(options.split(' ')));
+fn serves_localhost_as_written(engine: &Engine, page: &'static str, heading: &str) {
+    let [block] = crate::manual::commands(page, heading);
+    let (_, options) = block.split_once("docker run ").expect("the block runs the image");
+    let options = options.split_whitespace().filter(|word| *word != "\\");
+    let run = Vec::from_iter(["run", "--detach", "--name=node"].into_iter().chain(options));
     engine.docker(&run).expect("the container starts");
 
-    let ports = engine.docker(&["port", "readme"]).expect("the container runs");
+    let ports = engine.docker(&["port", "node"]).expect("the container runs");
     assert!(ports.lines().count() == 2 && ports.lines().all(|port| port.contains("-> 127.0.0.1:")), "{ports}");
 
     let topics = || crate::manual::run(&workspace_dir(), &[], "curl -fsS localhost:9644/api/v1/topics").ok();
     wait::until("the console's API responds", topics);
     Kcat::new("localhost:9092").run(&["-P", "-t", "greetings"], b"hello\n").expect("kcat produces");
     assert!(topics().is_some_and(|topics| topics.contains("greetings")));
-    engine.docker(&["rm", "--force", "readme"]).expect("the container ends");
+    engine.docker(&["rm", "--force", "node"]).expect("the container ends");
 }
 
 fn serves_only_its_admin(engine: &Engine) {

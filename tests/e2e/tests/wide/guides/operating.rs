@@ -4,7 +4,7 @@ use std::cell::RefCell;
 
 use tempfile::TempDir;
 use testkit::network::in_own_network;
-use testkit::{OttlaCli, wait};
+use testkit::wait;
 
 use super::{Block, blocks_missing_from, using};
 use crate::manual::{commands, run, shell_blocks};
@@ -50,7 +50,7 @@ const NOT_IN_CI: [(&str, &str); 6] = [
     // Both need the static release build, and the first also systemd. `package::tests` of xtask checks the files besides the binary.
     (INSTALL, "sudo dpkg"),
     (INSTALL, "tar -xzf"),
-    // It downloads images and makes a release build. `compose` runs the README's `docker run`, and the nightly workflow builds the image.
+    // It downloads images and makes a release build, as the nightly workflow does. `compose` runs the block's `docker run`.
     (DOCKER, "docker build"),
     // It downloads Prometheus and Grafana. `compose` starts the nodes, and `monitoring` checks the settings and the dashboard.
     (MONITORING, "docker compose"),
@@ -92,6 +92,9 @@ const SETTINGS: &str = r#"
 
 /// Lets node 1 accept other nodes, and leaves the default admin port to broker 4.
 const GROWN: &str = "printf '%s\\n' listeners=PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093 admin.listeners= >> server.properties";
+
+/// Describes a cluster that has a problem, for which the command exits with an error.
+const REPORT: &str = "ottla cluster describe || true";
 
 /// The words of `/healthz` and `/readyz`, and of `ottla config check`, when all is well.
 const HEALTHY: &str = r#""status":"healthy""#;
@@ -212,7 +215,7 @@ fn repair(operator: &Operator, node: Terminal) -> Terminal {
     node.interrupt();
     operator.succeed("rm disk2/ottla/orders-0/*.log");
     let node = operator.start(".");
-    wait_for_report("cluster describe", "orders-0 at offsets 0 to 2");
+    operator.wait_for(REPORT, "orders-0 at offsets 0 to 2");
     operator.follow(acknowledge, &["offsets 0 to 2 of orders-0"]);
     operator.wait_for("ottla cluster describe", "CONTROLLER");
 
@@ -226,7 +229,7 @@ fn repair(operator: &Operator, node: Terminal) -> Terminal {
     let [preview] = section(RECOVERY, "6. Deletion is paused");
     operator.succeed("ottla queue create emails");
     operator.follow(preview, &["may expire: billing", "deletion is still paused"]);
-    wait_for_report("cluster describe", "deletion is paused");
+    operator.wait_for(REPORT, "deletion is paused");
     operator.succeed("ottla cluster resume-deletion --yes");
     node
 }
@@ -241,8 +244,8 @@ fn add_broker(operator: &Operator) -> Terminal {
     let [balance] = section(MOVING, "Automatic balancing");
     assert!(operator.succeed("ottla cluster rebalance --dry-run").contains("2 partitions to move"));
     operator.follow(balance, &[]);
-    wait_for_report("cluster rebalance --dry-run", "no partition has to move");
-    wait_for_report("partition reassignments --json", "[]");
+    operator.wait_for("ottla cluster rebalance --dry-run", "no partition has to move");
+    operator.wait_for("ottla partition reassignments --json", "[]");
     operator.succeed("ottla config alter --cluster --set auto.balance.enable=false");
 
     let [uncordon] = section(MOVING, "Cordoned brokers");
@@ -254,10 +257,10 @@ fn add_broker(operator: &Operator) -> Terminal {
 /// Stops the broker while it has the only replica of `orders`, and starts it again after the election.
 fn give_up_broker(operator: &Operator, broker: Terminal) {
     operator.succeed("ottla partition reassign orders --partition 0 --to 4");
-    wait_for_report("partition reassignments --json", "[]");
+    operator.wait_for("ottla partition reassignments --json", "[]");
     operator.succeed("echo lost | ottla produce orders");
     broker.interrupt();
-    wait_for_report("cluster describe", "offline");
+    operator.wait_for(REPORT, "offline");
 
     let [elect] = section(RECOVERY, "2. A partition is offline");
     operator.succeed("ottla partition reassign orders --partition 0 --to 1");
@@ -266,7 +269,7 @@ fn give_up_broker(operator: &Operator, broker: Terminal) {
     assert_eq!(operator.succeed("ottla consume orders --from beginning --exit"), "new\n");
 
     let _broker = operator.start("broker-4");
-    wait_for_report("cluster describe", "has set aside");
+    operator.wait_for(REPORT, "has set aside");
     let [list_strays] = section(RECOVERY, "4. Records are set aside");
     operator.follow_in("broker-4", list_strays, &["/orders-0.", "-stray"]);
 }
@@ -346,14 +349,4 @@ impl Operator {
 /// The blocks of a section that has exactly `N`.
 fn section<const N: usize>(page: &'static str, heading: &str) -> [Block; N] {
     commands(page, heading).map(|commands| Block { page, commands })
-}
-
-/// Repeats a command of `ottla` on node 1 until it prints `words`, whatever its exit code. Unlike [`Operator::wait_for`], it pauses between
-/// the attempts, so it suits a wait of seconds.
-#[track_caller]
-fn wait_for_report(command: &str, words: &str) {
-    let arguments = Vec::from_iter(command.split(' '));
-    let report = || OttlaCli::new("localhost:9092").run_to_end(&arguments, b"").expect("the command ends").stdout;
-    let found = wait::for_up_to(wait::TIMEOUT, || report().contains(words).then_some(()));
-    assert!(found.is_some(), "{command} does not print {words:?}:\n{}", report());
 }

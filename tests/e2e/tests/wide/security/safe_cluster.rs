@@ -48,8 +48,7 @@ fn the_way_to_a_safe_cluster_works_as_written() {
     };
     in_own_network(install, || {
         let folder = tempfile::tempdir().expect("an empty folder");
-        let section = PAGE.split("\n## ").find(|it| it.starts_with("A safe cluster")).expect("the page has it");
-        let commands: String = section.split("```").filter_map(|block| block.strip_prefix("sh\n")).collect();
+        let commands = manual::blocks(PAGE, "A safe cluster").concat();
         let mut nodes = Terminal::run(folder.path(), &format!("ip link set lo up\n{commands}"));
         assert_eq!(nodes.end(), 0);
         nodes.wait_for("hello");

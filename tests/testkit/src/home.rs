@@ -9,7 +9,6 @@ use anyhow::{Context as _, Result, ensure};
 use rustix::fs::{FlockOperation, flock};
 
 use crate::build::target_dir;
-use crate::jvm::QUICK_JVM;
 
 /// Debian's Python, for Debian's packages and for old clients.
 pub(crate) const DEBIAN_PYTHON: &str = "/usr/bin/python3";
@@ -60,7 +59,7 @@ impl Home {
         run(self.pip()?.args(["install", "-r"]).arg(requirements))
     }
 
-    /// pip for the folder's virtual environment. All share one, because installing it takes longer than most packages do.
+    /// A shared pip that installs into the folder's virtual environment. Installing pip there would take longer than most packages do.
     pub(crate) fn pip(&self) -> Result<Command> {
         let shared = Home::new("python", "pip");
         shared.install(&[], || run(Command::new("python3").args(["-m", "venv"]).arg(&shared.path)))?;
@@ -68,20 +67,6 @@ impl Home {
         let mut pip = Command::new(shared.path.join("bin/pip"));
         pip.args(["--quiet", "--disable-pip-version-check", "--python"]).arg(self.path.join("venv"));
         Ok(pip)
-    }
-
-    /// Runs `goals` of the Maven project in the folder, and copies its dependencies to [`Home::jars`].
-    pub(crate) fn maven(&self, goals: &[&str]) -> Result<()> {
-        write_file(&self.path.join(".mvn/jvm.config"), &QUICK_JVM.join("\n"))?;
-        let mut maven = Command::new("mvn");
-        maven.args(["--batch-mode", "--quiet"]).args(goals);
-        maven.args(["dependency:copy-dependencies", "-DincludeScope=runtime"]);
-        run(maven.arg(format!("-DoutputDirectory={}", self.jars().display())).current_dir(&self.path))
-    }
-
-    /// The folder with the dependencies of a Maven project.
-    pub(crate) fn jars(&self) -> PathBuf {
-        self.path.join("libs")
     }
 
     /// Installs `packages` of conda-forge if necessary, and returns the folder with their programs. `what` names them for people.

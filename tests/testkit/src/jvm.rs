@@ -1,4 +1,4 @@
-//! JVMs that run for seconds only, and so spend most of their time starting.
+//! Maven projects, and the JVMs that run them. Most run for seconds only, and so spend their time starting.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -12,6 +12,22 @@ pub const QUICK_JVM: [&str; 2] = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
 
 /// The classes of which every program on Kafka's client loads many.
 const CLIENT_PACKAGES: [&str; 2] = ["org/apache/kafka/clients/", "org/apache/kafka/common/"];
+
+impl Home {
+    /// Runs `goals` of the Maven project in the folder, and copies its dependencies to [`Home::jars`].
+    pub(crate) fn maven(&self, goals: &[&str]) -> Result<()> {
+        write_file(&self.path.join(".mvn/jvm.config"), &QUICK_JVM.join("\n"))?;
+        let mut maven = Command::new("mvn");
+        maven.args(["--batch-mode", "--quiet"]).args(goals);
+        maven.args(["dependency:copy-dependencies", "-DincludeScope=runtime"]);
+        run(maven.arg(format!("-DoutputDirectory={}", self.jars().display())).current_dir(&self.path))
+    }
+
+    /// The folder with the dependencies of a Maven project.
+    pub(crate) fn jars(&self) -> PathBuf {
+        self.path.join("libs")
+    }
+}
 
 /// The options with which a JVM maps the classes of Kafka's client from an archive, instead of loading and verifying each. Its class path
 /// must begin with the jars of `project`. The archive is made at the first call, which takes as long as a dozen starts save.

@@ -61,6 +61,7 @@ const REQUIRED: &[RequiredPackage] = &[
         purpose: "runs the image on several nodes",
         probe: &["docker-compose", "version"],
     },
+    RequiredPackage { package: "binutils", purpose: "strips the image's binary", probe: &["strip", "--version"] },
     RequiredPackage { package: "busybox-static", purpose: "is the shell of the image", probe: &["busybox", "true"] },
     RequiredPackage {
         package: "ca-certificates",

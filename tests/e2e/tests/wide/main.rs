@@ -51,6 +51,7 @@ mod readme;
 mod recorded;
 mod redis;
 mod registry;
+mod released;
 mod routine;
 mod scale;
 mod security;

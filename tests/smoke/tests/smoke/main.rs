@@ -6,6 +6,5 @@ mod cluster;
 mod node;
 mod queues;
 mod registry;
-mod released;
 mod security;
 mod transactions;

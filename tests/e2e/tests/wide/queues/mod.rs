@@ -2,6 +2,7 @@
 
 mod bulk;
 mod clients;
+mod commands;
 mod delayed;
 mod examples;
 mod faults;

@@ -9,7 +9,7 @@ pub(super) const TREE: &str = "../..";
 
 /// The path of a file beside this one.
 pub(super) fn own(name: &str) -> PathBuf {
-    Path::new("tests/smoke/released").join(name)
+    Path::new("tests/wide/released").join(name)
 }
 
 #[expect(clippy::disallowed_methods, reason = "reads a source file, outside of any simulation")]

@@ -3,7 +3,7 @@
 //! Helm values and the declarations of the package for Node.js. Prose may change, and anything may be added.
 //!
 //! `interface.txt` has one fact a line. After a release, add its new commands to the tours, and record its binary and
-//! its checkout, both by absolute paths: `OTTLA_BIN=BINARY OTTLA_RECORD=CHECKOUT cargo test -p smoke released`.
+//! its checkout, both by absolute paths: `OTTLA_BIN=BINARY OTTLA_RECORD=CHECKOUT cargo test -p e2e the_last_release_is_whole`.
 //! Declarations are compared as text, so edit the line of one that is widened.
 
 mod facts;

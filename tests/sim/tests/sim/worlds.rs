@@ -5,6 +5,7 @@
 //! test of its own.
 
 use std::collections::BTreeSet;
+use std::thread;
 
 use clap::ValueEnum;
 use sim::{Kind, Outcome, Summary, Workload, first_difference, record_panics, run_guarded, run_seeds};
@@ -77,9 +78,12 @@ worlds! {
 
 #[test]
 fn one_seed_of_each_workload() {
-    for kind in [Kind::Records, Kind::Groups, Kind::Queues, Kind::Streams, Kind::Registry, Kind::Mirror, Kind::Backup] {
-        assert_no_violations(Workload { kind, nodes: 1 }, vec![1]);
-    }
+    let kinds = [Kind::Records, Kind::Groups, Kind::Queues, Kind::Streams, Kind::Registry, Kind::Mirror, Kind::Backup];
+    thread::scope(|scope| {
+        for kind in kinds {
+            scope.spawn(move || assert_no_violations(Workload { kind, nodes: 1 }, vec![1]));
+        }
+    });
 }
 
 #[test]

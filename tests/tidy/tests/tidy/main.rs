@@ -2,7 +2,6 @@
 
 mod conventions;
 mod debug_forms;
-mod dependencies;
 mod documents;
 mod glossary;
 mod layering;

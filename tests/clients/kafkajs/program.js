@@ -64,7 +64,7 @@ async function group(kafka, groupId, topic, member) {
       const offset = Number(message.offset)
       print({ member, event: 'record', partition, offset })
       // The offset to commit is that of the next record to read.
-      await consumer.commitOffsets([{ topic, partition, offset: String(offset + 1), metadata: `read by ${member}` }])
+      await commit(consumer, { topic, partition, offset: String(offset + 1), metadata: `read by ${member}` })
       print({ member, event: 'committed', partition, offset: offset + 1 })
       await heartbeat()
     },
@@ -72,6 +72,15 @@ async function group(kafka, groupId, topic, member) {
   await inputEnd()
   print({ member, event: 'leaving' })
   await consumer.disconnect()
+}
+
+// kafkajs rejoins after UNKNOWN_MEMBER_ID or a rebalance, but not if `commitOffsets` has wrapped the error: then it stops for good.
+async function commit(consumer, offset) {
+  try {
+    await consumer.commitOffsets([offset])
+  } catch (error) {
+    throw error.name === 'KafkaJSNonRetriableError' ? (error.cause ?? error) : error
+  }
 }
 
 async function committed(kafka, groupId, topic) {

@@ -74,6 +74,6 @@ pub use transaction_options::{ApplicationPlan, TransactionsPlan};
 pub use workers::SimWorkers;
 pub use world::{World, simulate};
 
-/// The nodes' own allocator, with which a seed takes less time than with the system's.
+/// The allocator that a real node uses.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;

@@ -18,6 +18,10 @@ const TESTS_FOR_TWO_CORES: usize = 4;
 /// Marks the tests that only let time pass. They run in a process of their own, so that they keep no other test waiting.
 const IDLE: &str = "::idle_for_";
 
+/// Marks the tests with containers or Chromium. These get scheduling groups of their own, each with the same CPU share as all other tests
+/// together, which then miss their deadlines. So they run before the others, one for each core.
+const GREEDY: [&str; 3] = ["compose::", "console::", "http::secured::"];
+
 /// The tests of real processes, in two parts that run side by side. Cargo alone would run one executable at a time.
 const END_TO_END: &[&str] = &["test", "--locked", "--no-fail-fast", "--package=e2e"];
 const TOOLS: &[&str] = &[
@@ -56,16 +60,20 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let mut simulation = with_low_priority(worlds.args(["--ignored", "--test-threads=2"]));
     let mut idle = harness::select(WIDE, |path| path.contains(IDLE))?;
     thread::scope(|scope| {
+        let simulating = scope.spawn(|| simulation.output());
+        let greedy = execute(cargo(END_TO_END).args(["--", "--skip", IDLE]).args(GREEDY));
+
         let background = [
             ("the idle tests", scope.spawn(|| idle.output())),
             ("the tests of the tools", scope.spawn(|| cargo(TOOLS).output())),
-            ("the simulation", scope.spawn(|| simulation.output())),
+            ("the simulation", simulating),
         ];
-        let outcome = execute(cargo(END_TO_END).args(["--", &threads, "--skip", IDLE]));
+        let skipped = GREEDY.into_iter().chain([IDLE]).flat_map(|mark| ["--skip", mark]);
+        let others = execute(cargo(END_TO_END).args(["--", &threads]).args(skipped));
 
         // Printed last, so that their lines do not mix.
         let reports = background.map(|(name, run)| report(name, run.join().expect("it only waits")));
-        reports.into_iter().fold(outcome, Result::and)
+        reports.into_iter().fold(greedy.and(others), Result::and)
     })
 }
 

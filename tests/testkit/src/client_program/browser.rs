@@ -7,8 +7,8 @@ use anyhow::{Context as _, Result, ensure};
 use super::install::{Program, node};
 use crate::binary;
 
-/// Time limit for a run, on a machine that is busy with other tests.
-const LIMIT_SECONDS: &str = "400";
+/// Ends a program that hangs. Each of its steps has a deadline of its own, and all of them together take minutes on a slow machine.
+const LIMIT_SECONDS: &str = "900";
 
 /// The installed program.
 #[derive(Debug)]

@@ -7,17 +7,15 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, socket_with, sockopt};
 use rustix::process::{Pid, Resource, Rlimit, Signal, WaitId, WaitIdOptions};
 use rustix::process::{getrlimit, kill_process, setrlimit, waitid};
 use tempfile::TempDir;
 
-use crate::{Client, RespClient, binary, wait};
+use crate::{Client, RespClient, binary, free_port, wait};
 
 /// Time limit for a stop after SIGTERM: Docker kills after ten seconds.
 const STOP_LIMIT: Duration = Duration::from_secs(10);
@@ -409,25 +407,6 @@ impl Drop for Broker {
             eprintln!("{}", self.log());
         }
     }
-}
-
-/// Finds a port that nobody listens on. The ports come in turn from below those that the kernel picks, so that no client or other test
-/// takes one before its broker has started.
-pub fn free_port() -> Result<u16> {
-    const FIRST: u16 = 20_000;
-    const COUNT: u16 = 9_000;
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    // Test programs that run side by side begin at different ports.
-    let next = || std::process::id().wrapping_mul(997).wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed));
-    let mut ports = (0..COUNT).map(|_| FIRST + (next() % u32::from(COUNT)) as u16);
-    ports.find(|port| try_port(*port).is_ok()).context("find a free port")
-}
-
-/// The socket does not listen: a child that another thread is starting has a copy of it for a moment, which would keep the broker out.
-fn try_port(port: u16) -> rustix::io::Result<()> {
-    let socket = socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
-    sockopt::set_socket_reuseaddr(&socket, true)?;
-    bind(&socket, &SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
 }
 
 #[expect(clippy::disallowed_methods, reason = "the process under test writes to a file that the test reads")]

@@ -10,8 +10,8 @@ use anyhow::{Result, ensure};
 use ottla_protocol::messages::metadata_request::MetadataRequestTopic;
 use ottla_protocol::messages::{DescribeQuorumRequest, MetadataRequest, describe_quorum_request};
 
-use crate::broker::free_port;
 use crate::network::Network;
+use crate::port::free_port;
 use crate::{Broker, Client, Launcher, requests, wait};
 
 /// Ports of the nodes in a [`Network`], where each has an address of its own.

@@ -9,9 +9,9 @@ use anyhow::{Context as _, Result, ensure};
 use ottla_protocol::messages::MetadataRequest;
 use tempfile::TempDir;
 
-use crate::broker::free_port;
 use crate::home::{run, write_file};
 use crate::kafka_tools::QUICK;
+use crate::port::free_port;
 use crate::{Client, KafkaApplication, KafkaTools, wait};
 
 /// The JVM options of Kafka's own start script.

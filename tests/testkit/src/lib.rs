@@ -42,6 +42,7 @@ pub mod network;
 mod object_store;
 mod ottla_cli;
 pub mod page_cache;
+mod port;
 mod process_usage;
 pub mod proof;
 mod redis;
@@ -52,7 +53,7 @@ mod tls_client;
 mod tmpfs;
 pub mod wait;
 
-pub use broker::{Broker, Launcher, free_port};
+pub use broker::{Broker, Launcher};
 pub use build::binary;
 pub use client::{Client, Reply};
 pub use client_program::{
@@ -72,6 +73,7 @@ pub use kcat::Kcat;
 pub use kubernetes_tools::KubernetesTools;
 pub use object_store::{ObjectStore, Protection};
 pub use ottla_cli::{CommandOutput, OttlaCli, RunningCommand};
+pub use port::free_port;
 pub use process_usage::ProcessUsage;
 pub use redis::Redis;
 pub use resp::{Resp, RespClient, StreamEntry, StreamId};

@@ -14,7 +14,6 @@ image:
   pullSecrets: []
 
 # Broker settings under Kafka's names, such as `log.retention.hours: 72`. A change restarts the nodes one by one.
-# Cluster-wide settings, such as min.insync.replicas, are read only when the cluster bootstraps. Later, use `ottla config alter --cluster`.
 config: {}
 
 # Additional environment variables, such as `{name: OTTLA_LOG_FORMAT, value: json}`. `config` can refer to one as ${env:NAME}.

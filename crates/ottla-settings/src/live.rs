@@ -61,6 +61,18 @@ impl LiveSettings {
         self.remembered.get_or_init(|| BrokerDefaults { broker_id, dynamic: Arc::default(), configured, dropped });
     }
 
+    /// The defaults that a broker registers: those for deletion, and its own value of each setting that a cluster shares, which is empty
+    /// if it has none.
+    pub fn registered_defaults(&self) -> BTreeMap<String, String> {
+        let view = View::of_broker(&self.static_layers);
+        let own_value = |setting| view.configured(setting).and_then(|_| view.value(setting).ok()?.text());
+        let shared = self.static_layers.table.broker_settings().filter(|setting| setting.is_shared);
+
+        let mut entries = self.static_layers.deletion_defaults();
+        entries.extend(shared.map(|setting| (setting.name.to_owned(), own_value(setting).unwrap_or_default())));
+        entries
+    }
+
     /// The node's settings.
     pub fn get(&self) -> Arc<BrokerSettings> {
         self.current.load().broker.clone()
@@ -181,5 +193,8 @@ mod tests {
         assert_eq!(live.get().topics.num_partitions, 7);
         live.update(DynamicConfigs { has_shared: true, ..DynamicConfigs::default() });
         assert_eq!(live.get().topics.num_partitions, 1);
+
+        let registered = live.registered_defaults();
+        assert_eq!((&*registered["num.partitions"], &*registered["min.insync.replicas"]), ("7", ""));
     }
 }

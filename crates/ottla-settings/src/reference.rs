@@ -105,7 +105,7 @@ fn update_mode(setting: &Setting) -> Option<&'static str> {
         _ if setting.scope != Scope::Broker => None,
         _ if setting.is_dynamic_only => Some("cluster-wide only. It cannot be set in a node's configuration"),
         _ if setting.is_shared => {
-            Some("cluster-wide only. The initial value comes from the node that bootstraps the cluster")
+            Some("cluster-wide only. A changed line takes effect when the last broker has restarted with it")
         }
         _ if setting.is_uniform => Some("cluster-wide only"),
         Update::ReadOnly => None,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::election::change_partitions_of;
 use super::placement::Placer;
-use super::{Context, Decide, Decision, cordons, deletion_defaults, require_level_2, require_support};
+use super::{Context, Decide, Decision, cordons, deletion_defaults, require_level_2, require_support, shared_settings};
 use crate::{
     Broker, BrokerRegistrationChangeRecord, Error, Image, LevelRanges, Listener, Partition, Record,
     RegisterControllerRecord, UnregisterBrokerRecord, UnregisterControllerRecord,
@@ -142,6 +142,10 @@ impl Decide for RegisterBroker {
             }
         });
         records.extend(changes);
+
+        if let Some(earlier) = context.image.brokers.get(broker_id) {
+            records.extend(shared_settings::follow_files(context, earlier, &records, &after));
+        }
         Decision { records, response: Ok(RegisteredBroker { broker_epoch }) }
     }
 }

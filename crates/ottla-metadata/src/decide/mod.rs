@@ -30,6 +30,7 @@ mod recovery;
 mod registry;
 mod resignations;
 mod settings;
+mod shared_settings;
 mod skipped_ids;
 mod successors;
 #[cfg(test)]

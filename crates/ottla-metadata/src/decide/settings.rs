@@ -21,14 +21,7 @@ pub struct Defaults(pub(super) BTreeMap<String, String>);
 impl Defaults {
     /// Takes from the names and values of a configuration those that decisions depend on.
     pub fn of<'a>(configured: impl IntoIterator<Item = (&'a str, &'a str)>) -> Defaults {
-        let names = [
-            NUM_PARTITIONS,
-            REPLICATION_FACTOR,
-            MIN_INSYNC_REPLICAS.broker,
-            WRITE_CACHING.broker,
-            UNCLEAN_ELECTION.broker,
-        ];
-        let own = configured.into_iter().filter(|(name, _)| names.contains(name));
+        let own = configured.into_iter().filter(|(name, _)| SHARED.contains(name));
         Defaults(own.map(|(name, value)| (name.to_owned(), value.to_owned())).collect_map())
     }
 }
@@ -45,6 +38,10 @@ const UNCLEAN_ELECTION: Name =
     Name { topic: "unclean.leader.election.enable", broker: "unclean.leader.election.enable" };
 const NUM_PARTITIONS: &str = "num.partitions";
 const REPLICATION_FACTOR: &str = "default.replication.factor";
+
+/// The broker settings of which a cluster has one value.
+pub(super) const SHARED: [&str; 5] =
+    [NUM_PARTITIONS, REPLICATION_FACTOR, MIN_INSYNC_REPLICAS.broker, WRITE_CACHING.broker, UNCLEAN_ELECTION.broker];
 
 /// The largest number of replicas of a topic for which nothing is set.
 const REPLICATION_FACTOR_MAX: usize = 3;

@@ -47,7 +47,8 @@ pub struct Broker {
 /// The defaults by which a broker deletes records and committed offsets, by the names of the broker settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeletionDefaults {
-    /// The values that the broker's static configuration states.
+    /// The values that the broker's static configuration states. Those of the settings that the cluster shares are here too, and are
+    /// empty if it states none.
     pub configured: Configs,
     /// The last values of the settings that only earlier registrations of this broker id had, or brokers that have left.
     pub dropped: Configs,

@@ -69,7 +69,7 @@ pub(super) fn start(
     let registered = published.borrow().brokers.get(broker_id).and_then(|own| own.deletion_defaults.clone());
     let is_registered = registered.is_some_and(|own| dropped.keys().all(|name| own.dropped.contains_key(name)));
     if !is_registered {
-        let configured = context.live_settings.layers().deletion_defaults();
+        let configured = context.live_settings.registered_defaults();
         let request = RegisterDeletionDefaults { broker_id, broker_epoch, configured, dropped };
         context.scope.spawn(register_after_upgrade(quorum.clone(), request));
     }

@@ -54,7 +54,7 @@ pub(super) async fn request(
         rack: context.settings.node.broker_rack.clone(),
         features: supported_features(),
         is_dialable: false,
-        deletion_defaults: Some(context.live_settings.layers().deletion_defaults()),
+        deletion_defaults: Some(context.live_settings.registered_defaults()),
     }
 }
 

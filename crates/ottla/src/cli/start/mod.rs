@@ -2,6 +2,7 @@
 
 mod extra_listeners;
 pub(super) mod identity;
+mod mounts;
 mod process;
 mod screen;
 
@@ -111,6 +112,7 @@ fn start_node(start: &Start, format: logging::Format) -> anyhow::Result<()> {
     Warning::lines(&examination.warnings).iter().for_each(|line| tracing::warn!(code = "config-warning", "{line}"));
     let mut loaded =
         examination.into_configuration().map_err(|errors| anyhow!(start.name_options(errors.to_string())))?;
+    mounts::check(&loaded.broker)?;
     identity::find_metadata_log(&OsDisk, &mut loaded.broker);
     identity::adopt_cluster_id(&OsDisk, &mut loaded.broker)?;
 

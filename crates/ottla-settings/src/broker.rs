@@ -137,6 +137,11 @@ impl BrokerSettings {
             storage.log_cleaner_dedupe_buffer_size = fit("log.cleaner.dedupe.buffer.size", bytes) as i64;
         }
 
+        // A request is read whole. It keeps room for the largest batch that the node's own settings allow.
+        let batch_bytes: usize = values.read("message.max.bytes").unwrap_or(0);
+        let request_bytes = fit("socket.request.max.bytes", network.socket_request_max_bytes).max(batch_bytes);
+        network.socket_request_max_bytes = network.socket_request_max_bytes.min(request_bytes.saturating_mul(2));
+
         // An object is built in memory.
         self.bucket.backup_object_bytes = fit("backup.object.bytes", self.bucket.backup_object_bytes);
         self.bucket.backup_buffer_bytes = fit("backup.buffer.bytes", self.bucket.backup_buffer_bytes);
@@ -248,6 +253,19 @@ mod tests {
             let BrokerSettings { bucket, tiering, .. } = loaded.broker;
             let sizes = [bucket.backup_buffer_bytes, bucket.backup_object_bytes, tiering.cache_bytes];
             assert_eq!(sizes.map(|bytes| bytes >> 20), expected_mib);
+        }
+    }
+
+    #[test]
+    fn the_largest_request_shrinks_with_the_memory_but_holds_the_largest_batch() {
+        for (line, expected) in [
+            ("num.partitions=1", 13_107_200),
+            ("message.max.bytes=20000000", 40_000_000),
+            ("socket.request.max.bytes=90000000", 90_000_000),
+        ] {
+            let mut loaded = load(None, &[line.to_owned()]).unwrap();
+            loaded.broker.fit_defaults_to_memory(Values::of_broker(&loaded.layers), |bytes| bytes / 16);
+            assert_eq!(loaded.broker.network.socket_request_max_bytes, expected, "{line}");
         }
     }
 

@@ -43,13 +43,17 @@ pub(crate) struct CreatedTopic {
 pub(crate) struct AlterTopic {
     /// The new partition count, which cannot be lower. Keys then go to other partitions.
     pub(crate) partitions: Option<i32>,
-    /// True to start the topic's stopped groups at the beginning of the new partitions, so that they skip no record. It
-    /// needs READ on the topic and on each group.
-    #[serde(default)]
+    /// True to start the topic's stopped groups at the beginning of the new partitions, so that they skip no record. That is
+    /// the default, and needs READ on the topic and on each group.
+    #[serde(default = "starts_groups")]
     pub(crate) start_groups: bool,
     /// The settings to change. Null returns one to its default.
     #[serde(default)]
     pub(crate) configs: BTreeMap<String, Option<String>>,
+}
+
+fn starts_groups() -> bool {
+    true
 }
 
 /// The effect of changes to a topic.

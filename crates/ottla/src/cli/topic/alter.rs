@@ -13,14 +13,14 @@ use super::retention::warn_of_large_segments;
 use crate::cli::config::alter::{Changes, VALIDATED, describe_change, warn_of_ignored};
 use crate::cli::connect::Connect;
 use crate::cli::moves::{self, PlanOptions};
-use crate::cli::terminal::confirm::{ask, can_ask, confirm_hazard};
+use crate::cli::terminal::confirm::confirm_hazard;
 use crate::cli::terminal::output::{Output, note};
 
 /// The arguments of `ottla topic alter`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
     ottla topic alter orders --set retention.ms=86400000 --delete retention.bytes
-    ottla topic alter orders --partitions 12 --start-groups
+    ottla topic alter orders --partitions 12
     ottla topic alter orders --replication-factor 3 --throttle 50M")]
 pub(super) struct Alter {
     /// The topic's name
@@ -30,10 +30,9 @@ pub(super) struct Alter {
     #[arg(short, long, allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
 
-    /// Start the topic's stopped groups at the beginning of the new partitions, so that they skip no record [default:
-    /// ask on a terminal]
-    #[arg(long, requires = "partitions", conflicts_with = "replication_factor")]
-    start_groups: bool,
+    /// Start the topic's stopped groups at the beginning of the new partitions, so that they skip no record [default: true]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", requires = "partitions", conflicts_with = "replication_factor")]
+    start_groups: Option<bool>,
 
     #[command(flatten)]
     changes: Changes,
@@ -83,11 +82,11 @@ pub(super) fn run(alter: &Alter) -> anyhow::Result<()> {
     }
     alter.connect.run(async |admin| {
         let mut growth = admin.plan_growth(topic, alter.partitions).await?;
-        let mut starts_groups = false;
+        let starts_groups = alter.start_groups.unwrap_or(true);
         if let Some(growth) = &growth {
-            // A change that the cluster rejects needs no warning and no question.
+            // A change that the cluster rejects needs no warning.
             admin.alter_topic(topic, alter.partitions, &operations, true).await?;
-            starts_groups = alter.warn_and_offer(growth)?;
+            growth.warnings(starts_groups).iter().for_each(|warning| note(format_args!("warning: {warning}")));
         }
         let AlteredTopic { partitions, previous_partitions, configs } =
             admin.alter_topic(topic, alter.partitions, &operations, dry_run).await?;
@@ -114,22 +113,6 @@ pub(super) fn run(alter: &Alter) -> anyhow::Result<()> {
         ensure!(failures.is_empty(), failures.join("; "));
         Ok(())
     })
-}
-
-impl Alter {
-    /// Returns true if the stopped groups are to start at the beginning of the new partitions. A script only gets the
-    /// warnings.
-    fn warn_and_offer(&self, growth: &Growth) -> anyhow::Result<bool> {
-        growth.warnings(self.start_groups).iter().for_each(|warning| note(format_args!("warning: {warning}")));
-        let Some(stopped) = growth.names(GroupAtRisk::can_start).filter(|_| !self.start_groups) else {
-            return Ok(self.start_groups);
-        };
-        if self.plan.dry_run {
-            note(format_args!("add --start-groups to start {stopped} at the beginning of the new partitions"));
-            return Ok(false);
-        }
-        Ok(!self.plan.yes && can_ask() && ask(&format!("Start {stopped} at the beginning of the new partitions?"))?)
-    }
 }
 
 impl fmt::Display for Report<'_> {

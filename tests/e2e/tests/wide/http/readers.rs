@@ -92,13 +92,13 @@ fn all_three_kinds_are_named(node: &Broker) -> Result<()> {
 
 fn stopped_groups_start_at_the_beginning_of_new_partitions(node: &Broker) -> Result<()> {
     let http = client_of(node);
-    let warned = warnings(node, "topic alter mail --partitions 2")?;
+    let warned = warnings(node, "topic alter mail --partitions 2 --start-groups=false")?;
     for part in ["50% of the keys", "start again: archive\n", "new ones: search", "--topic mail:1 --to beginning"] {
         assert!(warned.contains(part), "{warned}");
     }
     warnings(node, "topic alter mail --partitions 9 --start-groups --dry-run")?;
-    warnings(node, "topic alter mail --partitions 3 --start-groups")?;
-    let altered = http.call("PATCH", "/api/v1/topics/mail", r#"{"partitions":4,"start_groups":true}"#)?.json()?;
+    warnings(node, "topic alter mail --partitions 3")?;
+    let altered = http.call("PATCH", "/api/v1/topics/mail", r#"{"partitions":4}"#)?.json()?;
     assert_eq!(columns(&altered["groups_at_risk"], &["group", "started"]), json!([["archive", true]]));
     let group = http.get("/api/v1/groups/archive")?.json()?;
     assert_eq!(columns(&group["partitions"], &["partition", "committed_offset"]), json!([[0, 2], [2, 0], [3, 0]]));

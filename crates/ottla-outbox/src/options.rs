@@ -17,6 +17,8 @@ pub struct Options {
     pub topics: Vec<String>,
     /// True if a NULL payload is a tombstone, and not an empty value.
     pub has_tombstones: bool,
+    /// True if row security is meant to hide rows from the relay.
+    pub visible_rows_only: bool,
     /// The age at which published rows are deleted. With zero they are deleted instead of marked.
     pub delete_after: Option<Duration>,
     /// The group id and transactional id that the relays of the table share. The default is derived from the table and its server.
@@ -58,6 +60,7 @@ impl Options {
             topic_prefix: None,
             topics: Vec::new(),
             has_tombstones: false,
+            visible_rows_only: false,
             delete_after: None,
             name: None,
             poll_interval: Duration::from_millis(100),

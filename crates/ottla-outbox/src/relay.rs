@@ -119,7 +119,7 @@ impl Relay {
     async fn check_table(&self, is_described: &mut bool) -> Result<String> {
         let mut table = Table::open(&self.database, &self.options).await?;
         table.check_rights(&self.options).await?;
-        let visibility = table.check_visibility().await?;
+        let visibility = table.check_visibility(&self.options).await?;
         let name = match &self.options.name {
             Some(name) => name.clone(),
             None => table.relay_name().await?,

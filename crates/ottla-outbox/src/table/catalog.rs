@@ -42,12 +42,15 @@ const INDEXES: &str = "
     FROM pg_index i JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[0]
     WHERE i.indrelid = to_regclass($1) AND i.indisvalid";
 
-/// The role 0 is PUBLIC.
+/// A row is visible if one permissive policy and all restrictive ones admit it. The role 0 is PUBLIC.
 const ROW_SECURITY: &str = "
-    SELECT row_security_active(to_regclass($1)::oid), EXISTS (
-        SELECT FROM pg_policy, unnest(polroles) r
-        WHERE polrelid = to_regclass($1) AND polpermissive AND polcmd IN ('r', '*')
-            AND CASE WHEN r = 0 THEN true ELSE pg_has_role(r, 'USAGE') END)";
+    SELECT NOT row_security_active(to_regclass($1)::oid)
+            OR count(*) FILTER (WHERE polpermissive AND admits_all) > 0 AND count(*) FILTER (WHERE NOT (polpermissive OR admits_all)) = 0,
+        count(*) FILTER (WHERE polpermissive) > 0
+    FROM (
+        SELECT polpermissive, pg_get_expr(polqual, polrelid) = 'true' AS admits_all FROM pg_policy, unnest(polroles) r
+        WHERE polrelid = to_regclass($1) AND polcmd IN ('r', '*') AND polqual IS NOT NULL
+            AND CASE WHEN r = 0 THEN true ELSE pg_has_role(r, 'USAGE') END) policies";
 
 /// The rows that row security lets the relay see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -119,8 +122,8 @@ pub(super) async fn indexes(connection: &Connection<'_>, name: &TableName) -> Re
 pub(super) async fn visibility(connection: &Connection<'_>, name: &TableName) -> Result<Visibility> {
     let read = |row: &Row| Ok((row.try_get::<_, bool>(0)?, row.try_get::<_, bool>(1)?));
     Ok(match connection.query(OPERATION, ROW_SECURITY, &[(&name.to_string(), Type::TEXT)], read).await?.pop() {
-        Some((true, true)) => Visibility::ByPolicy,
-        Some((true, false)) => Visibility::None,
+        Some((false, true)) => Visibility::ByPolicy,
+        Some((false, false)) => Visibility::None,
         _ => Visibility::All,
     })
 }

@@ -72,18 +72,20 @@ impl<'a> Table<'a> {
         Ok(())
     }
 
-    /// Errors: row security hides every row, so the table would seem empty for ever.
-    pub(crate) async fn check_visibility(&self) -> Result<Visibility> {
+    /// Errors: row security may hide rows, which would then never be published.
+    pub(crate) async fn check_visibility(&self, options: &Options) -> Result<Visibility> {
         let visibility = catalog::visibility(&self.connection, &self.shape.name).await?;
-        if visibility == Visibility::None {
-            let table = self.shape.name.to_string();
-            let problem = format!(
-                "has row security, and no policy lets the relay read it. Give its user BYPASSRLS, or a policy:\n    \
-                 CREATE POLICY relay ON {table} TO relay_user USING (true);"
-            );
-            return Err(Error::Table { table, problem });
-        }
-        Ok(visibility)
+        let problem = match visibility {
+            Visibility::All => return Ok(visibility),
+            Visibility::ByPolicy if options.visible_rows_only => return Ok(visibility),
+            Visibility::ByPolicy => "has row security that may hide rows from the relay. If that is intended, pass --visible-rows-only",
+            Visibility::None => "has row security, and no policy lets the relay read it",
+        };
+        Err(self.error(format!(
+            "{problem}. For all rows, its user needs BYPASSRLS, or this policy and no restrictive one:\n    \
+             CREATE POLICY relay ON {} TO relay_user USING (true);",
+            self.shape.name
+        )))
     }
 
     /// A name that is the same for all relays of this table, by whichever address they reach it.

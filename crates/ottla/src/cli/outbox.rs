@@ -87,6 +87,10 @@ struct Run {
     #[arg(long)]
     tombstones: bool,
 
+    /// Publish only the rows that row security shows to the relay, instead of rejecting a table that may hide some
+    #[arg(long)]
+    visible_rows_only: bool,
+
     /// Do not stop at a row that cannot be published, but write the reason to this text column
     #[arg(long, value_name = "COLUMN")]
     set_aside: Option<String>,
@@ -223,6 +227,7 @@ impl Run {
             topic_prefix: self.topic_prefix.clone(),
             topics: self.topics.iter().map(|pattern| pattern.trim().to_owned()).collect(),
             has_tombstones: self.tombstones,
+            visible_rows_only: self.visible_rows_only,
             delete_after: self.delete_after,
             name: self.name.clone(),
             poll_interval: self.poll_interval,

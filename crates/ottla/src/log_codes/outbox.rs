@@ -39,7 +39,7 @@ pub(super) const CODES: &[Explanation] = &[
     Explanation {
         code: "outbox-row-security",
         meaning: "Row security may hide rows from the relay. Such rows are never published, and no metric counts them.",
-        remedy: "Check that a policy for the relay's user has `USING (true)`. Only `BYPASSRLS` ends the warning.",
+        remedy: "If that is not intended, start the relay without `--visible-rows-only`, and follow its advice.",
         page: None,
     },
     Explanation {

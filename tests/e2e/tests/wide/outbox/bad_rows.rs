@@ -105,9 +105,16 @@ fn a_relay_that_cannot_mark_rows_does_not_publish_them_for_ever() -> Result<()> 
     let log = Relay::start(&url, &bootstrap, &[])?.end(1)?;
     assert!(log.contains("no policy lets the relay read it"), "{log}");
 
-    postgres.sql("CREATE POLICY reading ON outbox FOR SELECT USING (true)")?;
+    postgres.sql("CREATE POLICY reading ON outbox FOR SELECT USING (id < 0)")?;
     let log = Relay::start(&url, &bootstrap, &[])?.end(1)?;
-    assert!(log.contains("outbox-row-security") && log.contains("ignores the relay's change of row 1"), "{log}");
+    assert!(log.contains("may hide rows from the relay"), "{log}");
+    let partial = Relay::start(&url, &bootstrap, &["--visible-rows-only"])?;
+    partial.wait_for("outbox-row-security");
+    partial.stop()?;
+
+    postgres.sql("ALTER POLICY reading ON outbox USING (true)")?;
+    let log = Relay::start(&url, &bootstrap, &[])?.end(1)?;
+    assert!(!log.contains("outbox-row-security") && log.contains("ignores the relay's change of row 1"), "{log}");
     assert_eq!(records::ids(&bootstrap, "t")?, "1");
 
     let trigger = |body: &str| {

@@ -84,10 +84,7 @@ impl Shape {
         }
         let (Some(topic), Some(payload), Some(order), true) = (topic, payload, order, problems.is_empty()) else {
             if is_debezium {
-                problems.push(
-                    "Unlike Debezium, the relay never sees a row that is deleted in the transaction that inserts it."
-                        .to_owned(),
-                );
+                problems.push(keep_deleted_rows(&name));
             }
             let problem = format!("is not ready for a relay.\n\n{}", problems.join("\n\n"));
             return Err(Error::Table { table: name.to_string(), problem });
@@ -224,6 +221,16 @@ impl Detector<'_> {
     fn alter(&mut self, problem: &str, change: &str) {
         self.problems.push(format!("{problem}\n    ALTER TABLE {} {change};", self.table));
     }
+}
+
+/// The advice for an application that was written for Debezium, which reads a row from the log even if it is gone at the commit.
+fn keep_deleted_rows(table: &TableName) -> String {
+    format!(
+        "An application may delete each row in the transaction that inserts it. Keep such rows for the relay:\n    \
+         CREATE OR REPLACE FUNCTION outbox_keep() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN \
+         EXECUTE format('INSERT INTO %s OVERRIDING SYSTEM VALUE SELECT ($1).*', TG_RELID::regclass) USING OLD; RETURN NULL; END $$;\n    \
+         CREATE OR REPLACE TRIGGER keep AFTER DELETE ON {table} FOR EACH ROW WHEN (age(OLD.xmin) <= 0) EXECUTE FUNCTION outbox_keep();"
+    )
 }
 
 /// Returns true if `column` is NULL or false in a new row, which makes that row one to publish.

@@ -64,12 +64,20 @@ fn debeziums_table_gets_an_order_and_its_keys_go_where_java_sends_them() -> Resu
     assert_eq!(records::all(&bootstrap, "outbox.event.customer")?.len(), 100);
 
     let advice = Relay::start(&url, &bootstrap, &[])?.end(1)?;
-    assert_eq!(postgres.follow(&advice)?, 2, "{advice}");
+    assert_eq!(postgres.follow(&advice)?, 4, "{advice}");
     insert("order")?;
     // An update moves a row within the table, so the order of its pages is not the right one.
     postgres.sql("UPDATE outbox SET type = type WHERE seq % 3 = 0")?;
+    // Debezium's applications delete each row at once.
+    postgres.sql(
+        "BEGIN; INSERT INTO outbox (id, aggregatetype, aggregateid, type) VALUES (gen_random_uuid(), 'gone', 'k', 'Changed');
+        DELETE FROM outbox WHERE aggregatetype = 'gone'; COMMIT",
+    )?;
     let _relay = Relay::start(&url, &bootstrap, &[])?;
     postgres.wait_until_published();
+    assert_eq!(records::all(&bootstrap, "outbox.event.gone")?.len(), 1);
+    postgres.sql("DELETE FROM outbox WHERE aggregatetype = 'gone'")?;
+    assert_eq!(postgres.sql("SELECT count(*) FROM outbox")?, "100", "a later transaction does delete it");
 
     let records = records::all(&bootstrap, "outbox.event.order")?;
     // The hashes are from Kafka's own tests.

@@ -41,6 +41,11 @@ class SettingsTest(unittest.TestCase):
             assert read.tls
             self.assertEqual((read.tls.verify_mode, read.tls.check_hostname), (mode, mode == ssl.CERT_REQUIRED))
 
+    def test_the_options_of_kombu_and_of_other_brokers_pass(self) -> None:
+        others = ["max_retries", "connect_retries_timeout", "retry_policy", "visibility_timeout", "global_keyprefix"]
+        options = {"topic_prefix": "shop.", **dict.fromkeys(others, 1)}
+        self.assertEqual(settings("ottla://a", transport_options=options).topic_prefix, "shop.")
+
     def test_mistakes_are_named(self) -> None:
         cases: list[tuple[str, dict[str, Any], str]] = [
             ("ottla://u:p@a", {}, "needs TLS"),
@@ -51,6 +56,8 @@ class SettingsTest(unittest.TestCase):
             ("ottlas://a", {"ssl": {"ca_certs": "missing.pem"}}, "cannot load missing.pem"),
             ("ottla://a", {"transport_options": {"attempts": 0}}, "attempts"),
             ("ottla://a", {"transport_options": {"retry_timeout": "5"}}, "retry_timeout"),
+            ("ottla://a", {"transport_options": {"global_keyprefix": "shop:"}}, "set topic_prefix"),
+            ("ottla://a", {"transport_options": {"topic_prefx": "shop."}}, "did you mean topic_prefix"),
         ]
         for url, arguments, words in cases:
             with self.subTest(words), self.assertRaisesRegex(ValueError, words):

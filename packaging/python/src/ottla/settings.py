@@ -1,6 +1,7 @@
 """The broker's URLs, `broker_use_ssl` and `broker_transport_options`, checked and with their defaults."""
 
 import base64
+import difflib
 import ssl
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -45,11 +46,14 @@ class Settings:
 
 _OPTIONS = Settings.__dataclass_fields__.keys() - {"nodes", "tls", "authorization"}
 
+# The options by which other brokers keep applications apart.
+_FOREIGN_PREFIXES = ("global_keyprefix", "queue_name_prefix")
+
 
 def read_settings(client: Connection, *, needs_tls: bool) -> Settings:
-    """Raises `ValueError`. Unknown options are ignored, because kombu keeps its own among them."""
+    """Raises `ValueError`."""
     urls = _urls(client)
-    options = {name: value for name, value in (client.transport_options or {}).items() if name in _OPTIONS}
+    options = _options(client.transport_options or {})
     tls_options = next((url["ssl"] for url in urls if url.get("ssl")), None)
     has_tls = needs_tls or tls_options or any(url.get("transport") == "ottlas" for url in urls)
     authorization = _authorization(urls)
@@ -61,6 +65,16 @@ def read_settings(client: Connection, *, needs_tls: bool) -> Settings:
         authorization=authorization,
         **options,
     )
+
+
+def _options(given: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the known options. kombu has its own among the others, so most of those are ignored."""
+    for name in given.keys() - _OPTIONS:
+        if name in _FOREIGN_PREFIXES and given[name] and "topic_prefix" not in given:
+            raise ValueError(f"the option {name} would not keep applications apart: set topic_prefix")
+        if similar := difflib.get_close_matches(name, _OPTIONS - given.keys(), n=1, cutoff=0.85):
+            raise ValueError(f"the option {name} is unknown: did you mean {similar[0]}?")
+    return {name: value for name, value in given.items() if name in _OPTIONS}
 
 
 def _urls(client: Connection) -> list[Mapping[str, Any]]:

@@ -14,6 +14,8 @@ FROM scratch
 COPY --from=build /image /
 ENV PATH=/opt/kafka/bin:/usr/bin:/bin
 USER 1000:1000
+# The data then outlives a container that Compose creates again. A volume at the data directory itself would hide one at its parent.
+VOLUME /var/lib/kafka
 EXPOSE 9092
 HEALTHCHECK --interval=2s --timeout=5s --start-period=30s CMD ["wget", "-q", "-O", "/dev/null", "http://localhost:9644/healthz"]
 CMD ["/etc/kafka/docker/run"]

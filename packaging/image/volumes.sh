@@ -1,4 +1,4 @@
-# Sourced by `run`. Finds volumes at the data paths of other Kafka images, and sets KAFKA_LOG_DIRS to one or warns that it is not used.
+# Sourced by `run`. Finds volumes at the data paths of other Kafka images, and sets KAFKA_LOG_DIRS to one, or says why not.
 own=/var/lib/kafka/data
 others="/bitnami/kafka/data /bitnami/kafka /bitnami /kafka/data /kafka /tmp/kafka-logs /opt/kafka/data /var/lib/redpanda/data"
 
@@ -21,6 +21,11 @@ warn() {
     echo "WARN $*" >&2
 }
 
+fail() {
+    echo "ottla: $*" >&2
+    exit 1
+}
+
 # Prints the log directories of earlier runs, whose volume may have had another path then.
 existing() {
     for volume in $own /var/lib/kafka $others; do
@@ -34,7 +39,7 @@ existing() {
 candidates() {
     [ ! -e $own/meta.properties ] || echo $own
     existing
-    if ! is_volume $own && ! is_volume /var/lib/kafka && [ -z "$(ls -A $own)" ]; then
+    if ! is_volume $own && [ -z "$(ls -A $own)" ]; then
         for volume in $others; do
             # Kafka would not start again with a foreign directory among its partitions.
             if is_volume "$volume" && [ -w "$volume" ] && [ ! -e "$volume/meta.properties" ]; then
@@ -54,6 +59,12 @@ if [ -z "$log_dirs" ] && [ -e "$mounted_settings" ]; then
 fi
 if [ -z "$log_dirs" ]; then
     log_dirs=$(candidates | sed -n 1p)
+    if [ "$log_dirs" = $own ] && ! is_volume $own && [ -z "$(ls -A $own)" ]; then
+        for volume in $others; do
+            ! is_volume "$volume" ||
+                fail "the volume at $volume has Kafka's data, or user $(id -u) may not write to it: mount a volume at $own, or set KAFKA_LOG_DIRS."
+        done
+    fi
     [ "$log_dirs" = $own ] && [ ! -e "$mounted_settings" ] || export KAFKA_LOG_DIRS="$log_dirs"
 fi
 used=$(for directory in $(echo "$log_dirs" | tr , ' '); do readlink -f "$directory" || echo "$directory"; done)
@@ -71,6 +82,7 @@ for volume in $own $others; do
 done
 
 for file in /bitnami/kafka/config/server.properties /opt/bitnami/kafka/config/server.properties; do
-    [ ! -e $file ] || warn "$file is not read: mount it at $mounted_settings."
+    # It may be what turns TLS and SASL on.
+    [ ! -e $file ] || [ -e "$mounted_settings" ] || fail "$file is not read: mount it at $mounted_settings, or remove it."
 done
 [ ! -e /docker-entrypoint-initdb.d ] || warn "the scripts in /docker-entrypoint-initdb.d are not run: run them in an init container."

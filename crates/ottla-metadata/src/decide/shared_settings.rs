@@ -8,7 +8,12 @@ use super::{AlterConfigs, ConfigChange, Context, Decide as _, ResourceChange};
 use crate::{Broker, ConfigResource, Image, Record};
 
 /// The records that follow the `registration` of a broker, which replaces the `earlier` one.
-pub(super) fn follow_files(context: &Context<'_>, earlier: &Broker, registration: &[Record], after: &Image) -> Vec<Record> {
+pub(super) fn follow_files(
+    context: &Context<'_>,
+    earlier: &Broker,
+    registration: &[Record],
+    after: &Image,
+) -> Vec<Record> {
     let changes = Vec::from_iter(SHARED.into_iter().filter_map(|name| change(after, earlier, name)));
     if changes.is_empty() || after.metadata_level() < 2 {
         return Vec::new();

@@ -78,7 +78,9 @@ impl<'a> Table<'a> {
         let problem = match visibility {
             Visibility::All => return Ok(visibility),
             Visibility::ByPolicy if options.visible_rows_only => return Ok(visibility),
-            Visibility::ByPolicy => "has row security that may hide rows from the relay. If that is intended, pass --visible-rows-only",
+            Visibility::ByPolicy => {
+                "has row security that may hide rows from the relay. If that is intended, pass --visible-rows-only"
+            }
             Visibility::None => "has row security, and no policy lets the relay read it",
         };
         Err(self.error(format!(

@@ -9,7 +9,7 @@ use super::engine::Engine;
 
 const START: &str = "start() { docker rm -f node; docker run -d --name node \"$@\" ottla; docker exec node cub kafka-ready -b localhost:9092 1 60; }";
 
-const SCRIPTS: [&str; 6] = [
+const SCRIPTS: [&str; 9] = [
     // Health checks pass, and can fail.
     r#"start -v data:/bitnami/kafka
     for check in 'nc -z localhost' 'timeout 5 nc -vz -w 2 localhost' 'f() { : >/dev/tcp/localhost/$1; }; f'; do
@@ -30,10 +30,17 @@ const SCRIPTS: [&str; 6] = [
     docker logs node 2>&1 | grep 'the volume at /bitnami/kafka is not used'",
     "docker run --rm -v old:/bitnami/kafka ottla touch /bitnami/kafka/data/meta.properties
     start -v old:/bitnami/kafka; docker logs node 2>&1 | grep 'kept but not served'",
+    // A node does not start beside a volume that it cannot use, or a file that it would not read.
+    "docker run --rm -v unwritable:/bitnami/kafka:ro ottla 2>&1 | grep 'ottla: the volume at /bitnami/kafka'",
+    "docker run --rm -u 0 -v files:/files ottla touch /files/server.properties
+    docker run --rm -v files:/opt/bitnami/kafka/config ottla 2>&1 | grep 'ottla: .*server.properties is not read'",
+    // Without a volume, the data is in an anonymous one.
+    "start; docker exec node ottla topic create anonymous; docker stop node
+    docker run --rm --volumes-from node ottla ls /var/lib/kafka/data/anonymous-0",
 ];
 
 #[test]
-fn their_scripts_run_and_their_volumes_are_used_or_warned_of() {
+fn their_scripts_run_and_their_volumes_are_used_or_rejected() {
     in_own_network(
         || (),
         || {

@@ -143,7 +143,8 @@ impl Postgres {
 
     /// Runs the statements that a message of the relay suggests, and returns their number.
     pub(super) fn follow(&self, advice: &str) -> Result<usize> {
-        let statements: Vec<&str> = advice.lines().filter(|line| line.starts_with("    ALTER ") || line.starts_with("    CREATE ")).collect();
+        let statements: Vec<&str> =
+            advice.lines().filter(|line| line.starts_with("    ALTER ") || line.starts_with("    CREATE ")).collect();
         self.sql(&statements.concat())?;
         Ok(statements.len())
     }

@@ -76,6 +76,16 @@ pub enum Error {
         /// The defect.
         reason: String,
     },
+    /// An acquired record decompresses to more than this process reads.
+    #[error("partition {partition}: the record at offset {offset} has more than {limit} bytes when it is decompressed")]
+    RecordTooLarge {
+        /// The partition's index.
+        partition: i32,
+        /// The record's offset.
+        offset: i64,
+        /// The limit in bytes.
+        limit: usize,
+    },
 }
 
 impl Error {
@@ -90,7 +100,8 @@ impl Error {
             | Error::TimedOut { .. }
             | Error::RecordsDelayed { .. }
             | Error::IncompleteResponse { .. }
-            | Error::CorruptBatch { .. } => None,
+            | Error::CorruptBatch { .. }
+            | Error::RecordTooLarge { .. } => None,
         }
     }
 

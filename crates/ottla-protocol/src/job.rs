@@ -112,6 +112,11 @@ pub fn is_truncated(text: &str) -> bool {
 }
 
 impl AckNote {
+    /// For a release: the records are ready again at once, and lose no attempt.
+    pub fn deferral() -> AckNote {
+        AckNote { is_deferral: true, delay_ms: Some(0), ..AckNote::default() }
+    }
+
     /// Adds the note to the tagged `fields` of an acknowledgement batch, unless it is empty.
     pub fn add_to(&self, fields: &mut BTreeMap<i32, Bytes>) {
         if *self != AckNote::default() {

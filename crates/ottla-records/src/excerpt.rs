@@ -8,7 +8,7 @@ use crate::compression::Decoder;
 use crate::walk::{Cursor, RecordSource, StreamCursor};
 use crate::{Header, RecordFault, RecordsError, TimestampType};
 
-/// The most memory of a codec's block or window, in bytes. Only extreme settings of a producer need more.
+/// The most memory of a codec's block or window, in bytes, unless a record may take more. Only extreme settings of a producer need more.
 const CODEC_BYTES_MAX: usize = 16 << 20;
 
 /// The most bytes that a batch may decode to. Brokers accept no more.
@@ -57,7 +57,8 @@ pub fn excerpts(
     bytes_max: usize,
     mut visit: impl FnMut(&Excerpt<'_>) -> ControlFlow<()>,
 ) -> Result<(), RecordsError> {
-    let mut reader = RecordReader { cursor: open(header, payload)?, kept: Vec::new(), record: Spans::default() };
+    let cursor = open(header, payload, CODEC_BYTES_MAX.max(bytes_max))?;
+    let mut reader = RecordReader { cursor, kept: Vec::new(), record: Spans::default() };
     for index in 0..header.record_count {
         let read = reader.read_record(bytes_max);
         if (read.is_ok() || reader.record.value.is_some()) && visit(&reader.excerpt(header, read.is_ok())).is_break() {
@@ -70,13 +71,13 @@ pub fn excerpts(
 
 /// The bytes `range` of the decompressed records of the batch with `header`. Errors: as [`excerpts`].
 pub fn decoded_range(header: &Header, payload: &[u8], range: Range<usize>) -> Result<Vec<u8>, RecordsError> {
-    let (mut cursor, mut bytes) = (open(header, payload)?, Vec::with_capacity(range.len()));
+    let (mut cursor, mut bytes) = (open(header, payload, CODEC_BYTES_MAX)?, Vec::with_capacity(range.len()));
     let copied = cursor.skip(range.start).and_then(|()| cursor.copy(range.len(), &mut bytes));
     copied.map(|()| bytes).map_err(|fault| RecordsError::Record { index: 0, fault })
 }
 
-fn open<'a>(header: &Header, payload: &'a [u8]) -> Result<StreamCursor<'a>, RecordsError> {
-    let decoder = Decoder::within(header.attributes.compression()?, payload, DECODED_BYTES_MAX, CODEC_BYTES_MAX);
+fn open<'a>(header: &Header, payload: &'a [u8], codec_bytes_max: usize) -> Result<StreamCursor<'a>, RecordsError> {
+    let decoder = Decoder::within(header.attributes.compression()?, payload, DECODED_BYTES_MAX, codec_bytes_max);
     decoder.map(StreamCursor::new).map_err(|cause| RecordsError::Record { index: 0, fault: cause.into() })
 }
 

@@ -69,7 +69,7 @@ pub(super) fn in_doubt(cause: impl Display) -> Error {
 }
 
 fn deferral(job: &AcquiredRecord, take: u64) -> JobVerdict {
-    let note = AckNote { is_deferral: true, delay_ms: Some(0), ..AckNote::default() };
+    let note = AckNote::deferral();
     JobVerdict {
         topic: job.topic.clone(),
         verdict: Verdict { delivery: delivery_of(job, take), kind: VerdictKind::Release, note },

@@ -10,13 +10,25 @@ use futures_util::future::join_all;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::job::AckNote;
 use ottla_protocol::messages::{StrBytes, Uuid};
+use ottla_protocol::worker::VerdictKind;
 
 use super::context::Context;
 use super::{PartitionId, RecordId};
 use crate::{Error, Rejection, Result, Retry};
 
-/// Acknowledgements without notes for each partition: ascending ranges of offsets, each with Kafka's code of its type.
-pub(super) type Ranges = BTreeMap<PartitionId, Vec<(RangeInclusive<i64>, i8)>>;
+/// The acquired offsets that reach no worker, in ascending ranges for each partition.
+pub(super) type Leftovers = BTreeMap<PartitionId, Vec<(RangeInclusive<i64>, Leftover)>>;
+
+/// The reason for which an acquired offset reaches no worker.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Leftover {
+    /// It has no record, like a transaction marker.
+    Gap,
+    /// Its record has not fitted, or nobody waits for it any more. That costs no attempt.
+    Unseen,
+    /// Its record cannot be read, for this reason. That costs an attempt, or it would come again for ever.
+    Unreadable(String),
+}
 
 /// A consumer's verdict on a record that it holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,6 +62,17 @@ pub(super) struct Acknowledgement {
 impl Acknowledgement {
     pub(super) fn new(partition: PartitionId, offsets: RangeInclusive<i64>, code: i8) -> Acknowledgement {
         Acknowledgement { partition, offsets, code, tagged_fields: BTreeMap::new() }
+    }
+}
+
+impl Leftover {
+    /// The acknowledgement that ends its delivery.
+    pub(super) fn verdict(self) -> (VerdictKind, AckNote) {
+        match self {
+            Leftover::Gap => (VerdictKind::Gap, AckNote::default()),
+            Leftover::Unseen => (VerdictKind::Release, AckNote::deferral()),
+            Leftover::Unreadable(reason) => (VerdictKind::Release, AckNote { text: Some(reason), ..AckNote::default() }),
+        }
     }
 }
 
@@ -99,12 +122,15 @@ impl Acknowledger {
     }
 
     /// Acknowledges offsets that no poll returns. If that fails, they are delivered again when their locks end.
-    pub(super) async fn send_all(self, ranges: Ranges) {
+    pub(super) async fn send_all(self, leftovers: Leftovers) {
         let mut sends = Vec::new();
-        for (partition, ranges) in ranges {
-            sends.extend(
-                ranges.into_iter().map(|(offsets, code)| self.send(Acknowledgement::new(partition, offsets, code))),
-            );
+        for (partition, ranges) in leftovers {
+            for (offsets, leftover) in ranges {
+                let (kind, note) = leftover.verdict();
+                let mut acknowledgement = Acknowledgement::new(partition, offsets, kind as i8);
+                note.add_to(&mut acknowledgement.tagged_fields);
+                sends.push(self.send(acknowledgement));
+            }
         }
         join_all(sends).await;
     }

@@ -1,21 +1,17 @@
 //! Picks the acquired records out of a ShareFetch response, whose batches may hold others.
 
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
+use std::ops::{ControlFlow, RangeInclusive};
 
 use bytes::Bytes;
 use ottla_base::{TopicId, queue_headers};
 use ottla_protocol::messages::share_fetch_response::{AcquiredRecords, PartitionData};
 use ottla_protocol::messages::{ShareFetchResponse, Uuid};
 use ottla_protocol::tags;
-use ottla_records::{Malformed, Record, RecordHeader, batches};
+use ottla_records::{Batch, Compression, Excerpt, Field, HEADER_LEN, Malformed, Record, RecordHeader, batches, excerpts};
 
-use super::AcknowledgeType;
-use super::acknowledge::Ranges;
+use super::acknowledge::{Leftover, Leftovers};
 use crate::{Error, Rejection, Result};
-
-/// Kafka's code of the acknowledgement of an offset that has no record.
-const GAP: i8 = 0;
 
 /// The default of `share.delivery.count.limit`, for a broker that does not send the group's.
 const DELIVERY_LIMIT: u16 = 5;
@@ -84,13 +80,21 @@ fn first_isolated_delivery(limit: u16) -> Option<u16> {
     }
 }
 
+/// The bounds on reading one response. They count decompressed bytes.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Room {
+    /// The memory of all records, unless there is only one.
+    pub(super) bytes_max: usize,
+    /// The size of one record.
+    pub(super) record_bytes_max: usize,
+}
+
 /// The content of a response.
 #[derive(Debug, Default)]
 pub(super) struct Acquired {
     pub(super) records: Vec<AcquiredRecord>,
-    /// The acknowledgements of the other acquired offsets. Those without a record, such as transaction markers, are gaps. Those that were
-    /// not read, because of an error or for lack of room, are released.
-    pub(super) others: Ranges,
+    /// The other acquired offsets, which must be acknowledged.
+    pub(super) others: Leftovers,
     /// The error of a partition.
     pub(super) failure: Option<Error>,
     /// The memory of `records`, in bytes.
@@ -98,8 +102,22 @@ pub(super) struct Acquired {
     delivery_limit: u16,
 }
 
-/// Reads the partitions of `topics` in `response`. `bytes_max` bounds both a decompressed batch, and the records beyond the first.
-pub(super) fn read(response: ShareFetchResponse, topics: &BTreeMap<Uuid, String>, bytes_max: usize) -> Acquired {
+/// One partition of a response.
+struct Source<'a> {
+    topic: &'a str,
+    topic_id: TopicId,
+    data: &'a PartitionData,
+}
+
+/// The reason for which a partition is not read to its end.
+enum Stop {
+    /// The record at this offset does not fit.
+    NoRoom(i64),
+    Unreadable(RangeInclusive<i64>, Box<Error>),
+}
+
+/// Reads the partitions of `topics` in `response`.
+pub(super) fn read(response: ShareFetchResponse, topics: &BTreeMap<Uuid, String>, room: Room) -> Acquired {
     let limit =
         response.unknown_tagged_fields.get(&tags::DELIVERY_LIMIT).and_then(|field| field.first_chunk().copied());
     let mut acquired =
@@ -107,73 +125,172 @@ pub(super) fn read(response: ShareFetchResponse, topics: &BTreeMap<Uuid, String>
     for fetched in response.responses {
         let Some(topic) = topics.get(&fetched.topic_id) else { continue };
         let topic_id = TopicId(ottla_base::Uuid(fetched.topic_id.into_bytes()));
-        for data in fetched.partitions {
+        for data in &fetched.partitions {
             let before = acquired.records.len();
-            let is_complete = acquired.read(topic, topic_id, &data, bytes_max).unwrap_or_else(|error| {
-                acquired.failure = Some(error);
-                false
-            });
+            let stop = acquired.read(&Source { topic, topic_id, data }, room).err();
+
             let offsets = acquired.records[before..].iter().map(|it| it.record.offset.0);
-            let last = offsets.clone().next_back();
-            for offsets in gaps(&data.acquired_records, offsets) {
-                let was_read = is_complete || Some(*offsets.start()) < last;
-                let code = if was_read { GAP } else { AcknowledgeType::Release.code() };
-                acquired.others.entry((fetched.topic_id, data.partition_index)).or_default().push((offsets, code));
+            let others = leftovers(&gaps(&data.acquired_records, offsets), stop.as_ref());
+            if !others.is_empty() {
+                acquired.others.insert((fetched.topic_id, data.partition_index), others);
+            }
+            if let Some(Stop::Unreadable(_, error)) = stop {
+                acquired.failure = Some(*error);
             }
         }
     }
     acquired
 }
 
+/// Returns true if [`read`] has to decompress, which can take long.
+pub(super) fn is_compressed(response: &ShareFetchResponse) -> bool {
+    let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+    let mut all = partitions.flat_map(|data| batches(data.records.clone().unwrap_or_default()).map_while(Result::ok));
+    all.any(|batch| !is_plain(&batch))
+}
+
 impl Acquired {
-    /// Adds the acquired records of one partition, whose batches and ranges ascend. Returns false if there is no room for all.
-    fn read(&mut self, topic: &str, topic_id: TopicId, data: &PartitionData, bytes_max: usize) -> Result<bool> {
+    /// Adds the acquired records of one partition, whose batches and ranges ascend.
+    fn read(&mut self, source: &Source<'_>, room: Room) -> Result<(), Stop> {
+        let Source { topic, data, .. } = *source;
         let (partition, ranges) = (data.partition_index, &data.acquired_records);
         let rejected = |source| Error::Partition { topic: topic.to_owned(), partition, source };
-        Rejection::check(data.error_code, data.error_message.as_ref()).map_err(rejected)?;
-        let (Some(first), Some(last)) = (ranges.first(), ranges.last()) else { return Ok(true) };
+        Rejection::check(data.error_code, data.error_message.as_ref())
+            .map_err(|rejection| Stop::Unreadable(0..=i64::MAX, rejected(rejection).into()))?;
+
+        let (Some(first), Some(last)) = (ranges.first(), ranges.last()) else { return Ok(()) };
         let mut next_offset = first.first_offset;
         for batch in batches(data.records.clone().unwrap_or_default()) {
             let batch = match batch {
                 Ok(batch) => batch,
                 // Kafka may end a response within a batch, of which it has acquired nothing.
                 Err(Malformed::Truncated { .. }) if next_offset > last.last_offset => break,
-                Err(malformed) => {
-                    return Err(Error::CorruptBatch { partition, offset: next_offset, reason: malformed.to_string() });
-                }
+                Err(malformed) => return Err(source.corrupt(next_offset..=i64::MAX, malformed)),
             };
-            let header = batch.header();
-            let corrupt = |reason| Error::CorruptBatch { partition, offset: header.base_offset.0, reason };
-            next_offset = header.next_offset().0;
+            next_offset = batch.header().next_offset().0;
             if !batch.crc_is_valid() {
-                return Err(corrupt("CRC mismatch".to_owned()));
+                return Err(source.corrupt(offsets_of(&batch), "CRC mismatch"));
             }
-            if header.attributes.is_control() {
-                continue;
-            }
-            for record in batch.records(bytes_max) {
-                let record = record.map_err(|error| corrupt(error.to_string()))?;
-                let offset = record.offset.0;
-                let Some(range) = ranges.get(ranges.partition_point(|range| range.last_offset < offset)) else { break };
-                if offset < range.first_offset {
-                    continue;
-                }
-                self.size += size(&record);
-                if self.size > bytes_max && !self.records.is_empty() {
-                    return Ok(false);
-                }
-                self.records.push(AcquiredRecord {
-                    topic: topic.to_owned(),
-                    topic_id,
-                    partition,
-                    delivery_count: range.delivery_count.unsigned_abs(),
-                    delivery_limit: self.delivery_limit,
-                    was_acknowledged: range.unknown_tagged_fields.contains_key(&tags::WAS_ACKNOWLEDGED),
-                    record: detached(record),
-                });
+
+            match batch.header().attributes.is_control() {
+                true => (),
+                false if is_plain(&batch) => self.read_plain(source, &batch, room)?,
+                false => self.read_compressed(source, &batch, room)?,
             }
         }
-        Ok(true)
+        Ok(())
+    }
+
+    fn read_plain(&mut self, source: &Source<'_>, batch: &Batch, room: Room) -> Result<(), Stop> {
+        for record in batch.records(usize::MAX) {
+            let record = record.map_err(|error| source.corrupt(offsets_of(batch), error))?;
+            if source.has_none_from(record.offset.0) {
+                break;
+            }
+            if let Some(range) = source.range_of(record.offset.0) {
+                self.add(source, range, detached(record), room)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Decompresses one record at a time, because a small batch may hold far more than there is room for.
+    fn read_compressed(&mut self, source: &Source<'_>, batch: &Batch, room: Room) -> Result<(), Stop> {
+        let (partition, limit) = (source.data.partition_index, room.record_bytes_max);
+        let mut outcome = Ok(());
+        let read = excerpts(batch.header(), &batch.bytes()[HEADER_LEN..], limit, |excerpt| {
+            let offset = excerpt.offset.0;
+            if outcome.is_err() || source.has_none_from(offset) {
+                return ControlFlow::Break(());
+            }
+            outcome = match source.range_of(offset) {
+                None => Ok(()),
+                Some(range) if excerpt.is_whole => self.add(source, range, record_of(excerpt), room),
+                Some(_) => {
+                    Err(Stop::Unreadable(offset..=offset, Error::RecordTooLarge { partition, offset, limit }.into()))
+                }
+            };
+            // A record may also be incomplete because its batch is corrupt, which shows in the next step.
+            if matches!(outcome, Err(Stop::NoRoom(_))) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        });
+        read.map_err(|error| source.corrupt(offsets_of(batch), error)).and(outcome)
+    }
+
+    fn add(&mut self, source: &Source<'_>, range: &AcquiredRecords, record: Record, room: Room) -> Result<(), Stop> {
+        self.size += size(&record);
+        if self.size > room.bytes_max && !self.records.is_empty() {
+            return Err(Stop::NoRoom(record.offset.0));
+        }
+        self.records.push(AcquiredRecord {
+            topic: source.topic.to_owned(),
+            topic_id: source.topic_id,
+            partition: source.data.partition_index,
+            delivery_count: range.delivery_count.unsigned_abs(),
+            delivery_limit: self.delivery_limit,
+            was_acknowledged: range.unknown_tagged_fields.contains_key(&tags::WAS_ACKNOWLEDGED),
+            record,
+        });
+        Ok(())
+    }
+}
+
+impl Source<'_> {
+    /// The acquired range that has `offset`.
+    fn range_of(&self, offset: i64) -> Option<&AcquiredRecords> {
+        let ranges = &self.data.acquired_records;
+        let next = ranges.get(ranges.partition_point(|range| range.last_offset < offset));
+        next.filter(|range| range.first_offset <= offset)
+    }
+
+    fn has_none_from(&self, offset: i64) -> bool {
+        self.data.acquired_records.last().is_none_or(|last| last.last_offset < offset)
+    }
+
+    fn corrupt(&self, offsets: RangeInclusive<i64>, reason: impl ToString) -> Stop {
+        let (partition, offset) = (self.data.partition_index, *offsets.start());
+        Stop::Unreadable(offsets, Error::CorruptBatch { partition, offset, reason: reason.to_string() }.into())
+    }
+}
+
+/// Divides the offsets that have yielded no record into those before, at and after `stop`.
+fn leftovers(gaps: &[RangeInclusive<i64>], stop: Option<&Stop>) -> Vec<(RangeInclusive<i64>, Leftover)> {
+    let zones = match stop {
+        None => vec![(0..=i64::MAX, Leftover::Gap)],
+        Some(Stop::NoRoom(offset)) => {
+            vec![(0..=offset.saturating_sub(1), Leftover::Gap), (*offset..=i64::MAX, Leftover::Unseen)]
+        }
+        Some(Stop::Unreadable(offsets, error)) => vec![
+            (0..=offsets.start().saturating_sub(1), Leftover::Gap),
+            (offsets.clone(), Leftover::Unreadable(error.to_string())),
+            (offsets.end().saturating_add(1)..=i64::MAX, Leftover::Unseen),
+        ],
+    };
+
+    let mut parts = Vec::new();
+    for (zone, leftover) in zones {
+        let clipped = gaps.iter().map(|gap| *gap.start().max(zone.start())..=*gap.end().min(zone.end()));
+        parts.extend(clipped.filter(|part| !part.is_empty()).map(|part| (part, leftover.clone())));
+    }
+    parts
+}
+
+fn is_plain(batch: &Batch) -> bool {
+    batch.header().attributes.compression() == Ok(Compression::None)
+}
+
+fn offsets_of(batch: &Batch) -> RangeInclusive<i64> {
+    batch.header().base_offset.0..=batch.header().next_offset().0.saturating_sub(1)
+}
+
+fn record_of(excerpt: &Excerpt<'_>) -> Record {
+    let copy = |field: Field<'_>| Bytes::copy_from_slice(field.bytes);
+    let headers = excerpt.headers.iter().map(|(key, value)| RecordHeader { key: copy(*key), value: value.map(copy) });
+    Record {
+        offset: excerpt.offset,
+        timestamp: excerpt.timestamp,
+        key: excerpt.key.map(copy),
+        value: excerpt.value.map(copy),
+        headers: headers.collect(),
     }
 }
 
@@ -211,14 +328,18 @@ fn gaps(ranges: &[AcquiredRecords], offsets: impl Iterator<Item = i64>) -> Vec<R
 mod tests {
     use ottla_base::{Offset, Timestamp};
     use ottla_protocol::messages::share_fetch_response::ShareFetchableTopicResponse;
-    use ottla_records::{BatchBuilder, Compression};
+    use ottla_records::BatchBuilder;
 
     use super::*;
 
-    /// Reads a batch with the offsets 0 to 4, of which 1, 3 and 4 are acquired, as is 5.
-    fn read_within(bytes_max: usize) -> (Vec<i64>, Vec<(RangeInclusive<i64>, i8)>) {
-        let mut batch = BatchBuilder::new(Compression::None);
-        (0..5).for_each(|_| batch.append(Timestamp(1), None, Some(&[7; 1000])));
+    const AMPLE: Room = Room { bytes_max: 1 << 20, record_bytes_max: 1 << 20 };
+
+    type Read = (Vec<i64>, Vec<(RangeInclusive<i64>, Leftover)>);
+
+    /// Reads a batch with values of `sizes` at the offsets 0 to 4, of which 1, 3 and 4 are acquired, as is 5.
+    fn read_within(compression: Compression, sizes: [usize; 5], room: Room) -> Read {
+        let mut batch = BatchBuilder::new(compression);
+        sizes.into_iter().for_each(|size| batch.append(Timestamp(1), None, Some(&vec![7; size])));
         let range = |(first, last)| AcquiredRecords::default().with_first_offset(first).with_last_offset(last);
         let data = PartitionData::default()
             .with_records(Some(batch.build().bytes().clone()))
@@ -226,13 +347,15 @@ mod tests {
         let response = ShareFetchResponse::default()
             .with_responses(vec![ShareFetchableTopicResponse::default().with_partitions(vec![data])]);
         let topics = BTreeMap::from([(Uuid::nil(), "jobs".to_owned())]);
-        let Acquired { records, others, .. } = read(response, &topics, bytes_max);
+        let Acquired { records, others, .. } = read(response, &topics, room);
         (records.iter().map(|it| it.record.offset.0).collect(), others.into_values().flatten().collect())
     }
 
     #[test]
     fn only_acquired_records_are_returned() {
-        assert_eq!(read_within(1 << 20), (vec![1, 3, 4], vec![(5..=5, GAP)]));
+        for compression in [Compression::None, Compression::Zstd] {
+            assert_eq!(read_within(compression, [1000; 5], AMPLE), (vec![1, 3, 4], vec![(5..=5, Leftover::Gap)]));
+        }
     }
 
     #[test]
@@ -261,10 +384,23 @@ mod tests {
         assert_eq!(["0", "1001", "two"].map(second_delivery), [(5, false); 3]);
     }
 
-    /// A gap would finish them.
     #[test]
-    fn records_without_room_are_released() {
-        assert_eq!(read_within(2500), (vec![1, 3], vec![(4..=5, AcknowledgeType::Release.code())]));
+    fn records_without_room_lose_no_attempt() {
+        for compression in [Compression::None, Compression::Zstd] {
+            let read = |bytes_max| read_within(compression, [1000; 5], Room { bytes_max, ..AMPLE });
+            assert_eq!(read(2500), (vec![1, 3], vec![(4..=5, Leftover::Unseen)]));
+            assert_eq!(read(1), (vec![1], vec![(3..=5, Leftover::Unseen)]));
+        }
+    }
+
+    #[test]
+    fn the_size_of_a_batch_does_not_count_and_only_a_record_that_is_too_large_fails() {
+        let read = |sizes| read_within(Compression::Zstd, sizes, Room { record_bytes_max: 2000, ..AMPLE });
+        assert_eq!(read([1 << 20, 1000, 1 << 20, 1000, 1000]).0, [1, 3, 4]);
+
+        let reason = Error::RecordTooLarge { partition: 0, offset: 3, limit: 2000 }.to_string();
+        let others = vec![(3..=3, Leftover::Unreadable(reason)), (4..=5, Leftover::Unseen)];
+        assert_eq!(read([1000, 1000, 1000, 3000, 1000]), (vec![1], others));
     }
 
     #[test]

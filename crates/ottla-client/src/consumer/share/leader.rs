@@ -11,11 +11,11 @@ use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::{BrokerId, ShareAcknowledgeResponse, ShareFetchResponse};
 use tokio::sync::{mpsc, oneshot};
 
-use super::acknowledge::{Acknowledgement, Ranges, rejection_of};
+use super::Acknowledger;
+use super::acknowledge::{Acknowledgement, Leftover, Leftovers, rejection_of};
 use super::bundle::{self, Bundle, Outcomes};
 use super::context::Context;
 use super::session::{Fetch, Session};
-use super::{AcknowledgeType, Acknowledger};
 use crate::{Error, Rejection, Result};
 
 /// The most commands that wait for the task, and so the most acknowledgements of a request.
@@ -190,7 +190,7 @@ fn outcomes_of(response: &Result<ShareFetchResponse>) -> Outcomes {
     response.as_ref().map(bundle::carried).map_err(rejection_of)
 }
 
-/// Ends an abandoned fetch. Releases any records that it still acquires, which would otherwise wait for the end of their locks.
+/// Ends an abandoned fetch. Gives back any records that it still acquires, which would otherwise wait for the end of their locks.
 async fn finish_late(
     acknowledger: Acknowledger,
     fetching: impl Future<Output = Result<ShareFetchResponse>>,
@@ -202,11 +202,10 @@ async fn finish_late(
         undecided.settle(&Err(ErrorCode::RequestTimedOut.into()));
     }
     let Ok(response) = response else { return };
-    let code = AcknowledgeType::Release.code();
-    let mut ranges = Ranges::new();
+    let mut ranges = Leftovers::new();
     for topic in &response.responses {
         for data in &topic.partitions {
-            let acquired = data.acquired_records.iter().map(|it| (it.first_offset..=it.last_offset, code));
+            let acquired = data.acquired_records.iter().map(|it| (it.first_offset..=it.last_offset, Leftover::Unseen));
             ranges.insert((topic.topic_id, data.partition_index), acquired.collect());
         }
     }

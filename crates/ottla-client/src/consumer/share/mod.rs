@@ -51,6 +51,9 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most bytes of a response, unless its first batch is larger.
 const FETCH_BYTES_MAX: usize = 8 << 20;
 
+/// It is ample, because Kafka's brokers count an attempt for each record that is given back.
+const ROOM: acquired::Room = acquired::Room { bytes_max: DECODED_BYTES_MAX, record_bytes_max: DECODED_BYTES_MAX };
+
 /// A partition as share requests name it: by its topic's id.
 type PartitionId = (Uuid, i32);
 
@@ -188,7 +191,7 @@ impl ShareConsumer {
             }
         };
         context.note_lock_duration(response.acquisition_lock_timeout_ms);
-        let acquired = acquired::read(response, &names, DECODED_BYTES_MAX);
+        let acquired = acquired::read(response, &names, ROOM);
         if !acquired.others.is_empty() {
             context.scope.spawn(Acknowledger(context.clone()).send_all(acquired.others));
         }

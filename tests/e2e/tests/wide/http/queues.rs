@@ -31,6 +31,7 @@ fn a_worker_needs_only_http() -> Result<()> {
     mistakes_are_named_and_change_nothing(&node)?;
     a_waiting_worker_does_not_revive_a_deleted_queue(&node)?;
     a_full_queue_asks_for_a_retry(&node)?;
+    jobs_that_do_not_fit_into_a_take_lose_no_attempt(&node)?;
     held_jobs_use_up_nothing(&node)
 }
 
@@ -45,6 +46,23 @@ fn a_full_queue_asks_for_a_retry(node: &Broker) -> Result<()> {
     assert_eq!(page.json()?["offsets"][0]["error_code"], 50003);
     ottla(&node.bootstrap(), "queue purge full --yes")?;
     wait::until("the queue has room", || (add().status == 200).then_some(()));
+    Ok(())
+}
+
+fn jobs_that_do_not_fit_into_a_take_lose_no_attempt(node: &Broker) -> Result<()> {
+    let queue = Queue::create(node, "reports", "--attempts 1 --lock 1h")?;
+    ottla(&node.bootstrap(), "config alter --topic reports --set compression.type=zstd")?;
+    (0..10).try_for_each(|_| queue.add("", "a".repeat(900_000)))?;
+
+    let mut offsets = Vec::new();
+    while offsets.len() < 10 {
+        let taken = queue.post("/take?max=100&wait=20", "")?.json()?;
+        let jobs = elements(&taken["jobs"]);
+        assert!((1..=4).contains(&jobs.len()), "{} jobs after {offsets:?}", jobs.len());
+        assert!(jobs.iter().all(|job| job["attempt"] == 1 && text(&job["value"]).len() == 900_000));
+        offsets.extend(jobs.iter().map(|job| number(&job["offset"])));
+    }
+    assert_eq!(offsets, Vec::from_iter(0..10));
     Ok(())
 }
 

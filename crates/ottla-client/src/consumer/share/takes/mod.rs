@@ -15,7 +15,7 @@ mod watch;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ottla_base::Principal;
+use ottla_base::{Principal, Workers};
 use ottla_net::timer;
 use ottla_protocol::messages::BrokerId;
 use ottla_protocol::worker::{Verdict, user_hash};
@@ -38,6 +38,7 @@ pub struct JobClient {
     leaders: Arc<Leaders>,
     trouble: Trouble,
     probes: Probes,
+    workers: Arc<dyn Workers>,
 }
 
 /// The jobs that a worker asks for.
@@ -73,10 +74,10 @@ pub struct Exchanged {
 }
 
 impl JobClient {
-    /// A client with connections of its own, on which the brokers see the user `principal`.
-    pub fn new(cluster: &ClusterClient, principal: &Principal, group: &str, topics: &[String]) -> JobClient {
+    /// A client with connections of its own, on which the brokers see the user `principal`. `workers` decompress the jobs.
+    pub fn new(cluster: &ClusterClient, workers: Arc<dyn Workers>, principal: &Principal, group: &str, topics: &[String]) -> JobClient {
         let leaders = Leaders::new(cluster.detached(""), user_hash(principal), group, topics);
-        JobClient { leaders: Arc::new(leaders), trouble: Trouble::default(), probes: Probes::default() }
+        JobClient { leaders: Arc::new(leaders), trouble: Trouble::default(), probes: Probes::default(), workers }
     }
 
     /// Applies `verdicts`, and then makes `take`, which waits for no job. At one leader both share a request and a write. The worker is

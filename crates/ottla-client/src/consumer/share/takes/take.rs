@@ -4,26 +4,32 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use ottla_base::{Offset, PartitionIndex, TopicId};
+use ottla_base::{Lane, Offset, PartitionIndex, TopicId, memory};
+use ottla_net::offload;
 use ottla_net::timer::{self, Instant};
 use ottla_protocol::ErrorCode;
-use ottla_protocol::job::AckNote;
 use ottla_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
-use ottla_protocol::messages::{BrokerId, DescribeShareGroupOffsetsRequest};
-use ottla_protocol::worker::{Delivery, Verdict, VerdictKind, WorkerCall};
+use ottla_protocol::messages::{BrokerId, DescribeShareGroupOffsetsRequest, ShareFetchResponse};
+use ottla_protocol::worker::{Delivery, Verdict, WorkerCall};
 use parking_lot::Mutex;
 
-use super::super::acknowledge::Ranges;
+use super::super::AcquiredRecord;
+use super::super::acknowledge::Leftovers;
+use super::super::acquired::{self, Acquired, Room};
 use super::super::session::Fetch;
-use super::super::{AcquiredRecord, acquired};
 use super::leaders::{Routes, failure_in, lock_duration};
 use super::verdicts::Outcomes;
 use super::{FAILOVER_TIMEOUT, JobClient, JobVerdict, PATIENCE, Take};
 use crate::{Error, Rejection, Result, Retry, group_id};
 
-/// The bytes of batches that a take asks for, and the most that it decompresses.
+/// The bytes of batches that a take asks for.
 const FETCH_BYTES_MAX: usize = 2 << 20;
-const DECODED_BYTES_MAX: usize = 32 << 20;
+
+/// The decompressed size of a take's jobs, unless it has only one. The others are given back.
+const JOBS_BYTES_MAX: usize = 4 << 20;
+
+/// The decompressed size of one job, if memory is ample. It is the default of `max.decompressed.message.bytes`.
+const JOB_BYTES_MAX: usize = 128 << 20;
 
 /// The time for which repeats wait for an unavailable partition, in which they may hold jobs, before they go on with the others.
 const DOUBT_MAX: Duration = Duration::from_secs(5);
@@ -188,7 +194,7 @@ impl JobClient {
         carried.inspect(|it| it.on_response(&indexes, &response, &reply));
 
         let lock_duration = lock_duration(&response);
-        let acquired = acquired::read(response, &routes.names, DECODED_BYTES_MAX);
+        let acquired = self.read(response, routes).await;
         self.give_back_others(routes, call.take, acquired.others).await;
         acquired.failure.iter().for_each(|error| self.note(error));
 
@@ -200,20 +206,28 @@ impl JobClient {
         }
     }
 
+    async fn read(&self, response: ShareFetchResponse, routes: &Routes) -> Acquired {
+        let room = Room { bytes_max: JOBS_BYTES_MAX, record_bytes_max: memory::scaled(JOB_BYTES_MAX) };
+        if !acquired::is_compressed(&response) {
+            return acquired::read(response, &routes.names, room);
+        }
+        let names = routes.names.clone();
+        offload(&*self.workers, Lane::ColdRead, move || acquired::read(response, &names, room)).await
+    }
+
     fn note(&self, error: &Error) {
         self.trouble.lacks_queue.fetch_or(error.code() == Some(ErrorCode::GroupIdNotFound), Ordering::Relaxed);
     }
 
     /// Ends the deliveries that are no jobs, or that there was no room to read. If that fails, their locks end.
-    async fn give_back_others(&self, routes: &Routes, take: u64, others: Ranges) {
+    async fn give_back_others(&self, routes: &Routes, take: u64, others: Leftovers) {
         let mut verdicts = Vec::new();
         for ((id, index), ranges) in others {
             let (topic_id, partition) = (TopicId(ottla_base::Uuid(id.into_bytes())), PartitionIndex(index));
-            for (offsets, code) in ranges {
-                // A release must count as an attempt, or a batch that cannot be read would come again for ever.
-                let kind = if code == VerdictKind::Gap as i8 { VerdictKind::Gap } else { VerdictKind::Release };
+            for (offsets, leftover) in ranges {
+                let (kind, note) = leftover.verdict();
                 let delivery = |offset| Delivery { topic_id, partition, offset: Offset(offset), take, attempt: None };
-                let verdict = |offset| Verdict { delivery: delivery(offset), kind, note: AckNote::default() };
+                let verdict = |offset| Verdict { delivery: delivery(offset), kind, note: note.clone() };
                 verdicts.extend(
                     offsets.map(|offset| JobVerdict { topic: routes.names[&id].clone(), verdict: verdict(offset) }),
                 );

@@ -49,6 +49,10 @@ pub enum Lane {
     Reports,
     /// Decodes and searches records for HTTP clients. It has one thread, which bounds the CPU and the memory of all searches together.
     Search,
+    /// Checks and encodes records by their schemas. It never gets more threads, because each job may take much memory.
+    Validation,
+    /// Parses schemas for HTTP clients, one at a time.
+    Parsing,
 }
 
 impl Lane {
@@ -100,6 +104,8 @@ pub struct ThreadWorkers {
     background: Pool,
     reports: Pool,
     search: Pool,
+    validation: Pool,
+    parsing: Pool,
 }
 
 impl ThreadWorkers {
@@ -114,13 +120,15 @@ impl ThreadWorkers {
     /// Creates the pools of a process with `directories` log directories. Counts below 1 are taken as 1.
     ///
     /// Flushes and groups have one thread per directory, and write-back one for each job of a directory, so that a disk that hangs
-    /// holds up no other. Authentication has one thread for every two cores. The quorum's flush, roles, reports and searches have one
-    /// each, and the other lanes `threads` per directory. Appends, replication and cold reads have one for each core if that is more.
+    /// holds up no other. Authentication has one thread for every two cores. The quorum's flush, roles, reports, searches and parsing
+    /// have one each, validation one for each core that the memory allows, and the other lanes `threads` per directory. Appends,
+    /// replication and cold reads have one for each core if that is more.
     pub fn for_directories(directories: usize, threads: usize) -> ThreadWorkers {
         let (directories, threads) = (directories.max(1), threads.max(1));
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let affordable = memory::limit().map_or(cores, |limit| cores.min((limit / MEMORY_PER_IO_THREAD) as usize));
-        let io_threads = threads.saturating_mul(directories).max(affordable);
+        let affordable =
+            |bytes_each: u64| memory::limit().map_or(cores, |limit| cores.min((limit / bytes_each) as usize));
+        let io_threads = threads.saturating_mul(directories).max(affordable(MEMORY_PER_IO_THREAD));
         ThreadWorkers {
             default_io_threads: io_threads,
             flush: Pool::of_fixed_size("flush", directories),
@@ -135,6 +143,8 @@ impl ThreadWorkers {
             background: Pool::new("background", threads.saturating_mul(directories)),
             reports: Pool::new("reports", 1),
             search: Pool::of_fixed_size("search", 1),
+            validation: Pool::of_fixed_size("validation", affordable(MEMORY_PER_VALIDATION_THREAD).max(1)),
+            parsing: Pool::of_fixed_size("parsing", 1),
         }
     }
 }
@@ -154,6 +164,8 @@ impl Workers for ThreadWorkers {
             Lane::Background => self.background.submit(job),
             Lane::Reports => self.reports.submit(job),
             Lane::Search => self.search.submit(job),
+            Lane::Validation => self.validation.submit(job),
+            Lane::Parsing => self.parsing.submit(job),
         }
     }
 
@@ -170,6 +182,9 @@ impl Workers for ThreadWorkers {
 
 /// The part of a memory limit that allows one more thread in each lane for I/O. A job may hold a whole decompressed batch.
 const MEMORY_PER_IO_THREAD: u64 = 128 << 20;
+
+/// The same for [`Lane::Validation`], whose jobs also hold the values of a record.
+const MEMORY_PER_VALIDATION_THREAD: u64 = 512 << 20;
 
 /// The time without the start of a job after which a lane with waiting jobs gets another thread.
 const PATIENCE: Duration = Duration::from_secs(1);

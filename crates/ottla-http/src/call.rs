@@ -9,6 +9,7 @@ use hyper::http::request::Parts;
 use ottla_admin::Admin;
 use ottla_admin::records::TopicReader;
 use ottla_base::{Lane, Principal};
+use ottla_schema::Allowance;
 use serde::de::DeserializeOwned;
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -63,6 +64,13 @@ impl Call {
         // The work stays in the queue if the client hangs up.
         let memory = self.body_memory.clone();
         ottla_net::offload(&*self.console.seams.workers, Lane::Search, move || (work(), memory).0).await
+    }
+
+    /// Runs `encode` where records are checked. Its allowance ends when the client hangs up.
+    pub(crate) async fn encode<R: Send + 'static>(&self, encode: impl FnOnce(&Allowance) -> R + Send + 'static) -> R {
+        let memory = self.body_memory.clone();
+        let work = move |is_abandoned| (encode(&Allowance::until(is_abandoned)), memory).0;
+        ottla_net::offload_abandonable(&*self.console.seams.workers, Lane::Validation, work).await
     }
 
     /// A [`Call::reader`] that also decodes records that have a schema if `decodes` is true.

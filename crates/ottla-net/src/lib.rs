@@ -43,7 +43,7 @@ pub use end::End;
 pub use frame::{FrameDecoder, FrameError, FrameHead, FrameSizes};
 pub use limits::{ExemptListener, Limits, MemoryPermit, PreAuthLimits, RequestMemory, TRANSFER_BYTES_PER_SECOND_MIN};
 pub use listener_policy::{Handshake, ListenerPolicy};
-pub use offload::offload;
+pub use offload::{offload, offload_abandonable};
 pub use owned_task::Task;
 pub use raw::{RawConnection, RawService};
 pub use rejections::ClientName;

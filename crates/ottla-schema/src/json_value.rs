@@ -11,7 +11,7 @@ use serde::de::{self, DeserializeSeed, MapAccess, SeqAccess, Visitor};
 use serde_json::{Number, Value};
 
 use crate::Error;
-use crate::limits::DEPTH_MAX;
+use crate::limits::{DEPTH_MAX, check_memory};
 
 /// A JSON value. It prints without whitespace.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,6 +26,14 @@ pub(crate) enum Json {
     Object(Vec<(String, Json)>),
 }
 
+/// The size of a JSON text in the things that take memory once it is parsed. Each is an upper bound.
+pub(crate) struct Census {
+    /// The keys and values.
+    pub(crate) tokens: usize,
+    /// The arrays and objects.
+    containers: usize,
+}
+
 /// A text that prints as a JSON string.
 pub(crate) struct Quoted<'a>(pub(crate) &'a str);
 
@@ -35,6 +43,20 @@ impl Json {
         let mut parser = serde_json::Deserializer::from_str(text);
         let value = Seed { numbers: &mut Numbers(text), depth: 0 }.deserialize(&mut parser);
         value.and_then(|value| parser.end().map(|()| value)).map_err(|error| Error(format!("invalid JSON: {error}")))
+    }
+
+    /// Parses a record, unless that would take too much memory.
+    pub(crate) fn parse_record(text: &str) -> Result<Json, Error> {
+        let Census { tokens, containers } = Census::of(text);
+        check_memory(text.len() + 96 * tokens + 128 * containers)?;
+        Json::parse(text)
+    }
+
+    /// The same for a record that is needed as a `Value`, whose objects are far larger.
+    pub(crate) fn parse_record_to_value(text: &str) -> Result<Value, Error> {
+        let Census { tokens, containers } = Census::of(text);
+        check_memory(2 * text.len() + 192 * tokens + 640 * containers)?;
+        Ok(Json::parse(text)?.to_value(&str::to_owned))
     }
 
     /// The value of `key`, if this is an object. The search is linear.
@@ -54,25 +76,13 @@ impl Json {
         if let Json::Object(members) = self { Some(members) } else { None }
     }
 
-    /// The number of arrays and objects around the innermost value.
-    pub(crate) fn depth(&self) -> usize {
-        match self {
-            Json::Array(items) => 1 + items.iter().map(Json::depth).max().unwrap_or(0),
-            Json::Object(members) => 1 + members.iter().map(|(_, value)| value.depth()).max().unwrap_or(0),
-            _ => 0,
-        }
-    }
-
     /// Converts it, and each string value by `string`. The parser of `Value` has no bound on depth: under the key
     /// `$serde_json::private::RawValue` it parses a string as JSON again.
     pub(crate) fn to_value(&self, string: &dyn Fn(&str) -> String) -> Value {
         match self {
             Json::Null => Value::Null,
             Json::Bool(value) => Value::Bool(*value),
-            Json::Number(text) => match text.parse::<Number>() {
-                Ok(number) if !number.is_f64() => Value::Number(number),
-                _ => text.parse::<f64>().map_or(Value::Null, Value::from),
-            },
+            Json::Number(text) => number_of(text).map_or(Value::Null, Value::Number),
             Json::String(text) => Value::String(string(text)),
             Json::Array(items) => items.iter().map(|item| item.to_value(string)).collect(),
             Json::Object(all) => all.iter().map(|(key, value)| (key.clone(), value.to_value(string))).collect(),
@@ -103,6 +113,33 @@ impl Json {
             }
         }
     }
+}
+
+impl Census {
+    /// Counts without checking the syntax.
+    pub(crate) fn of(text: &str) -> Census {
+        let (mut separators, mut containers, mut at) = (0, 0, 0);
+        while let Some(byte) = text.as_bytes().get(at) {
+            separators += usize::from(matches!(byte, b',' | b':'));
+            containers += usize::from(matches!(byte, b'[' | b'{'));
+            at += if *byte == b'"' { string_len(&text.as_bytes()[at..]) } else { 1 };
+        }
+        Census { tokens: 1 + separators + containers, containers }
+    }
+}
+
+/// The length of the string with which `text` begins, with its quotes.
+pub(crate) fn string_len(text: &[u8]) -> usize {
+    let mut at = 1;
+    while at < text.len() && text[at] != text[0] {
+        at += if text[at] == b'\\' { 2 } else { 1 };
+    }
+    text.len().min(at + 1)
+}
+
+/// An integer of 64 bits, or else the nearest double. serde_json's own may be a neighbour of that.
+pub(crate) fn number_of(text: &str) -> Option<Number> {
+    text.parse::<Number>().ok().filter(|number| !number.is_f64()).or_else(|| Number::from_f64(text.parse().ok()?))
 }
 
 /// The significant digits and a power of ten. Whole numbers that end in at most 20 zeros are written out.

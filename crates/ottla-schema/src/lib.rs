@@ -3,6 +3,7 @@
 //! - `schema.rs`: [`Schema`], a parsed schema of any format, with its texts, its compatibility and its records as JSON.
 //! - `avro/`, `protobuf/`, `json/`: one format each. `fault.rs`: the path to a problem in nested values.
 //! - [`wire`]: the id by which a record names its schema. [`limits`]: the bounds on schemas and records.
+//! - `allowance.rs`: [`Allowance`], the work that the records of one batch or request may take.
 //!
 //! **Architecture invariant:** schemas and records come from users. Whatever they hold, a function returns within the
 //! [`limits`] of time, stack and memory, does not panic, and opens no file or URL. The crate knows no subject.
@@ -11,6 +12,7 @@
 #[cfg(test)]
 extern crate self as ottla_schema;
 
+mod allowance;
 mod avro;
 mod fault;
 #[cfg(test)]
@@ -22,5 +24,6 @@ mod protobuf;
 mod schema;
 pub mod wire;
 
+pub use allowance::Allowance;
 pub use protobuf::protobuf_imports;
 pub use schema::{DecimalStrings, Error, Incompatibility, Schema, View};

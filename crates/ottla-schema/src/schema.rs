@@ -6,7 +6,7 @@ use ottla_protocol::registry::{Format, Resolved};
 
 use crate::limits::{IMPORT_BYTES_MAX, IMPORTS_MAX, TEXT_BYTES_MAX};
 use crate::wire::Framed;
-use crate::{avro, json, protobuf};
+use crate::{Allowance, avro, json, protobuf};
 
 /// A parsed schema with all that it imports. Its methods can take milliseconds, so they belong on a worker.
 #[derive(Debug)]
@@ -158,6 +158,11 @@ impl Schema {
         if let Parsed::Json(schema) = &self.0 { schema.check_usable() } else { Ok(()) }
     }
 
+    /// The memory of its compiled patterns, in bytes. Unlike the rest of a schema, it does not follow the size of the text.
+    pub fn pattern_bytes(&self) -> usize {
+        if let Parsed::Json(schema) = &self.0 { schema.pattern_bytes() } else { 0 }
+    }
+
     /// Converts the payload of a record to [lossless](View::Lossless) JSON.
     pub fn decode(&self, framed: &Framed<'_>) -> Result<String, Error> {
         self.decode_as(framed, View::Lossless)
@@ -176,9 +181,10 @@ impl Schema {
     }
 
     /// Checks that the whole payload of a record decodes. For a JSON Schema it only has to be JSON.
-    pub fn validate(&self, framed: &Framed<'_>) -> Result<(), Error> {
+    pub fn validate(&self, framed: &Framed<'_>, allowance: &Allowance) -> Result<(), Error> {
+        allowance.admit(framed.payload.len())?;
         match &self.0 {
-            Parsed::Avro(schema) => schema.validate(framed.payload),
+            Parsed::Avro(schema) => schema.validate_within(framed.payload, allowance),
             Parsed::Protobuf(schema) => {
                 let (indexes, payload) = framed.message()?;
                 schema.validate(&indexes, payload)
@@ -188,22 +194,31 @@ impl Schema {
     }
 
     /// Like [`Schema::validate`], but JSON has to satisfy its schema.
-    pub fn enforce(&self, framed: &Framed<'_>) -> Result<(), Error> {
-        if let Parsed::Json(schema) = &self.0 { schema.enforce(framed.payload) } else { self.validate(framed) }
+    pub fn enforce(&self, framed: &Framed<'_>, allowance: &Allowance) -> Result<(), Error> {
+        let Parsed::Json(schema) = &self.0 else { return self.validate(framed, allowance) };
+        allowance.admit(framed.payload.len())?;
+        schema.enforce(framed.payload, allowance).map(drop)
     }
 
     /// Converts `json` to the bytes that follow a record's [`prefix`](crate::wire::prefix). For Protobuf, `message` is
     /// the name of a message, by default the one that the JSON selects; the bytes begin with its indexes.
     pub fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, Error> {
-        self.encode_as(json, message, DecimalStrings::Numerals)
+        self.encode_as(json, message, DecimalStrings::Numerals, &Allowance::default())
     }
 
-    /// Like [`Schema::encode`], for JSON in which a decimal's string may mean something else.
-    pub fn encode_as(&self, json: &str, message: Option<&str>, decimals: DecimalStrings) -> Result<Vec<u8>, Error> {
+    /// Like [`Schema::encode`], within `allowance`, and for JSON in which a decimal's string may mean something else.
+    pub fn encode_as(
+        &self,
+        json: &str,
+        message: Option<&str>,
+        decimals: DecimalStrings,
+        allowance: &Allowance,
+    ) -> Result<Vec<u8>, Error> {
+        allowance.admit(json.len())?;
         match &self.0 {
-            Parsed::Avro(schema) => schema.encode_as(json, decimals),
+            Parsed::Avro(schema) => schema.encode_within(json, decimals, allowance),
             Parsed::Protobuf(schema) => schema.encode(json, message),
-            Parsed::Json(schema) => schema.encode(json),
+            Parsed::Json(schema) => schema.encode_within(json, allowance),
         }
     }
 }

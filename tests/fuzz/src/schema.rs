@@ -2,8 +2,8 @@
 //! schema again. The targets `avro`, `protobuf` and `json_schema` share this check.
 
 use ottla_protocol::registry::{Format, SchemaId};
-use ottla_schema::Schema;
 use ottla_schema::wire::{self, Framed};
+use ottla_schema::{Allowance, Schema};
 
 /// Checks schemas, which form feeds separate, and after the first zero byte a record. The last schema imports the others as
 /// `import0`, `import1` and so on. The record is tried as a payload and as JSON.
@@ -43,7 +43,7 @@ fn check_record(schema: &Schema, record: &[u8]) {
     let decode = |payload: &[u8]| {
         let bytes = [&wire::prefix(SchemaId(1)), payload].concat();
         let framed = Framed::parse(&bytes, None).expect("it has a prefix");
-        let validated = schema.validate(&framed);
+        let validated = schema.validate(&framed, &Allowance::default());
         let json = schema.decode(&framed).ok()?;
         assert_eq!(validated, Ok(()), "it is decoded as {json}");
         serde_json::from_str::<Box<serde_json::value::RawValue>>(&json).expect("decoding gives JSON");

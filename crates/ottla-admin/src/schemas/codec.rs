@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ottla_base::{Lane, Workers};
+use ottla_base::{Lane, Workers, memory};
 use ottla_net::offload;
 use ottla_net::timer::{self, Instant};
 use ottla_protocol::registry::{
     Call, Deleted, Error, ErrorKind, Format, Resolved, SchemaId, SchemaKey, VersionSelector,
 };
 use ottla_schema::wire::{self, Framed, Part};
-use ottla_schema::{DecimalStrings, Schema};
+use ottla_schema::{Allowance, DecimalStrings, Schema};
 use parking_lot::Mutex;
 
 use super::operations::optional;
@@ -36,7 +36,7 @@ const GUID_MISSES_MAX: usize = 16;
 /// The number of ids above the highest known one that are looked up, because they may have been assigned since.
 const NEW_IDS_MAX: i32 = 1000;
 
-/// The most cached schemas, and the size of their texts in bytes. A single schema may be larger.
+/// The most cached schemas, and the size of their texts in bytes if memory is ample. A single schema may be larger.
 const SCHEMAS_MAX: usize = 1024;
 const TEXT_BYTES_MAX: usize = 4 << 20;
 
@@ -176,7 +176,7 @@ impl Codec {
     /// Runs `work` where schemas are parsed.
     pub(super) async fn run<R: Send + 'static>(&self, work: impl FnOnce() -> R + Send + 'static) -> R {
         match self.workers.get() {
-            Some(workers) => offload(&**workers, Lane::Search, work).await,
+            Some(workers) => offload(&**workers, Lane::Parsing, work).await,
             None => work(),
         }
     }
@@ -243,7 +243,12 @@ impl Encoder {
 
     /// The key or value for `json`, which begins with the id. Errors: [`ErrorKind::InvalidSchema`].
     pub fn encode(&self, json: &str) -> Result<Vec<u8>> {
-        let payload = self.parsed.schema.encode_as(json, self.message.as_deref(), self.decimals);
+        self.encode_within(json, &Allowance::default())
+    }
+
+    /// The same for one of several records that share `allowance`.
+    pub fn encode_within(&self, json: &str, allowance: &Allowance) -> Result<Vec<u8>> {
+        let payload = self.parsed.schema.encode_as(json, self.message.as_deref(), self.decimals, allowance);
         let payload = payload.map_err(|cause| self.parsed.mismatch("JSON", &cause))?;
         Ok([&wire::prefix(self.id())[..], &payload].concat())
     }
@@ -260,7 +265,7 @@ impl Cache {
 
     /// A full cache starts again empty. Readers rarely need more than a few schemas at a time.
     fn insert(&mut self, key: SchemaKey, parsed: Arc<Parsed>, text_bytes: usize) {
-        if self.schemas.len() >= SCHEMAS_MAX || self.text_bytes + text_bytes > TEXT_BYTES_MAX {
+        if self.schemas.len() >= SCHEMAS_MAX || self.text_bytes + text_bytes > memory::scaled(TEXT_BYTES_MAX) {
             self.schemas.clear();
             self.text_bytes = 0;
         }

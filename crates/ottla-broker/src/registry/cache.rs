@@ -9,6 +9,7 @@ use std::time::Duration;
 use ottla_base::memory;
 use ottla_net::timer::{self, Instant};
 use ottla_protocol::registry::{Error, ErrorKind, Resolved, SchemaKey};
+use ottla_schema::Schema;
 use ottla_security::acl::Rights;
 use parking_lot::RwLock;
 use tokio::sync::Semaphore;
@@ -33,9 +34,9 @@ const FETCHES_MAX: usize = 32;
 const BYTES_MAX: usize = 32 << 20;
 const OVERHEAD_BYTES: usize = 256;
 
-/// The size of all parsed schemas. Each is estimated at [`PARSED_FACTOR`] times the size of its texts.
+/// The size of all parsed schemas. Each is estimated at [`PARSED_FACTOR`] times the size of its texts, plus its patterns.
 const PARSED_BYTES_MAX: usize = 256 << 20;
-const PARSED_FACTOR: usize = 32;
+const PARSED_FACTOR: usize = 64;
 
 pub(super) struct Cache {
     /// Readers share the lock. A writer holds it for one change of a map.
@@ -124,10 +125,11 @@ impl Cache {
 
     /// Counts the parsed form of `known`, if that is still the schema of the entry `key`.
     pub(super) fn count_parsed(&self, key: SchemaKey, known: &Arc<Known>) {
+        let pattern_bytes = known.schema().map_or(0, Schema::pattern_bytes);
         let mut state = self.state.write();
         let Some(mut entry) = state.remove(key) else { return };
         if Arc::ptr_eq(&entry.known, known) {
-            entry.parsed_bytes = PARSED_FACTOR * size_of_texts(&known.resolved);
+            entry.parsed_bytes = PARSED_FACTOR * size_of_texts(&known.resolved) + pattern_bytes;
         }
         state.put(key, entry);
     }

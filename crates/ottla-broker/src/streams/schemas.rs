@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use ottla_base::{Lane, Workers};
-use ottla_net::offload;
+use ottla_base::Workers;
+use ottla_net::offload_abandonable;
 use ottla_replica::Partition;
 use ottla_stream::{Command, Kind, Outcome};
 
 use super::leader::Work;
 use super::{errors, rights};
 use crate::registry::Registry;
-use crate::validation::{Halt, SchemaCheck};
+use crate::validation::{Allowance, Halt, SchemaCheck};
 
 /// The check of one client's commands.
 struct Progress {
@@ -39,7 +39,8 @@ pub(super) async fn admit(
     };
     loop {
         let checked;
-        (checked, progress) = offload(workers, Lane::Append, move || (progress.advance(), progress)).await;
+        let advance = move |is_abandoned| (progress.advance(&Allowance::until(is_abandoned)), progress);
+        (checked, progress) = offload_abandonable(workers, SchemaCheck::lane(partition), advance).await;
         match checked {
             Ok(()) => return Ok(progress.passed),
             Err(Halt::Unresolved | Halt::WouldBlock) => progress.check.resolve().await,
@@ -57,11 +58,11 @@ pub(super) async fn admit(
 
 impl Progress {
     /// Checks commands until one halts. Blocks.
-    fn advance(&mut self) -> Result<(), Halt> {
+    fn advance(&mut self, allowance: &Allowance) -> Result<(), Halt> {
         let batch_bytes_max = self.partition.config().rules.max_message_bytes;
         while let Some(command) = self.commands.get(self.passed) {
             if let Some(batch) = command.record(batch_bytes_max) {
-                self.check.check(&self.partition, batch.bytes(), true)?;
+                self.check.check(&self.partition, batch.bytes(), Some(allowance))?;
             }
             self.passed += 1;
         }

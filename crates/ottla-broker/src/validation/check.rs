@@ -4,14 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ottla_base::Lane;
 use ottla_net::timer;
 use ottla_net::timer::Instant;
 use ottla_protocol::ErrorCode;
 use ottla_records::{Batch, RecordRef, ValidationError, scan_records};
 use ottla_replica::{Partition, PayloadCheck, SchemaValidation};
+use ottla_schema::Allowance;
 use ottla_schema::wire::Part;
 
-use super::subject::{Shortcut, Subject};
+use super::subject::{Payloads, Shortcut, Subject};
 use crate::error::Failure;
 use crate::registry::{Registry, Unavailable};
 
@@ -66,8 +68,18 @@ impl SchemaCheck {
         SchemaCheck { registry, subjects: Vec::new(), deadline: None, unavailable: None }
     }
 
-    /// Checks a batch for `partition`. It never waits, and takes long only if it `may_block`.
-    pub fn check(&mut self, partition: &Partition, records: Bytes, may_block: bool) -> Result<(), Halt> {
+    /// The lane in which the batches for `partition` are checked if that takes long. Payloads must not hold up other topics.
+    pub fn lane(partition: &Partition) -> Lane {
+        if partition.config().schema_validation.payloads == PayloadCheck::None {
+            Lane::Append
+        } else {
+            Lane::Validation
+        }
+    }
+
+    /// Checks a batch for `partition`. It never waits, and takes long only with an `allowance`.
+    pub fn check(&mut self, partition: &Partition, records: Bytes, allowance: Option<&Allowance>) -> Result<(), Halt> {
+        let may_block = allowance.is_some();
         let config = partition.config();
         let batch = Batch::parse(records).map_err(ValidationError::from)?;
         if batch.size_in_bytes() > config.rules.max_message_bytes {
@@ -82,7 +94,8 @@ impl SchemaCheck {
         }
         self.turn_to(partition.topic_partition().topic.as_str(), config.schema_validation);
         let bytes_max = config.rules.decoded_bytes_max.min(if may_block { usize::MAX } else { LIGHT_BYTES_MAX });
-        let failure = match self.scan(&batch, bytes_max, config.schema_validation.payloads) {
+        let payloads = allowance.map(|allowance| (config.schema_validation.payloads, allowance));
+        let failure = match self.scan(&batch, bytes_max, payloads.filter(|(check, _)| *check != PayloadCheck::None)) {
             Ok(errors) if errors.is_empty() && !self.is_unresolved() => return Ok(()),
             Ok(errors) if errors.is_empty() => match &self.unavailable {
                 Some(unavailable) => return Err(Halt::Unavailable(unavailable.clone())),
@@ -133,7 +146,7 @@ impl SchemaCheck {
         &mut self,
         batch: &Batch,
         decoded_bytes_max: usize,
-        payloads: PayloadCheck,
+        payloads: Payloads<'_>,
     ) -> Result<Vec<(i32, String)>, ValidationError> {
         let mut errors = Vec::new();
         let [mut keys, mut values] = self.shortcuts(payloads);
@@ -150,7 +163,7 @@ impl SchemaCheck {
     fn check_record(
         &mut self,
         record: RecordRef<'_>,
-        payloads: PayloadCheck,
+        payloads: Payloads<'_>,
         errors: &mut Vec<(i32, String)>,
     ) -> [Shortcut; 2] {
         if errors.len() < RECORD_ERRORS_MAX
@@ -162,10 +175,10 @@ impl SchemaCheck {
     }
 
     /// The shortcuts for keys and for values.
-    fn shortcuts(&self, payloads: PayloadCheck) -> [Shortcut; 2] {
+    fn shortcuts(&self, payloads: Payloads<'_>) -> [Shortcut; 2] {
         [Part::Key, Part::Value].map(|part| match self.subjects.iter().find(|it| it.topic_and_part().1 == part) {
             None => Shortcut::All,
-            Some(_) if payloads != PayloadCheck::None => Shortcut::None,
+            Some(_) if payloads.is_some() => Shortcut::None,
             Some(subject) => subject.shortcut(),
         })
     }

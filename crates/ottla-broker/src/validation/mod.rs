@@ -20,6 +20,7 @@ use ottla_protocol::ErrorCode;
 
 pub use check::{Halt, SchemaCheck};
 pub use held_sequences::HeldSequences;
+pub use ottla_schema::Allowance;
 
 use crate::error::Failure;
 

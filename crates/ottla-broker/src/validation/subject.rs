@@ -8,12 +8,16 @@ use ottla_net::timer::Instant;
 use ottla_protocol::registry::SchemaKey;
 use ottla_records::RecordRef;
 use ottla_replica::PayloadCheck;
+use ottla_schema::Allowance;
 use ottla_schema::wire::{self, Framed, Part};
 
 use crate::registry::{Known, Registry, Unavailable};
 
 /// The most unknown ids that one scan of a batch collects.
 const UNRESOLVED_MAX: usize = 64;
+
+/// The check of payloads, and the work that it may take; `None` if only their ids are checked.
+pub(super) type Payloads<'a> = Option<(PayloadCheck, &'a Allowance)>;
 
 /// The subject of a topic's keys or values.
 pub(super) struct Subject {
@@ -89,11 +93,11 @@ impl Subject {
         &mut self,
         registry: &Registry,
         record: &RecordRef<'_>,
-        payloads: PayloadCheck,
+        payloads: Payloads<'_>,
     ) -> Result<(), String> {
         let Some(bytes) = part_of(record, self.part) else { return Ok(()) };
         match Framed::parse(bytes, record.last_header(self.part.header())) {
-            Some(framed) if self.last_found == Some(framed.key) && payloads == PayloadCheck::None => Ok(()),
+            Some(framed) if self.last_found == Some(framed.key) && payloads.is_none() => Ok(()),
             Some(framed) => self.check_framed(registry, &framed, payloads),
             None => Err(self.missing_id()),
         }
@@ -116,7 +120,7 @@ impl Subject {
         Ok(())
     }
 
-    fn check_framed(&mut self, registry: &Registry, framed: &Framed<'_>, payloads: PayloadCheck) -> Result<(), String> {
+    fn check_framed(&mut self, registry: &Registry, framed: &Framed<'_>, payloads: Payloads<'_>) -> Result<(), String> {
         let key = framed.key;
         if !self.schemas.contains_key(&key) {
             self.look_up(registry, key);
@@ -128,13 +132,16 @@ impl Subject {
                 "the {part} names the schema {key}, which is not a version of the subject '{subject}'"
             ));
         };
-        if payloads != PayloadCheck::None {
+        if let Some((check, allowance)) = payloads {
             let unparsed =
                 |error| format!("the {part} cannot be checked, because its schema {key} is invalid: {error}");
             let undecoded = |error| format!("the {part} does not decode under its schema {key}: {error}");
             let schema = registry.parse(key, known).map_err(unparsed)?;
-            let checked =
-                if payloads == PayloadCheck::Satisfies { schema.enforce(framed) } else { schema.validate(framed) };
+            let checked = if check == PayloadCheck::Satisfies {
+                schema.enforce(framed, allowance)
+            } else {
+                schema.validate(framed, allowance)
+            };
             checked.map_err(undecoded)?;
         }
         self.last_found = Some(key);

@@ -25,7 +25,7 @@ pub(super) async fn apply(format: Option<&str>, reply: &mut Reply, admin: &Admin
                 false => admin.schema(SchemaKey::Id(stored.id)).await?.imports,
             };
             let text = std::mem::take(&mut stored.definition.text);
-            stored.definition.text = offload(workers, Lane::Search, move || serialize(&text, &imports)).await?;
+            stored.definition.text = offload(workers, Lane::Parsing, move || serialize(&text, &imports)).await?;
             Ok(())
         }
         Format::Avro if is_asked("resolved") && !stored.definition.references.is_empty() => {

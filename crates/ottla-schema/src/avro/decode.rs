@@ -13,8 +13,8 @@ use super::types::{Record, Type, TypeId, Types, Union};
 use super::{Schema, excerpt};
 use crate::fault::Fault;
 use crate::json_value::Quoted;
-use crate::limits::{DEPTH_MAX, JSON_BYTES_MAX};
-use crate::{Error, View};
+use crate::limits::{DEPTH_MAX, JSON_BYTES_MAX, RECORD_STEPS_MAX};
+use crate::{Allowance, Error, View};
 
 /// Nulls and records take no bytes, so a few bytes could stand for any number of them. A payload can have this many
 /// values, and [`VALUES_PER_BYTE_MAX`] more for each of its bytes.
@@ -30,17 +30,20 @@ pub(super) fn to_json(schema: &Schema, payload: &[u8], view: View) -> Result<Str
     Ok(json)
 }
 
-pub(super) fn validate(schema: &Schema, payload: &[u8]) -> Result<(), Error> {
-    read(schema, payload, None, View::Values)
+pub(super) fn validate(schema: &Schema, payload: &[u8], allowance: &Allowance) -> Result<(), Error> {
+    let value_count = read(schema, payload, None, View::Values)?;
+    Ok(allowance.spend(value_count)?)
 }
 
-fn read(schema: &Schema, payload: &[u8], json: Option<&mut String>, view: View) -> Result<(), Error> {
-    let values_left = payload.len().saturating_mul(VALUES_PER_BYTE_MAX).saturating_add(FREE_VALUES_MAX);
+/// Returns the number of values.
+fn read(schema: &Schema, payload: &[u8], json: Option<&mut String>, view: View) -> Result<usize, Error> {
+    let values_left =
+        payload.len().saturating_mul(VALUES_PER_BYTE_MAX).saturating_add(FREE_VALUES_MAX).min(RECORD_STEPS_MAX);
     let mut decoder =
         Decoder { types: &schema.types, rest: payload, values_left, union_steps_left: UNION_STEPS_MAX, json, view };
     decoder.value(schema.root, 0).map_err(|fault| fault.into_error(schema.root_name()))?;
     match decoder.rest.len() {
-        0 => Ok(()),
+        0 => Ok(values_left - decoder.values_left),
         left => Err(Error(format!(
             "the value ends after {} of the payload's {} bytes",
             payload.len() - left,

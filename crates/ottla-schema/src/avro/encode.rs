@@ -10,7 +10,7 @@ use super::{Schema, decimal, excerpt, put_bytes, put_long, some_of};
 use crate::fault::Fault;
 use crate::json_value::Json;
 use crate::limits::{DEPTH_MAX, JSON_BYTES_MAX, STEPS_MAX};
-use crate::{DecimalStrings, Error};
+use crate::{Allowance, DecimalStrings, Error};
 
 /// Defaults can contain defaults, and unions are tried branch by branch, so the work can be exponential. A step is a value
 /// or one of its bytes. [`STEPS_MAX`] are allowed, and this many for each byte of JSON.
@@ -28,17 +28,19 @@ pub(super) fn from_json(
     json: &Json,
     json_bytes: usize,
     decimals: DecimalStrings,
+    allowance: &Allowance,
 ) -> Result<Vec<u8>, Error> {
     let steps_left = json_bytes.saturating_mul(STEPS_PER_BYTE_MAX).saturating_add(STEPS_MAX);
     let mut encoder = Encoder { decimals, ..Encoder::new(&schema.types, steps_left) };
     encoder.value(schema.root, json, 0).map_err(|fault| fault.into_error(schema.root_name()))?;
+    allowance.spend(steps_left - encoder.steps_left)?;
     Ok(encoder.payload)
 }
 
 /// True if `json`, a value of the branch at `position`, could be encoded as something else unless it names that branch.
 pub(super) fn is_ambiguous(types: &Types, union: &Union, position: usize, json: &str, steps_left: &mut usize) -> bool {
     let mut encoder = Encoder::new(types, *steps_left);
-    let Some(json) = encoder.spend(json.len()).ok().and_then(|()| Json::parse(json).ok()) else {
+    let Some(json) = encoder.spend(json.len()).ok().and_then(|()| Json::parse_record(json).ok()) else {
         *steps_left = encoder.steps_left;
         return true;
     };

@@ -33,7 +33,7 @@ use self::parse::Parser;
 use self::types::{TypeId, Types};
 use crate::json_value::Json;
 use crate::limits::TEXT_BYTES_MAX;
-use crate::{DecimalStrings, Error, Incompatibility, View};
+use crate::{Allowance, DecimalStrings, Error, Incompatibility, View};
 
 /// An Avro schema with the types that it imports.
 #[derive(Debug)]
@@ -95,12 +95,17 @@ impl Schema {
         decode::to_json(self, payload, view)
     }
 
-    pub(crate) fn validate(&self, payload: &[u8]) -> Result<(), Error> {
-        decode::validate(self, payload)
+    pub(crate) fn validate_within(&self, payload: &[u8], allowance: &Allowance) -> Result<(), Error> {
+        decode::validate(self, payload, allowance)
     }
 
-    pub(crate) fn encode_as(&self, json: &str, decimals: DecimalStrings) -> Result<Vec<u8>, Error> {
-        encode::from_json(self, &Json::parse(json)?, json.len(), decimals)
+    pub(crate) fn encode_within(
+        &self,
+        json: &str,
+        decimals: DecimalStrings,
+        allowance: &Allowance,
+    ) -> Result<Vec<u8>, Error> {
+        encode::from_json(self, &Json::parse_record(json)?, json.len(), decimals, allowance)
     }
 
     /// The first part of every path: the name of the outermost type, if it has one.
@@ -113,6 +118,14 @@ impl Schema {
 impl Schema {
     fn decode(&self, payload: &[u8]) -> Result<String, Error> {
         self.decode_as(payload, View::Lossless)
+    }
+
+    fn validate(&self, payload: &[u8]) -> Result<(), Error> {
+        self.validate_within(payload, &Allowance::default())
+    }
+
+    fn encode_as(&self, json: &str, decimals: DecimalStrings) -> Result<Vec<u8>, Error> {
+        self.encode_within(json, decimals, &Allowance::default())
     }
 
     fn encode(&self, json: &str) -> Result<Vec<u8>, Error> {

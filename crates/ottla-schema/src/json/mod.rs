@@ -2,16 +2,19 @@
 //!
 //! - `parse.rs` turns the documents into a [`Graph`] (`graph.rs`), with the help of `keywords.rs` and `uri.rs`.
 //! - `compatibility/` compares two graphs, with the help of `instance.rs` and `patterns.rs`.
-//! - `validator.rs` checks records.
+//! - `validator.rs` checks records, which it reads through `document.rs` and `node.rs`. `pattern/` matches regular expressions.
 //! - `types.rs` and `number.rs` have the arithmetic of types and numbers.
 
 mod compatibility;
+mod document;
 mod error_cost;
 mod graph;
 mod instance;
 mod keywords;
+mod node;
 mod number;
 mod parse;
+mod pattern;
 mod patterns;
 #[cfg(test)]
 mod tests;
@@ -23,11 +26,12 @@ use std::sync::OnceLock;
 
 use serde::de::IgnoredAny;
 
+use self::document::Document;
 use self::graph::Graph;
 use self::validator::Validator;
 use crate::json_value::Json;
 use crate::limits::JSON_BYTES_MAX;
-use crate::{Error, Incompatibility};
+use crate::{Allowance, Error, Incompatibility};
 
 /// The most characters of a user's name or value that a message repeats.
 const EXCERPT_CHARS_MAX: usize = 200;
@@ -80,14 +84,25 @@ impl Schema {
         json_text(payload).map(drop)
     }
 
-    pub(crate) fn enforce(&self, payload: &[u8]) -> Result<(), Error> {
+    /// Returns the text of a `payload` that satisfies the schema.
+    pub(crate) fn enforce<'a>(&self, payload: &'a [u8], allowance: &Allowance) -> Result<&'a str, Error> {
         check_size(payload)?;
-        self.validator()?.check(&Json::parse(json_text(payload)?)?, &self.graph)
+        let (validator, text) = (self.validator()?, json_text(payload)?);
+        validator.check(&Document::read(text, allowance)?, &self.graph)?;
+        Ok(text)
     }
 
-    pub(crate) fn encode(&self, json: &str) -> Result<Vec<u8>, Error> {
-        self.validator()?.check(&Json::parse(json)?, &self.graph)?;
-        Ok(without_whitespace(json).into_bytes())
+    pub(crate) fn encode_within(&self, json: &str, allowance: &Allowance) -> Result<Vec<u8>, Error> {
+        Ok(without_whitespace(self.enforce(json.as_bytes(), allowance)?).into_bytes())
+    }
+
+    #[cfg(test)]
+    fn encode(&self, json: &str) -> Result<Vec<u8>, Error> {
+        self.encode_within(json, &Allowance::default())
+    }
+
+    pub(crate) fn pattern_bytes(&self) -> usize {
+        self.validator().map_or(0, |validator| validator.pattern_bytes)
     }
 
     pub(crate) fn check_usable(&self) -> Result<(), Error> {

@@ -1,24 +1,22 @@
 //! [`Patterns`]: matches the names and values in one schema against the patterns of another, as records are matched.
 
-use std::collections::BTreeMap;
-
-use jsonschema::error::ValidationErrorKind;
-use serde_json::json;
+use std::collections::BTreeSet;
 
 use super::graph::text_steps;
-use super::validator::options;
+use super::pattern::Compiler;
+use crate::Allowance;
 
 /// The most patterns that one comparison compiles, and the most steps that it spends on matches. The rest stays undecided.
 const PATTERNS_MAX: usize = 100;
 const MATCH_STEPS_MAX: usize = 50_000;
 
-const BACKTRACKS_MAX: usize = 1000;
-
 /// The patterns that a comparison has met.
 #[derive(Default)]
 pub(super) struct Patterns {
-    compiled: BTreeMap<String, Option<jsonschema::Validator>>,
+    compiler: Compiler,
+    invalid: BTreeSet<String>,
     steps: usize,
+    allowance: Allowance,
 }
 
 impl Patterns {
@@ -28,17 +26,16 @@ impl Patterns {
             return Some(false);
         }
         self.steps += text_steps(text) * text_steps(pattern);
-        if self.steps > MATCH_STEPS_MAX {
+        let is_one_too_many = !self.compiler.has(pattern) && self.compiler.count() + self.invalid.len() >= PATTERNS_MAX;
+        if self.steps > MATCH_STEPS_MAX || is_one_too_many || self.invalid.contains(pattern) {
             return None;
         }
 
-        if !self.compiled.contains_key(pattern) && self.compiled.len() < PATTERNS_MAX {
-            self.compiled.insert(pattern.to_owned(), options(BACKTRACKS_MAX).build(&json!({"pattern": pattern})).ok());
-        }
-        match self.compiled.get(pattern)?.as_ref()?.validate(&json!(text)) {
-            Ok(()) => Some(true),
-            Err(error) => matches!(error.kind(), ValidationErrorKind::Pattern { .. }).then_some(false),
-        }
+        let Ok(compiled) = self.compiler.compile(pattern) else {
+            self.invalid.insert(pattern.to_owned());
+            return None;
+        };
+        compiled.is_match(text, &self.allowance).ok()
     }
 }
 

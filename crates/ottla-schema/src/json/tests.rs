@@ -158,8 +158,8 @@ fn every_keyword_counts_in_the_spelling_of_its_draft() {
         (json!({"$ref": "#/$defs/Map<a, b>", "$defs": {"Map<a, b>": {"const": 1}}}), json!(1), json!(2)),
     ] {
         let parsed = parse(&schema, &[]).unwrap();
-        assert_eq!(parsed.enforce(valid.to_string().as_bytes()), Ok(()), "{schema}");
-        assert!(parsed.enforce(invalid.to_string().as_bytes()).is_err(), "{schema}");
+        assert_eq!(parsed.encode(&valid.to_string()).map(drop), Ok(()), "{schema}");
+        assert!(parsed.encode(&invalid.to_string()).is_err(), "{schema}");
         assert_eq!(parsed.validate(invalid.to_string().as_bytes()), Ok(()));
     }
 }
@@ -179,6 +179,36 @@ fn the_check_of_a_record_is_bounded() {
     for pattern in ["^(a+)+$", "^(a+)+\\1$"] {
         let schema = parse(&json!({"pattern": pattern}), &[]).unwrap();
         assert!(schema.encode(&format!("\"{}!\"", "a".repeat(100))).is_err());
+    }
+}
+
+#[test]
+fn a_check_that_is_cut_short_accepts_nothing() {
+    let slow = r"(?=.*\d).{8,}";
+    let letters = "a".repeat(10_000);
+    for (schema, value) in [
+        (json!({"not": {"pattern": slow}}), json!(letters)),
+        (json!({"patternProperties": {slow: false}}), json!({&letters: 1})),
+        (json!({"propertyNames": {"not": {"pattern": slow}}}), json!({&letters: 1})),
+    ] {
+        let error = parse(&schema, &[]).unwrap().encode(&value.to_string()).unwrap_err().0;
+        assert!(error.contains("too many steps"), "{schema}: {error}");
+    }
+}
+
+#[test]
+fn values_are_compared_by_meaning_and_the_last_of_repeated_keys_counts() {
+    let unique = json!({"uniqueItems": true});
+    for (schema, valid, invalid) in [
+        (&unique, "[9007199254740992, 9007199254740993, 0, false, [], {}]", "[1, 1.0]"),
+        (&unique, r#"[{"a": [1]}, {"a": [2]}]"#, r#"[{"a": 1, "b": "é"}, {"b": "\u00e9", "a": 1e0}]"#),
+        (&json!({"const": {"a": [1, "x"]}}), r#"{"a": 0, "\u0061": [1.0, "x"]}"#, r#"{"a": [1, "x"], "a": 0}"#),
+        (&json!({"maxProperties": 1}), r#"{"a": {"b": 1, "c": 2}, "a": 2}"#, r#"{"a": 1, "b": 2}"#),
+        (&json!({}), r#"["\ud83d\ude00", 1e308]"#, r#"["\ud83d"]"#),
+        (&json!({}), "-0", "1e309"),
+    ] {
+        let parsed = parse(schema, &[]).unwrap();
+        assert_eq!([valid, invalid].map(|json| parsed.encode(json).is_ok()), [true, false], "{valid} {invalid}");
     }
 }
 
@@ -224,6 +254,14 @@ fn names() -> impl Strategy<Value = &'static str> {
 }
 
 proptest! {
+    #[test]
+    fn a_record_that_is_read_in_place_gets_the_verdict_of_its_tree(schema in schemas(), all in prop::collection::vec(values(), 8)) {
+        let (parsed, expected) = (parse(&schema, &[]).unwrap(), jsonschema::draft202012::new(&schema).unwrap());
+        for value in all {
+            prop_assert_eq!(parsed.encode(&format!("{value:#}")).is_ok(), expected.is_valid(&value), "{} {}", schema, value);
+        }
+    }
+
     #[test]
     fn returned_texts_keep_the_identity(schema in schemas(), number in "-?[1-9][0-9]{0,24}(\\.[0-9]{1,3})?(e-?[0-9])?", title: String) {
         let text = format!("{{\"title\": {}, \"default\": {number}, \"allOf\": [{schema:#}]}}", json!(title));

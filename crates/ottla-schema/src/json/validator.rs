@@ -1,17 +1,29 @@
 //! [`Validator`]: checks records, with the library `jsonschema`. It is built without access to files and the network.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use jsonschema::json::Node as _;
 use jsonschema::paths::LocationSegment;
-use jsonschema::{Draft, PatternOptions, Registry, ValidationError, ValidationOptions};
+use jsonschema::{Draft, Keyword, PatternOptions, Registry, ValidationError};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
+use super::document::Document;
 use super::graph::{Graph, Rule};
+use super::node::{InPlace, Node};
+use super::pattern::{Compiler, Pattern};
 use super::{error_cost, excerpt, parse};
 use crate::Error;
+use crate::allowance::Exhausted;
 use crate::json_value::Json;
 use crate::limits::DEPTH_MAX;
 
-/// The most steps back in one match of a pattern with lookaround or backreferences. Other patterns take linear time.
+/// The most steps back that the library takes in one match of `patternProperties`.
 const BACKTRACKS_MAX: usize = 100_000;
+
+/// An estimate of the memory that the library takes for each pattern of `patternProperties`.
+const NAME_PATTERN_BYTES: usize = 32 << 10;
 
 /// The most subschemas that may apply within each other. The library follows them by recursion.
 const RECURSION_MAX: usize = 1000;
@@ -27,14 +39,33 @@ const DRAFTS: [(&str, Draft); 5] = [
 
 #[derive(Debug)]
 pub(super) struct Validator {
-    compiled: jsonschema::Validator,
+    compiled: jsonschema::Validator<InPlace>,
+    /// The patterns of `patternProperties` that backtrack. The library matches those itself, and counts no steps. So the names
+    /// of a record are matched here first, to see that they are affordable.
+    name_patterns: Vec<Arc<Pattern>>,
+    pub(super) pattern_bytes: usize,
     /// The most subschemas that apply within each other to one value.
     chain_length: usize,
+}
+
+/// The keyword `pattern`, in place of the library's.
+struct PatternKeyword {
+    text: String,
+    pattern: Arc<Pattern>,
 }
 
 impl Validator {
     /// Compiles the canonical `document`, which has `graph`.
     pub(super) fn new(document: &Json, imports: &[(String, Json)], graph: &Graph) -> Result<Validator, Error> {
+        // The library takes seconds to compile such a chain.
+        let chain_length = chain_length(graph);
+        if chain_length > RECURSION_MAX {
+            return Err(unusable(&format!("it has a chain of more than {RECURSION_MAX} nested subschemas")));
+        }
+        let mut patterns = Compiler::default();
+        let name_patterns = name_patterns(graph, &mut patterns).map_err(|error| unusable(&error))?;
+        let patterns = Arc::new(Mutex::new(patterns));
+
         let documents = linked(document, imports)?;
         let declared = document.get("$schema").and_then(Json::as_str).unwrap_or_default();
         let declared = DRAFTS.into_iter().find(|(name, _)| declared.contains(name));
@@ -50,45 +81,96 @@ impl Validator {
 
         let mut first_error = None;
         for (root, draft) in attempts {
-            match compile(root, &documents, draft) {
-                Ok(compiled) => return Ok(Validator { compiled, chain_length: chain_length(graph) }),
+            match compile(root, &documents, draft, patterns.clone()) {
+                Ok(compiled) => {
+                    let pattern_bytes = patterns.lock().size_in_bytes();
+                    return Ok(Validator { compiled, name_patterns, pattern_bytes, chain_length });
+                }
                 Err(error) => first_error.get_or_insert(error),
             };
         }
-        Err(Error(format!("the schema cannot check records: {}", excerpt(&first_error.unwrap_or_default()))))
+        Err(unusable(&first_error.unwrap_or_default()))
     }
 
-    pub(super) fn check(&self, value: &Json, graph: &Graph) -> Result<(), Error> {
-        if (value.depth() + 1) * self.chain_length > RECURSION_MAX {
+    pub(super) fn check(&self, document: &Document<'_>, graph: &Graph) -> Result<(), Error> {
+        if (document.depth + 1) * self.chain_length > RECURSION_MAX {
             return Err(Error(format!("the check could go through more than {RECURSION_MAX} nested subschemas")));
         }
 
-        let value = value.to_value(&str::to_owned);
-        if self.compiled.is_valid(&value) {
+        let value = Node::root(document);
+        if !self.name_patterns.is_empty() {
+            self.pay_for_names(value)?;
+        }
+        let is_valid = self.compiled.is_valid(value);
+        document.allowance.spend(0)?;
+        if is_valid {
             return Ok(());
         }
-        if !error_cost::is_affordable(graph, &value) {
-            return Err(Error("$: the value does not match the schema".to_owned()));
+
+        let reason = error_cost::is_affordable(graph, value).then(|| self.compiled.validate(value).err()).flatten();
+        let reason = reason.filter(|_| document.allowance.spend(0).is_ok());
+        Err(reason.map_or_else(|| Error("$: the value does not match the schema".to_owned()), |it| describe(&it)))
+    }
+
+    fn pay_for_names(&self, value: Node<'_>) -> Result<(), Exhausted> {
+        for name in value.keys().map(Node::text) {
+            self.name_patterns.iter().try_for_each(|pattern| pattern.is_match(&name, value.allowance()).map(drop))?;
         }
-        self.compiled.validate(&value).map_err(|error| describe(&error))
+        value.values().try_for_each(|inner| self.pay_for_names(inner))
     }
 }
 
-/// The options of every use of the library. `format` and the keywords for content are only annotations.
-pub(super) fn options<'a>(backtracks_max: usize) -> ValidationOptions<'a> {
-    jsonschema::options()
+impl<'a> Keyword<'a, InPlace> for PatternKeyword {
+    fn validate(&self, value: Node<'a>) -> Result<(), ValidationError<'a>> {
+        match self.is_valid(value) {
+            true => Ok(()),
+            false => Err(ValidationError::custom(format!("the value does not match \"{}\"", self.text))),
+        }
+    }
+
+    fn is_valid(&self, value: Node<'a>) -> bool {
+        value.as_string().is_none_or(|text| self.pattern.is_match(&text, value.allowance()) == Ok(true))
+    }
+}
+
+fn unusable(problem: &str) -> Error {
+    Error(format!("the schema cannot check records: {}", excerpt(problem)))
+}
+
+/// See [`Validator::name_patterns`]. An invalid pattern is left to the library, which knows whether it is ever used.
+fn name_patterns(graph: &Graph, patterns: &mut Compiler) -> Result<Vec<Arc<Pattern>>, String> {
+    let texts = BTreeSet::from_iter(graph.nodes.iter().filter_map(|node| node.patterns()).flat_map(|it| it.keys()));
+    let mut backtracking = Vec::new();
+    for text in texts {
+        patterns.reserve(NAME_PATTERN_BYTES)?;
+        backtracking.extend(patterns.compile(text).ok().filter(|it| matches!(**it, Pattern::Backtracking(_))));
+    }
+    Ok(backtracking)
+}
+
+/// `format` and the keywords for content are only annotations.
+fn compile(
+    root: &Value,
+    documents: &[Value],
+    draft: Draft,
+    patterns: Arc<Mutex<Compiler>>,
+) -> Result<jsonschema::Validator<InPlace>, String> {
+    let resources = documents.iter().enumerate().map(|(position, document)| (uri_of(position), document));
+    let registry = Registry::new().draft(draft).extend(resources).and_then(|builder| builder.prepare());
+    let registry = registry.map_err(|error| error.to_string())?;
+
+    let options = jsonschema::options_for::<InPlace>()
         .offline()
         .should_validate_formats(false)
         .without_content_encoding_support("base64")
         .without_content_media_type_support("application/json")
-        .with_pattern_options(PatternOptions::fancy_regex().backtrack_limit(backtracks_max))
-}
-
-fn compile(root: &Value, documents: &[Value], draft: Draft) -> Result<jsonschema::Validator, String> {
-    let resources = documents.iter().enumerate().map(|(position, document)| (uri_of(position), document));
-    let registry = Registry::new().draft(draft).extend(resources).and_then(|builder| builder.prepare());
-    let registry = registry.map_err(|error| error.to_string())?;
-    options(BACKTRACKS_MAX).with_draft(draft).with_registry(&registry).build(root).map_err(|error| error.to_string())
+        .with_pattern_options(PatternOptions::fancy_regex().backtrack_limit(BACKTRACKS_MAX))
+        .with_keyword("pattern", move |_, text, _| {
+            let text = text.as_str().ok_or_else(|| ValidationError::custom("a pattern must be a string"))?;
+            let pattern = patterns.lock().compile(text).map_err(ValidationError::custom)?;
+            Ok(Box::new(PatternKeyword { text: excerpt(text), pattern }) as Box<dyn for<'a> Keyword<'a, InPlace>>)
+        });
+    options.with_draft(draft).with_registry(&registry).build(root).map_err(|error| error.to_string())
 }
 
 /// The imports and then the document, which refer to each other by [`uri_of`]. Names of references need not be URIs, nor unique.

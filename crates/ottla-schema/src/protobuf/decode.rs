@@ -19,10 +19,15 @@ use super::types::{Field, Label, Message, Types};
 use super::{decimal, selection};
 use crate::View;
 use crate::fault::Fault;
-use crate::limits::JSON_BYTES_MAX;
+use crate::limits::{JSON_BYTES_MAX, check_memory};
+
+/// The memory of one occurrence of a field, of an entry of a map, and of a field of a well-known type such as `Struct`.
+const FIELD_BYTES: usize = 64;
+const ENTRY_BYTES: usize = 192;
+const WELL_KNOWN_FIELD_BYTES: usize = 512;
 
 pub(super) fn decode(types: &Types, message: &Message, bytes: &[u8], view: View) -> Result<String, Fault> {
-    let mut decoder = Decoder { types, view, out: String::new() };
+    let mut decoder = Decoder { types, view, out: String::new(), memory: 0 };
     decoder.message(message, bytes, 0)?;
     decoder.check_size()?;
     Ok(decoder.out)
@@ -32,6 +37,8 @@ struct Decoder<'a> {
     types: &'a Types,
     view: View,
     out: String,
+    /// The bytes that it has taken besides `out`. Those that are free again still count, which bounds the time too.
+    memory: usize,
 }
 
 /// The fields of an encoded message.
@@ -46,13 +53,17 @@ struct Occurrences<'a> {
 impl Decoder<'_> {
     fn message(&mut self, message: &Message, bytes: &[u8], depth: usize) -> Result<(), Fault> {
         check_depth(depth)?;
+        if message.has_own_json() {
+            let field_count = self.count_fields(message, bytes, depth);
+            check_memory(field_count * WELL_KNOWN_FIELD_BYTES).map_err(|error| Fault::new(error.0))?;
+        }
         if let Some(json) = well_known(message, bytes) {
             let is_number = self.view == View::Values && message.name.ends_with("Int64Value");
             self.out.push_str(if is_number { json.trim_matches('"') } else { &json });
             return Ok(());
         }
 
-        let fields = occurrences(message, bytes)?;
+        let fields = self.occurrences(message, bytes)?;
         if let Some(number) = self.decimal(message, &fields) {
             self.out.push_str(&number);
             return Ok(());
@@ -103,11 +114,12 @@ impl Decoder<'_> {
                 self.key("value");
                 return self.message(message, value, depth + 1);
             }
-            self.fields(message, occurrences(message, value)?, depth + 1)
+            let fields = self.occurrences(message, value)?;
+            self.fields(message, fields, depth + 1)
         });
         if !matches!(decoded, Some(Ok(()))) {
             // Going on after the limit would let each of many values write up to it again.
-            self.check_size()?;
+            self.check_size().and_then(|()| self.reserve(0))?;
             self.out.truncate(start);
             self.encoded(value);
         }
@@ -158,10 +170,12 @@ impl Decoder<'_> {
 
     /// Writes the entries by key. The last entry with a key counts.
     fn map(&mut self, field: &Field, key: &Field, value: &Field, raws: &[Raw<'_>], depth: usize) -> Result<(), Fault> {
+        let entry_type = &self.types.messages[field.target];
         let mut entries = BTreeMap::new();
         for raw in raws {
             field.unpack(*raw, |raw| {
-                let mut parts = occurrences(&self.types.messages[field.target], contents(raw))?.known;
+                self.reserve(ENTRY_BYTES)?;
+                let mut parts = self.occurrences(entry_type, contents(raw))?.known;
                 let mut take = |field: &Field| parts.remove(&field.number).map(|(_, raws)| raws).unwrap_or_default();
                 let name = last(key, &take(key))?;
                 str::from_utf8(contents(name)).map_err(|_| Fault::new("a key is not UTF-8"))?;
@@ -182,6 +196,7 @@ impl Decoder<'_> {
     fn singular(&mut self, field: &Field, raws: &[Raw<'_>], depth: usize) -> Result<(), Fault> {
         let last = last(field, raws)?;
         if raws.len() > 1 && matches!(field.kind, Type::Message | Type::Group) {
+            self.reserve(raws.iter().map(|raw| contents(*raw).len()).sum())?;
             let merged: Vec<u8> = raws.iter().flat_map(|raw| contents(*raw)).copied().collect();
             return self.value(field, Raw::Bytes(&merged), depth);
         }
@@ -222,6 +237,42 @@ impl Decoder<'_> {
         self.check_size()
     }
 
+    /// Groups the fields by number. Of the fields of a oneof, the last one stays.
+    fn occurrences<'a>(&mut self, message: &'a Message, mut bytes: &'a [u8]) -> Result<Occurrences<'a>, Fault> {
+        let mut fields = Occurrences::default();
+        let mut chosen = BTreeMap::new();
+        while !bytes.is_empty() {
+            let (number, raw) = take_field(&mut bytes)?;
+            let Some(field) = message.field(number) else {
+                raw.put_field(number, &mut fields.unknown);
+                continue;
+            };
+
+            self.reserve(FIELD_BYTES)?;
+            if let Some(other) = field.oneof.and_then(|oneof| chosen.insert(oneof, number)).filter(|it| *it != number) {
+                fields.known.remove(&other);
+            }
+            fields.known.entry(number).or_insert((field, Vec::new())).1.push(raw);
+        }
+        Ok(fields)
+    }
+
+    /// The number of fields in `bytes`, with those of the messages in them.
+    fn count_fields(&self, message: &Message, mut bytes: &[u8], depth: usize) -> usize {
+        let mut count = 0;
+        while let Ok((number, raw)) = take_field(&mut bytes) {
+            let inner = message.field(number).filter(|field| field.kind == Type::Message && check_depth(depth).is_ok());
+            count +=
+                1 + inner.map_or(0, |it| self.count_fields(&self.types.messages[it.target], contents(raw), depth + 1));
+        }
+        count
+    }
+
+    fn reserve(&mut self, bytes: usize) -> Result<(), Fault> {
+        self.memory += bytes;
+        check_memory(self.memory).map_err(|error| Fault::new(error.0))
+    }
+
     fn key(&mut self, key: &str) {
         self.comma();
         self.string(key);
@@ -258,25 +309,6 @@ fn well_known(message: &Message, bytes: &[u8]) -> Option<String> {
     let is_ambiguous = json.starts_with(r#"{"@bytes":"#)
         && serde_json::from_str(&json).is_ok_and(|json| escaped_bytes(&json).is_some());
     (!is_ambiguous && again.encoded_len() == decoded.encoded_len()).then_some(json)
-}
-
-/// Groups the fields by number. Of the fields of a oneof, the last one stays.
-fn occurrences<'a>(message: &'a Message, mut bytes: &'a [u8]) -> Result<Occurrences<'a>, Fault> {
-    let mut fields = Occurrences::default();
-    let mut chosen = BTreeMap::new();
-    while !bytes.is_empty() {
-        let (number, raw) = take_field(&mut bytes)?;
-        let Some(field) = message.field(number) else {
-            raw.put_field(number, &mut fields.unknown);
-            continue;
-        };
-
-        if let Some(other) = field.oneof.and_then(|oneof| chosen.insert(oneof, number)).filter(|it| *it != number) {
-            fields.known.remove(&other);
-        }
-        fields.known.entry(number).or_insert((field, Vec::new())).1.push(raw);
-    }
-    Ok(fields)
 }
 
 /// The last of `raws`, or else the zero of the field's type.

@@ -12,6 +12,7 @@ use prost_reflect::prost_types::{
 use super::encoding::{Raw, take_field};
 use super::names::qualify;
 use crate::Error;
+use crate::json_value::string_len;
 use crate::limits::{DEPTH_MAX, IMPORTS_MAX, TEXT_BYTES_MAX};
 
 /// The deepest nesting of messages, as in protoc, and of the value of an option.
@@ -279,7 +280,7 @@ pub(super) fn tokens(mut text: &str) -> impl Iterator<Item = &str> {
         let length = match text.chars().next()? {
             '/' if text.starts_with("/*") => after("*/", 2),
             _ if is_comment(text) => after("\n", 1),
-            '"' | '\'' => string_length(text.as_bytes()),
+            '"' | '\'' => string_len(text.as_bytes()),
             first if is_word(first) => text.find(|next| !is_word(next)).unwrap_or(text.len()),
             first => first.len_utf8(),
         };
@@ -296,15 +297,6 @@ fn is_comment(text: &str) -> bool {
 
 fn is_word(character: char) -> bool {
     character.is_ascii_alphanumeric() || character == '_'
-}
-
-/// The length of the string that `text` begins with, with its quotes.
-fn string_length(text: &[u8]) -> usize {
-    let mut at = 1;
-    while at < text.len() && text[at] != text[0] {
-        at += if text[at] == b'\\' { 2 } else { 1 };
-    }
-    text.len().min(at + 1)
 }
 
 /// The deepest nesting in the value of an option.

@@ -62,6 +62,8 @@ impl Schema {
         if printed == text {
             return Schema::new(&file, printed, identity);
         }
+        drop(file);
+
         // The printed text is stored, so it has to mean the same. A descriptor can say things that text cannot.
         let unprintable = |cause: &str| Error(format!("the schema cannot be written as .proto text: {cause}"));
         let file = linker.link(&printed).map_err(|error| unprintable(&error.0))?;
@@ -112,7 +114,7 @@ impl Schema {
     }
 
     pub(crate) fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, Error> {
-        let mut json = Json::parse(json)?.to_value(&str::to_owned);
+        let mut json = Json::parse_record_to_value(json)?;
         let (indexes, message) = selection::select(&self.types, &mut json, message)?;
         let payload = encode::encode(&self.types, message, &json).map_err(|fault| fault.into_error(&message.name))?;
         self.validate(&indexes, &payload)?;

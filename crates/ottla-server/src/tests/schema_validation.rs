@@ -211,6 +211,23 @@ fn a_payload_must_decode_if_the_topic_says_so() {
 }
 
 #[test]
+fn a_record_whose_check_takes_too_many_steps_is_invalid() {
+    run(async {
+        let story = Story::begin(SchemaValidation { payloads: PayloadCheck::Satisfies, ..VALUES }).await;
+        let config = Config { level: Some(Level::None), normalize: None };
+        story.broker.registry(&story.registry, Call::SetConfig { subject: None, config }).await.unwrap();
+        story.register("t-value", Format::Json, r#"{"pattern": "(?=.*[0-9]).{8,}"}"#).await;
+
+        let value = |text: &str| format!("\0\0\0\0\x02\"{text}\"").into_bytes();
+        let (valid, slow) = (value("abcdefg1"), value(&"a".repeat(10_000)));
+        let produce = |values| story.produce(with_values(BatchBuilder::new(Compression::Zstd), values));
+        let (mixed, only_valid) = ([&valid[..], &slow], [&valid[..]]);
+        assert_invalid(&produce(&mixed[..]).await, &[1], "too many steps");
+        assert_eq!(produce(&only_valid[..]).await.error_code, 0);
+    });
+}
+
+#[test]
 fn a_batch_that_decompresses_to_megabytes_is_checked_to_its_end() {
     run(async {
         let story = Story::begin(VALUES).await;

@@ -71,7 +71,9 @@ impl Leftover {
         match self {
             Leftover::Gap => (VerdictKind::Gap, AckNote::default()),
             Leftover::Unseen => (VerdictKind::Release, AckNote::deferral()),
-            Leftover::Unreadable(reason) => (VerdictKind::Release, AckNote { text: Some(reason), ..AckNote::default() }),
+            Leftover::Unreadable(reason) => {
+                (VerdictKind::Release, AckNote { text: Some(reason), ..AckNote::default() })
+            }
         }
     }
 }

@@ -8,7 +8,9 @@ use ottla_base::{TopicId, queue_headers};
 use ottla_protocol::messages::share_fetch_response::{AcquiredRecords, PartitionData};
 use ottla_protocol::messages::{ShareFetchResponse, Uuid};
 use ottla_protocol::tags;
-use ottla_records::{Batch, Compression, Excerpt, Field, HEADER_LEN, Malformed, Record, RecordHeader, batches, excerpts};
+use ottla_records::{
+    Batch, Compression, Excerpt, Field, HEADER_LEN, Malformed, Record, RecordHeader, batches, excerpts,
+};
 
 use super::acknowledge::{Leftover, Leftovers};
 use crate::{Error, Rejection, Result};

@@ -124,7 +124,7 @@ async fn encode(
     check_in_use(call).await?;
     let encoder = call.schemas().codec().encoder(call.schemas(), selector, message_type).await?;
     let decoded = Decoded { id: Some(encoder.id()), json: Ok(shortened(json.clone().into())) };
-    let encoded = call.offload(move || encoder.encode(&String::from_utf8_lossy(&json))).await;
+    let encoded = call.encode(move |allowance| encoder.encode_within(&String::from_utf8_lossy(&json), allowance)).await;
     let mismatch = |error| Error::invalid(format_args!("the JSON does not fit the subject {subject}: {error}"));
     *field = Some(encoded.map_err(mismatch)?.into());
     Ok(Some(decoded))

@@ -6,6 +6,7 @@ use ottla_admin::schemas::FromReply as _;
 use ottla_admin::schemas::{Encoder, Part, Selector};
 use ottla_admin::text::escapes;
 use ottla_protocol::registry::{self, Candidate, Definition, ErrorKind, Format, Imported, SchemaId, Version};
+use ottla_schema::Allowance;
 
 use super::request::{NewRecord, ProduceRequest};
 use super::{Fields, unprocessable};
@@ -50,15 +51,16 @@ impl Encoders {
         let texts = |record: &NewRecord<'_>| [record.key, record.value].map(|json| json.map(|it| it.get().to_owned()));
         let texts = Vec::from_iter(records.iter().map(texts));
         let encoders = self.clone();
-        call.offload(move || encoders.encode_all(texts)).await
+        call.encode(move |allowance| encoders.encode_all(texts, allowance)).await
     }
 
-    fn encode_all(&self, records: Vec<[Option<String>; 2]>) -> Result<Vec<Fields>> {
+    fn encode_all(&self, records: Vec<[Option<String>; 2]>, allowance: &Allowance) -> Result<Vec<Fields>> {
         let mut total_bytes = 0;
         let encode_record = |(index, [key, value]): (usize, [Option<String>; 2])| {
             // Partitioning compares the bytes of keys, and those of a JSON Schema are the JSON itself.
             let key = key.map(|key| escapes::normalize(&key));
-            let fields = [encode(&self.key, key, index, "key")?, encode(&self.value, value, index, "value")?];
+            let key = encode(&self.key, key, index, "key", allowance)?;
+            let fields = [key, encode(&self.value, value, index, "value", allowance)?];
             total_bytes += fields.iter().flatten().map(Bytes::len).sum::<usize>();
             if total_bytes > ENCODED_BYTES_MAX {
                 let message =
@@ -143,9 +145,15 @@ async fn register(call: &Call, subject: String, definition: Definition) -> Resul
     Ok(Version::from_reply(reply)?.schema.id)
 }
 
-fn encode(encoder: &Option<Encoder>, text: Option<String>, index: usize, name: &str) -> Result<Option<Bytes>> {
+fn encode(
+    encoder: &Option<Encoder>,
+    text: Option<String>,
+    index: usize,
+    name: &str,
+    allowance: &Allowance,
+) -> Result<Option<Bytes>> {
     let Some((encoder, text)) = encoder.as_ref().zip(text) else { return Ok(None) };
-    match encoder.encode(&String::from_iter(json::tokens(&text))) {
+    match encoder.encode_within(&String::from_iter(json::tokens(&text)), allowance) {
         Ok(bytes) => Ok(Some(bytes.into())),
         Err(error) => Err(unprocessable(format_args!("records[{index}].{name}: {error}")).with_code(CONVERSION_FAILED)),
     }

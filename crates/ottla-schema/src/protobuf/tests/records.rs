@@ -238,3 +238,15 @@ fn lines_may_end_in_a_carriage_return() {
     let lines = ["// A comment.", "message M { optional int32 a = 1; }", ""];
     assert_eq!(parse(&lines.join("\r")).identity(), parse(&lines.join("\n")).identity());
 }
+
+#[test]
+fn a_record_that_would_take_too_much_memory_is_not_converted() {
+    let schema = parse(&proto3(
+        "import 'google/protobuf/struct.proto'; message M { repeated M all = 1; google.protobuf.ListValue list = 2; }",
+    ));
+    let json = format!(r#"{{"all": [{}{{}}]}}"#, "{},".repeat(300_000));
+    assert!(schema.encode(&json, None).unwrap_err().0.contains("MiB of memory"));
+
+    let list = field(2, &field(1, &[0x20, 1]).repeat(200_000));
+    assert!(schema.decode(&[0], &list).unwrap_err().0.contains("MiB of memory"));
+}

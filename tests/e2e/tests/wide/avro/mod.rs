@@ -8,8 +8,8 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use ottla_protocol::registry::{Format, SchemaId};
-use ottla_schema::Schema;
 use ottla_schema::wire::{self, Framed};
+use ottla_schema::{Allowance, Schema};
 use testkit::{KafkaTools, proof};
 
 /// Two versions of a schema. A pair of equal ones would show little, so the second is the first variant that differs.
@@ -76,7 +76,7 @@ fn check_record(schema: &Schema, hex: &str, avro_json: &str) -> Result<()> {
     let decode = |payload: &[u8]| -> Result<String> {
         let bytes = [&wire::prefix(SchemaId(1)), payload].concat();
         let framed = Framed::parse(&bytes, None).context("it has a prefix")?;
-        schema.validate(&framed)?;
+        schema.validate(&framed, &Allowance::default())?;
         Ok(schema.decode(&framed)?)
     };
     let payload = schema.encode(avro_json, None)?;

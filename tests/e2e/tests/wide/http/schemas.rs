@@ -3,7 +3,7 @@
 use anyhow::Result;
 use rdkafka::Offset;
 use serde_json::{Value, json};
-use testkit::{HttpClient, Page};
+use testkit::{HttpClient, Page, ProcessUsage};
 
 use super::support::{assert_fails, client_of, elements, number, open_node};
 
@@ -39,6 +39,34 @@ fn the_proxy_encodes_with_schemas_and_the_api_decodes_on_demand() -> Result<()> 
         only_a_request_with_decode_sees_json(&client, format, id)?;
     }
     mistakes_have_the_proxys_codes_and_write_nothing(&client)
+}
+
+#[test]
+fn a_check_takes_little_memory_holds_up_no_reader_and_ends_with_its_client() -> Result<()> {
+    let node = open_node()?.start()?;
+    let client = client_of(&node);
+    let schema = json!({ "properties": { "password": { "pattern": r"(?=.*\d)(?=.*[a-z]).{8,}" } } }).to_string();
+    let body = |value: Value| json!({ "value_schema": schema, "records": [{ "value": value }] });
+    let password = |text: &str| body(json!({ "password": text }));
+    post(&client, "jsonschema", &password("abcdefg1"))?.json()?;
+    assert_fails(&post(&client, "jsonschema", &password("abcdefgh"))?, 422, "$.password: the value does not match");
+
+    let points = body(json!({ "points": vec![json!({ "t": 1 }); 100_000] }));
+    let growth = ProcessUsage::growth_during(node.pid(), || {
+        assert_eq!(post(&client, "jsonschema", &points).expect("the node responds").status, 200);
+    })?;
+    assert!(growth < 32 << 20, "800 KB of JSON have taken {} MiB", growth >> 20);
+
+    // Together these would take minutes.
+    let (slow, mut connections) = (password(&"a".repeat(4 << 20)).to_string(), Vec::new());
+    for _ in 0..6 {
+        let mut connection = client.header("Content-Type", "application/vnd.kafka.jsonschema.v2+json").connect()?;
+        connection.send("POST", "/topics/jsonschema", &slow)?;
+        connections.push(connection);
+    }
+    client.get("/api/v1/topics/jsonschema/partitions/0/records/0?decode=true")?.json()?;
+    drop(connections);
+    post(&client, "jsonschema", &password("abcdefg2"))?.json().map(drop)
 }
 
 fn post(client: &HttpClient, format: &str, body: &Value) -> Result<Page> {

@@ -75,7 +75,13 @@ pub struct Exchanged {
 
 impl JobClient {
     /// A client with connections of its own, on which the brokers see the user `principal`. `workers` decompress the jobs.
-    pub fn new(cluster: &ClusterClient, workers: Arc<dyn Workers>, principal: &Principal, group: &str, topics: &[String]) -> JobClient {
+    pub fn new(
+        cluster: &ClusterClient,
+        workers: Arc<dyn Workers>,
+        principal: &Principal,
+        group: &str,
+        topics: &[String],
+    ) -> JobClient {
         let leaders = Leaders::new(cluster.detached(""), user_hash(principal), group, topics);
         JobClient { leaders: Arc::new(leaders), trouble: Trouble::default(), probes: Probes::default(), workers }
     }

@@ -121,7 +121,7 @@ enum AppendStatus {
     Done,
     /// [`TURN_MAX`] has passed.
     TurnOver,
-    /// The next batch takes long, or waits for its Redis stream or for the schema registry.
+    /// The next batch takes long, or waits for its Redis stream, for the schema registry or for the check of its payloads.
     Blocked,
 }
 
@@ -220,6 +220,7 @@ impl ProduceProgress {
                 if self.schemas.is_unresolved() {
                     self.resolve_schemas(&broker).await;
                 }
+                self.schemas.check_payloads(&broker).await;
                 let of_job = broker.clone();
                 let append_rest = move || (self.append_on_worker(&of_job, status), self);
                 (status, self) = offload(&**broker.workers(), Lane::Append, append_rest).await;

@@ -3,9 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ottla_settings::{BrokerSettings, Layers, SecurityProtocol};
-
-use crate::sasl::unverified_claims;
+use ottla_settings::{BrokerSettings, Layers};
 
 const BUILDER: &str = "principal.builder.class";
 
@@ -22,18 +20,6 @@ pub fn of_settings(settings: &BrokerSettings, layers: &Layers) -> BTreeSet<Strin
                  write them for those principals (ssl.principal.mapping.rules can help), and remove {BUILDER}"
             ));
         }
-        if settings.protocol(listener).is_some_and(SecurityProtocol::has_sasl) {
-            problems.extend(unverified_claims(&properties).into_iter().map(|claim| {
-                let problem = match claim {
-                    "audience" => "expects no audience in OAuth tokens, so it rejects every token that names one",
-                    _ => "does not verify the issuer of OAuth tokens, so it accepts any issuer with the same keys",
-                };
-                format!(
-                    "listener {listener} {problem}: \
-                     set sasl.oauthbearer.expected.{claim}, or sasl.oauthbearer.allow.unverified.{claim}=true"
-                )
-            }));
-        }
     }
     problems
 }
@@ -43,27 +29,11 @@ mod tests {
     use super::*;
 
     fn check(settings: &str, expected: &[&str]) {
-        let own = "listeners=SASL_PLAINTEXT://:1 sasl.enabled.mechanisms=OAUTHBEARER";
-        let settings: Vec<_> = own.split(' ').chain(settings.split_whitespace()).map(String::from).collect();
+        let settings: Vec<_> = settings.split_whitespace().map(String::from).collect();
         let loaded = ottla_settings::load(None, &settings).unwrap();
-        let altered = loaded.layers.with_broker_configs(&[("sasl.enabled.mechanisms".into(), "PLAIN".into())].into());
-        let found = of_settings(&loaded.broker, &altered);
+        let found = of_settings(&loaded.broker, &loaded.layers);
         let is_as_expected = found.iter().zip(expected).all(|(found, expected)| found.contains(expected));
         assert!(found.len() == expected.len() && is_as_expected, "{settings:?}: {found:?}");
-    }
-
-    #[test]
-    fn oauth_is_a_problem_until_issuer_and_audience_are_expected_or_waived() {
-        check("", &["expected.issuer", "expected.audience"]);
-        check("sasl.oauthbearer.expected.issuer=a", &["rejects every token that names one"]);
-        check("sasl.oauthbearer.expected.issuer=a sasl.oauthbearer.expected.audience=b", &[]);
-        check(
-            "sasl.oauthbearer.allow.unverified.issuer=true sasl.oauthbearer.allow.unverified.audience=false",
-            &["audience"],
-        );
-        check("listener.name.sasl_plaintext.oauthbearer.sasl.oauthbearer.allow.unverified.audience=true", &["issuer"]);
-        check("sasl.enabled.mechanisms=PLAIN", &[]);
-        check("listeners=PLAINTEXT://:1", &[]);
     }
 
     #[test]

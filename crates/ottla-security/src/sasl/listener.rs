@@ -8,7 +8,7 @@ use ottla_metadata::{Image, ScramMechanism};
 use ottla_net::TaskScope;
 use ottla_settings::Properties;
 
-use super::oauth::{self, Validator};
+use super::oauth::Validator;
 use super::scram::{Challenge, ClientFirst};
 use super::server::Context;
 use super::users::Users;
@@ -124,13 +124,6 @@ impl Listener {
             })
         })
     }
-}
-
-/// Those of `issuer` and `audience` that a listener with `properties` does not expect of tokens, although it should.
-pub(crate) fn unverified_claims(properties: &Properties) -> Vec<&'static str> {
-    let mechanism = Mechanism::OAuthBearer;
-    let takes_tokens = enabled_mechanisms(properties).is_ok_and(|enabled| enabled.contains(&mechanism));
-    if takes_tokens { oauth::unverified_claims(Settings { properties, mechanism }) } else { Vec::new() }
 }
 
 fn enabled_mechanisms(properties: &Properties) -> Result<Vec<Mechanism>, String> {

@@ -35,7 +35,6 @@ use ottla_settings::Properties;
 
 pub use self::http::{HttpLogin, LoginError, Ticket};
 use self::lease::Stored;
-pub(crate) use self::listener::unverified_claims;
 pub use self::listener::{Event, LoginCount};
 pub use self::login::Login;
 pub use self::logouts::Logout;

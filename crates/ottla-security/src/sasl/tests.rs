@@ -29,6 +29,11 @@ use crate::credentials::{SaltedPassword, TokenKey, fingerprint, random_salt, tok
 
 const SCRAM: &str = "SCRAM-SHA-256";
 const MINUTE: Duration = Duration::from_secs(60);
+const OAUTH: [&str; 3] = [
+    "sasl.enabled.mechanisms=OAUTHBEARER",
+    "sasl.oauthbearer.allow.unverified.issuer=true",
+    "sasl.oauthbearer.allow.unverified.audience=true",
+];
 const LIST: &str = "listener.name.sasl_plaintext.plain.sasl.jaas.config=M required user_a=1 user_b=2;";
 
 /// Answers any request with the client's name.
@@ -328,7 +333,7 @@ async fn a_new_key_with_the_old_id_is_fetched_after_a_refusal() {
     };
     publish(&old);
     let url = format!("sasl.oauthbearer.jwks.endpoint.url=file:{}", file.path().display());
-    let world = World::new(&["sasl.enabled.mechanisms=OAUTHBEARER", &url]).unwrap();
+    let world = World::new(&[&OAUTH[..], &[url.as_str()]].concat()).unwrap();
     world.server.follow_keys(&world.scope);
     timer::sleep(MINUTE).await;
     publish(&new);
@@ -342,7 +347,7 @@ async fn a_new_key_with_the_old_id_is_fetched_after_a_refusal() {
 #[tokio::test(start_paused = true)]
 async fn a_client_is_left_to_try_again_while_the_providers_keys_are_missing() {
     let world =
-        World::new(&["sasl.enabled.mechanisms=OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=http://node/keys"])
+        World::new(&[&OAUTH[..], &["sasl.oauthbearer.jwks.endpoint.url=http://node/keys"]].concat())
             .unwrap();
     world.server.follow_keys(&world.scope);
     let client = world.stranger().await;

@@ -29,6 +29,9 @@ pub(crate) const REQUEST_MAX: Duration = Duration::from_secs(10);
 const PROXY_MAX: Duration = Duration::from_secs(5);
 const DIRECT_MAX: Duration = Duration::from_secs(4);
 
+/// The accepted responses. Kubernetes serves its keys only as the second type (RFC 7517, section 8.5).
+const MEDIA_TYPES: &str = "application/json, application/jwk-set+json";
+
 /// The most redirects of one request.
 const REDIRECTS_MAX: usize = 5;
 
@@ -250,7 +253,7 @@ impl Page {
             Some(_) => Message::get(&self.uri),
             None => Message::get(self.uri.path_and_query().map_or("/", |path| path.as_str())),
         };
-        message = message.header(HOST, self.authority()).header(USER_AGENT, "ottla").header(ACCEPT, "application/json");
+        message = message.header(HOST, self.authority()).header(USER_AGENT, "ottla").header(ACCEPT, MEDIA_TYPES);
         for (name, value) in request.headers {
             message = message.header(*name, *value);
         }

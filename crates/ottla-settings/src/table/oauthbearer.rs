@@ -15,6 +15,10 @@ settings! {
         /// URL of the identity provider's signing keys: `https://`, `http://` or `file:`.
         _ = Setting::string("sasl.oauthbearer.jwks.endpoint.url");
 
+        /// File of a bearer token that the node sends with its request for the keys, as Kubernetes' API server demands. It is read
+        /// for each request.
+        _ = Setting::string("sasl.oauthbearer.jwks.endpoint.token.location").ours();
+
         /// Interval at which the identity provider's keys are refreshed.
         _ = Setting::long("sasl.oauthbearer.jwks.endpoint.refresh.ms").default("3600000");
 
@@ -37,16 +41,16 @@ settings! {
         /// Maximum difference between the identity provider's clock and the broker's.
         _ = Setting::int("sasl.oauthbearer.clock.skew.seconds").default("30");
 
-        /// Accepted audiences; a token must list one of them. If unset, a token must list no audience.
+        /// Accepted audiences; a token must list one of them. A listener with OAUTHBEARER does not start without it.
         _ = Setting::list("sasl.oauthbearer.expected.audience").default("");
 
-        /// Issuer that a token must have.
+        /// Issuer that a token must have. A listener with OAUTHBEARER does not start without it.
         _ = Setting::string("sasl.oauthbearer.expected.issuer");
 
-        /// Accepts any audience if `sasl.oauthbearer.expected.audience` is unset, and suppresses the warning about it.
+        /// Accepts any audience if `sasl.oauthbearer.expected.audience` is unset, and so the tokens of other services.
         _ = Setting::boolean("sasl.oauthbearer.allow.unverified.audience").default("false");
 
-        /// Suppresses the warning that `sasl.oauthbearer.expected.issuer` is unset.
+        /// Accepts any issuer if `sasl.oauthbearer.expected.issuer` is unset, and so the tokens of the provider's other tenants.
         _ = Setting::boolean("sasl.oauthbearer.allow.unverified.issuer").default("false");
 
         /// Required scopes; a token must have all of them.

@@ -71,8 +71,9 @@ pub(super) const CODES: &[Explanation] = &[
         code: "jwks-fetch-failed",
         meaning: "The node could not fetch the identity provider's keys, and retries. Meanwhile it accepts only tokens \
                   that are signed with the keys that it has.",
-        remedy: "Check that it can reach `sasl.oauthbearer.jwks.endpoint.url`, and trusts that server's certificate.",
-        page: None,
+        remedy: "Check that it can reach `sasl.oauthbearer.jwks.endpoint.url`, and trusts that server's certificate. \
+                 After status 401 or 403, set `sasl.oauthbearer.jwks.endpoint.token.location`.",
+        page: Some("operating/sasl.md"),
     },
     Explanation {
         code: "certificate-expiring",

@@ -135,6 +135,7 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "restore.awaited",
         "restored.from.backup",
         "sasl.oauthbearer.expected.scope",
+        "sasl.oauthbearer.jwks.endpoint.token.location",
         "sasl.scram.initial.users",
         "schema.registry.id.min",
         "ssl.ca.location",

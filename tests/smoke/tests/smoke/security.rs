@@ -55,15 +55,13 @@ fn a_node_starts_and_tells_of_listeners_that_admit_nobody_or_too_many() -> Resul
         .setting("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CLOSED:SASL_PLAINTEXT,LAX:SASL_PLAINTEXT")
         .variable("KAFKA_JMX_OPTS", &format!("-Djava.security.auth.login.config={}", jaas.path().display()))
         .setting("listener.name.closed.sasl.enabled.mechanisms", "PLAIN")
-        .setting("listener.name.lax.sasl.enabled.mechanisms", "OAUTHBEARER")
-        // The node's own port, where no keys are to be had.
-        .setting("sasl.oauthbearer.jwks.endpoint.url", format!("http://{plain}/keys"))
-        .setting("sasl.oauthbearer.expected.audience", "ottla")
+        .setting("listener.name.lax.sasl.enabled.mechanisms", "PLAIN")
+        .setting("listener.name.lax.principal.builder.class", "com.example.Own")
         .start()?;
     broker.wait_for_log("no client can authenticate on listener CLOSED");
     broker.wait_for_log(&format!("the section KafkaServer of the JAAS file {}", jaas.path().display()));
-    broker.wait_for_log("listener LAX does not verify the issuer");
+    broker.wait_for_log("there is no JVM to load com.example.Own");
     let described = OttlaCli::new(&plain).run_to_end(&["cluster", "describe"], b"")?.stdout;
-    assert!(described.contains("- on broker 1, listener LAX does not verify the issuer"), "{described}");
+    assert!(described.contains("- on broker 1, there is no JVM to load com.example.Own"), "{described}");
     Ok(())
 }

@@ -5,18 +5,17 @@ use std::time::Duration;
 use ottla_base::Timestamp;
 use serde_json::Value;
 
-use crate::sasl::{Identity, LoginFailure, Settings};
+use crate::sasl::{Error, Identity, LoginFailure, Settings};
 
 /// The default of `sasl.oauthbearer.clock.skew.seconds`.
 pub(super) const SKEW: Duration = Duration::from_secs(30);
 
 /// The settings of a listener that concern claims.
 pub(super) struct Expectations {
+    /// `None` if the operator has said that any will do.
     issuer: Option<String>,
-    /// A token must name one of them.
+    /// A token must name one of them. Empty if the operator has said that any will do.
     audiences: Vec<String>,
-    /// True if there are no `audiences`, and the operator has said that any will do.
-    takes_any_audience: bool,
     /// A token must have all of them.
     scopes: Vec<String>,
     scope_claim: String,
@@ -25,18 +24,29 @@ pub(super) struct Expectations {
 }
 
 impl Expectations {
-    pub(super) fn new(settings: Settings<'_>) -> Expectations {
-        let skew = settings.duration("sasl.oauthbearer.clock.skew.seconds", Duration::from_secs).unwrap_or(SKEW);
+    /// Errors: the issuer or the audience is neither expected nor waived. Providers sign for many tenants and services with one key.
+    pub(super) fn new(settings: Settings<'_>) -> Result<Expectations, Error> {
+        let issuer = settings.get("sasl.oauthbearer.expected.issuer").map(str::to_owned);
         let audiences = settings.list("sasl.oauthbearer.expected.audience");
-        Expectations {
-            issuer: settings.get("sasl.oauthbearer.expected.issuer").map(str::to_owned),
-            takes_any_audience: audiences.is_empty() && allows_unverified(settings, "audience"),
+
+        let claims = [("issuer", issuer.is_some()), ("audience", !audiences.is_empty())];
+        let is_unverified = |(claim, is_expected): &(&str, bool)| !is_expected && !allows_unverified(settings, claim);
+        if let Some((claim, _)) = claims.into_iter().find(is_unverified) {
+            return Err(Error(format!(
+                "set sasl.oauthbearer.expected.{claim} to the {claim} of your tokens, or accept any {claim} with \
+                 sasl.oauthbearer.allow.unverified.{claim}=true"
+            )));
+        }
+
+        let skew = settings.duration("sasl.oauthbearer.clock.skew.seconds", Duration::from_secs).unwrap_or(SKEW);
+        Ok(Expectations {
+            issuer,
             audiences,
             scopes: settings.list("sasl.oauthbearer.expected.scope"),
             scope_claim: settings.get("sasl.oauthbearer.scope.claim.name").unwrap_or("scope").to_owned(),
             subject_claim: settings.get("sasl.oauthbearer.sub.claim.name").unwrap_or("sub").to_owned(),
             skew_ms: skew.as_millis() as i64,
-        }
+        })
     }
 
     /// Checks the `claims` of a token whose signature is right.
@@ -51,10 +61,8 @@ impl Expectations {
 
         let has_issuer = self.issuer.as_ref().is_none_or(|issuer| claims["iss"] == *issuer);
         demand(has_issuer, "the token's issuer is not sasl.oauthbearer.expected.issuer")?;
-        // A token that names an audience is for nobody else, also if the listener expects none.
-        let is_for_all = self.takes_any_audience || (self.audiences.is_empty() && claims["aud"].is_null());
         let is_for_us = texts(&claims["aud"]).any(|named| self.audiences.iter().any(|own| own == named));
-        demand(is_for_all || is_for_us, "the token's audience is not in sasl.oauthbearer.expected.audience")?;
+        demand(self.audiences.is_empty() || is_for_us, "the token's audience is not in sasl.oauthbearer.expected.audience")?;
         let scopes: Vec<_> = texts(&claims[&self.scope_claim]).flat_map(str::split_whitespace).collect();
         let has_scopes = self.scopes.iter().all(|scope| scopes.contains(&scope.as_str()));
         demand(has_scopes, "the token lacks a scope of sasl.oauthbearer.expected.scope")?;
@@ -63,13 +71,6 @@ impl Expectations {
         demand(!subject.trim().is_empty(), "the token lacks the claim of sasl.oauthbearer.sub.claim.name")?;
         Ok(Identity { expires_at: Some(end), ..Identity::of_user(subject) })
     }
-}
-
-/// Those of `issuer` and `audience` that are neither expected nor waived by the operator.
-pub(in crate::sasl) fn unverified_claims(settings: Settings<'_>) -> Vec<&'static str> {
-    let Expectations { issuer, audiences, .. } = Expectations::new(settings);
-    let claims = [("issuer", issuer.is_some()), ("audience", !audiences.is_empty())].into_iter();
-    claims.filter(|(name, is_expected)| !is_expected && !allows_unverified(settings, name)).map(|it| it.0).collect()
 }
 
 fn allows_unverified(settings: Settings<'_>, claim: &str) -> bool {
@@ -95,10 +96,16 @@ mod tests {
     use super::*;
     use crate::sasl::Mechanism;
 
+    const WAIVERS: [(&str, &str); 2] = [("allow.unverified.issuer", "true"), ("allow.unverified.audience", "true")];
+
+    fn expectations(settings: &[(&str, &str)]) -> Result<Expectations, Error> {
+        let named = settings.iter().map(|(name, value)| (format!("sasl.oauthbearer.{name}"), value.to_string()));
+        Expectations::new(Settings { properties: &named.collect(), mechanism: Mechanism::OAuthBearer })
+    }
+
     /// Checks a valid token with `changes` at second 1000, and returns the user or the refusal.
     fn check(settings: &[(&str, &str)], changes: Value) -> String {
-        let named = settings.iter().map(|(name, value)| (format!("sasl.oauthbearer.{name}"), value.to_string()));
-        let expected = Expectations::new(Settings { properties: &named.collect(), mechanism: Mechanism::OAuthBearer });
+        let expected = expectations(&[&WAIVERS[..], settings].concat()).unwrap();
         let mut claims = json!({"sub": "alice", "exp": 2000});
         claims.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
         expected.check(&claims, Timestamp(1_000_000)).map_or_else(|it| it.to_string(), |it| it.principal.to_string())
@@ -125,14 +132,24 @@ mod tests {
             assert!(check(&[setting], json!({claim: wrong})).contains(setting.0));
             assert!(check(&[setting], json!({})).contains(setting.0));
         }
-        assert!(check(&[], json!({"aud": "another service"})).contains("expected.audience"));
+        assert_eq!(check(&[], json!({"iss": "another tenant", "aud": "another service"})), "User:alice");
     }
 
     #[test]
-    fn an_unverified_audience_may_be_any_unless_one_is_expected() {
-        let (allowed, claims) = (("allow.unverified.audience", "true"), json!({"aud": "another service"}));
-        assert_eq!(check(&[allowed], claims.clone()), "User:alice");
-        assert!(check(&[allowed, ("expected.audience", "a")], claims).contains("expected.audience"));
+    fn issuer_and_audience_must_each_be_expected_or_waived() {
+        let (issuer, audience) = (("expected.issuer", "a"), ("expected.audience", "b"));
+        for (settings, missing) in [
+            ([issuer, audience], None),
+            (WAIVERS, None),
+            ([audience, WAIVERS[1]], Some("issuer")),
+            ([audience, ("expected.issuer", "")], Some("issuer")),
+            ([audience, ("allow.unverified.issuer", "false")], Some("issuer")),
+            ([issuer, WAIVERS[0]], Some("audience")),
+        ] {
+            let error = expectations(&settings).err().map(|error| error.to_string());
+            let named = error.as_ref().and_then(|it| it.strip_prefix("set sasl.oauthbearer.expected.")?.split(' ').next());
+            assert_eq!(named, missing, "{settings:?}");
+        }
     }
 
     #[test]

@@ -10,10 +10,11 @@ use tokio::sync::{Notify, watch};
 
 use super::Jwt;
 use super::key_set::KeySet;
-use super::location::Location;
+use super::location::{Credentials, Location};
 use crate::sasl::{Error, LoginFailure, Seams, Settings, jaas, read_text};
 
 const URL_SETTING: &str = "sasl.oauthbearer.jwks.endpoint.url";
+const TOKEN_SETTING: &str = "sasl.oauthbearer.jwks.endpoint.token.location";
 
 /// The default of `sasl.oauthbearer.jwks.endpoint.refresh.ms`.
 const INTERVAL: Duration = Duration::from_secs(3600);
@@ -27,6 +28,8 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 /// The keys of one listener's identity provider.
 pub(in crate::sasl) struct Keys {
     location: Location,
+    /// The file of the bearer token that `location` demands.
+    token: Option<Location>,
     interval: Duration,
     /// `None` until a fetch has succeeded.
     current: watch::Sender<Option<Arc<KeySet>>>,
@@ -38,18 +41,24 @@ impl Keys {
     pub(super) fn new(settings: Settings<'_>, options: &jaas::Options) -> Result<Keys, Error> {
         let missing = || Error(format!("set {URL_SETTING} to the identity provider's keys: tokens must be signed"));
         let location = Location::new(settings, URL_SETTING, options)?.ok_or_else(missing)?;
+
+        let token = settings.get(TOKEN_SETTING).map(|path| Location::File(path.to_owned()));
+        if token.is_some() && !settings.get(URL_SETTING).is_some_and(|url| url.starts_with("https://")) {
+            return Err(Error(format!("{TOKEN_SETTING} needs a {URL_SETTING} that begins with https://")));
+        }
+
         let read = |path| KeySet::parse(&read_text(path)?).map(Arc::new);
         let current = location.path().map(read).transpose().map_err(|error| Error(format!("{location}: {error}")))?;
         let interval = settings.duration("sasl.oauthbearer.jwks.endpoint.refresh.ms", Duration::from_millis);
         let current = watch::Sender::new(current);
-        Ok(Keys { location, interval: interval.unwrap_or(INTERVAL), current, wanted: Notify::new() })
+        Ok(Keys { location, token, interval: interval.unwrap_or(INTERVAL), current, wanted: Notify::new() })
     }
 
     /// Fetches the keys again and again.
     pub(in crate::sasl) async fn follow(self: Arc<Keys>, seams: Seams) {
         let (location, mut last_error) = (&self.location, None);
         loop {
-            let fetched = location.read(&seams, None).await.and_then(|json| KeySet::parse(&json));
+            let fetched = self.fetch(&seams).await;
             let error = fetched.map(|keys| self.current.send_replace(Some(Arc::new(keys)))).err();
             match &error {
                 _ if error == last_error => {}
@@ -67,6 +76,17 @@ impl Keys {
             }
             last_error = error;
         }
+    }
+
+    async fn fetch(&self, seams: &Seams) -> Result<KeySet, String> {
+        // Kubernetes replaces the token every hour.
+        let mut credentials = None;
+        if let Some(file) = &self.token {
+            let token = file.read(seams, None).await.map_err(|error| format!("{file}: {error}"))?;
+            credentials = Some(Credentials { authorization: format!("Bearer {}", token.trim()), form: None });
+        }
+
+        KeySet::parse(&self.location.read(seams, credentials.as_ref()).await?)
     }
 
     /// Checks the signature of `token`. The first token with a new key waits for that.

@@ -21,10 +21,11 @@ pub(super) enum Location {
     Web(Box<Web>),
 }
 
-/// The content of a POST.
-pub(super) struct Form {
+/// The secret part of a request.
+pub(super) struct Credentials {
     pub(super) authorization: String,
-    pub(super) body: String,
+    /// The content of a POST.
+    pub(super) form: Option<String>,
 }
 
 impl Location {
@@ -53,8 +54,8 @@ impl Location {
         }
     }
 
-    /// Reads the file or the page, which is sent `form` if there is one.
-    pub(super) async fn read(&self, seams: &Seams, form: Option<&Form>) -> Result<String, String> {
+    /// Reads the file or the page, which is sent the `credentials` if there are any.
+    pub(super) async fn read(&self, seams: &Seams, credentials: Option<&Credentials>) -> Result<String, String> {
         match self {
             Location::File(path) => {
                 let path = path.clone();
@@ -62,8 +63,8 @@ impl Location {
             }
             Location::Web(web) => {
                 let request = Request {
-                    authorization: form.map(|form| form.authorization.as_str()),
-                    form: form.map(|form| form.body.as_str()),
+                    authorization: credentials.map(|it| it.authorization.as_str()),
+                    form: credentials.and_then(|it| it.form.as_deref()),
                     response_bytes_max: RESPONSE_BYTES_MAX,
                     ..Request::default()
                 };

@@ -21,7 +21,6 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use self::claims::Expectations;
-pub(super) use self::claims::unverified_claims;
 use self::keys::Keys;
 pub(super) use self::tokens::Tokens;
 use super::{Error, Identity, LoginFailure, Settings, jaas, scram};
@@ -58,7 +57,7 @@ struct Header {
 
 impl Validator {
     pub(super) fn new(settings: Settings<'_>, options: &jaas::Options) -> Result<Validator, Error> {
-        Ok(Validator { keys: Arc::new(Keys::new(settings, options)?), expectations: Expectations::new(settings) })
+        Ok(Validator { keys: Arc::new(Keys::new(settings, options)?), expectations: Expectations::new(settings)? })
     }
 
     /// Checks a client's message. Its extensions (KIP-342) are ignored.

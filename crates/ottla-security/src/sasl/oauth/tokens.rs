@@ -10,7 +10,7 @@ use ottla_net::transport::BoxFuture;
 use ottla_protocol::plain_json;
 use tokio::sync::Mutex;
 
-use super::location::{Form, Location};
+use super::location::{Credentials, Location};
 use super::{Jwt, claims, url_encoded};
 use crate::sasl::{Error, Seams, Settings, jaas};
 use crate::web::REQUEST_MAX;
@@ -38,7 +38,7 @@ struct Request {
 struct Source {
     location: Location,
     /// `None` for a file.
-    form: Option<Form>,
+    credentials: Option<Credentials>,
 }
 
 #[derive(Clone)]
@@ -53,11 +53,11 @@ impl Tokens {
     pub(in crate::sasl) fn new(settings: Settings<'_>, options: &jaas::Options) -> Result<Tokens, Error> {
         let missing = || Error(format!("set {URL_SETTING} to the identity provider, or to file:PATH with a token"));
         let location = Location::new(settings, URL_SETTING, options)?.ok_or_else(missing)?;
-        let form = location.path().is_none().then(|| form(settings, options)).transpose()?;
+        let credentials = location.path().is_none().then(|| credentials(settings, options)).transpose()?;
         let of_java =
             options.iter().filter_map(|(name, it)| Some(format!("{}={it}", name.strip_prefix("extension_")?)));
         let extensions = of_java.chain(settings.list("sasl.oauthbearer.extensions")).map(|it| it + "\x01").collect();
-        let source = Arc::new(Source { location, form });
+        let source = Arc::new(Source { location, credentials });
         Ok(Tokens { source, extensions, current: Default::default(), request: Mutex::default() })
     }
 
@@ -92,8 +92,8 @@ impl Tokens {
 
 impl Source {
     async fn fetch(self: Arc<Source>, seams: Seams) -> Result<Token, String> {
-        let mut text = self.location.read(&seams, self.form.as_ref()).await?.trim().to_owned();
-        if self.form.is_some() {
+        let mut text = self.location.read(&seams, self.credentials.as_ref()).await?.trim().to_owned();
+        if self.credentials.is_some() {
             let response = plain_json::parse(text.as_bytes()).unwrap_or_default();
             text = response["access_token"].as_str().ok_or("the response has no access_token")?.to_owned();
         }
@@ -104,7 +104,7 @@ impl Source {
     }
 }
 
-fn form(settings: Settings<'_>, options: &jaas::Options) -> Result<Form, Error> {
+fn credentials(settings: Settings<'_>, options: &jaas::Options) -> Result<Credentials, Error> {
     let setting = |name: &str| settings.get(&format!("sasl.oauthbearer.{name}"));
     let option = |name: &str| options.get(name).map(String::as_str);
     let is_encoded = setting("header.urlencode").is_some_and(|it| it.eq_ignore_ascii_case("true"));
@@ -116,8 +116,8 @@ fn form(settings: Settings<'_>, options: &jaas::Options) -> Result<Form, Error> 
     let credentials =
         format!("{}:{}", credential("client.id", "clientId")?, credential("client.secret", "clientSecret")?);
     let scope = setting("scope").or(option("scope")).map(|scope| format!("&scope={}", url_encoded(scope)));
-    Ok(Form {
+    Ok(Credentials {
         authorization: format!("Basic {}", BASE64_STANDARD.encode(credentials)),
-        body: format!("grant_type=client_credentials{}", scope.unwrap_or_default()),
+        form: Some(format!("grant_type=client_credentials{}", scope.unwrap_or_default())),
     })
 }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::Handle;
 
-use crate::sasl::oauth::location::{Form, Location};
+use crate::sasl::oauth::location::{Credentials, Location};
 use crate::sasl::{Mechanism, Seams, Settings};
 use crate::tls::{ListenerTls, Usage};
 use crate::web::proxy::Proxies;
@@ -54,7 +54,7 @@ impl World {
     }
 
     /// Reads `url` with the `options` of a JVM. Returns the content or the error, and the requests.
-    async fn read(&self, url: &str, options: &str, form: Option<&Form>) -> (String, Vec<String>) {
+    async fn read(&self, url: &str, options: &str, form: Option<&Credentials>) -> (String, Vec<String>) {
         let settings =
             Settings { properties: &[("url", url)].into_iter().collect(), mechanism: Mechanism::OAuthBearer };
         let trust = [("ssl.truststore.certificates".to_owned(), self.certificate.clone())].into();
@@ -118,7 +118,7 @@ async fn redirects_are_followed() {
 
 #[tokio::test(start_paused = true)]
 async fn redirects_lead_neither_to_less_security_nor_on_for_ever() {
-    let (world, form) = (World::new(), Form { authorization: "secret".to_owned(), body: String::new() });
+    let (world, form) = (World::new(), Credentials { authorization: "secret".to_owned(), form: Some(String::new()) });
     for (url, form, error, count) in [
         ("https://idp/a?to=http://idp/keys", None, "from HTTPS to HTTP", 1),
         ("http://idp/a?to=https://idp/b?to=http://idp/keys", None, "from HTTPS to HTTP", 2),
@@ -133,7 +133,7 @@ async fn redirects_lead_neither_to_less_security_nor_on_for_ever() {
 
 #[tokio::test(start_paused = true)]
 async fn a_proxy_gets_the_url_of_http_and_a_tunnel_for_https_but_never_a_secret() {
-    let (world, form) = (World::new(), Form { authorization: "secret".to_owned(), body: String::new() });
+    let (world, form) = (World::new(), Credentials { authorization: "secret".to_owned(), form: Some(String::new()) });
     for (url, form, expected) in [
         ("http://idp/keys", None, &["3128 GET http://idp/keys"][..]),
         ("https://idp/keys", None, &["3128 CONNECT idp:443", "3128 GET /keys"]),

@@ -1,3 +1,5 @@
-//! Tests, one file for each subject.
+//! Tests, one file for each subject. `stand_in.rs` has their identity provider.
 
+mod kubernetes;
 mod location;
+mod stand_in;

@@ -26,6 +26,7 @@ fn works_with(of_controllers: &str, of_brokers: &str) -> Result<()> {
         .setting("java.security.auth.login.config", jaas)
         .setting("sasl.oauthbearer.token.endpoint.url", provider.token_url())
         .setting("sasl.oauthbearer.jwks.endpoint.url", format!("file://{keys}"))
+        .setting("sasl.oauthbearer.expected.issuer", "provider")
         .setting("sasl.oauthbearer.expected.audience", "ottla")
         .setting("connections.max.reauth.ms", 3000)
         .setting("min.insync.replicas", 3)

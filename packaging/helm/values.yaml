@@ -67,6 +67,16 @@ console:
     clientId: ""
     # A Secret with the key client-secret. A public client has none.
     existingSecret: ""
+    # Accounts that may log in although no ACL names them: by name, by the domain of a verified email address, or by group.
+    allowedUsers: []
+    allowedDomains: []
+    allowedGroups: []
+    # The claim with the groups, if it is not `groups`.
+    groupsClaim: ""
+    # Super users and users with a password as whom the provider's account of the same name may log in.
+    linkedUsers: []
+    # Counts an email address as verified unless the provider says that it is not.
+    assumeEmailVerified: false
 
 # The schema registry, on port 8081 of each pod and of the clients' Service. Further names for it go in `config`, as registry.hosts.
 registry:

@@ -158,7 +158,8 @@ impl From<ottla_protocol::registry::Error> for Error {
 impl From<LoginError> for Error {
     fn from(error: LoginError) -> Error {
         let status = match error {
-            LoginError::Password | LoginError::Token(_) => StatusCode::UNAUTHORIZED,
+            LoginError::Password | LoginError::Token(_) | LoginError::SignOn(_) => StatusCode::UNAUTHORIZED,
+            LoginError::NotAdmitted(_) => StatusCode::FORBIDDEN,
             LoginError::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
             LoginError::NoKeys | LoginError::Provider => StatusCode::SERVICE_UNAVAILABLE,
         };

@@ -88,13 +88,27 @@ mod tests {
     #[test]
     fn openid_connect_needs_a_login_a_client_and_a_protected_issuer() {
         let client = "console.oidc.client.id=ottla";
-        let with_issuer = |url: &str| access(&[SASL, client, &format!("console.oidc.issuer.url={url}")]);
+        let with_issuer = |url: &str| access(&[SASL, ACLS, client, &format!("console.oidc.issuer.url={url}")]);
         assert!(with_issuer("https://login.example/realms/a").is_ok() && with_issuer("http://[::1]:8080").is_ok());
         assert!(["http://login.example", "login.example", "https://a/?b"].iter().all(|url| with_issuer(url).is_err()));
 
         let issuer = "console.oidc.issuer.url=https://login.example";
         assert!(access(&[SASL, issuer]).unwrap_err().contains("needs console.oidc.client.id"));
         assert!(access(&[issuer, client]).unwrap_err().contains("needs a console with a login"));
+    }
+
+    #[test]
+    fn openid_connect_without_acls_needs_a_list_of_its_accounts() {
+        let with = |list| access(&[SASL, "console.oidc.client.id=ottla", "console.oidc.issuer.url=https://a", list]);
+        assert!(with("console.oidc.allowed.domains=example.com").is_ok() && with("console.oidc.allowed.users=ann").is_ok());
+        for (list, advice) in [
+            ("console.oidc.allowed.users=", "admits nobody"),
+            ("console.oidc.allowed.users=*", "without User: or wildcards"),
+            ("console.oidc.linked.users=User:admin", "without User: or wildcards"),
+            ("console.oidc.allowed.domains=@example.com", "without @"),
+        ] {
+            assert!(with(list).unwrap_err().contains(advice), "{list}");
+        }
     }
 
     #[test]

@@ -95,6 +95,19 @@ console.oidc.client.id={{ include "ottla.propertyValue" $.Values.console.oidc.cl
 {{- if $.Values.console.oidc.existingSecret }}
 console.oidc.client.secret=${env:OIDC_CLIENT_SECRET}
 {{- end }}
+{{- $oidc := $.Values.console.oidc }}
+{{- $lists := dict "allowed.users" $oidc.allowedUsers "allowed.domains" $oidc.allowedDomains "allowed.groups" $oidc.allowedGroups "linked.users" $oidc.linkedUsers }}
+{{- range $name, $list := $lists }}
+{{- with $list }}
+console.oidc.{{ $name }}={{ include "ottla.propertyValue" (join "," .) }}
+{{- end }}
+{{- end }}
+{{- with $oidc.groupsClaim }}
+console.oidc.groups.claim={{ include "ottla.propertyValue" . }}
+{{- end }}
+{{- if $oidc.assumeEmailVerified }}
+console.oidc.assume.email.verified=true
+{{- end }}
 {{- end }}
 {{- if (.Values.registry).enabled }}
 {{- if .Values.sasl.existingSecret }}

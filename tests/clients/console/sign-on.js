@@ -58,9 +58,9 @@ class IdentityProvider {
       clients: [{ client_id: "console", client_secret: "a secret: 100%", redirect_uris }],
       jwks: { keys: [this.key.export({ format: "jwk" })] },
       pkce: { required: () => true },
-      claims: { email: ["email"] },
+      claims: { email: ["email", "email_verified"] },
       features: { devInteractions: { enabled: false } },
-      findAccount: (_, id) => ({ accountId: id, claims: () => ({ sub: id, email: USER }) }),
+      findAccount: (_, id) => ({ accountId: id, claims: () => ({ sub: id, email: USER, email_verified: true }) }),
     });
     this.provider.use(async (context, next) => {
       await next();

@@ -23,7 +23,7 @@ pub(crate) struct User {
 }
 
 impl User {
-    /// Errors: the session has expired, or the user's password has changed.
+    /// Errors: the session has expired, the user's password has changed, or its account is no longer admitted.
     pub(crate) fn check(&self, console: &Console) -> Result<()> {
         match self.ticket.as_ref().zip(console.seams.login.as_ref()) {
             Some((ticket, login)) if !login.users.is_valid(ticket) => {

@@ -131,7 +131,8 @@ impl Security {
     /// The same with the console's sessions and identity provider.
     pub(crate) fn console_login(&self, listener: &str) -> anyhow::Result<ottla_http::Login> {
         let login = self.http_login(listener)?;
-        let users = login.users.for_console(&self.settings.console, &self.live_settings.layers().of_listener(listener));
+        let properties = self.live_settings.layers().of_listener(listener);
+        let users = login.users.for_console(&self.sasl, &self.settings, &properties);
         Ok(ottla_http::Login { users, ..login })
     }
 

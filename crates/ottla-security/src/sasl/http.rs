@@ -2,7 +2,7 @@
 //!
 //! No node stores a session. A ticket is signed with the cluster's secret, so every node accepts it. The signature also covers the user's
 //! credentials, so a new password or the user's deletion ends it, as does a [`Logout`]. A single node has no such secret: its tickets end
-//! with its process.
+//! with its process. Each node checks for each request that it still admits the account of a single sign-on.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,18 +10,17 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use ottla_base::{Principal, Timestamp};
-use ottla_metadata::{Image, ScramMechanism};
+use ottla_metadata::Image;
 use ottla_net::{ConnectionInfo, timer};
-use ottla_settings::{Console, Properties};
+use ottla_settings::{BrokerSettings, Properties};
 use parking_lot::Mutex;
 use ring::hmac;
 use subtle::ConstantTimeEq;
 
 use super::listener::{Listener, Verifier};
 use super::logouts::{self, Logout};
-use super::oauth::openid::{Attempt, Callback, Failure, Provider};
-use super::server::Context;
-use super::users::Users;
+use super::oauth::openid::{Account, Attempt, Callback, Failure, Provider};
+use super::server::{Context, Server};
 use super::{Identity, LoginFailure};
 use crate::audit::{Actor, Refusal};
 
@@ -56,6 +55,7 @@ pub struct HttpLogin {
 #[derive(Clone)]
 pub struct Ticket {
     principal: Principal,
+    proof: Proof,
     /// The beginning of a browser's session; `None` for credentials that come with each request, which no logout ends.
     began_at: Option<Timestamp>,
     expires_at: Timestamp,
@@ -64,8 +64,19 @@ pub struct Ticket {
     signature: Signature,
 }
 
+/// The way in which the user of a ticket has logged in. The numbers are in cookies.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Proof {
+    /// A password or a token of the listener.
+    Credentials = 0,
+    /// An account at the provider.
+    Account = 1,
+    /// An account in an allowed domain or group.
+    Member = 2,
+}
+
 /// The cause of a failed login, as far as the client may know it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LoginError {
     /// The user is unknown, or the password is wrong.
     #[error("invalid username or password")]
@@ -73,6 +84,15 @@ pub enum LoginError {
     /// The token is invalid, for this reason.
     #[error("{0}")]
     Token(&'static str),
+    /// The single sign-on has failed, for this reason.
+    #[error("{0}")]
+    SignOn(String),
+    /// The provider's account gets no session. The reason would tell which users have a password, so only the logs have it.
+    #[error(
+        "{0} has no access to this console: it needs an ACL or an entry in console.oidc.allowed.users, and a super user, a node or a \
+         user with a password needs an entry in console.oidc.linked.users"
+    )]
+    NotAdmitted(Principal),
     /// The client's address has to wait.
     #[error("too many failed logins from this address")]
     TooManyFailures,
@@ -89,9 +109,10 @@ impl HttpLogin {
         HttpLogin { listener, context, remembered: Mutex::default(), session_max: SESSION_MAX, provider: None }
     }
 
-    /// Adds the sessions and the identity provider of `console`. `listener` has the settings of this login's listener.
-    pub fn for_console(self, console: &Console, listener: &Properties) -> HttpLogin {
-        HttpLogin { session_max: console.session_max, provider: Provider::new(console, listener), ..self }
+    /// Adds the sessions and the identity provider of the console. `listener` has the settings of this login's listener at `server`.
+    pub fn for_console(self, server: &Server, settings: &BrokerSettings, listener: &Properties) -> HttpLogin {
+        let provider = Provider::new(settings, listener, server.listed_users());
+        HttpLogin { session_max: settings.console.session_max, provider, ..self }
     }
 
     /// Returns true if users can log in with OpenID Connect.
@@ -101,7 +122,7 @@ impl HttpLogin {
 
     /// Returns true if users can log in with a password.
     pub fn takes_passwords(&self) -> bool {
-        self.users().next().is_some()
+        self.listener.users().next().is_some()
     }
 
     /// Returns true if users can log in with an OAuth token.
@@ -112,7 +133,7 @@ impl HttpLogin {
     /// Logs in with a password. A failure goes to the audit log and the node's log.
     pub async fn password(&self, client: &ConnectionInfo, user: &str, password: &str) -> Result<Ticket, LoginError> {
         let check = async {
-            for (scram, users) in self.users().filter(|_| !password.is_empty()) {
+            for (scram, users) in self.listener.users().filter(|_| !password.is_empty()) {
                 if let Ok(identity) = users.check(&self.context, scram, user, password).await {
                     return Ok(identity);
                 }
@@ -144,7 +165,7 @@ impl HttpLogin {
         match provider.login_url(seams, &secrets, redirect_url).await {
             Ok(url) => Ok((attempt, url)),
             Err(Failure::Provider(error)) => Err(report_provider(&error)),
-            Err(Failure::Rejected(why)) => Err(LoginError::Token(why)),
+            Err(Failure::Rejected(why)) => Err(LoginError::SignOn(why.into_owned())),
         }
     }
 
@@ -156,29 +177,26 @@ impl HttpLogin {
         redirect_url: &str,
         callback: &Callback,
     ) -> Result<Ticket, LoginError> {
-        let (provider, seams) = (self.provider()?, &self.context.seams);
-        let mut of_provider = None;
-        let check = async {
-            let attempt = attempt.filter(|attempt| !attempt.is_expired(seams.clock.wall()));
-            let attempt =
-                attempt.ok_or(LoginFailure::Invalid("the login has taken too long, or began in another browser"))?;
+        let provider = self.provider()?;
+        self.wait_for_turn(client).await.map_err(|failure| self.report(client, OPENID, failure))?;
 
-            let secrets = attempt.secrets(&self.secret(&self.context.image()));
-            match provider.identify(seams, &secrets, redirect_url, callback).await {
-                Ok(principal) => Ok(Identity { principal, stored: None, expires_at: None }),
-                Err(Failure::Rejected(why)) => Err(LoginFailure::Invalid(why)),
-                Err(Failure::Provider(error)) => {
-                    of_provider = Some(error);
-                    Err(LoginFailure::NoKeys)
-                }
+        let Account { principal, is_member } = match self.identify(provider, attempt, redirect_url, callback).await {
+            Ok(account) => account,
+            Err(Failure::Provider(error)) => return Err(report_provider(&error)),
+            Err(Failure::Rejected(why)) => {
+                self.log_failure(client, OPENID, None, why.to_string());
+                return Err(LoginError::SignOn(why.into_owned()));
             }
         };
 
-        let checked = self.check_in_turn(client, check).await;
-        checked.map_err(|failure| match of_provider {
-            Some(error) => report_provider(&error),
-            None => self.report(client, OPENID, failure),
-        })
+        if let Err(why) = provider.admission.check(&self.context.image(), &principal, is_member) {
+            self.log_failure(client, OPENID, Some(principal.name().to_owned()), format!("{principal} {why}"));
+            return Err(LoginError::NotAdmitted(principal));
+        }
+
+        self.context.guesses.take_back(client.peer_address.ip());
+        let proof = if is_member { Proof::Member } else { Proof::Account };
+        Ok(self.issue(principal, proof, None, after(self.context.seams.clock.wall(), SESSION_MAX)))
     }
 
     /// The ticket for a browser that has just proved `login`.
@@ -192,7 +210,7 @@ impl HttpLogin {
         // Remembered credentials have the ticket of an earlier login, and only that of a token has to end with it.
         let session_end = after(now, self.session_max);
         let expires_at = login.credential_end.map_or(session_end, |end| end.min(session_end));
-        self.issue(login.principal.clone(), Some(began_at), expires_at)
+        self.issue(login.principal.clone(), login.proof, Some(began_at), expires_at)
     }
 
     /// The logout that ends the session of `ticket`, and the others of its user.
@@ -201,17 +219,40 @@ impl HttpLogin {
         Logout { user: ticket.principal.name().to_owned(), at: ticket.began_at.map_or(now, |at| at.max(now)) }
     }
 
-    /// Returns true if `ticket` is of this cluster, has not expired or been ended, and its user's credentials have not changed.
+    /// Returns true if `ticket` is of this cluster, has not expired or been ended, and its user could still log in in the same way.
     pub fn is_valid(&self, ticket: &Ticket) -> bool {
-        let Ticket { principal, began_at, expires_at, signature, .. } = ticket;
-        let is_signed = self.sign(principal, *began_at, *expires_at).ct_eq(signature);
+        let Ticket { principal, proof, began_at, expires_at, signature, .. } = ticket;
+        let is_signed = self.sign(principal, *proof, *began_at, *expires_at).ct_eq(signature);
         let is_ended = began_at.is_some()
             && logouts::ended_until(self.context.image().console_logouts(), principal.name()) >= *began_at;
-        bool::from(is_signed) && !is_ended && self.context.seams.clock.wall() < *expires_at
+        bool::from(is_signed) && !is_ended && self.context.seams.clock.wall() < *expires_at && self.admits(ticket)
+    }
+
+    /// An account may have lost its last ACL since its login, or its name may be a super user on this node.
+    fn admits(&self, Ticket { principal, proof, .. }: &Ticket) -> bool {
+        let admits_account = |provider: &Provider| {
+            provider.admission.check(&self.context.image(), principal, *proof == Proof::Member).is_ok()
+        };
+        *proof == Proof::Credentials || self.provider.as_ref().is_some_and(admits_account)
     }
 
     fn provider(&self) -> Result<&Provider, LoginError> {
         self.provider.as_ref().ok_or(LoginError::Token("this console has no identity provider"))
+    }
+
+    async fn identify(
+        &self,
+        provider: &Provider,
+        attempt: Option<&Attempt>,
+        redirect_url: &str,
+        callback: &Callback,
+    ) -> Result<Account, Failure> {
+        let seams = &self.context.seams;
+        let attempt = attempt.filter(|attempt| !attempt.is_expired(seams.clock.wall()));
+        let attempt = attempt.ok_or(Failure::rejected("the login has taken too long, or began in another browser"))?;
+
+        let secrets = attempt.secrets(&self.secret(&self.context.image()));
+        provider.identify(seams, &secrets, redirect_url, callback).await
     }
 
     async fn log_in(
@@ -253,28 +294,32 @@ impl HttpLogin {
         client: &ConnectionInfo,
         check: impl Future<Output = Result<Identity, LoginFailure>>,
     ) -> Result<Ticket, LoginFailure> {
-        let address = client.peer_address.ip();
-        timer::sleep_until(self.context.guesses.count(address, timer::now()).ok_or(LoginFailure::TooManyGuesses)?)
-            .await;
+        self.wait_for_turn(client).await?;
         let before = self.context.image();
         let Identity { principal, expires_at, .. } = check.await?;
-        self.context.guesses.take_back(address);
+        self.context.guesses.take_back(client.peer_address.ip());
         // A password that was replaced during the check must not get a ticket for the new one.
         if before.credentials.user(principal.name()) != self.context.image().credentials.user(principal.name()) {
             return Err(LoginFailure::Credentials { user: principal.name().to_owned() });
         }
         let session_end = after(self.context.seams.clock.wall(), SESSION_MAX);
-        let ticket = self.issue(principal, None, expires_at.map_or(session_end, |end| end.min(session_end)));
+        let ticket = self.issue(principal, Proof::Credentials, None, expires_at.map_or(session_end, |end| end.min(session_end)));
         Ok(Ticket { credential_end: expires_at, ..ticket })
     }
 
-    fn issue(&self, principal: Principal, began_at: Option<Timestamp>, expires_at: Timestamp) -> Ticket {
-        let signature = self.sign(&principal, began_at, expires_at);
-        Ticket { principal, began_at, expires_at, credential_end: None, signature }
+    /// Counts a login as failed until it has succeeded, and slows an address that fails often.
+    async fn wait_for_turn(&self, client: &ConnectionInfo) -> Result<(), LoginFailure> {
+        let turn = self.context.guesses.count(client.peer_address.ip(), timer::now());
+        timer::sleep_until(turn.ok_or(LoginFailure::TooManyGuesses)?).await;
+        Ok(())
+    }
+
+    fn issue(&self, principal: Principal, proof: Proof, began_at: Option<Timestamp>, expires_at: Timestamp) -> Ticket {
+        let signature = self.sign(&principal, proof, began_at, expires_at);
+        Ticket { principal, proof, began_at, expires_at, credential_end: None, signature }
     }
 
     fn report(&self, client: &ConnectionInfo, mechanism: &'static str, failure: LoginFailure) -> LoginError {
-        client.refuse(("login", mechanism), format_args!("{mechanism} authentication failed: {failure}"), None);
         let reason = failure.to_string();
         let (error, user) = match failure {
             LoginFailure::Credentials { user } => (LoginError::Password, Some(user)),
@@ -282,27 +327,28 @@ impl HttpLogin {
             LoginFailure::NoKeys => (LoginError::NoKeys, None),
             LoginFailure::TooManyGuesses => (LoginError::TooManyFailures, None),
         };
-        let refusal = Refusal::AuthenticationFailed { mechanism: mechanism.to_owned(), user, reason };
-        self.context.audit.refused(&Actor::of(client), refusal);
+        self.log_failure(client, mechanism, user, reason);
         error
     }
 
-    /// The users of each mechanism that has passwords.
-    fn users(&self) -> impl Iterator<Item = (Option<ScramMechanism>, &Users)> {
-        self.listener.offers.iter().filter_map(|offer| match &offer.verifier {
-            Verifier::Plain(users) => Some((None, users)),
-            Verifier::Scram(scram, users) => Some((Some(*scram), users)),
-            Verifier::OAuthBearer(_) => None,
-        })
+    fn log_failure(&self, client: &ConnectionInfo, mechanism: &'static str, user: Option<String>, reason: String) {
+        client.refuse(("login", mechanism), format_args!("{mechanism} authentication failed: {reason}"), None);
+        let refusal = Refusal::AuthenticationFailed { mechanism: mechanism.to_owned(), user, reason };
+        self.context.audit.refused(&Actor::of(client), refusal);
     }
 
-    fn sign(&self, principal: &Principal, began_at: Option<Timestamp>, expires_at: Timestamp) -> Signature {
+    fn sign(&self, principal: &Principal, proof: Proof, began_at: Option<Timestamp>, expires_at: Timestamp) -> Signature {
         let (image, name) = (self.context.image(), principal.name());
         let times = Vec::from_iter(began_at.into_iter().chain([expires_at]).flat_map(|time| time.0.to_be_bytes()));
         let stored = image.credentials.user(name).into_iter().flatten().map(|(_, it)| &it.stored_key[..]);
-        let listed = self.users().filter_map(|(_, users)| users.listed_password(name)).map(str::as_bytes);
-        let subject = [b"ottla: session of the console", principal.kind().as_bytes(), name.as_bytes(), &times];
-        signature(&self.secret(&image), subject.into_iter().chain(stored).chain(listed))
+        let listed = self.listener.users().filter_map(|(_, users)| users.listed_password(name)).map(str::as_bytes);
+
+        // A ticket does not have the account's groups, so it ends when others are allowed.
+        let membership = self.provider.iter().filter(|_| proof == Proof::Member).flat_map(|it| it.accounts.membership());
+        let proof_byte = [proof as u8];
+        let subject: [&[u8]; 5] =
+            [b"ottla: ticket of the console", &proof_byte, principal.kind().as_bytes(), name.as_bytes(), &times];
+        signature(&self.secret(&image), subject.into_iter().chain(stored).chain(listed).chain(membership.map(str::as_bytes)))
     }
 
     fn secret(&self, image: &Image) -> [u8; 32] {
@@ -319,8 +365,8 @@ impl Ticket {
     /// The ticket of a [session](HttpLogin::begin_session) as a cookie's value.
     pub fn encode(&self) -> String {
         let times = [self.began_at.unwrap_or(self.expires_at), self.expires_at].map(|time| time.0.to_be_bytes());
-        BASE64_URL_SAFE_NO_PAD
-            .encode([&self.signature, times.as_flattened(), self.principal.to_string().as_bytes()].concat())
+        let (proof, principal) = ([self.proof as u8], self.principal.to_string());
+        BASE64_URL_SAFE_NO_PAD.encode([&self.signature[..], times.as_flattened(), &proof[..], principal.as_bytes()].concat())
     }
 
     /// Reads a cookie's value, and does not check it: see [`HttpLogin::is_valid`].
@@ -328,11 +374,13 @@ impl Ticket {
         let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok()?;
         let (signature, rest) = bytes.split_first_chunk()?;
         let (began_at, rest) = rest.split_first_chunk()?;
-        let (expires_at, principal) = rest.split_first_chunk()?;
+        let (expires_at, rest) = rest.split_first_chunk()?;
+        let (proof, principal) = rest.split_first()?;
 
+        let proof = [Proof::Credentials, Proof::Account, Proof::Member].into_iter().find(|it| *it as u8 == *proof)?;
         let principal = str::from_utf8(principal).ok()?.parse().ok()?;
         let [began_at, expires_at] = [began_at, expires_at].map(|time| Timestamp(i64::from_be_bytes(*time)));
-        Some(Ticket { principal, began_at: Some(began_at), expires_at, credential_end: None, signature: *signature })
+        Some(Ticket { principal, proof, began_at: Some(began_at), expires_at, credential_end: None, signature: *signature })
     }
 }
 

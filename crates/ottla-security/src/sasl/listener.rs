@@ -97,6 +97,15 @@ impl Listener {
         self.offers.iter().any(|offer| offer.mechanism == Mechanism::OAuthBearer)
     }
 
+    /// The users of each mechanism that has passwords.
+    pub(super) fn users(&self) -> impl Iterator<Item = (Option<ScramMechanism>, &Users)> {
+        self.offers.iter().filter_map(|offer| match &offer.verifier {
+            Verifier::Plain(users) => Some((None, users)),
+            Verifier::Scram(scram, users) => Some((Some(*scram), users)),
+            Verifier::OAuthBearer(_) => None,
+        })
+    }
+
     pub(super) fn admits_nobody(&self, image: &Image) -> bool {
         self.offers.iter().all(|offer| match &offer.verifier {
             Verifier::Plain(users) => users.is_empty(image, None),

@@ -1,6 +1,6 @@
 //! [`Server`]: the SASL of a node, for all its listeners.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -121,6 +121,12 @@ impl Server {
     pub fn password_login(&self, listener: Option<&str>, images: watch::Receiver<Arc<Image>>) -> PasswordLogin {
         let listener = listener.and_then(|name| self.listeners.get(name)?.clone().ok()).unwrap_or_default();
         PasswordLogin::new(listener, self.context(images))
+    }
+
+    /// The users whose passwords are in the settings of any listener, among them the nodes' own.
+    pub(super) fn listed_users(&self) -> BTreeSet<String> {
+        let of_mechanisms = self.listeners.values().flatten().flat_map(Listener::users);
+        of_mechanisms.flat_map(|(_, users)| users.listed()).map(str::to_owned).collect()
     }
 
     fn context(&self, images: watch::Receiver<Arc<Image>>) -> Context {

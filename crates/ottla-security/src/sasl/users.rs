@@ -58,6 +58,11 @@ impl Users {
         self.listed.is_empty() && !has_stored && !has_tokens
     }
 
+    /// The users that the settings name.
+    pub(super) fn listed(&self) -> impl Iterator<Item = &str> {
+        self.listed.keys().map(String::as_str)
+    }
+
     /// The password that the settings have for `user`.
     pub(super) fn listed_password(&self, user: &str) -> Option<&str> {
         self.listed.get(user).map(|listed| listed.password.as_str())

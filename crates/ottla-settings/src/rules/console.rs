@@ -3,6 +3,8 @@
 use super::values::{Conflict, Values};
 use crate::{BrokerSettings, ConsoleAccess, parse_server};
 
+const NAMES: &str = "must be names without User: or wildcards";
+
 pub(super) fn conflicts(broker: &BrokerSettings, values: Values<'_>) -> Vec<Conflict> {
     let console = &broker.console;
     let lacks_listener = broker.node.process_roles.broker && broker.console_listener().is_none();
@@ -12,6 +14,14 @@ pub(super) fn conflicts(broker: &BrokerSettings, values: Values<'_>) -> Vec<Conf
         && !matches!(broker.console_access(), ConsoleAccess::Login(_));
     let is_callback =
         |url: &str| url.starts_with("https://") && url.ends_with(&(broker.console_path_prefix() + "/login/callback"));
+    let admitted = [
+        &console.oidc_allowed_users,
+        &console.oidc_allowed_domains,
+        &console.oidc_allowed_groups,
+        &console.oidc_linked_users,
+    ];
+    let admits_nobody = !broker.authorization.has_authorizer() && admitted.iter().all(|list| list.is_empty());
+    let has_principal = |users: &[String]| users.iter().any(|user| user.starts_with("User:") || user == "*");
     let faults = [
         (
             "console.access",
@@ -43,6 +53,19 @@ pub(super) fn conflicts(broker: &BrokerSettings, values: Values<'_>) -> Vec<Conf
             "console.oidc.issuer.url",
             console.oidc_issuer.is_some() && lacks_login,
             "needs a console with a login: set console.access=login",
+        ),
+        (
+            "console.oidc.issuer.url",
+            console.oidc_issuer.is_some() && admits_nobody,
+            "admits nobody on a node without ACLs: set console.oidc.allowed.users, console.oidc.allowed.domains or \
+             console.oidc.allowed.groups",
+        ),
+        ("console.oidc.allowed.users", has_principal(&console.oidc_allowed_users), NAMES),
+        ("console.oidc.linked.users", has_principal(&console.oidc_linked_users), NAMES),
+        (
+            "console.oidc.allowed.domains",
+            !console.oidc_allowed_domains.iter().all(|domain| is_word(domain)),
+            "must be domains without @ or wildcards, such as example.com",
         ),
         (
             "console.oidc.client.id",

@@ -54,7 +54,28 @@ settings! {
         oidc_scopes: Vec<String> = Setting::list("console.oidc.scopes").default("").ours();
 
         /// Claim that has the name of the Kafka user. If unset, it is `sasl.oauthbearer.sub.claim.name` of the console's listener.
+        /// An `email` must be verified, and is converted to lower case.
         oidc_user_claim: Option<String> = Setting::string("console.oidc.user.claim").non_empty().ours();
+
+        /// Counts an email address as verified unless the provider says that it is not. Set it only if people cannot choose their
+        /// address at the provider.
+        oidc_assumes_email_verified: bool = Setting::boolean("console.oidc.assume.email.verified").default("false").ours();
+
+        /// Users who may log in at the provider although no ACL names them. They have the rights of `User:*`.
+        oidc_allowed_users: Vec<String> = Setting::list("console.oidc.allowed.users").default("").ours();
+
+        /// Domains, such as `example.com`, whose verified email addresses may log in although no ACL names them.
+        oidc_allowed_domains: Vec<String> = Setting::list("console.oidc.allowed.domains").default("").ours();
+
+        /// Groups at the provider whose members may log in although no ACL names them.
+        oidc_allowed_groups: Vec<String> = Setting::list("console.oidc.allowed.groups").default("").ours();
+
+        /// Claim that lists the groups of an account, for `console.oidc.allowed.groups`.
+        oidc_groups_claim: String = Setting::string("console.oidc.groups.claim").default("groups").non_empty().ours();
+
+        /// Super users, nodes and users with a password as whom the provider's account of the same name may log in. All others of
+        /// these names are rejected.
+        oidc_linked_users: Vec<String> = Setting::list("console.oidc.linked.users").default("").ours();
 
         /// PEM file of the authority that has signed the provider's certificate. If unset, the system's authorities are trusted.
         oidc_ca_location: Option<String> = Setting::string("console.oidc.ssl.ca.location").non_empty().ours();

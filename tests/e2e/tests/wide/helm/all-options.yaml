@@ -20,7 +20,16 @@ external:
 console:
   enabled: true
   allowUnauthenticated: false
-  oidc: {issuerUrl: "https://localhost:1", clientId: ottla, existingSecret: passwords}
+  oidc:
+    issuerUrl: "https://localhost:1"
+    clientId: ottla
+    existingSecret: passwords
+    allowedUsers: [ann, bob]
+    allowedDomains: [example.com]
+    allowedGroups: [ops]
+    groupsClaim: roles
+    linkedUsers: [operator]
+    assumeEmailVerified: true
 registry: {enabled: true, allowUnencrypted: false}
 redis: {enabled: true, allowUnencrypted: false}
 backup: {bucket: "", existingSecret: passwords}

@@ -93,7 +93,9 @@ fn the_chart_with_all_options_serves_authenticated_clients() {
             pods.exec("cat /etc/ottla/server.properties").contains("super.users=User:admin;User:node;User:operator\n")
         );
         assert!(pods.exec("cat /etc/ottla/server.properties").contains("\nconsole.access=login\n"));
-        assert!(config.contains("console.oidc.client.secret"), "{config}");
+        for name in ["client.secret", "allowed.users", "allowed.domains", "allowed.groups", "linked.users", "groups.claim", "assume"] {
+            assert!(config.contains(&format!("console.oidc.{name}")), "{name} is not in\n{config}");
+        }
         // A response, though not to plain HTTP, shows that the Service leads to the registry with its login.
         let ask = |target| Page::get(target, "/subjects").expect("the registry responds").body.contains("needs TLS");
         assert_eq!(Vec::from_iter(pods.endpoints("ottla", "tcp-registry").into_iter().map(ask)), [true; 4]);

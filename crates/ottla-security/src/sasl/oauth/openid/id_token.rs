@@ -35,17 +35,6 @@ impl Expected<'_> {
     }
 }
 
-/// The name of the Kafka user, which is in `claim`.
-pub(super) fn user<'a>(claims: &'a Value, claim: &str) -> Result<&'a str, &'static str> {
-    // At many providers, anybody can enter the address of somebody else.
-    if claim == "email" && (claims["email_verified"] == false || claims["email_verified"] == "false") {
-        return Err("the identity provider has not verified the email address");
-    }
-
-    let name = claims[claim].as_str().filter(|name| !name.trim().is_empty());
-    name.ok_or("the login lacks the claim of console.oidc.user.claim: console.oidc.scopes may have to request it")
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -75,12 +64,5 @@ mod tests {
         ] {
             assert!(check(changes.clone()).is_err_and(|it| it.contains(fault)), "{changes}");
         }
-    }
-
-    #[test]
-    fn an_unverified_address_names_no_user() {
-        let claims = json!({"sub": "7", "email": "ann@example.com", "email_verified": false});
-        assert_eq!(user(&claims, "sub"), Ok("7"));
-        assert!(user(&claims, "email").is_err() && user(&claims, "name").is_err());
     }
 }

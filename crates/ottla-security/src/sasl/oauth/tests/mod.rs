@@ -2,4 +2,5 @@
 
 mod kubernetes;
 mod location;
+mod sign_on;
 mod stand_in;

@@ -6,7 +6,7 @@ use axum::Router;
 use axum::extract::Request;
 use axum::response::Response;
 use futures_util::future::BoxFuture;
-use hyper::Method;
+use hyper::{HeaderMap, Method};
 use ottla_admin::records::ReadLimits;
 use ottla_base::{Clock, Entropy, Timestamp, Workers};
 use ottla_net::transport::{Endpoint, Stream, Transport};
@@ -105,7 +105,7 @@ pub trait Cluster: Send + Sync {
     }
 
     /// The response if `path` is one of the node's own, such as `/healthz`.
-    fn respond(&self, _method: &Method, _path: &str) -> Option<BoxFuture<'static, Response>> {
+    fn respond(&self, _method: &Method, _path: &str, _headers: &HeaderMap) -> Option<BoxFuture<'static, Response>> {
         None
     }
 }
@@ -151,7 +151,7 @@ impl Site for Console {
     }
 
     async fn respond(self: Arc<Self>, peer: Arc<Peer>, request: Request) -> Response {
-        match self.seams.cluster.respond(request.method(), request.uri().path()) {
+        match self.seams.cluster.respond(request.method(), request.uri().path(), request.headers()) {
             Some(of_node) => of_node.await,
             None => gate::pass(self, peer, request).await,
         }

@@ -40,6 +40,7 @@ mod waits;
 mod workers;
 
 pub use console::{Cluster, Console, Login, Options, Seams};
+pub use gate::is_own_host;
 pub use ottla_schema::DecimalStrings;
 pub use registry::{Registry, RegistryOptions};
 pub use routes::{Access, Route, routes};

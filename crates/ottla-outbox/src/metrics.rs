@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::header::CONTENT_TYPE;
-use axum::http::{Method, StatusCode};
+use axum::http::{HeaderMap, Method, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use ottla_http::monitoring::{self, Exposition, Pages};
 use ottla_net::TaskScope;
@@ -86,7 +86,7 @@ impl Metrics {
 }
 
 impl Pages for Metrics {
-    async fn respond(&self, _method: &Method, path: &str) -> Response {
+    async fn respond(&self, _method: &Method, path: &str, _headers: &HeaderMap) -> Response {
         let headers = [(CONTENT_TYPE, "text/plain; version=0.0.4")];
         match path {
             "/metrics" => (headers, self.text()).into_response(),

@@ -23,6 +23,7 @@ use tower_service::Service;
 
 pub(crate) use self::login::{User, attempt, attempt_cookie, authenticate, challenge, cookie, session_ticket};
 pub(crate) use self::origin::Hosts;
+pub use self::origin::is_own_host;
 use crate::call::Call;
 use crate::connection::Peer;
 use crate::error::{Error, Result};

@@ -25,13 +25,9 @@ impl Hosts<'_> {
     pub(crate) fn check<'a>(&self, has_tls: bool, method: &Method, headers: &'a HeaderMap) -> Result<&'a str> {
         let Hosts { service, setting, .. } = self;
         let header = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
-        let is_among = |hosts: &[String], name: &str| hosts.iter().any(|host| host.eq_ignore_ascii_case(name));
         let host = header(HOST.as_str()).unwrap_or_default();
         let name = host_name(host).ok_or_else(|| Error::invalid("the request has no valid Host header"))?;
-        // An address cannot be rebound, and browsers resolve localhost themselves.
-        let is_own =
-            name.parse::<IpAddr>().is_ok() || name.eq_ignore_ascii_case("localhost") || is_among(self.own, &name);
-        if !self.takes_any && !is_own && !is_among(self.listed, &name) {
+        if !self.takes_any && !is_own(&name, self.own) && !is_among(self.listed, &name) {
             return Err(Error::forbidden(format_args!(
                 "{service} is not served as {name}: add that name to {setting}"
             )));
@@ -55,6 +51,20 @@ impl Hosts<'_> {
         }
         Ok(host)
     }
+}
+
+/// Returns true if the `Host` header `host` is an address, localhost, or one of `names`.
+pub fn is_own_host(host: &str, names: &[String]) -> bool {
+    host_name(host).is_some_and(|name| is_own(&name, names))
+}
+
+/// An address cannot be rebound, and browsers resolve localhost themselves.
+fn is_own(name: &str, names: &[String]) -> bool {
+    name.parse::<IpAddr>().is_ok() || name.eq_ignore_ascii_case("localhost") || is_among(names, name)
+}
+
+fn is_among(hosts: &[String], name: &str) -> bool {
+    hosts.iter().any(|host| host.eq_ignore_ascii_case(name))
 }
 
 /// The host of `authority`, without port and brackets.

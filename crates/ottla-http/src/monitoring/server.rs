@@ -11,7 +11,7 @@ use axum::response::Response;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Error, Method, Request};
+use hyper::{Error, HeaderMap, Method, Request};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use ottla_net::transport::{Listener, Stream};
 use ottla_net::{TaskScope, timer};
@@ -46,7 +46,7 @@ const FIRST_READ_BYTES: usize = 2048;
 /// The content of a server.
 pub trait Pages: Send + Sync + 'static {
     /// The response to a request for `path`.
-    fn respond(&self, method: &Method, path: &str) -> impl Future<Output = Response> + Send;
+    fn respond(&self, method: &Method, path: &str, headers: &HeaderMap) -> impl Future<Output = Response> + Send;
 
     /// The console that takes over a connection, given the start of the path in its first request.
     fn console_for(&self, _path: &str) -> Option<Arc<Console>> {
@@ -115,7 +115,7 @@ async fn read_start(stream: &mut dyn Stream) -> io::Result<Vec<u8>> {
 
 async fn serve_one(stream: Box<dyn Stream>, received: Vec<u8>, pages: &impl Pages) -> Result<(), Error> {
     let respond = |request: Request<Incoming>| async move {
-        Ok::<_, Infallible>(pages.respond(request.method(), request.uri().path()).await)
+        Ok::<_, Infallible>(pages.respond(request.method(), request.uri().path(), request.headers()).await)
     };
     let (reader, writer) = tokio::io::split(stream);
     let stream = tokio::io::join(io::Cursor::new(received).chain(reader), writer);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use axum::response::Response;
 use futures_util::future::BoxFuture;
-use hyper::Method;
+use hyper::{HeaderMap, Method};
 use ottla_base::memory;
 use ottla_broker::{ControllerChannel, Forwarder};
 use ottla_http::monitoring::Pages;
@@ -18,7 +18,8 @@ use ottla_security::sasl::Logout;
 use ottla_settings::ConsoleAccess;
 use parking_lot::Mutex;
 
-use super::{NodeView, pages};
+use super::NodeView;
+use super::pages::{self, Reach};
 use crate::descriptors::DescriptorShares;
 use crate::environment::Environment;
 use crate::listeners::advertise;
@@ -32,12 +33,14 @@ const LOGOUT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A node's own paths, and its console for all others.
 pub(super) struct NodePages {
     view: Arc<OnceLock<NodeView>>,
+    reach: Reach,
     started: Mutex<Option<Arc<Console>>>,
 }
 
 /// The node as its console sees it.
 struct Node {
     view: Arc<OnceLock<NodeView>>,
+    reach: Reach,
     forwarder: Forwarder,
     controller: ControllerChannel,
     acceptor: Acceptor,
@@ -45,8 +48,8 @@ struct Node {
 }
 
 impl NodePages {
-    pub(super) fn new(view: Arc<OnceLock<NodeView>>) -> NodePages {
-        NodePages { view, started: Mutex::default() }
+    pub(super) fn new(view: Arc<OnceLock<NodeView>>, reach: Reach) -> NodePages {
+        NodePages { view, reach, started: Mutex::default() }
     }
 
     /// The console; `None` if it is off, or the node is starting.
@@ -99,6 +102,7 @@ impl NodePages {
         };
         let cluster = Box::new(Node {
             view: self.view.clone(),
+            reach: self.reach,
             forwarder,
             controller: node.server.controller.clone(),
             acceptor: listeners.acceptor.clone(),
@@ -109,8 +113,11 @@ impl NodePages {
 }
 
 impl Pages for NodePages {
-    async fn respond(&self, method: &Method, path: &str) -> Response {
-        pages::respond(self.view.get(), method, path).await
+    async fn respond(&self, method: &Method, path: &str, headers: &HeaderMap) -> Response {
+        match pages::for_foreign_host(self.view.get(), self.reach, path, headers) {
+            Some(rejection) => rejection,
+            None => pages::respond(self.view.get(), method, path).await,
+        }
     }
 
     fn console_for(&self, path: &str) -> Option<Arc<Console>> {
@@ -136,7 +143,11 @@ impl Cluster for Node {
         Box::pin(async move { self.controller.update_setting(CONSOLE_LOGOUTS, LOGOUT_TIMEOUT, add).await.is_ok() })
     }
 
-    fn respond(&self, method: &Method, path: &str) -> Option<BoxFuture<'static, Response>> {
+    fn respond(&self, method: &Method, path: &str, headers: &HeaderMap) -> Option<BoxFuture<'static, Response>> {
+        if let Some(rejection) = pages::for_foreign_host(self.view.get(), self.reach, path, headers) {
+            return Some(Box::pin(std::future::ready(rejection)));
+        }
+
         pages::is_own(path).then(|| -> BoxFuture<'static, Response> {
             let (view, method, path) = (self.view.clone(), method.clone(), path.to_owned());
             Box::pin(async move { pages::respond(view.get(), &method, &path).await })

@@ -31,6 +31,7 @@ use ottla_settings::{BrokerSettings, ConsoleAccess, DEFAULT_ADMIN_HOST, DEFAULT_
 use tokio::runtime;
 
 use self::console::NodePages;
+use self::pages::Reach;
 use crate::context::NodeContext;
 use crate::environment::Environment;
 use crate::listeners::{ListenError, bind_host, bind_http};
@@ -74,9 +75,10 @@ impl AdminEndpoint {
             Some(endpoints) => bind_http(transport, "admin.listeners", endpoints, control).await?,
             None => bind_default(transport, control).await,
         };
-        let addresses = listeners.iter().map(|listener| listener.local_address()).collect();
+        let addresses: Vec<_> = listeners.iter().map(|listener| listener.local_address()).collect();
+        let reach = if addresses.iter().all(|it| it.ip().is_loopback()) { Reach::ThisMachine } else { Reach::Network };
         let view = Arc::new(OnceLock::new());
-        monitoring::serve(listeners, Arc::new(NodePages::new(view.clone())), scope);
+        monitoring::serve(listeners, Arc::new(NodePages::new(view.clone(), reach)), scope);
         Ok(AdminEndpoint { view, addresses, scope: scope.clone() })
     }
 

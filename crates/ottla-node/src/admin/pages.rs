@@ -2,21 +2,40 @@
 
 use axum::body::Body;
 use axum::response::Response;
-use hyper::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
-use hyper::{Method, StatusCode};
+use hyper::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, HOST, HeaderValue};
+use hyper::{HeaderMap, Method, StatusCode};
 use ottla_settings::ConsoleAccess;
 
 use super::health::Health;
 use super::{NodeView, metrics};
+use crate::listeners::advertise;
 
 /// A complete response.
 type Page = Response;
 
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 
+/// The clients that can connect to the admin listeners.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reach {
+    ThisMachine,
+    Network,
+}
+
 /// Returns true for the paths that the node serves whether or not it has a console.
 pub(super) fn is_own(path: &str) -> bool {
     matches!(path, "/metrics" | "/healthz" | "/readyz")
+}
+
+/// The rejection of a web page that has rebound its name to this machine, to read the topics' names in the metrics. Scrapers on the
+/// network come under names that the node cannot know.
+pub(super) fn for_foreign_host(view: Option<&NodeView>, reach: Reach, path: &str, headers: &HeaderMap) -> Option<Page> {
+    let settings = &view.filter(|_| reach == Reach::ThisMachine && path == "/metrics")?.context.settings;
+    let host = headers.get(HOST)?.to_str().unwrap_or_default();
+
+    let names = [advertise::own_hosts(settings), settings.console.hosts.clone()].concat();
+    let text = "the metrics are not served under this host name: add it to console.hosts\n";
+    (!ottla_http::is_own_host(host, &names)).then(|| page(StatusCode::FORBIDDEN, TEXT, text))
 }
 
 /// The response to a request for `path`. `view` is the node once it has started, else `None`.

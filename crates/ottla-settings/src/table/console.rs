@@ -19,7 +19,7 @@ settings! {
         listener_name: Option<String> = Setting::string("console.listener.name").non_empty().ours();
 
         /// Host names under which the console is reached, such as that of a proxy. `localhost`, IP addresses and the hosts of this node's
-        /// listeners are always allowed. Requests with any other `Host` header are rejected.
+        /// listeners are always allowed. Requests with any other `Host` header are rejected, on localhost also those for `/metrics`.
         hosts: Vec<String> = Setting::list("console.hosts").default("").ours();
 
         /// Rejects every change through the console and the HTTP API, producing included.

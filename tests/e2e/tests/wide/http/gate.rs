@@ -74,8 +74,14 @@ fn foreign_origins_are_rejected(client: &HttpClient) -> Result<()> {
             page.head
         );
     }
-    // Prometheus and Kubernetes use whatever name they like.
-    assert_eq!(client.header("Host", "other.example").get("/metrics")?.status, 200);
+    // The node serves a new connection itself, and the console one that it has served before.
+    let kept = client.keep_alive();
+    kept.get("/topics")?;
+    for client in [client, &kept] {
+        let status = |host, path| client.header("Host", host).get(path).map(|page| page.status);
+        assert_eq!([status("other.example", "/metrics")?, status("localhost", "/metrics")?], [403, 200]);
+        assert_eq!(status("other.example", "/healthz")?, 200);
+    }
     Ok(())
 }
 

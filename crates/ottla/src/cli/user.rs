@@ -94,7 +94,7 @@ struct List {
 
 /// The arguments of `ottla user delete`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "A user's ACLs remain. Its open connections are closed at their next request.
+#[command(after_help = "A user's ACLs remain. Its open connections are closed at their next request, and the schedules that it has set stop.
 
 Example:
     ottla user delete billing && ottla acl delete --user billing --yes")]
@@ -244,7 +244,10 @@ fn list(List { connect, output }: &List) -> anyhow::Result<()> {
 fn delete(Delete { names, if_exists, yes, connect, output }: &Delete) -> anyhow::Result<()> {
     connect.run(async |session| {
         if let Some(own) = names.iter().find(|name| !yes && authenticates_as(&session.settings, name)) {
-            confirm(&format!("this command authenticates as {own}, and will no longer be able to connect"))?;
+            confirm(&format!(
+                "this command authenticates as {own}, and will no longer be able to connect. Without another administrator, only a \
+                 broker's restart with new settings brings one back"
+            ))?;
         }
         let deletions = names.iter().zip(session.delete_users(names).await?).map(|(name, existed)| {
             let missing = Rejection::of(ErrorCode::ResourceNotFound.code(), Some(&"there is no such user".into()));

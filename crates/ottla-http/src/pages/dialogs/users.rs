@@ -60,14 +60,20 @@ pub(crate) async fn delete(call: Call) -> Result<Response> {
     let call = &call;
     let run = |dry_run: bool| async move {
         let name = existing_user(call).await?;
+        // No request lists the super users, so only another administrator's login shows that one will be left.
+        if call.principal().name() == name && call.console.seams.login.is_some() {
+            let message = "this is your own user, and may be the only administrator: log in as another one to delete it";
+            return Err(Error::new(StatusCode::CONFLICT, message));
+        }
         if !dry_run {
             call.changes().delete_users(std::slice::from_ref(&name)).await?;
         }
 
         let summary = html! {
-            "User " (code(&name)) (tense(dry_run, " will be", " was")) " deleted with its delegation tokens. Its ACLs remain."
+            "User " (code(&name)) (tense(dry_run, " will be", " was")) " deleted with its delegation tokens. "
+            "The schedules that it has set stop. Its ACLs remain."
         };
-        Ok(outcome(call, summary, own_warning(call, &name)))
+        Ok(outcome(call, summary, html! {}))
     };
     Dialog { is_destructive: true, ..of_security(call, TAB, "Delete user") }.respond(run).await
 }

@@ -58,6 +58,12 @@ fn a_cookie_works_on_every_node_until_the_password_changes(secured: &Secured) ->
     let second = session("second");
     until_all_respond(&second, 200);
 
+    let as_carol = secured.anonymous(1).header("Cookie", &second);
+    secured.ottla("acl add --user carol --cluster --operation alter", "")?;
+    let delete_herself = || as_carol.call("POST", "/users/delete?name=carol", "step=confirm").ok();
+    let page = wait::until("carol has her ACL", || delete_herself().filter(|page| page.status != 403));
+    assert_fails(&page, 409, "your own user");
+
     secured.ottla("user delete carol", "")?;
     until_all_respond(&second, 401);
     Ok(())

@@ -100,7 +100,9 @@ mod tests {
     #[test]
     fn openid_connect_without_acls_needs_a_list_of_its_accounts() {
         let with = |list| access(&[SASL, "console.oidc.client.id=ottla", "console.oidc.issuer.url=https://a", list]);
-        assert!(with("console.oidc.allowed.domains=example.com").is_ok() && with("console.oidc.allowed.users=ann").is_ok());
+        assert!(
+            with("console.oidc.allowed.domains=example.com").is_ok() && with("console.oidc.allowed.users=ann").is_ok()
+        );
         for (list, advice) in [
             ("console.oidc.allowed.users=", "admits nobody"),
             ("console.oidc.allowed.users=*", "without User: or wildcards"),

@@ -303,7 +303,8 @@ impl HttpLogin {
             return Err(LoginFailure::Credentials { user: principal.name().to_owned() });
         }
         let session_end = after(self.context.seams.clock.wall(), SESSION_MAX);
-        let ticket = self.issue(principal, Proof::Credentials, None, expires_at.map_or(session_end, |end| end.min(session_end)));
+        let ticket =
+            self.issue(principal, Proof::Credentials, None, expires_at.map_or(session_end, |end| end.min(session_end)));
         Ok(Ticket { credential_end: expires_at, ..ticket })
     }
 
@@ -337,18 +338,28 @@ impl HttpLogin {
         self.context.audit.refused(&Actor::of(client), refusal);
     }
 
-    fn sign(&self, principal: &Principal, proof: Proof, began_at: Option<Timestamp>, expires_at: Timestamp) -> Signature {
+    fn sign(
+        &self,
+        principal: &Principal,
+        proof: Proof,
+        began_at: Option<Timestamp>,
+        expires_at: Timestamp,
+    ) -> Signature {
         let (image, name) = (self.context.image(), principal.name());
         let times = Vec::from_iter(began_at.into_iter().chain([expires_at]).flat_map(|time| time.0.to_be_bytes()));
         let stored = image.credentials.user(name).into_iter().flatten().map(|(_, it)| &it.stored_key[..]);
         let listed = self.listener.users().filter_map(|(_, users)| users.listed_password(name)).map(str::as_bytes);
 
         // A ticket does not have the account's groups, so it ends when others are allowed.
-        let membership = self.provider.iter().filter(|_| proof == Proof::Member).flat_map(|it| it.accounts.membership());
+        let membership =
+            self.provider.iter().filter(|_| proof == Proof::Member).flat_map(|it| it.accounts.membership());
         let proof_byte = [proof as u8];
         let subject: [&[u8]; 5] =
             [b"ottla: ticket of the console", &proof_byte, principal.kind().as_bytes(), name.as_bytes(), &times];
-        signature(&self.secret(&image), subject.into_iter().chain(stored).chain(listed).chain(membership.map(str::as_bytes)))
+        signature(
+            &self.secret(&image),
+            subject.into_iter().chain(stored).chain(listed).chain(membership.map(str::as_bytes)),
+        )
     }
 
     fn secret(&self, image: &Image) -> [u8; 32] {
@@ -366,7 +377,8 @@ impl Ticket {
     pub fn encode(&self) -> String {
         let times = [self.began_at.unwrap_or(self.expires_at), self.expires_at].map(|time| time.0.to_be_bytes());
         let (proof, principal) = ([self.proof as u8], self.principal.to_string());
-        BASE64_URL_SAFE_NO_PAD.encode([&self.signature[..], times.as_flattened(), &proof[..], principal.as_bytes()].concat())
+        BASE64_URL_SAFE_NO_PAD
+            .encode([&self.signature[..], times.as_flattened(), &proof[..], principal.as_bytes()].concat())
     }
 
     /// Reads a cookie's value, and does not check it: see [`HttpLogin::is_valid`].
@@ -380,7 +392,14 @@ impl Ticket {
         let proof = [Proof::Credentials, Proof::Account, Proof::Member].into_iter().find(|it| *it as u8 == *proof)?;
         let principal = str::from_utf8(principal).ok()?.parse().ok()?;
         let [began_at, expires_at] = [began_at, expires_at].map(|time| Timestamp(i64::from_be_bytes(*time)));
-        Some(Ticket { principal, proof, began_at: Some(began_at), expires_at, credential_end: None, signature: *signature })
+        Some(Ticket {
+            principal,
+            proof,
+            began_at: Some(began_at),
+            expires_at,
+            credential_end: None,
+            signature: *signature,
+        })
     }
 }
 

@@ -346,9 +346,7 @@ async fn a_new_key_with_the_old_id_is_fetched_after_a_refusal() {
 
 #[tokio::test(start_paused = true)]
 async fn a_client_is_left_to_try_again_while_the_providers_keys_are_missing() {
-    let world =
-        World::new(&[&OAUTH[..], &["sasl.oauthbearer.jwks.endpoint.url=http://node/keys"]].concat())
-            .unwrap();
+    let world = World::new(&[&OAUTH[..], &["sasl.oauthbearer.jwks.endpoint.url=http://node/keys"]].concat()).unwrap();
     world.server.follow_keys(&world.scope);
     let client = world.stranger().await;
     handshake(&client, "OAUTHBEARER").await;

@@ -94,10 +94,12 @@ struct List {
 
 /// The arguments of `ottla user delete`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "A user's ACLs remain. Its open connections are closed at their next request, and the schedules that it has set stop.
+#[command(
+    after_help = "A user's ACLs remain. Its open connections are closed at their next request, and the schedules that it has set stop.
 
 Example:
-    ottla user delete billing && ottla acl delete --user billing --yes")]
+    ottla user delete billing && ottla acl delete --user billing --yes"
+)]
 struct Delete {
     /// The users' names
     #[arg(required = true, value_name = "NAME")]

@@ -62,7 +62,8 @@ pub(crate) async fn delete(call: Call) -> Result<Response> {
         let name = existing_user(call).await?;
         // No request lists the super users, so only another administrator's login shows that one will be left.
         if call.principal().name() == name && call.console.seams.login.is_some() {
-            let message = "this is your own user, and may be the only administrator: log in as another one to delete it";
+            let message =
+                "this is your own user, and may be the only administrator: log in as another one to delete it";
             return Err(Error::new(StatusCode::CONFLICT, message));
         }
         if !dry_run {

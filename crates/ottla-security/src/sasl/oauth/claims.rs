@@ -62,7 +62,10 @@ impl Expectations {
         let has_issuer = self.issuer.as_ref().is_none_or(|issuer| claims["iss"] == *issuer);
         demand(has_issuer, "the token's issuer is not sasl.oauthbearer.expected.issuer")?;
         let is_for_us = texts(&claims["aud"]).any(|named| self.audiences.iter().any(|own| own == named));
-        demand(self.audiences.is_empty() || is_for_us, "the token's audience is not in sasl.oauthbearer.expected.audience")?;
+        demand(
+            self.audiences.is_empty() || is_for_us,
+            "the token's audience is not in sasl.oauthbearer.expected.audience",
+        )?;
         let scopes: Vec<_> = texts(&claims[&self.scope_claim]).flat_map(str::split_whitespace).collect();
         let has_scopes = self.scopes.iter().all(|scope| scopes.contains(&scope.as_str()));
         demand(has_scopes, "the token lacks a scope of sasl.oauthbearer.expected.scope")?;
@@ -147,7 +150,8 @@ mod tests {
             ([issuer, WAIVERS[0]], Some("audience")),
         ] {
             let error = expectations(&settings).err().map(|error| error.to_string());
-            let named = error.as_ref().and_then(|it| it.strip_prefix("set sasl.oauthbearer.expected.")?.split(' ').next());
+            let named =
+                error.as_ref().and_then(|it| it.strip_prefix("set sasl.oauthbearer.expected.")?.split(' ').next());
             assert_eq!(named, missing, "{settings:?}");
         }
     }

@@ -238,7 +238,7 @@ impl Directory {
         files.add(directory.join(plan::KEYSTORE), &authority.issue(plan.names(node), self.days)?);
         files.add(
             directory.join(plan::SETTINGS),
-            &plan.settings(node, &std::path::absolute(&directory)?, initial_users),
+            &plan.settings(node, &std::path::absolute(&directory)?, initial_users)?,
         );
         Ok(())
     }

@@ -22,6 +22,9 @@ pub(super) const TRUSTSTORE: &str = "ca.pem";
 /// The file with a node's settings.
 pub(super) const SETTINGS: &str = "server.properties";
 
+/// The directory for data on a machine with the Debian package.
+const PACKAGE_DATA: &str = "/var/lib/ottla";
+
 /// The listeners of a node, each with the distance of its port from the one that the user names.
 const CLIENTS: (&str, u16) = ("CLIENTS", 0);
 const CONTROLLER: (&str, u16) = ("CONTROLLER", 1);
@@ -48,7 +51,7 @@ pub(super) struct Layout {
     #[arg(long, value_name = "DIRECTORY")]
     pub(super) node_dir: Option<PathBuf>,
 
-    /// The log.dirs of each node [default: ./data/node-ID]
+    /// The log.dirs of each node [default: data/node-ID in the current directory; with --node-dir, /var/lib/ottla/node-ID]
     #[arg(long, value_name = "DIRECTORIES")]
     log_dirs: Option<String>,
 
@@ -72,8 +75,9 @@ pub(super) struct Node {
 
 impl Plan {
     /// The plan of a new cluster. Errors: those of [`Plan::add`].
-    pub(super) fn new(addresses: &[Endpoint], admin: String, layout: Layout) -> anyhow::Result<Plan> {
+    pub(super) fn new(addresses: &[Endpoint], admin: String, mut layout: Layout) -> anyhow::Result<Plan> {
         layout.also_named.iter().try_for_each(|name| check_host(name.strip_prefix("*.").unwrap_or(name)))?;
+        layout.log_dirs = layout.log_dirs.as_deref().map(absolute).transpose()?;
         let mut plan = Plan { admin, layout, controllers: addresses.len().min(CONTROLLERS_MAX), nodes: Vec::new() };
         addresses.iter().try_for_each(|address| plan.add(address).map(drop))?;
         Ok(plan)
@@ -115,7 +119,7 @@ impl Plan {
     }
 
     /// The `server.properties` of `node`, whose files are written to `directory`.
-    pub(super) fn settings(&self, node: &Node, directory: &Path, initial_users: &[String]) -> String {
+    pub(super) fn settings(&self, node: &Node, directory: &Path, initial_users: &[String]) -> anyhow::Result<String> {
         let (roles, own): (_, &[_]) = match node.node_id <= self.controllers {
             true => ("broker,controller", &[CLIENTS, CONTROLLER, BROKERS]),
             false => ("broker", &[CLIENTS, BROKERS]),
@@ -132,7 +136,7 @@ impl Plan {
             node_id = node.node_id,
             roles = roles,
             voters = self.nodes.iter().take(self.controllers).map(voter).collect::<Vec<_>>().join(","),
-            log_dirs = self.layout.log_dirs.as_deref().map_or_else(|| format!("./data/node-{}", node.node_id), escaped),
+            log_dirs = escaped(&self.log_dirs(node)?),
             admin_port = self.admin_port(node),
             listeners = listeners(if node.is_local() { &node.host } else { "" }),
             advertised = listeners(&node.host),
@@ -151,7 +155,12 @@ impl Plan {
                 "\n# The first start adds this user. After it, these lines have no effect and can be deleted.\n";
             settings += &format!("{}=\\\n  {}\n", initial_users::SETTING, initial_users.join(",\\\n  "));
         }
-        settings
+        Ok(settings)
+    }
+
+    fn log_dirs(&self, node: &Node) -> anyhow::Result<String> {
+        let parent = if self.layout.node_dir.is_some() { PACKAGE_DATA } else { "data" };
+        absolute(&self.layout.log_dirs.clone().unwrap_or_else(|| format!("{parent}/node-{}", node.node_id)))
     }
 
     /// The port of the console and the metrics of `node`, on its machine's loopback interface.
@@ -177,6 +186,17 @@ impl Node {
     pub(super) fn is_local(&self) -> bool {
         self.host == "localhost" || self.host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
     }
+}
+
+/// The list `directories` with absolute paths. With a relative one, a node that starts in another directory would begin an empty cluster.
+fn absolute(directories: &str) -> anyhow::Result<String> {
+    let mut paths = Vec::new();
+    for directory in directories.split(',').map(str::trim).filter(|directory| !directory.is_empty()) {
+        let path = std::path::absolute(directory)?.to_string_lossy().into_owned();
+        ensure!(!path.contains(','), "log.dirs cannot name {path}, which has a comma: choose another with --log-dirs");
+        paths.push(path);
+    }
+    Ok(paths.join(","))
 }
 
 fn check_host(host: &str) -> anyhow::Result<()> {
@@ -205,7 +225,7 @@ mod tests {
         for addresses in ["localhost", "a.example.com", "a b", "a 192.0.2.1 [2001:db8::1]:9192 a:9095"] {
             let plan = plan(addresses).unwrap();
             for node in plan.nodes() {
-                let settings = plan.settings(node, Path::new("/secure"), &[]);
+                let settings = plan.settings(node, Path::new("/secure"), &[]).unwrap();
                 let file = PropertiesFile { name: SETTINGS, content: settings.as_bytes() };
                 let loaded = load(Some(file), &[]).unwrap_or_else(|errors| panic!("{errors}\n{settings}"));
                 assert_eq!(loaded.warnings, [], "{settings}");
@@ -218,13 +238,30 @@ mod tests {
     #[test]
     fn each_node_serves_the_registry_with_a_login_on_a_port_of_its_own() {
         let mut plan = plan("a b a:9192").unwrap();
-        assert!(!plan.settings(&plan.nodes[0], Path::new("/secure"), &[]).contains("registry"));
+        assert!(!plan.settings(&plan.nodes[0], Path::new("/secure"), &[]).unwrap().contains("registry"));
         plan.layout.registry = true;
         for (node, listener) in plan.nodes().iter().zip(["http://:8081", "http://:8081", "http://:8082"]) {
-            let settings = plan.settings(node, Path::new("/secure"), &[]);
+            let settings = plan.settings(node, Path::new("/secure"), &[]).unwrap();
             let loaded = load(Some(PropertiesFile { name: SETTINGS, content: settings.as_bytes() }), &[]).unwrap();
             assert_eq!(loaded.broker.registry.listeners[0].to_string(), listener);
             assert_eq!(loaded.broker.registry_access(), Some(RegistryAccess::Login(CLIENTS.0.to_owned())));
+        }
+    }
+
+    #[test]
+    fn the_data_does_not_depend_on_the_directory_in_which_a_node_starts() {
+        let here = std::env::current_dir().unwrap();
+        for (node_dir, log_dirs, expected) in [
+            (None, None, vec![here.join("data/node-1")]),
+            (None, Some("a, /b"), vec![here.join("a"), "/b".into()]),
+            (Some("/etc/ottla"), None, vec!["/var/lib/ottla/node-1".into()]),
+        ] {
+            let layout =
+                Layout { node_dir: node_dir.map(Into::into), log_dirs: log_dirs.map(Into::into), ..Layout::default() };
+            let plan = Plan::new(&[endpoint("a").unwrap()], "admin".to_owned(), layout).unwrap();
+            let settings = plan.settings(&plan.nodes[0], Path::new("/secure"), &[]).unwrap();
+            let loaded = load(Some(PropertiesFile { name: SETTINGS, content: settings.as_bytes() }), &[]).unwrap();
+            assert_eq!(loaded.broker.storage.log_dirs, expected);
         }
     }
 

@@ -93,7 +93,15 @@ fn the_chart_with_all_options_serves_authenticated_clients() {
             pods.exec("cat /etc/ottla/server.properties").contains("super.users=User:admin;User:node;User:operator\n")
         );
         assert!(pods.exec("cat /etc/ottla/server.properties").contains("\nconsole.access=login\n"));
-        for name in ["client.secret", "allowed.users", "allowed.domains", "allowed.groups", "linked.users", "groups.claim", "assume"] {
+        for name in [
+            "client.secret",
+            "allowed.users",
+            "allowed.domains",
+            "allowed.groups",
+            "linked.users",
+            "groups.claim",
+            "assume",
+        ] {
             assert!(config.contains(&format!("console.oidc.{name}")), "{name} is not in\n{config}");
         }
         // A response, though not to plain HTTP, shows that the Service leads to the registry with its login.

@@ -54,8 +54,9 @@ impl Reader {
     /// Errors: the claims name no user.
     pub(super) fn read(&self, id_token: &Value, user_info: &Value) -> Result<Account, &'static str> {
         let claims = [id_token, user_info];
-        let name = text(claims, &self.user_claim)
-            .ok_or("the login lacks the claim of console.oidc.user.claim: console.oidc.scopes may have to request it")?;
+        let name = text(claims, &self.user_claim).ok_or(
+            "the login lacks the claim of console.oidc.user.claim: console.oidc.scopes may have to request it",
+        )?;
         if self.user_claim == EMAIL {
             self.check_address(claims, name)?;
         }
@@ -78,8 +79,10 @@ impl Reader {
 
     /// At many providers, anybody can enter the address of somebody else.
     fn check_address(&self, claims: Claims<'_>, address: &str) -> Result<(), &'static str> {
-        let about_it = claims.into_iter().filter(|it| it[EMAIL].as_str().is_some_and(|it| it.eq_ignore_ascii_case(address)));
-        let verdicts = Vec::from_iter(about_it.flat_map(|it| VERDICTS.map(|claim| &it[claim])).filter(|it| !it.is_null()));
+        let about_it =
+            claims.into_iter().filter(|it| it[EMAIL].as_str().is_some_and(|it| it.eq_ignore_ascii_case(address)));
+        let verdicts =
+            Vec::from_iter(about_it.flat_map(|it| VERDICTS.map(|claim| &it[claim])).filter(|it| !it.is_null()));
 
         if !address.contains('@') {
             return Err("the claim email is not an email address");
@@ -88,8 +91,10 @@ impl Reader {
             return Err("the identity provider has not verified the email address");
         }
         if verdicts.is_empty() && !self.assumes_verified {
-            return Err("the identity provider does not say that it has verified the email address: have it send email_verified or \
-                        xms_edov, or set console.oidc.assume.email.verified=true");
+            return Err(
+                "the identity provider does not say that it has verified the email address: have it send email_verified or \
+                        xms_edov, or set console.oidc.assume.email.verified=true",
+            );
         }
         Ok(())
     }

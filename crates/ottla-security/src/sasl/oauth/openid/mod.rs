@@ -73,7 +73,11 @@ pub(in crate::sasl) enum Failure {
 impl Provider {
     /// `None` unless the console has an issuer. `listener` has the settings of the console's listener, and `listed` the users whose
     /// passwords are in the node's settings.
-    pub(in crate::sasl) fn new(settings: &BrokerSettings, listener: &Properties, listed: BTreeSet<String>) -> Option<Provider> {
+    pub(in crate::sasl) fn new(
+        settings: &BrokerSettings,
+        listener: &Properties,
+        listed: BTreeSet<String>,
+    ) -> Option<Provider> {
         let console = &settings.console;
         let of_tokens = Settings { properties: listener, mechanism: Mechanism::OAuthBearer };
         let user_claim = console.oidc_user_claim.as_deref().or(of_tokens.get("sasl.oauthbearer.sub.claim.name"));
@@ -179,7 +183,9 @@ impl Provider {
 
         let text = described(error, tokens["error_description"].as_str());
         Err(match error {
-            "invalid_grant" => Failure::Rejected(format!("the provider's code has expired, or was used already: {text}").into()),
+            "invalid_grant" => {
+                Failure::Rejected(format!("the provider's code has expired, or was used already: {text}").into())
+            }
             _ => Failure::Provider(format!("its token endpoint responds with {text}")),
         })
     }

@@ -28,7 +28,10 @@ fn validator(server: &StandIn, url: &str, token: &NamedTempFile) -> Result<Valid
         ("sasl.oauthbearer.expected.audience", "ottla"),
     ];
     let options = [("ssl.ca.location".to_owned(), server.ca.path().display().to_string())].into();
-    Validator::new(Settings { properties: &properties.into_iter().collect(), mechanism: Mechanism::OAuthBearer }, &options)
+    Validator::new(
+        Settings { properties: &properties.into_iter().collect(), mechanism: Mechanism::OAuthBearer },
+        &options,
+    )
 }
 
 #[tokio::test(start_paused = true)]

@@ -58,7 +58,12 @@ impl World {
         });
 
         let features = Arc::new([(FOUNDING_FEATURE.to_owned(), 3)].into());
-        World { provider, issuer, responses, images: watch::Sender::new(Arc::new(Image { features, ..Image::empty() })) }
+        World {
+            provider,
+            issuer,
+            responses,
+            images: watch::Sender::new(Arc::new(Image { features, ..Image::empty() })),
+        }
     }
 
     /// The console of a node with `settings`. All nodes sign their tickets with the same secret.
@@ -70,7 +75,8 @@ impl World {
             &format!("console.oidc.issuer.url={}", self.issuer),
             &format!("console.oidc.ssl.ca.location={}", self.provider.ca.path().display()),
         ];
-        let loaded = ottla_settings::load(None, &Vec::from_iter(own.iter().chain(settings).map(ToString::to_string))).unwrap();
+        let loaded =
+            ottla_settings::load(None, &Vec::from_iter(own.iter().chain(settings).map(ToString::to_string))).unwrap();
 
         let mut seams = self.provider.seams.clone();
         seams.entropy = Arc::new(ottla_base::SeededEntropy::new(2));
@@ -100,7 +106,12 @@ impl World {
     }
 
     /// Begins a login, and returns from the provider with `query`. Its token endpoint responds with the `tokens` for the nonce.
-    async fn come_back(&self, console: &HttpLogin, query: Value, tokens: impl Fn(&str) -> Value) -> Result<Ticket, String> {
+    async fn come_back(
+        &self,
+        console: &HttpLogin,
+        query: Value,
+        tokens: impl Fn(&str) -> Value,
+    ) -> Result<Ticket, String> {
         let (attempt, url) = console.begin_attempt(String::new(), "https://console").await.unwrap();
         let parameter = |name: &str| url.split('&').find_map(|pair| pair.strip_prefix(name)).unwrap();
         self.responses.lock()[0] = tokens(parameter("nonce="));
@@ -115,7 +126,9 @@ impl World {
     async fn check(&self, settings: &[&str], id_token: Value, user_info: Value, expected: Result<&str, &str>) {
         let (console, case) = (self.console(settings), format!("{settings:?} {id_token} {user_info}"));
         match (self.log_in(&console, id_token, user_info).await, expected) {
-            (Ok(session), Ok(user)) => assert!(console.is_valid(&session) && session.principal().name() == user, "{case}"),
+            (Ok(session), Ok(user)) => {
+                assert!(console.is_valid(&session) && session.principal().name() == user, "{case}")
+            }
             (Err(error), Err(words)) => assert!(error.contains(words), "{case}: {error}"),
             (outcome, _) => panic!("{case}: {outcome:?}"),
         }
@@ -209,7 +222,9 @@ async fn an_account_needs_an_acl_of_its_own_or_a_setting() {
         (&[ACLS], "*", false),
         (&[ACLS], "ANONYMOUS", false),
     ] {
-        world.check(settings, json!({"sub": name}), json!({}), if is_admitted { Ok(name) } else { Err(NO_ACCESS) }).await;
+        world
+            .check(settings, json!({"sub": name}), json!({}), if is_admitted { Ok(name) } else { Err(NO_ACCESS) })
+            .await;
     }
 }
 

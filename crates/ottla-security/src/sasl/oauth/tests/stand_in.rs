@@ -42,7 +42,8 @@ impl StandIn {
         let store = format!("ssl.keystore.key={}{}", own.signing_key.serialize_pem(), own.cert.pem());
         let loaded = ottla_settings::load(None, &[store, "listeners=SSL://:0".to_owned()]).unwrap();
         let (usage, of_system) = (Usage::all(&loaded.broker).remove(0), Arc::new(ottla_base::SystemClock::new()));
-        let tls = Arc::new(ListenerTls::new(usage, &loaded.layers, of_system, workers.clone(), Default::default()).unwrap());
+        let tls =
+            Arc::new(ListenerTls::new(usage, &loaded.layers, of_system, workers.clone(), Default::default()).unwrap());
 
         let mut listener = host.bind(address).unwrap();
         let scope = TaskScope::new("provider", Handle::current(), entropy.clone());
@@ -64,7 +65,9 @@ async fn serve(stream: Box<dyn Stream>, tls: Arc<ListenerTls>, respond: &Respond
 
     let (status, body) = respond(&head);
     let body = body.to_string();
-    stream.write_all(format!("HTTP/1.1 {status} Any\r\nContent-Length: {}\r\n\r\n{body}", body.len()).as_bytes()).await?;
+    stream
+        .write_all(format!("HTTP/1.1 {status} Any\r\nContent-Length: {}\r\n\r\n{body}", body.len()).as_bytes())
+        .await?;
     stream.flush().await?;
     stream.read_to_end(&mut Vec::new()).await.map(drop)
 }
@@ -85,6 +88,7 @@ pub(super) fn keys() -> Value {
 
 /// A token that the provider has signed.
 pub(super) fn token(claims: &Value) -> String {
-    let signed = [&json!({"alg": "EdDSA"}), claims].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+    let signed =
+        [&json!({"alg": "EdDSA"}), claims].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
     format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(key().sign(signed.as_bytes())))
 }

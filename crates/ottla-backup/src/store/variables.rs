@@ -8,16 +8,23 @@ use std::str::FromStr;
 use ottla_security::files;
 use ottla_settings::Bucket;
 
-/// The variables that the directory may have. None of them can lead to another bucket's address.
-const CREDENTIALS: [&str; 9] = [
+/// The variable that names a file with Google's key. In the directory, its file may be that key.
+const GOOGLE_KEY_PATH: &str = "GOOGLE_APPLICATION_CREDENTIALS";
+
+/// The variables that the directory may have. None of them can lead to another endpoint.
+const CREDENTIALS: [&str; 13] = [
     "AWS_ACCESS_KEY_ID",
     "AWS_SECRET_ACCESS_KEY",
     "AWS_SESSION_TOKEN",
+    "AZURE_CLIENT_ID",
     "AZURE_CLIENT_SECRET",
     "AZURE_STORAGE_ACCESS_KEY",
     "AZURE_STORAGE_ACCOUNT_KEY",
+    "AZURE_STORAGE_ACCOUNT_NAME",
     "AZURE_STORAGE_SAS_KEY",
     "AZURE_STORAGE_SAS_TOKEN",
+    "AZURE_TENANT_ID",
+    GOOGLE_KEY_PATH,
     "GOOGLE_SERVICE_ACCOUNT_KEY",
 ];
 
@@ -69,14 +76,21 @@ fn read_files(directory: &Path) -> io::Result<BTreeMap<String, String>> {
 
     let mut values = BTreeMap::new();
     for name in CREDENTIALS {
-        let content = match files::read(&directory.join(name)) {
+        let path = directory.join(name);
+        let content = match files::read(&path) {
             Ok(content) => content,
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             Err(error) => return Err(io::Error::other(format!("{name}: {error}"))),
         };
-        values.insert(name.to_owned(), String::from_utf8_lossy(&content).trim().to_owned());
+        values.insert(name.to_owned(), value_of(name, &path, &content));
     }
     Ok(values)
+}
+
+fn value_of(name: &str, path: &Path, content: &[u8]) -> String {
+    let text = String::from_utf8_lossy(content).trim().to_owned();
+    let is_google_key = name == GOOGLE_KEY_PATH && text.starts_with('{');
+    if is_google_key { path.display().to_string() } else { text }
 }
 
 #[cfg(test)]
@@ -85,6 +99,21 @@ mod tests {
 
     fn map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
         pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+    }
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "the directory is a real one")]
+    fn the_directory_has_each_variable_of_the_manual() {
+        let directory = tempfile::tempdir().unwrap();
+        let key_path = directory.path().join(GOOGLE_KEY_PATH).display().to_string();
+        for (name, content, expected) in [
+            ("AZURE_STORAGE_ACCOUNT_NAME", "account\n", "account"),
+            (GOOGLE_KEY_PATH, "/etc/key.json\n", "/etc/key.json"),
+            (GOOGLE_KEY_PATH, r#"{"type": "service_account"}"#, key_path.as_str()),
+        ] {
+            std::fs::write(directory.path().join(name), content).unwrap();
+            assert_eq!(read_files(directory.path()).unwrap()[name], expected);
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use ottla_base::Uuid;
 use ottla_metadata::RootId;
 use ottla_net::Backoff;
 
@@ -165,6 +166,12 @@ impl Bucket {
     /// The names and sizes of all chunks, packs and pages, ascending.
     pub(crate) async fn objects(&self) -> Result<Vec<(ObjectName, u64)>> {
         self.list(DATA, None, LISTING_MAX, |key, size| Some((ObjectName::parse(key)?, size))).await
+    }
+
+    /// The number of objects that were uploaded for the roots after the one with `number`.
+    pub(crate) async fn uploads_after(&self, number: u64) -> Result<usize> {
+        let after = ObjectName { root: number, id: Uuid([u8::MAX; 16]) }.key();
+        Ok(self.list(DATA, Some(&after), LISTING_MAX, |key, _| ObjectName::parse(key)).await?.len())
     }
 
     pub(crate) async fn summary(&self, number: u64) -> Result<Summary> {

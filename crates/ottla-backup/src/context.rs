@@ -115,6 +115,10 @@ impl Context {
         self.parts.config.live().get().bucket.clone()
     }
 
+    pub(crate) fn interval_ms(&self) -> u64 {
+        self.settings().backup_interval.as_millis() as u64
+    }
+
     pub(crate) fn tiering(&self) -> ottla_settings::Tiering {
         self.parts.config.live().get().tiering.clone()
     }
@@ -125,7 +129,7 @@ impl Context {
 
     /// The broker that makes the points. While brokers disagree about it, conditional writes let only one of them succeed.
     pub(crate) fn coordinator(&self) -> Option<BrokerId> {
-        self.image().brokers.unfenced().filter(|it| !it.shutting_down).map(|it| it.broker_id).min()
+        self.image().running_brokers().min()
     }
 
     pub(crate) fn is_coordinator(&self) -> bool {

@@ -10,6 +10,7 @@ use crate::context::Context;
 use crate::error::Error;
 use crate::jobs::{done, failed};
 use crate::messages::Step;
+use crate::points::last;
 use crate::{calls, restore, tier, upload};
 
 /// The steps of a cut run on the caller's thread, because producers wait for them.
@@ -38,8 +39,16 @@ pub(crate) fn serve(context: Arc<Context>, request: Request<Step>) -> BoxFuture<
             Step::Upload(order) => {
                 Ok(jobs.start(scope, Box::pin(async { upload::run(owned, order).await.map(done) })).await)
             }
+            Step::PrepareLastPoint => Ok(done(last::prepare(&context))),
+            Step::CloseLogs => {
+                last::close_logs(&context).await;
+                Ok(done(()))
+            }
             // Operators must not take all places, or no round could upload.
-            Step::Operator(_) if jobs.is_half_full() => Err(Error::Unavailable("the broker is busy".to_owned())),
+            Step::Operator(_) | Step::LastPoint if jobs.is_half_full() => {
+                Err(Error::Unavailable("the broker is busy".to_owned()))
+            }
+            Step::LastPoint => Ok(jobs.start(scope, Box::pin(async { last::write(owned).await.map(done) })).await),
             Step::Operator(call) => Ok(jobs.start(scope, Box::pin(calls::carry_out(owned, call))).await),
         };
         served.unwrap_or_else(failed)

@@ -45,5 +45,6 @@ mod tier;
 mod upload;
 
 pub use context::Parts;
+pub use points::last::LAST_POINT_MAX;
 pub use service::Backups;
 pub use status::BackupMetrics;

@@ -38,6 +38,12 @@ pub(crate) enum Step {
     Disks,
     /// Returns the names of the topics of which the broker has ever had a record, once it has applied the metadata up to `as_of`.
     UsedTopics { as_of: Offset },
+    /// Has the coordinator write a point before a stop or a deletion. Older versions reject this and the next two.
+    LastPoint,
+    /// Ends the pace of the running upload. Returns true if the broker is stopping.
+    PrepareLastPoint,
+    /// Has a stopping broker take no more records.
+    CloseLogs,
     /// A call that the sender has authorized.
     Operator(Call),
 }

@@ -6,10 +6,10 @@ use std::time::Duration;
 use ottla_admin::text::{first_few, span, time};
 use ottla_base::{TopicName, Uuid};
 use ottla_broker::topics::internal::is_internal_in;
-use ottla_metadata::{Backup, Image, RootId};
+use ottla_metadata::{AlterBackup, Backup, Image, RootId};
 
 use crate::context::Context;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, unless_damaged};
 use crate::format::{Root, Summary, root_key};
 
 /// An owner counts as running for this many intervals after its last root, but at least for the least time.
@@ -148,6 +148,12 @@ pub(crate) fn is_own(backup: &Backup, id: RootId) -> bool {
     backup.confirmed == Some(id) || backup.announced.contains(&id)
 }
 
+/// True if the root with `number` is this cluster's last one, by a read of the quorum.
+pub(crate) async fn has_written(context: &Context, number: u64) -> Result<bool> {
+    let Ok(summary) = unless_damaged(context.bucket()?.summary(number).await)? else { return Ok(false) };
+    Ok(is_own(&context.alter(AlterBackup::Read).await?.backup, summary.root))
+}
+
 /// Asks the bucket if this cluster owns it. Any broker may, while rounds go on.
 pub(crate) async fn is_owner(context: &Context) -> Result<bool> {
     let bucket = context.bucket()?;
@@ -167,8 +173,7 @@ pub(crate) fn recent_writer_warning(context: &Context, newest: &Root) -> Option<
     }
     let window = RECENT_MIN.max(context.settings().backup_interval * RECENT_INTERVALS);
     let warning = format!(
-        "cluster {} has written to the bucket within the last {}. If it still runs, this ends its backup and its evictions: for a \
-         copy beside it, use `ottla cluster restore --drill`, or set bucket.read.only=true",
+        "cluster {} has written to the bucket within the last {}. If it still runs, this ends its backup and its evictions",
         newest.summary.cluster_id,
         span(window.as_secs_f64())
     );

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use ottla_base::Uuid;
+use ottla_base::{TopicId, Uuid};
 use ottla_broker::BackupService;
 use ottla_net::{ConnectionInfo, Task, timer};
 use ottla_replica::RemoteLogs;
@@ -50,6 +50,11 @@ impl Backups {
         Arc::new(Backups { context, _remote_logs: remote_logs })
     }
 
+    /// Has a point written before the broker stops, while it still leads. Takes [`LAST_POINT_MAX`](crate::LAST_POINT_MAX) at most.
+    pub async fn write_last_point(&self) {
+        Box::pin(points::last::before_stop(&self.context)).await;
+    }
+
     /// Ends all tasks. A round that is interrupted leaves only objects that no root refers to.
     pub async fn stop(&self) {
         self.context.parts.scope.abort();
@@ -81,6 +86,10 @@ impl BackupService for Backups {
         }
     }
 
+    fn save_topics(self: Arc<Self>, topics: Vec<TopicId>, time_max: Duration) -> BoxFuture<'static, ()> {
+        Box::pin(points::last::before_deletion(self.context.clone(), topics, time_max))
+    }
+
     fn problems(&self) -> Vec<String> {
         status::problems(&self.context)
     }
@@ -100,7 +109,8 @@ async fn follow_metadata(context: Arc<Context>) {
         if first_start::is_due(&image) {
             duties.insert(Duty::BeginRestore, Box::pin(first_start::run(context.clone())));
         }
-        if is_coordinator && !image.awaits_restore() && !context.is_detached() {
+        let may_write = !context.is_read_only() && (!backup.is_detached || image.pending_takeover().is_some());
+        if is_coordinator && !image.awaits_restore() && may_write {
             duties.insert(Duty::MakePoints, Box::pin(points::run(context.clone())));
         }
         if context.tiering().is_enabled || images.get().topics.iter().any(|topic| topic.is_tiered()) {

@@ -49,9 +49,10 @@ pub(crate) fn describe(context: &Context) -> BackupStatus {
     let state = match &delays {
         _ if bucket.is_none() => BackupState::Off,
         _ if backup.is_restoring_cluster() || context.image().awaits_restore() => BackupState::Restoring,
-        _ if context.is_detached() => BackupState::Detached,
-        None => BackupState::Starting,
+        _ if context.is_detached() && !awaits_takeover(context) => BackupState::Detached,
         Some(delays) if delays.iter().any(|delay| delay.is_problem()) => BackupState::Failing,
+        _ if awaits_takeover(context) => BackupState::Waiting,
+        None => BackupState::Starting,
         Some(_) => BackupState::Running,
     };
 
@@ -60,7 +61,7 @@ pub(crate) fn describe(context: &Context) -> BackupStatus {
         state,
         coordinator: context.broker_id().0,
         bucket,
-        interval_ms: context.settings().backup_interval.as_millis() as u64,
+        interval_ms: context.interval_ms(),
         retention_ms: catalog.as_ref().map(|catalog| catalog.retention_ms),
         newest_point: catalog.as_ref().and_then(|catalog| Some(catalog.describe(&catalog.newest_complete?))),
         age_ms: backup.newest_point_at.map(|_| age(context).as_millis() as u64),
@@ -97,6 +98,10 @@ fn backup_problems(context: &Context) -> Vec<Problem> {
     if image.backup.is_restoring_cluster() {
         return vec![Problem::Restoring];
     }
+    if awaits_takeover(context) {
+        let delays = context.rounds.findings().delays.into_iter().flatten();
+        return delays.filter(Error::is_problem).map(Problem::RoundFails).collect();
+    }
 
     match context.parts.store {
         _ if !is_expected(context) => Vec::new(),
@@ -109,8 +114,12 @@ fn backup_problems(context: &Context) -> Vec<Problem> {
 fn interruption(context: &Context) -> Option<Problem> {
     let backup = &context.image().backup;
     let could_write = context.parts.store.is_some() && !context.is_read_only() && !backup.is_restoring_cluster();
-    let is_interrupted = could_write && backup.is_detached && backup.confirmed.is_some();
+    let is_interrupted = could_write && backup.is_detached && backup.confirmed.is_some() && !awaits_takeover(context);
     is_interrupted.then(|| Problem::Detached { has_tiered_topics: has_tiered_topics(context) })
+}
+
+fn awaits_takeover(context: &Context) -> bool {
+    !context.is_read_only() && context.image().pending_takeover().is_some()
 }
 
 fn has_tiered_topics(context: &Context) -> bool {

@@ -143,6 +143,7 @@ impl Broker {
         let quotas = Arc::new(Quotas::new(&parts.config, parts.cluster.published().clone()));
         let registry = Arc::new(Registry::new(&parts, &inter_broker, topic_creator.clone()));
         let state_store = Arc::new(StateStore::new(&parts, &inter_broker, topic_creator.clone()));
+        let backup = Hook::default();
         let streams = Arc::new(Streams::new(
             &parts,
             &inter_broker,
@@ -150,6 +151,7 @@ impl Broker {
             topic_creator.clone(),
             quotas.clone(),
             registry.clone(),
+            backup.clone(),
         ));
         let appender =
             InternalAppender { streams: streams.clone(), clock: parts.clock.clone(), workers: parts.workers.clone() };
@@ -171,7 +173,7 @@ impl Broker {
             transactions: Arc::new(Transactions::new(&parts, &inter_broker)),
             held_sequences: HeldSequences::default(),
             mirrors: Hook::default(),
-            backup: Hook::default(),
+            backup,
             telemetry: Telemetry::default(),
             share_groups: ShareGroups {
                 cluster: parts.cluster.clone(),

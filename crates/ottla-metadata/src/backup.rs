@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{BACKUP_FEATURE, ConfigRecord, ConfigResource, Image, Record, Topic};
 
+/// The setting that has a [`PendingTakeover`], as JSON.
+pub(crate) const RECOVERED_TAKEOVER: &str = "recovered.takeover";
+
 /// The state of the backup. [`Record::Backup`] stores all its fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Backup {
@@ -35,6 +38,17 @@ pub struct RootId {
     pub number: u64,
     /// A random id, which tells it from other attempts at that number.
     pub id: Uuid,
+}
+
+/// The wait of a restored cluster for the silence of the bucket's owner. The cluster is detached meanwhile.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PendingTakeover {
+    /// The restored point.
+    pub point: RootId,
+    /// True if the logs have all that the point has, so that its archives can be continued.
+    pub continues_point: bool,
+    /// The number of the bucket's last root when the restore began.
+    pub last_root: u64,
 }
 
 /// A restore from the bucket.
@@ -201,6 +215,17 @@ impl IssuedIds {
 }
 
 impl Image {
+    /// The takeover of the bucket for which a restored cluster waits.
+    pub fn pending_takeover(&self) -> Option<PendingTakeover> {
+        let setting = self.cluster_setting(RECOVERED_TAKEOVER).filter(|_| self.backup.is_detached)?;
+        serde_json::from_str(setting).ok()
+    }
+
+    /// The brokers that are neither fenced nor shutting down.
+    pub fn running_brokers(&self) -> impl Iterator<Item = BrokerId> {
+        self.brokers.unfenced().filter(|broker| !broker.shutting_down).map(|broker| broker.broker_id)
+    }
+
     /// True if all nodes know [`Restore::shares_chunks`], and the archives that it leads to.
     pub fn can_share_chunks(&self) -> bool {
         self.feature_level(BACKUP_FEATURE) >= 3

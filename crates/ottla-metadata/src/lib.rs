@@ -35,7 +35,7 @@ mod testing;
 mod tiering;
 
 pub use acl::{Acl, AclFilter, AclOperation, AclPermission, AclResourceType, CLUSTER_NAME, PatternType};
-pub use backup::{Backup, IssuedIds, Restore, RestoreBroker, RestoreScope, RestoredTopic, RootId};
+pub use backup::{Backup, IssuedIds, PendingTakeover, Restore, RestoreBroker, RestoreScope, RestoredTopic, RootId};
 pub use credential::{DelegationToken, ScramCredential, ScramCredentials, ScramMechanism};
 pub use decide::{
     AddInitialUsers, AddMissingReplicas, AddSeenStarts, AdoptPartitions, AdoptedLog, AllocateProducerIds, AlterBackup,

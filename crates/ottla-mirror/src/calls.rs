@@ -92,8 +92,18 @@ async fn dispatch(context: &Arc<Context>, call: Call) -> Result<Reply, CallError
         }
         Call::Failover { name, topics } => ending::failover(context, context.mirror(&name)?, topics).await,
         Call::Verify(call) => verify::serve(context, call).await,
-        Call::Delete { name, deletes_topics } => alter(context, &name, MirrorChange::Delete { deletes_topics }).await,
+        Call::Delete { name, deletes_topics } => delete(context, &name, deletes_topics).await,
     }
+}
+
+async fn delete(context: &Context, name: &str, deletes_topics: bool) -> Result<Reply, CallError> {
+    if deletes_topics {
+        let mirror_id = context.mirror(name)?.mirror_id;
+        let image = context.cluster.image();
+        let topics = image.topics_of_mirror(mirror_id).map(|(topic, _)| topic.topic_id).collect();
+        context.backup.before_deletion(topics, CALL_TIMEOUT).await;
+    }
+    alter(context, name, MirrorChange::Delete { deletes_topics }).await
 }
 
 async fn alter(context: &Context, name: &str, change: MirrorChange) -> Result<Reply, CallError> {

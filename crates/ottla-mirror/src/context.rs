@@ -9,7 +9,7 @@ use ottla_admin::mirrors::CallError;
 use ottla_admin::{Admin, Options};
 use ottla_base::{Clock, Entropy, Principal, Workers};
 use ottla_broker::state_copy::StateCopy;
-use ottla_broker::{BrokerConfig, ClusterView, ControllerChannel, Forwarder, Partitions};
+use ottla_broker::{BackupService, BrokerConfig, ClusterView, ControllerChannel, Forwarder, Hook, Partitions};
 use ottla_metadata::{Image, MIRROR_FEATURE, Mirror, MirrorError, RequestType, Topic};
 use ottla_net::{Forwarded, TaskScope};
 use ottla_settings::TopicSettings;
@@ -35,6 +35,7 @@ pub(crate) struct Context {
     pub(crate) sources: Sources,
     pub(crate) progress: ProgressTable,
     pub(crate) health: Health,
+    pub(crate) backup: Hook<dyn BackupService>,
     pub(crate) state_copy: Arc<StateCopy>,
     /// The scope of the mirrors' tasks, on their thread.
     pub(crate) scope: TaskScope,
@@ -56,6 +57,7 @@ impl Context {
             sources: Sources::new(&parts.sources, parts.configuration_reader.as_ref(), &parts.seams, scope.clone()),
             progress: ProgressTable::default(),
             health: Health::new(parts.cluster.published().clone()),
+            backup: parts.backup.clone(),
             state_copy: parts.state_copy.clone(),
             scope,
             forwarder: parts.forwarder.clone(),

@@ -9,7 +9,10 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use ottla_admin::mirrors::{Call, CallError, Reply};
 use ottla_broker::state_copy::StateCopy;
-use ottla_broker::{Authorization, BrokerConfig, ClusterView, ControllerChannel, Forwarder, MirrorService, Partitions};
+use ottla_broker::{
+    Authorization, BackupService, BrokerConfig, ClusterView, ControllerChannel, Forwarder, Hook, MirrorService,
+    Partitions,
+};
 use ottla_net::{ConnectionInfo, Task, TaskScope, timer};
 use ottla_security::audit::Actor;
 use ottla_security::sasl::Seams;
@@ -42,6 +45,8 @@ pub struct Parts {
     pub authorization: Arc<Authorization>,
     /// Carries the mirrors' requests to the brokers of this cluster.
     pub forwarder: Forwarder,
+    /// Saves the topics that are deleted with a mirror.
+    pub backup: Hook<dyn BackupService>,
     /// Stores the copied state of queues and streams.
     pub state_copy: Arc<StateCopy>,
     /// Reads the node's settings again, for the credentials of the sources.

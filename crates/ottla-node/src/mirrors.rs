@@ -20,6 +20,7 @@ pub(crate) fn start(context: &NodeContext, listeners: &Listeners, broker: &Broke
         config: broker.config.clone(),
         authorization: broker.authorization.clone(),
         forwarder: Forwarder::new(&broker.inter_broker, broker.settings(), listeners.acceptor.clone(), address),
+        backup: broker.backup.clone(),
         state_copy: broker.state_copy.clone(),
         configuration_reader: context.environment.configuration_reader.clone(),
         sources: context.settings.mirror_sources.clone(),

@@ -93,6 +93,11 @@ impl Partition {
         self.lock().is_sealed = is_sealed;
     }
 
+    /// Like [`Partition::set_sealed`], but for good: the broker is about to stop. Reads and replication go on.
+    pub fn close_to_appends(&self) {
+        self.lock().is_closed_to_appends = true;
+    }
+
     /// Notes that the log is from before an unclean shutdown, and may have lost its end without a trace.
     pub fn on_unclean_shutdown(&self) {
         self.lock().may_be_outdated = true;

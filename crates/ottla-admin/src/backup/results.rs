@@ -22,7 +22,7 @@ pub struct BackupStatus {
     pub newest_point: Option<RestorePoint>,
     /// The age of the newest complete point.
     pub age_ms: Option<u64>,
-    /// The causes for which the last attempt has made no complete point.
+    /// The causes for which the last attempt has made no complete point, or for which none is made yet.
     pub delays: Vec<String>,
     /// The points that do not expire.
     pub kept: Vec<KeptPoint>,
@@ -56,6 +56,8 @@ pub enum BackupState {
     Detached,
     /// The cluster is being restored.
     Restoring,
+    /// The restored cluster takes the bucket over once its former owner has been silent for long enough.
+    Waiting,
 }
 
 /// A state of the cluster that can be restored.

@@ -71,6 +71,9 @@ pub(crate) struct Catalog {
     /// The advertised addresses of the owner's brokers, by their ids.
     #[serde(default)]
     pub(crate) addresses: BTreeMap<i32, Vec<String>>,
+    /// The time after which the owner begins the next root at the latest. Earlier releases do not note it.
+    #[serde(default)]
+    pub(crate) interval_ms: Option<u64>,
 }
 
 /// The reason for which a point does not expire.
@@ -180,6 +183,7 @@ impl Catalog {
             retention_ms: RETENTION_MS,
             issued,
             addresses: BTreeMap::new(),
+            interval_ms: None,
         }
     }
 

@@ -107,7 +107,7 @@ fn has_same_copy(before: &Image, topic: &Topic, index: PartitionIndex) -> bool {
     before.topics.by_id(topic.topic_id).and_then(|older| state(older)) == state(topic)
 }
 
-async fn ask_all<T: serde::de::DeserializeOwned>(
+pub(super) async fn ask_all<T: serde::de::DeserializeOwned>(
     context: &Arc<Context>,
     brokers: Vec<BrokerId>,
     step: Step,

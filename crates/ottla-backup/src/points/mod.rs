@@ -1,16 +1,19 @@
 //! The coordinator's work: a round after each interval, and whenever an operator asks for one.
 //!
 //! - `round.rs`: makes one point. `cut.rs`: finds its instant. `publish.rs`: writes its root. `takeover.rs`: changes the owner.
+//! - `succession.rs`: has a restored cluster wait for that. `last.rs`: the point before a stop or a deletion.
 //! - `expiry.rs`: decides what has expired. `sweep.rs`: deletes it. `fork.rs`: spares the point from which a copy continues.
 //! - `verify.rs`: reads points. `references.rs`: finds their objects. `sharing.rs`: keeps old chunks for a restored topic.
 
 mod cut;
 mod expiry;
 mod fork;
+pub(crate) mod last;
 mod publish;
 mod references;
 mod round;
 mod sharing;
+mod succession;
 mod sweep;
 mod takeover;
 mod verify;
@@ -54,6 +57,8 @@ impl Drop for Tenure<'_> {
 /// Makes points until it is dropped.
 pub(crate) async fn run(context: Arc<Context>) {
     let _tenure = Tenure(&context.rounds);
+    succession::wait(&context).await;
+
     let mut sweeper = Sweeper::default();
     let mut failures = 0;
     let mut is_routine = false;
@@ -90,9 +95,13 @@ fn record(context: &Context, delays: Vec<Error>, failures: u32) {
 /// Returns false if somebody has asked for the round. The interval may change meanwhile.
 async fn wait_for_turn(context: &Context, since: timer::Instant, failures: u32) -> bool {
     let backoff = failures.checked_sub(1).map(|earlier| Backoff::new(RETRY_MIN, RETRY_MAX).delay_after(earlier));
+    // A restored cluster goes by the interval in the last root, so a longer one begins only with the next.
+    let noted_ms = context.rounds.findings.lock().catalog.as_ref().and_then(|catalog| catalog.interval_ms);
+    let pause_max = backoff.into_iter().chain(noted_ms.map(Duration::from_millis)).min().unwrap_or(Duration::MAX);
+
     let mut images = context.parts.cluster.published().clone();
     loop {
-        let pause = context.settings().backup_interval.min(backoff.unwrap_or(Duration::MAX));
+        let pause = context.settings().backup_interval.min(pause_max);
         tokio::select! {
             biased;
             () = context.rounds.requested.notified() => return false,
@@ -139,9 +148,12 @@ pub(crate) async fn attach(context: &Arc<Context>, takes_over: bool) -> Result<(
     reject_if_read_only(context)?;
     reject_during_restore(context)?;
     match publish::newest_own_root(context).await {
-        Err(Error::Conflict(_)) if takes_over => take_over(context, &context.image(), None).await?,
-        newest => newest?,
-    };
+        Err(Error::Conflict(_)) if takes_over => match context.image().pending_takeover() {
+            Some(pending) => succession::succeed(context, pending, None).await?,
+            None => drop(take_over(context, &context.image(), None, None).await?),
+        },
+        newest => drop(newest?),
+    }
     context.alter(AlterBackup::SetDetached(false)).await?;
     context.rounds.findings.lock().delays = None;
     context.rounds.hurry();
@@ -181,6 +193,12 @@ async fn next_round(context: &Context, released: Option<u64>) -> Result<Arc<Poin
     let mut images = context.parts.cluster.published().clone();
     let replaced = || Error::Unavailable("another broker has become the coordinator of the backup".to_owned());
     while context.is_coordinator() {
+        if images.get().pending_takeover().is_some() {
+            return Err(Error::Rejected(format!(
+                "this restored cluster has not taken the bucket over from its former owner: see `ottla backup status`; {}",
+                succession::SHORTCUT
+            )));
+        }
         if images.get().backup.is_detached {
             return Err(Error::Rejected(
                 "this cluster is detached from the bucket: see `ottla backup attach --help`".into(),

@@ -76,6 +76,7 @@ pub(super) async fn write_handover(
     catalog.handovers.push(number);
     catalog.last_handover = number;
     catalog.addresses.clear();
+    catalog.interval_ms = Some(context.interval_ms());
     let summary = Summary {
         root: RootId { number, id: context.new_id() },
         kind: RootKind::Handover,

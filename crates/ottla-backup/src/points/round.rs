@@ -64,6 +64,7 @@ impl Round<'_> {
 
         let has_backlog = report.outdated.values().any(|cause| cause == BACKLOG);
         let mut catalog = next_catalog(&self.base, &self.cut, &report, self.released)?;
+        catalog.interval_ms = Some(self.context.interval_ms());
         let (contents, delays) = next_contents(self.context, &self.base, &self.cut, report);
         let id = RootId { number: self.base.number() + 1, id: self.context.new_id() };
         let summary = summarize(id, &self.cut, &contents);

@@ -24,8 +24,14 @@ struct Legacy {
     has_last_copies: bool,
 }
 
-/// The cluster continues from the point `restored`, or else uploads all that its brokers have.
-pub(crate) async fn take_over(context: &Arc<Context>, image: &Image, restored: Option<&Root>) -> Result<Root> {
+/// The cluster continues from the point `restored`, or else uploads all that its brokers have. With a `last_root`, the handover
+/// follows that root or fails.
+pub(crate) async fn take_over(
+    context: &Arc<Context>,
+    image: &Image,
+    restored: Option<&Root>,
+    last_root: Option<u64>,
+) -> Result<Root> {
     // A handover would drop the archives that such a topic has before it exists.
     if image.backup.restore.as_ref().is_some_and(|restore| restore.shares_chunks) {
         return Err(Error::Rejected(
@@ -35,6 +41,10 @@ pub(crate) async fn take_over(context: &Arc<Context>, image: &Image, restored: O
 
     let bucket = context.bucket()?;
     let listing = Listing::read(bucket).await?;
+    if last_root.is_some_and(|expected| expected != listing.last_number) {
+        return Err(Error::Unavailable("the bucket has just changed".to_owned()));
+    }
+
     let confirmed = image.backup.confirmed;
     // A deletion that is still under way must not meet a new root with an old number.
     let number = listing.last_number.max(confirmed.map_or(0, |root| root.number)) + 1;
@@ -97,7 +107,7 @@ fn keeping(catalog: &Catalog, numbers: BTreeSet<u64>) -> Catalog {
 }
 
 fn expired(root: &Root) -> Error {
-    Error::Rejected(format!("point {} has expired: cancel the restore, and begin another", root.number()))
+    Error::Rejected(format!("point {} has expired: restore another one", root.number()))
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::listing::Listing;
 use crate::messages::{Download, Step};
-use crate::{points, steps};
+use crate::{ownership, points, steps};
 
 /// The time between two looks at the brokers, and the same after a failure.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -49,10 +49,11 @@ pub(crate) async fn finish(context: Arc<Context>, restore: Restore) {
         steps::hurry(&context, None).await;
     }
 
+    let last_root = last_root(&context, &restore).await;
     let mut shares = BTreeMap::new();
     loop {
         let mut survey = survey(&context, &restore, &mut shares).await;
-        match Box::pin(try_to_end(&context, &restore, &mut survey)).await {
+        match Box::pin(try_to_end(&context, &restore, last_root, &mut survey)).await {
             Ok(true) => return,
             Ok(false) => {}
             Err(error) => survey.progress.delays.push(error.to_string()),
@@ -65,8 +66,31 @@ pub(crate) async fn finish(context: Arc<Context>, restore: Restore) {
     }
 }
 
+/// The number of the bucket's last root, if `restore` leads to a takeover. A later root shows that the owner has run since.
+async fn last_root(context: &Context, restore: &Restore) -> Option<u64> {
+    let RestoreScope::Cluster { is_drill: false, .. } = restore.scope else { return None };
+    loop {
+        match async { context.bucket()?.root_numbers(restore.root.number).await }.await {
+            Ok(numbers) => return Some(numbers.last().copied().unwrap_or(restore.root.number)),
+            Err(error) => report_delay(context, restore, &error),
+        }
+        timer::sleep(RETRY_INTERVAL).await;
+    }
+}
+
+fn report_delay(context: &Context, restore: &Restore, error: &Error) {
+    let delays = vec![error.to_string()];
+    context.restore.lock().progress =
+        RestoreProgress { delays, stuck: needs_operator(error), ..initial_progress(restore) };
+}
+
 /// Returns true if the restore has ended.
-async fn try_to_end(context: &Arc<Context>, restore: &Restore, survey: &mut Survey) -> Result<bool> {
+async fn try_to_end(
+    context: &Arc<Context>,
+    restore: &Restore,
+    last_root: Option<u64>,
+    survey: &mut Survey,
+) -> Result<bool> {
     if !survey.shortages.is_empty() {
         let progress = RestoreProgress { delays: survey.shortages.clone(), ..survey.progress.clone() };
         give_way(context, restore, progress).await?;
@@ -83,7 +107,7 @@ async fn try_to_end(context: &Arc<Context>, restore: &Restore, survey: &mut Surv
         survey.progress.stuck |= needs_operator(&error);
         return Err(error);
     }
-    import(context, restore, survey.ready.clone()).await?;
+    import(context, restore, last_root, survey.ready.clone()).await?;
     Ok(true)
 }
 
@@ -178,7 +202,12 @@ async fn give_way(context: &Context, restore: &Restore, progress: RestoreProgres
     context.alter(AlterBackup::CancelRestore(restore.id)).await.map(drop)
 }
 
-async fn import(context: &Arc<Context>, restore: &Restore, broker_epochs: Vec<(BrokerId, BrokerEpoch)>) -> Result<()> {
+async fn import(
+    context: &Arc<Context>,
+    restore: &Restore,
+    last_root: Option<u64>,
+    broker_epochs: Vec<(BrokerId, BrokerEpoch)>,
+) -> Result<()> {
     let bucket = context.bucket()?;
     let image = context.alter(AlterBackup::Read).await?;
     if image.backup.restore.as_ref() != Some(restore) {
@@ -187,17 +216,19 @@ async fn import(context: &Arc<Context>, restore: &Restore, broker_epochs: Vec<(B
     image.check_restore_target(&restore.scope).map_err(Error::Rejected)?;
 
     let point = bucket.same_root(restore.root).await?;
-    let newest = match restore.scope {
-        RestoreScope::Cluster { is_drill: false, .. } => {
-            let continued = restore.keeps_tiers().then_some(&point);
-            Some(points::take_over(context, &image, continued).await?)
-        }
-        _ => Listing::read(bucket).await?.newest,
-    };
+    let Listing { mut newest, last_number, .. } = Listing::read(bucket).await?;
+
+    // A cluster that owns the bucket already has nobody to wait for.
+    let mut foreign_root = last_root;
+    if last_root.is_some() && ownership::has_written(context, last_number).await? {
+        let continued = restore.keeps_tiers().then_some(&point);
+        newest = Some(points::take_over(context, &image, continued, Some(last_number)).await?);
+        foreign_root = None;
+    }
 
     let issued = newest.as_ref().unwrap_or(&point).catalog.issued;
     let snapshot = point.snapshot()?;
     let now = context.parts.clock.wall();
-    let import = Import { restore_id: restore.id, snapshot, issued, broker_epochs, now };
+    let import = Import { restore_id: restore.id, snapshot, issued, broker_epochs, now, foreign_root };
     context.alter(AlterBackup::FinishRestore(import)).await.map(drop)
 }

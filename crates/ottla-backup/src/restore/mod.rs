@@ -1,7 +1,7 @@
 //! Restores. One is a record in the metadata, so it continues after any restart, and without its operator.
 //!
 //! ```text
-//!   plan ► begin ► every replica downloads its log ► take the bucket over ► one metadata entry creates everything ► brokers install
+//!   plan ► begin ► every replica downloads its log ► one metadata entry creates everything ► brokers install ► await the bucket
 //! ```
 //!
 //! - `search.rs`: finds the point, by the rules of `choice.rs`. `origin.rs`, `wholeness.rs`: check its writer and its objects.

@@ -16,7 +16,6 @@ use super::space::{check_fit, downloaded};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::format::{PartitionKey, Root};
-use crate::ownership;
 
 /// Checks `request`, and returns the restore that fulfils it, which may be running. Changes nothing.
 pub(crate) async fn plan(context: &Arc<Context>, request: &RestoreRequest) -> Result<(RestorePlan, Restore)> {
@@ -43,9 +42,6 @@ pub(crate) async fn plan(context: &Arc<Context>, request: &RestoreRequest) -> Re
         }
         None => {
             warnings.extend(empty_topics::check(context, &image, &scope, &saved).await?);
-            if let RestoreScope::Cluster { is_drill: false, .. } = scope {
-                warnings.extend(ownership::recent_writer_warning(context, &newest));
-            }
             let brokers = brokers_for(&image, &scope, &saved)?;
             let began_at = context.parts.clock.wall();
             let evicted = sharing::choose(context, request, &root, &saved, &scope).await?;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::Uuid;
+use ottla_metadata::RootId;
 use ottla_net::{Task, timer};
 use ottla_replica::{Cut, Hold, Partition};
 
@@ -18,6 +19,11 @@ pub(crate) struct LeaderState {
     pub(crate) uploaded: Uploaded,
     /// The longest hold so far.
     pub(crate) hold_max: Duration,
+    /// True once a last point waits for the running upload.
+    pub(crate) is_hurried: bool,
+    pub(crate) is_stopping: bool,
+    /// The root that was confirmed when a deletion last gave up waiting for its point.
+    pub(crate) hung_after: Option<Option<RootId>>,
 }
 
 /// This broker's part of a cut.

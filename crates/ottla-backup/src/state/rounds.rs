@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ottla_admin::backup::RestorePoint;
 use parking_lot::Mutex;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{Notify, OnceCell, oneshot};
 
 use super::upkeep::Upkeep;
 use crate::error::{Error, Result};
@@ -28,6 +28,8 @@ pub(crate) struct Rounds {
     /// The calls that wait for the next round, each with a point to release in it.
     pub(crate) waiting: Mutex<Vec<(Option<u64>, Waiter)>>,
     pub(crate) requested: Notify,
+    /// Set when the point is written that follows the closing of all logs.
+    pub(crate) final_point: OnceCell<()>,
 }
 
 type Waiter = oneshot::Sender<Result<Arc<Point>>>;

@@ -76,6 +76,7 @@ pub(crate) async fn run(context: Arc<Context>, order: Order) -> Result<Report> {
         }
     }
     (report.packs, report.sample) = writer.finish().await?;
+    context.leader.lock().is_hurried = false;
 
     let wait = Task::spawn(&context.parts.scope, async move {
         timer::sleep(COMPACTION_WAIT_MAX).await;

@@ -79,7 +79,8 @@ impl Writer {
     /// Reads a block from the start of `offsets`, when the pace allows it and the buffer can take it beside `held_bytes`.
     pub(super) async fn read(&mut self, source: &Source, offsets: Range<Offset>, held_bytes: u64) -> Result<Batches> {
         self.make_space(held_bytes).await?;
-        if timer::now() < self.pace.next_read_at() {
+        let is_hurried = self.context.leader.lock().is_hurried;
+        if !is_hurried && timer::now() < self.pace.next_read_at() {
             timer::sleep_until(self.pace.next_read_at()).await;
         }
         let batches = source.read(&self.context, offsets, self.block_bytes()).await?;

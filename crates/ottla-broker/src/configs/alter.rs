@@ -30,7 +30,7 @@ const TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The settings of all brokers that [`Mode::Replace`] leaves alone unless they are named. Kafka has them in each node's
 /// file, does not delete them, or does not know them, so no client means to.
-const KEPT: [&str; 15] = [
+const KEPT: [&str; 16] = [
     "auto.balance.moves",
     "auto.balance.status",
     "console.logouts",
@@ -43,14 +43,21 @@ const KEPT: [&str; 15] = [
     "recovered.at",
     "recovered.point",
     "recovered.start.counters",
+    "recovered.takeover",
     "schema.registry.id.min",
     "tiering.enable",
     "unclean.leader.election.enable",
 ];
 
 /// The settings in which the cluster notes what must not happen twice, or too early. Nobody has set them, so they look like litter.
-const MAINTAINED: [&str; 5] =
-    ["console.logouts", "deletion.resumed.at", "recovered.at", "recovered.start.counters", "schema.registry.id.min"];
+const MAINTAINED: [&str; 6] = [
+    "console.logouts",
+    "deletion.resumed.at",
+    "recovered.at",
+    "recovered.start.counters",
+    "recovered.takeover",
+    "schema.registry.id.min",
+];
 
 /// The least limit on connections, for each broker of the cluster: other brokers and a tool must still fit in.
 const CONNECTIONS_PER_BROKER_MIN: usize = 4;

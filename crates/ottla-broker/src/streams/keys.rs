@@ -136,11 +136,13 @@ pub(super) async fn delete(streams: &Streams, topics: &[TopicId]) -> Result<usiz
     if let Some(topic) = topics.iter().filter_map(|id| image.topics.by_id(*id)).find(|topic| topic.is_mirrored()) {
         return Err(Error::new(format!("ERR '{}' cannot be deleted: {}", topic.name, Topic::READ_ONLY)));
     }
+    let timeout = streams.backup.before_deletion(topics.to_vec(), WAIT_MAX).await;
+
     let request = DeleteTopics { topics: topics.iter().copied().map(TopicReference::Id).collect() };
     let first = PartitionIndex(0);
     let leaders =
         topics.iter().filter_map(|&id| Some((image.partition(id, first)?.leader?, (id, first)))).collect_map();
-    let results = streams.controller.decide(request, WAIT_MAX).await.map_err(error_of)?;
+    let results = streams.controller.decide(request, timeout).await.map_err(error_of)?;
     // A leader that is late would confirm the next XADD, into the deleted topic.
     let others = leaders.into_iter().filter(|(leader, _)| *leader != streams.cluster.broker_id());
     let has_dropped = async |(leader, id)| {

@@ -47,7 +47,9 @@ use crate::cluster::inter_broker::InterBroker;
 use crate::registry::Registry;
 use crate::state_store::StateStore;
 use crate::topics::creation::TopicCreator;
-use crate::{Authorization, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, Partitions, Quotas};
+use crate::{
+    Authorization, BackupService, BrokerConfig, BrokerParts, ClusterView, ControllerChannel, Hook, Partitions, Quotas,
+};
 
 /// The Redis streams of a broker.
 pub struct Streams {
@@ -61,6 +63,7 @@ pub struct Streams {
     authorization: Arc<Authorization>,
     quotas: Arc<Quotas>,
     registry: Arc<Registry>,
+    backup: Hook<dyn BackupService>,
     clock: Arc<dyn Clock>,
     workers: Arc<dyn Workers>,
     /// The loaded streams. Empty until one is used.
@@ -75,6 +78,7 @@ impl Streams {
         topic_creator: Arc<TopicCreator>,
         quotas: Arc<Quotas>,
         registry: Arc<Registry>,
+        backup: Hook<dyn BackupService>,
     ) -> Streams {
         Streams {
             config: parts.config.clone(),
@@ -89,6 +93,7 @@ impl Streams {
             topic_creator,
             quotas,
             registry,
+            backup,
             leaders: Mutex::default(),
         }
     }

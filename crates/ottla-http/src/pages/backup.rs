@@ -47,10 +47,17 @@ pub(crate) async fn page(call: Call) -> Result<Response> {
     };
     Ok(call.layout("Backup", "Backup").render(live(html! {
         @for problem in &status.problems { (notice(Tone::Bad, sentence(problem))) }
-        @for delay in &status.delays { (notice(Tone::Warning, sentence(&format!("the last attempt was incomplete: {delay}")))) }
+        @for delay in &status.delays { (delay_notice(status.state, delay)) }
         @for kept in &status.kept { (notice(Tone::Plain, sentence(&format!("point {} is kept: {}", kept.number, kept.reason)))) }
         (content)
     })))
+}
+
+fn delay_notice(state: BackupState, delay: &str) -> Html {
+    match state {
+        BackupState::Waiting => notice(Tone::Plain, sentence(delay)),
+        _ => notice(Tone::Warning, sentence(&format!("the last attempt was incomplete: {delay}"))),
+    }
 }
 
 fn tiles(status: &BackupStatus) -> Html {
@@ -58,7 +65,7 @@ fn tiles(status: &BackupStatus) -> Html {
         BackupState::Running => Tone::Good,
         BackupState::Failing => Tone::Bad,
         BackupState::Detached | BackupState::Restoring => Tone::Warning,
-        BackupState::Off | BackupState::Starting => Tone::Plain,
+        BackupState::Off | BackupState::Starting | BackupState::Waiting => Tone::Plain,
     };
     html! {
         dl.tiles {

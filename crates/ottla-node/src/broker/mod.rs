@@ -109,6 +109,12 @@ impl BrokerRole {
         }
     }
 
+    /// Resolves when the controllers stop responding.
+    pub(crate) async fn quorum_lost(&self) {
+        let Some(membership) = &self.membership else { return std::future::pending().await };
+        membership.responses_end().await;
+    }
+
     /// Hands leadership over to other brokers.
     pub(crate) async fn stop(&self) {
         let Some(membership) = &self.membership else { return };

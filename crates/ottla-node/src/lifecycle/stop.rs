@@ -1,7 +1,8 @@
 //! The shutdown sequence.
 //!
 //! ```text
-//! hand over leadership ► stop serving ► close logs ► write checkpoints ► stop the quorum ► mark the clean shutdown
+//! write a last restore point ► hand over leadership ► stop serving ► close logs ► write checkpoints
+//! ► stop the quorum ► mark the clean shutdown
 //! ```
 //!
 //! Every step has a timeout, so that a disk that hangs cannot keep the process alive.
@@ -11,7 +12,9 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use futures_util::future::join_all;
+use ottla_backup::LAST_POINT_MAX;
 use ottla_base::{Lane, Workers};
+use ottla_metadata::Image;
 use ottla_net::{offload, timer};
 use ottla_storage::{CleanShutdown, LogDirectory};
 
@@ -37,6 +40,7 @@ type ClosedDirectory = (Arc<LogDirectory>, anyhow::Result<()>);
 pub(super) async fn stop(node: &Node) {
     tracing::info!("shutting down");
     let workers = &*node.context.environment.workers;
+    await_last_point(node).await;
     if let Some(broker) = &node.broker {
         broker.stop().await;
     }
@@ -68,6 +72,24 @@ pub(super) async fn stop(node: &Node) {
     }
     if is_clean {
         tracing::info!("shut down cleanly");
+    }
+}
+
+/// A broker has the point written. A node that is only a controller keeps the quorum alive for the brokers that stop with it.
+async fn await_last_point(node: &Node) {
+    let (Some(broker), Some(backup)) = (&node.broker, &node.backup) else {
+        let is_needless = |image: &Arc<Image>| {
+            image.backup.confirmed.is_none() || image.backup.is_detached || image.running_brokers().next().is_none()
+        };
+        let mut images = node.quorum.images();
+        let _ = timer::timeout(LAST_POINT_MAX, images.wait_for(is_needless)).await;
+        return;
+    };
+
+    tokio::select! {
+        biased;
+        () = backup.write_last_point() => {}
+        () = broker.quorum_lost() => tracing::info!("writing no last restore point, because the quorum does not respond"),
     }
 }
 

@@ -181,6 +181,7 @@ impl Partition {
                 log,
                 replica_role: ReplicaRole::None,
                 is_sealed: false,
+                is_closed_to_appends: false,
                 is_switching: false,
                 source_log_start: Offset::ZERO,
                 confirmed_policy: None,
@@ -366,7 +367,10 @@ impl Partition {
         }
         let mut state = self.lock_for_append(may_block)?;
         self.leader_epoch()?;
-        let State { log, replica_role: ReplicaRole::Lead(leader), is_sealed: false, .. } = &mut *state else {
+        let State {
+            log, replica_role: ReplicaRole::Lead(leader), is_sealed: false, is_closed_to_appends: false, ..
+        } = &mut *state
+        else {
             return Err(Error::NotLeader);
         };
         // A stale log start is replaced within moments, and the producer tries again.

@@ -31,6 +31,8 @@ pub(crate) struct State {
     pub(crate) ack_level: AckLevel,
     /// See [`Partition::set_sealed`](crate::Partition::set_sealed).
     pub(crate) is_sealed: bool,
+    /// See [`Partition::close_to_appends`](crate::Partition::close_to_appends).
+    pub(crate) is_closed_to_appends: bool,
     /// True while a copy in another directory takes the place of the log. Appends wait for the lock of the folder meanwhile.
     pub(crate) is_switching: bool,
     /// In a mirrored partition, the offset below which the source is known to have deleted its records.

@@ -206,6 +206,10 @@ mod tests {
             async { "broker".into() }.boxed()
         }
 
+        fn save_topics(self: Arc<Self>, _: Vec<ottla_base::TopicId>, _: std::time::Duration) -> BoxFuture<'static, ()> {
+            async {}.boxed()
+        }
+
         fn problems(&self) -> Vec<String> {
             Vec::new()
         }

@@ -41,7 +41,7 @@ settings! {
         /// was committed earlier does not let its group skip the records since.
         recovered_at: i64 = Setting::long("recovered.at").default("-1").at_least(-1).dynamic_only().ours();
 
-        /// The restore point from which a drill reads the records that are only in the bucket. The cluster sets it.
+        /// The restore point from which a restored cluster reads evicted records while it does not own the bucket. The cluster sets it.
         recovered_point: Option<u64> = Setting::long("recovered.point").default("-1").at_least(-1).dynamic_only().ours();
 
         /// Interval between retention checks.
@@ -91,6 +91,9 @@ settings! {
         /// The start counter that each log directory had reached before the last quorum recovery, which sets it. A broker
         /// that returns on an older copy reports what it may lack.
         _ = Setting::string("recovered.start.counters").default("").dynamic_only().ours();
+
+        /// The point that a restored cluster continues once the bucket's former owner has been silent. The cluster sets it.
+        _ = Setting::string("recovered.takeover").default("").dynamic_only().ours();
 
         /// True from the first start of a cluster with `bucket.restore` until it has been restored. The cluster sets it.
         _ = Setting::boolean("restore.awaited").default("false").dynamic_only().ours();

@@ -25,6 +25,21 @@ pub(super) const CODES: &[Explanation] = &[
         page: None,
     },
     Explanation {
+        code: "bucket-not-taken-over",
+        meaning: "A restored cluster has no backup. The bucket's owner has written a point since the restore began, or \
+                  the store fails.",
+        remedy: "Run `ottla backup detach` on a copy. If the former owner has stopped for good, run `ottla backup \
+                 attach --take-over`.",
+        page: Some("operating/backup.md#restore-a-cluster"),
+    },
+    Explanation {
+        code: "last-point-missing",
+        meaning: "A stop or a topic's deletion had no complete last restore point. The bucket may lack the newest \
+                  records. The store was failing or too slow, or a partition had no leader.",
+        remedy: "After a stop, start the cluster again and run `ottla backup now` before you discard its disks.",
+        page: Some("operating/backup.md"),
+    },
+    Explanation {
         code: "tiered-read-failed",
         meaning: "Records of a tiered topic cannot be read from the bucket. The store does not respond, or an object \
                   is missing or corrupt. Consumers of those records wait.",

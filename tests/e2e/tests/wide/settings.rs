@@ -132,6 +132,7 @@ fn a_broker_and_a_topic_are_described_with_all_of_kafkas_settings() {
         "recovered.at",
         "recovered.point",
         "recovered.start.counters",
+        "recovered.takeover",
         "redis.flush.enable",
         "redis.multi.cross.stream.enable",
         "registry.access",

@@ -34,6 +34,9 @@ pub struct Import {
     pub broker_epochs: Vec<(BrokerId, BrokerEpoch)>,
     /// The wall clock.
     pub now: Timestamp,
+    /// The number of the bucket's last root, if the cluster has yet to take that bucket over from another one.
+    #[serde(default)]
+    pub foreign_root: Option<u64>,
 }
 
 impl Import {
@@ -62,7 +65,8 @@ impl Import {
         if topics.iter().any(|topic| topic.source.is_tiered()) {
             image.check_tiering_level()?;
             let is_drill = matches!(restore.scope, RestoreScope::Cluster { is_drill: true, .. });
-            records.extend(is_drill.then(|| cluster_setting(RECOVERED_POINT, restore.root.number)));
+            let is_detached = is_drill || self.foreign_root.is_some();
+            records.extend(is_detached.then(|| cluster_setting(RECOVERED_POINT, restore.root.number)));
         }
         records.extend(snapshot.into_iter().filter(|record| is_imported(image, restore, record)));
         records.push(cluster_setting(SCHEMA_ID_MIN, issued.schema_id));

@@ -16,9 +16,10 @@ pub use self::log_starts::{LogStartChange, LogStartMove};
 use super::cordons::is_cordoned;
 use super::recovery::cluster_setting;
 use super::{Context, Decide, Decision};
+use crate::backup::RECOVERED_TAKEOVER;
 use crate::{
-    BACKUP_FEATURE, Backup, ConfigRecord, ConfigResource, Image, Record, RemoveTopicRecord, Restore, RestoreBroker,
-    RestoreScope, RootId, Topic,
+    BACKUP_FEATURE, Backup, ConfigRecord, ConfigResource, Image, PendingTakeover, Record, RemoveTopicRecord, Restore,
+    RestoreBroker, RestoreScope, RootId, Topic,
 };
 
 /// The most announced roots and finished restores that are remembered.
@@ -46,7 +47,7 @@ pub enum AlterBackup {
         /// The time of the newest complete point that it knows.
         newest_point_at: Option<Timestamp>,
     },
-    /// Stops or resumes the writes to the bucket.
+    /// Stops or resumes the writes to the bucket. Either ends a [`PendingTakeover`].
     SetDetached(bool),
     /// Has the brokers download a point.
     BeginRestore(Restore),
@@ -108,14 +109,17 @@ impl AlterBackup {
             AlterBackup::SetDetached(false) if backup.is_restoring_cluster() => {
                 return Err("the cluster is being restored".to_owned());
             }
-            AlterBackup::SetDetached(is_detached) => backup.is_detached = *is_detached,
+            AlterBackup::SetDetached(is_detached) => {
+                backup.is_detached = *is_detached;
+                records.extend(removal_of(context.image, RECOVERED_TAKEOVER));
+            }
             AlterBackup::AwaitRestore => {
                 let image = context.image;
                 let is_new = image.brokers.is_empty() && image.topics.is_empty() && *backup == Backup::default();
                 records.extend((is_new && !image.awaits_restore()).then(|| cluster_setting(RESTORE_AWAITED, true)));
             }
             AlterBackup::ForgoRestore if backup.restore.is_some() => {}
-            AlterBackup::ForgoRestore => records.extend(end_of_wait(context.image)),
+            AlterBackup::ForgoRestore => records.extend(removal_of(context.image, RESTORE_AWAITED)),
             AlterBackup::RemoveEmptyTopics { restore_id, topics } => {
                 let restore = backup.restore.as_ref().filter(|restore| restore.id == *restore_id);
                 let in_the_way = context.image.topics_in_the_way(&restore.ok_or("the restore has ended")?.scope);
@@ -123,7 +127,12 @@ impl AlterBackup {
                     records.push(Record::RemoveTopic(RemoveTopicRecord { topic_id: topic.topic_id }));
                 }
             }
-            AlterBackup::BeginRestore(restore) => begin_restore(context.image, backup, restore)?,
+            AlterBackup::BeginRestore(restore) => {
+                begin_restore(context.image, backup, restore)?;
+                if backup.is_restoring_cluster() {
+                    records.extend(removal_of(context.image, RECOVERED_TAKEOVER));
+                }
+            }
             AlterBackup::CancelRestore(id) if backup.restored.contains(id) => {
                 return Err("the restore has finished".to_owned());
             }
@@ -134,11 +143,12 @@ impl AlterBackup {
                 let restore = restore.ok_or("the restore was cancelled")?;
                 context.image.check_restore_target(&restore.scope)?;
                 *records = import.records(context, &restore)?;
-                records.extend(end_of_wait(context.image));
+                records.extend(removal_of(context.image, RESTORE_AWAITED));
                 remember(&mut backup.restored, restore.id);
                 if let RestoreScope::Cluster { is_drill, .. } = restore.scope {
                     backup.is_detached = is_drill;
                 }
+                records.extend(import.foreign_root.map(|last_root| await_takeover(backup, &restore, last_root)));
             }
         }
         Ok(())
@@ -169,11 +179,18 @@ fn begin_restore(image: &Image, backup: &mut Backup, restore: &Restore) -> Resul
     Ok(())
 }
 
-/// The record that lets clients in, if they wait.
-fn end_of_wait(image: &Image) -> Option<Record> {
-    let record =
-        ConfigRecord { resource: ConfigResource::ClusterDefault, name: RESTORE_AWAITED.to_owned(), value: None };
-    image.cluster_setting(RESTORE_AWAITED).is_some().then_some(Record::Config(record))
+fn await_takeover(backup: &mut Backup, restore: &Restore, last_root: u64) -> Record {
+    // The roots of the empty cluster, as in a mistyped bucket, do not have the restored records.
+    *backup = Backup { is_detached: true, restored: std::mem::take(&mut backup.restored), ..Backup::default() };
+
+    let pending = PendingTakeover { point: restore.root, continues_point: restore.keeps_tiers(), last_root };
+    cluster_setting(RECOVERED_TAKEOVER, serde_json::to_string(&pending).expect("it has no map"))
+}
+
+/// The record that removes a setting of the cluster, if that is set.
+fn removal_of(image: &Image, name: &str) -> Option<Record> {
+    let record = ConfigRecord { resource: ConfigResource::ClusterDefault, name: name.to_owned(), value: None };
+    image.cluster_setting(name).is_some().then_some(Record::Config(record))
 }
 
 fn remember<T: PartialEq>(last: &mut Vec<T>, item: T) {

@@ -48,6 +48,7 @@ fn finish(saved: &Image, cluster: &Cluster) -> AlterBackup {
         },
         broker_epochs: cluster.image.brokers.iter().map(|it| (it.broker_id, it.broker_epoch)).collect(),
         now: Timestamp(2),
+        foreign_root: None,
     })
 }
 
@@ -81,6 +82,25 @@ fn a_smaller_cluster_gets_the_topics_with_deletion_paused_and_ids_skipped() {
     assert!(image.is_deletion_paused() && !image.backup.is_detached);
     let IssuedIds { leader_epoch, producer_id, schema_id } = image.issued_ids();
     assert!(leader_epoch.0 > 500_000 && producer_id.0 > 1 << 50 && schema_id > 9_000_000);
+}
+
+#[test]
+fn a_restored_cluster_awaits_its_takeover_until_it_is_attached_or_detached() {
+    for is_detached in [false, true] {
+        let mut cluster = cluster_of(1);
+        cluster.submit(&AlterBackup::Announce { after: None, root: root(1, 1) }).unwrap();
+        cluster.submit(&AlterBackup::Confirm { root: root(1, 1), newest_point_at: None }).unwrap();
+        cluster.submit(&begin(WHOLE)).unwrap();
+        let AlterBackup::FinishRestore(import) = finish(&original().image, &cluster) else { unreachable!() };
+        cluster.submit(&AlterBackup::FinishRestore(Import { foreign_root: Some(9), ..import })).unwrap();
+
+        let expected = PendingTakeover { point: root(7, 7), continues_point: false, last_root: 9 };
+        assert_eq!(cluster.through_snapshot().pending_takeover(), Some(expected));
+        assert_eq!(cluster.image.backup.confirmed, None);
+
+        cluster.submit(&AlterBackup::SetDetached(is_detached)).unwrap();
+        assert_eq!(cluster.image.cluster_setting(RECOVERED_TAKEOVER), None);
+    }
 }
 
 #[test]

@@ -2,9 +2,9 @@
 //!
 //! Versions 1 to 6. 3 has a code for deletion that is switched off, 4 is flexible, 5 adds error messages (KIP-599), 6 topic ids (KIP-516).
 //!
-//! The active controller decides. The response comes when this broker has dropped the topics, so that the client can create a new topic of
-//! the same name at once. The files are deleted after `file.delete.delay.ms`, which lets readers finish, or at once if the disk is short of
-//! room. Results are in the order of the request, one for each topic that it names.
+//! The backup saves the last records, and then the active controller decides. The response comes when this broker has dropped the topics,
+//! so that the client can create a new topic of the same name at once. The files are deleted after `file.delete.delay.ms`, which lets
+//! readers finish, or at once if the disk is short of room. Results are in the order of the request, one for each topic that it names.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,9 @@ use ottla_base::{TopicId, TopicName};
 use ottla_broker::audit::Attempts;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_metadata::{AclOperation, DeleteTopics as DeleteTopicsDecision, DeletedTopic, Error, Image, TopicReference};
+use ottla_metadata::{
+    AclOperation, DeleteTopics as DeleteTopicsDecision, DeletedTopic, Error, Image, Topic, TopicReference,
+};
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_topics_response::DeletableTopicResult;
 use ottla_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, Uuid};
@@ -68,11 +70,13 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteTopicsRequest) ->
         attempts.add(position, Change::TopicDeleted { topic: name_of(&image, key) });
     }
 
+    let topic_ids = Vec::from_iter(topics.iter().filter_map(|topic| find(&image, topic)).map(|topic| topic.topic_id));
     let broker = broker.clone();
     let (timeout, memory) = (wire::millis(request.timeout_ms), call.memory);
     Outcome::later(async move {
         // The changes were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
+        let timeout = broker.backup.before_deletion(topic_ids, timeout).await;
         let decided = broker.controller.decide(DeleteTopicsDecision { topics }, timeout).await;
         mutations.settle(decided.as_deref().unwrap_or_default());
 
@@ -83,11 +87,14 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteTopicsRequest) ->
 }
 
 fn partitions(image: &Image, topic: &TopicReference) -> usize {
-    let topic = match topic {
+    find(image, topic).map_or(0, |topic| topic.partitions.len())
+}
+
+fn find<'a>(image: &'a Image, topic: &TopicReference) -> Option<&'a Arc<Topic>> {
+    match topic {
         TopicReference::Name(name) => image.topics.by_name(name.as_str()),
         TopicReference::Id(topic_id) => image.topics.by_id(*topic_id),
-    };
-    topic.map_or(0, |topic| topic.partitions.len())
+    }
 }
 
 /// Every topic that the request names. Versions up to 5 have them in one list, later versions in another.

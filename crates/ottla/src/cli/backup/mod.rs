@@ -89,8 +89,9 @@ struct Release {
 /// The arguments of `ottla backup attach`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "After a takeover, the cluster uploads all records on its disks. A cluster that has written to the bucket until then stops
-doing so. Its newest point is kept, and its older ones expire by this cluster's retention.
+    after_help = "After a takeover, a cluster that has written to the bucket until then stops doing so. Its newest point is kept if this
+cluster lacks its records, and its older ones expire by this cluster's retention. A restored cluster takes the bucket over by itself
+once the former owner has been silent; --take-over ends that wait.
 
 Examples:
     ottla backup attach

@@ -30,6 +30,7 @@ const BAR_WIDTH: usize = 30;
     after_help = "Start any number of nodes on empty log directories, with the --bucket of the backup. Topics without records are
 replaced, but one record prevents the restore: `ottla start --restore` keeps clients waiting, and needs no command.
 The restore continues if this command or a node is interrupted: run the command again to follow it.
+The cluster continues the backup once the bucket's former owner has been silent for five of its intervals.
 
 Examples:
     ottla cluster restore
@@ -37,7 +38,7 @@ Examples:
     ottla cluster restore --drill"
 )]
 pub(in crate::cli) struct RestoreCluster {
-    /// Never write to the bucket, so that the original cluster keeps its backup
+    /// Never take the bucket over, even if the original cluster is stopped
     #[arg(long)]
     drill: bool,
 
@@ -123,12 +124,12 @@ impl Options {
             }
             if asks && !plan.resumed && !plan.drill {
                 confirm(&format!(
-                    "this restores {subject}, and takes the bucket over: if the original cluster still runs, its backup ends \
-                     (--drill avoids that)"
+                    "this restores {subject}, and takes the bucket over once the original cluster has been silent for five of its \
+                     intervals (--drill never does)"
                 ))?;
             }
 
-            let chosen = RestoreRequest { point: Some(plan.point.number), allows_partial: !plan.point.complete, ..request };
+            let chosen = RestoreRequest { point: Some(plan.point.number), allows_partial: !plan.point.complete, ..request.clone() };
             let mut begun = admin.begin_restore(&chosen).await?;
             begun.warnings.retain(|warning| !plan.warnings.contains(warning));
             begun.warnings.iter().for_each(|warning| note(format_args!("warning: {warning}")));
@@ -138,6 +139,9 @@ impl Options {
             output.show(&begun, &format_args!("restored {subject}\n"))?;
             if skips_corrupt {
                 note("`ottla cluster describe` shows the offsets of any records that were skipped");
+            }
+            if request.topic.is_none() && !begun.drill {
+                note("the backup continues once the bucket's former owner has stayed silent: see `ottla backup status`");
             }
             note("deletion is paused in the restored topics: check their retention, then run `ottla cluster resume-deletion`");
             Ok(())

@@ -30,6 +30,8 @@ pub(crate) struct SimStore {
     hangs_until: Mutex<Option<timer::Instant>>,
     /// True while requests meet faults.
     pub(crate) is_faulty: AtomicBool,
+    /// True while new requests get no response.
+    pub(crate) is_hung: AtomicBool,
     /// False while a write is a violation.
     pub(crate) may_write: AtomicBool,
     /// True while a root or a deletion is one. A leader may still be uploading for a round whose coordinator has died.
@@ -73,7 +75,7 @@ impl SimStore {
     /// An empty bucket.
     pub(crate) fn new(journal: &Journal, entropy: SeededEntropy, latency_ms_max: u64) -> SimStore {
         let scope = TaskScope::new("store", Handle::current(), Arc::new(entropy.fork()));
-        let (bucket, hangs_until, is_faulty, may_write, is_deposed, spell, link) = Default::default();
+        let (bucket, hangs_until, is_faulty, is_hung, may_write, is_deposed, spell, link) = Default::default();
         SimStore {
             bucket,
             journal: journal.clone(),
@@ -82,6 +84,7 @@ impl SimStore {
             latency_ms_max,
             hangs_until,
             is_faulty,
+            is_hung,
             may_write,
             is_deposed,
             spell,
@@ -178,6 +181,10 @@ impl SimStore {
         name: String,
         effect: impl FnOnce(&mut Bucket) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, StoreError> {
+        if self.is_hung.load(Ordering::Relaxed) {
+            return std::future::pending().await;
+        }
+
         let strikes = |one_in| self.is_faulty.load(Ordering::Relaxed) && self.entropy.one_in(one_in);
         let delay = || {
             let ms_max =

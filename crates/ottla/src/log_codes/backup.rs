@@ -30,7 +30,7 @@ pub(super) const CODES: &[Explanation] = &[
                   the store fails.",
         remedy: "Run `ottla backup detach` on a copy. If the former owner has stopped for good, run `ottla backup \
                  attach --take-over`.",
-        page: Some("operating/backup.md#restore-a-cluster"),
+        page: Some("operating/backup.md#continue-the-backup"),
     },
     Explanation {
         code: "last-point-missing",

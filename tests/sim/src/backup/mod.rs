@@ -2,19 +2,23 @@
 //!
 //! ```text
 //! faults ► freeze a copy of the bucket ► end faults ► a last point ► a second cluster restores an older one, under faults, and
-//! takes the bucket over ► it deletes its topics and sweeps ► the first takes the bucket back, and has all its records ► every
-//! point of the frozen copy, and the last of each cluster, is restored and judged
+//! gets the bucket: by itself if the first is silent, or else by a command ► it deletes its topics and sweeps ► the first takes the
+//! bucket back, and has all its records ► every point of the frozen copy, and the last of each cluster, is restored and judged
 //! ```
 //!
 //! - `site.rs`: a cluster and its operator. `reading.rs`: reads what it has. `sharing.rs`: restores a copy of a tiered topic.
+//! - `succession.rs`: passes the bucket on. `scripts.rs`: scripted worlds about that, and about last points.
 //! - `chain.rs`: a client that compacts and trims, and its judge. Transactions go to the history checker.
 //!
 //! With tiering, the topic of the transactions and the trimmed one evict their segments within seconds. The judges are the same.
 
 mod chain;
 mod reading;
+#[cfg(test)]
+mod scripts;
 mod sharing;
 mod site;
+mod succession;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,6 +37,7 @@ use tokio::sync::watch;
 use self::chain::{CACHED, Chain, INBOX, TABLE};
 use self::reading::Contents;
 use self::site::{Site, within};
+use self::succession::Owner;
 use crate::client::transaction::TOPIC;
 use crate::client::{ClientContext, Phase, topics};
 use crate::climate::Climate;
@@ -211,6 +216,8 @@ impl Run {
         // The point must not expire during its restore.
         configure(&self.source, &[("backup.retention.ms", "600000")]).await?;
         self.source.back_up().await?;
+        let owner = one_of(&successor.world.entropy, &[Owner::Writes, Owner::IsSilent]);
+        self.source.act_as(owner).await?;
         let points = Vec::from_iter(list(successor).await?.iter().filter(|it| can_be_judged(it)).map(|it| it.number));
         // Most restores take the newest one.
         let point = one_of(&self.source.world.entropy, &[points[0], one_of(&self.source.world.entropy, &points)]);
@@ -220,6 +227,7 @@ impl Run {
             .begin_restore(&RestoreRequest { point: Some(point), ..RestoreRequest::default() })
             .await?
             .id;
+        successor.store.may_write.store(owner == Owner::IsSilent, Relaxed);
 
         let (mut nemesis, until) =
             (Nemesis::new(&successor.world, vec![successor.operator]), successor.world.elapsed() + RESTORE_FAULTS);
@@ -229,8 +237,7 @@ impl Run {
         Box::pin(nemesis.heal(&mut successor.world)).await;
         successor.wait_for_restore(&id).await?;
 
-        let rejection = self.source.back_up().await.err().context("both clusters write points")?;
-        ensure!(format!("{rejection:#}").contains("another cluster"), "{rejection:#}");
+        Box::pin(successor.succeed(&self.source, owner)).await?;
         self.source.store.is_deposed.store(true, Relaxed);
         let after = successor.store.time_before(point);
         self.judge(successor, after).await.with_context(|| format!("point {point}"))?;

@@ -90,6 +90,7 @@ const PLANTED: &[(&str, Judge)] = &[
     ("tiering-forgotten-start-trusted", TIERED_ACCIDENTS),
     ("tiering-aborts-of-one-chunk", TIERING),
     ("takeover-keeps-no-last-copies", TIERING),
+    ("takeover-by-own-interval", Judge::Unit { package: "sim", module: "backup::scripts" }),
     ("older-metadata-trusted", ACCIDENTS),
     ("first-file-is-log-start", ACCIDENTS),
     ("state-loaded-unverified", ACCIDENTS),

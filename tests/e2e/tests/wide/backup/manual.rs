@@ -103,6 +103,7 @@ fn follow_page(variables: &str) {
     let [start, back_up] = commands(PAGE, "Back up");
     let [restore_topic] = commands(PAGE, "Restore a topic");
     let [restore_cluster, resume] = commands(PAGE, "Restore a cluster");
+    let [take_over] = commands(PAGE, "Continue the backup");
     let [restore_point] = commands(PAGE, "Restore an earlier point");
     let [rehearse] = commands(PAGE, "Rehearse");
     let [original, staging, earlier, restored] = [(); 4].map(|()| tempfile::tempdir().expect("a temporary directory"));
@@ -117,7 +118,6 @@ fn follow_page(variables: &str) {
     let node = start_in(original.path(), start);
     assert!(shell(back_up).contains("all intact"));
     shell(restore_topic);
-    shell("ottla backup now");
     node.interrupt();
 
     let node = start_in(staging.path(), rehearse);
@@ -133,6 +133,7 @@ fn follow_page(variables: &str) {
     assert_eq!(records("localhost:9092", "orders-copy", "%o %s"), ["0 hello"]);
 
     // The new cluster continues the backup, and expires the points of the former one.
+    shell(take_over);
     shell("ottla config alter --cluster --set backup.retention.ms=0");
     let is_swept = || shell("ottla backup now && ottla backup verify").contains("checked 2 points");
     testkit::wait::until("points expire", || is_swept().then_some(()));

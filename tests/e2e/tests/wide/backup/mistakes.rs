@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use super::{failure, json, node_with, ottla, records};
+use super::{failure, json, node_with, ottla, records, restore_and_take_over};
 
 #[test]
 fn a_deleted_stream_returns_with_its_ids() -> Result<()> {
@@ -11,7 +11,6 @@ fn a_deleted_stream_returns_with_its_ids() -> Result<()> {
     let mut redis = node.redis_client()?;
     redis.run("XADD sensor 5-1 degrees 20")?;
     let entries = redis.run("XRANGE sensor - +")?.entries()?;
-    ottla(&node.bootstrap(), "backup now", "");
     redis.run("DEL sensor")?;
 
     assert!(json(&node.bootstrap(), "topic restore sensor")["warnings"].to_string().contains("XDEL"));
@@ -50,8 +49,8 @@ fn a_kept_point_wins_over_an_earlier_deletion_of_the_same_name() -> Result<()> {
     ottla(broker, "produce other", "unrelated");
     let without_orders = json(broker, "backup now");
     ottla(broker, "produce orders", "first");
-    let before_deletion = json(broker, "backup now");
     ottla(broker, "topic delete orders --yes", "");
+    let before_deletion = json(broker, "backup list")[0].take();
     ottla(broker, "backup now", "");
     ottla(broker, "topic restore orders", "");
     ottla(broker, "produce orders", "second");
@@ -61,7 +60,7 @@ fn a_kept_point_wins_over_an_earlier_deletion_of_the_same_name() -> Result<()> {
 
     let restored = node_with(bucket.path());
     let broker = &restored.bootstrap();
-    ottla(broker, &format!("cluster restore --yes --point {}", without_orders["number"]), "");
+    restore_and_take_over(broker, &format!("--point {}", without_orders["number"]));
     ottla(broker, "backup now", "");
     let warnings = json(broker, "topic restore orders")["warnings"].to_string();
     assert_eq!((both.len(), records(broker, "orders", "%o %s")), (2, both));
@@ -102,13 +101,13 @@ fn a_plan_names_the_point_that_the_operator_may_want_instead() -> Result<()> {
     drop(node);
 
     let attempt = node_with(bucket.path());
-    ottla(&attempt.bootstrap(), &format!("cluster restore --yes --point {early}"), "");
+    restore_and_take_over(&attempt.bootstrap(), &format!("--point {early}"));
     ottla(&attempt.bootstrap(), "backup now", "");
     drop(attempt);
 
     let node = node_with(bucket.path());
     let warnings = json(&node.bootstrap(), "cluster restore --dry-run")["warnings"].to_string();
-    assert!(warnings.contains(&format!("--point {last} restores")) && warnings.contains("--drill"), "{warnings}");
+    assert!(warnings.contains(&format!("--point {last} restores")), "{warnings}");
 
     // A copy of a bucket in use has roots without their objects.
     for entry in std::fs::read_dir(bucket.path().join("data"))? {

@@ -44,6 +44,13 @@ fn json(bootstrap: &str, command: &str) -> Value {
     ottla(bootstrap, &format!("{command} --json"), "").parse().expect("JSON")
 }
 
+/// Restores the cluster with `options`, and does not wait for the former owner's silence.
+#[track_caller]
+fn restore_and_take_over(bootstrap: &str, options: &str) {
+    ottla(bootstrap, format!("cluster restore --yes {options}").trim_end(), "");
+    ottla(bootstrap, "backup attach --take-over --yes", "");
+}
+
 /// All output of a command that must succeed, with its warnings.
 #[track_caller]
 fn output(bootstrap: &str, command: &str) -> String {

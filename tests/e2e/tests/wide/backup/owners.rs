@@ -4,7 +4,7 @@ use anyhow::Result;
 use testkit::{Broker, Launcher, Tmpfs, wait};
 
 use super::tiering::{launcher, node_with_events, offsets};
-use super::{failure, json, node_with, ottla, output, records, url_of};
+use super::{failure, json, node_with, ottla, output, records, restore_and_take_over, url_of};
 
 /// Deletes `events` in a copy, and lets its points expire.
 fn delete_and_sweep(copy: &str) {
@@ -36,7 +36,7 @@ fn a_staging_copy_erases_nothing_and_production_takes_its_bucket_back() -> Resul
 
     let staging = launcher(bucket.path()).start()?;
     let copy = &staging.bootstrap();
-    assert!(output(copy, "cluster restore --yes").contains("--drill"));
+    restore_and_take_over(copy, "");
     ottla(copy, "cluster resume-deletion --yes", "");
     delete_and_sweep(copy);
     let writer = last["cluster_id"].as_str().expect("a point has a writer");
@@ -55,6 +55,34 @@ fn a_staging_copy_erases_nothing_and_production_takes_its_bucket_back() -> Resul
     ottla(broker, "backup now", "");
     let plan = output(&launcher(bucket.path()).start()?.bootstrap(), "cluster restore --drill --dry-run");
     assert!(!plan.contains("--point"), "{plan}");
+    Ok(())
+}
+
+#[test]
+fn a_restored_cluster_takes_the_bucket_over_only_from_an_owner_that_is_silent() -> Result<()> {
+    let bucket = tempfile::tempdir()?;
+    let (mut production, _) = node_with_events(bucket.path())?;
+    let restored = || launcher(bucket.path()).setting("bucket.restore", true).start();
+    let status = |broker: &str| crate::manual::run(bucket.path(), &[], &format!("ottla backup status -b {broker}"));
+
+    let rehearsal = restored()?;
+    let copy = &rehearsal.bootstrap();
+    wait::until("the copy notices the owner", || status(copy).err().filter(|it| it.contains("--take-over")));
+    ottla(copy, "produce events", "rehearsed");
+    ottla(copy, "backup detach", "");
+    ottla(copy, "backup status", "");
+
+    ottla(&production.bootstrap(), "produce events", "last");
+    let expected = records(&production.bootstrap(), "events", "%o %T %s");
+    production.stop()?;
+
+    let heir = restored()?;
+    let broker = &heir.bootstrap();
+    wait::until("it waits", || status(broker).ok().filter(|it| it.contains("takes the bucket over in")));
+    assert_eq!(records(broker, "events", "%o %T %s"), expected);
+    wait::until("it continues the backup", || (json(broker, "backup status")["state"] == "running").then_some(()));
+    ottla(broker, "backup verify", "");
+    assert_eq!(records(broker, "events", "%o %T %s"), expected);
     Ok(())
 }
 
@@ -131,7 +159,7 @@ fn a_cluster_that_has_lost_its_bucket_evicts_nothing_until_it_has_it_back() -> R
     ottla(broker, "backup now", "");
 
     let staging = launcher(bucket.path()).start()?;
-    ottla(&staging.bootstrap(), "cluster restore --yes", "");
+    restore_and_take_over(&staging.bootstrap(), "");
     assert!(failure(broker, "backup now").contains("another cluster"));
     ottla(broker, "topic alter events --set local.retention.ms=1", "");
     let later = json(&staging.bootstrap(), "backup now")["number"].as_u64().expect("a number") + 5;
@@ -139,6 +167,8 @@ fn a_cluster_that_has_lost_its_bucket_evicts_nothing_until_it_has_it_back() -> R
     wait::until("many passes of the eviction have gone by", || (newest() >= Some(later)).then_some(()));
     assert_eq!(offsets(broker, "events"), [0, 330, 331]);
 
+    // On a busy machine, the copy would win every race for the next number.
+    ottla(&staging.bootstrap(), "backup detach", "");
     ottla(broker, "backup attach --take-over --yes", "");
     wait::until("it evicts again", || (offsets(broker, "events") == [0, 331, 331]).then_some(()));
     Ok(())

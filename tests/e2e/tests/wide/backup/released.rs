@@ -14,7 +14,7 @@ use anyhow::Result;
 use testkit::{Broker, Launcher};
 
 use super::tiering::offsets;
-use super::{json, ottla, records, url_of};
+use super::{json, ottla, records, restore_and_take_over, url_of};
 
 fn node(bucket: &Path) -> Result<Broker> {
     Launcher::default()
@@ -54,7 +54,7 @@ fn a_released_bucket_is_listed_verified_restored_and_continued() -> Result<()> {
     assert_eq!(Vec::from_iter(points.iter().filter(|point| point["kept"] == true)), [&points[3]]);
     ottla(broker, "backup verify", "");
 
-    ottla(broker, "cluster restore --yes", "");
+    restore_and_take_over(broker, "");
     assert_restored(broker, 210);
     assert_eq!(offsets(broker, "events"), [0, 552, 562], "the evicted records stay in the bucket");
     assert_eq!(ottla(broker, "consume payments --group billing --isolation read_committed --exit", ""), "second\n");

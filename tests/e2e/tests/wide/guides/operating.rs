@@ -32,7 +32,17 @@ const UPGRADES: &str = include_str!("../../../../../docs/operating/upgrades.md")
 /// The sections that other tests run in CI. Those tests fail if a section gets a block that they do not run.
 const OTHER_SECTIONS: &[(&str, &[&str])] = &[
     // `backup::manual`
-    (BACKUP, &["Back up", "Restore a topic", "Restore a cluster", "Restore an earlier point", "Rehearse"]),
+    (
+        BACKUP,
+        &[
+            "Back up",
+            "Restore a topic",
+            "Restore a cluster",
+            "Continue the backup",
+            "Restore an earlier point",
+            "Rehearse",
+        ],
+    ),
     (TIERED_STORAGE, &["Turn it on"]),
     // `disk_backup`
     (DISK_BACKUP, &["Back up", "Restore"]),

@@ -160,7 +160,9 @@ impl Context {
     pub(crate) async fn alter(&self, change: AlterBackup) -> Result<Arc<Image>> {
         // The active controller may run a version that cannot decode the request.
         self.image().check_backup_level().map_err(Error::Rejected)?;
-        let decided = self.parts.controller.decide(change, DECISION_MAX).await.map_err(|failure| {
+        // Each part of a large request has a deadline of its own.
+        let timeout = if ottla_metadata::Decide::is_slow(&change) { Duration::ZERO } else { DECISION_MAX };
+        let decided = self.parts.controller.decide(change, timeout).await.map_err(|failure| {
             Error::Unavailable(format!("the controller does not respond ({})", failure.code.name()))
         })?;
 

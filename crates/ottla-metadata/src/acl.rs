@@ -2,7 +2,9 @@
 //!
 //! **This shapes bytes on disk and between nodes:** records have Kafka's codes of the choices below, and JSON has their names.
 
+use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::Bound;
 
 use ottla_base::Principal;
 use serde::{Deserialize, Serialize};
@@ -39,6 +41,23 @@ impl Acl {
             PatternType::Literal => self.resource_name == name || self.resource_name == Acl::WILDCARD,
             PatternType::Prefixed => name.starts_with(&self.resource_name),
         }
+    }
+
+    /// Returns true if the ACL is about any resource of this type and with one of these names.
+    pub fn covers_any(&self, resource_type: AclResourceType, names: &BTreeSet<String>) -> bool {
+        // A wildcard covers the first name. A name or a prefix covers the first that is not below it, or else none.
+        let nearest = names.range::<str, _>((Bound::Included(self.resource_name.as_str()), Bound::Unbounded)).next();
+        self.resource_type == resource_type && names.first().into_iter().chain(nearest).any(|name| self.covers(name))
+    }
+}
+
+impl fmt::Display for Acl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Acl { resource_type, resource_name, pattern_type, principal, host, operation, permission } = self;
+        write!(
+            f,
+            "{permission} {principal} from {host} to {operation} {resource_type} {resource_name} ({pattern_type})"
+        )
     }
 }
 

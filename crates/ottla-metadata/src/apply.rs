@@ -25,6 +25,9 @@ impl Image {
 
     pub(crate) fn apply_record(&mut self, record: &Record) {
         assert!(level_of(record) <= self.record_level(), "a record is of the metadata's level or below");
+        if !matches!(record, Record::Fragment(_)) {
+            self.fragments.clear();
+        }
         match record {
             Record::ClusterId(r) => self.cluster_id = Some(r.cluster_id),
             Record::FeatureLevel(r) => {
@@ -71,8 +74,15 @@ impl Image {
                 topic.wanted_replicas = r.replication_factor;
             }
             Record::ClientQuota(r) => self.set_client_quota(r),
-            Record::Acl(acl) => Arc::make_mut(&mut self.acls).insert(acl.clone()),
-            Record::RemoveAcl(acl) => Arc::make_mut(&mut self.acls).remove(acl),
+            Record::Acl(acl) => {
+                Arc::make_mut(&mut self.acls).insert(acl.clone());
+                self.acl_marks.clear(acl);
+            }
+            Record::RemoveAcl(acl) => {
+                Arc::make_mut(&mut self.acls).remove(acl);
+                self.acl_marks.clear(acl);
+            }
+            Record::AclMark(r) => self.set_acl_mark(r),
             Record::UserScramCredential(r) => self.credentials.set_scram(r),
             Record::InitialUser(r) => self.credentials.note_initial_user(&r.name),
             Record::DelegationToken(token) => self.credentials.put_token(token),
@@ -80,12 +90,13 @@ impl Image {
             Record::Mirror(mirror) => {
                 drop(Arc::make_mut(&mut self.mirrors).insert(mirror.name.clone(), mirror.clone()))
             }
-            Record::RemoveMirror(r) => drop(Arc::make_mut(&mut self.mirrors).remove(&r.name)),
+            Record::RemoveMirror(r) => self.remove_mirror(&r.name),
             Record::MirroredTopic(r) => self.set_mirrored_topic(r),
             Record::MirroredPartition(r) => self.set_mirrored_partition(r),
             Record::Term(r) => self.begin_term(*r),
             Record::Backup(backup) => self.backup = backup.clone(),
             Record::LogStart(r) => self.set_log_start(r),
+            Record::Fragment(r) => self.add_fragment(r),
         }
     }
 

@@ -244,6 +244,7 @@ impl Image {
                     | Record::RegisterBroker(_)
                     | Record::Backup(_)
                     | Record::LogStart(_)
+                    | Record::Fragment(_)
                     | Record::Config(ConfigRecord { resource: ConfigResource::Broker(_), .. })
             )
         });

@@ -48,11 +48,12 @@ pub const QUEUE_FEATURE: &str = "ottla.queue.version";
 /// The feature of the schema registry. Older nodes cannot host it, and do not protect its topic.
 pub const REGISTRY_FEATURE: &str = "ottla.registry.version";
 
-/// The feature of mirrors, whose records older nodes cannot read, and whose markers they would not obey.
+/// The feature of mirrors, whose records older nodes cannot read, and whose markers they would not obey. Level 2 has
+/// the marks on copied ACLs.
 pub const MIRROR_FEATURE: &str = "ottla.mirror.version";
 
-/// The feature of the backup in a bucket, whose record older nodes cannot read. Level 2 adds tiered storage, and level 3
-/// restored topics that share chunks.
+/// The feature of the backup in a bucket, whose record older nodes cannot read. Level 2 adds tiered storage, level 3
+/// restored topics that share chunks, and level 4 changes that take several entries of the log, as a large restore does.
 pub const BACKUP_FEATURE: &str = "ottla.backup.version";
 
 /// The feature of log directories that have only a manifest. Until then, each shutdown also writes the files that older nodes need.
@@ -88,8 +89,8 @@ pub fn supported_features() -> LevelRanges {
 /// The highest level of each feature but that of the metadata.
 pub(crate) fn newest_levels() -> impl Iterator<Item = (&'static str, i16)> {
     KAFKA_FEATURES.iter().copied().chain([
-        (BACKUP_FEATURE, 3),
-        (MIRROR_FEATURE, 1),
+        (BACKUP_FEATURE, 4),
+        (MIRROR_FEATURE, 2),
         (QUEUE_FEATURE, 3),
         (REGISTRY_FEATURE, 1),
         (STORAGE_FEATURE, 1),

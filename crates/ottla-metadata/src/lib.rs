@@ -2,6 +2,7 @@
 //!
 //! - `record.rs`: the records of the metadata log; `record/encoding.rs`: their encoding.
 //! - `image/`: the metadata at one offset of the log; `apply.rs`: the change that a record makes to it; `snapshot.rs`: an image as records.
+//! - `fragment.rs`: changes that take several entries of the log.
 //! - `feature.rs`: the levels of features, of which one is the metadata's own.
 //! - `acl.rs`: ACLs, and the filters that select them.
 //! - `quota.rs`: the kinds of client quotas, and the entities that have them.
@@ -23,6 +24,7 @@ mod credential;
 mod decide;
 mod error;
 mod feature;
+mod fragment;
 mod image;
 mod invariants;
 mod mirror;
@@ -43,8 +45,8 @@ pub use decide::{
     AlterUserScramCredentials, AssignDirectories, Balance, BalanceAction, BalancingMove, Bootstrap, ConfigChange,
     Context, CopyEvent, CopyReport, CreateAcls, CreateDelegationToken, CreateMirror, CreatePartitions, CreateTopics,
     CreatedTopic, Decide, Decision, Defaults, DeleteAcls, DeleteTopics, DeletedTopic, DropAddresses, ElectLeaders,
-    ElectionReason, FenceBroker, Import, IsrMember, LogStartChange, LogStartMove, MirrorChange, MirrorError,
-    NewMirroredTopic, NewPartitions, NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock,
+    ElectionReason, FenceBroker, Import, ImportedSnapshot, IsrMember, LogStartChange, LogStartMove, MirrorChange,
+    MirrorError, NewMirroredTopic, NewPartitions, NewTopic, OfflineDirectories, PartitionAlteration, ProducerIdBlock,
     QuotaAlteration, RECORDS_PER_REQUEST_MAX, RaiseStartCounter, Reassignment, Rebuild, RebuiltTopic, RecoverQuorum,
     RegisterBroker, RegisterController, RegisterDeletionDefaults, RegisteredBroker, RemoveExpiredTokens,
     ReplaceController, ReplicaCondition, ReplicaFault, ReplicaReport, ReportCopies, ReportReplicas, ResignReplicas,
@@ -59,9 +61,10 @@ pub use feature::{
     MIRROR_FEATURE, QUEUE_FEATURE, QUEUE_STATE_TOPIC, REGISTRY_FEATURE, REGISTRY_TOPIC, SHARE_FEATURE, STORAGE_FEATURE,
     STREAMS_FEATURE, TRANSACTION_FEATURE, supported_features,
 };
+pub use fragment::FragmentRecord;
 pub use image::recovered_starts::SeenStart;
 pub use image::{
-    Acls, Broker, Brokers, CONSOLE_LOGOUTS, Configs, Credentials, DELETION_PAUSED, DELETION_PAUSED_AT,
+    AclMarks, Acls, Broker, Brokers, CONSOLE_LOGOUTS, Configs, Credentials, DELETION_PAUSED, DELETION_PAUSED_AT,
     DeletionDefaults, EntryChecksum, EntryChecksums, HistoryPosition, Image, Partition, Relation, SCHEMA_ID_MIN, Topic,
     TopicChanges, Topics,
 };
@@ -72,12 +75,12 @@ pub use mirror::{
 };
 pub use quota::{ClientQuotas, EntityName, QuotaEntity, QuotaKind, QuotaValue};
 pub use record::{
-    BrokerRegistrationChangeRecord, Candidate, ClientQuotaRecord, ClusterIdRecord, ClusterSecret, ConfigRecord,
-    ConfigResource, DecodeError, FeatureLevelRecord, GenerationRecord, InitialUserRecord, LeaderRecoveryState,
-    Listener, LogPosition, MirroredPartitionRecord, MirroredTopicRecord, PartitionChangeRecord, PartitionRecord,
-    ProducerIdsRecord, Record, RegisterControllerRecord, RemoveDelegationTokenRecord, RemoveMirrorRecord,
-    RemoveTopicRecord, SecurityProtocol, TermRecord, TopicRecord, UnregisterBrokerRecord, UnregisterControllerRecord,
-    UserScramCredentialRecord, WantedReplicasRecord, decode_records, encode_records,
+    AclMarkRecord, BrokerRegistrationChangeRecord, Candidate, ClientQuotaRecord, ClusterIdRecord, ClusterSecret,
+    ConfigRecord, ConfigResource, DecodeError, FeatureLevelRecord, GenerationRecord, InitialUserRecord,
+    LeaderRecoveryState, Listener, LogPosition, MirroredPartitionRecord, MirroredTopicRecord, PartitionChangeRecord,
+    PartitionRecord, ProducerIdsRecord, Record, RegisterControllerRecord, RemoveDelegationTokenRecord,
+    RemoveMirrorRecord, RemoveTopicRecord, SecurityProtocol, TermRecord, TopicRecord, UnregisterBrokerRecord,
+    UnregisterControllerRecord, UserScramCredentialRecord, WantedReplicasRecord, decode_records, encode_records,
 };
 pub use request::{MalformedMessage, Request, RequestType, Response};
 pub use tiering::{LogStart, LogStartRecord, TIERING_ENABLE};

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use ottla_base::{LeaderEpoch, Markers, Offset, PartitionIndex, ProducerId, Timestamp, TopicId, TopicName, Uuid};
 use serde::{Deserialize, Serialize};
 
-use crate::{Image, Topic};
+use crate::{Image, MIRROR_FEATURE, Topic};
 
 /// The mirrors of a cluster, by name.
 pub type Mirrors = Arc<BTreeMap<String, Arc<Mirror>>>;
@@ -332,6 +332,17 @@ impl Topic {
 }
 
 impl Image {
+    /// True if all nodes know the [marks](crate::AclMarks) on ACLs.
+    pub fn marks_acls(&self) -> bool {
+        self.feature_level(MIRROR_FEATURE) >= 2
+    }
+
+    /// The names of a mirror's topics that are promoted, or are being promoted. O(topics).
+    pub fn promoted_topics(&self, mirror_id: Uuid) -> BTreeSet<String> {
+        let promoted = self.topics_of_mirror(mirror_id).filter(|(_, copy)| copy.topic.state != TopicState::Mirroring);
+        promoted.map(|(topic, _)| topic.name.to_string()).collect()
+    }
+
     /// The mirror with this id.
     pub fn mirror_by_id(&self, mirror_id: Uuid) -> Option<&Arc<Mirror>> {
         self.mirrors.values().find(|mirror| mirror.mirror_id == mirror_id)

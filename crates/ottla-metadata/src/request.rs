@@ -47,6 +47,12 @@ macro_rules! requests {
                     })+
                 }
             }
+
+            fn is_slow(&self) -> bool {
+                match self {
+                    $(Request::$name(request) => request.is_slow()),+
+                }
+            }
         }
 
         $(

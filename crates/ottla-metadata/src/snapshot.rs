@@ -39,10 +39,12 @@ impl Image {
         records.extend(self.acls.iter().cloned().map(Record::Acl));
         records.extend(self.credentials.records());
         records.extend(self.mirrors.values().cloned().map(Record::Mirror));
+        records.extend(self.acl_marks.records());
         records.extend((self.backup != Default::default()).then(|| Record::Backup(self.backup.clone())));
         records.extend(self.deleted_topics.records());
         self.topics.iter().for_each(|topic| topic_records(topic, &mut records));
         records.push(Record::ProducerIds(ProducerIdsRecord { next_producer_id: self.next_producer_id }));
+        records.extend(self.fragment_records());
         records
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use ottla_admin::backup::RestoreProgress;
 use ottla_base::{BrokerEpoch, BrokerId};
-use ottla_metadata::{AlterBackup, Import, Restore, RestoreScope};
+use ottla_metadata::{AlterBackup, Import, ImportedSnapshot, Restore, RestoreScope};
 use ottla_net::timer;
 
 use super::download::needs_operator;
@@ -227,7 +227,10 @@ async fn import(
     }
 
     let issued = newest.as_ref().unwrap_or(&point).catalog.issued;
-    let snapshot = point.snapshot()?;
+    let snapshot = match image.takes_large_changes() {
+        true => ImportedSnapshot::Base64(point.contents.metadata.clone()),
+        false => ImportedSnapshot::Bytes(point.snapshot()?),
+    };
     let now = context.parts.clock.wall();
     let import = Import { restore_id: restore.id, snapshot, issued, broker_epochs, now, foreign_root };
     context.alter(AlterBackup::FinishRestore(import)).await.map(drop)

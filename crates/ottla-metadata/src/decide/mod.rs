@@ -44,7 +44,7 @@ use ottla_base::Entropy;
 pub use acls::{CreateAcls, DeleteAcls};
 pub use adoption::{AdoptPartitions, AdoptedLog};
 pub use alter_configs::{AlterConfigs, ConfigChange, ResourceChange};
-pub use backup::{AlterBackup, Import, LogStartChange, LogStartMove};
+pub use backup::{AlterBackup, Import, ImportedSnapshot, LogStartChange, LogStartMove};
 pub use balance::{Balance, BalanceAction, BalancingMove};
 pub use brokers::{
     RaiseStartCounter, RegisterBroker, RegisterController, RegisteredBroker, UnregisterBroker, UnregisterController,
@@ -90,6 +90,11 @@ pub trait Decide: Send + 'static {
 
     /// Decides the request. A decision without records changes nothing. Refusals are part of the response.
     fn decide(&self, context: &Context<'_>) -> Decision<Self::Response>;
+
+    /// True if the decision takes so long that the controller has a worker make it.
+    fn is_slow(&self) -> bool {
+        false
+    }
 }
 
 /// The input of a decision besides the request.

@@ -83,7 +83,7 @@ impl HistoryPosition {
 impl Image {
     /// The image after the committed entry at `offset`, whose encoded records are `bytes`.
     pub fn apply_entry(&self, bytes: &[u8], offset: Offset) -> Result<Image, DecodeError> {
-        let mut image = self.apply(&decode_records(bytes)?, offset);
+        let mut image = self.apply(&decode_records(bytes)?, offset).join_fragments()?;
         if self.terms.is_empty() {
             image.checksums.push(offset, bytes);
         }

@@ -3,6 +3,7 @@
 //! Brokers and the controller hold the same image once they have applied the same entries. Subscribers find changes by comparing two images
 //! ([`Image::changed_topics`]), so they may skip any number of images between them.
 
+mod acl_marks;
 mod acls;
 mod brokers;
 mod checksums;
@@ -19,6 +20,7 @@ use std::sync::Arc;
 
 use ottla_base::{BrokerId, DirectoryId, Generation, Offset, PartitionIndex, ProducerId, Timestamp, TopicId, Uuid};
 
+pub use acl_marks::AclMarks;
 pub use acls::Acls;
 pub use brokers::{Broker, Brokers, DeletionDefaults};
 pub use checksums::{EntryChecksum, EntryChecksums};
@@ -30,8 +32,8 @@ pub use topics::{Partition, Topic, TopicChanges, Topics};
 
 use crate::feature::{REGISTRY_TOPIC_FEATURE, newest_levels};
 use crate::{
-    ClientQuotas, ConfigResource, FOUNDING_FEATURE, GenerationRecord, METADATA_FEATURE, METADATA_LEVELS, Mirrors,
-    REGISTRY_TOPIC, RegisterControllerRecord, TermRecord,
+    ClientQuotas, ConfigResource, FOUNDING_FEATURE, FragmentRecord, GenerationRecord, METADATA_FEATURE,
+    METADATA_LEVELS, Mirrors, REGISTRY_TOPIC, RegisterControllerRecord, TermRecord,
 };
 
 /// The setting of the cluster that suspends all deletion by policy.
@@ -84,6 +86,8 @@ pub struct Image {
     pub controllers: Arc<BTreeMap<BrokerId, Arc<RegisterControllerRecord>>>,
     /// The ACLs. Two images have the same pointer if no ACL has changed between them.
     pub acls: Arc<Acls>,
+    /// The ACLs that mirrors have created.
+    pub acl_marks: AclMarks,
     /// The SCRAM users and delegation tokens.
     pub credentials: Credentials,
     /// The quotas of clients.
@@ -96,6 +100,8 @@ pub struct Image {
     pub deleted_topics: DeletedTopics,
     /// The leader epochs of deleted topics.
     pub former_epochs: former_epochs::FormerEpochs,
+    /// The beginning of a change that takes several entries. It has no effect yet.
+    pub fragments: Vec<FragmentRecord>,
 }
 
 impl Image {
@@ -116,12 +122,14 @@ impl Image {
             checksums: EntryChecksums::default(),
             controllers: Arc::default(),
             acls: Arc::default(),
+            acl_marks: AclMarks::default(),
             credentials: Credentials::default(),
             client_quotas: Arc::default(),
             mirrors: Arc::default(),
             backup: Arc::default(),
             deleted_topics: DeletedTopics::default(),
             former_epochs: Default::default(),
+            fragments: Vec::new(),
         }
     }
 

@@ -8,8 +8,8 @@
 //! Version 2 of a broker's registration adds its [`DeletionDefaults`], and version 1 of a mirrored partition its copied resets.
 
 use ottla_base::{
-    BrokerEpoch, DirectoryId, Generation, Incarnation, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, Principal,
-    ProducerId, TopicId,
+    BrokerEpoch, DirectoryId, Generation, Incarnation, LeaderEpoch, Offset, PartitionEpoch, PartitionIndex, ProducerId,
+    TopicId,
 };
 
 use super::codec::{DecodeError, Reader, Writer};
@@ -19,11 +19,11 @@ use super::{
     BrokerRegistrationChangeRecord, ClientQuotaRecord, ClusterIdRecord, ClusterSecret, ConfigRecord, ConfigResource,
     FeatureLevelRecord, GenerationRecord, LeaderRecoveryState, PartitionChangeRecord, PartitionRecord,
     ProducerIdsRecord, Record, RegisterControllerRecord, RemoveTopicRecord, TermRecord, TopicRecord,
-    UnregisterBrokerRecord, UnregisterControllerRecord, WantedReplicasRecord, backup,
+    UnregisterBrokerRecord, UnregisterControllerRecord, WantedReplicasRecord, acls, backup,
 };
 use crate::{
-    Acl, AclOperation, AclPermission, AclResourceType, Broker, DeletionDefaults, EntityName, LevelRanges,
-    METADATA_FEATURE, METADATA_LEVELS, Partition, PatternType, QuotaEntity, QuotaKind, QuotaValue,
+    Broker, DeletionDefaults, EntityName, FragmentRecord, LevelRanges, METADATA_FEATURE, METADATA_LEVELS, Partition,
+    QuotaEntity, QuotaKind, QuotaValue,
 };
 
 /// Appends the encoding of `records` to `out`.
@@ -82,6 +82,8 @@ fn record_type(record: &Record) -> u64 {
         Record::Term(_) => 27,
         Record::Backup(_) => 28,
         Record::LogStart(_) => 29,
+        Record::AclMark(_) => 30,
+        Record::Fragment(_) => 31,
     }
 }
 
@@ -126,9 +128,11 @@ pub(crate) fn level_of(record: &Record) -> i16 {
         Record::RegisterBroker(r) if r.deletion_defaults.is_some() => DeletionDefaults::LEVEL,
         Record::Partition(r) if r.state.unclean_epoch.is_some() => 4,
         Record::MirroredPartition(r) if r.version() > 0 => 4,
+        Record::Fragment(_) => 4,
         Record::ClientQuota(_)
         | Record::Acl(_)
         | Record::RemoveAcl(_)
+        | Record::AclMark(_)
         | Record::UserScramCredential(_)
         | Record::InitialUser(_)
         | Record::DelegationToken(_)
@@ -202,7 +206,8 @@ fn encode_record(record: &Record, w: &mut Writer<'_>) {
             w.option(r.replication_factor.as_ref(), |w, factor| w.signed((*factor).into()));
         }
         Record::ClientQuota(r) => encode_client_quota(r, w),
-        Record::Acl(acl) | Record::RemoveAcl(acl) => encode_acl(acl, w),
+        Record::Acl(acl) | Record::RemoveAcl(acl) => acls::encode(acl, w),
+        Record::AclMark(r) => acls::encode_mark(r, w),
         Record::UserScramCredential(r) => credentials::encode_user(r, w),
         Record::InitialUser(r) => w.string(&r.name),
         Record::DelegationToken(token) => credentials::encode_token(token, w),
@@ -213,6 +218,11 @@ fn encode_record(record: &Record, w: &mut Writer<'_>) {
         Record::MirroredPartition(r) => mirrors::encode_partition(r, w),
         Record::Backup(state) => backup::encode(state, w),
         Record::LogStart(r) => backup::encode_log_start(r, w),
+        Record::Fragment(r) => {
+            w.bool(r.is_first);
+            w.bool(r.is_last);
+            w.bytes(&r.bytes);
+        }
         Record::Term(r) => {
             w.uuid(r.term_id);
             w.signed(r.after.0);
@@ -264,8 +274,8 @@ fn decode_record(bytes: &[u8]) -> Result<Record, DecodeError> {
             replication_factor: r.option(Reader::signed)?,
         }),
         16 => Record::ClientQuota(decode_client_quota(r)?),
-        17 => Record::Acl(decode_acl(r)?),
-        18 => Record::RemoveAcl(decode_acl(r)?),
+        17 => Record::Acl(acls::decode(r)?),
+        18 => Record::RemoveAcl(acls::decode(r)?),
         19 => Record::UserScramCredential(credentials::decode_user(r)?),
         20 => Record::InitialUser(InitialUserRecord { name: r.string()? }),
         21 => Record::DelegationToken(credentials::decode_token(r)?.into()),
@@ -277,6 +287,8 @@ fn decode_record(bytes: &[u8]) -> Result<Record, DecodeError> {
         27 => Record::Term(TermRecord { term_id: r.uuid()?, after: Offset(r.signed()?) }),
         28 => Record::Backup(backup::decode(r)?.into()),
         29 => Record::LogStart(backup::decode_log_start(r)?),
+        30 => Record::AclMark(acls::decode_mark(r)?),
+        31 => Record::Fragment(FragmentRecord { is_first: r.bool()?, is_last: r.bool()?, bytes: r.bytes()?.into() }),
         _ => return Err(DecodeError::UnknownType { record_type }),
     };
     match reader.0.len() {
@@ -435,26 +447,6 @@ fn decode_partition_change(r: &mut Reader<'_>, has_more: bool) -> Result<Partiti
         adding: if has_more { r.option(Reader::brokers)? } else { None },
         removing: if has_more { r.option(Reader::brokers)? } else { None },
         candidates: if has_more { r.option(Reader::candidates)? } else { None },
-    })
-}
-
-fn encode_acl(acl: &Acl, w: &mut Writer<'_>) {
-    let codes = [acl.resource_type.code(), acl.pattern_type.code(), acl.operation.code(), acl.permission.code()];
-    w.0.extend(codes.map(i8::cast_unsigned));
-    for text in [&acl.resource_name, acl.principal.kind(), acl.principal.name(), &acl.host] {
-        w.string(text);
-    }
-}
-
-fn decode_acl(r: &mut Reader<'_>) -> Result<Acl, DecodeError> {
-    Ok(Acl {
-        resource_type: r.choice(AclResourceType::of)?,
-        pattern_type: r.choice(PatternType::of)?,
-        operation: r.choice(AclOperation::of)?,
-        permission: r.choice(AclPermission::of)?,
-        resource_name: r.string()?,
-        principal: Principal::new(r.string()?, r.string()?),
-        host: r.string()?,
     })
 }
 

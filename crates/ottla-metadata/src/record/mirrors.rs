@@ -1,10 +1,10 @@
 //! The records of mirrors, with the encoding of their fields. **This shapes bytes on disk and between nodes.**
 
-use ottla_base::{LeaderEpoch, Offset, PartitionIndex, ProducerId, Timestamp, TopicId};
+use ottla_base::{LeaderEpoch, Offset, PartitionIndex, ProducerId, Timestamp, TopicId, Uuid};
 
 use super::codec::{DecodeError, Reader, Writer};
 use crate::{
-    CopyEnd, CopyFailure, CopyStart, Ending, Mirror, MirrorSpec, MirrorState, MirroredPartition, MirroredTopic,
+    Acl, CopyEnd, CopyFailure, CopyStart, Ending, Mirror, MirrorSpec, MirrorState, MirroredPartition, MirroredTopic,
     Selection, SourceEpoch, TopicState,
 };
 
@@ -13,6 +13,17 @@ use crate::{
 pub struct RemoveMirrorRecord {
     /// The mirror.
     pub name: String,
+}
+
+/// See [`Record::AclMark`](super::Record::AclMark).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AclMarkRecord {
+    /// The mirror.
+    pub mirror_id: Uuid,
+    /// The ACL.
+    pub acl: Acl,
+    /// False if the mark is removed.
+    pub is_set: bool,
 }
 
 /// See [`Record::MirroredTopic`](super::Record::MirroredTopic).

@@ -8,6 +8,7 @@
 //! "Level 2", and is empty or absent at level 1. What came later is marked with its level too, and may be written if the
 //! [level of records](crate::Image::record_level) has reached that.
 
+mod acls;
 mod backup;
 mod codec;
 mod credentials;
@@ -22,7 +23,7 @@ pub use codec::DecodeError;
 pub use credentials::{InitialUserRecord, RemoveDelegationTokenRecord, UserScramCredentialRecord};
 pub(crate) use encoding::level_of;
 pub use encoding::{decode_records, encode_records};
-pub use mirrors::{MirroredPartitionRecord, MirroredTopicRecord, RemoveMirrorRecord};
+pub use mirrors::{AclMarkRecord, MirroredPartitionRecord, MirroredTopicRecord, RemoveMirrorRecord};
 
 use std::fmt;
 use std::sync::Arc;
@@ -70,7 +71,7 @@ pub enum Record {
     WantedReplicas(WantedReplicasRecord),
     /// A client quota has a value, or no longer has one. Level 3.
     ClientQuota(ClientQuotaRecord),
-    /// An ACL exists. Level 3.
+    /// An ACL exists, and has no [mark](crate::AclMarks). Level 3.
     Acl(Acl),
     /// An ACL is gone. Level 3.
     RemoveAcl(Acl),
@@ -97,6 +98,10 @@ pub enum Record {
     Backup(Arc<crate::Backup>),
     /// A partition is tiered and has this log start, or is no longer tiered. It needs level 2 of the same feature.
     LogStart(crate::LogStartRecord),
+    /// An ACL has a mirror's mark, or no longer has it. It needs level 2 of the [feature](crate::MIRROR_FEATURE).
+    AclMark(AclMarkRecord),
+    /// A part of a change that takes several entries. It needs [`Image::takes_large_changes`](crate::Image::takes_large_changes).
+    Fragment(crate::FragmentRecord),
 }
 
 /// See [`Record::Term`].

@@ -54,6 +54,14 @@ pub(crate) fn record() -> impl Strategy<Value = Record> {
         mirror_record(),
         backup().prop_map(|backup| Record::Backup(backup.into())),
         log_start(),
+        (uuid(), acl(), any::<bool>()).prop_map(|(mirror_id, acl, is_set)| Record::AclMark(AclMarkRecord {
+            mirror_id,
+            acl,
+            is_set
+        })),
+        any::<(bool, bool, Vec<u8>)>().prop_map(|(is_first, is_last, bytes)| {
+            Record::Fragment(crate::FragmentRecord { is_first, is_last, bytes: bytes.into() })
+        }),
     ]
 }
 

@@ -36,6 +36,7 @@ fn create_acl(permission: AclPermission) -> CreateAcls {
             operation: AclOperation::ClusterAction,
             permission,
         }],
+        mirror: None,
     }
 }
 

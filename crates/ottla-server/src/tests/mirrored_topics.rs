@@ -54,7 +54,7 @@ impl Story {
         let broker = TestBroker::start(&[]).await;
         broker.follow_metadata();
         broker.upgrade().await;
-        let levels = [(MIRROR_FEATURE.to_owned(), 1), (QUEUE_FEATURE.to_owned(), 3)].into();
+        let levels = [(MIRROR_FEATURE.to_owned(), 2), (QUEUE_FEATURE.to_owned(), 3)].into();
         broker.decide(UpdateFeatures { levels, validate_only: false }).await.unwrap();
         let state = broker.lead_topic(QUEUE_STATE, &[BrokerId(1)]).await;
         broker.coordinators().lead(&state.partition, LeaderEpoch(0));

@@ -71,7 +71,7 @@ impl Story {
             operation,
             permission: AclPermission::Allow,
         };
-        self.broker.decide(CreateAcls { acls: vec![acl] }).await.unwrap();
+        self.broker.decide(CreateAcls { acls: vec![acl], mirror: None }).await.unwrap();
         self.broker.apply_metadata();
     }
 

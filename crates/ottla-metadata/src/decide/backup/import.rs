@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use ottla_base::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Timestamp, Uuid};
 use serde::{Deserialize, Serialize};
 
@@ -26,8 +28,8 @@ const OF_FORMER_NODES: [&str; 5] =
 pub struct Import {
     /// The restore.
     pub restore_id: Uuid,
-    /// The encoded [`Image::snapshot_for_backup`] of the point.
-    pub snapshot: Vec<u8>,
+    /// The metadata of the point.
+    pub snapshot: ImportedSnapshot,
     /// The highest ids of all points, later ones included.
     pub issued: IssuedIds,
     /// The registration under which each broker has reported its logs. After a restart it may no longer have them.
@@ -39,11 +41,45 @@ pub struct Import {
     pub foreign_root: Option<u64>,
 }
 
+/// An encoded [`Image::snapshot_for_backup`], as it travels to the controller.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub enum ImportedSnapshot {
+    /// The form for a cluster that [takes large changes](Image::takes_large_changes).
+    Base64(String),
+    /// The form that version 0.6 knows. JSON takes up to four bytes for each.
+    Bytes(Vec<u8>),
+}
+
+impl ImportedSnapshot {
+    /// The length from which on its import is slow.
+    const LARGE_BYTES: usize = 256 << 10;
+
+    pub(super) fn is_large(&self) -> bool {
+        match self {
+            ImportedSnapshot::Base64(text) => text.len() >= ImportedSnapshot::LARGE_BYTES,
+            ImportedSnapshot::Bytes(bytes) => bytes.len() >= ImportedSnapshot::LARGE_BYTES,
+        }
+    }
+
+    fn records(&self) -> Result<Vec<Record>, String> {
+        let records = match self {
+            ImportedSnapshot::Base64(text) => {
+                decode_records(&BASE64_STANDARD.decode(text).map_err(|error| error.to_string())?)
+            }
+            ImportedSnapshot::Bytes(bytes) => decode_records(bytes),
+        };
+        records.map_err(|error| error.to_string())
+    }
+}
+
 impl Import {
     pub(super) fn records(&self, context: &Context<'_>, restore: &Restore) -> Result<Vec<Record>, String> {
         let image = context.image;
         self.check_brokers(image, restore)?;
-        let mut snapshot = decode_records(&self.snapshot).map_err(|error| error.to_string())?;
+        // ACLs can be most of the metadata, and none of the images below needs them.
+        let is_acl = |record: &Record| matches!(record, Record::Acl(_) | Record::AclMark(_));
+        let (acls, mut snapshot): (Vec<_>, Vec<_>) = self.snapshot.records()?.into_iter().partition(is_acl);
         snapshot.retain(|record| restore.keeps_tiers() || !matches!(record, Record::LogStart(_)));
         let topics = restore.topics(&Image::from_snapshot(&snapshot, Offset::ZERO));
         if let Some(existing) = topics.iter().find_map(|topic| image.topics.by_id(topic.topic_id)) {
@@ -81,6 +117,7 @@ impl Import {
 
         let imported = image.apply(&records, image.metadata_offset);
         records.extend(RestoreCluster { now: self.now }.decide(&Context { image: &imported, ..*context }).records);
+        records.extend(acls.into_iter().filter(|record| is_imported(image, restore, record)));
         Ok(records)
     }
 
@@ -112,6 +149,7 @@ fn is_imported(image: &Image, restore: &Restore, record: &Record) -> bool {
         }
         // The new nodes and their operator are logged in with these users.
         Record::UserScramCredential(user) => image.credentials.user(&user.name).is_none(),
+        Record::AclMark(_) => image.marks_acls(),
         Record::ClientQuota(_)
         | Record::Acl(_)
         | Record::InitialUser(_)
@@ -137,7 +175,8 @@ fn is_imported(image: &Image, restore: &Restore, record: &Record) -> bool {
         | Record::MirroredPartition(_)
         | Record::Term(_)
         | Record::Backup(_)
-        | Record::LogStart(_) => false,
+        | Record::LogStart(_)
+        | Record::Fragment(_) => false,
     }
 }
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use ottla_base::{Offset, Timestamp, TopicId, Uuid};
 use serde::{Deserialize, Serialize};
 
-pub use self::import::Import;
+pub use self::import::{Import, ImportedSnapshot};
 pub use self::log_starts::{LogStartChange, LogStartMove};
 use super::cordons::is_cordoned;
 use super::recovery::cluster_setting;
@@ -84,6 +84,10 @@ impl Decide for AlterBackup {
             records.push(Record::Backup(backup.into()));
         }
         Decision { records, response: Ok(image.metadata_offset) }
+    }
+
+    fn is_slow(&self) -> bool {
+        matches!(self, AlterBackup::FinishRestore(import) if import.snapshot.is_large())
     }
 }
 

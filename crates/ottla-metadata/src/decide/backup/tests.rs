@@ -1,3 +1,5 @@
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use ottla_base::{LeaderEpoch, PartitionIndex, ProducerId, TopicId};
 
 use super::*;
@@ -40,7 +42,7 @@ fn finish(saved: &Image, cluster: &Cluster) -> AlterBackup {
     encode_records(&saved.snapshot_for_backup(), &mut snapshot);
     AlterBackup::FinishRestore(Import {
         restore_id: ID,
-        snapshot,
+        snapshot: ImportedSnapshot::Bytes(snapshot),
         issued: IssuedIds {
             leader_epoch: LeaderEpoch(500_000),
             producer_id: ProducerId(1 << 50),
@@ -235,8 +237,9 @@ fn a_restored_topic_is_tiered_only_if_it_shares_chunks() {
 
         // A point has the log starts of its own instant.
         let AlterBackup::FinishRestore(mut import) = finish(&cluster.image, &cluster) else { unreachable!() };
-        import.snapshot.clear();
-        encode_records(&cluster.image.snapshot(), &mut import.snapshot);
+        let mut snapshot = Vec::new();
+        encode_records(&cluster.image.snapshot(), &mut snapshot);
+        import.snapshot = ImportedSnapshot::Base64(BASE64_STANDARD.encode(snapshot));
         cluster.submit(&AlterBackup::FinishRestore(import)).unwrap();
 
         let copy = cluster.image.topics.by_id(TopicId(ID)).unwrap();

@@ -150,7 +150,7 @@ impl World {
             operation,
             permission,
         };
-        self.broker.decide(CreateAcls { acls: rights.iter().map(acl).collect() }).await.unwrap();
+        self.broker.decide(CreateAcls { acls: rights.iter().map(acl).collect(), mirror: None }).await.unwrap();
         self.broker.apply_metadata();
     }
 

@@ -3,6 +3,7 @@
 use ottla_broker::Broker;
 use ottla_broker::error::Failure;
 use ottla_metadata::{AclFilter, AclOperation, AclPermission, AclResourceType, Error, PatternType, RequestType};
+use ottla_net::ConnectionInfo;
 use ottla_protocol::ErrorCode;
 use ottla_protocol::messages::delete_acls_request::DeleteAclsFilter;
 
@@ -26,6 +27,12 @@ pub(crate) async fn change_acls<T>(
     request: impl RequestType<Response = Result<T, Error>>,
 ) -> Result<T, Failure> {
     Ok(broker.controller.decide_at_level_3(request).await??)
+}
+
+/// The name of the mirror that is the client of `connection`, if one is.
+pub(crate) fn mirror_of(connection: &ConnectionInfo) -> Option<String> {
+    let principal = connection.session.principal();
+    principal.is_mirror().then(|| principal.name().to_owned())
 }
 
 /// Reads a filter. Errors: INVALID_REQUEST for an unknown code.

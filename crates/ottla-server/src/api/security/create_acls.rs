@@ -18,7 +18,7 @@ use ottla_protocol::messages::{CreateAclsRequest, CreateAclsResponse};
 use ottla_security::acl::Hosts;
 use ottla_security::audit::{Actor, Change};
 
-use super::acls::{change_acls, require_authorizer};
+use super::acls::{change_acls, mirror_of, require_authorizer};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
@@ -49,12 +49,13 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: CreateAclsRequest) -> O
         );
     }
     let (broker, actor, memory) = (broker.clone(), Actor::of(call.connection), call.memory);
+    let mirror = mirror_of(call.connection);
     Outcome::later(async move {
         // The ACLs were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
         let attempt = |acl| broker.authorization.audit().attempt(&actor, Change::AclCreated { acl });
         let attempts: Vec<_> = acls.iter().cloned().map(attempt).collect();
-        let created = change_acls(&broker, CreateAclsDecision { acls }).await;
+        let created = change_acls(&broker, CreateAclsDecision { acls, mirror }).await;
         attempts.into_iter().for_each(|attempt| settle(attempt, &created));
         broker.authorization.audit().written().await;
         let results = read.into_iter().map(|acl| result(acl.and_then(|_| created.clone())));

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use ottla_broker::audit::settle;
 use ottla_broker::error::Failure;
 use ottla_broker::{Broker, wire};
-use ottla_metadata::{Acl, AclFilter, AclOperation, DeleteAcls as DeleteAclsDecision, Error, RECORDS_PER_REQUEST_MAX};
+use ottla_metadata::{Acl, AclOperation, DeleteAcls as DeleteAclsDecision, Error, RECORDS_PER_REQUEST_MAX};
 use ottla_protocol::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
 use ottla_protocol::messages::{DeleteAclsRequest, DeleteAclsResponse};
 use ottla_security::audit::{Actor, Attempt, Change};
 
-use super::acls::{change_acls, read_filter, require_authorizer};
+use super::acls::{change_acls, mirror_of, read_filter, require_authorizer};
 use crate::api::access::Access;
 use crate::api::handler::{Call, HandleFn, Handler, Outcome};
 
@@ -35,11 +35,12 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteAclsRequest) -> O
     }
     let filters: Vec<_> = request.filters.iter().map(read_filter).collect();
     let (broker, actor, memory) = (broker.clone(), Actor::of(call.connection), call.memory);
+    let request =
+        DeleteAclsDecision { filters: filters.iter().flatten().cloned().collect(), mirror: mirror_of(call.connection) };
     Outcome::later(async move {
         // The filters were read from the request and live until the response, so its memory stays charged as long.
         let _memory = memory;
-        let mut deleted =
-            delete(&broker, &actor, filters.iter().flatten().cloned().collect()).await.map(Vec::into_iter);
+        let mut deleted = delete(&broker, &actor, request).await.map(Vec::into_iter);
         let mut next = || match &mut deleted {
             Ok(deleted) => Ok(deleted.next().expect("there is a decision for each valid filter")),
             Err(failure) => Err(failure.clone()),
@@ -50,10 +51,11 @@ fn handle(broker: &Arc<Broker>, call: Call<'_>, request: DeleteAclsRequest) -> O
 }
 
 /// Deletes ACLs, and reports each to the audit log. As long as they are not known, the filters stand for them there.
-async fn delete(broker: &Broker, actor: &Actor, filters: Vec<AclFilter>) -> Result<Vec<Vec<Acl>>, Failure> {
+async fn delete(broker: &Broker, actor: &Actor, request: DeleteAclsDecision) -> Result<Vec<Vec<Acl>>, Failure> {
     let attempt = |change| broker.authorization.audit().attempt(actor, change);
-    let attempts: Vec<_> = filters.iter().cloned().map(|filter| attempt(Change::AclsDeleted { filter })).collect();
-    let deleted = change_acls(broker, DeleteAclsDecision { filters }).await;
+    let attempts: Vec<_> =
+        request.filters.iter().cloned().map(|filter| attempt(Change::AclsDeleted { filter })).collect();
+    let deleted = change_acls(broker, request).await;
     match &deleted {
         Ok(acls) => {
             attempts.into_iter().for_each(Attempt::withdraw);

@@ -8,6 +8,8 @@
 //!
 //! An entry names the image that it was decided on, and does nothing if it is applied to any other. So nothing is speculative: after a
 //! change of leader, or a proposal whose outcome is unknown, the requests are decided again. Requests are answered only after apply.
+//!
+//! A change that is too large for one entry is proposed in fragments, each on the image with the one before it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,14 +18,18 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::ReadPolicy;
 use openraft::errors::{ClientWriteError, ForwardToLeader, LinearizableReadError, RaftError};
-use ottla_base::{Entropy, Offset, Uuid};
-use ottla_metadata::{Bootstrap, Context, Decide, Image, RECORDS_PER_REQUEST_MAX, Record, TermRecord, encode_records};
+use ottla_base::{Entropy, Lane, Offset, Uuid, Workers};
+use ottla_metadata::{
+    Bootstrap, Context, Decide, Defaults, FragmentRecord, Image, RECORDS_PER_REQUEST_MAX, Record, TermRecord,
+    encode_records,
+};
 use ottla_net::timer;
 use ottla_storage::Ballast;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::handle::broker_id;
 use crate::quorum::transfer::hand_over;
+use crate::raft::job;
 use crate::raft::types::{ApplyOutcome, Proposal, Raft, TypeConfig};
 use crate::start::voters;
 use crate::{Error, Options};
@@ -31,9 +37,8 @@ use crate::{Error, Options};
 /// Number of requests that may wait to be decided. Further callers wait for room.
 pub(crate) const QUEUE_MAX: usize = 1024;
 
-/// Size of an entry, in bytes, at which no further request is decided for it. The last request may exceed it by its own records, so an
-/// entry stays well below the size of a segment.
-const ENTRY_BYTES_MAX: usize = 8 << 20;
+/// Size of an entry, in bytes, at which no further request is decided for it. The last request may exceed it by its own records.
+const ENTRY_BYTES_MAX: usize = FragmentRecord::BYTES_MAX / 2;
 
 /// The bounds of the pause between two attempts to give up the active role because the disk is full. It doubles with each attempt.
 const HAND_OVER_PAUSE_MIN: Duration = Duration::from_millis(500);
@@ -43,6 +48,9 @@ const HAND_OVER_PAUSE_MAX: Duration = Duration::from_secs(60);
 pub(crate) trait PendingRequest: Send {
     /// Decides the request and keeps the response. May be called again on a newer image.
     fn decide(&mut self, context: &Context<'_>) -> Vec<Record>;
+
+    /// See [`Decide::is_slow`].
+    fn is_slow(&self) -> bool;
 
     /// Sends the response, because the decision's records are applied.
     fn answer(self: Box<Self>);
@@ -71,6 +79,10 @@ impl<R: Decide> PendingRequest for SubmittedRequest<R> {
         decision.records
     }
 
+    fn is_slow(&self) -> bool {
+        self.request.is_slow()
+    }
+
     fn answer(self: Box<Self>) {
         let response = self.response.expect("only what was decided is answered");
         // The caller may have given up waiting.
@@ -89,6 +101,7 @@ pub(crate) struct Proposer {
     pub(crate) images: watch::Receiver<Arc<Image>>,
     pub(crate) requests: mpsc::Receiver<Box<dyn PendingRequest>>,
     pub(crate) entropy: Arc<dyn Entropy>,
+    pub(crate) workers: Arc<dyn Workers>,
     /// The reserve for the metadata log on a full disk.
     pub(crate) ballast: Option<Arc<Ballast>>,
     /// The time of the last attempt to give up the active role since the disk is full, and the pause before the next one.
@@ -114,23 +127,28 @@ impl Proposer {
                 waiting.drain(..).for_each(|request| request.refuse(Error::NotActive { active }));
                 continue;
             }
-            let image = self.images.borrow().clone();
-            let mut batch = Batch::decide(&image, &*self.entropy, self.founding(&image), &self.options, &mut waiting);
-            self.begin_term(&image, &mut batch);
-            self.propose(batch, &mut waiting).await;
+            if let Some(batch) = self.decide(&mut waiting).await {
+                self.term_id = batch.begun_term.or(self.term_id);
+                self.propose(batch, &mut waiting).await;
+            }
         }
     }
 
-    /// Has `batch` begin a term, unless the last change in `image` is this process's own.
-    fn begin_term(&mut self, image: &Image, batch: &mut Batch) {
-        let has_begun = self.term_id.is_some() && self.term_id == image.term_id();
-        if has_begun || batch.records.is_empty() || batch.record_level < 4 {
-            return;
+    /// Decides the next batch, on a worker if that is slow: this thread also sends the quorum's heartbeats. `None` if no worker
+    /// takes it, which fails the waiting requests.
+    async fn decide(&mut self, waiting: &mut VecDeque<Box<dyn PendingRequest>>) -> Option<Batch> {
+        let image = self.images.borrow().clone();
+        let (founding, entropy, defaults) = (self.founding(&image), self.entropy.clone(), &self.options.defaults);
+        let has_term = self.term_id.is_some() && self.term_id == image.term_id();
+        if !waiting.iter().any(|request| request.is_slow()) {
+            return Some(Batch::decide(&image, &*entropy, founding, defaults, has_term, waiting));
         }
 
-        let term_id = Uuid::random(&*self.entropy);
-        batch.records.push(Record::Term(TermRecord { term_id, after: batch.decided_on }));
-        self.term_id = Some(term_id);
+        let (defaults, mut requests) = (defaults.clone(), std::mem::take(waiting));
+        let work = move || (Batch::decide(&image, &*entropy, founding, &defaults, has_term, &mut requests), requests);
+        let (batch, undecided) = job::run(&self.workers, Lane::Background, work).await.ok()?;
+        *waiting = undecided;
+        Some(batch)
     }
 
     /// The request that founds the cluster, if that has not happened yet.
@@ -141,18 +159,13 @@ impl Proposer {
 
     /// Proposes a batch's records. Requests that were decided on a stale image go back to the front of `waiting`.
     async fn propose(&mut self, batch: Batch, waiting: &mut VecDeque<Box<dyn PendingRequest>>) {
-        let mut encoded = Vec::new();
-        if !batch.records.is_empty() {
-            encode_records(&batch.records, &mut encoded);
-            if !self.has_room(encoded.len()) {
+        if !batch.entries.is_empty() {
+            if !self.has_room(batch.entries.iter().map(Bytes::len).sum()) {
                 return batch.refuse(&self.on_full_disk().await);
             }
             self.last_hand_over = None;
         }
-        let deadline = self.options.request_timeout;
-        let Ok(outcome) = timer::timeout(deadline, self.commit(batch.decided_on, encoded.into())).await else {
-            return batch.refuse(&Error::TimedOut { after: deadline });
-        };
+        let outcome = self.commit(batch.decided_on, &batch.entries).await;
         match outcome {
             Ok(ApplyOutcome::Accepted | ApplyOutcome::Nothing) => {
                 batch.requests.into_iter().for_each(PendingRequest::answer)
@@ -187,42 +200,54 @@ impl Proposer {
         self.ballast.as_ref().is_none_or(|ballast| ballast.has_room(bytes as u64).unwrap_or(true))
     }
 
-    /// Has the encoded records committed and applied. If there are none, makes sure that the image was the quorum's newest.
-    async fn commit(&self, decided_on: Offset, records: Bytes) -> Result<ApplyOutcome, Error> {
-        if records.is_empty() {
-            self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(read_error)?;
+    /// Has the entries committed and applied, one after the other. If there are none, makes sure that the image was the quorum's newest.
+    async fn commit(&self, mut decided_on: Offset, entries: &[Bytes]) -> Result<ApplyOutcome, Error> {
+        let after = self.options.request_timeout;
+        if entries.is_empty() {
+            let read = timer::timeout(after, self.raft.ensure_linearizable(ReadPolicy::ReadIndex)).await;
+            read.map_err(|_| Error::TimedOut { after })?.map_err(read_error)?;
             let is_newest = self.images.borrow().metadata_offset == decided_on;
             return Ok(if is_newest { ApplyOutcome::Nothing } else { ApplyOutcome::Stale });
         }
-        let proposal = Proposal { decided_on, records };
-        Ok(self.raft.client_write(proposal).await.map_err(write_error)?.data)
+
+        for records in entries {
+            let write = self.raft.client_write(Proposal { decided_on, records: records.clone() });
+            let written = timer::timeout(after, write).await.map_err(|_| Error::TimedOut { after })?;
+            let written = written.map_err(write_error)?;
+            if written.data != ApplyOutcome::Accepted {
+                return Ok(written.data);
+            }
+            decided_on = Offset(written.log_id.index() as i64);
+        }
+        Ok(ApplyOutcome::Accepted)
     }
 }
 
 /// Requests that were decided together.
 struct Batch {
     decided_on: Offset,
-    records: Vec<Record>,
-    /// The level of records once these are applied.
-    record_level: i16,
+    /// The encoded records of each entry.
+    entries: Vec<Bytes>,
+    /// The id of the term that the first entry begins.
+    begun_term: Option<Uuid>,
     requests: Vec<Box<dyn PendingRequest>>,
 }
 
 impl Batch {
     /// Decides requests from the front of `waiting`, each on the image that the ones before it produce, until the records are enough for
-    /// one entry. The first entry of a cluster founds it.
+    /// one entry. The first entry of a cluster founds it. `has_term` is true if the last change in `base` is this process's own.
     fn decide(
-        image: &Arc<Image>,
+        base: &Image,
         entropy: &dyn Entropy,
         founding: Option<Bootstrap>,
-        options: &Options,
+        defaults: &Defaults,
+        has_term: bool,
         waiting: &mut VecDeque<Box<dyn PendingRequest>>,
     ) -> Batch {
-        let decided_on = image.metadata_offset;
-        let defaults = &options.defaults;
-        let founding = founding.map(|founding| founding.decide(&Context { image, entropy, defaults }).records);
+        let decided_on = base.metadata_offset;
+        let founding = founding.map(|founding| founding.decide(&Context { image: base, entropy, defaults }).records);
         let mut records = founding.unwrap_or_default();
-        let mut image = image.apply(&records, decided_on);
+        let mut image = base.apply(&records, decided_on);
         let mut requests = Vec::new();
         let mut encoded = Vec::new();
         while records.len() < RECORDS_PER_REQUEST_MAX
@@ -235,12 +260,34 @@ impl Batch {
             records.extend(decided);
             requests.push(request);
         }
-        Batch { decided_on, records, record_level: image.record_level(), requests }
+
+        let begins_term = !has_term && !records.is_empty() && image.record_level() >= 4;
+        let begun_term = begins_term.then(|| Uuid::random(entropy));
+        let term = begun_term.map(|term_id| Record::Term(TermRecord { term_id, after: decided_on }));
+        let entries = if encoded.len() > FragmentRecord::BYTES_MAX && base.takes_large_changes() {
+            fragments(&records, term)
+        } else {
+            records.extend(term);
+            Vec::from_iter((!records.is_empty()).then(|| encode(&records)))
+        };
+        Batch { decided_on, entries, begun_term, requests }
     }
 
     fn refuse(self, error: &Error) {
         self.requests.into_iter().for_each(|request| request.refuse(error.clone()));
     }
+}
+
+/// The entries of a large change. The first also has the `term`, which must be known whether or not the last is committed.
+fn fragments(records: &[Record], mut term: Option<Record>) -> Vec<Bytes> {
+    let entry = |fragment| encode(&Vec::from_iter(term.take().into_iter().chain([Record::Fragment(fragment)])));
+    FragmentRecord::cut(&encode(records)).map(entry).collect()
+}
+
+fn encode(records: &[Record]) -> Bytes {
+    let mut encoded = Vec::new();
+    encode_records(records, &mut encoded);
+    encoded.into()
 }
 
 pub(crate) fn write_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Error {

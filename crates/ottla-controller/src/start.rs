@@ -99,6 +99,7 @@ impl Handle {
             images: images.clone(),
             requests: queue,
             entropy: scope.entropy().clone(),
+            workers: seams.workers.clone(),
             ballast: seams.ballast.clone(),
             last_hand_over: None,
             term_id: None,

@@ -57,6 +57,8 @@ pub(crate) const REPLICA_PROGRESS: i16 = 1004;
 pub(crate) const METADATA: i16 = 1006;
 /// The key of a [`BatchesRequest`].
 pub(crate) const REPLICA_BATCHES: i16 = 1007;
+/// The key of a part of a long [`SUBMISSION`] (`quorum/parts.rs`). Version 0.6 does not know it.
+pub(crate) const SUBMISSION_PART: i16 = 1008;
 
 /// The reply to a handshake.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,6 +81,8 @@ pub(crate) enum Decided<A> {
     DiskFull,
     /// The request may have been carried out, or may still be.
     Unknown,
+    /// A part of the request has arrived, and the next may follow.
+    Received,
     /// The called node does not know the message, as when it has an older version. This answers messages with unknown keys too.
     Unsupported,
 }

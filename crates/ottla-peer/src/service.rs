@@ -15,10 +15,11 @@ use ottla_security::acl::{Authorizer, Resource};
 use crate::handshake::rollback::{Caller, check_with_history};
 use crate::messages::{
     BatchesRequest, Decided, GREETING, HEARTBEAT, HandshakeResponse, Header, METADATA, QUORUM_CALL, QUORUM_REQUEST,
-    REPLICA_BATCHES, REPLICA_PROGRESS, SUBMISSION, VERSIONS, decode_call, decode_progress, encode_answer,
-    encode_batches, encode_high_watermarks, encode_piece, from_json, reply_frame, split_frame, to_json,
+    REPLICA_BATCHES, REPLICA_PROGRESS, SUBMISSION, SUBMISSION_PART, VERSIONS, decode_call, decode_progress,
+    encode_answer, encode_batches, encode_high_watermarks, encode_piece, from_json, reply_frame, split_frame, to_json,
 };
 use crate::quorum::handover::take_over;
+use crate::quorum::parts::{Incoming, Progress};
 use crate::quorum::submissions::ControllerRequest;
 use crate::replication::progress::is_follower;
 use crate::{HandshakeParty, HandshakeRejection, HandshakeRequest, LocalNode, Purpose};
@@ -73,6 +74,7 @@ struct Session {
     purpose: Purpose,
     caller: Caller,
     node: LocalNode,
+    incoming: Incoming,
 }
 
 impl Drop for Session {
@@ -141,7 +143,7 @@ impl PeerService {
                     if purpose == Purpose::Metadata {
                         node.on_broker();
                     }
-                    connection.session.begin(Session { purpose, caller, node });
+                    connection.session.begin(Session { purpose, caller, node, incoming: Incoming::default() });
                     connection.session.admit();
                     HandshakeResponse::Accepted { version, identity: introduction.identity }
                 }
@@ -210,6 +212,25 @@ impl PeerService {
             drop(memory);
             Reply::Send(reply_frame(header.correlation_id, &to_json(&decided)).into())
         })
+    }
+
+    /// Takes a part of a long request, and has the request decided after the last one.
+    fn take_part(
+        &self,
+        connection: &ConnectionInfo,
+        header: Header,
+        body: Bytes,
+        memory: MemoryPermit,
+    ) -> ServiceOutcome {
+        let Some(session) = session(connection, Purpose::Submissions) else {
+            return refuse(connection, "part of a controller request without a matching handshake");
+        };
+        let answer: Decided<()> = match session.incoming.take(body) {
+            Progress::Complete(request) => return self.decide::<Request>(connection, header, &request, memory),
+            Progress::Received => Decided::Received,
+            Progress::Broken => Decided::NotActive { active: None },
+        };
+        ServiceOutcome::Done(reply_frame(header.correlation_id, &to_json(&answer)).into())
     }
 
     /// Notes the progress of a follower of this node's partitions.
@@ -385,6 +406,9 @@ impl Service for PeerService {
             }
             Some((header @ Header { key: SUBMISSION, .. }, body)) => {
                 self.decide::<Request>(connection, header, &body, memory)
+            }
+            Some((header @ Header { key: SUBMISSION_PART, .. }, body)) => {
+                self.take_part(connection, header, body, memory)
             }
             Some((header @ Header { key: QUORUM_REQUEST, .. }, body)) => {
                 self.decide::<QuorumRequest>(connection, header, &body, memory)

@@ -16,7 +16,7 @@ use ottla_base::{Generation, Lane, Offset, Uuid, Workers};
 use ottla_metadata::{DecodeError, Image, decode_records, encode_records};
 use ottla_net::timer::{self, Instant};
 use serde::{Deserialize, Serialize};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, oneshot};
 
 use crate::raft::job;
 use crate::raft::log_store::EntryReader;
@@ -215,7 +215,8 @@ impl Feed {
 }
 
 impl Handle {
-    /// Answers a node's request for newer metadata with a piece of an update. `None` if there was nothing new for a while.
+    /// Answers a node's request for newer metadata with a piece of an update. `None` if there was nothing new for a while,
+    /// or if the snapshot is not ready yet.
     ///
     /// Errors: `Stopped`.
     pub async fn feed(&self, request: FeedRequest) -> Result<Option<UpdatePiece>, Error> {
@@ -231,7 +232,11 @@ impl Handle {
         };
         let encoded = match self.records_since(&request, &image).await {
             Some(records) => records,
-            None => self.snapshot_of(image).await?,
+            None => match timer::timeout(WAIT_MAX, self.snapshot_of(image)).await {
+                Ok(snapshot) => snapshot?,
+                // It is still being made, and the node asks again.
+                Err(_) => return Ok(None),
+            },
         };
         let received = request.received.filter(|(update, _)| *update == encoded.update);
         Ok(Some(encoded.piece(received.map_or(0, |(_, bytes)| bytes))))
@@ -246,13 +251,17 @@ impl Handle {
         self.inner.feed.records(base, last).await
     }
 
+    /// Makes the snapshot in a task, which goes on if the caller gives up: a large one takes longer than any node waits.
     async fn snapshot_of(&self, image: Arc<Image>) -> Result<Encoded, Error> {
-        let (encoded, is_first) = self.inner.feed.snapshot(image).await.map_err(|_| Error::Stopped)?;
-        if is_first {
-            let inner = self.inner.clone();
-            self.inner.scope.spawn(async move { inner.feed.forget_snapshot().await });
-        }
-        Ok(encoded)
+        let (inner, (reply, made)) = (self.inner.clone(), oneshot::channel());
+        self.inner.scope.spawn(async move {
+            let Ok((encoded, is_first)) = inner.feed.snapshot(image).await else { return };
+            let _ = reply.send(encoded);
+            if is_first {
+                inner.feed.forget_snapshot().await;
+            }
+        });
+        made.await.map_err(|_| Error::Stopped)
     }
 }
 

@@ -11,19 +11,22 @@ use openraft::raft::{
     AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
     VoteResponse,
 };
-use openraft::{AnyError, OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
+use openraft::{AnyError, EntryPayload, OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
 use ottla_net::timer;
 use parking_lot::Mutex;
 
 use super::backoff::ElectionBackoff;
 use super::snapshot_transfer::{ChunkReply, Outgoing};
-use super::types::{Snapshot, TypeConfig, Vote, Voter};
+use super::types::{Entry, Snapshot, TypeConfig, Vote, Voter};
 use crate::handle::broker_id;
 use crate::quorum::peers::{Call, CallError, Peers, Request, Response, Target};
 
 /// The time that another voter has to write entries and to sync them. Heartbeats travel apart from them, so that a slow disk does not count
 /// as a lost voter.
 const ENTRIES_MAX: Duration = Duration::from_secs(5);
+
+/// The bytes of entries for which it gets another second.
+const BYTES_PER_SECOND_MIN: u64 = 256 << 10;
 
 /// The time that another voter has for a vote or a transfer. It syncs its vote first, and a late one counts.
 pub(super) const VOTE_MAX: Duration = Duration::from_secs(10);
@@ -100,6 +103,14 @@ impl Client {
     }
 }
 
+fn time_for(entries: &[Entry]) -> Duration {
+    let bytes = entries.iter().map(|entry| match &entry.payload {
+        EntryPayload::Normal(proposal) => proposal.records.len() as u64,
+        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+    });
+    ENTRIES_MAX + Duration::from_secs(bytes.sum::<u64>() / BYTES_PER_SECOND_MIN)
+}
+
 fn vote_of(response: Response) -> Option<VoteResponse<TypeConfig>> {
     match response {
         Response::Vote(response) => Some(response),
@@ -115,7 +126,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
         rpc: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
-        let deadline = if rpc.entries.is_empty() { self.network.lease / 2 } else { ENTRIES_MAX };
+        let deadline = if rpc.entries.is_empty() { self.network.lease / 2 } else { time_for(&rpc.entries) };
         let (previous, last) = (rpc.prev_log_id, rpc.last_log_id());
         self.call(RPCTypes::AppendEntries, deadline, Request::AppendEntries(rpc), |response| match response {
             Response::AppendEntries(reply) => reply.to_result(previous, last),

@@ -63,6 +63,13 @@ pub(crate) fn encode(meta: &SnapshotMeta, image: &Image) -> Bytes {
 
 /// Decodes a snapshot.
 pub(crate) fn decode(bytes: &[u8]) -> Result<(SnapshotMeta, Image), Error> {
+    let (meta, mut rest) = decode_meta(bytes)?;
+    let metadata_offset = Offset(rest.try_get_i64().map_err(Malformed::from)?);
+    Ok((meta, Image::from_snapshot(&decode_records(rest)?, metadata_offset)))
+}
+
+/// Checks the whole snapshot, and decodes the part before the image. Returns the rest too.
+fn decode_meta(bytes: &[u8]) -> Result<(SnapshotMeta, &[u8]), Error> {
     let bytes = &mut unseal(bytes)?.strip_prefix(MAGIC).ok_or(Error::Magic)?;
     match bytes.try_get_u8().map_err(Malformed::from)? {
         VERSION => {}
@@ -71,9 +78,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<(SnapshotMeta, Image), Error> {
     let last_log_id = get_option(bytes, get_log_id)?;
     let membership_log_id = get_option(bytes, get_log_id)?;
     let last_membership = StoredMembership::new(membership_log_id, get_membership(bytes)?);
-    let metadata_offset = Offset(bytes.try_get_i64().map_err(Malformed::from)?);
-    let image = Image::from_snapshot(&decode_records(bytes)?, metadata_offset);
-    Ok((SnapshotMeta { last_log_id, last_membership }, image))
+    Ok((SnapshotMeta { last_log_id, last_membership }, *bytes))
 }
 
 /// The snapshot file in the quorum's directory.
@@ -96,6 +101,10 @@ impl SnapshotFile {
         directory: &Path,
     ) -> SnapshotFile {
         SnapshotFile { disk, workers, ballast, path: directory.join(FILE), written: Arc::default() }
+    }
+
+    pub(crate) fn workers(&self) -> &Arc<dyn Workers> {
+        &self.workers
     }
 
     /// Reads the snapshot on disk, if there is one. Blocks, so it is called at the start only.
@@ -155,7 +164,7 @@ impl SnapshotFile {
         let read = move || {
             let bytes = read_file(&*file.disk, &file.path, FILE_LEN_MAX).map_err(io::Error::other)?;
             let Some(bytes) = bytes else { return Ok(None) };
-            let (meta, _image) = decode(&bytes)?;
+            let (meta, _) = decode_meta(&bytes)?;
             Ok(Some(Snapshot { meta, snapshot: bytes.into() }))
         };
         job::run(&self.workers, Lane::Background, read).await?

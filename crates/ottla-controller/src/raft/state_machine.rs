@@ -10,10 +10,11 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
-use ottla_base::Offset;
+use ottla_base::{Lane, Offset};
 use ottla_metadata::Image;
 use tokio::sync::watch;
 
+use super::job;
 use super::snapshot::{self, SnapshotFile};
 use super::types::{ApplyOutcome, Entry, LogId, Proposal, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 
@@ -34,7 +35,7 @@ struct State {
     image: Arc<Image>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct StateMachine {
     state: State,
     images: watch::Sender<Arc<Image>>,
@@ -91,6 +92,19 @@ impl StateMachine {
         Ok(applied)
     }
 
+    /// Applies an entry that may complete a large change. This thread has to send the quorum's heartbeats meanwhile.
+    async fn apply_on_worker(&mut self, entry: Entry) -> io::Result<ApplyOutcome> {
+        let (mut copy, queued) = (self.clone(), entry.clone());
+        let work = move || copy.apply_entry(queued).map(|applied| (copy.state, applied));
+        // Raft takes an error for a failure that ends the node, and a full queue is none.
+        let Ok(outcome) = job::run(self.file.workers(), Lane::Background, work).await else {
+            return self.apply_entry(entry);
+        };
+        let (state, applied) = outcome?;
+        self.state = state;
+        Ok(applied)
+    }
+
     fn apply_proposal(&mut self, index: u64, proposal: &Proposal) -> io::Result<ApplyOutcome> {
         self.upkeep.send_modify(|upkeep| upkeep.record_bytes += proposal.records.len() as u64);
         if self.state.image.metadata_offset != proposal.decided_on {
@@ -116,7 +130,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         while let Some(next) = entries.next().await {
             let (entry, responder) = next?;
-            let applied = self.apply_entry(entry)?;
+            let applied = match self.state.image.has_fragments() {
+                true => self.apply_on_worker(entry).await?,
+                false => self.apply_entry(entry)?,
+            };
             if applied == ApplyOutcome::Accepted {
                 self.images.send_replace(self.state.image.clone());
             }

@@ -224,12 +224,9 @@ impl Puller {
     }
 
     async fn apply(&self, image: Arc<Image>, update: Update, bytes: BytesMut) -> Result<(), DecodeError> {
+        let is_quick = update.length <= SHORT_BYTES as u64 && !image.has_fragments();
         let apply = move || update.apply(&image, &bytes);
-        let applied = if update.length <= SHORT_BYTES as u64 {
-            apply()
-        } else {
-            offload(&*self.workers, Lane::Background, apply).await
-        };
+        let applied = if is_quick { apply() } else { offload(&*self.workers, Lane::Background, apply).await };
         self.images.send_replace(Arc::new(applied?));
         Ok(())
     }

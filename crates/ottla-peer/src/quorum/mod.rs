@@ -3,6 +3,7 @@
 pub(crate) mod bootstrap;
 pub(crate) mod diagnosis;
 pub(crate) mod handover;
+pub(crate) mod parts;
 pub(crate) mod registration;
 pub(crate) mod submissions;
 

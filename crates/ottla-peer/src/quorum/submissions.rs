@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use ottla_base::BrokerId;
 use ottla_controller::{Answer, AnswerFuture, Error, Handle, QuorumFuture, QuorumRequest, QuorumResponse, Submit};
 use ottla_metadata::{Request, Response};
@@ -10,9 +11,10 @@ use ottla_net::timer;
 use ottla_net::transport::BoxFuture;
 use parking_lot::Mutex;
 use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
-use crate::messages::{Decided, QUORUM_REQUEST, SUBMISSION, from_json, to_json};
+use super::parts::{self, PART_BYTES};
+use crate::messages::{Decided, QUORUM_REQUEST, SUBMISSION, SUBMISSION_PART, from_json, to_json};
 use crate::{CallError, Connections, LocalNode, Purpose};
 
 /// The pause before the controllers are asked again, when none of them is the active one.
@@ -101,7 +103,7 @@ impl Submissions {
             let decided = timer::timeout(within, request.clone().ask(controller)).await;
             return decided.unwrap_or_else(|_| Err(timed_out()));
         }
-        let answer = self.connections.call(node_id, Purpose::Submissions, Q::KEY, &to_json(request), within).await;
+        let answer = self.send(node_id, Q::KEY, &to_json(request), within).await;
         let answer = answer.map_err(|error| match error {
             CallError::NotConnected(_) => not_active(),
             CallError::Unanswered { .. } => timed_out(),
@@ -111,8 +113,25 @@ impl Submissions {
             Ok(Decided::NotActive { active }) => Err(Error::NotActive { active }),
             Ok(Decided::DiskFull) => Err(Error::DiskFull),
             Ok(Decided::Unsupported) => Err(Error::Unsupported),
-            Ok(Decided::Unknown) | Err(_) => Err(timed_out()),
+            Ok(Decided::Unknown | Decided::Received) | Err(_) => Err(timed_out()),
         }
+    }
+
+    /// Sends a request and returns its answer. A long one goes in parts, each of which may take `within`.
+    async fn send(&self, node_id: BrokerId, key: i16, request: &[u8], within: Duration) -> Result<Bytes, CallError> {
+        if key == SUBMISSION && request.len() > PART_BYTES {
+            for part in parts::cut(request) {
+                let answer =
+                    self.connections.call(node_id, Purpose::Submissions, SUBMISSION_PART, &part, within).await?;
+                match from_json::<Decided<IgnoredAny>>(&answer) {
+                    Ok(Decided::Received) => {}
+                    // A controller of version 0.6 takes it in one message, if that is not too long.
+                    Ok(Decided::Unsupported) => break,
+                    _ => return Ok(answer),
+                }
+            }
+        }
+        self.connections.call(node_id, Purpose::Submissions, key, request, within).await
     }
 }
 

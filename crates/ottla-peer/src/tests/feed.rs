@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_base::testing::{InlineWorkers, chosen_cases};
-use ottla_base::{BrokerEpoch, BrokerId, Entropy, Offset, SeededEntropy};
+use ottla_base::{BrokerEpoch, BrokerId, Entropy, Offset, Principal, SeededEntropy};
 use ottla_controller::{Contact, Dial, Submit};
-use ottla_metadata::{Image, Listener};
+use ottla_metadata::{Acl, AclOperation, AclPermission, AclResourceType, CreateAcls, Image, Listener, PatternType};
 use ottla_net::transport::{Endpoint, Transport};
 use ottla_net::{
     Acceptor, Client, ClientOptions, ConnectionInfo, Frame, Limits, RequestMemory, Service, ServiceOutcome, TaskScope,
@@ -21,7 +21,9 @@ use tokio::runtime;
 use crate::messages::{METADATA, reply_frame, split_frame};
 use crate::testing::{Cluster, Directory, REQUEST_MAX, address, identity, name, simulate, voters};
 use crate::tests::quorum::{register, register_for_ever};
-use crate::{CallError, Connections, DialError, Heartbeats, LocalNode, MetadataFeed, PeerService, Purpose};
+use crate::{
+    CallError, Connections, DialError, Heartbeats, LocalNode, MetadataFeed, PeerService, Purpose, Submissions,
+};
 
 const CLIENT_PORT: u16 = 9092;
 
@@ -221,5 +223,41 @@ fn a_listener_for_clients_answers_other_nodes_too() {
         let refused = connections.call(BrokerId(4), Purpose::Metadata, METADATA, b"", REQUEST_MAX).await;
         let Err(CallError::NotConnected(DialError::Refused { reason })) = refused else { panic!("{refused:?}") };
         assert!(reason.contains("client listener"), "{reason}");
+    });
+}
+
+#[test]
+fn a_change_that_is_longer_than_any_message_reaches_all_nodes() {
+    simulate(1, async {
+        let mut cluster = Cluster::of_three(1).await;
+        let broker = Broker::start(&cluster, 1, true);
+        assert!(register(&Mutex::new(cluster.entrances()), 1, &Mutex::new((0, Offset(-1)))).await);
+        let active = cluster.active().await;
+        broker.reaches(cluster.nodes[&active].handle.image().metadata_offset).await;
+        let absent = active % 3 + 1;
+        let directory = cluster.crash(absent).await;
+
+        let acl = |number: usize| Acl {
+            resource_type: AclResourceType::Topic,
+            resource_name: number.to_string(),
+            pattern_type: PatternType::Literal,
+            principal: Principal::user("alice"),
+            host: "h".repeat(1 << 20),
+            operation: AclOperation::Read,
+            permission: AclPermission::Allow,
+        };
+        let submissions: &dyn Submit = &Submissions::new(broker.connections.clone(), broker.local.clone(), REQUEST_MAX);
+        let request = CreateAcls { acls: (0..41).map(acl).collect(), mirror: None };
+        let answer = submissions.submit(request).await.expect("it is decided");
+        assert_eq!(broker.reaches(answer.metadata_offset).await.acls.iter().count(), 41);
+
+        cluster.restart(absent, directory).await;
+        let mut images = cluster.nodes[&absent].handle.images();
+        let caught_up = images.wait_for(|image| image.acls.iter().count() == 41);
+        assert!(matches!(timer::timeout(Duration::from_secs(60), caught_up).await, Ok(Ok(_))));
+
+        broker.scope.abort();
+        let newcomer = Broker::start(&cluster, 2, true);
+        assert_eq!(newcomer.reaches(answer.metadata_offset).await.acls.iter().count(), 41);
     });
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ottla_admin::mirrors::{GroupsStatus, Problem, ProblemKind};
+use ottla_admin::mirrors::{ExtraAcls, GroupsStatus, Problem, ProblemKind};
 use ottla_base::Uuid;
 use ottla_broker::PublishedImage;
 use ottla_net::timer::{self, Instant};
@@ -47,6 +47,8 @@ struct SubjectHealth {
     warned_at: BTreeMap<ProblemKind, Instant>,
     /// The number of groups in the last complete copy, and its time. Only [`Subject::Groups`] has it.
     groups: Option<(usize, Instant)>,
+    /// Only [`Subject::Acls`] has them.
+    extra_acls: ExtraAcls,
 }
 
 impl Health {
@@ -75,6 +77,16 @@ impl Health {
     /// Records that the offsets of `count` groups have just been copied.
     pub(crate) fn on_groups_copied(&self, mirror_id: Uuid, count: usize) {
         self.subjects.lock().entry((mirror_id, Subject::Groups)).or_default().groups = Some((count, timer::now()));
+    }
+
+    /// Replaces the ACLs that this cluster has and the source lacks.
+    pub(crate) fn set_extra_acls(&self, mirror_id: Uuid, acls: ExtraAcls) {
+        self.subjects.lock().entry((mirror_id, Subject::Acls)).or_default().extra_acls = acls;
+    }
+
+    /// See [`Health::set_extra_acls`].
+    pub(crate) fn extra_acls(&self, mirror_id: Uuid) -> ExtraAcls {
+        self.subjects.lock().get(&(mirror_id, Subject::Acls)).map(|it| it.extra_acls.clone()).unwrap_or_default()
     }
 
     /// The problems of a mirror, sorted and each once.

@@ -29,6 +29,7 @@ fn of_mirror(context: &Context, image: &Image, mirror: &Mirror) -> MirrorStatus 
         topics,
         problems: context.health.problems(mirror.mirror_id),
         groups: context.health.groups(mirror.mirror_id),
+        extra_acls: context.health.extra_acls(mirror.mirror_id),
     }
 }
 

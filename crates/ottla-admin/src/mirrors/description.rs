@@ -6,7 +6,7 @@ use ottla_metadata::{CopyFailure, MirrorSpec, TopicState};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::status::ProblemKind;
+use super::status::{ExtraAcls, ProblemKind};
 
 /// A mirror without its topics. Its lag and progress are those of the topics that it still copies: null if there are
 /// none, or if that of any partition is unknown.
@@ -49,6 +49,8 @@ pub struct MirrorDescription {
     pub group_count: Option<usize>,
     /// The time since their offsets were copied.
     pub groups_age_ms: Option<u64>,
+    /// The ACLs here that the source lacks, while the mirror copies ACLs.
+    pub extra_acls: ExtraAcls,
     /// Its topics, by name.
     pub topics: Vec<TopicCopy>,
     /// The brokers that did not respond.

@@ -34,6 +34,7 @@ pub(super) fn describe(statuses: &[MirrorStatus], unresponsive: &[i32]) -> Optio
     let (topics, totals): (Vec<_>, Vec<_>) = topics.iter().map(|topic| describe_topic(mirror, topic, &leaders)).unzip();
     let totals = Totals::sum(totals);
     let groups = statuses.iter().filter_map(|status| status.groups).min_by_key(|groups| groups.age_ms);
+    let extra_acls = statuses.iter().map(|status| &status.extra_acls).max_by_key(|acls| acls.count);
     let summary = MirrorSummary {
         name: mirror.name.clone(),
         source: mirror.spec.source.clone(),
@@ -52,6 +53,7 @@ pub(super) fn describe(statuses: &[MirrorStatus], unresponsive: &[i32]) -> Optio
         options: mirror.spec.clone(),
         group_count: groups.map(|groups| groups.count),
         groups_age_ms: groups.map(|groups| groups.age_ms),
+        extra_acls: extra_acls.cloned().unwrap_or_default(),
         topics,
         unresponsive_brokers: unresponsive.to_vec(),
     })

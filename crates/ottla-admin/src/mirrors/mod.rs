@@ -29,7 +29,7 @@ pub use description::{
 pub use ending::{GroupObstacle, Obstacle, PartitionObstacle, TopicObstacle};
 pub use plan::{Caveat, CaveatKind, Plan, PlannedTopic};
 pub use promotion::{AbortedTransaction, EndedPartition, Outcome, Promotion};
-pub use status::{GroupsStatus, MirrorStatus, PartitionStatus, Problem, ProblemKind, Progress, TopicStatus};
+pub use status::{ExtraAcls, GroupsStatus, MirrorStatus, PartitionStatus, Problem, ProblemKind, Progress, TopicStatus};
 pub use verify::{
     DIFFERENCES_MAX, Difference, DifferenceKind, StepFindings, TopicPair, TopicVerification, VERIFY_STEPS_MAX, Verdict,
     Verification, VerifyCall, VerifyFailure, VerifyReply, VerifyStep,

@@ -1,7 +1,8 @@
 //! [`MirrorStatus`]: one broker's knowledge of a mirror. **The names of fields and variants are on the wire.**
 
 use ottla_base::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName};
-use ottla_metadata::{Mirror, MirroredPartition, MirroredTopic};
+use ottla_metadata::{Acl, Mirror, MirroredPartition, MirroredTopic};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A mirror as one broker sees it.
@@ -17,6 +18,32 @@ pub struct MirrorStatus {
     pub problems: Vec<Problem>,
     /// The last copy of group offsets, if this broker has made it.
     pub groups: Option<GroupsStatus>,
+    /// The result of the last comparison of ACLs, if this broker has made it.
+    #[serde(default)]
+    pub extra_acls: ExtraAcls,
+}
+
+/// The ACLs here that the source lacks and the mirror does not delete: it has not created them, or a promoted topic uses them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ExtraAcls {
+    /// Their number.
+    pub count: usize,
+    /// The first 100, in words.
+    pub first: Vec<String>,
+}
+
+impl ExtraAcls {
+    /// The most that are listed.
+    const LISTED_MAX: usize = 100;
+
+    /// Counts `acls`, and lists the first.
+    pub fn of(mut acls: Vec<&Acl>) -> ExtraAcls {
+        acls.sort_unstable();
+        ExtraAcls {
+            count: acls.len(),
+            first: acls.iter().take(ExtraAcls::LISTED_MAX).map(ToString::to_string).collect(),
+        }
+    }
 }
 
 /// A topic of a mirror.

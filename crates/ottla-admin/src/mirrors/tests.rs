@@ -33,6 +33,7 @@ fn status(metadata_offset: i64, partitions: Vec<PartitionStatus>) -> MirrorStatu
         promoted: BTreeSet::new(),
     };
     MirrorStatus {
+        extra_acls: Default::default(),
         metadata_offset: Offset(metadata_offset),
         mirror,
         topics: vec![topic],

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join;
+use futures_util::future::join3;
 use ottla_admin::mirrors::{CallError, Obstacle, Problem, ProblemKind, Reply};
 use ottla_base::TopicName;
 use ottla_metadata::{AlterMirror, Ending, Mirror, MirrorChange, MirrorError, MirrorState, TopicState};
@@ -23,7 +23,7 @@ use self::checks::Checks;
 pub(crate) use self::watch::watch;
 use crate::context::Context;
 use crate::groups;
-use crate::topics::{copy_last_settings, pause_deletion};
+use crate::topics::{copy_last_acls, copy_last_settings, pause_deletion};
 
 /// The time for the checks of one attempt, unless the caller waits longer. Its request times out after 30 s.
 const CHECKS_MAX: Duration = Duration::from_secs(20);
@@ -64,8 +64,12 @@ pub(crate) async fn failover(
 ) -> Result<Reply, CallError> {
     let Some(scope) = Scope::of(context, &mirror, &topics)? else { return Ok(Reply::Done) };
     let topics = scope.topics(context, &mirror);
-    let (confirmed, are_groups_confirmed) =
-        join(copy_last_settings(context, &mirror, &topics), groups::salvage(context, &mirror, &topics)).await;
+    let (confirmed, are_groups_confirmed, ()) = join3(
+        copy_last_settings(context, &mirror, &topics),
+        groups::salvage(context, &mirror, &topics),
+        copy_last_acls(context, &mirror),
+    )
+    .await;
 
     let (image, layers) = (context.cluster.image(), context.config.layers());
     let mut in_doubt = Vec::new();

@@ -26,6 +26,7 @@ use ottla_metadata::{Mirror, MirrorState, Selection, TopicState};
 use ottla_net::timer::{self, Instant};
 
 pub(crate) use self::final_sync::{salvage, sync_finally};
+use self::listing::Query;
 pub(crate) use self::local::Local;
 pub(crate) use self::plan::plan;
 use self::round::Round;
@@ -109,6 +110,23 @@ pub(crate) fn mirroring_topics(context: &Context, mirror: &Mirror) -> BTreeSet<S
     let image = context.cluster.image();
     let topics = image.topics_of_mirror(mirror.mirror_id).filter(|(_, copy)| copy.topic.state == TopicState::Mirroring);
     topics.map(|(topic, _)| topic.name.to_string()).collect()
+}
+
+/// The groups here that have offsets or members in `topics`; `None` if they cannot all be found.
+pub(crate) async fn readers(context: &Context, mirror: &Mirror, topics: &BTreeSet<String>) -> Option<BTreeSet<String>> {
+    if topics.is_empty() {
+        return Some(BTreeSet::new());
+    }
+    let all = matcher(&Selection::default()).ok()?;
+    let local = Local::now(context, mirror).await.ok()?;
+    let listed = local.list_groups(Query { groups: &all, topics, requires_stable: false }).await;
+    let active = members::active(&listed, topics).await.ok().filter(|_| listed.failures.is_empty())?;
+
+    let may_have_offsets = listed
+        .groups
+        .iter()
+        .filter(|(_, group)| !group.offsets.as_ref().is_ok_and(|offsets| offsets.positions.is_empty()));
+    Some(may_have_offsets.map(|(id, _)| id.clone()).chain(active.into_keys()).collect())
 }
 
 fn matcher(groups: &Selection) -> Result<Matcher, Problem> {

@@ -114,7 +114,7 @@ impl Facts<'_> {
         let acls = match self.spec.copies_acls {
             true => {
                 "ACLs on the cluster, users and delegation tokens are not copied, nor are those that allow access to \
-                     a single topic outside of the mirror, nor is the removal of any ACL"
+                     a single topic outside of the mirror"
             }
             false => "ACLs are not copied unless they are requested",
         };

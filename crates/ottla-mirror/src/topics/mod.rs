@@ -26,12 +26,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ottla_admin::Admin;
-use ottla_admin::mirrors::{Problem, ProblemKind};
+use ottla_admin::mirrors::{ExtraAcls, Problem, ProblemKind};
 use ottla_base::{CollectMap as _, Uuid};
 use ottla_client::Topics;
 use ottla_metadata::{AlterMirror, Image, Mirror, MirrorChange, MirrorState};
 use ottla_net::timer;
 
+pub(crate) use self::acls::copy_last_acls;
 pub(crate) use self::creation::{alter, create, is_ottla};
 pub(crate) use self::dry_run::plan;
 pub(crate) use self::policies::{confirm_policies, copy_last_settings, pause_deletion};
@@ -41,10 +42,10 @@ use crate::context::Context;
 use crate::health::Subject;
 use crate::problem;
 
-/// The interval at which new topics, partitions and settings are looked for.
+/// The interval at which new topics, partitions, settings and ACLs are looked for.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The interval at which ACLs and schemas are compared.
+/// The interval at which schemas are compared.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The interval at which the last step of a promotion is repeated.
@@ -66,6 +67,7 @@ pub(crate) async fn run(context: Arc<Context>, mirror_id: Uuid) {
         for subject in [Subject::Topics, Subject::Settings, Subject::Acls, Subject::Schemas] {
             context.health.set_problems(mirror_id, subject, Vec::new());
         }
+        context.health.set_extra_acls(mirror_id, ExtraAcls::default());
     }
 }
 
@@ -131,7 +133,7 @@ async fn follow(context: &Context, mirror_id: Uuid) {
         biased;
         repeat(context, mirror_id, Subject::Topics, DISCOVERY_INTERVAL, topics),
         repeat(context, mirror_id, Subject::Settings, DISCOVERY_INTERVAL, settings),
-        repeat(context, mirror_id, Subject::Acls, COMPARISON_INTERVAL, acls),
+        repeat(context, mirror_id, Subject::Acls, DISCOVERY_INTERVAL, acls),
         repeat(context, mirror_id, Subject::Schemas, COMPARISON_INTERVAL, schemas),
     );
 }

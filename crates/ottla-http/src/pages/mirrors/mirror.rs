@@ -174,13 +174,17 @@ fn problems(MirrorSummary { name, state, problems, .. }: &MirrorSummary) -> Html
     }
 }
 
-fn origin(MirrorDescription { summary, group_count, groups_age_ms, .. }: &MirrorDescription) -> Html {
+fn origin(MirrorDescription { summary, group_count, groups_age_ms, extra_acls, .. }: &MirrorDescription) -> Html {
     html! {
         p.faint {
             (counted(summary.topic_count, "topic", "topics")) " with " (counted(summary.partition_count, "partition", "partitions"))
             " from source " (text::name(&summary.source)) ", cluster " (text::name(&summary.source_cluster_id)) "."
             @if let Some((count, age_ms)) = group_count.zip(*groups_age_ms) {
                 " The offsets of " (counted(count, "group", "groups")) " were copied " (span(age_ms as f64 / 1000.0)) " ago."
+            }
+            @if extra_acls.count > 0 {
+                " The source lacks " (counted(extra_acls.count, "ACL", "ACLs")) " of this cluster, which "
+                code { "ottla mirror describe" } " lists."
             }
         }
     }

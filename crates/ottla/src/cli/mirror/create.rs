@@ -40,7 +40,7 @@ pub(super) struct Create {
     #[command(flatten)]
     selection: SelectionArgs,
 
-    /// Copy ACLs too
+    /// Copy ACLs too, and delete the copies of those that the source revokes
     #[arg(long)]
     acls: bool,
 

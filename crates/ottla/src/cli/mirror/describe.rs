@@ -1,6 +1,6 @@
 //! `ottla mirror describe`.
 
-use ottla_admin::mirrors::{CopyState, MirrorDescription, MirrorSummary};
+use ottla_admin::mirrors::{CopyState, ExtraAcls, MirrorDescription, MirrorSummary};
 use ottla_admin::text::{counted, first_few, list};
 use ottla_metadata::{MirrorSpec, Selection};
 
@@ -42,12 +42,26 @@ fn render(mirror: &MirrorDescription, shows_partitions: bool) -> String {
     if !mirror.topics.is_empty() {
         text += &format!("\n{}", if shows_partitions { partitions_table(mirror) } else { topics_table(mirror) });
     }
+    text += &extra_acls(&mirror.extra_acls);
     let mut end: String = problems.iter().map(|problem| problem_lines("problem", problem)).collect();
     if !mirror.unresponsive_brokers.is_empty() {
         end += &format!("no response from broker {}\n", list(&mirror.unresponsive_brokers));
     }
     end.extend(next_step(&mirror.summary).map(|step| step + "\n"));
     if end.is_empty() { text } else { format!("{text}\n{end}") }
+}
+
+fn extra_acls(ExtraAcls { count, first }: &ExtraAcls) -> String {
+    if *count == 0 {
+        return String::new();
+    }
+    let acls = counted(*count, "ACL", "ACLs");
+    let mut text = format!("\nthe source lacks {acls} of this cluster, which only `ottla acl delete` removes:\n");
+    text.extend(first.iter().map(|acl| format!("  {}\n", printable(acl))));
+    if *count > first.len() {
+        text += &format!("  and {} more\n", count - first.len());
+    }
+    text
 }
 
 fn facts(mirror: &MirrorDescription) -> Vec<(&'static str, String)> {

@@ -8,6 +8,7 @@ mod losses;
 mod marker;
 mod omissions;
 pub(crate) mod operator;
+mod rights;
 mod state;
 
 use anyhow::Result;

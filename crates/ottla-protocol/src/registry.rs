@@ -117,6 +117,9 @@ pub struct Summary {
     pub id: SchemaId,
     /// The language of its schema.
     pub format: Format,
+    /// True if a client has registered it here, and no import has confirmed it. Its id may mean another schema elsewhere.
+    #[serde(default)]
+    pub is_local: bool,
 }
 
 /// Selects a version of a subject.
@@ -258,6 +261,11 @@ pub enum Call {
     SetMode { subject: Option<String>, mode: Mode, force: bool },
     /// Returns [`Reply::Mode`] with the mode that was removed.
     DeleteMode { subject: Option<String> },
+    /// Notes that an import has found these versions in its source too, with the same ids. Returns [`Reply::Summaries`]: those that
+    /// were [local](Summary::is_local).
+    Confirm { subject: String, versions: Vec<i32> },
+    /// Returns [`Reply::ForeignEnds`] for the records of `topic` that name the schema `id`.
+    ForeignEnds { topic: String, id: SchemaId },
 }
 
 /// The result of a [`Call`]. All that it shows is durable.
@@ -283,6 +291,9 @@ pub enum Reply {
     Config(Config),
     /// A mode.
     Mode(Mode),
+    /// For each partition, the offset below which the id may mean another schema, because a mirror has copied the records. It is
+    /// empty if there are no such records.
+    ForeignEnds(Vec<i64>),
 }
 
 /// A failed [`Call`].

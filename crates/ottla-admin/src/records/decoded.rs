@@ -16,7 +16,7 @@ use ottla_schema::wire::{self, Framed};
 
 use super::Part;
 use crate::Admin;
-use crate::schemas::Parsed;
+use crate::schemas::{Parsed, foreign_reason};
 
 /// The most schemas that are looked up for one chunk.
 const NAMED_MAX: usize = 1024;
@@ -46,7 +46,15 @@ pub(super) struct Named {
 
 /// The result of each look-up, except where a prefix has turned out to be ordinary bytes.
 #[derive(Debug, Default)]
-pub(super) struct Schemas(BTreeMap<SchemaKey, Result<Arc<Parsed>, Error>>);
+pub(super) struct Schemas(BTreeMap<SchemaKey, Result<Found, Error>>);
+
+/// A schema for the records of one partition.
+#[derive(Debug)]
+struct Found {
+    parsed: Arc<Parsed>,
+    /// The offset below which its id may mean another schema.
+    foreign_end: i64,
+}
 
 impl Named {
     /// Notes the schemas of `record`.
@@ -64,13 +72,13 @@ impl Named {
     ///
     /// Binary data can look like a prefix by chance, each record with another id. So a round that finds no schema is
     /// the last. So is one that finds the registry unavailable.
-    pub(super) async fn look_up(&self, admin: &Admin) -> Schemas {
+    pub(super) async fn look_up(&self, admin: &Admin, topic: &str, partition: i32) -> Schemas {
         let mut keys = Vec::from_iter(self.uses.keys().copied());
         keys.sort_by_key(|key| Reverse(self.uses[key]));
         let mut schemas = BTreeMap::new();
         let mut rounds = keys.chunks(ROUND_LEN);
         while let Some(round) = rounds.next() {
-            let results = join_all(round.iter().map(|key| admin.codec().parsed(admin, *key))).await;
+            let results = join_all(round.iter().map(|key| find(admin, topic, partition, *key))).await;
             let finds_none = results.iter().all(|result| matches!(result, Ok(None)));
             let mut errors = results.iter().filter_map(|result| result.as_ref().err());
             if let Some(outage) = errors.find(|error| error.kind == ErrorKind::Unavailable) {
@@ -102,7 +110,10 @@ impl Schemas {
             let (field, framed) = frame(record, part)?;
             Some(match self.0.get(&framed.key)? {
                 Err(error) => Decoded { id: None, json: Err(reason(framed.key, error)) },
-                Ok(parsed) => Decoded { id: Some(parsed.id), json: to_json(parsed, field, &framed) },
+                Ok(found) if record.offset.0 < found.foreign_end => {
+                    Decoded { id: None, json: Err(foreign_reason(framed.key)) }
+                }
+                Ok(Found { parsed, .. }) => Decoded { id: Some(parsed.id), json: to_json(parsed, field, &framed) },
             })
         })
     }
@@ -110,7 +121,7 @@ impl Schemas {
     /// The value of `record` as a program sees it, with the format of its schema. `None` if it has none, or does not decode.
     pub(super) fn values(&self, record: &Excerpt<'_>) -> Option<(String, Format)> {
         let (_, framed) = frame(record, wire::Part::Value)?;
-        let schema = &self.0.get(&framed.key)?.as_ref().ok()?.schema;
+        let schema = &self.0.get(&framed.key)?.as_ref().ok()?.parsed.schema;
         Some((schema.decode_as(&framed, View::Values).ok()?, schema.format()))
     }
 }
@@ -133,6 +144,11 @@ impl Decoded {
     pub(super) fn look_up_failure(&self) -> Option<&str> {
         self.json.as_ref().err().filter(|_| self.id.is_none()).map(String::as_str)
     }
+}
+
+async fn find(admin: &Admin, topic: &str, partition: i32, key: SchemaKey) -> Result<Option<Found>, Error> {
+    let Some(parsed) = admin.codec().parsed(admin, key).await? else { return Ok(None) };
+    Ok(Some(Found { parsed, foreign_end: admin.codec().foreign_end(admin, topic, partition, key).await? }))
 }
 
 /// The `part` of `record`, if it names a schema. Small big-endian integers begin like the id 0, which no schema has.
@@ -178,7 +194,8 @@ pub(super) mod tests {
     pub(in crate::records) fn schemas() -> Schemas {
         let text = r#"{"type": "record", "name": "User", "fields": [{"name": "name", "type": "string"}]}"#;
         let parsed = Parsed { id: SchemaId(7), schema: Schema::parse(Format::Avro, text, &[]).unwrap() };
-        let results = [(7, Ok(Arc::new(parsed))), (8, Err(Error::new(ErrorKind::Forbidden, "denied")))];
+        let found = Found { parsed: Arc::new(parsed), foreign_end: 0 };
+        let results = [(7, Ok(found)), (8, Err(Error::new(ErrorKind::Forbidden, "denied")))];
         Schemas(results.map(|(id, result)| (SchemaKey::Id(SchemaId(id)), result)).into())
     }
 

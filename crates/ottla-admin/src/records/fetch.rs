@@ -150,7 +150,7 @@ impl<'a> TopicReader<'a> {
         let first = Decoder { pass: Pass::First, ..decoder };
         let (chunk, first, data) =
             self.limits.run(turn.clone(), move || (first.decode(data.clone()), first, data)).await;
-        let schemas = chunk.named.look_up(registry).await;
+        let schemas = chunk.named.look_up(registry, self.topic, first.partition).await;
         if schemas.is_empty() {
             return chunk;
         }

@@ -67,6 +67,17 @@ pub struct Decoded {
     pub json: String,
 }
 
+/// The place of a record.
+#[derive(Clone, Copy, Debug)]
+pub struct Place<'a> {
+    /// Its topic.
+    pub topic: &'a str,
+    /// Its partition.
+    pub partition: i32,
+    /// Its offset.
+    pub offset: i64,
+}
+
 /// Selects the schema of an [`Encoder`].
 #[derive(Clone, Copy, Debug)]
 pub enum Selector<'a> {
@@ -104,6 +115,8 @@ struct Misses {
     of_all: Option<LookUp>,
     max_id: Option<i32>,
     unknown_guids: usize,
+    /// The replies to [`Call::ForeignEnds`], which expire with the misses.
+    foreign_ends: BTreeMap<(SchemaId, String), Arc<[i64]>>,
 }
 
 impl Admin {
@@ -157,6 +170,38 @@ impl Codec {
         outcome
     }
 
+    /// Checks that the schema which `bytes` or `header` name is that of the record at `place`. Errors: [`ErrorKind::IdMismatch`] if
+    /// it may be another one; those of [`Codec::parsed`].
+    pub async fn check_origin(
+        &self,
+        admin: &Admin,
+        place: Place<'_>,
+        bytes: &[u8],
+        header: Option<&[u8]>,
+    ) -> Result<()> {
+        let Some(Framed { key, .. }) = Framed::parse(bytes, header) else { return Ok(()) };
+        let is_known = self.parsed(admin, key).await?.is_some();
+        if is_known && place.offset < self.foreign_end(admin, place.topic, place.partition, key).await? {
+            return Err(Error::new(ErrorKind::IdMismatch, foreign_reason(key)));
+        }
+        Ok(())
+    }
+
+    /// The offset in a partition below which `key` may mean another schema than it does here, because a mirror has copied the records.
+    pub(crate) async fn foreign_end(&self, admin: &Admin, topic: &str, partition: i32, key: SchemaKey) -> Result<i64> {
+        // No two registries have the same GUID for different schemas.
+        let SchemaKey::Id(id) = key else { return Ok(0) };
+        let name = (id, topic.to_owned());
+        let cached = self.cache.lock().misses.at(timer::now()).foreign_ends.get(&name).cloned();
+        let ends = match cached {
+            Some(ends) => ends,
+            None => Box::pin(self.look_up_foreign_ends(admin, name)).await?,
+        };
+        // A partition that the reply lacks was added since.
+        let end = usize::try_from(partition).ok().and_then(|index| ends.get(index));
+        Ok(end.or(ends.iter().max()).copied().unwrap_or(0))
+    }
+
     /// An encoder for a schema. For Protobuf, `message` is the name of a message, by default the one that the JSON selects.
     pub async fn encoder(&self, admin: &Admin, selector: Selector<'_>, message: Option<&str>) -> Result<Encoder> {
         let key = SchemaKey::Id(match selector {
@@ -197,6 +242,20 @@ impl Codec {
         Ok(None)
     }
 
+    async fn look_up_foreign_ends(&self, admin: &Admin, (id, topic): (SchemaId, String)) -> Result<Arc<[i64]>> {
+        let ends: Arc<[i64]> = match call::<Vec<i64>>(admin, Call::ForeignEnds { topic: topic.clone(), id }).await {
+            // Version 0.6 does not know the call.
+            Err(error) if error.kind == ErrorKind::NotPermitted => Arc::default(),
+            ends => ends?.into(),
+        };
+        let mut cache = self.cache.lock();
+        let known = &mut cache.misses.at(timer::now()).foreign_ends;
+        if known.len() < MISSES_MAX {
+            known.insert((id, topic), ends.clone());
+        }
+        Ok(ends)
+    }
+
     async fn parse(&self, key: SchemaKey, resolved: Resolved) -> Result<Arc<Parsed>> {
         let id = resolved.schema.id;
         let invalid = |cause| Error::new(ErrorKind::InvalidSchema, format!("Invalid schema {id}: {cause}"));
@@ -213,6 +272,14 @@ impl Codec {
 pub fn names_schema(bytes: &[u8]) -> bool {
     let key = Framed::parse(bytes, None).filter(|_| bytes.len() > wire::prefix(SchemaId(0)).len()).map(|it| it.key);
     matches!(key, Some(SchemaKey::Id(SchemaId(1..))))
+}
+
+/// The reason why a record below [`Codec::foreign_end`] is not decoded.
+pub(crate) fn foreign_reason(key: SchemaKey) -> String {
+    format!(
+        "a mirror has copied it, and schema {key} here is not known to be the source's: copy the source's schemas with `ottla schema \
+         import`"
+    )
 }
 
 async fn call<T: FromReply>(admin: &Admin, call: Call) -> Result<T> {

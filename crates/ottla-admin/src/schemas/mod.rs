@@ -22,7 +22,8 @@ mod tests;
 mod warnings;
 
 pub use archive::{Archive, ArchivedSubject, ArchivedVersion};
-pub use codec::{Codec, Decoded, Encoder, Parsed, Selector, names_schema};
+pub(crate) use codec::foreign_reason;
+pub use codec::{Codec, Decoded, Encoder, Parsed, Place, Selector, names_schema};
 pub(crate) use connections::Connections;
 pub use import::{ImportReport, Problem};
 pub use operations::FromReply;

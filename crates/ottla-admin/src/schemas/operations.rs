@@ -39,6 +39,7 @@ from_reply! {
     Deleted(Vec<i32>),
     Config(Config),
     Mode(Mode),
+    ForeignEnds(Vec<i64>),
 }
 
 impl Admin {

@@ -8,6 +8,7 @@ use std::collections::{BTreeSet, VecDeque};
 use ottla_coordinator::registry::Listing;
 use ottla_metadata::AclOperation::{self, Alter, AlterConfigs, Delete, Describe, Write};
 use ottla_protocol::registry::{Call, Candidate, Deleted, Error, ErrorKind, Imported, Mode, VersionSelector};
+use ottla_schema::wire::Part;
 use ottla_security::acl::{Resource, Rights};
 
 use super::Registry;
@@ -49,7 +50,8 @@ impl Registry {
                 }
             }
             Call::DeleteSubject { subject, .. } | Call::DeleteVersion { subject, .. } => check(rights, Delete, subject),
-            Call::SetMode { mode: Mode::Import, .. } => check_cluster(rights, Alter),
+            Call::ForeignEnds { topic, .. } => check(rights, Describe, &Part::Value.subject(topic)),
+            Call::SetMode { mode: Mode::Import, .. } | Call::Confirm { .. } => check_cluster(rights, Alter),
             Call::SetConfig { subject, .. }
             | Call::DeleteConfig { subject }
             | Call::SetMode { subject, .. }
@@ -118,7 +120,12 @@ pub(super) fn deny_schema(rights: &Rights, subjects: &[String]) -> Error {
 }
 
 fn resource(subject: &str) -> Resource<'_> {
-    Resource::topic(subject.strip_suffix("-value").or_else(|| subject.strip_suffix("-key")).unwrap_or(subject))
+    Resource::topic(topic_of(subject).unwrap_or(subject))
+}
+
+/// The topic that `subject` is named after.
+pub(super) fn topic_of(subject: &str) -> Option<&str> {
+    subject.strip_suffix("-value").or_else(|| subject.strip_suffix("-key"))
 }
 
 fn check(rights: &Rights, operation: AclOperation, subject: &str) -> Result<(), Error> {

@@ -58,6 +58,8 @@ fn change_of(call: &Call) -> Option<Change> {
         Call::SetMode { subject, mode, .. } => settings(subject, format!("mode={mode}")),
         Call::DeleteMode { subject } => settings(subject, "mode deleted".to_owned()),
         Call::IsInUse
+        | Call::Confirm { .. }
+        | Call::ForeignEnds { .. }
         | Call::LookUp { .. }
         | Call::Check { .. }
         | Call::GetSchema(_)

@@ -61,6 +61,7 @@ impl Registry {
         match call {
             Call::IsInUse => Ok(Reply::IsInUse(self.cluster.image().registry_topic().is_some())),
             Call::GetSchema(key) => self.schema(rights, key).await.map(Reply::Schema),
+            Call::ForeignEnds { topic, id } => Box::pin(self.foreign_ends(&topic, id)).await.map(Reply::ForeignEnds),
             call => Box::pin(self.serve_by_leader(connection, rights, call)).await,
         }
     }

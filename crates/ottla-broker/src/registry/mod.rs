@@ -8,6 +8,7 @@
 //! - `lists.rs`: gathers and filters lists. `cache.rs`: the schemas that this broker has fetched.
 //! - `route.rs`: creates the topic and reaches its leader, with the requests of `messages.rs`.
 //! - `leader.rs`: serves those from the shard. `analysis.rs`: parses and checks a schema on a worker.
+//! - `mirrored.rs`: the records whose ids are those of another registry.
 //! - `ids.rs`: reserves the ids of new schemas in the metadata.
 
 mod access;
@@ -19,6 +20,7 @@ mod ids;
 mod leader;
 mod lists;
 mod messages;
+mod mirrored;
 mod route;
 mod subject;
 

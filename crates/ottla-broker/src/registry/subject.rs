@@ -14,7 +14,7 @@ const ALL_CONTEXTS: &str = ":*:";
 /// `TooLarge`.
 pub(super) fn admit(call: &mut Call) -> Result<(), Error> {
     match call {
-        Call::IsInUse | Call::GetSchema(_) | Call::Uses { .. } | Call::MaxId => Ok(()),
+        Call::IsInUse | Call::ForeignEnds { .. } | Call::GetSchema(_) | Call::Uses { .. } | Call::MaxId => Ok(()),
         Call::Register { candidate, imported } => {
             // Clients send 0 or -1 for none.
             imported.id = imported.id.filter(|id| id.0 > 0);
@@ -27,6 +27,7 @@ pub(super) fn admit(call: &mut Call) -> Result<(), Error> {
             admit_prefix(prefix)
         }
         Call::ListVersions { subject, .. }
+        | Call::Confirm { subject, .. }
         | Call::GetVersion { subject, .. }
         | Call::ReferencedBy { subject, .. }
         | Call::DeleteSubject { subject, .. }

@@ -174,7 +174,14 @@ impl Catalog {
             is_deleted: version.is_deleted,
             id: version.id,
             format: self.schema_of(version)?.stored.definition.format,
+            is_local: self.is_local(version),
         })
+    }
+
+    /// See [`Summary::is_local`].
+    pub(super) fn is_local(&self, version: VersionView<'_>) -> bool {
+        let value = self.subjects.get(version.subject).and_then(|subject| subject.versions.get(&version.number));
+        value.is_some_and(|value| value.is_local)
     }
 
     /// Makes the state consistent after a load. If records were lost, the counters may be too low, and versions may lack

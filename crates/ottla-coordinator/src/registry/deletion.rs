@@ -53,7 +53,8 @@ impl Catalog {
             if let Some(referrer) = referrers.filter(stays).find(|referrer| permanent || !referrer.is_deleted) {
                 return Err(still_referenced(*version, referrer));
             }
-            let value = (!permanent).then_some(VersionValue { id: version.id, is_deleted: true });
+            let is_local = self.is_local(*version);
+            let value = (!permanent).then_some(VersionValue { id: version.id, is_deleted: true, is_local });
             records.push(Record::Version(version.subject.clone(), version.number, value));
         }
         if let Some(first) = versions.first().filter(|_| permanent) {

@@ -8,7 +8,7 @@
 //! | 0 | no-op | | always a tombstone |
 //! | 1 | highest id | | id i32 |
 //! | 2 | schema | id i32 | GUID, the fingerprint's version u8 and 32 bytes, format u8, text, metadata, rules, references |
-//! | 3 | version | subject, version i32 | id i32, soft-deleted u8 |
+//! | 3 | version | subject, version i32 | id i32, soft-deleted u8, and a 1 if it is local |
 //! | 4 | highest version | subject | version i32 |
 //! | 5 | config | subject, empty for the registry | level u8, normalize u8 |
 //! | 6 | mode | the same | mode u8 |
@@ -78,6 +78,8 @@ pub(crate) struct SchemaValue {
 pub(crate) struct VersionValue {
     pub(super) id: SchemaId,
     pub(super) is_deleted: bool,
+    /// See [`Summary::is_local`](ottla_protocol::registry::Summary::is_local).
+    pub(super) is_local: bool,
 }
 
 impl Record {
@@ -88,10 +90,9 @@ impl Record {
             Record::NoOp => (key(NO_OP), None),
             Record::MaxId(id) => (key(MAX_ID), Some(value().i32(id.0))),
             Record::Schema(id, schema) => (key(SCHEMA).i32(id.0), schema.as_ref().map(|it| value().schema(it))),
-            Record::Version(subject, number, version) => (
-                key(VERSION).text(subject).i32(*number),
-                version.map(|it| value().i32(it.id.0).code(&BOOLEANS, it.is_deleted)),
-            ),
+            Record::Version(subject, number, version) => {
+                (key(VERSION).text(subject).i32(*number), version.map(|it| value().version(it)))
+            }
             Record::MaxVersion(subject, number) => (key(MAX_VERSION).text(subject), number.map(|it| value().i32(it))),
             Record::Config(subject, config) => (
                 key(CONFIG).text(subject),
@@ -158,6 +159,10 @@ impl Writer {
 
     fn code<T: PartialEq>(self, table: &[T], value: T) -> Writer {
         self.bytes(&[table.iter().position(|it| *it == value).expect("the table has every value") as u8])
+    }
+
+    fn version(self, VersionValue { id, is_deleted, is_local }: VersionValue) -> Writer {
+        self.i32(id.0).code(&BOOLEANS, is_deleted).bytes(if is_local { &[1] } else { &[] })
     }
 
     fn schema(self, schema: &SchemaValue) -> Writer {
@@ -228,7 +233,7 @@ impl<'a> Reader<'a> {
     }
 
     fn version(&mut self) -> Result<VersionValue, DecodeError> {
-        Ok(VersionValue { id: self.id()?, is_deleted: self.code(&BOOLEANS)? })
+        Ok(VersionValue { id: self.id()?, is_deleted: self.code(&BOOLEANS)?, is_local: self.0.first() == Some(&1) })
     }
 
     fn config(&mut self) -> Result<Config, DecodeError> {

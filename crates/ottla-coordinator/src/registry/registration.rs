@@ -1,5 +1,6 @@
 //! The decisions about a [`Submission`]: its references, the version that has it already, and its new id and version.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ottla_protocol::registry::{
@@ -143,9 +144,23 @@ impl Catalog {
         };
         let is_highest = self.subjects.get(&name).is_none_or(|subject| number > subject.max_version);
         records.extend(is_highest.then(|| Record::MaxVersion(name.clone(), Some(number))));
-        records.push(Record::Version(name.clone(), number, Some(VersionValue { id: schema.id, is_deleted: false })));
+        let value = VersionValue { id: schema.id, is_deleted: false, is_local: imported.id.is_none() };
+        records.push(Record::Version(name.clone(), number, Some(value)));
         let version = Version { subject: name.to_string(), version: number, is_deleted: false, schema };
         Ok(Decision { records, reply: Reply::Version(version) })
+    }
+
+    /// Ends the local state of those of the `numbers` of `subject` that have it.
+    pub(super) fn decide_confirm(&self, subject: &str, numbers: &[i32]) -> Result<Decision, Error> {
+        let numbers = BTreeSet::from_iter(numbers);
+        let versions = self.versions(subject, Deleted::Include);
+        let local = Vec::from_iter(versions.filter(|it| numbers.contains(&it.number) && self.is_local(*it)));
+        let record = |version: &VersionView<'_>| {
+            let value = VersionValue { id: version.id, is_deleted: version.is_deleted, is_local: false };
+            Record::Version(version.subject.clone(), version.number, Some(value))
+        };
+        let summaries = local.iter().map(|version| self.summarize(*version)).collect::<Result<_, _>>()?;
+        Ok(Decision { records: local.iter().map(record).collect(), reply: Reply::Summaries(summaries) })
     }
 
     fn new_version(&self, name: &str, imported: Option<i32>) -> Result<i32, Error> {

@@ -155,7 +155,9 @@ impl<W: PartitionWriter> RegistryShard<W> {
             Call::DeleteConfig { subject } => catalog.decide_delete_config(subject.as_deref()),
             Call::SetMode { subject, mode, force } => catalog.decide_set_mode(subject.as_deref(), *mode, *force),
             Call::DeleteMode { subject } => catalog.decide_delete_mode(subject.as_deref()),
+            Call::Confirm { subject, versions } => catalog.decide_confirm(subject, versions),
             Call::IsInUse
+            | Call::ForeignEnds { .. }
             | Call::Register { .. }
             | Call::LookUp { .. }
             | Call::Check { .. }

@@ -475,7 +475,13 @@ fn stored_bytes_and_fingerprints_do_not_change() {
     let mut log = registry.shard.journal.writer.compacted(|| false);
     let bytes = crate::PartitionWriter::read(&mut log, ottla_base::Offset::ZERO).unwrap();
     let batch = ottla_records::batches(bytes).next().unwrap().unwrap();
-    let parts = batch.records(1 << 20).map(Result::unwrap).flat_map(|record| [record.key, record.value]).flatten();
+    let parts = batch.records(1 << 20).map(Result::unwrap).flat_map(|mut record| {
+        // These versions are local, which is an appended byte.
+        if record.key.as_deref().and_then(super::record::subject_of_version).is_some() {
+            assert_eq!(record.value.as_mut().unwrap().split_off(7), [1][..]);
+        }
+        [record.key, record.value].into_iter().flatten()
+    });
     let hex = String::from_iter(super::fingerprint::hash(parts)[..8].iter().map(|byte| format!("{byte:02x}")));
     assert_eq!(hex, "65e683973e3e07eb");
 }
@@ -553,7 +559,7 @@ fn a_new_schema_gets_only_a_reserved_id() {
 
 #[test]
 fn a_version_whose_schema_is_lost_blocks_nothing_and_keeps_its_numbers() {
-    let value = super::record::VersionValue { id: SchemaId(7), is_deleted: false };
+    let value = super::record::VersionValue { id: SchemaId(7), is_deleted: false, is_local: false };
     let record = Record::Version("s".into(), 3, Some(value)).encode();
     let mut batch = BatchBuilder::default();
     batch.append(NOW, Some(&record.key), record.value.as_deref());

@@ -230,6 +230,7 @@ fn lists_have_each_item_once_and_are_paged() {
         is_deleted: false,
         id: SchemaId(5),
         format: Format::Avro,
+        is_local: false,
     };
     for (request, expected) in [
         ("GET /schemas/ids/5/subjects", json!(["a", "b"])),

@@ -8,8 +8,8 @@ use ottla_admin::mirrors::{Alteration, CallError, Problem, ProblemKind, Reply};
 use ottla_metadata::{AlterMirror, CreateMirror, METADATA_FEATURE, MirrorChange, MirrorError, MirrorSpec};
 use ottla_net::timer;
 
-use super::changes;
 use super::source_topics::SourceTopics;
+use super::{changes, schemas};
 use crate::context::Context;
 use crate::problem;
 use crate::selection::Matcher;
@@ -32,6 +32,10 @@ pub(crate) async fn create(context: &Arc<Context>, name: String, spec: MirrorSpe
     let Proposal { request, source_topics, blockers, .. } = Proposal::check(context, name.clone(), spec).await?;
     if !blockers.is_empty() {
         return Err(rejection(&blockers));
+    }
+    // With the source's schemas, the registry assigns no id until the mirror ends.
+    if !request.spec.copies_schemas && context.mirror(&name).is_err() {
+        schemas::avoid_source_ids(context).await?;
     }
     context.decide(request).await?;
     if let Ok(mirror) = context.mirror(&name) {

@@ -68,7 +68,7 @@ pub(super) async fn collision_caveat(local: &Admin, theirs: &[Summary]) -> Resul
     let own = Vec::from_iter(ours.iter().filter(|it| !theirs.contains(&(&it.subject, it.id))).map(|it| &it.subject));
     let message = format!(
         "the registry here has schemas of its own ({}): a schema of the source whose id is taken is not copied, which \
-         blocks a promotion, and its records are decoded wrongly here",
+         blocks a promotion, and its records are not decoded here",
         first_few(&own)
     );
     Ok((!own.is_empty()).then(|| Caveat::new(CaveatKind::Schemas, message)))
@@ -102,6 +102,12 @@ async fn skip_ids_after_promotion(context: &Context, mirror: &Mirror) -> Result<
     ids.skip(context.clock.wall(), &*context.entropy).await.map_err(|error| {
         Problem::new(ProblemKind::Other, format!("the schema registry is still in IMPORT mode: {error}"))
     })
+}
+
+/// Keeps the registry from assigning the ids that the records of a new mirror name. Deserializers ask for a schema by its id alone.
+pub(super) async fn avoid_source_ids(context: &Context) -> Result<(), CallError> {
+    let skipped = SchemaIds::new(&context.controller).skip(context.clock.wall(), &*context.entropy).await;
+    skipped.map_err(|error| CallError::Unavailable(error.message))
 }
 
 /// Puts the registry into IMPORT mode. Returns false instead if the mirror has ended.
@@ -145,7 +151,8 @@ fn due_subjects(theirs: &[Summary], ours: &[Summary], round: u64) -> Vec<String>
     let ours = ours.iter().map(|latest| (latest.subject.as_str(), latest)).collect_map();
     let turns = theirs.len().div_ceil(RECHECKED_MAX) as u64;
     let due = (0u64..).zip(theirs).filter(|(number, latest)| {
-        number % turns == round % turns || ours.get(latest.subject.as_str()) != Some(latest)
+        let copy = Summary { is_local: false, ..Summary::clone(latest) };
+        number % turns == round % turns || ours.get(latest.subject.as_str()) != Some(&&copy)
     });
     due.map(|(_, latest)| latest.subject.clone()).collect()
 }
@@ -200,6 +207,7 @@ mod tests {
             is_deleted: false,
             id: SchemaId(1),
             format: Format::Avro,
+            is_local: false,
         };
         (0..count).map(latest).collect()
     }

@@ -72,6 +72,8 @@ struct Progress<'a> {
     is_open: bool,
     /// True if one of its versions differs from the source, so that it is another subject of the same name.
     is_foreign: bool,
+    /// The versions that the registry had already, with the same ids and schemas.
+    present: Vec<i32>,
     steps_left: usize,
 }
 
@@ -135,8 +137,8 @@ impl<'a> Import<'a> {
             let Some(target) = self.tolerate(Some(&source.subject), None, target)? else { continue };
             // An import that was killed has left this mode behind.
             let is_open = target.mode == Some(Mode::Import);
-            self.subjects
-                .insert(&source.subject, Progress { source, target, is_open, is_foreign: false, steps_left: 0 });
+            let progress = Progress { source, target, is_open, is_foreign: false, present: Vec::new(), steps_left: 0 };
+            self.subjects.insert(&source.subject, progress);
         }
         Ok(())
     }
@@ -184,6 +186,7 @@ impl<'a> Import<'a> {
         if let Some(existing) = self.subjects[subject].existing(version.version) {
             let compared = compare(self.admin, existing, version.id, candidate).await;
             compared.inspect_err(|_| self.progress(subject).is_foreign = true)?;
+            self.progress(subject).present.push(version.version);
             self.report.present += 1;
             return Ok(());
         }
@@ -225,7 +228,21 @@ impl<'a> Import<'a> {
                 self.admin.registry(Call::SetConfig { subject: Some(subject.to_owned()), config }).await?;
             }
         }
-        self.close(subject).await
+        self.close(subject).await?;
+        self.confirm(subject).await
+    }
+
+    /// Tells the registry which of its versions the source has too, so that mirrored records are decoded with them.
+    async fn confirm(&mut self, subject: &'a str) -> Result<()> {
+        let versions = std::mem::take(&mut self.progress(subject).present);
+        if versions.is_empty() {
+            return Ok(());
+        }
+        match self.admin.registry(Call::Confirm { subject: subject.to_owned(), versions }).await {
+            // Version 0.6 does not know the call, and a mere comparison needs no right on the cluster.
+            Err(error) if matches!(error.kind, ErrorKind::NotPermitted | ErrorKind::Forbidden) => Ok(()),
+            confirmed => confirmed.map(drop),
+        }
     }
 
     async fn open(&mut self, subject: &'a str) -> Result<()> {

@@ -2,7 +2,7 @@
 
 use anyhow::Context as _;
 use ottla_admin::Admin;
-use ottla_admin::schemas::{Decoded, Part};
+use ottla_admin::schemas::{Decoded, Part, Place};
 use ottla_client::Retry;
 use ottla_protocol::registry::ErrorKind;
 use ottla_records::Record;
@@ -21,13 +21,18 @@ pub(super) struct DecodedRecord {
 
 /// Decodes records, each with its partition. Errors: the registry stays unavailable, or denies access. Such a record must
 /// not count as read.
-pub(super) async fn decode_all(admin: &Admin, fetched: Vec<(i32, Record)>) -> anyhow::Result<Vec<DecodedRecord>> {
+pub(super) async fn decode_all(
+    admin: &Admin,
+    topic: &str,
+    fetched: Vec<(i32, Record)>,
+) -> anyhow::Result<Vec<DecodedRecord>> {
     let mut all = Vec::with_capacity(fetched.len());
     for (partition, record) in fetched {
         let mut failures = Vec::new();
-        let place = || format!("decode offset {} of partition {partition}", record.offset.0);
-        let key = decode(admin, &record, Part::Key, &mut failures).await.with_context(place)?;
-        let value = decode(admin, &record, Part::Value, &mut failures).await.with_context(place)?;
+        let place = Place { topic, partition, offset: record.offset.0 };
+        let action = || format!("decode offset {} of partition {partition}", record.offset.0);
+        let key = decode(admin, place, &record, Part::Key, &mut failures).await.with_context(action)?;
+        let value = decode(admin, place, &record, Part::Value, &mut failures).await.with_context(action)?;
         all.push(DecodedRecord { partition, record, key, value, failures });
     }
     Ok(all)
@@ -35,6 +40,7 @@ pub(super) async fn decode_all(admin: &Admin, fetched: Vec<(i32, Record)>) -> an
 
 async fn decode(
     admin: &Admin,
+    place: Place<'_>,
     record: &Record,
     part: Part,
     failures: &mut Vec<String>,
@@ -48,7 +54,11 @@ async fn decode(
     let header = header.and_then(|header| header.value.as_deref());
     let mut retry = Retry::within(admin.timeout());
     let reason = loop {
-        match admin.codec().decode(admin, part, bytes, header).await {
+        let decoded = match admin.codec().check_origin(admin, place, bytes, header).await {
+            Ok(()) => admin.codec().decode(admin, part, bytes, header).await,
+            Err(error) => Err(error),
+        };
+        match decoded {
             // Many topics have keys without a schema.
             Ok(None) if part == Part::Value => break "it does not name a schema of this registry".to_owned(),
             Ok(decoded) => return Ok(decoded.map(on_one_line)),

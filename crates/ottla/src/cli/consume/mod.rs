@@ -172,7 +172,7 @@ async fn print_decoded(
     let mut fetched = Vec::new();
     let outcome = fetcher.fetch(|partition, record| anyhow::Ok(printer.hold(&mut fetched, partition, record))).await;
     let mut line = Vec::new();
-    for decoded in decode_all(session, fetched).await? {
+    for decoded in decode_all(session, printer.topic(), fetched).await? {
         line.clear();
         printer.print_decoded(&mut line, &decoded)?;
         out.write(&line)?;

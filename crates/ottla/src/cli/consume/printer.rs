@@ -52,6 +52,11 @@ impl<'a> Printer<'a> {
         self.write(out, partition, record, [None, None])
     }
 
+    /// The topic of the records.
+    pub(super) fn topic(&self) -> &str {
+        &self.consume.topic
+    }
+
     /// Adds a record to `fetched`, to be decoded and printed later. Returns `Break` if it is the last that is to be printed.
     pub(super) fn hold(&self, fetched: &mut Vec<(i32, Record)>, partition: i32, record: &Record) -> ControlFlow<()> {
         let mut record = record.clone();

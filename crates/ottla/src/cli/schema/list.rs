@@ -60,7 +60,7 @@ pub(super) fn run(list: &List) -> anyhow::Result<()> {
     }
 }
 
-fn entry(Summary { subject, version, is_deleted, id, format }: Summary) -> Entry {
+fn entry(Summary { subject, version, is_deleted, id, format, .. }: Summary) -> Entry {
     Entry { subject, version, id, format, deleted: is_deleted }
 }
 

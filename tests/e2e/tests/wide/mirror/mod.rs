@@ -9,6 +9,7 @@ mod marker;
 mod omissions;
 pub(crate) mod operator;
 mod rights;
+mod schema_ids;
 mod state;
 
 use anyhow::Result;

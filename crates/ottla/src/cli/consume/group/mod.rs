@@ -106,7 +106,9 @@ impl Pipeline<'_> {
         let mut fetched = Vec::new();
         let hold = |partition, record: &Record| anyhow::Ok(printer.hold(&mut fetched, partition, record));
         let Some(positions) = consumer.fetch(hold).await? else { return Ok(()) };
-        let Some(all) = consumer.keep_alive(decode_all(session, fetched)).await? else { return Ok(()) };
+        let Some(all) = consumer.keep_alive(decode_all(session, printer.topic(), fetched)).await? else {
+            return Ok(());
+        };
         for decoded in all? {
             pages.add(decoded.partition, decoded.record.offset.0, |page| printer.print_decoded(page, &decoded))?;
         }
